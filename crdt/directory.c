@@ -88,12 +88,12 @@ static int check_admission(const struct directory *directory, const struct autho
     const struct directory_record *invite = tree_find(&directory->records, &admission->invite);
     if (!invite || invite->kind != ENVELOPE_INVITE)
         return DIRECTORY_INVITE_UNKNOWN;
-    if (!node_id_equal(&invite->body.invite.redeemer, &record->signer))
-        return DIRECTORY_NOT_REDEEMER;
-    const struct directory_node *redeemer = directory_find(directory, &record->signer);
-    if (!redeemer)
+    if (!node_id_equal(&invite->body.invite.inviter, &record->signer))
+        return DIRECTORY_NOT_INVITER;
+    const struct directory_node *inviter = directory_find(directory, &record->signer);
+    if (!inviter)
         return DIRECTORY_NODE_UNKNOWN;
-    if (redeemer->is_expelled && !directory_node_keeps(redeemer, &record->id))
+    if (inviter->is_expelled && !directory_node_keeps(inviter, &record->id))
         return DIRECTORY_VOID;
     if (admission->use >= invite->body.invite.uses)
         return DIRECTORY_NO_SUCH_USE;

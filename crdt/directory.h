@@ -54,7 +54,7 @@ enum {
     DIRECTORY_FORGED,
     DIRECTORY_MALFORMED,
     DIRECTORY_WRONG_KIND,
-    DIRECTORY_NOT_REDEEMER, // the admission is not signed by the node named in the invite
+    DIRECTORY_NOT_INVITER,  // the admission is not signed by the node named in the invite
     DIRECTORY_NO_SUCH_USE,  // the use number exceeds the invite's limit
     DIRECTORY_USE_TAKEN,    // this use of the invite already admitted another node
     DIRECTORY_TOO_LATE,     // the invite or the operator's key had expired at admission time

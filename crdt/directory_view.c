@@ -176,7 +176,7 @@ const char *directory_outcome_text(int outcome)
         [DIRECTORY_FORGED] = "invalid signature",
         [DIRECTORY_MALFORMED] = "malformed record",
         [DIRECTORY_WRONG_KIND] = "not a directory record",
-        [DIRECTORY_NOT_REDEEMER] = "not signed by the node named in the invite",
+        [DIRECTORY_NOT_INVITER] = "not signed by the node named in the invite",
         [DIRECTORY_NO_SUCH_USE] = "the invite's use limit is exceeded",
         [DIRECTORY_USE_TAKEN] = "the invite was already used by another node",
         [DIRECTORY_TOO_LATE] = "the invite had expired",

@@ -2,9 +2,9 @@
 
 #include <stdlib.h>
 
+#include "crdt/hlc_stamp.h"
 #include "crdt/permission.h"
 #include "crdt/scope.h"
-#include "crdt/hlc_stamp.h"
 #include "proto/base/sorted.h"
 
 enum { MINUTE_MS = 60000 };
@@ -130,7 +130,7 @@ static void insert_item(struct event_set *set, struct event_set_item *item)
 
 static int authorize_operator(const struct event_set_trust *trust, struct event_set_item *item)
 {
-    char namespace_name[NAME_ROOM], name[NAME_ROOM];
+    char namespace_name[NAME_SIZE], name[NAME_SIZE];
     bool is_split = name_split_job(item->name, namespace_name, name);
     assert(is_split);
     const struct permission_request request = {.record = &item->id.hash,

@@ -15,8 +15,8 @@
 #define CRDT_EVENT_SET_H
 
 #include "crdt/directory.h"
-#include "proto/record/change.h"
 #include "proto/base/name.h"
+#include "proto/record/change.h"
 
 enum { EVENT_SET_SIGNER_COUNT_MAX = LIMIT_EVENT_COUNT_MAX / 4 };
 
@@ -29,7 +29,7 @@ struct event_set_item {
     uint64_t stamp;
     uint64_t authority_number;
     int64_t expires_ms;
-    char name[NAME_JOB_ROOM]; // "namespace/name"
+    char name[NAME_JOB_SIZE]; // "namespace/name"
     struct buffer envelope;   // owned
 };
 

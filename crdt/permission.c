@@ -1,7 +1,7 @@
 #include "crdt/permission.h"
 
-#include "crdt/scope.h"
 #include "crdt/hlc_stamp.h"
+#include "crdt/scope.h"
 
 static bool grant_covers(const struct authority_log_grant *grant, const struct permission_request *request)
 {
@@ -15,8 +15,8 @@ static bool grant_covers(const struct authority_log_grant *grant, const struct p
            (!request->labels || scope_has_node(scope, request->labels));
 }
 
-struct permission_request permission_order_request(const char *namespace_name, const char *user,
-                                                   uint64_t stamp, uint64_t authority_number)
+struct permission_request permission_run_request_request(const char *namespace_name, const char *user,
+                                                         uint64_t stamp, uint64_t authority_number)
 {
     return (struct permission_request){.action = SCOPE_TRIGGER,
                                        .other_action = user[0] ? SCOPE_DEFINE : NULL,

@@ -38,8 +38,8 @@ struct permission_request {
 
 // Returns the permissions needed to sign a run request. A request that overrides the command (`user` is not
 // empty) can run anything, so it also needs permission to define jobs as that user.
-struct permission_request permission_order_request(const char *namespace_name, const char *user,
-                                                   uint64_t stamp, uint64_t authority_number);
+struct permission_request permission_run_request_request(const char *namespace_name, const char *user,
+                                                         uint64_t stamp, uint64_t authority_number);
 
 enum permission permission_check(const struct authority_log *log, const struct node_id *signer,
                                  const struct permission_request *request);

@@ -11,8 +11,8 @@
 // The full fingerprints in pings decide whether an exchange is needed. New records are cheap to find because
 // the first message splits the newest end most finely. An empty set costs one message.
 //
-// tests/unit/crdt/test_reconcile.c measures the traffic. Source: Meyer, "Range-Based Set Reconciliation", SRDS
-// 2023, and negentropy. Our changes: salted short ids, truncated bounds and want lists.
+// tests/unit/crdt/test_reconcile.c measures the traffic. Source: Meyer, "Range-Based Set Reconciliation",
+// SRDS 2023, and negentropy. Our changes: salted short ids, truncated bounds and want lists.
 #ifndef CRDT_RECONCILE_H
 #define CRDT_RECONCILE_H
 

@@ -1,8 +1,8 @@
 // scope.h - tests whether an operator's scope covers an action, namespace, user or node.
 //
-// A scope (struct scope in proto/record/authority.h) has lists of namespaces, actions and users, where "*" matches
-// everything and an empty list nothing. Its labels restrict the operator to nodes that have all of them: the
-// operator's jobs run only there, and only such nodes can be invited or relabelled.
+// A scope (struct scope in proto/record/authority.h) has lists of namespaces, actions and users, where "*"
+// matches everything and an empty list nothing. Its labels restrict the operator to nodes that have all of
+// them: the operator's jobs run only there, and only such nodes can be invited or relabelled.
 #ifndef CRDT_SCOPE_H
 #define CRDT_SCOPE_H
 

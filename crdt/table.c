@@ -18,7 +18,7 @@ static int compare_record(const struct tree_node *node, const void *key)
 
 static int compare_order(const struct tree_node *node, const void *key)
 {
-    return id_compare(&((const struct table_order *)(const void *)node)->record->id, key,
+    return id_compare(&((const struct table_run_request *)(const void *)node)->record->id, key,
                       sizeof(struct record_id));
 }
 
@@ -30,7 +30,7 @@ void table_init(struct table *table)
     tree_init(&table->orders, compare_order);
 }
 
-static void order_free(struct table_order *order)
+static void order_free(struct table_run_request *order)
 {
     arena_deinit(&order->arena);
     table_record_free(order->record);
@@ -43,7 +43,7 @@ void table_deinit(struct table *table)
         order_free(tree_pop_any(&table->orders));
     while (table->jobs.count)
         table_job_free(tree_pop_any(&table->jobs));
-    record_queue_deinit(&table->changed_orders);
+    record_queue_deinit(&table->changed_run_requests);
     free(table->dropped);
     free(table->listed);
     free(table->decoded);
@@ -79,11 +79,11 @@ struct table_job *table_pop_changed_job(struct table *table)
     return job;
 }
 
-const struct table_order *table_pop_changed_order(struct table *table)
+const struct table_run_request *table_pop_changed_run_request(struct table *table)
 {
     struct record_id id;
-    while (record_queue_pop(&table->changed_orders, &id)) {
-        const struct table_order *order = table_find_order(table, &id);
+    while (record_queue_pop(&table->changed_run_requests, &id)) {
+        const struct table_run_request *order = table_find_run_request(table, &id);
         if (order)
             return order;
     }
@@ -128,14 +128,14 @@ static void update_order(struct table *table, struct table_record *record)
 {
     table_record_set_live(record, table_record_counts(record), &table->live);
     table->generation++;
-    record_queue_add(&table->changed_orders, &record->id);
+    record_queue_add(&table->changed_run_requests, &record->id);
 }
 
 static void add_order(struct table *table, struct table_record *record)
 {
-    struct table_order *order = base_alloc(1, sizeof *order);
+    struct table_run_request *order = base_alloc(1, sizeof *order);
     order->record = record;
-    table_record_order(record, &order->arena, &order->order);
+    table_record_run_request(record, &order->arena, &order->order);
     tree_add(&table->records, &record->by_id, &record->id);
     tree_add(&table->orders, &order->by_id, &record->id);
     update_order(table, record);
@@ -214,7 +214,7 @@ static int arrival_verify(struct table *table, struct arrival *arrival, struct b
     int outcome = envelope_parse(input, &arrival->envelope);
     if (outcome)
         return TABLE_MALFORMED;
-    if (arrival->envelope.kind < ENVELOPE_DEFINITION || arrival->envelope.kind > ENVELOPE_ORDER)
+    if (arrival->envelope.kind < ENVELOPE_DEFINITION || arrival->envelope.kind > ENVELOPE_RUN_REQUEST)
         return TABLE_WRONG_KIND;
     const struct authority_log_operator *signer =
         authority_log_find_operator(arrival->log, &arrival->envelope.signer);
@@ -252,7 +252,7 @@ static int arrival_store(struct table *table, struct arrival *arrival)
         return TABLE_FULL;
     struct table_record *record = table_record_new(&arrival->id, &arrival->reading, arrival->envelope.whole);
     record->permission = (uint8_t)arrival->permission;
-    if (record->kind == TABLE_RECORD_ORDER) {
+    if (record->kind == TABLE_RECORD_RUN_REQUEST) {
         add_order(table, record);
         return 0;
     }
@@ -266,18 +266,20 @@ static int check_submission(const struct table *table, const struct arrival *arr
     const struct table_record_fields *reading = &arrival->reading;
     if (reading->stamp > stamp_of_wall_ms(wall_ms + LIMIT_STAMP_AHEAD_MS))
         return TABLE_AHEAD;
-    if (reading->kind == TABLE_RECORD_ORDER)
+    if (reading->kind == TABLE_RECORD_RUN_REQUEST)
         return 0;
     const struct table_job *job = table_find_job(table, reading->namespace_name, reading->name);
-    uint64_t life = job ? job->life : 0, version = job && job->active ? job->active->version : 0;
+    uint64_t incarnation = job ? job->incarnation : 0,
+             version = job && job->active ? job->active->version : 0;
     if (reading->kind == TABLE_RECORD_DEFINITION) {
-        bool is_edit = life % 2 == 1 && reading->life == life && reading->version > version;
-        bool is_new = life % 2 == 0 && reading->life == life + 1;
+        bool is_edit =
+            incarnation % 2 == 1 && reading->incarnation == incarnation && reading->version > version;
+        bool is_new = incarnation % 2 == 0 && reading->incarnation == incarnation + 1;
         return is_edit || is_new ? 0 : TABLE_STALE;
     }
-    if (life % 2 == 0)
+    if (incarnation % 2 == 0)
         return TABLE_NO_JOB;
-    if (reading->life != (reading->kind == TABLE_RECORD_DELETE ? life + 1 : life))
+    if (reading->incarnation != (reading->kind == TABLE_RECORD_DELETE ? incarnation + 1 : incarnation))
         return TABLE_STALE;
     if (reading->kind == TABLE_RECORD_PAUSE && job->open_pause_count >= LIMIT_OPEN_PAUSE_COUNT_MAX)
         return TABLE_TOO_MANY_PAUSES;
@@ -375,7 +377,7 @@ static void drop(struct table *table, struct table_record *record)
         update_job(table, job);
         return;
     }
-    struct table_order *order = tree_remove(&table->orders, &record->id);
+    struct table_run_request *order = tree_remove(&table->orders, &record->id);
     record_forget(table, record);
     table->generation++;
     order_free(order);
@@ -385,7 +387,7 @@ static bool is_old(const struct table *table, const struct table_record *record)
 {
     if (!record->job || record->is_live)
         return false;
-    bool is_waiting = record->life > record->job->life && table_record_counts(record);
+    bool is_waiting = record->incarnation > record->job->incarnation && table_record_counts(record);
     return !is_waiting && stamp_wall_ms(record->stamp) < table->pruned_ms - TABLE_OLD_MS;
 }
 
@@ -419,7 +421,7 @@ static void prune_job(struct table *table, struct table_job *job)
 
 static void prune_orders(struct table *table)
 {
-    const struct table_order *order = tree_find_first(&table->orders);
+    const struct table_run_request *order = tree_find_first(&table->orders);
     while (order) {
         struct table_record *record = order->record;
         order = tree_find_after(&table->orders, &record->id);

@@ -17,10 +17,10 @@
 #include "crdt/record_queue.h"
 #include "crdt/table_job.h"
 
-struct table_order {
+struct table_run_request {
     struct tree_node by_id; // must be the first member
     struct table_record *record;
-    struct order order; // decoded body of `record`
+    struct run_request order; // decoded body of `record`
     struct arena arena;
 };
 
@@ -29,14 +29,14 @@ enum { TABLE_PRUNE_COUNT = 512 };
 struct table {
     struct tree records; // struct table_record, by record id
     struct tree jobs;    // struct table_job, by name
-    struct tree orders;  // struct table_order, by record id
+    struct tree orders;  // struct table_run_request, by record id
     struct fingerprint live;
     uint64_t generation;            // incremented when live records or their permissions change
     int64_t pruned_ms;              // records that expire at or before this time are dropped and rejected
     struct table_job *pruning;      // next job to prune, or NULL if the pass is complete
     struct envelope_group verified; // last verified signature group; its records usually arrive together
     struct table_job *changed_first, *changed_last;
-    struct record_queue changed_orders;
+    struct record_queue changed_run_requests;
     struct reconcile_item *dropped; // owned
     size_t dropped_count, dropped_capacity;
     struct table_job_cache *decoded; // owned; cache of decoded definitions, filled on lookup
@@ -98,15 +98,16 @@ struct table_job *table_find_job(const struct table *table, const char *namespac
 struct table_job *table_next_job(const struct table *table, const struct table_job *last);
 const struct table_record *table_find_record(const struct table *table, const struct record_id *id);
 // Iterates over live run requests, including denied ones, in record id order. Pass NULL to get the first.
-const struct table_order *table_next_order(const struct table *table, const struct table_order *last);
-const struct table_order *table_find_order(const struct table *table, const struct record_id *id);
-bool table_order_is_denied(const struct table_order *order);
+const struct table_run_request *table_next_run_request(const struct table *table,
+                                                       const struct table_run_request *last);
+const struct table_run_request *table_find_run_request(const struct table *table, const struct record_id *id);
+bool table_run_request_is_denied(const struct table_run_request *order);
 
 // Pops the next job that has changed (or was deleted), or returns NULL. Several changes to a job are reported
 // once.
 struct table_job *table_pop_changed_job(struct table *table);
 // Pops the next run request that is new or whose permission changed, or returns NULL.
-const struct table_order *table_pop_changed_order(struct table *table);
+const struct table_run_request *table_pop_changed_run_request(struct table *table);
 // Pops a discarded record, which the caller should delete from disk. Returns false if there is none.
 bool table_pop_dropped(struct table *table, struct reconcile_item *ret_record) WARN_UNUSED;
 

@@ -71,7 +71,7 @@ const struct definition *table_job_definition(struct table_job *job, struct tabl
 struct table_job *table_job_new(const struct table_job_key *key)
 {
     size_t namespace_size = strlen(key->namespace_name) + 1, name_size = strlen(key->name) + 1;
-    assert(namespace_size <= NAME_ROOM && name_size <= NAME_ROOM);
+    assert(namespace_size <= NAME_SIZE && name_size <= NAME_SIZE);
     struct table_job *job = base_alloc(1, sizeof *job + namespace_size + name_size);
     job->name_offset = (uint8_t)namespace_size;
     memcpy(job->names, key->namespace_name, namespace_size);
@@ -134,7 +134,7 @@ void table_job_remove(struct table_job *job, struct table_record *record)
 // --- derived state -----------------------------------------------------------
 
 struct derived {
-    uint64_t life;
+    uint64_t incarnation;
     const struct table_record *active;
     const struct table_record *last_delete;
     struct hash *lifted; // sorted ids of the pauses that were lifted
@@ -149,9 +149,10 @@ static const struct table_record *find_first(const struct table_job *job, enum t
     return record;
 }
 
-static bool is_resume_of(const struct table_record *record, uint64_t life)
+static bool is_resume_of(const struct table_record *record, uint64_t incarnation)
 {
-    return record->kind == TABLE_RECORD_RESUME && record->life == life && table_record_counts(record);
+    return record->kind == TABLE_RECORD_RESUME && record->incarnation == incarnation &&
+           table_record_counts(record);
 }
 
 static int hash_order(const void *a, const void *b)
@@ -163,13 +164,13 @@ static void collect_lifted(const struct table_job *job, struct derived *derived)
 {
     size_t count = 0;
     for (const struct table_record *record = job->records; record; record = record->next)
-        if (is_resume_of(record, derived->life))
+        if (is_resume_of(record, derived->incarnation))
             count += record->lift_count;
     if (!count)
         return;
     derived->lifted = base_alloc(count, sizeof *derived->lifted);
     for (const struct table_record *record = job->records; record; record = record->next) {
-        if (!is_resume_of(record, derived->life))
+        if (!is_resume_of(record, derived->incarnation))
             continue;
         memcpy(derived->lifted + derived->lifted_count, record->lifts,
                record->lift_count * sizeof *record->lifts);
@@ -206,11 +207,12 @@ static bool should_be_live(const struct derived *derived, const struct table_rec
         return false;
     switch (record->kind) {
     case TABLE_RECORD_DEFINITION:
-        return derived->active && record->life == derived->life && is_concurrent(derived->active, record);
+        return derived->active && record->incarnation == derived->incarnation &&
+               is_concurrent(derived->active, record);
     case TABLE_RECORD_PAUSE:
-        return derived->active && record->life == derived->life && !is_lifted(derived, record);
+        return derived->active && record->incarnation == derived->incarnation && !is_lifted(derived, record);
     case TABLE_RECORD_RESUME:
-        return derived->active && record->life == derived->life;
+        return derived->active && record->incarnation == derived->incarnation;
     default:
         return record == derived->last_delete;
     }
@@ -221,10 +223,10 @@ static void derived_init(struct derived *derived, const struct table_job *job)
     const struct table_record *definition = find_first(job, TABLE_RECORD_DEFINITION);
     *derived = (struct derived){.last_delete = find_first(job, TABLE_RECORD_DELETE)};
     if (definition)
-        derived->life = definition->life;
-    if (derived->last_delete && derived->last_delete->life > derived->life)
-        derived->life = derived->last_delete->life;
-    if (derived->life % 2)
+        derived->incarnation = definition->incarnation;
+    if (derived->last_delete && derived->last_delete->incarnation > derived->incarnation)
+        derived->incarnation = derived->last_delete->incarnation;
+    if (derived->incarnation % 2)
         derived->active = definition;
     collect_lifted(job, derived);
 }
@@ -233,10 +235,10 @@ bool table_job_update(struct table_job *job, struct fingerprint *live)
 {
     struct derived derived;
     derived_init(&derived, job);
-    bool is_changed = job->life != derived.life || job->active != derived.active;
+    bool is_changed = job->incarnation != derived.incarnation || job->active != derived.active;
     if (job->active != derived.active)
         cache_evict(job);
-    job->life = derived.life;
+    job->incarnation = derived.incarnation;
     job->active = derived.active;
     job->open_pause_count = 0;
     job->conflict_count = 0;
@@ -275,11 +277,12 @@ bool table_job_is_paused(const struct table_job *job, int64_t wall_ms)
     return false;
 }
 
-int64_t table_job_deleted_ms(const struct table_job *job, uint64_t life)
+int64_t table_job_deleted_ms(const struct table_job *job, uint64_t incarnation)
 {
     int64_t end_ms = INT64_MAX;
     for (const struct table_record *record = NULL; (record = table_job_next_record(job, record));)
-        if (record->kind == TABLE_RECORD_DELETE && record->life == life + 1 && table_record_counts(record))
+        if (record->kind == TABLE_RECORD_DELETE && record->incarnation == incarnation + 1 &&
+            table_record_counts(record))
             end_ms = MIN_OF(end_ms, stamp_wall_ms(record->stamp));
     return end_ms;
 }

@@ -36,7 +36,7 @@ struct table_job {
     const struct table_record *active; // winning definition, or NULL if the job is deleted or has none
     struct table_job_decoded *decoded; // owned; cache entry for `active`, or NULL
     struct table_job *next_changed;    // link in the table's list of changed jobs
-    uint64_t life;
+    uint64_t incarnation;
     uint32_t record_count;
     uint32_t open_pause_count; // pauses not lifted by a resume, including expired ones
     uint32_t conflict_count;
@@ -66,7 +66,7 @@ struct table_record *table_job_find_surplus(const struct table_job *job);
 // Returns true if the job has an open pause that has not expired at `wall_ms`.
 bool table_job_is_paused(const struct table_job *job, int64_t wall_ms);
 // Returns the wall time at which the given incarnation was deleted, or INT64_MAX if no deletion is on record.
-int64_t table_job_deleted_ms(const struct table_job *job, uint64_t life);
+int64_t table_job_deleted_ms(const struct table_job *job, uint64_t incarnation);
 // Returns true if the job has an active definition whose signer is still authorized. Does not check pauses.
 bool table_job_is_runnable(const struct table_job *job);
 // Returns the permission status of the active definition, or PERMISSION_GRANTED if there is none.

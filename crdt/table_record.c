@@ -1,7 +1,7 @@
 #include "crdt/table_record.h"
 
-#include "crdt/scope.h"
 #include "crdt/hlc_stamp.h"
+#include "crdt/scope.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -34,10 +34,10 @@ static int read_definition(struct bytes body, struct arena *arena, struct table_
     if (definition_decode(body, arena, &definition) != 0)
         return TABLE_RECORD_MALFORMED;
     fields->kind = TABLE_RECORD_DEFINITION;
-    memcpy(fields->namespace_name, definition.namespace_name, NAME_ROOM);
-    memcpy(fields->name, definition.name, NAME_ROOM);
-    memcpy(fields->user, definition.user, NAME_ROOM);
-    fields->life = definition.life;
+    memcpy(fields->namespace_name, definition.namespace_name, NAME_SIZE);
+    memcpy(fields->name, definition.name, NAME_SIZE);
+    memcpy(fields->user, definition.user, NAME_SIZE);
+    fields->incarnation = definition.incarnation;
     fields->version = definition.version;
     fields->stamp = definition.stamp;
     fields->authority_number = definition.authority_number;
@@ -50,9 +50,9 @@ static int read_pause(struct bytes body, struct arena *arena, struct table_recor
     if (pause_decode(body, arena, &pause) != 0)
         return TABLE_RECORD_MALFORMED;
     fields->kind = pause.lift_count ? TABLE_RECORD_RESUME : TABLE_RECORD_PAUSE;
-    memcpy(fields->namespace_name, pause.namespace_name, NAME_ROOM);
-    memcpy(fields->name, pause.name, NAME_ROOM);
-    fields->life = pause.life;
+    memcpy(fields->namespace_name, pause.namespace_name, NAME_SIZE);
+    memcpy(fields->name, pause.name, NAME_SIZE);
+    fields->incarnation = pause.incarnation;
     fields->stamp = pause.stamp;
     fields->authority_number = pause.authority_number;
     fields->until_ms = pause.lift_count ? 0 : pause.until_ms;
@@ -71,9 +71,9 @@ static int read_delete(struct bytes body, struct arena *arena, struct table_reco
     if (removal_decode(body, arena, &removal) != 0)
         return TABLE_RECORD_MALFORMED;
     fields->kind = TABLE_RECORD_DELETE;
-    memcpy(fields->namespace_name, removal.namespace_name, NAME_ROOM);
-    memcpy(fields->name, removal.name, NAME_ROOM);
-    fields->life = removal.life;
+    memcpy(fields->namespace_name, removal.namespace_name, NAME_SIZE);
+    memcpy(fields->name, removal.name, NAME_SIZE);
+    fields->incarnation = removal.incarnation;
     fields->stamp = removal.stamp;
     fields->authority_number = removal.authority_number;
     return 0;
@@ -81,14 +81,14 @@ static int read_delete(struct bytes body, struct arena *arena, struct table_reco
 
 static int read_order(struct bytes body, struct arena *arena, struct table_record_fields *fields)
 {
-    struct order order;
-    if (order_decode(body, arena, &order) != 0)
+    struct run_request order;
+    if (run_request_decode(body, arena, &order) != 0)
         return TABLE_RECORD_MALFORMED;
-    fields->kind = TABLE_RECORD_ORDER;
-    memcpy(fields->namespace_name, order.namespace_name, NAME_ROOM);
-    memcpy(fields->name, order.name, NAME_ROOM);
-    memcpy(fields->user, order.user, NAME_ROOM);
-    fields->life = order.life;
+    fields->kind = TABLE_RECORD_RUN_REQUEST;
+    memcpy(fields->namespace_name, order.namespace_name, NAME_SIZE);
+    memcpy(fields->name, order.name, NAME_SIZE);
+    memcpy(fields->user, order.user, NAME_SIZE);
+    fields->incarnation = order.incarnation;
     fields->stamp = order.stamp;
     fields->authority_number = order.authority_number;
     fields->until_ms = order.not_after_ms;
@@ -107,7 +107,7 @@ int table_record_read(const struct envelope *envelope, struct arena *arena,
         return read_pause(envelope->body, arena, ret_reading);
     case ENVELOPE_DELETE:
         return read_delete(envelope->body, arena, ret_reading);
-    case ENVELOPE_ORDER:
+    case ENVELOPE_RUN_REQUEST:
         return read_order(envelope->body, arena, ret_reading);
     default:
         return TABLE_RECORD_WRONG_KIND;
@@ -122,9 +122,9 @@ struct permission_request table_record_request(const struct table_record_fields 
         [TABLE_RECORD_RESUME] = SCOPE_PAUSE,
         [TABLE_RECORD_DELETE] = SCOPE_DEFINE,
     };
-    if (fields->kind == TABLE_RECORD_ORDER)
-        return permission_order_request(fields->namespace_name, fields->user, fields->stamp,
-                                        fields->authority_number);
+    if (fields->kind == TABLE_RECORD_RUN_REQUEST)
+        return permission_run_request_request(fields->namespace_name, fields->user, fields->stamp,
+                                              fields->authority_number);
     return (struct permission_request){
         .action = actions[fields->kind],
         .namespace_name = fields->namespace_name,
@@ -141,7 +141,7 @@ struct table_record *table_record_new(const struct record_id *id, const struct t
     struct table_record *record = base_alloc(1, sizeof *record + envelope.size);
     record->id = *id;
     record->stamp = fields->stamp;
-    record->life = fields->life;
+    record->incarnation = fields->incarnation;
     record->version = fields->version;
     record->authority_number = fields->authority_number;
     record->until_ms = fields->until_ms;
@@ -197,11 +197,11 @@ void table_record_pause(const struct table_record *record, struct arena *arena, 
     assert(outcome == 0);
 }
 
-void table_record_order(const struct table_record *record, struct arena *arena, struct order *ret)
+void table_record_run_request(const struct table_record *record, struct arena *arena, struct run_request *ret)
 {
-    assert(record->kind == TABLE_RECORD_ORDER);
+    assert(record->kind == TABLE_RECORD_RUN_REQUEST);
     struct envelope envelope = table_record_envelope(record);
-    int outcome = order_decode(envelope.body, arena, ret);
+    int outcome = run_request_decode(envelope.body, arena, ret);
     assert(outcome == 0);
 }
 
@@ -229,8 +229,8 @@ bool table_record_is_denied(const struct table_record *record)
 
 int table_record_order_of(const struct table_record *a, const struct table_record *b)
 {
-    if (a->life != b->life)
-        return a->life > b->life ? -1 : 1;
+    if (a->incarnation != b->incarnation)
+        return a->incarnation > b->incarnation ? -1 : 1;
     if (a->version != b->version)
         return a->version > b->version ? -1 : 1;
     if (a->stamp != b->stamp)

@@ -16,14 +16,14 @@ enum table_record_kind {
     TABLE_RECORD_PAUSE,
     TABLE_RECORD_RESUME,
     TABLE_RECORD_DELETE,
-    TABLE_RECORD_ORDER,
+    TABLE_RECORD_RUN_REQUEST,
 };
 
 struct table_record {
     struct tree_node by_id; // must be the first member
     struct record_id id;
     uint64_t stamp;
-    uint64_t life;
+    uint64_t incarnation;
     uint64_t version; // version of a definition; 0 for other kinds
     uint64_t authority_number;
     int64_t until_ms;   // end of a pause, or latest start of a run request; 0 if unlimited
@@ -42,10 +42,10 @@ struct table_record {
 // The fields decoded from a record body. Pointers are valid as long as the body and the arena.
 struct table_record_fields {
     enum table_record_kind kind;
-    char namespace_name[NAME_ROOM];
-    char name[NAME_ROOM]; // job name, or event name for a request that emits an event
-    char user[NAME_ROOM]; // Unix user of a definition or of a command override; else ""
-    uint64_t life;
+    char namespace_name[NAME_SIZE];
+    char name[NAME_SIZE]; // job name, or event name for a request that emits an event
+    char user[NAME_SIZE]; // Unix user of a definition or of a command override; else ""
+    uint64_t incarnation;
     uint64_t version;
     uint64_t stamp;
     uint64_t authority_number;
@@ -76,7 +76,8 @@ struct node_id table_record_signer(const struct table_record *record);
 // These decode the full body of a stored record. Pointers in the result are valid as long as the arena.
 void table_record_definition(const struct table_record *record, struct arena *arena, struct definition *ret);
 void table_record_pause(const struct table_record *record, struct arena *arena, struct pause *ret);
-void table_record_order(const struct table_record *record, struct arena *arena, struct order *ret);
+void table_record_run_request(const struct table_record *record, struct arena *arena,
+                              struct run_request *ret);
 
 // Sets the record's live flag and updates `live`, the table's fingerprint. Returns true if the flag changed.
 bool table_record_set_live(struct table_record *record, bool is_live, struct fingerprint *live);

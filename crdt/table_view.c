@@ -43,12 +43,13 @@ const struct table_record *table_find_record(const struct table *table, const st
     return tree_find(&table->records, id);
 }
 
-const struct table_order *table_find_order(const struct table *table, const struct record_id *id)
+const struct table_run_request *table_find_run_request(const struct table *table, const struct record_id *id)
 {
     return tree_find(&table->orders, id);
 }
 
-const struct table_order *table_next_order(const struct table *table, const struct table_order *last)
+const struct table_run_request *table_next_run_request(const struct table *table,
+                                                       const struct table_run_request *last)
 {
     do
         last = last ? tree_find_after(&table->orders, &last->record->id) : tree_find_first(&table->orders);
@@ -56,7 +57,7 @@ const struct table_order *table_next_order(const struct table *table, const stru
     return last;
 }
 
-bool table_order_is_denied(const struct table_order *order)
+bool table_run_request_is_denied(const struct table_run_request *order)
 {
     return table_record_is_denied(order->record);
 }
@@ -120,7 +121,7 @@ static void digest_job(struct hasher *hasher, const struct table_job *job)
     struct table_job_key key = table_job_get_key(job);
     hasher_add_text(hasher, key.namespace_name);
     hasher_add_text(hasher, key.name);
-    hasher_add_u64(hasher, job->life);
+    hasher_add_u64(hasher, job->incarnation);
     hasher_add(hasher, job->active ? &job->active->id : &none, sizeof none);
     hasher_add_u64(hasher, job->open_pause_count);
     hasher_add_u64(hasher, job->conflict_count);
@@ -139,8 +140,8 @@ struct hash table_digest(const struct table *table)
     const struct table_job *job = NULL;
     while ((job = table_next_job(table, job)))
         digest_job(&hasher, job);
-    const struct table_order *order = NULL;
-    while ((order = table_next_order(table, order)))
+    const struct table_run_request *order = NULL;
+    while ((order = table_next_run_request(table, order)))
         digest_record(&hasher, order->record);
     return hasher_finish(&hasher);
 }

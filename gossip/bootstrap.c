@@ -8,42 +8,41 @@ static size_t fleet_count(const struct gossip *gossip)
     return MAX_OF(gossip->members.count, gossip->admitted_count);
 }
 
-// Scales a duration meant for INTRODUCER_MEMBER_MAX members down to the size of this fleet.
+// Scales a duration meant for BOOTSTRAP_MEMBER_MAX members down to the size of this fleet.
 static uint64_t scaled_ms(const struct gossip *gossip, uint64_t ms)
 {
-    return ms * MIN_OF(fleet_count(gossip), (size_t)INTRODUCER_MEMBER_MAX) / INTRODUCER_MEMBER_MAX;
+    return ms * MIN_OF(fleet_count(gossip), (size_t)BOOTSTRAP_MEMBER_MAX) / BOOTSTRAP_MEMBER_MAX;
 }
 
 static bool is_mass_start(const struct gossip *gossip)
 {
-    return gossip->begun_count * INTRODUCER_MANY_PART >= fleet_count(gossip);
+    return gossip->begun_count * BOOTSTRAP_MANY_PART >= fleet_count(gossip);
 }
 
 // Returns the estimated end of the mass start.
 static uint64_t startup_end_ms(const struct gossip *gossip)
 {
-    uint64_t while_ms = scaled_ms(gossip, INTRODUCER_WHILE_MS);
+    uint64_t while_ms = scaled_ms(gossip, BOOTSTRAP_WHILE_MS);
     // If no member list has arrived, the introducers are still starting or are down.
     uint64_t since_ms =
         gossip->listed_ms ? gossip->listed_ms : MIN_OF(gossip->now_ms, gossip->started_ms + 2 * while_ms);
     since_ms = MAX_OF(since_ms, gossip->woke_ms); // after a suspension all members must be confirmed again
-    uint64_t quiet_ms = is_mass_start(gossip) ? gossip->begun_ms + INTRODUCER_QUIET_MS : 0;
-    return MIN_OF(MAX_OF(since_ms, quiet_ms) + while_ms, gossip->started_ms + INTRODUCER_STARTUP_MS);
+    uint64_t quiet_ms = is_mass_start(gossip) ? gossip->begun_ms + BOOTSTRAP_QUIET_MS : 0;
+    return MIN_OF(MAX_OF(since_ms, quiet_ms) + while_ms, gossip->started_ms + BOOTSTRAP_STARTUP_MS);
 }
 
-bool introducer_is_startup(const struct gossip *gossip)
+bool bootstrap_is_startup(const struct gossip *gossip)
 {
-    return fleet_count(gossip) >= INTRODUCER_FLEET_MIN &&
-           gossip->now_ms < gossip->started_ms + INTRODUCER_STARTUP_MS;
+    return fleet_count(gossip) >= BOOTSTRAP_FLEET_MIN &&
+           gossip->now_ms < gossip->started_ms + BOOTSTRAP_STARTUP_MS;
 }
 
-uint64_t introducer_left_ms(const struct gossip *gossip)
+uint64_t bootstrap_left_ms(const struct gossip *gossip)
 {
     uint64_t end_ms = startup_end_ms(gossip);
     bool has_met_all =
         gossip->is_settled && !gossip->unheard_count && gossip->members.count >= gossip->admitted_count;
-    return has_met_all || !introducer_is_startup(gossip) ? 0
-                                                         : MAX_OF(end_ms, gossip->now_ms) - gossip->now_ms;
+    return has_met_all || !bootstrap_is_startup(gossip) ? 0 : MAX_OF(end_ms, gossip->now_ms) - gossip->now_ms;
 }
 
 // Returns the live member at index `place` in id order, or this node if there is none.
@@ -59,7 +58,7 @@ static struct members_node *find_live(const struct gossip *gossip, size_t place)
 
 static size_t ring_count(const struct gossip *gossip)
 {
-    size_t count = MAX_OF(fleet_count(gossip) / INTRODUCER_CLIENT_COUNT, (size_t)INTRODUCER_COUNT + 1);
+    size_t count = MAX_OF(fleet_count(gossip) / BOOTSTRAP_CLIENT_COUNT, (size_t)BOOTSTRAP_COUNT + 1);
     return MAX_OF(MIN_OF(count, members_live_count(&gossip->members)), (size_t)1);
 }
 
@@ -72,7 +71,7 @@ static size_t ring_place(const struct gossip *gossip, size_t count)
     return place;
 }
 
-struct members_node *introducer_at(const struct gossip *gossip, size_t number)
+struct members_node *bootstrap_at(const struct gossip *gossip, size_t number)
 {
     size_t count = ring_count(gossip), own = ring_place(gossip, count);
     const uint8_t *id = gossip->members.self.b;
@@ -83,8 +82,8 @@ struct members_node *introducer_at(const struct gossip *gossip, size_t number)
     // member list.
     bool is_early =
         2 * gossip->members.count < gossip->admitted_count || !gossip_was_equal(gossip, GOSSIP_TABLE);
-    bool stays = own < count ? number == INTRODUCER_COUNT - 1
-                             : fleet_count(gossip) <= INTRODUCER_GUEST_MAX || !members_is_trusted(nearest);
+    bool stays = own < count ? number == BOOTSTRAP_COUNT - 1
+                             : fleet_count(gossip) <= BOOTSTRAP_GUEST_MAX || !members_is_trusted(nearest);
     if (inviter && members_is_trusted(inviter) && (is_early || stays))
         return inviter;
     if (own == count && members_is_trusted(nearest))
@@ -92,20 +91,20 @@ struct members_node *introducer_at(const struct gossip *gossip, size_t number)
     return find_live(gossip, (place + number) % count);
 }
 
-bool introducer_is(const struct gossip *gossip, const struct members_node *node)
+bool bootstrap_is(const struct gossip *gossip, const struct members_node *node)
 {
-    for (size_t i = 0; i < INTRODUCER_COUNT; i++)
-        if (introducer_at(gossip, i) == node)
+    for (size_t i = 0; i < BOOTSTRAP_COUNT; i++)
+        if (bootstrap_at(gossip, i) == node)
             return true;
     return false;
 }
 
-void introducer_listed(struct gossip *gossip, const struct node_id *sender)
+void bootstrap_listed(struct gossip *gossip, const struct node_id *sender)
 {
     if (gossip->listed_ms)
         return;
     gossip->listed_ms = gossip->now_ms;
-    if (gossip->members.count < INTRODUCER_FLEET_MIN)
+    if (gossip->members.count < BOOTSTRAP_FLEET_MIN)
         gossip->inviter = *sender;
 }
 
@@ -115,26 +114,26 @@ static void query_introducer(struct gossip *gossip, struct members_node *node)
 {
     bool is_fresh = node->answered && gossip->now_ms < node->heard_ms + 2 * gossip->interval_ms;
     if (!is_fresh || !gossip_was_equal(gossip, GOSSIP_TABLE))
-        judge_check(gossip, node, NULL);
+        detector_check(gossip, node, NULL);
     if (members_is_trusted(node) && !members_is_self(&gossip->members, node))
         outputs_add(&gossip->outbox, &(struct gossip_output){
                                          .kind = GOSSIP_DIFFERS, .node = node->id, .what = GOSSIP_MEMBERS});
 }
 
-void introducer_tick(struct gossip *gossip)
+void bootstrap_tick(struct gossip *gossip)
 {
-    if (gossip->now_ms < gossip->introducer_ms || !introducer_left_ms(gossip))
+    if (gossip->now_ms < gossip->introducer_ms || !bootstrap_left_ms(gossip))
         return;
-    gossip->introducer_ms = gossip->now_ms + scaled_ms(gossip, INTRODUCER_AGAIN_MS);
+    gossip->introducer_ms = gossip->now_ms + scaled_ms(gossip, BOOTSTRAP_AGAIN_MS);
     if (is_mass_start(gossip))
-        probe_lag(&gossip->probe, scaled_ms(gossip, INTRODUCER_LAG_MS), gossip->now_ms);
+        probe_lag(&gossip->probe, scaled_ms(gossip, BOOTSTRAP_LAG_MS), gossip->now_ms);
     size_t count = ring_count(gossip);
-    bool is_patient = ring_place(gossip, count) == count && !introducer_at(gossip, 0)->unanswered;
-    for (size_t i = 0; i < (is_patient ? 1 : INTRODUCER_COUNT); i++)
-        query_introducer(gossip, introducer_at(gossip, i));
+    bool is_patient = ring_place(gossip, count) == count && !bootstrap_at(gossip, 0)->unanswered;
+    for (size_t i = 0; i < (is_patient ? 1 : BOOTSTRAP_COUNT); i++)
+        query_introducer(gossip, bootstrap_at(gossip, i));
 }
 
-uint64_t introducer_deadline_ms(const struct gossip *gossip)
+uint64_t bootstrap_deadline_ms(const struct gossip *gossip)
 {
-    return introducer_left_ms(gossip) ? gossip->introducer_ms : UINT64_MAX;
+    return bootstrap_left_ms(gossip) ? gossip->introducer_ms : UINT64_MAX;
 }

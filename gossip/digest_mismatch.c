@@ -1,8 +1,8 @@
 #include "gossip/digest_mismatch.h"
 
-#include "gossip/packet_builder.h"
 #include "gossip/bootstrap.h"
 #include "gossip/failure_detector.h"
+#include "gossip/packet_builder.h"
 #include "gossip/state.h"
 
 static bool is_different(enum gossip_what what, const struct packet_summary *ours,
@@ -38,8 +38,8 @@ static void mismatch_report(struct gossip *gossip, const struct node_id *peer, e
 {
     struct mismatch *mismatch = &gossip->mismatch;
     bool is_too_early =
-        introducer_left_ms(gossip) &&
-        !introducer_is(gossip, members_find(&gossip->members, peer)); // that peer is still starting too
+        bootstrap_left_ms(gossip) &&
+        !bootstrap_is(gossip, members_find(&gossip->members, peer)); // that peer is still starting too
     if (gossip->now_ms < mismatch->kinds[what].next_ms || is_too_early)
         return;
     // No backoff at startup, when each sync makes progress
@@ -72,7 +72,7 @@ static bool has_lasted(struct gossip *gossip, const struct node_id *peer)
 void mismatch_compare(struct gossip *gossip, const struct node_id *peer, const struct packet_summary *theirs)
 {
     struct mismatch *mismatch = &gossip->mismatch;
-    struct packet_summary ours = courier_summary(gossip);
+    struct packet_summary ours = packet_builder_summary(gossip);
     bool any = false, lasted = false;
     for (enum gossip_what what = 0; what < GOSSIP_WHAT_COUNT; what++) {
         if (!theirs || !is_different(what, &ours, theirs)) {
@@ -104,7 +104,7 @@ void mismatch_tick(struct gossip *gossip)
     }
     mismatch->recheck_ms = gossip->now_ms + MISMATCH_LASTS_MS;
     node->is_mtu_test = !node->small_mtu_ms; // the peer may have missed rumors because of a small MTU
-    judge_check(gossip, node, NULL);
+    detector_check(gossip, node, NULL);
 }
 
 uint64_t mismatch_deadline_ms(const struct mismatch *mismatch)

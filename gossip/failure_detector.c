@@ -12,15 +12,15 @@ static struct probe_time time_of(const struct gossip *gossip)
 // once, and most checks become unnecessary when another node vouches first.
 static uint64_t spread_ms(const struct gossip *gossip)
 {
-    return MIN_OF((uint64_t)JUDGE_CHECK_SPREAD_MS * members_live_count(&gossip->members),
-                  (uint64_t)JUDGE_CHECK_SPREAD_MS_MAX);
+    return MIN_OF((uint64_t)DETECTOR_CHECK_SPREAD_MS * members_live_count(&gossip->members),
+                  (uint64_t)DETECTOR_CHECK_SPREAD_MS_MAX);
 }
 
 static uint64_t check_in_ms(struct gossip *gossip, const struct members_node *node)
 {
-    uint64_t left_ms = introducer_left_ms(gossip);
-    if (left_ms && introducer_at(gossip, 0) == node)
-        return random_below(&gossip->random, JUDGE_CHECK_SPREAD_MS);
+    uint64_t left_ms = bootstrap_left_ms(gossip);
+    if (left_ms && bootstrap_at(gossip, 0) == node)
+        return random_below(&gossip->random, DETECTOR_CHECK_SPREAD_MS);
     return left_ms + random_below(&gossip->random, spread_ms(gossip));
 }
 
@@ -35,15 +35,15 @@ static bool has_timer(const struct members_node *node)
     return node->timer.position && node->timed == node->state;
 }
 
-uint64_t judge_patience_ms(const struct gossip *gossip)
+uint64_t detector_patience_ms(const struct gossip *gossip)
 {
     return 2 * suspicion_minimum_ms(members_live_count(&gossip->members)) + 3000;
 }
 
-void judge_start(struct gossip *gossip)
+void detector_start(struct gossip *gossip)
 {
     gossip->is_settled = false;
-    gossip->settle_ms = gossip->now_ms + judge_patience_ms(gossip);
+    gossip->settle_ms = gossip->now_ms + detector_patience_ms(gossip);
     gossip->failures = 0;
 }
 
@@ -56,7 +56,7 @@ static uint64_t suspicion_ends_ms(const struct gossip *gossip, const struct memb
            suspicion_timeout_ms(minimum_ms, MAX_OF(node->accusation_count, (size_t)1), gossip->needed);
 }
 
-void judge_reset_timer(struct gossip *gossip, struct members_node *node)
+void detector_reset_timer(struct gossip *gossip, struct members_node *node)
 {
     if (members_is_self(&gossip->members, node))
         return;
@@ -81,13 +81,13 @@ void judge_reset_timer(struct gossip *gossip, struct members_node *node)
     assert(false);
 }
 
-void judge_check(struct gossip *gossip, struct members_node *node, const struct address *at)
+void detector_check(struct gossip *gossip, struct members_node *node, const struct address *at)
 {
     enum probe_kind kind = members_is_live(node) ? PROBE_CHECK : PROBE_CONTACT;
     probe_start(&gossip->probe, node, kind, time_of(gossip), at);
 }
 
-static void sample_clock(struct gossip *gossip, struct members_node *node, const struct judge_ack *ack)
+static void sample_clock(struct gossip *gossip, struct members_node *node, const struct detector_ack *ack)
 {
     struct clock_offset_sample sample = {
         .sent_ms = ack->ping.sent_ms,
@@ -105,7 +105,7 @@ static void sample_clock(struct gossip *gossip, struct members_node *node, const
 
 // Updates the path MTU state from an ack. One lost large ping may be chance, so the test is repeated
 // immediately.
-static void update_path_mtu(struct gossip *gossip, struct members_node *node, const struct judge_ack *ack)
+static void update_path_mtu(struct gossip *gossip, struct members_node *node, const struct detector_ack *ack)
 {
     if (!ack->ping.is_large_known)
         return;
@@ -115,14 +115,14 @@ static void update_path_mtu(struct gossip *gossip, struct members_node *node, co
         node->small_mtu_ms = 0;
         return;
     }
-    node->is_mtu_test = ++node->large_losses < JUDGE_LARGE_LOSSES_MAX;
+    node->is_mtu_test = ++node->large_losses < DETECTOR_LARGE_LOSSES_MAX;
     if (node->is_mtu_test)
-        judge_check(gossip, node, NULL);
+        detector_check(gossip, node, NULL);
     else
-        node->small_mtu_ms = gossip->now_ms + JUDGE_SMALL_MTU_MS;
+        node->small_mtu_ms = gossip->now_ms + DETECTOR_SMALL_MTU_MS;
 }
 
-void judge_acked(struct gossip *gossip, struct members_node *node, const struct judge_ack *ack)
+void detector_acked(struct gossip *gossip, struct members_node *node, const struct detector_ack *ack)
 {
     gossip->failures = 0;
     node->attempts = node->stream_acks = 0;
@@ -130,12 +130,12 @@ void judge_acked(struct gossip *gossip, struct members_node *node, const struct 
     roundtrip_add(&node->roundtrip, gossip->now_ms - ack->ping.sent_ms);
     sample_clock(gossip, node, ack);
     members_confirm(&gossip->members, node, gossip->now_ms, true, gossip->now_ms);
-    judge_reset_timer(gossip, node);
+    detector_reset_timer(gossip, node);
     node->reached = ack->ping.pinged;
     update_path_mtu(gossip, node, ack);
 }
 
-void judge_stream_acked(struct gossip *gossip, struct members_node *node, uint64_t sent_ms)
+void detector_stream_acked(struct gossip *gossip, struct members_node *node, uint64_t sent_ms)
 {
     gossip->failures = 0;
     if (members_is_self(&gossip->members, node) || node->state == MEMBERS_LEFT ||
@@ -144,42 +144,42 @@ void judge_stream_acked(struct gossip *gossip, struct members_node *node, uint64
     node->stream_acks++;
     node->is_behind = false;
     members_confirm(&gossip->members, node, sent_ms, true, gossip->now_ms);
-    judge_reset_timer(gossip, node);
+    detector_reset_timer(gossip, node);
 }
 
-uint64_t judge_fresh_ms(const struct gossip *gossip)
+uint64_t detector_fresh_ms(const struct gossip *gossip)
 {
-    return (introducer_is_startup(gossip) ? JUDGE_FRESH_STARTUP : JUDGE_FRESH) * gossip->interval_ms;
+    return (bootstrap_is_startup(gossip) ? DETECTOR_FRESH_STARTUP : DETECTOR_FRESH) * gossip->interval_ms;
 }
 
-void judge_vouched(struct gossip *gossip, struct members_node *node, const struct node_id *from,
-                   uint64_t age_ms)
+void detector_vouched(struct gossip *gossip, struct members_node *node, const struct node_id *from,
+                      uint64_t age_ms)
 {
     const struct members_node *voucher = members_find(&gossip->members, from);
     if (!voucher || !members_is_trusted(voucher) || voucher == node ||
-        members_is_self(&gossip->members, node) || age_ms > judge_fresh_ms(gossip) ||
+        members_is_self(&gossip->members, node) || age_ms > detector_fresh_ms(gossip) ||
         age_ms > gossip->now_ms || node->state == MEMBERS_LEFT)
         return;
     uint64_t at_ms = gossip->now_ms - age_ms;
     if (node->state == MEMBERS_DEAD && (node->accusation_count || at_ms <= node->state_ms))
         return; // the member must refute the suspicion, or the ack predates its death
     members_confirm(&gossip->members, node, at_ms, false, gossip->now_ms);
-    judge_reset_timer(gossip, node);
+    detector_reset_timer(gossip, node);
 }
 
-void judge_on_packet(struct gossip *gossip, struct members_node *node)
+void detector_on_packet(struct gossip *gossip, struct members_node *node)
 {
-    if ((node->heard && !introducer_is_startup(gossip)) || node->state != MEMBERS_ALIVE)
+    if ((node->heard && !bootstrap_is_startup(gossip)) || node->state != MEMBERS_ALIVE)
         return; // during bootstrap the contact time is refreshed, because peers receive it
-    if (gossip->woke_ms && gossip->now_ms < gossip->woke_ms + JUDGE_UNREAD_MS) {
-        judge_check(gossip, node, NULL);
+    if (gossip->woke_ms && gossip->now_ms < gossip->woke_ms + DETECTOR_UNREAD_MS) {
+        detector_check(gossip, node, NULL);
         return;
     }
     members_confirm(&gossip->members, node, gossip->now_ms, false, gossip->now_ms);
-    judge_reset_timer(gossip, node);
+    detector_reset_timer(gossip, node);
 }
 
-void judge_sign_suspicion(struct gossip *gossip, const struct members_node *node)
+void detector_sign_suspicion(struct gossip *gossip, const struct members_node *node)
 {
     struct member_suspicion body = {node->id, node->generation, node->incarnation, 0};
     outputs_add(&gossip->outbox,
@@ -197,7 +197,7 @@ static void accuse(struct gossip *gossip, struct members_node *node, const struc
     if (node->accusing || members_find_accusation(node, &gossip->members.self))
         return;
     node->accusing = true;
-    judge_sign_suspicion(gossip, node);
+    detector_sign_suspicion(gossip, node);
 }
 
 // Counts a failed probe of a member that has never answered. Such a member is marked dead locally, without a
@@ -207,9 +207,9 @@ static void count_no_reply(struct gossip *gossip, struct members_node *node)
     if (node->state != MEMBERS_ALIVE)
         return;
     node->unanswered++;
-    if (node->unanswered >= JUDGE_SILENCES_MAX) {
+    if (node->unanswered >= DETECTOR_SILENCES_MAX) {
         members_move(&gossip->members, node, MEMBERS_DEAD, gossip->now_ms);
-        judge_reset_timer(gossip, node);
+        detector_reset_timer(gossip, node);
         return;
     }
     uint64_t half_ms = gossip->interval_ms / 2;
@@ -226,10 +226,10 @@ static void check_all(struct gossip *gossip)
     }
 }
 
-void judge_failed(struct gossip *gossip, struct probe_action *action)
+void detector_failed(struct gossip *gossip, struct probe_action *action)
 {
     struct members_node *node = members_find(&gossip->members, &action->target);
-    if (action->probe != PROBE_CONTACT && ++gossip->failures == JUDGE_ISOLATED_COUNT)
+    if (action->probe != PROBE_CONTACT && ++gossip->failures == DETECTOR_ISOLATED_COUNT)
         check_all(gossip); // detect a partition quickly so that this side can continue
     if (node && members_is_live(node)) {
         if (node->answered)
@@ -242,7 +242,7 @@ void judge_failed(struct gossip *gossip, struct probe_action *action)
     action->suspicion_count = 0;
 }
 
-void judge_refute(struct gossip *gossip, const struct node_id *sender)
+void detector_refute(struct gossip *gossip, const struct node_id *sender)
 {
     bool is_listed =
         node_id_is_zero(sender) || node_id_is_among(sender, gossip->accusers, gossip->accuser_count);
@@ -250,14 +250,14 @@ void judge_refute(struct gossip *gossip, const struct node_id *sender)
         gossip->accusers[gossip->accuser_count++] = *sender;
     if (!gossip->is_signing)
         gossip->sign_ms =
-            MIN_OF(gossip->sign_ms, MAX_OF(gossip->now_ms, gossip->signed_ms + JUDGE_REFUTE_MS));
+            MIN_OF(gossip->sign_ms, MAX_OF(gossip->now_ms, gossip->signed_ms + DETECTOR_REFUTE_MS));
 }
 
 // Returns when to sign a new alive record. Changes during startup are batched, because every node must verify
 // each version.
 static uint64_t renewal_ms(const struct gossip *gossip)
 {
-    uint64_t pause_ms = JUDGE_REFUTE_MS, count = members_live_count(&gossip->members);
+    uint64_t pause_ms = DETECTOR_REFUTE_MS, count = members_live_count(&gossip->members);
     if (!gossip->signed_ms || (!gossip->is_outdated && !gossip->is_inexact))
         return UINT64_MAX;
     if (!gossip->is_outdated) // jittered by node id so that nodes do not sign together
@@ -286,11 +286,11 @@ static void node_due(struct gossip *gossip, struct members_node *node)
 {
     switch (node->state) {
     case MEMBERS_ALIVE:
-        if (introducer_left_ms(gossip) && introducer_at(gossip, 0) != node) {
+        if (bootstrap_left_ms(gossip) && bootstrap_at(gossip, 0) != node) {
             set_timer(gossip, node, gossip->now_ms + check_in_ms(gossip, node));
             return;
         }
-        judge_check(gossip, node, NULL);
+        detector_check(gossip, node, NULL);
         if (members_is_counted(node) && !node->unanswered)
             timers_remove(&gossip->members.timers, &node->timer);
         else // fallback in case the probe did not start; its result resets the timer
@@ -298,7 +298,7 @@ static void node_due(struct gossip *gossip, struct members_node *node)
         return;
     case MEMBERS_SUSPECT:
         members_move(&gossip->members, node, MEMBERS_DEAD, gossip->now_ms);
-        judge_reset_timer(gossip, node);
+        detector_reset_timer(gossip, node);
         return;
     case MEMBERS_DEAD:
     case MEMBERS_LEFT:
@@ -322,9 +322,9 @@ static void contact_dead(struct gossip *gossip)
         struct members_node *node = gossip->members.nodes[i];
         if (node->state != MEMBERS_DEAD || chosen-- > 0)
             continue;
-        bool is_long_dead = gossip->now_ms - node->state_ms > JUDGE_LONG_DEAD_MS;
+        bool is_long_dead = gossip->now_ms - node->state_ms > DETECTOR_LONG_DEAD_MS;
         if (!is_long_dead || !random_below(&gossip->random, 10))
-            judge_check(gossip, node, NULL);
+            detector_check(gossip, node, NULL);
         return;
     }
 }
@@ -361,8 +361,8 @@ static bool awaits_members(const struct gossip *gossip)
 
 static void check_settled(struct gossip *gossip)
 {
-    if (introducer_left_ms(gossip)) // members skipped during bootstrap still need probing
-        gossip->settle_ms = MAX_OF(gossip->settle_ms, gossip->now_ms + introducer_left_ms(gossip) +
+    if (bootstrap_left_ms(gossip)) // members skipped during bootstrap still need probing
+        gossip->settle_ms = MAX_OF(gossip->settle_ms, gossip->now_ms + bootstrap_left_ms(gossip) +
                                                           spread_ms(gossip) + gossip->interval_ms);
     bool is_over = gossip->now_ms >= gossip->settle_ms;
     bool is_waiting = awaits_members(gossip);
@@ -373,7 +373,7 @@ static void check_settled(struct gossip *gossip)
         is_waiting = true;
         if (is_over && node->state == MEMBERS_ALIVE && node->unanswered) {
             members_move(&gossip->members, node, MEMBERS_DEAD, gossip->now_ms);
-            judge_reset_timer(gossip, node);
+            detector_reset_timer(gossip, node);
         }
     }
     if (is_waiting && !is_over)
@@ -398,10 +398,10 @@ static void recount_accusers(struct gossip *gossip)
     gossip->needed = needed;
     for (size_t i = 0; i < gossip->members.count; i++)
         if (gossip->members.nodes[i]->state == MEMBERS_SUSPECT)
-            judge_reset_timer(gossip, gossip->members.nodes[i]);
+            detector_reset_timer(gossip, gossip->members.nodes[i]);
 }
 
-void judge_tick(struct gossip *gossip)
+void detector_tick(struct gossip *gossip)
 {
     struct timers_entry *first;
     if (gossip->members.change_count != gossip->considered) {
@@ -417,22 +417,22 @@ void judge_tick(struct gossip *gossip)
         contact_dead(gossip);
         contact_seed(gossip);
     }
-    introducer_tick(gossip);
+    bootstrap_tick(gossip);
     if (!gossip->is_settled)
         check_settled(gossip);
 }
 
-uint64_t judge_deadline_ms(const struct gossip *gossip)
+uint64_t detector_deadline_ms(const struct gossip *gossip)
 {
     const struct timers_entry *first = timers_first(&gossip->members.timers);
     uint64_t deadline_ms = MIN_OF(MIN_OF(gossip->sign_ms, renewal_ms(gossip)), gossip->contact_ms);
-    deadline_ms = MIN_OF(deadline_ms, introducer_deadline_ms(gossip));
+    deadline_ms = MIN_OF(deadline_ms, bootstrap_deadline_ms(gossip));
     if (first)
         deadline_ms = MIN_OF(deadline_ms, first->due_ms);
     return gossip->is_settled ? deadline_ms : MIN_OF(deadline_ms, gossip->settle_ms);
 }
 
-void judge_late(struct gossip *gossip)
+void detector_late(struct gossip *gossip)
 {
     probe_extend(&gossip->probe, gossip->now_ms);
     relay_cancel_all(&gossip->relays);
@@ -444,7 +444,7 @@ static void cancel_probes(struct gossip *gossip)
     relay_cancel_all(&gossip->relays);
 }
 
-void judge_moved(struct gossip *gossip)
+void detector_moved(struct gossip *gossip)
 {
     cancel_probes(gossip); // replies to pending probes would go to our old address
     for (size_t i = 0; i < gossip->members.count; i++)
@@ -452,11 +452,11 @@ void judge_moved(struct gossip *gossip)
     check_all(gossip);
 }
 
-void judge_gap(struct gossip *gossip)
+void detector_gap(struct gossip *gossip)
 {
     cancel_probes(gossip);
     gossip->woke_ms = gossip->now_ms;
-    judge_start(gossip);
+    detector_start(gossip);
     mismatch_restart(&gossip->mismatch);
     for (size_t i = 0; i < gossip->members.count; i++) {
         struct members_node *node = gossip->members.nodes[i];
@@ -467,6 +467,6 @@ void judge_gap(struct gossip *gossip)
         timers_remove(&gossip->members.timers, &node->timer);
         if (node->state == MEMBERS_SUSPECT)
             node->state_ms = gossip->now_ms; // restart the timer; a refutation may have been missed
-        judge_reset_timer(gossip, node);
+        detector_reset_timer(gossip, node);
     }
 }

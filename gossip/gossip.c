@@ -1,8 +1,8 @@
 #include "gossip/gossip.h"
 
-#include "gossip/packet_builder.h"
 #include "gossip/bootstrap.h"
 #include "gossip/failure_detector.h"
+#include "gossip/packet_builder.h"
 #include "gossip/state.h"
 
 #include <stdlib.h>
@@ -21,7 +21,7 @@ struct gossip *gossip_new(const struct gossip_options *options)
     gossip->contact_ms = gossip->now_ms + random_below(&gossip->random, GOSSIP_FIRST_CONTACT_MS);
     gossip->sign_ms = gossip->now_ms + GOSSIP_UNREADY_MS;
     gossip->needed = 1;
-    judge_start(gossip);
+    detector_start(gossip);
     return gossip;
 }
 
@@ -45,13 +45,13 @@ static bool has_urgent(const struct gossip *gossip)
 
 uint64_t gossip_deadline_ms(const struct gossip *gossip)
 {
-    uint64_t deadline_ms = MIN_OF(judge_deadline_ms(gossip), probe_deadline_ms(&gossip->probe));
+    uint64_t deadline_ms = MIN_OF(detector_deadline_ms(gossip), probe_deadline_ms(&gossip->probe));
     deadline_ms = MIN_OF(deadline_ms, relay_deadline_ms(&gossip->relays));
     deadline_ms = MIN_OF(deadline_ms, mismatch_deadline_ms(&gossip->mismatch));
     if (gossip->rumors.count || gossip->flood_rounds)
         deadline_ms = MIN_OF(deadline_ms, gossip->round_ms);
     if (has_urgent(gossip))
-        deadline_ms = MIN_OF(deadline_ms, gossip->pushed_ms + COURIER_PUSH_MS);
+        deadline_ms = MIN_OF(deadline_ms, gossip->pushed_ms + PACKET_BUILDER_PUSH_MS);
     return deadline_ms;
 }
 
@@ -63,25 +63,25 @@ static void handle_lateness(struct gossip *gossip, uint64_t now_ms, uint64_t gap
     // The lag is capped, because a long suspension does not mean that the machine is slow.
     probe_lag(&gossip->probe, MIN_OF(late_ms, (uint64_t)GOSSIP_GAP_MS), now_ms);
     if (late_ms > GOSSIP_GAP_MS)
-        judge_gap(gossip);
+        detector_gap(gossip);
     else if (late_ms > GOSSIP_LATE_MS)
-        judge_late(gossip);
+        detector_late(gossip);
 }
 
 void gossip_advance(struct gossip *gossip, uint64_t now_ms, int64_t wall_ms, uint64_t gap_ms)
 {
     gossip->wall_ms = wall_ms;
     handle_lateness(gossip, now_ms, gap_ms);
-    judge_tick(gossip);
+    detector_tick(gossip);
     relay_tick(gossip);
     mismatch_tick(gossip);
     probe_tick(&gossip->probe, (struct probe_time){now_ms, wall_ms});
     if (gossip->round_ms <= now_ms) {
         gossip->round_ms = now_ms + GOSSIP_ROUND_MS;
         rumor_expire(&gossip->rumors, now_ms);
-        courier_flood(gossip);
+        packet_builder_flood(gossip);
         if (gossip->rumors.count)
-            courier_round(gossip);
+            packet_builder_round(gossip);
     }
 }
 
@@ -103,7 +103,7 @@ static void spread_record(struct gossip *gossip, uint8_t class, const struct gos
 static int answer_own_claim(struct gossip *gossip, const struct gossip_record *record, int order)
 {
     if (order < 0) {
-        courier_correct(gossip, &record->from, members_find(&gossip->members, &gossip->members.self));
+        packet_builder_correct(gossip, &record->from, members_find(&gossip->members, &gossip->members.self));
         return CLAIMS_STALE;
     }
     outputs_add(&gossip->outbox, &(struct gossip_output){.kind = GOSSIP_CLONE, .data = record->envelope});
@@ -127,7 +127,7 @@ static void own_alive_signed(struct gossip *gossip, const struct gossip_record *
     for (size_t i = 0; i < gossip->accuser_count; i++) {
         struct members_node *node = members_find(&gossip->members, &gossip->accusers[i]);
         if (node)
-            courier_send_item(gossip, node, RUMOR_ALIVE, record->envelope);
+            packet_builder_send_item(gossip, node, RUMOR_ALIVE, record->envelope);
     }
     gossip->accuser_count = 0;
 }
@@ -153,8 +153,8 @@ static void on_alive_accepted(struct gossip *gossip, const struct gossip_record 
     rumor_remove_suspicions(&gossip->rumors, &node->id);
     bool is_direct = node_id_equal(&record->from, &record->signer);
     bool is_listed = // other nodes probably have this claim already
-        record->is_repair && !is_direct && (novelty == NOVELTY_MEMBER || introducer_is_startup(gossip));
-    if (!is_listed && !introducer_left_ms(gossip))
+        record->is_repair && !is_direct && (novelty == NOVELTY_MEMBER || bootstrap_is_startup(gossip));
+    if (!is_listed && !bootstrap_left_ms(gossip))
         spread_record(gossip, RUMOR_ALIVE, record, rumor_key(&node->id, NULL));
     if (members_is_self(&gossip->members, node)) {
         own_alive_signed(gossip, record);
@@ -164,11 +164,11 @@ static void on_alive_accepted(struct gossip *gossip, const struct gossip_record 
         probe_insert(&gossip->probe, &node->id);
     if (novelty == NOVELTY_PROCESS)
         probe_cancel(&gossip->probe, &node->id); // a pending probe is addressed to the previous process
-    judge_reset_timer(gossip, node);
+    detector_reset_timer(gossip, node);
     if (is_direct)
-        judge_on_packet(gossip, node);
+        detector_on_packet(gossip, node);
     if (node->answered && !node->reached.ip_size) // the member's address has changed
-        judge_check(gossip, node, NULL);
+        detector_check(gossip, node, NULL);
 }
 
 // Returns the address of the process that this claim replaces, or an empty address if there is no other. That
@@ -189,11 +189,11 @@ static void apply_sender_info(struct gossip *gossip, struct members_node *node,
 {
     bool is_listed = record->is_repair && !node_id_is_zero(&record->from);
     if (is_listed)
-        introducer_listed(gossip, &record->from);
+        bootstrap_listed(gossip, &record->from);
     if (record->vouched_ms != GOSSIP_NOT_VOUCHED)
-        judge_vouched(gossip, node, &record->from, record->vouched_ms);
+        detector_vouched(gossip, node, &record->from, record->vouched_ms);
     if (is_listed && node->state == MEMBERS_DEAD) // the sender considers it alive, so probe it now
-        judge_check(gossip, node, NULL);
+        detector_check(gossip, node, NULL);
 }
 
 int gossip_add_alive(struct gossip *gossip, const struct gossip_record *record,
@@ -209,13 +209,13 @@ int gossip_add_alive(struct gossip *gossip, const struct gossip_record *record,
     int outcome = claims_add_alive(&gossip->members, &claim, alive, gossip->now_ms);
     node = members_find(&gossip->members, &record->signer);
     if (outcome == 0 && before.ip_size && !node->reached.ip_size)
-        courier_warn(gossip, node, &before);
+        packet_builder_warn(gossip, node, &before);
     if (outcome == 0)
         on_alive_accepted(gossip, record, novelty);
     else if (outcome == CLAIMS_STALE && (!record->is_repair || node_id_equal(&record->from, &record->signer)))
-        courier_correct(gossip, &record->from, node); // a full member list is answered by sync instead
+        packet_builder_correct(gossip, &record->from, node); // a full member list is answered by sync instead
     if (outcome == CLAIMS_KNOWN && record->is_repair)
-        courier_accuse(gossip, &record->from, node); // the sender missed the suspicions of this member
+        packet_builder_accuse(gossip, &record->from, node); // the sender missed the suspicions of this member
     if (node && (outcome == 0 || outcome == CLAIMS_KNOWN))
         apply_sender_info(gossip, node, record);
     return outcome;
@@ -251,14 +251,14 @@ int gossip_add_leave(struct gossip *gossip, const struct gossip_record *record,
     int outcome = claims_add_leave(&gossip->members, &claim, leave, gossip->now_ms);
     struct members_node *node = members_find(&gossip->members, &record->signer);
     if (outcome == CLAIMS_STALE)
-        courier_correct(gossip, &record->from, node);
+        packet_builder_correct(gossip, &record->from, node);
     if (outcome)
         return outcome;
     struct hash key = rumor_key(&record->signer, NULL);
     rumor_remove(&gossip->rumors, RUMOR_ALIVE, &key);
     rumor_remove_suspicions(&gossip->rumors, &record->signer);
     spread_record(gossip, RUMOR_LEAVE, record, key);
-    judge_reset_timer(gossip, node);
+    detector_reset_timer(gossip, node);
     return 0;
 }
 
@@ -276,8 +276,8 @@ static void own_suspicion_signed(struct gossip *gossip, const struct gossip_reco
     if (claims_add_suspicion(&gossip->members, &claim, suspicion, gossip->now_ms) != 0)
         return;
     spread_record(gossip, RUMOR_SUSPICION, record, rumor_key(&node->id, &record->signer));
-    courier_send_item(gossip, node, RUMOR_SUSPICION, record->envelope);
-    judge_reset_timer(gossip, node);
+    packet_builder_send_item(gossip, node, RUMOR_SUSPICION, record->envelope);
+    detector_reset_timer(gossip, node);
 }
 
 static int handle_self_suspicion(struct gossip *gossip, const struct gossip_record *record,
@@ -288,10 +288,10 @@ static int handle_self_suspicion(struct gossip *gossip, const struct gossip_reco
     if (order > 0)
         return CLAIMS_UNKNOWN;
     if (order < 0) {
-        courier_correct(gossip, &record->from, self);
+        packet_builder_correct(gossip, &record->from, self);
         return CLAIMS_STALE;
     }
-    judge_refute(gossip, &record->from);
+    detector_refute(gossip, &record->from);
     return 0;
 }
 
@@ -308,11 +308,11 @@ int gossip_add_suspicion(struct gossip *gossip, const struct gossip_record *reco
     int outcome = claims_add_suspicion(&gossip->members, &claim, suspicion, gossip->now_ms);
     struct members_node *node = members_find(&gossip->members, &suspicion->target);
     if (outcome == CLAIMS_STALE)
-        courier_correct(gossip, &record->from, node);
+        packet_builder_correct(gossip, &record->from, node);
     if (outcome)
         return outcome;
     spread_record(gossip, RUMOR_SUSPICION, record, rumor_key(&node->id, &record->signer));
-    judge_reset_timer(gossip, node);
+    detector_reset_timer(gossip, node);
     return 0;
 }
 
@@ -324,7 +324,7 @@ void gossip_add_contact(struct gossip *gossip, const struct node_id *id, const s
     if (members_is_counted(node)) { // the member may have moved, so probes elsewhere are pointless
         if (!address_equal(&node->reached, address))
             probe_cancel_elsewhere(&gossip->probe, id, address);
-        judge_check(gossip, node, address);
+        detector_check(gossip, node, address);
         return;
     }
     if (!node->record.size) {
@@ -332,9 +332,9 @@ void gossip_add_contact(struct gossip *gossip, const struct node_id *id, const s
         node->addresses = base_copy(address, sizeof *address);
         node->address_count = 1;
     }
-    judge_reset_timer(gossip, node);
+    detector_reset_timer(gossip, node);
     node->reached = *address;
-    judge_check(gossip, node, NULL);
+    detector_check(gossip, node, NULL);
 }
 
 void gossip_set_admitted(struct gossip *gossip, size_t count)
@@ -359,7 +359,7 @@ void gossip_expel(struct gossip *gossip, const struct node_id *id)
     rumor_remove_suspicions(&gossip->rumors, id);
     probe_cancel(&gossip->probe, id);
     members_move(&gossip->members, node, MEMBERS_LEFT, gossip->now_ms);
-    judge_reset_timer(gossip, node);
+    detector_reset_timer(gossip, node);
 }
 
 void gossip_renew(struct gossip *gossip)
@@ -376,13 +376,13 @@ void gossip_renew_later(struct gossip *gossip)
 
 void gossip_refute(struct gossip *gossip)
 {
-    judge_refute(gossip, &(struct node_id){0});
+    detector_refute(gossip, &(struct node_id){0});
 }
 
 void gossip_moved(struct gossip *gossip)
 {
     gossip_refute(gossip);
-    judge_moved(gossip);
+    detector_moved(gossip);
 }
 
 void gossip_set_free_slots(struct gossip *gossip, size_t count)
@@ -417,7 +417,7 @@ int gossip_spread(struct gossip *gossip, const struct rumor_input *news)
     assert(news->class >= RUMOR_NEWS);
     if (gossip->rumors.group_count[RUMOR_GROUP_NEWS] >= RUMOR_FLOOD_COUNT)
         gossip_flood(gossip);
-    if (gossip->flood_rounds >= COURIER_FLOOD_ROUNDS - 1 && !news->is_vital) {
+    if (gossip->flood_rounds >= PACKET_BUILDER_FLOOD_ROUNDS - 1 && !news->is_vital) {
         gossip->unsent_count++;
         return 0;
     }
@@ -426,7 +426,7 @@ int gossip_spread(struct gossip *gossip, const struct rumor_input *news)
 
 void gossip_flood(struct gossip *gossip)
 {
-    gossip->flood_rounds = COURIER_FLOOD_ROUNDS;
+    gossip->flood_rounds = PACKET_BUILDER_FLOOD_ROUNDS;
     rumor_forget_news(&gossip->rumors);
 }
 
@@ -439,29 +439,29 @@ static void perform_probes(struct gossip *gossip)
 {
     struct probe_action action;
     while (probe_next(&gossip->probe, &action)) {
-        struct courier_target target = {.node = action.target, .address = action.address};
-        struct packet ask = {.type = PACKET_ASK,
-                             .sequence = action.sequence,
-                             .target = action.target,
-                             .wait_ms = action.wait_ms};
+        struct packet_builder_target target = {.node = action.target, .address = action.address};
+        struct decoded_record ask = {.type = PACKET_ASK,
+                                     .sequence = action.sequence,
+                                     .target = action.target,
+                                     .wait_ms = action.wait_ms};
         const struct members_node *helper = NULL;
         switch (action.kind) {
         case PROBE_PING:
             target.is_small = action.is_retry;
-            courier_ping(gossip, &target, action.sequence);
+            packet_builder_ping(gossip, &target, action.sequence);
             break;
         case PROBE_ASK:
             helper = members_find(&gossip->members, &action.helper);
             target.node = action.helper;
             if (helper && members_address(helper, &target.address))
-                courier_send(gossip, &target, &ask, (struct bytes){0});
+                packet_builder_send(gossip, &target, &ask, (struct bytes){0});
             break;
         case PROBE_STREAM:
             target.over_stream = true;
-            courier_ping(gossip, &target, action.sequence);
+            packet_builder_ping(gossip, &target, action.sequence);
             break;
         case PROBE_FAILED:
-            judge_failed(gossip, &action);
+            detector_failed(gossip, &action);
             break;
         }
     }
@@ -470,12 +470,12 @@ static void perform_probes(struct gossip *gossip)
 // Performs the work made due by the last input, without advancing the time.
 static void run_due_work(struct gossip *gossip)
 {
-    judge_tick(gossip);
+    detector_tick(gossip);
     perform_probes(gossip);
-    if (has_urgent(gossip) && gossip->now_ms >= gossip->pushed_ms + COURIER_PUSH_MS) {
+    if (has_urgent(gossip) && gossip->now_ms >= gossip->pushed_ms + PACKET_BUILDER_PUSH_MS) {
         gossip->pushed_ms = gossip->now_ms;
         gossip->pushed_serial = gossip->rumors.urgent_serial;
-        gossip->has_more = courier_round(gossip);
+        gossip->has_more = packet_builder_round(gossip);
     }
 }
 
@@ -508,7 +508,7 @@ uint64_t gossip_vouch_ms(const struct gossip *gossip, const struct members_node 
     if (!node->heard || members_is_self(&gossip->members, node) || !members_is_live(node))
         return GOSSIP_NOT_VOUCHED;
     uint64_t age_ms = gossip->now_ms - node->heard_ms;
-    return age_ms <= judge_fresh_ms(gossip) ? age_ms : GOSSIP_NOT_VOUCHED;
+    return age_ms <= detector_fresh_ms(gossip) ? age_ms : GOSSIP_NOT_VOUCHED;
 }
 
 bool gossip_is_settled(const struct gossip *gossip)
@@ -536,12 +536,12 @@ void gossip_share(struct gossip *gossip)
 bool gossip_is_awaited(const struct gossip *gossip, const struct members_node *node)
 {
     return members_is_live(node) && !node->heard &&
-           gossip->now_ms < node->unheard_ms + judge_patience_ms(gossip);
+           gossip->now_ms < node->unheard_ms + detector_patience_ms(gossip);
 }
 
 bool gossip_is_isolated(const struct gossip *gossip)
 {
-    return gossip->failures >= JUDGE_ISOLATED_COUNT;
+    return gossip->failures >= DETECTOR_ISOLATED_COUNT;
 }
 
 bool gossip_is_alone(const struct gossip *gossip)

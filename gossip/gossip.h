@@ -13,10 +13,10 @@
 // peers and verified records from fleet members. A request to sign comes out as an output, and the signed
 // record goes back in.
 //
-// Probes (gossip/probe.h) detect unresponsive members, the failure detector (gossip/failure_detector.h) declares them
-// dead, rumors (gossip/rumor_queue.h) spread updates, and fingerprints in pings reveal missed updates
-// (gossip/digest_mismatch.h). Of Lifeguard's local health awareness, only one rule is implemented: a node that was
-// suspended or late suspects no one.
+// Probes (gossip/probe.h) detect unresponsive members, the failure detector (gossip/failure_detector.h)
+// declares them dead, rumors (gossip/rumor_queue.h) spread updates, and fingerprints in pings reveal missed
+// updates (gossip/digest_mismatch.h). Of Lifeguard's local health awareness, only one rule is implemented: a
+// node that was suspended or late suspects no one.
 #ifndef GOSSIP_GOSSIP_H
 #define GOSSIP_GOSSIP_H
 

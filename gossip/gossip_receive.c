@@ -1,6 +1,6 @@
 // gossip_receive.c - decodes incoming gossip packets and dispatches their contents.
-#include "gossip/packet_builder.h"
 #include "gossip/failure_detector.h"
+#include "gossip/packet_builder.h"
 #include "gossip/state.h"
 #include "proto/record/envelope.h"
 
@@ -45,8 +45,8 @@ static void handle_alive(struct gossip *gossip, const struct node_id *from, cons
     uint8_t units = reader_u8(&reader);
     if (envelope_parse(reader.rest, &envelope) != 0 || envelope.kind != ENVELOPE_ALIVE)
         return;
-    uint64_t age_ms =
-        units == COURIER_NOT_VOUCHED ? GOSSIP_NOT_VOUCHED : (uint64_t)units * COURIER_VOUCH_UNIT_MS;
+    uint64_t age_ms = units == PACKET_BUILDER_NOT_VOUCHED ? GOSSIP_NOT_VOUCHED
+                                                          : (uint64_t)units * PACKET_BUILDER_VOUCH_UNIT_MS;
     struct members_node *node = members_find(&gossip->members, &envelope.signer);
     if (!node || !bytes_equal(buffer_view(&node->record), envelope.whole)) {
         struct packet_item claim = {RUMOR_ALIVE, envelope.whole};
@@ -56,7 +56,7 @@ static void handle_alive(struct gossip *gossip, const struct node_id *from, cons
     struct hash key = rumor_key(&node->id, NULL);
     rumor_heard(&gossip->rumors, RUMOR_ALIVE, &key);
     if (age_ms != GOSSIP_NOT_VOUCHED)
-        judge_vouched(gossip, node, from, age_ms);
+        detector_vouched(gossip, node, from, age_ms);
 }
 
 static void handle_items(struct gossip *gossip, const struct node_id *from, struct bytes items)
@@ -72,25 +72,27 @@ static void handle_items(struct gossip *gossip, const struct node_id *from, stru
     }
 }
 
-static void handle_ping(struct gossip *gossip, const struct courier_target *peer, const struct packet *ping)
+static void handle_ping(struct gossip *gossip, const struct packet_builder_target *peer,
+                        const struct decoded_record *ping)
 {
-    courier_ack(gossip, peer, ping);
+    packet_builder_ack(gossip, peer, ping);
     if (ping->is_full)
         mismatch_compare(gossip, &peer->node, &ping->summary);
     struct members_node *node = members_find(&gossip->members, &peer->node);
     if (node)
-        judge_on_packet(gossip, node);
+        detector_on_packet(gossip, node);
     bool is_doubtful = node && (node->is_behind || !members_is_live(node));
     if (is_doubtful && node->state != MEMBERS_LEFT)
         // The ping suggests that the member is alive
-        judge_check(gossip, node, peer->over_stream ? NULL : &peer->address);
+        detector_check(gossip, node, peer->over_stream ? NULL : &peer->address);
     if (peer->over_stream)
         probe_stream(&gossip->probe, &peer->node, gossip->now_ms);
 }
 
-static void handle_ack(struct gossip *gossip, const struct courier_target *peer, const struct packet *ack)
+static void handle_ack(struct gossip *gossip, const struct packet_builder_target *peer,
+                       const struct decoded_record *ack)
 {
-    struct judge_ack facts = {.peer_wall_ms = (int64_t)ack->wall_ms, .is_doubted = ack->is_doubted};
+    struct detector_ack facts = {.peer_wall_ms = (int64_t)ack->wall_ms, .is_doubted = ack->is_doubted};
     if (!probe_acked(&gossip->probe, &peer->node, ack->sequence, &facts.ping) &&
         !relay_acked(gossip, &peer->node, ack->sequence, &facts.ping))
         return; // the ack matches no pending ping
@@ -98,12 +100,12 @@ static void handle_ack(struct gossip *gossip, const struct courier_target *peer,
     if (node && node->state == MEMBERS_DEAD)
         mismatch_restart(&gossip->mismatch); // a partition has healed, so sync without delay
     if (node)
-        judge_acked(gossip, node, &facts);
+        detector_acked(gossip, node, &facts);
     mismatch_compare(gossip, &peer->node, ack->is_full ? &ack->summary : NULL);
 }
 
-static void handle_stream_ack(struct gossip *gossip, const struct courier_target *peer,
-                              const struct packet *ack)
+static void handle_stream_ack(struct gossip *gossip, const struct packet_builder_target *peer,
+                              const struct decoded_record *ack)
 {
     uint64_t sent_ms;
     struct members_node *node = members_find(&gossip->members, &peer->node);
@@ -111,12 +113,12 @@ static void handle_stream_ack(struct gossip *gossip, const struct courier_target
         return;
     if (node->state == MEMBERS_DEAD)
         mismatch_restart(&gossip->mismatch);
-    judge_stream_acked(gossip, node, sent_ms);
+    detector_stream_acked(gossip, node, sent_ms);
     mismatch_compare(gossip, &peer->node, ack->is_full ? &ack->summary : NULL);
 }
 
-static void handle_relayed(struct gossip *gossip, const struct courier_target *peer,
-                           const struct packet *relayed)
+static void handle_relayed(struct gossip *gossip, const struct packet_builder_target *peer,
+                           const struct decoded_record *relayed)
 {
     struct node_id target;
     if (!probe_relayed(&gossip->probe, &peer->node, relayed->sequence, &target))
@@ -124,10 +126,11 @@ static void handle_relayed(struct gossip *gossip, const struct courier_target *p
     gossip->failures = 0;
     struct members_node *node = members_find(&gossip->members, &target);
     if (node)
-        judge_vouched(gossip, node, &peer->node, 0);
+        detector_vouched(gossip, node, &peer->node, 0);
 }
 
-static void handle_nack(struct gossip *gossip, const struct courier_target *peer, const struct packet *nack)
+static void handle_nack(struct gossip *gossip, const struct packet_builder_target *peer,
+                        const struct decoded_record *nack)
 {
     struct packet_item item = {0};
     struct bytes items = nack->items;
@@ -137,8 +140,8 @@ static void handle_nack(struct gossip *gossip, const struct courier_target *peer
 
 void gossip_receive_stream(struct gossip *gossip, const struct node_id *from, struct bytes bytes)
 {
-    struct courier_target peer = {.node = *from, .over_stream = true};
-    struct packet packet;
+    struct packet_builder_target peer = {.node = *from, .over_stream = true};
+    struct decoded_record packet;
     if (packet_decode(bytes, &packet) != 0 || node_id_equal(from, &gossip->members.self))
         return;
     if (packet.type == PACKET_PING)
@@ -153,8 +156,8 @@ void gossip_receive_stream(struct gossip *gossip, const struct node_id *from, st
 void gossip_receive(struct gossip *gossip, const struct node_id *from, const struct address *address,
                     struct bytes bytes)
 {
-    struct courier_target peer = {.node = *from, .address = *address};
-    struct packet packet;
+    struct packet_builder_target peer = {.node = *from, .address = *address};
+    struct decoded_record packet;
     struct members_node *node = members_find(&gossip->members, from);
     if (packet_decode(bytes, &packet) != 0 || node_id_equal(from, &gossip->members.self))
         return;

@@ -1,4 +1,5 @@
-// member_claims.h - applies signed membership claims (SWIM's alive, leave and suspect messages) to the member list.
+// member_claims.h - applies signed membership claims (SWIM's alive, leave and suspect messages) to the member
+// list.
 //
 // The caller has checked the signatures. A claim's version is (generation, incarnation). Only a member's own
 // signature can raise its version. Claims that jump too far ahead are rejected; otherwise a key thief could

@@ -1,8 +1,8 @@
 // members.h - the SWIM member list: all nodes of the fleet and their states as seen by this node.
 //
 // Members are sorted by id, so all nodes iterate alike. States are decided locally; a member's signed claims
-// about itself arrive through gossip/member_claims.h. Two flags are separate from the state. `answered` means that
-// the member has acknowledged one of our pings since this process started or resumed. `heard` (or
+// about itself arrive through gossip/member_claims.h. Two flags are separate from the state. `answered` means
+// that the member has acknowledged one of our pings since this process started or resumed. `heard` (or
 // "confirmed") also accepts a recent ack reported by a trusted member. Only members that have answered can be
 // suspected, and only confirmed members count as owners or replicas.
 //
@@ -25,8 +25,8 @@
 #include "gossip/roundtrip.h"
 #include "gossip/suspicion.h"
 #include "gossip/timers.h"
-#include "proto/record/member.h"
 #include "proto/peer/gossip_packet.h"
+#include "proto/record/member.h"
 
 enum members_state { MEMBERS_ALIVE, MEMBERS_SUSPECT, MEMBERS_DEAD, MEMBERS_LEFT, MEMBERS_STATE_COUNT };
 
@@ -67,8 +67,8 @@ struct members_node {
     uint32_t clock_error_ms; // error bound of the member's clock, or 0 if unknown
     enum member_confined confined;
     enum member_storage storage;
-    char version[NAME_ROOM];
-    char zone_data[MEMBER_ZONE_DATA_ROOM]; // version of the time zone database, or "" if unknown
+    char version[NAME_SIZE];
+    char zone_data[MEMBER_ZONE_DATA_SIZE]; // version of the time zone database, or "" if unknown
     struct member_zones zones;
     struct address copy; // address of a passive clone of the member; ip_size is 0 if none
 

@@ -13,13 +13,13 @@ enum {
 
 struct draft {
     struct gossip *gossip;
-    struct courier_target stop;
-    struct packet packet;
+    struct packet_builder_target stop;
+    struct decoded_record packet;
     size_t size_max;     // size limit of the packet, or 0 until it is chosen for the receiver
     struct buffer items; // owned
 };
 
-struct packet_summary courier_summary(const struct gossip *gossip)
+struct packet_summary packet_builder_summary(const struct gossip *gossip)
 {
     struct packet_summary summary = gossip->summary;
     summary.members = members_fingerprint(&gossip->members);
@@ -30,9 +30,9 @@ static uint8_t vouch_of(const struct gossip *gossip, const struct node_id *about
 {
     const struct members_node *node = members_find(&gossip->members, about);
     uint64_t age_ms = node ? gossip_vouch_ms(gossip, node) : GOSSIP_NOT_VOUCHED;
-    if (age_ms == GOSSIP_NOT_VOUCHED || age_ms / COURIER_VOUCH_UNIT_MS >= COURIER_NOT_VOUCHED)
-        return COURIER_NOT_VOUCHED;
-    return (uint8_t)(age_ms / COURIER_VOUCH_UNIT_MS);
+    if (age_ms == GOSSIP_NOT_VOUCHED || age_ms / PACKET_BUILDER_VOUCH_UNIT_MS >= PACKET_BUILDER_NOT_VOUCHED)
+        return PACKET_BUILDER_NOT_VOUCHED;
+    return (uint8_t)(age_ms / PACKET_BUILDER_VOUCH_UNIT_MS);
 }
 
 // Returns the size limit for a packet. Acks and repeated pings are kept small, because some paths silently
@@ -144,11 +144,11 @@ static void draft_piggyback(struct draft *draft, const struct members_node *node
         draft_add_rumors(draft, false);
 }
 
-void courier_ping(struct gossip *gossip, const struct courier_target *target, uint32_t sequence)
+void packet_builder_ping(struct gossip *gossip, const struct packet_builder_target *target, uint32_t sequence)
 {
     const struct members_node *node = members_find(&gossip->members, &target->node);
     const struct members_node *self = members_find(&gossip->members, &gossip->members.self);
-    struct packet_summary summary = courier_summary(gossip);
+    struct packet_summary summary = packet_builder_summary(gossip);
     struct draft draft = {.gossip = gossip,
                           .stop = *target,
                           .packet = {.type = PACKET_PING, .sequence = sequence, .summary = summary}};
@@ -167,22 +167,23 @@ void courier_ping(struct gossip *gossip, const struct courier_target *target, ui
     draft_send(&draft);
 }
 
-static bool is_equal_summary(const struct packet *ping, const struct packet_summary *ours)
+static bool is_equal_summary(const struct decoded_record *ping, const struct packet_summary *ours)
 {
     struct packet_fingerprint digest = packet_summary_digest(ours);
     struct packet_fingerprint theirs = ping->is_full ? packet_summary_digest(&ping->summary) : ping->digest;
     return packet_fingerprint_equal(&digest, &theirs);
 }
 
-static bool is_unlisted_source(const struct members_node *node, const struct courier_target *target)
+static bool is_unlisted_source(const struct members_node *node, const struct packet_builder_target *target)
 {
     return !target->over_stream && !address_is_among(&target->address, node->addresses, node->address_count);
 }
 
-void courier_ack(struct gossip *gossip, const struct courier_target *target, const struct packet *ping)
+void packet_builder_ack(struct gossip *gossip, const struct packet_builder_target *target,
+                        const struct decoded_record *ping)
 {
     const struct members_node *node = members_find(&gossip->members, &target->node);
-    struct packet_summary summary = courier_summary(gossip);
+    struct packet_summary summary = packet_builder_summary(gossip);
     struct draft draft = {.gossip = gossip,
                           .stop = *target,
                           .packet = {.type = PACKET_ACK, .sequence = ping->sequence, .summary = summary}};
@@ -199,11 +200,11 @@ void courier_ack(struct gossip *gossip, const struct courier_target *target, con
         draft_piggyback(&draft, node);
     draft_send(&draft);
     if (sends_claim && is_unlisted_source(node, target))
-        courier_correct(gossip, &target->node, node);
+        packet_builder_correct(gossip, &target->node, node);
 }
 
-void courier_send(struct gossip *gossip, const struct courier_target *target, const struct packet *packet,
-                  struct bytes suspicion)
+void packet_builder_send(struct gossip *gossip, const struct packet_builder_target *target,
+                         const struct decoded_record *packet, struct bytes suspicion)
 {
     struct draft draft = {.gossip = gossip, .stop = *target, .packet = *packet};
     if (suspicion.size)
@@ -211,7 +212,7 @@ void courier_send(struct gossip *gossip, const struct courier_target *target, co
     draft_send(&draft);
 }
 
-static void send_item(struct gossip *gossip, const struct courier_target *target, uint8_t class,
+static void send_item(struct gossip *gossip, const struct packet_builder_target *target, uint8_t class,
                       struct bytes envelope)
 {
     struct draft draft = {.gossip = gossip, .stop = *target, .packet = {.type = PACKET_NEWS}};
@@ -226,22 +227,23 @@ static void send_item(struct gossip *gossip, const struct courier_target *target
     draft_send(&draft);
 }
 
-void courier_send_item(struct gossip *gossip, struct members_node *node, uint8_t class, struct bytes envelope)
+void packet_builder_send_item(struct gossip *gossip, struct members_node *node, uint8_t class,
+                              struct bytes envelope)
 {
-    struct courier_target target = {.node = node->id};
+    struct packet_builder_target target = {.node = node->id};
     if (members_address(node, &target.address))
         send_item(gossip, &target, class, envelope);
 }
 
 // A peer with an outdated claim about itself may be a clone, so the correction goes to the packet's source
 // address.
-void courier_correct(struct gossip *gossip, const struct node_id *to, const struct members_node *about)
+void packet_builder_correct(struct gossip *gossip, const struct node_id *to, const struct members_node *about)
 {
     struct members_node *node = members_find(&gossip->members, to);
     if (!node || members_is_self(&gossip->members, node) || !about->record.size ||
         (node->corrected_ms && gossip->now_ms < node->corrected_ms + CORRECTION_MS))
         return;
-    struct courier_target target = {.node = node->id, .address = node->source};
+    struct packet_builder_target target = {.node = node->id, .address = node->source};
     bool is_there = node == about && node->source.ip_size;
     node->corrected_ms = gossip->now_ms;
     if (is_there || members_address(node, &target.address))
@@ -249,27 +251,27 @@ void courier_correct(struct gossip *gossip, const struct node_id *to, const stru
                   buffer_view(&about->record));
 }
 
-void courier_warn(struct gossip *gossip, const struct members_node *node, const struct address *before)
+void packet_builder_warn(struct gossip *gossip, const struct members_node *node, const struct address *before)
 {
-    const struct courier_target target = {.node = node->id, .address = *before, .is_elsewhere = true};
+    const struct packet_builder_target target = {.node = node->id, .address = *before, .is_elsewhere = true};
     if (random_below(&gossip->random, members_live_count(&gossip->members)) < WARNER_COUNT)
         send_item(gossip, &target, RUMOR_ALIVE, buffer_view(&node->record));
 }
 
-void courier_accuse(struct gossip *gossip, const struct node_id *to, const struct members_node *about)
+void packet_builder_accuse(struct gossip *gossip, const struct node_id *to, const struct members_node *about)
 {
     struct members_node *node = members_find(&gossip->members, to);
     for (size_t i = 0; node && i < about->accusation_count; i++)
-        courier_send_item(gossip, node, RUMOR_SUSPICION, buffer_view(&about->accusations[i].envelope));
+        packet_builder_send_item(gossip, node, RUMOR_SUSPICION, buffer_view(&about->accusations[i].envelope));
 }
 
-_Static_assert((int)INTRODUCER_COUNT <= (int)GOSSIP_FAN_OUT, "one round must reach all introducers");
+_Static_assert((int)BOOTSTRAP_COUNT <= (int)GOSSIP_FAN_OUT, "one round must reach all introducers");
 
 static size_t choose_introducers(const struct gossip *gossip, struct members_node *chosen[GOSSIP_FAN_OUT])
 {
     size_t count = 0;
-    for (size_t i = 0; i < INTRODUCER_COUNT; i++) {
-        struct members_node *node = introducer_at(gossip, i);
+    for (size_t i = 0; i < BOOTSTRAP_COUNT; i++) {
+        struct members_node *node = bootstrap_at(gossip, i);
         if (accepts_rumors(&gossip->members, node) && (!count || chosen[0] != node))
             chosen[count++] = node;
     }
@@ -294,7 +296,7 @@ static size_t choose_members(struct gossip *gossip, struct members_node *chosen[
 // Sends rumors to one member. Returns true if the packet limit was reached, so more may be waiting.
 static bool send_rumors(struct gossip *gossip, const struct members_node *node)
 {
-    for (size_t i = 0; i < COURIER_PACKET_COUNT_MAX; i++) {
+    for (size_t i = 0; i < PACKET_BUILDER_PACKET_COUNT_MAX; i++) {
         struct draft draft = {.gossip = gossip, .stop = {.node = node->id}, .packet = {.type = PACKET_NEWS}};
         bool is_known = members_address(node, &draft.stop.address);
         if (!is_known || !draft_add_rumors(&draft, i > 0)) {
@@ -306,22 +308,22 @@ static bool send_rumors(struct gossip *gossip, const struct members_node *node)
     return true;
 }
 
-bool courier_round(struct gossip *gossip)
+bool packet_builder_round(struct gossip *gossip)
 {
     struct members_node *chosen[GOSSIP_FAN_OUT];
     bool has_more = false;
     size_t count =
-        introducer_left_ms(gossip) ? choose_introducers(gossip, chosen) : choose_members(gossip, chosen);
+        bootstrap_left_ms(gossip) ? choose_introducers(gossip, chosen) : choose_members(gossip, chosen);
     for (size_t i = 0; i < count; i++)
         has_more = send_rumors(gossip, chosen[i]) || has_more;
     return has_more;
 }
 
-void courier_flood(struct gossip *gossip)
+void packet_builder_flood(struct gossip *gossip)
 {
     struct members_node *chosen[GOSSIP_FAN_OUT];
-    if (gossip->unsent_count >= COURIER_FLOOD_NEWS)
-        gossip->flood_rounds = COURIER_FLOOD_ROUNDS;
+    if (gossip->unsent_count >= PACKET_BUILDER_FLOOD_NEWS)
+        gossip->flood_rounds = PACKET_BUILDER_FLOOD_ROUNDS;
     gossip->unsent_count = 0;
     size_t count = gossip->flood_rounds ? choose_members(gossip, chosen) : 0;
     for (size_t i = 0; i < count; i++)

@@ -7,15 +7,17 @@
 struct gossip;
 
 enum {
-    COURIER_PUSH_MS = 5,          // minimum interval between pushes of urgent rumors
-    COURIER_PACKET_COUNT_MAX = 4, // packets sent to one member per push or gossip round
-    COURIER_FLOOD_ROUNDS = 4,     // extra sync rounds after a bulk update, to reach members that were missed
-    COURIER_FLOOD_NEWS = 16,      // this many new records in one round prolong the bulk sync
-    COURIER_VOUCH_UNIT_MS = 100,
-    COURIER_NOT_VOUCHED = 255, // value of the age byte before an alive claim if the sender has had no contact
+    PACKET_BUILDER_PUSH_MS = 5,          // minimum interval between pushes of urgent rumors
+    PACKET_BUILDER_PACKET_COUNT_MAX = 4, // packets sent to one member per push or gossip round
+    PACKET_BUILDER_FLOOD_ROUNDS =
+        4, // extra sync rounds after a bulk update, to reach members that were missed
+    PACKET_BUILDER_FLOOD_NEWS = 16, // this many new records in one round prolong the bulk sync
+    PACKET_BUILDER_VOUCH_UNIT_MS = 100,
+    PACKET_BUILDER_NOT_VOUCHED =
+        255, // value of the age byte before an alive claim if the sender has had no contact
 };
 
-struct courier_target { // destination of a packet
+struct packet_builder_target { // destination of a packet
     struct node_id node;
     struct address address;
     bool over_stream;  // send over the stream link and ignore `address`
@@ -23,27 +25,31 @@ struct courier_target { // destination of a packet
     bool is_small;     // limit the packet to a size that fits any path MTU
 };
 
-struct packet_summary courier_summary(const struct gossip *gossip);
-void courier_ping(struct gossip *gossip, const struct courier_target *target, uint32_t sequence);
-void courier_ack(struct gossip *gossip, const struct courier_target *target, const struct packet *ping);
+struct packet_summary packet_builder_summary(const struct gossip *gossip);
+void packet_builder_ping(struct gossip *gossip, const struct packet_builder_target *target,
+                         uint32_t sequence);
+void packet_builder_ack(struct gossip *gossip, const struct packet_builder_target *target,
+                        const struct decoded_record *ping);
 // Sends an ASK, RELAYED or NACK packet. `suspicion` may be empty.
-void courier_send(struct gossip *gossip, const struct courier_target *target, const struct packet *packet,
-                  struct bytes suspicion);
+void packet_builder_send(struct gossip *gossip, const struct packet_builder_target *target,
+                         const struct decoded_record *packet, struct bytes suspicion);
 // Sends one item directly to a member, if its address is known.
-void courier_send_item(struct gossip *gossip, struct members_node *node, uint8_t class,
-                       struct bytes envelope);
+void packet_builder_send_item(struct gossip *gossip, struct members_node *node, uint8_t class,
+                              struct bytes envelope);
 // Sends the newest claim of `about` to a peer that has an older one, or a suspicion for the member to refute.
-void courier_correct(struct gossip *gossip, const struct node_id *to, const struct members_node *about);
+void packet_builder_correct(struct gossip *gossip, const struct node_id *to,
+                            const struct members_node *about);
 // Sends a member's newest claim to its previous address, so that a clone still running there detects the
 // duplicate.
-void courier_warn(struct gossip *gossip, const struct members_node *node, const struct address *before);
+void packet_builder_warn(struct gossip *gossip, const struct members_node *node,
+                         const struct address *before);
 // Sends all suspicions of a member that we consider dead to a peer that considers it alive.
-void courier_accuse(struct gossip *gossip, const struct node_id *to, const struct members_node *about);
+void packet_builder_accuse(struct gossip *gossip, const struct node_id *to, const struct members_node *about);
 // Sends queued rumors to random members. Returns true if some did not fit and there are members to send them
 // to.
-bool courier_round(struct gossip *gossip);
+bool packet_builder_round(struct gossip *gossip);
 // Spreads a bulk update by anti-entropy with random members, which do the same in turn. Each node then
 // receives each record about once, whereas rumors would deliver it many times.
-void courier_flood(struct gossip *gossip);
+void packet_builder_flood(struct gossip *gossip);
 
 #endif

@@ -268,20 +268,21 @@ static void swap_order(struct probe *probe, size_t a, size_t b)
 
 void probe_insert(struct probe *probe, const struct node_id *id)
 {
-    *APPEND(probe->order, probe->order_count, probe->order_capacity) = *id;
-    size_t left = probe->order_count - probe->order_next;
-    swap_order(probe, probe->order_count - 1, probe->order_next + (size_t)random_below(probe->random, left));
+    *APPEND(probe->order, probe->run_request_count, probe->run_request_capacity) = *id;
+    size_t left = probe->run_request_count - probe->order_next;
+    swap_order(probe, probe->run_request_count - 1,
+               probe->order_next + (size_t)random_below(probe->random, left));
 }
 
 static void begin_round(struct probe *probe)
 {
-    probe->order_count = probe->order_next = 0;
+    probe->run_request_count = probe->order_next = 0;
     for (size_t i = 0; i < probe->members->count; i++) {
         const struct members_node *node = probe->members->nodes[i];
         if (members_is_live(node) && !members_is_self(probe->members, node))
-            *APPEND(probe->order, probe->order_count, probe->order_capacity) = node->id;
+            *APPEND(probe->order, probe->run_request_count, probe->run_request_capacity) = node->id;
     }
-    for (size_t left = probe->order_count; left > 1; left--)
+    for (size_t left = probe->run_request_count; left > 1; left--)
         swap_order(probe, left - 1, (size_t)random_below(probe->random, left));
 }
 
@@ -289,7 +290,7 @@ static void probe_one(struct probe *probe, struct probe_time time)
 {
     bool began = false;
     for (;;) {
-        if (probe->order_next == probe->order_count) {
+        if (probe->order_next == probe->run_request_count) {
             if (began)
                 return; // there is no member to probe
             begin_round(probe);

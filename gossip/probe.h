@@ -3,11 +3,11 @@
 // One member is probed per interval, in shuffled round-robin order, so each is probed within 2 N - 1
 // intervals (Das et al. 2002, section 4.3). If the ping times out, three helpers are asked to ping the
 // target. The ping is also repeated as a small packet to another address, and over a stream in case UDP is
-// blocked. Any ack ends the probe; otherwise the failure goes to the failure detector (gossip/failure_detector.h).
-// Helpers that get no answer return a signed suspicion, which is used only if the probe fails. A stream may
-// first have to connect, so its ack is still accepted for a while after the failure.
-// A member that has never answered may still be starting, so its first timeout causes only one more ping.
-// When the local event loop lags, timeouts are extended, since peers may share the busy machine.
+// blocked. Any ack ends the probe; otherwise the failure goes to the failure detector
+// (gossip/failure_detector.h). Helpers that get no answer return a signed suspicion, which is used only if
+// the probe fails. A stream may first have to connect, so its ack is still accepted for a while after the
+// failure. A member that has never answered may still be starting, so its first timeout causes only one more
+// ping. When the local event loop lags, timeouts are extended, since peers may share the busy machine.
 //
 // Besides the regular round there are checks (immediate probes of unconfirmed, moved or doubtful members) and
 // contacts (a single ping to a dead member).
@@ -78,8 +78,8 @@ struct probe {
     uint64_t lag_ms, lag_since_ms; // recent event loop lag, and when it was recorded
     uint64_t next_ms;              // time of the next round-robin probe
     struct node_id *order;         // owned; shuffled probe order of the current round
-    size_t order_count;
-    size_t order_capacity;
+    size_t run_request_count;
+    size_t run_request_capacity;
     size_t order_next;
     struct probe_pending *pending; // owned
     size_t pending_count;

@@ -1,7 +1,7 @@
 #include "gossip/probe_relay.h"
 
-#include "gossip/packet_builder.h"
 #include "gossip/failure_detector.h"
+#include "gossip/packet_builder.h"
 #include "gossip/state.h"
 #include "proto/base/sorted.h"
 
@@ -18,9 +18,9 @@ void relay_deinit(struct relays *relays)
 static void relay_report(struct gossip *gossip, const struct relay *relay, enum packet_type type,
                          struct bytes suspicion)
 {
-    struct courier_target to = {.node = relay->requester, .address = relay->reply_address};
-    struct packet report = {.type = type, .sequence = relay->reply_sequence};
-    courier_send(gossip, &to, &report, suspicion);
+    struct packet_builder_target to = {.node = relay->requester, .address = relay->reply_address};
+    struct decoded_record report = {.type = type, .sequence = relay->reply_sequence};
+    packet_builder_send(gossip, &to, &report, suspicion);
 }
 
 // Returns the timeout of an indirect ping. It is never below the target's normal timeout, so a requester
@@ -32,7 +32,7 @@ static uint64_t timeout_ms(const struct gossip *gossip, const struct members_nod
 }
 
 void relay_begin(struct gossip *gossip, const struct node_id *requester, const struct address *address,
-                 const struct packet *request)
+                 const struct decoded_record *request)
 {
     struct relays *relays = &gossip->relays;
     struct relay relay = {
@@ -51,8 +51,8 @@ void relay_begin(struct gossip *gossip, const struct node_id *requester, const s
     }
     relay.sequence = probe_next_sequence(&gossip->probe);
     *APPEND(relays->items, relays->count, relays->capacity) = relay;
-    struct courier_target to = {.node = relay.target, .address = relay.ping.pinged};
-    courier_ping(gossip, &to, relay.sequence);
+    struct packet_builder_target to = {.node = relay.target, .address = relay.ping.pinged};
+    packet_builder_ping(gossip, &to, relay.sequence);
 }
 
 bool relay_acked(struct gossip *gossip, const struct node_id *from, uint32_t sequence,
@@ -101,7 +101,7 @@ static bool relay_nack(struct gossip *gossip, struct relay *relay)
     if (node && !suspicion.size && !relay->is_signing && node->answered && members_is_live(node)) {
         relay->is_signing = true;
         relay->deadline_ms = gossip->now_ms + SIGNATURE_MS;
-        judge_sign_suspicion(gossip, node);
+        detector_sign_suspicion(gossip, node);
         return false;
     }
     relay_report(gossip, relay, PACKET_NACK, suspicion);

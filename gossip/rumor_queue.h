@@ -21,7 +21,7 @@ enum {
 
 enum {
     RUMOR_SIZE_MAX = PACKET_ITEM_SIZE_MAX - 1, // leaves space for the byte that prefixes an alive claim
-    RUMOR_FLOOD_COUNT = 256, // with more application rumors queued, use anti-entropy (courier_flood)
+    RUMOR_FLOOD_COUNT = 256, // with more application rumors queued, use anti-entropy (packet_builder_flood)
     RUMOR_COUNT_MAX = 8192,  // when the queue is full, the most-sent rumor is evicted
     RUMOR_SENDS_MAX = 32,
     RUMOR_AGE_MS_MAX = 10000, // older rumors are dropped whatever their send count

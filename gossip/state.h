@@ -4,8 +4,8 @@
 #ifndef GOSSIP_STATE_H
 #define GOSSIP_STATE_H
 
-#include "gossip/gossip.h"
 #include "gossip/digest_mismatch.h"
+#include "gossip/gossip.h"
 #include "gossip/outputs.h"
 #include "gossip/probe.h"
 #include "gossip/probe_relay.h"
@@ -30,7 +30,7 @@ struct gossip {
     struct state_seen seen[STATE_SEEN_COUNT];
     struct outputs outbox;
 
-    uint8_t load;                  // free slots in the encoding of proto/peer/gossip_packet.h, or 0 to send none
+    uint8_t load; // free slots in the encoding of proto/peer/gossip_packet.h, or 0 to send none
     struct packet_summary summary; // local digests, except the member digest, which is read on demand
     uint64_t round_ms;             // time of the next gossip round
     uint64_t pushed_ms;            // time of the last push of urgent rumors

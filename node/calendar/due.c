@@ -56,7 +56,7 @@ bool due_needs_zone(const struct definition *definition)
 static int compile(const struct definition *definition, const struct definition_trigger *trigger,
                    const struct zone *zone, struct trigger **ret, struct trigger_error *ret_error)
 {
-    char job[NAME_JOB_ROOM];
+    char job[NAME_JOB_SIZE];
     name_join_job(definition->namespace_name, definition->name, job);
     const struct trigger_source source = {.kind = (enum trigger_kind)trigger->kind,
                                           .expression = trigger->expression,

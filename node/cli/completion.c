@@ -135,14 +135,14 @@ static bool wait_briefly(void *context, int socket)
 // shell's command line.
 static void offer_name(const struct completion *completion, const char *text)
 {
-    char namespace_name[NAME_ROOM], name[NAME_ROOM];
+    char namespace_name[NAME_SIZE], name[NAME_SIZE];
     if (name_split_job(text, namespace_name, name))
         offer(completion, text, NULL);
 }
 
 static void offer_names(const struct completion *completion, enum control_request_kind kind)
 {
-    AUTO_FREE char *usual = place_dir(&(struct command_line){0});
+    AUTO_FREE char *usual = location_dir(&(struct command_line){0});
     struct client client;
     if (client_open_quietly(completion->directory ? completion->directory : usual, &client)) {
         client.wait = wait_briefly;

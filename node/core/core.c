@@ -1,41 +1,41 @@
 #include "node/core/core.h"
 
 #include "gossip/random.h"
-#include "node/core/query/peer_reply.h"
-#include "node/core/triggers/sources/member_events.h"
-#include "node/core/triggers/sources/job_completions.h"
+#include "node/core/clock/clock_jump.h"
+#include "node/core/clock/clock_trust.h"
+#include "node/core/clone/clone_detection.h"
+#include "node/core/clone/clone_state.h"
+#include "node/core/core_state.h"
 #include "node/core/event.h"
 #include "node/core/handlers/address_change.h"
-#include "node/core/handlers/membership_change.h"
 #include "node/core/handlers/housekeeping.h"
-#include "node/core/handlers/peer_input.h"
 #include "node/core/handlers/link_loss.h"
+#include "node/core/handlers/membership_change.h"
+#include "node/core/handlers/peer_input.h"
 #include "node/core/handlers/query_router.h"
-#include "node/core/clone/clone_detection.h"
-#include "node/core/query/peer_query.h"
-#include "node/core/clock/clock_jump.h"
-#include "node/core/join/join_server.h"
 #include "node/core/ingest/job_compile.h"
 #include "node/core/ingest/ledger_apply.h"
-#include "node/core/job/owner.h"
 #include "node/core/job/event_log.h"
-#include "node/core/clone/clone_state.h"
+#include "node/core/job/owner.h"
+#include "node/core/join/join_server.h"
+#include "node/core/query/peer_query.h"
+#include "node/core/query/peer_reply.h"
 #include "node/core/replication/replication.h"
 #include "node/core/run/coalesce_results.h"
 #include "node/core/run/ledger_flush.h"
-#include "node/core/scheduler/run_events.h"
 #include "node/core/scheduler/orphan_runs.h"
-#include "node/core/clock/clock_trust.h"
+#include "node/core/scheduler/run_events.h"
 #include "node/core/state/ingest_outcome.h"
 #include "node/core/state/outbox.h"
 #include "node/core/state/runner_feed.h"
 #include "node/core/state/time_zones.h"
-#include "node/core/core_state.h"
 #include "node/core/transport/discovery.h"
 #include "node/core/transport/links.h"
 #include "node/core/transport/peers.h"
 #include "node/core/transport/table_sync.h"
 #include "node/core/triggers/dependency_trigger.h"
+#include "node/core/triggers/sources/job_completions.h"
+#include "node/core/triggers/sources/member_events.h"
 #include "node/core/triggers/triggers.h"
 #include "proto/base/heap.h"
 #include "proto/reason/reason.h"
@@ -55,7 +55,7 @@ static void boot(struct core *core, const struct event_boot *boot)
     memcpy(self->instance, boot->instance, sizeof self->instance);
     self->fleet = boot->fleet;
     self->generation = self->announced = boot->generation;
-    core->fleet.twin.active_ms = core->self.now_ms;
+    core->fleet.clone.active_ms = core->self.now_ms;
     self->booted_ms = core->self.now_ms;
     self->address_count = MIN_OF(boot->address_count, (size_t)LIMIT_ADDRESS_COUNT_MAX);
     for (size_t i = 0; i < self->address_count; i++)
@@ -77,29 +77,29 @@ static void boot(struct core *core, const struct event_boot *boot)
 static void load_row(struct core *core, const struct event_row *row)
 {
     if (row->kind == EVENT_ROW_RECORD) {
-        struct intake_result note;
+        struct ingest_result note;
         const struct node_id no_node = {{0}};
-        int outcome = intake_record(&core->intake, row->envelope, INTAKE_DISK, &note);
-        if (outcome == INTAKE_REFUSED)
+        int outcome = ingest_record(&core->ingest, row->envelope, INGEST_DISK, &note);
+        if (outcome == INGEST_REFUSED)
             outbox_notice(&core->self.outbox, EFFECT_WARNING, "ignoring a stored record: %s", note.text);
-        if (outcome == INTAKE_SIGNER_UNKNOWN)
+        if (outcome == INGEST_SIGNER_UNKNOWN)
             // The record that authorizes its signer is loaded later
             sync_wait(&core->net, &no_node, row->envelope);
         return;
     }
-    intake_retry(&core->intake);
+    ingest_retry(&core->ingest);
     if (row->kind != EVENT_ROW_META)
-        learn_row(&core->intake, row);
+        ledger_apply_row(&core->ingest, row);
     else if (strcmp(row->is.meta.key, "drained") == 0)
         core->self.drained = row->is.meta.value.size > 0;
     else if (strncmp(row->is.meta.key, "epoch/", 6) == 0)
         takeover_load(&core->takeovers, row->is.meta.key, row->is.meta.value);
     else if (strcmp(row->is.meta.key, "boot") == 0)
-        causes_load(&core->causes, row->is.meta.value);
+        sources_load(&core->causes, row->is.meta.value);
     else if (strncmp(row->is.meta.key, "clock/", 6) == 0)
         clock_load(&core->self, row->is.meta.key, row->is.meta.value);
-    else if (strcmp(row->is.meta.key, TWIN_META) == 0)
-        twin_load(core, row->is.meta.value);
+    else if (strcmp(row->is.meta.key, CLONE_META) == 0)
+        clone_load(core, row->is.meta.value);
     else if (strncmp(row->is.meta.key, "member/", 7) == 0)
         fleet_load_member(&core->fleet, row->is.meta.value);
 }
@@ -112,19 +112,19 @@ static void become_ready(struct core *core)
         return;
     for (size_t i = 0; i < core->early_count; i++)
         run_events_frame(&core->schedule, &core->early[i]);
-    strays_replay_output(&core->schedule);
+    orphans_replay_output(&core->schedule);
     free(core->early);
     core->early = NULL;
     core->early_count = core->early_capacity = 0;
     core->self.is_ready = true;
-    clock_begin(&core->intake);
+    clock_begin(&core->ingest);
     core->self.clock.query_until_ms = core->self.now_ms + CLOCK_ASK_MS;
-    clock_evaluate(&core->intake);
+    clock_evaluate(&core->ingest);
     zones_want_version(&core->self);
     triggers_ready(&core->schedule);
-    comings_ready(&core->causes);
-    story_add(&core->self, NULL, NULL, REASON_LOG_AGENT_STARTED,
-              core->self.generation >> MEMBER_GENERATION_RANDOM_BITS);
+    member_events_ready(&core->causes);
+    event_log_add(&core->self, NULL, NULL, REASON_LOG_AGENT_STARTED,
+                  core->self.generation >> MEMBER_GENERATION_RANDOM_BITS);
     core->fleet.returned_ms = core->self.now_ms;
     fleet_renew(&core->fleet);
     fleet_dirty(&core->fleet);
@@ -175,7 +175,7 @@ static void slots_changed(struct core *core, uint16_t slots)
     queue_set_processes(&core->jobs.queue, slots);
     if (!has_changed || !core->self.is_ready)
         return;
-    story_add(&core->self, NULL, NULL, slots ? REASON_LOG_RUNNER_RECOVERED : REASON_LOG_RUNNER_FAILED);
+    event_log_add(&core->self, NULL, NULL, slots ? REASON_LOG_RUNNER_RECOVERED : REASON_LOG_RUNNER_FAILED);
     fleet_renew(&core->fleet);
     fleet_dirty(&core->fleet);
 }
@@ -193,7 +193,7 @@ static void runner_frame(struct core *core, const struct frame *frame)
         become_ready(core);
         return;
     case FRAME_ZONE:
-        jobs_on_zone(&core->intake, frame);
+        jobs_on_zone(&core->ingest, frame);
         return;
     case FRAME_RECORD_ACK:
         rollback_frame(core, frame);
@@ -209,7 +209,7 @@ static void runner_frame(struct core *core, const struct frame *frame)
         triggers_on_watch(&core->schedule, frame);
         return;
     case FRAME_PREFLIGHT:
-        ask_preflight_done(&core->intake, frame);
+        peer_query_preflight_done(&core->ingest, frame);
         return;
     case FRAME_STARTED:
     case FRAME_DENIED:
@@ -244,7 +244,7 @@ static void storage_changed(struct core *core, enum event_storage storage)
     core->self.storage = storage;
     outbox_notice(&core->self.outbox, storage == EVENT_STORAGE_OK ? EFFECT_INFO : EFFECT_ERROR, "%s",
                   reason_text(reason_make(CODES[storage]).packed).text);
-    story_add(&core->self, NULL, NULL, CODES[storage]);
+    event_log_add(&core->self, NULL, NULL, CODES[storage]);
     takeover_settled(&core->takeovers);
     if (storage == EVENT_STORAGE_FAILED)
         api_disk_failed(&core->api);
@@ -259,12 +259,12 @@ static void handle_stored(struct core *core, uint64_t ticket)
     runs_settled(&core->runs);
     replication_settled(&core->ledger);
     takeover_settled(&core->takeovers);
-    door_settled(&core->intake);
+    join_server_settled(&core->ingest);
 }
 
 static void finish_loading(struct core *core)
 {
-    intake_retry(&core->intake);
+    ingest_retry(&core->ingest);
     fleet_loaded(core);
     core->self.is_loaded = true;
     runner_feed_all(&core->self);
@@ -304,7 +304,7 @@ static void handle_event(struct core *core, const struct event *event)
         storage_changed(core, event->is.storage);
         return;
     case EVENT_CLOCK:
-        clock_kernel(&core->intake, &event->is.clock);
+        clock_kernel(&core->ingest, &event->is.clock);
         return;
     case EVENT_FRAME:
         runner_frame(core, &event->is.frame);
@@ -313,7 +313,7 @@ static void handle_event(struct core *core, const struct event *event)
         if (core->self.is_ready)
             run_events_output(&core->schedule, &event->is.output);
         else
-            strays_hold_output(&core->schedule.strays, &event->is.output);
+            orphans_hold_output(&core->schedule.orphans, &event->is.output);
         return;
     case EVENT_CONTROL:
         api_request(&core->api, event->is.control.client, &event->is.control.request);
@@ -326,7 +326,7 @@ static void handle_event(struct core *core, const struct event *event)
         return;
     case EVENT_DATAGRAM:
         if (core->self.is_loaded)
-            inbox_datagram(core, &event->is.datagram.from, event->is.datagram.data);
+            peer_input_datagram(core, &event->is.datagram.from, event->is.datagram.data);
         return;
     case EVENT_ADDRESSES:
         discovery_moved(core, event->is.addresses.items, event->is.addresses.count);
@@ -336,10 +336,11 @@ static void handle_event(struct core *core, const struct event *event)
         return;
     case EVENT_STREAM_OPENED:
         if (core->self.is_loaded)
-            inbox_opened(core, event->is.stream.stream, &event->is.stream.peer, event->is.stream.accepted);
+            peer_input_opened(core, event->is.stream.stream, &event->is.stream.peer,
+                              event->is.stream.accepted);
         return;
     case EVENT_STREAM_BYTES:
-        inbox_bytes(core, event->is.stream.stream, event->is.stream.data);
+        peer_input_bytes(core, event->is.stream.stream, event->is.stream.data);
         return;
     case EVENT_STREAM_DRAINED:
         links_drained(&core->net, event->is.stream.stream);
@@ -363,7 +364,7 @@ static void handle_resume(struct core *core, uint64_t gap_ms)
 {
     outbox_notice(&core->self.outbox, EFFECT_WARNING, "this node was stopped or asleep for %llu ms",
                   (unsigned long long)gap_ms);
-    story_add(&core->self, NULL, NULL, REASON_LOG_SLEPT, gap_ms);
+    event_log_add(&core->self, NULL, NULL, REASON_LOG_SLEPT, gap_ms);
     takeover_drop_all(&core->takeovers);
     groups_forget(&core->groups);
     if (gap_ms > CORE_SUSPEND_MS)
@@ -381,16 +382,16 @@ static void tick(struct core *core)
     if (!core->self.is_ready)
         return;
     if (core->self.now_ms >= core->housekeeping_ms) // check the clock before scheduling by it
-        clock_evaluate(&core->intake);
-    clock_tick(&core->intake);
-    clock_handle_jump(&core->intake);
+        clock_evaluate(&core->ingest);
+    clock_tick(&core->ingest);
+    clock_handle_jump(&core->ingest);
     if (core->self.clock.must_restart)
         return;
     if (!core->self.effort.is_brief)
         core->has_jobs_due = schedule_run_due(&core->schedule);
     run_events_tick(&core->schedule);
     coalesce_tick(&core->runs);
-    told_tick(&core->api);
+    peer_reply_tick(&core->api);
     api_tick(&core->api);
     triggers_tick(&core->schedule);
     dependency_trigger_tick(&core->schedule);
@@ -415,21 +416,21 @@ void core_step(struct core *core, const struct event *event)
     core->self.effort = (struct effort){.is_brief = event->kind != EVENT_DEADLINE && has_backlog(core)};
     core->self.now_ms = event->now_ms;
     core->self.boottime_ns = event->boottime_ns;
-    clock_advance(&core->intake, event->wall_ms);
+    clock_advance(&core->ingest, event->wall_ms);
     if (core->self.is_booted)
         fleet_advance(core, event->gap_ms);
     if (core->self.is_ready && event->gap_ms > CORE_GAP_MS)
         handle_resume(core, event->gap_ms);
     links_sweep(&core->net.links);
     handle_event(core, event);
-    inbox_serve(core);
+    peer_input_serve(core);
     tick(core);
     ledger_flush_step(&core->runs);
-    handover_send(&core->schedule);
+    remote_dispatch_send(&core->schedule);
     fleet_pump(core);
     takeover_flush(&core->takeovers);
     api_watch_tick(&core->api);
-    clock_end(&core->intake);
+    clock_end(&core->ingest);
 }
 
 bool core_next_effect(struct core *core, struct effect *ret_effect)
@@ -447,12 +448,12 @@ void core_deadline(const struct core *core, uint64_t *ret_now_ms, int64_t *ret_w
     *ret_now_ms = MIN_OF(fleet_deadline_ms(core), discovery_deadline_ms(&core->net));
     if (!core->self.is_ready) // the timers below are not active yet
         return;
-    if (has_backlog(core) || ends_has_pending(&core->causes))
+    if (has_backlog(core) || completions_has_pending(&core->causes))
         *ret_now_ms = MIN_OF(*ret_now_ms, core->self.now_ms);
     *ret_now_ms = MIN_OF(*ret_now_ms, MIN_OF(core->housekeeping_ms, runs_deadline_ms(&core->runs)));
     *ret_now_ms = MIN_OF(*ret_now_ms, MAX_OF(core->jobs.queue.next_move_ms, core->self.now_ms));
     *ret_now_ms = MIN_OF(*ret_now_ms, groups_deadline_ms(&core->groups));
-    *ret_now_ms = MIN_OF(*ret_now_ms, causes_deadline_ms(&core->causes));
+    *ret_now_ms = MIN_OF(*ret_now_ms, sources_deadline_ms(&core->causes));
     *ret_now_ms = MIN_OF(*ret_now_ms, coalesce_deadline_ms(&core->runs));
     if (core->takeovers.resume_ms)
         *ret_now_ms = MIN_OF(*ret_now_ms, core->takeovers.resume_ms);

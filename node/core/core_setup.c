@@ -5,12 +5,12 @@
 #include "crdt/directory.h"
 #include "crdt/event_set.h"
 #include "crdt/table.h"
-#include "node/core/triggers/sources/member_events.h"
-#include "node/core/triggers/sources/job_completions.h"
+#include "node/core/core_state.h"
 #include "node/core/handlers/membership_change.h"
-#include "node/core/query/peer_query.h"
 #include "node/core/ingest/retired_schedules.h"
 #include "node/core/job/owner.h"
+#include "node/core/join/join_sessions.h"
+#include "node/core/query/peer_query.h"
 #include "node/core/replication/anti_entropy.h"
 #include "node/core/replication/ledger_writer.h"
 #include "node/core/replication/provisional_results.h"
@@ -19,11 +19,11 @@
 #include "node/core/scheduler/orphan_runs.h"
 #include "node/core/state/outbox.h"
 #include "node/core/state/time_zones.h"
-#include "node/core/core_state.h"
-#include "node/core/join/join_sessions.h"
 #include "node/core/transport/links.h"
 #include "node/core/transport/peers.h"
 #include "node/core/transport/table_sync.h"
+#include "node/core/triggers/sources/job_completions.h"
+#include "node/core/triggers/sources/member_events.h"
 
 #include <stdlib.h>
 
@@ -33,21 +33,21 @@ static void connect(struct core *core)
     struct self *self = &core->self;
     core->fleet.self = core->net.self = core->jobs.self = core->ledger.self = core->answers.self = self;
     core->causes.self = core->runs.self = core->schedule.self = core->takeovers.self = self;
-    core->intake.self = core->api.self = self;
+    core->ingest.self = core->api.self = self;
     core->net.fleet = core->jobs.fleet = core->ledger.fleet = core->causes.fleet = &core->fleet;
-    core->schedule.fleet = core->takeovers.fleet = core->intake.fleet = core->api.fleet = &core->fleet;
-    core->schedule.net = core->ledger.net = core->takeovers.net = core->intake.net = core->api.net =
+    core->schedule.fleet = core->takeovers.fleet = core->ingest.fleet = core->api.fleet = &core->fleet;
+    core->schedule.net = core->ledger.net = core->takeovers.net = core->ingest.net = core->api.net =
         &core->net;
     core->ledger.jobs = core->causes.jobs = core->runs.jobs = core->schedule.jobs = &core->jobs;
-    core->takeovers.jobs = core->intake.jobs = core->api.jobs = &core->jobs;
+    core->takeovers.jobs = core->ingest.jobs = core->api.jobs = &core->jobs;
     core->causes.ledger = core->runs.ledger = core->schedule.ledger = &core->ledger;
-    core->takeovers.ledger = core->intake.ledger = core->api.ledger = &core->ledger;
-    core->runs.answers = core->schedule.answers = core->intake.answers = core->api.answers = &core->answers;
-    core->runs.causes = core->schedule.causes = core->intake.causes = &core->causes;
-    core->schedule.runs = core->takeovers.runs = core->intake.runs = core->api.runs = &core->runs;
-    core->takeovers.schedule = core->intake.schedule = &core->schedule;
-    core->intake.takeovers = &core->takeovers;
-    core->api.intake = &core->intake;
+    core->takeovers.ledger = core->ingest.ledger = core->api.ledger = &core->ledger;
+    core->runs.answers = core->schedule.answers = core->ingest.answers = core->api.answers = &core->answers;
+    core->runs.causes = core->schedule.causes = core->ingest.causes = &core->causes;
+    core->schedule.runs = core->takeovers.runs = core->ingest.runs = core->api.runs = &core->runs;
+    core->takeovers.schedule = core->ingest.schedule = &core->schedule;
+    core->ingest.takeovers = &core->takeovers;
+    core->api.ingest = &core->ingest;
     groups_init(&core->groups, &core->net, &core->jobs);
     core->schedule.permits = &core->groups.permits;
 }
@@ -70,28 +70,28 @@ void core_free(struct core *core)
     fleet_deinit(&core->fleet);
     peers_deinit(&core->net.peers);
     links_deinit(&core->net.links);
-    door_guests_deinit(&core->net.joins);
+    join_sessions_deinit(&core->net.joins);
     sync_deinit(&core->net.sync);
     takeovers_deinit(&core->takeovers);
     replication_deinit(&core->ledger.replication);
     anti_entropy_deinit(&core->ledger.anti_entropy);
     provisional_deinit(&core->ledger.provisional);
-    ask_deinit(&core->intake);
+    peer_query_deinit(&core->ingest);
     coalesce_deinit(&core->runs.held);
     runs_deinit(&core->runs);
-    strays_deinit(&core->schedule.strays);
-    handover_deinit(&core->schedule.handover);
+    orphans_deinit(&core->schedule.orphans);
+    remote_dispatch_deinit(&core->schedule.handover);
     free(core->schedule.breaker_reads);
     answers_deinit(&core->answers);
-    ends_deinit(&core->causes.completions);
+    completions_deinit(&core->causes.completions);
     health_deinit(&core->causes.health);
     owners_deinit(&core->jobs.owners);
     jobs_deinit(&core->jobs);
     groups_deinit(&core->groups);
-    past_deinit(&core->intake.retired);
+    retired_deinit(&core->ingest.retired);
     ledger_writer_deinit(&core->ledger.writer);
     zones_deinit(&core->self.zones);
-    comings_deinit(&core->causes.member_events);
+    member_events_deinit(&core->causes.member_events);
     event_set_deinit(&core->self.events);
     table_deinit(&core->self.table);
     directory_deinit(&core->self.directory);

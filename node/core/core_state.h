@@ -5,18 +5,18 @@
 #define NODE_CORE_CORE_STATE_H
 
 #include "node/core/api/api.h"
-#include "node/core/triggers/sources/trigger_sources.h"
-#include "node/core/query/pending_answer.h"
 #include "node/core/groups/concurrency_groups.h"
 #include "node/core/ingest/ingest.h"
 #include "node/core/job/jobs.h"
 #include "node/core/membership/fleet.h"
 #include "node/core/ownership/takeover.h"
+#include "node/core/query/pending_answer.h"
 #include "node/core/replication/ledger.h"
 #include "node/core/run/local_runs.h"
 #include "node/core/scheduler/schedule.h"
 #include "node/core/state/self.h"
 #include "node/core/transport/net.h"
+#include "node/core/triggers/sources/trigger_sources.h"
 
 struct core {
     struct self self;
@@ -26,11 +26,11 @@ struct core {
     struct groups groups;
     struct ledger ledger;
     struct answers answers;
-    struct causes causes;
+    struct trigger_sources causes;
     struct runs runs;
     struct schedule schedule;
     struct takeovers takeovers;
-    struct intake intake;
+    struct ingest ingest;
     struct api api;
 
     struct frame *early; // owned; run frames that arrived before the database was loaded

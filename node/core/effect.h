@@ -27,7 +27,7 @@ enum effect_write_kind {
     EFFECT_WRITE_RECORD_DROP, // delete a record by id
     EFFECT_WRITE_LEDGER,      // store an envelope of kinds 40-44 under its id
     EFFECT_WRITE_SEGMENT,     // store an output segment (envelope kind 45)
-    EFFECT_WRITE_STORY,
+    EFFECT_WRITE_EVENT_LOG,
     EFFECT_WRITE_META,   // set a metadata key; an empty value deletes it
     EFFECT_WRITE_RETAIN, // delete a job's finished history older than before_ms or beyond keep_runs
     // UNDO deletes due times and cursors later than after_ms, of one job or of all (""). Within the first two
@@ -52,7 +52,7 @@ struct effect_write {
     bool is_foreign;     // LEDGER: the record comes from another node and may be excessive
     bool joins_previous; // the write is atomic with the previous one
     bool can_wait;       // peers also have the record, so the write may be batched for seconds
-    struct event_story story;
+    struct event_log_entry story;
     const char *key; // used by META
     struct bytes value;
     const char *job; // used by RETAIN and UNDO
@@ -63,17 +63,17 @@ struct effect_write {
 };
 
 enum effect_query_kind {
-    EFFECT_QUERY_RUNS,     // claims, results and skip records of the newest `limit` matching due times
-    EFFECT_QUERY_RUN,      // like RUNS, for the run whose id starts with run_prefix
-    EFFECT_QUERY_DUE,      // like RUNS, for the due times of `job` in [since_ms, until_ms]
-    EFFECT_QUERY_SEGMENTS, // up to `limit` output segments of `run`, starting at index `from`
-    EFFECT_QUERY_STORY,    // event-log entries of `job` and the node in [since_ms, until_ms], oldest first
-    EFFECT_QUERY_CAUSE,    // claims, results and skip records of occurrences with this `cause`
-    EFFECT_QUERY_JOBS,     // one row with the next `limit` job names in the ledger after `job`
-    EFFECT_QUERY_IDS,      // one row with the ids of the newest ledger records and output segments of `job`
-    EFFECT_QUERY_DIGESTS,  // one row with digests of those ids (struct message_windows)
-    EFFECT_QUERY_RECORDS,  // one row for each stored ledger record in `ids`, in the given order
-    EFFECT_QUERY_MISSING,  // one row with those of `ids` that are not stored
+    EFFECT_QUERY_RUNS,      // claims, results and skip records of the newest `limit` matching due times
+    EFFECT_QUERY_RUN,       // like RUNS, for the run whose id starts with run_prefix
+    EFFECT_QUERY_DUE,       // like RUNS, for the due times of `job` in [since_ms, until_ms]
+    EFFECT_QUERY_SEGMENTS,  // up to `limit` output segments of `run`, starting at index `from`
+    EFFECT_QUERY_EVENT_LOG, // event-log entries of `job` and the node in [since_ms, until_ms], oldest first
+    EFFECT_QUERY_CAUSE,     // claims, results and skip records of occurrences with this `cause`
+    EFFECT_QUERY_JOBS,      // one row with the next `limit` job names in the ledger after `job`
+    EFFECT_QUERY_IDS,       // one row with the ids of the newest ledger records and output segments of `job`
+    EFFECT_QUERY_DIGESTS,   // one row with digests of those ids (struct message_windows)
+    EFFECT_QUERY_RECORDS,   // one row for each stored ledger record in `ids`, in the given order
+    EFFECT_QUERY_MISSING,   // one row with those of `ids` that are not stored
     // The newest success and `limit` failures of `job` up to until_ms, for any node or `target`
     EFFECT_QUERY_ENDS,
     EFFECT_QUERY_SPACE, // one row of three u64: database size, size limit and free disk space

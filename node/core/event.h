@@ -40,16 +40,16 @@ enum event_row_kind {
     EVENT_ROW_RECORD, // an envelope of kinds 01-23
     EVENT_ROW_CLAIM,
     EVENT_ROW_RESULT,
-    EVENT_ROW_VERDICT,
+    EVENT_ROW_SKIP,
     EVENT_ROW_CURSOR,
     EVENT_ROW_SEGMENT,
-    EVENT_ROW_STORY,
+    EVENT_ROW_LOG_ENTRY,
     EVENT_ROW_META,
     EVENT_ROW_LIST, // names or ids, see EFFECT_QUERY_JOBS and EFFECT_QUERY_IDS
 };
 
-struct event_story {
-    char job[NAME_JOB_ROOM]; // job name, or "" if the entry concerns the node
+struct event_log_entry {
+    char job[NAME_JOB_SIZE]; // job name, or "" if the entry concerns the node
     struct hash occurrence;  // zero if the entry concerns no single occurrence
     uint64_t stamp;
     struct node_id node;
@@ -65,10 +65,10 @@ struct event_row {
     union {
         struct ledger_claim claim;
         struct ledger_result result;
-        struct ledger_verdict verdict;
+        struct ledger_skip skip;
         struct ledger_cursor cursor;
         struct ledger_segment segment;
-        struct event_story story;
+        struct event_log_entry story;
         struct {
             const char *key;
             struct bytes value;

@@ -191,9 +191,9 @@ static bool is_crowded(struct control_server *server)
     bool was_crowded = server->is_crowded;
     server->is_crowded = server->client_count > LIMIT_CONTROL_CLIENT_COUNT_MAX;
     if (server->is_crowded && !was_crowded)
-        notice_log(EFFECT_WARNING,
-                   "more than %d clients are connected to this agent; refusing new connections",
-                   LIMIT_CONTROL_CLIENT_COUNT_MAX);
+        process_log_log(EFFECT_WARNING,
+                        "more than %d clients are connected to this agent; refusing new connections",
+                        LIMIT_CONTROL_CLIENT_COUNT_MAX);
     return server->is_crowded;
 }
 
@@ -330,9 +330,9 @@ void control_server_reply(struct control_server *server, uint64_t id, struct byt
     if (!client || uv_is_active((uv_handle_t *)&client->idle))
         return;
     if (message.size > LIMIT_CONTROL_FRAME_SIZE_MAX) {
-        notice_log(EFFECT_ERROR,
-                   "a reply of %zu bytes exceeds the frame size limit; disconnecting the client",
-                   message.size);
+        process_log_log(EFFECT_ERROR,
+                        "a reply of %zu bytes exceeds the frame size limit; disconnecting the client",
+                        message.size);
         uv_idle_start(&client->idle, disconnect_later);
         return;
     }

@@ -12,21 +12,21 @@
 #include "node/core/core.h"
 #include "node/core/effect.h"
 #include "node/core/event.h"
-#include "node/os/clock.h"
 #include "node/io/control_server.h"
 #include "node/io/daemon_options.h"
-#include "node/os/sleep_gap.h"
 #include "node/io/http/http_thread.h"
 #include "node/io/interfaces.h"
-#include "node/os/memory.h"
-#include "node/os/process_log.h"
 #include "node/io/output_reader.h"
-#include "node/runner/disk/agent_keys.h"
-#include "node/runner/sandbox/network_child.h"
-#include "node/runner/sandbox/confine.h"
 #include "node/io/runner_peer.h"
 #include "node/io/store/store.h"
 #include "node/io/timer.h"
+#include "node/os/clock.h"
+#include "node/os/memory.h"
+#include "node/os/process_log.h"
+#include "node/os/sleep_gap.h"
+#include "node/runner/disk/agent_keys.h"
+#include "node/runner/sandbox/confine.h"
+#include "node/runner/sandbox/network_child.h"
 
 enum {
     STORE_TURN_COUNT = 64,               // store replies processed per loop iteration
@@ -51,7 +51,7 @@ struct daemon {
     struct runner_peer runner;
     struct output output;
     struct control_server control;
-    struct annex *annex; // HTTP thread, or NULL if HTTP is disabled
+    struct http_thread *annex; // HTTP thread, or NULL if HTTP is disabled
     struct udp udp;
     struct tcp tcp;
     struct timer timer;
@@ -142,7 +142,7 @@ static void perform(struct daemon *daemon, const struct effect *effect)
         tcp_finish(&daemon->tcp, effect->is.stream.stream);
         return;
     case EFFECT_NOTICE:
-        notice_log(effect->is.notice.level, "%s", effect->is.notice.text);
+        process_log_log(effect->is.notice.level, "%s", effect->is.notice.text);
         return;
     case EFFECT_EXIT:
         stop(daemon, CHILD_STATUS_LEFT);
@@ -173,7 +173,7 @@ static void runner_lost(struct runner_peer *runner, const char *why)
 {
     struct daemon *daemon = CONTAINER_OF(runner, struct daemon, runner);
     if (!daemon->is_stopping)
-        notice_log(EFFECT_INFO, "%s: the network process is exiting", why);
+        process_log_log(EFFECT_INFO, "%s: the network process is exiting", why);
     stop(daemon, CHILD_STATUS_ENDED);
 }
 
@@ -192,10 +192,10 @@ static void start_serving(struct daemon *daemon)
     daemon->is_loaded = true;
     runner_peer_start(&daemon->runner);
     control_server_start(&daemon->control);
-    annex_start(daemon->annex);
+    http_thread_start(daemon->annex);
     tcp_start(&daemon->tcp);
     if (udp_start(&daemon->udp)) {
-        notice_log(EFFECT_ERROR, "cannot receive UDP datagrams");
+        process_log_log(EFFECT_ERROR, "cannot receive UDP datagrams");
         stop(daemon, CHILD_STATUS_FAILED);
     }
 }
@@ -208,7 +208,7 @@ static void explain_store(int outcome)
         directory[0] = '.';
     snprintf(path, sizeof path, "%s/%s", directory, store_name);
     store_explain(outcome, path, text, sizeof text);
-    notice_log(EFFECT_ERROR, "%s", text);
+    process_log_log(EFFECT_ERROR, "%s", text);
 }
 
 static void check_loaded(struct daemon *daemon, const struct event *event)
@@ -249,8 +249,8 @@ static void warn_dropped(struct daemon *daemon)
 {
     uint64_t dropped = store_dropped(daemon->store);
     if (dropped != daemon->dropped && !daemon->dropped)
-        notice_log(EFFECT_WARNING,
-                   "the store has reached its size limit; deleting the oldest output and history");
+        process_log_log(EFFECT_WARNING,
+                        "the store has reached its size limit; deleting the oldest output and history");
     daemon->dropped = dropped;
 }
 
@@ -295,7 +295,7 @@ static void before_sleep(uv_prepare_t *prepare)
     int64_t wall_ms;
     core_deadline(daemon->core, &now_ms, &wall_ms);
     timer_set(&daemon->timer, now_ms, wall_ms);
-    annex_set_next_due(daemon->annex, wall_ms);
+    http_thread_set_next_due(daemon->annex, wall_ms);
     store_flush(daemon->store);
     throttle_output(daemon);
     uint64_t until_core_ms = now_ms > wake_ms ? now_ms - wake_ms : 0;
@@ -306,7 +306,7 @@ static void before_sleep(uv_prepare_t *prepare)
 static void close_all(struct daemon *daemon)
 {
     runner_peer_close(&daemon->runner);
-    annex_close(daemon->annex);
+    http_thread_close(daemon->annex);
     control_server_close(&daemon->control);
     tcp_close(&daemon->tcp);
     udp_close(&daemon->udp);
@@ -363,8 +363,9 @@ static bool open_modules(struct daemon *daemon)
                                      owner_of_control());
     daemon->control.has_guests = daemon->options.has_guests;
     if (result)
-        notice_log(EFFECT_ERROR, "the network process cannot use the descriptors passed by the runner: %s",
-                   uv_strerror(result));
+        process_log_log(EFFECT_ERROR,
+                        "the network process cannot use the descriptors passed by the runner: %s",
+                        uv_strerror(result));
     return !result;
 }
 
@@ -421,12 +422,12 @@ static bool load_keys(struct agent_keys *ret_keys)
 {
     int result = agent_keys_load(CHILD_NET_FD, ret_keys);
     if (result == -ENOENT)
-        notice_log(
+        process_log_log(
             EFFECT_ERROR,
             "this node has no keys; run `katydid init` to create a fleet or `katydid join` to join one");
     else if (result)
-        notice_log(EFFECT_ERROR, "cannot load DIR/net/keys: %s",
-                   result == -EBADMSG ? "the file is corrupt" : strerror(-result));
+        process_log_log(EFFECT_ERROR, "cannot load DIR/net/keys: %s",
+                        result == -EBADMSG ? "the file is corrupt" : strerror(-result));
     return !result;
 }
 
@@ -449,7 +450,7 @@ static void run(struct daemon *daemon, uint64_t generation)
     listen_save_ports(CHILD_NET_FD, &daemon->options.wish, &daemon->listen);
     if (daemon->options.http.ip_size) // jobs still run if the HTTP server fails to start
         daemon->annex =
-            annex_open(&daemon->control, &daemon->options.http, &daemon->options.gate, CHILD_NET_FD);
+            http_thread_open(&daemon->control, &daemon->options.http, &daemon->options.gate, CHILD_NET_FD);
     uv_signal_start(&daemon->terminate, terminated, SIGTERM);
     uv_prepare_start(&daemon->before_sleep, before_sleep);
     uv_timer_start(&daemon->beat, beat, 0, RUNNER_PEER_BEAT_MS);
@@ -472,7 +473,7 @@ static int start_and_run(struct daemon *daemon)
         daemon->exit_status = CHILD_STATUS_FAILED;
         close_all(daemon);
     } else if (!listen_bind(&daemon->options.wish, &daemon->tcp, &daemon->udp, &daemon->listen)) {
-        notice_log(EFFECT_ERROR, "%s", daemon->listen.why);
+        process_log_log(EFFECT_ERROR, "%s", daemon->listen.why);
         daemon->exit_status = CHILD_STATUS_REFUSED;
         close_all(daemon);
     } else {
@@ -499,12 +500,13 @@ int daemon_main(int argc, char **argv)
         return CHILD_STATUS_FAILED;
     assert(argc >= 2);
     if (!daemon_options_parse((const char *const *)argv + 2, (size_t)argc - 2, &daemon.options)) {
-        notice_log(EFFECT_ERROR, "%s", daemon.options.why);
+        process_log_log(EFFECT_ERROR, "%s", daemon.options.why);
         return CHILD_STATUS_REFUSED;
     }
     confine(&daemon.confined);
     if (daemon.confined.confined != MEMBER_CONFINED_FULL)
-        notice_log(EFFECT_WARNING, "the network process is not fully confined: %s", daemon.confined.missing);
+        process_log_log(EFFECT_WARNING, "the network process is not fully confined: %s",
+                        daemon.confined.missing);
     if (!load_keys(&daemon.keys))
         return CHILD_STATUS_REFUSED;
     listen_load_ports(CHILD_NET_FD, &daemon.options.wish);

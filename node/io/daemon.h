@@ -1,7 +1,7 @@
 // daemon.h - the network process: connects the I/O modules to the core, runs the event loop, and shuts down.
 //
-// The runner starts it (node/runner/sandbox/network_child.h) in DIR/net with three descriptors. Options follow the
-// process name:
+// The runner starts it (node/runner/sandbox/network_child.h) in DIR/net with three descriptors. Options
+// follow the process name:
 //     --listen ADDR:PORT      repeatable; see listen.h
 //     --advertise ADDR[:PORT] repeatable; numeric
 //     --seed ADDR:PORT        repeatable; address of another node

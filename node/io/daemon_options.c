@@ -38,8 +38,8 @@ static bool read_other(const char *option, const char *text, struct daemon_optio
     else if (strcmp(option, "--guests") == 0)
         options->has_guests = strcmp(text, "yes") == 0;
     else if (strcmp(option, "--http") == 0)
-        return gate_parse_address(text, &options->http);
-    else if (strcmp(option, "--http-name") == 0 && options->gate.name_count < GATE_NAME_COUNT_MAX)
+        return auth_parse_address(text, &options->http);
+    else if (strcmp(option, "--http-name") == 0 && options->gate.name_count < AUTH_NAME_COUNT_MAX)
         options->gate.names[options->gate.name_count++] = text;
     else if (strcmp(option, "--queue") == 0)
         options->discipline = text;

@@ -13,7 +13,7 @@ struct daemon_options {
     bool has_no_beacon;
     bool has_guests;     // other users may connect; see node/io/control_server.h
     struct address http; // HTTP listen address, or all zero if HTTP is disabled
-    struct gate gate;    // accepted HTTP host names
+    struct auth gate;    // accepted HTTP host names
     struct resources_item resources[RESOURCES_COUNT_MAX];
     size_t resource_count;
     const char *discipline; // value of --queue (borrowed), or NULL if not given

@@ -68,7 +68,7 @@ static const char *reason_of(int error)
 static bool bind_one(const struct address *address, struct tcp *tcp, struct udp *udp, bool is_optional,
                      struct listen_result *result)
 {
-    char text[ADDRESS_TEXT_ROOM];
+    char text[ADDRESS_TEXT_SIZE];
     int error = bind_both(address, tcp, udp, result);
     if (!error || (is_optional && (error == UV_EAFNOSUPPORT || error == UV_EADDRNOTAVAIL)))
         return true;
@@ -161,21 +161,21 @@ bool listen_refresh(const struct listen_config *wish, struct listen_result *resu
 
 void listen_log(const struct listen_result *result)
 {
-    char text[LIMIT_ADDRESS_COUNT_MAX * (ADDRESS_TEXT_ROOM + 2)] = "";
+    char text[LIMIT_ADDRESS_COUNT_MAX * (ADDRESS_TEXT_SIZE + 2)] = "";
     size_t used = 0;
     for (size_t i = 0; i < result->bound_count; i++) {
-        char address[ADDRESS_TEXT_ROOM];
+        char address[ADDRESS_TEXT_SIZE];
         address_print(&result->bound[i], address);
         used += (size_t)snprintf(text + used, sizeof text - used, "%s%s", i ? ", " : "", address);
     }
-    notice_log(EFFECT_INFO, "listening on %s", text);
+    process_log_log(EFFECT_INFO, "listening on %s", text);
 }
 
 // --- addresses saved in DIR/net ---
 
 void listen_load_ports(int directory, struct listen_config *wish)
 {
-    char text[LIMIT_ADDRESS_COUNT_MAX * ADDRESS_TEXT_ROOM + 1], *line;
+    char text[LIMIT_ADDRESS_COUNT_MAX * ADDRESS_TEXT_SIZE + 1], *line;
     char *rest = file_read_text(directory, "ports", O_NOFOLLOW, text, sizeof text);
     wish->before_count = 0;
     while ((line = strsep(&rest, "\n")) && *line && wish->before_count < LIMIT_ADDRESS_COUNT_MAX) {
@@ -199,7 +199,7 @@ void listen_save_ports(int directory, const struct listen_config *wish, const st
     if (!has_dynamic_port(wish))
         return;
     for (size_t i = 0; i < result->bound_count; i++) {
-        char line[ADDRESS_TEXT_ROOM];
+        char line[ADDRESS_TEXT_SIZE];
         address_print(&result->bound[i], line);
         buffer_add_text(&text, line);
         buffer_add_u8(&text, '\n');
@@ -209,7 +209,7 @@ void listen_save_ports(int directory, const struct listen_config *wish, const st
     if (file >= 0)
         close(file);
     if (!is_written)
-        notice_log(EFFECT_WARNING, "cannot write DIR/net/ports; the port may change after a restart");
+        process_log_log(EFFECT_WARNING, "cannot write DIR/net/ports; the port may change after a restart");
 }
 
 size_t listen_load_seeds(int directory, struct address *ret_seeds, size_t capacity)

@@ -1,85 +1,85 @@
 #include "node/ledger/circuit_breaker.h"
 
 #include "node/ledger/retry.h"
-#include "proto/record/definition.h"
-#include "proto/reason/reason.h"
 #include "proto/base/sorted.h"
+#include "proto/reason/reason.h"
+#include "proto/record/definition.h"
 
 #include <stdlib.h>
 #include <string.h>
 
-void streak_free(struct streak *streak)
+void breaker_free(struct breaker *breaker)
 {
-    if (streak)
-        free(streak->failures);
-    free(streak);
+    if (breaker)
+        free(breaker->failures);
+    free(breaker);
 }
 
-static void add_failure(struct streak *streak, const struct known_key *key, int64_t at_ms)
+static void add_failure(struct breaker *breaker, const struct attempts_key *key, int64_t at_ms)
 {
-    for (size_t i = streak->count; i-- > 0;) {
-        if (known_key_compare(&streak->failures[i].key, key) != 0)
+    for (size_t i = breaker->count; i-- > 0;) {
+        if (attempts_key_compare(&breaker->failures[i].key, key) != 0)
             continue;
-        at_ms = MAX_OF(at_ms, streak->failures[i].at_ms);
-        SORTED_REMOVE(streak->failures, streak->count, i);
+        at_ms = MAX_OF(at_ms, breaker->failures[i].at_ms);
+        SORTED_REMOVE(breaker->failures, breaker->count, i);
     }
-    size_t at = streak->count;
-    while (at > 0 && streak->failures[at - 1].at_ms > at_ms)
+    size_t at = breaker->count;
+    while (at > 0 && breaker->failures[at - 1].at_ms > at_ms)
         at--;
-    struct streak_failure *added = SORTED_INSERT(streak->failures, streak->count, streak->capacity, at);
-    *added = (struct streak_failure){*key, at_ms};
-    if (streak->count > STREAK_COUNT_MAX)
-        SORTED_REMOVE(streak->failures, streak->count, 0);
+    struct breaker_failure *added = SORTED_INSERT(breaker->failures, breaker->count, breaker->capacity, at);
+    *added = (struct breaker_failure){*key, at_ms};
+    if (breaker->count > BREAKER_COUNT_MAX)
+        SORTED_REMOVE(breaker->failures, breaker->count, 0);
 }
 
-void streak_result(struct streak *streak, const struct ledger_result *result)
+void breaker_result(struct breaker *breaker, const struct ledger_result *result)
 {
-    const struct known_key key = known_key_of(&result->occurrence, result->occurrence.due_ms);
+    const struct attempts_key key = attempts_key_of(&result->occurrence, result->occurrence.due_ms);
     int64_t at_ms = ledger_result_started_ms(result, MAX_OF(result->count, 1u) - 1);
     if (result->status == LEDGER_OK)
-        streak->cleared_ms = MAX_OF(streak->cleared_ms, at_ms);
+        breaker->cleared_ms = MAX_OF(breaker->cleared_ms, at_ms);
     else if (ledger_status_is(result->status, LEDGER_IS_COMMAND_FAILURE))
-        add_failure(streak, &key, at_ms ? at_ms : result->ended_ms);
+        add_failure(breaker, &key, at_ms ? at_ms : result->ended_ms);
 }
 
-void streak_verdict(struct streak *streak, const struct ledger_verdict *verdict)
+void breaker_skip(struct breaker *breaker, const struct ledger_skip *skip)
 {
-    if (verdict->status != LEDGER_SKIPPED || reason_code(verdict->reason) != REASON_SELF_PAUSED)
+    if (skip->status != LEDGER_SKIPPED || reason_code(skip->reason) != REASON_SELF_PAUSED)
         return;
-    int64_t run_ms = reason_number(verdict->reason, "run");
+    int64_t run_ms = reason_number(skip->reason, "run");
     if (run_ms <= LIMIT_WALL_MS_MAX)
-        streak->recorded_ms = MAX_OF(streak->recorded_ms, run_ms);
+        breaker->recorded_ms = MAX_OF(breaker->recorded_ms, run_ms);
 }
 
-void streak_correct(struct streak *streak, int64_t until_ms)
+void breaker_correct(struct breaker *breaker, int64_t until_ms)
 {
-    while (streak->count && streak->failures[streak->count - 1].at_ms > until_ms)
-        streak->count--;
-    if (streak->recorded_ms > until_ms)
-        streak->recorded_ms = 0;
-    if (streak->cleared_ms > until_ms) { // the failures that this success cleared must not count again
-        streak->cleared_ms = 0;
-        streak->count = 0;
+    while (breaker->count && breaker->failures[breaker->count - 1].at_ms > until_ms)
+        breaker->count--;
+    if (breaker->recorded_ms > until_ms)
+        breaker->recorded_ms = 0;
+    if (breaker->cleared_ms > until_ms) { // the failures that this success cleared must not count again
+        breaker->cleared_ms = 0;
+        breaker->count = 0;
     }
 }
 
 // Returns true if the occurrence's failure is final. An evicted occurrence (`due` is NULL) counts as final.
-static bool has_failed(const struct definition *definition, const struct known_due *due)
+static bool has_failed(const struct definition *definition, const struct attempts_due *due)
 {
     struct retry retry;
     return !due || (due->status != LEDGER_OK && !retry_find(definition, due, &retry));
 }
 
-int64_t streak_paused_ms(const struct streak *streak, const struct definition *definition,
-                         const struct known *known)
+int64_t breaker_paused_ms(const struct breaker *breaker, const struct definition *definition,
+                          const struct attempt_table *known)
 {
-    int64_t after_ms = MAX_OF(streak->since_ms, streak->cleared_ms);
+    int64_t after_ms = MAX_OF(breaker->since_ms, breaker->cleared_ms);
     uint32_t count = 0;
-    if (streak->recorded_ms > streak->since_ms)
-        return streak->recorded_ms;
-    for (size_t i = 0; i < streak->count; i++) {
-        const struct streak_failure *failure = &streak->failures[i];
-        if (failure->at_ms > after_ms && has_failed(definition, known_find(known, &failure->key)) &&
+    if (breaker->recorded_ms > breaker->since_ms)
+        return breaker->recorded_ms;
+    for (size_t i = 0; i < breaker->count; i++) {
+        const struct breaker_failure *failure = &breaker->failures[i];
+        if (failure->at_ms > after_ms && has_failed(definition, attempts_find(known, &failure->key)) &&
             ++count == definition->pause_after)
             return failure->at_ms;
     }

@@ -1,4 +1,5 @@
-// circuit_breaker.h - circuit breaker: counts a job's consecutive failures and decides whether it has paused itself.
+// circuit_breaker.h - circuit breaker: counts a job's consecutive failures and decides whether it has paused
+// itself.
 //
 // Results and skip records may arrive in any order and repeatedly; the same set gives the same answer. An
 // occurrence has failed if an attempt failed or timed out and no retry follows. A success clears all failures
@@ -15,34 +16,34 @@
 struct definition;
 
 enum {
-    STREAK_COUNT_MAX = 128, // maximum number of failures kept, and of due times read or sent to rebuild them
+    BREAKER_COUNT_MAX = 128, // maximum number of failures kept, and of due times read or sent to rebuild them
 };
 
-struct streak_failure {
-    struct known_key key;
+struct breaker_failure {
+    struct attempts_key key;
     int64_t at_ms; // wall time at which the last attempt started
 };
 
-struct streak {                      // all zero if nothing has failed
-    int64_t since_ms;                // wall time at which an operator last saved or resumed the job
-    int64_t cleared_ms;              // wall time at which the latest successful run started
-    int64_t recorded_ms;             // wall time of the last failure according to a skip record
-    struct streak_failure *failures; // owned; the most recent failures, oldest first
+struct breaker {                      // all zero if nothing has failed
+    int64_t since_ms;                 // wall time at which an operator last saved or resumed the job
+    int64_t cleared_ms;               // wall time at which the latest successful run started
+    int64_t recorded_ms;              // wall time of the last failure according to a skip record
+    struct breaker_failure *failures; // owned; the most recent failures, oldest first
     size_t count, capacity;
     // The remaining fields are used by scheduler/self_pause.h.
     uint64_t query; // id of the disk query in progress, or 0 if none
     bool is_read;
 };
 
-void streak_free(struct streak *streak); // accepts NULL
-void streak_result(struct streak *streak, const struct ledger_result *result);
-void streak_verdict(struct streak *streak, const struct ledger_verdict *verdict);
+void breaker_free(struct breaker *breaker); // accepts NULL
+void breaker_result(struct breaker *breaker, const struct ledger_result *result);
+void breaker_skip(struct breaker *breaker, const struct ledger_skip *skip);
 // Discards timestamps after `until_ms`. They come from a wrong clock, and no resume could override them.
-void streak_correct(struct streak *streak, int64_t until_ms);
+void breaker_correct(struct breaker *breaker, int64_t until_ms);
 
 // Returns the start time of the failure that tripped the breaker, or 0 if the job is not paused. The attempt
 // table is used to ignore failures that will be retried.
-int64_t streak_paused_ms(const struct streak *streak, const struct definition *definition,
-                         const struct known *known);
+int64_t breaker_paused_ms(const struct breaker *breaker, const struct definition *definition,
+                          const struct attempt_table *known);
 
 #endif

@@ -2,8 +2,8 @@
 
 #include "node/core/event.h"
 #include "node/ledger/row.h"
-#include "proto/record/spread.h"
 #include "proto/base/sorted.h"
+#include "proto/record/spread.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -24,16 +24,17 @@ void history_deinit(struct history *history)
 static struct history_due *due_of(struct history *history, const struct ledger_occurrence *occurrence,
                                   int64_t due_ms, uint64_t count)
 {
-    struct known_key key = known_key_of(occurrence, due_ms);
+    struct attempts_key key = attempts_key_of(occurrence, due_ms);
     assert(count > 0); // a count of 0 marks a row for removal (history_range.c)
     for (size_t i = history->count; i-- > 0;) {
         struct history_due *due = &history->items[i];
-        if (due->count == count && due->life == occurrence->life && known_key_compare(&due->key, &key) == 0 &&
-            strcmp(due->job, occurrence->job) == 0)
+        if (due->count == count && due->incarnation == occurrence->incarnation &&
+            attempts_key_compare(&due->key, &key) == 0 && strcmp(due->job, occurrence->job) == 0)
             return due;
     }
     struct history_due *due = APPEND(history->items, history->count, history->capacity);
-    *due = (struct history_due){.life = occurrence->life, .key = key, .count = count, .last_due_ms = due_ms};
+    *due = (struct history_due){
+        .incarnation = occurrence->incarnation, .key = key, .count = count, .last_due_ms = due_ms};
     memcpy(due->job, occurrence->job, sizeof due->job);
     return due;
 }
@@ -98,20 +99,19 @@ static void apply_result(struct history_run *run, const struct event_row *row, u
 
 static void apply_skip(struct history *history, const struct event_row *row, uint64_t holder)
 {
-    const struct ledger_verdict *verdict = &row->is.verdict;
-    struct history_due *due =
-        due_of(history, &verdict->occurrence, verdict->occurrence.due_ms, verdict->count);
-    if (verdict->status < due->verdict)
+    const struct ledger_skip *skip = &row->is.skip;
+    struct history_due *due = due_of(history, &skip->occurrence, skip->occurrence.due_ms, skip->count);
+    if (skip->status < due->skip)
         return;
-    due->verdict_holders = verdict->status > due->verdict ? holder : due->verdict_holders | holder;
-    if (verdict->status == due->verdict && verdict->at_ms < due->at_ms)
+    due->skip_holders = skip->status > due->skip ? holder : due->skip_holders | holder;
+    if (skip->status == due->skip && skip->at_ms < due->at_ms)
         return;
-    due->verdict = verdict->status;
+    due->skip = skip->status;
     due->skipped_by = row->signer;
-    due->last_due_ms = verdict->last_due_ms;
-    due->at_ms = verdict->at_ms;
+    due->last_due_ms = skip->last_due_ms;
+    due->at_ms = skip->at_ms;
     free(due->reason);
-    due->reason = base_copy_text(verdict->reason);
+    due->reason = base_copy_text(skip->reason);
 }
 
 void history_row(struct history *history, const struct event_row *row, const struct node_id *source)
@@ -125,7 +125,7 @@ void history_row(struct history *history, const struct event_row *row, const str
         else
             apply_result(run, row, i, holder);
     }
-    if (row->kind == EVENT_ROW_VERDICT)
+    if (row->kind == EVENT_ROW_SKIP)
         apply_skip(history, row, holder);
 }
 
@@ -144,12 +144,12 @@ int64_t history_time_ms(const struct history_due *due)
 // Compares two rows, ignoring their targets, so that a fan-out run and its tasks compare equal.
 static int compare_parent(const struct history_due *left, const struct history_due *right)
 {
-    struct known_key key = right->key;
+    struct attempts_key key = right->key;
     int order = strcmp(left->job, right->job);
     key.target = left->key.target;
     if (!order)
-        order = (left->life > right->life) - (left->life < right->life);
-    return order ? order : known_key_compare(&left->key, &key);
+        order = (left->incarnation > right->incarnation) - (left->incarnation < right->incarnation);
+    return order ? order : attempts_key_compare(&left->key, &key);
 }
 
 // Groups tasks after their fan-out run, which sorts first because its target is zero.
@@ -180,7 +180,7 @@ static void group_tasks(struct history *history)
 // Returns the sort key within a fan-out run. Rolling tasks sort by claim time; shards tie and sort by target.
 static int64_t task_rank(const struct history_due *due)
 {
-    if (!due->is_task || parts_place_of(&due->key.target).number)
+    if (!due->is_task || spread_place_of(&due->key.target).number)
         return due->task_count ? -1 : 0;
     return due->run_count ? due->runs[0].claimed_ms : due->at_ms;
 }
@@ -232,7 +232,7 @@ bool history_has_open_attempt(const struct history_due *due)
 static bool decides_over(const struct history_due *due, const struct history_run *run,
                          const struct history_run *earlier)
 {
-    bool is_final = run->status == LEDGER_OPEN ? due->is_task && due->verdict == LEDGER_OPEN
+    bool is_final = run->status == LEDGER_OPEN ? due->is_task && due->skip == LEDGER_OPEN
                                                : due->is_task || run->status >= earlier->status;
     if (is_final && earlier->status != LEDGER_OK && run->attempt > earlier->attempt)
         return true;
@@ -253,14 +253,14 @@ const struct history_run *history_deciding_run(const struct history_due *due)
 enum ledger_status history_status(const struct history_due *due)
 {
     const struct history_run *run = history_deciding_run(due);
-    return MAX_OF(run ? run->status : LEDGER_OPEN, due->verdict);
+    return MAX_OF(run ? run->status : LEDGER_OPEN, due->skip);
 }
 
 uint64_t history_holders(const struct history_due *due)
 {
     const struct history_run *run = history_deciding_run(due);
-    if (!run || run->status < due->verdict)
-        return due->verdict_holders;
+    if (!run || run->status < due->skip)
+        return due->skip_holders;
     return run->status == LEDGER_OPEN ? run->claim_holders : run->result_holders;
 }
 

@@ -11,8 +11,8 @@
 
 #include "node/ledger/attempts.h"
 #include "proto/base/ids.h"
-#include "proto/record/ledger.h"
 #include "proto/base/name.h"
+#include "proto/record/ledger.h"
 
 struct due;
 struct event_row;
@@ -33,18 +33,18 @@ struct history_run {
 };
 
 struct history_due {
-    char job[NAME_JOB_ROOM];
-    uint64_t life;
-    struct known_key key;
+    char job[NAME_JOB_SIZE];
+    uint64_t incarnation;
+    struct attempts_key key;
     struct history_run *runs; // owned, sorted by attempt, then run id
     size_t run_count, run_capacity;
-    enum ledger_status verdict; // status of the skip record, or LEDGER_OPEN if there is none
-    char *reason;               // owned; the skip record's reason
+    enum ledger_status skip; // status of the skip record, or LEDGER_OPEN if there is none
+    char *reason;            // owned; the skip record's reason
     struct node_id skipped_by;
     int64_t last_due_ms; // last due time of a range
     uint64_t count;      // number of due times in the range; 1 for a single due time
     int64_t at_ms;
-    uint64_t verdict_holders; // bit i is set if history.sources[i] stores the skip record
+    uint64_t skip_holders; // bit i is set if history.sources[i] stores the skip record
     // Set by history_sort().
     size_t task_count; // for a fan-out run: number of task rows that directly follow it
     bool is_task;      // a task whose fan-out run is also in the history
@@ -69,7 +69,7 @@ void history_sort(struct history *history); // newest first; tasks follow their 
 
 // Callback that returns the calendar behind a range, or NULL if its due times are to be taken as evenly
 // spaced.
-typedef const struct due *history_find_trigger(const void *context, const struct history_due *stretch);
+typedef const struct due *history_find_trigger(const void *context, const struct history_due *range);
 
 // Splits overlapping ranges so that each due time appears once. Overlaps arise when several nodes wrote skip
 // records, or when some of the due times ran elsewhere. A single due time inside a range inherits the range's

@@ -42,7 +42,7 @@ static uint64_t hash_job(const struct ledger_occurrence *of)
 
 static uint64_t hash_series(const struct ledger_occurrence *of)
 {
-    const uint64_t numbers[] = {of->life, of->schedule_version, of->trigger};
+    const uint64_t numbers[] = {of->incarnation, of->schedule_version, of->trigger};
     uint64_t hash = mix(hash_job(of), numbers, sizeof numbers);
     return mix(mix(hash, &of->target, sizeof of->target), &of->cause, sizeof of->cause);
 }

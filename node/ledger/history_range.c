@@ -11,8 +11,8 @@ static int compare_series(const struct history_due *a, const struct history_due 
 {
     int order = strcmp(a->job, b->job);
     if (!order)
-        order = (a->life > b->life) - (a->life < b->life);
-    return order ? order : known_key_compare_series(&a->key, &b->key);
+        order = (a->incarnation > b->incarnation) - (a->incarnation < b->incarnation);
+    return order ? order : attempts_key_compare_series(&a->key, &b->key);
 }
 
 static const char *reason_of(const struct history_due *due)
@@ -50,14 +50,13 @@ static uint64_t find_between(const struct series *series, int64_t after_ms, int6
     return (uint64_t)(until - before);
 }
 
-static bool find_series(const struct history_due *stretch, const struct due *trigger,
-                        struct series *ret_series)
+static bool find_series(const struct history_due *range, const struct due *trigger, struct series *ret_series)
 {
-    int64_t length_ms = stretch->last_due_ms - stretch->key.due_ms, steps = (int64_t)stretch->count - 1;
+    int64_t length_ms = range->last_due_ms - range->key.due_ms, steps = (int64_t)range->count - 1;
     if (length_ms < 0 || steps > length_ms || (!trigger && length_ms % steps != 0))
         return false;
     *ret_series =
-        (struct series){.trigger = trigger, .first_ms = stretch->key.due_ms, .step_ms = length_ms / steps};
+        (struct series){.trigger = trigger, .first_ms = range->key.due_ms, .step_ms = length_ms / steps};
     assert(ret_series->step_ms > 0);
     return true;
 }
@@ -73,8 +72,8 @@ static bool takes_precedence(const struct history_due *a, const struct history_d
 {
     if ((a->count == 1) != (b->count == 1))
         return a->count == 1;
-    if (a->verdict != b->verdict)
-        return a->verdict > b->verdict;
+    if (a->skip != b->skip)
+        return a->skip > b->skip;
     if (a->key.due_ms != b->key.due_ms)
         return a->key.due_ms < b->key.due_ms;
     if (a->last_due_ms != b->last_due_ms)
@@ -82,16 +81,16 @@ static bool takes_precedence(const struct history_due *a, const struct history_d
     return a->count > b->count;
 }
 
-static void raise_verdict(struct history_due *single, const struct history_due *stretch)
+static void raise_skip(struct history_due *single, const struct history_due *range)
 {
-    if (stretch->verdict <= single->verdict)
+    if (range->skip <= single->skip)
         return;
-    single->verdict = stretch->verdict;
-    single->skipped_by = stretch->skipped_by;
-    single->verdict_holders = stretch->verdict_holders;
-    single->at_ms = stretch->at_ms;
+    single->skip = range->skip;
+    single->skipped_by = range->skipped_by;
+    single->skip_holders = range->skip_holders;
+    single->at_ms = range->at_ms;
     free(single->reason);
-    single->reason = base_copy_text(reason_of(stretch));
+    single->reason = base_copy_text(reason_of(range));
 }
 
 struct span {
@@ -107,17 +106,17 @@ static int by_start(const void *a, const void *b)
 // Returns the spans within the range that rows of higher precedence cover, sorted by start. Single due times
 // among those rows inherit the range's skip status.
 static struct span *find_covered(struct history *history, size_t original_count,
-                                 const struct history_due *stretch, size_t *ret_count)
+                                 const struct history_due *range, size_t *ret_count)
 {
     struct span *covered = NULL;
     size_t count = 0, capacity = 0;
     for (size_t i = 0; i < original_count; i++) {
         struct history_due *other = &history->items[i];
-        if (other == stretch || !overlap(other, stretch) || !takes_precedence(other, stretch))
+        if (other == range || !overlap(other, range) || !takes_precedence(other, range))
             continue;
         *APPEND(covered, count, capacity) = (struct span){other->key.due_ms, other->last_due_ms};
         if (other->count == 1)
-            raise_verdict(other, stretch);
+            raise_skip(other, range);
     }
     if (count)
         qsort(covered, count, sizeof *covered, by_start);
@@ -125,29 +124,29 @@ static struct span *find_covered(struct history *history, size_t original_count,
     return covered;
 }
 
-static void add_piece(struct history *history, const struct history_due *stretch, const struct span *span,
+static void add_piece(struct history *history, const struct history_due *range, const struct span *span,
                       uint64_t count)
 {
     assert(count > 0 && span->first_ms <= span->last_ms);
     struct history_due *piece = APPEND(history->items, history->count, history->capacity);
-    *piece = *stretch;
-    piece->reason = base_copy_text(reason_of(stretch));
+    *piece = *range;
+    piece->reason = base_copy_text(reason_of(range));
     piece->key.due_ms = span->first_ms;
     piece->last_due_ms = span->last_ms;
     piece->count = count;
 }
 
 // Adds a row for each part of the range that lies between the covered spans.
-static void add_pieces(struct history *history, const struct history_due *stretch,
-                       const struct series *series, const struct span *covered, size_t covered_count)
+static void add_pieces(struct history *history, const struct history_due *range, const struct series *series,
+                       const struct span *covered, size_t covered_count)
 {
-    int64_t after_ms = stretch->key.due_ms - 1;
+    int64_t after_ms = range->key.due_ms - 1;
     for (size_t i = 0; i <= covered_count; i++) {
         struct span piece;
-        int64_t until_ms = i < covered_count ? covered[i].first_ms - 1 : stretch->last_due_ms;
+        int64_t until_ms = i < covered_count ? covered[i].first_ms - 1 : range->last_due_ms;
         uint64_t count = find_between(series, after_ms, until_ms, &piece.first_ms, &piece.last_ms);
         if (count)
-            add_piece(history, stretch, &piece, count);
+            add_piece(history, range, &piece, count);
         if (i < covered_count)
             after_ms = MAX_OF(after_ms, covered[i].last_ms);
     }
@@ -170,7 +169,7 @@ static bool is_contained(const struct history *history, const struct history_due
 {
     for (size_t i = 0; !due->run_count && i < history->count; i++) {
         const struct history_due *other = &history->items[i];
-        if (!other->run_count && other->count > due->count && other->verdict >= due->verdict &&
+        if (!other->run_count && other->count > due->count && other->skip >= due->skip &&
             other->key.due_ms <= due->key.due_ms && other->last_due_ms >= due->last_due_ms &&
             overlap(other, due) && hash_equal(&other->key.cause, &due->key.cause))
             return true;
@@ -193,16 +192,16 @@ void history_split(struct history *history, history_find_trigger *find_trigger, 
     size_t original_count = history->count;
     AUTO_FREE bool *is_split = base_alloc(original_count + 1, sizeof *is_split);
     for (size_t i = 0; i < original_count; i++) {
-        const struct history_due stretch = history->items[i];
+        const struct history_due range = history->items[i];
         struct series series;
         size_t covered_count = 0;
-        if (stretch.count == 1 || !find_series(&stretch, find_trigger(context, &stretch), &series))
+        if (range.count == 1 || !find_series(&range, find_trigger(context, &range), &series))
             continue;
         AUTO_FREE struct span *covered =
             find_covered(history, original_count, &history->items[i], &covered_count);
         is_split[i] = covered_count > 0;
         if (is_split[i])
-            add_pieces(history, &stretch, &series, covered, covered_count);
+            add_pieces(history, &range, &series, covered, covered_count);
     }
     for (size_t i = 0; i < original_count; i++)
         if (is_split[i])
@@ -260,22 +259,21 @@ static int by_series(const void *a, const void *b)
 {
     const struct history_due *left = a, *right = b;
     int order = compare_series(left, right);
-    return order ? order : known_key_compare(&left->key, &right->key);
+    return order ? order : attempts_key_compare(&left->key, &right->key);
 }
 
 static bool never_ran(const struct history_due *due)
 {
-    bool ran = due->verdict == LEDGER_OPEN || due->count == 0 || !hash_is_zero(&due->key.cause) ||
+    bool ran = due->skip == LEDGER_OPEN || due->count == 0 || !hash_is_zero(&due->key.cause) ||
                due->is_task || due->task_count;
     for (size_t i = 0; i < due->run_count; i++)
         ran |= due->runs[i].status != LEDGER_OPEN || due->runs[i].is_live;
     return !ran;
 }
 
-static int64_t step_ms(const struct history_due *stretch)
+static int64_t step_ms(const struct history_due *range)
 {
-    return stretch->count > 1 ? (stretch->last_due_ms - stretch->key.due_ms) / ((int64_t)stretch->count - 1)
-                              : 0;
+    return range->count > 1 ? (range->last_due_ms - range->key.due_ms) / ((int64_t)range->count - 1) : 0;
 }
 
 static bool is_next(const struct due *trigger, int64_t after_ms, int64_t due_ms)
@@ -294,14 +292,14 @@ static bool are_adjacent(const struct history_due *a, const struct history_due *
     return step > 0 && b->key.due_ms - last_ms == step;
 }
 
-static void extend_range(struct history_due *stretch, struct history_due *due)
+static void extend_range(struct history_due *range, struct history_due *due)
 {
-    assert(due->key.due_ms > stretch->key.due_ms); // the rows are sorted and adjacent
-    stretch->last_due_ms = due->count > 1 ? due->last_due_ms : due->key.due_ms;
-    stretch->count += due->count;
-    stretch->at_ms = MAX_OF(stretch->at_ms, due->at_ms);
-    stretch->verdict_holders &= due->verdict_holders;
-    drop_runs(stretch);
+    assert(due->key.due_ms > range->key.due_ms); // the rows are sorted and adjacent
+    range->last_due_ms = due->count > 1 ? due->last_due_ms : due->key.due_ms;
+    range->count += due->count;
+    range->at_ms = MAX_OF(range->at_ms, due->at_ms);
+    range->skip_holders &= due->skip_holders;
+    drop_runs(range);
     drop_runs(due);
     free(due->reason);
 }
@@ -314,13 +312,12 @@ void history_merge(struct history *history, history_find_trigger *find_trigger, 
     history_sort(history); // marks fan-out runs and tasks, which must not be merged
     qsort(history->items, history->count, sizeof *history->items, by_series);
     for (size_t i = 1; i < history->count; i++) {
-        struct history_due *stretch = &history->items[kept], *due = &history->items[i];
-        bool can_merge = never_ran(stretch) && never_ran(due) && compare_series(stretch, due) == 0 &&
-                         stretch->verdict == due->verdict &&
-                         strcmp(reason_of(stretch), reason_of(due)) == 0 &&
-                         are_adjacent(stretch, due, find_trigger(context, due));
+        struct history_due *range = &history->items[kept], *due = &history->items[i];
+        bool can_merge = never_ran(range) && never_ran(due) && compare_series(range, due) == 0 &&
+                         range->skip == due->skip && strcmp(reason_of(range), reason_of(due)) == 0 &&
+                         are_adjacent(range, due, find_trigger(context, due));
         if (can_merge)
-            extend_range(stretch, due);
+            extend_range(range, due);
         else
             history->items[++kept] = *due;
     }

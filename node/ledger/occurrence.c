@@ -9,7 +9,7 @@ struct occurrence_id occurrence_id_of(const struct ledger_occurrence *occurrence
     struct hasher hasher;
     hasher_start(&hasher, "katydid-occurrence-1");
     hasher_add_text(&hasher, occurrence->job);
-    hasher_add_u64(&hasher, occurrence->life);
+    hasher_add_u64(&hasher, occurrence->incarnation);
     hasher_add_u64(&hasher, occurrence->schedule_version);
     hasher_add_u64(&hasher, occurrence->trigger);
     hasher_add(&hasher, occurrence->target.b, sizeof occurrence->target.b);
@@ -33,11 +33,11 @@ struct run_id run_id_of(const struct occurrence_id *occurrence, const struct nod
     return run;
 }
 
-struct hash job_hash_of(const char *job, uint64_t life)
+struct hash job_hash_of(const char *job, uint64_t incarnation)
 {
     struct hasher hasher;
     hasher_start(&hasher, "katydid-job-1");
     hasher_add_text(&hasher, job);
-    hasher_add_u64(&hasher, life);
+    hasher_add_u64(&hasher, incarnation);
     return hasher_finish(&hasher);
 }

@@ -11,7 +11,7 @@
 struct ledger_occurrence;
 
 enum {
-    OCCURRENCE_ORDER = 0xffff, // the trigger index used for manual runs
+    OCCURRENCE_RUN_REQUEST = 0xffff, // the trigger index used for manual runs
 };
 
 struct occurrence_id occurrence_id_of(const struct ledger_occurrence *occurrence);
@@ -19,6 +19,6 @@ struct occurrence_id occurrence_id_of(const struct ledger_occurrence *occurrence
 struct run_id run_id_of(const struct occurrence_id *occurrence, const struct node_id *node,
                         uint64_t generation, uint32_t attempt);
 // Returns the job's rendezvous hashing key: a hash of its name and incarnation.
-struct hash job_hash_of(const char *job, uint64_t life);
+struct hash job_hash_of(const char *job, uint64_t incarnation);
 
 #endif

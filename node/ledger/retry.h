@@ -10,17 +10,17 @@
 #include "proto/record/ledger.h"
 
 struct definition;
-struct known;
-struct known_due;
-struct known_key;
+struct attempt_table;
+struct attempts_due;
+struct attempts_key;
 
 enum { RETRY_PAUSE_MS = 3600 * 1000 }; // quarantine for a job during which two nodes died
 
 struct retry {
-    uint32_t attempt;                 // number of the next attempt
-    int64_t since_ms;                 // wall time at which the backoff started
-    int64_t start_ms;                 // earliest wall time at which the attempt may start
-    const struct known_attempt *open; // the attempt if it is already claimed, otherwise NULL
+    uint32_t attempt;                  // number of the next attempt
+    int64_t since_ms;                  // wall time at which the backoff started
+    int64_t start_ms;                  // earliest wall time at which the attempt may start
+    const struct attempts_entry *open; // the attempt if it is already claimed, otherwise NULL
 };
 
 // Returns the maximum number of attempts per occurrence, including reruns of lost attempts.
@@ -33,25 +33,25 @@ bool retry_is_wanted(const struct definition *definition, uint32_t attempt, enum
 int64_t retry_delay_ms(const struct definition *definition, uint32_t attempt, enum ledger_status status);
 // Returns retry_delay_ms() plus jitter, at most a day. The jitter is a hash of the occurrence and attempt, so
 // simultaneous failures are retried at different times and every node computes the same value.
-int64_t retry_wait_ms(const struct definition *definition, const struct known_key *key, uint32_t attempt,
+int64_t retry_wait_ms(const struct definition *definition, const struct attempts_key *key, uint32_t attempt,
                       enum ledger_status status);
 // Finds the occurrence's next retry. Returns false if there is none; a first attempt is not a retry. In a
 // stopped or resumed rollout (rollout.h) a claimed attempt counts even if the policy wants no retry.
-bool retry_find(const struct definition *definition, const struct known_due *due, struct retry *ret);
+bool retry_find(const struct definition *definition, const struct attempts_due *due, struct retry *ret);
 
 struct retry_crashes {
     // Optional check that rejects a ledger claim that the executor died, since any node can write such a
     // record.
-    bool (*is_refuted)(const void *context, const struct known_attempt *attempt);
+    bool (*is_refuted)(const void *context, const struct attempts_entry *attempt);
     const void *context;
     struct node_id ids[2]; // output: the two nodes that died
 };
 
 // Poison-job guard: returns true if two nodes died while running this occurrence, so that no third should
 // try. `lost` is an open attempt that should be treated as lost, or NULL.
-bool retry_is_poison(const struct known_due *due, const struct known_attempt *lost,
+bool retry_is_poison(const struct attempts_due *due, const struct attempts_entry *lost,
                      struct retry_crashes *crashes);
 // Like retry_is_poison(), across all occurrences settled since `since_ms` and after the last success.
-bool retry_is_poison_job(const struct known *known, int64_t since_ms, struct retry_crashes *crashes);
+bool retry_is_poison_job(const struct attempt_table *known, int64_t since_ms, struct retry_crashes *crashes);
 
 #endif

@@ -3,18 +3,18 @@
 #include "node/ledger/retry.h"
 #include "proto/record/definition.h"
 
-static bool is_open(const struct definition *definition, const struct known_due *task)
+static bool is_open(const struct definition *definition, const struct attempts_due *task)
 {
     struct retry retry;
     return task->status == LEDGER_OPEN || retry_find(definition, task, &retry);
 }
 
-static bool has_failed(const struct known_due *task)
+static bool has_failed(const struct attempts_due *task)
 {
     return ledger_status_is(task->status, LEDGER_IS_FAILURE) || task->status == LEDGER_DENIED;
 }
 
-static int64_t last_claimed_ms(const struct known_due *task)
+static int64_t last_claimed_ms(const struct attempts_due *task)
 {
     int64_t claimed_ms = 0;
     for (size_t i = 0; i < task->attempt_count; i++)
@@ -23,20 +23,21 @@ static int64_t last_claimed_ms(const struct known_due *task)
 }
 
 // Returns true if the task was last claimed before the last stop. Both times come from owners' clocks.
-static bool is_before_stop(const struct known_due *parent, const struct known_due *task)
+static bool is_before_stop(const struct attempts_due *parent, const struct attempts_due *task)
 {
-    const struct known_attempt *stop = known_last_ended(parent);
+    const struct attempts_entry *stop = attempts_last_ended(parent);
     return stop && last_claimed_ms(task) <= stop->ended_ms;
 }
 
-bool rollout_must_repeat(const struct definition *definition, const struct known_due *parent,
-                         const struct known_due *task)
+bool rollout_must_repeat(const struct definition *definition, const struct attempts_due *parent,
+                         const struct attempts_due *task)
 {
-    return has_failed(task) && task->verdict == LEDGER_OPEN && is_before_stop(parent, task) &&
-           !is_open(definition, task) && known_last_attempt(task) < LIMIT_ATTEMPT_MAX;
+    return has_failed(task) && task->skip == LEDGER_OPEN && is_before_stop(parent, task) &&
+           !is_open(definition, task) && attempts_last_attempt(task) < LIMIT_ATTEMPT_MAX;
 }
 
-static void count_end(struct rollout *rollout, const struct known_due *parent, const struct known_due *task)
+static void count_end(struct rollout *rollout, const struct attempts_due *parent,
+                      const struct attempts_due *task)
 {
     bool is_fresh = !is_before_stop(parent, task);
     if (task->status != LEDGER_OK && !has_failed(task)) {
@@ -51,11 +52,11 @@ static void count_end(struct rollout *rollout, const struct known_due *parent, c
         rollout->ended_ms = MAX_OF(rollout->ended_ms, task->settled_ms);
 }
 
-struct rollout rollout_of(const struct known *known, const struct definition *definition,
-                          const struct known_due *parent)
+struct rollout rollout_of(const struct attempt_table *known, const struct definition *definition,
+                          const struct attempts_due *parent)
 {
     struct rollout rollout = {0};
-    for (const struct known_due *task = NULL; (task = known_next_task(known, &parent->key, task));) {
+    for (const struct attempts_due *task = NULL; (task = attempts_next_task(known, &parent->key, task));) {
         int64_t claimed_ms = last_claimed_ms(task);
         if (claimed_ms && (!rollout.begun_ms || claimed_ms < rollout.begun_ms))
             rollout.begun_ms = claimed_ms;
@@ -68,20 +69,20 @@ struct rollout rollout_of(const struct known *known, const struct definition *de
     return rollout;
 }
 
-bool rollout_is_stopped(const struct known_due *parent, int64_t resumed_ms)
+bool rollout_is_stopped(const struct attempts_due *parent, int64_t resumed_ms)
 {
-    const struct known_attempt *stop = known_last_ended(parent);
+    const struct attempts_entry *stop = attempts_last_ended(parent);
     return stop && resumed_ms <= stop->ended_ms;
 }
 
-bool rollout_must_stop(const struct rollout *rollout, const struct parts *parts, uint32_t count)
+bool rollout_must_stop(const struct rollout *rollout, const struct spread *parts, uint32_t count)
 {
     uint32_t allowed_count =
         rollout->ok_count < parts->canary_count ? 0 : count * parts->failed_percent / 100;
     return rollout->fresh_count > allowed_count;
 }
 
-uint32_t rollout_batch_count(const struct rollout *rollout, const struct parts *parts, uint32_t count)
+uint32_t rollout_batch_count(const struct rollout *rollout, const struct spread *parts, uint32_t count)
 {
     if (rollout->ok_count < parts->canary_count)
         return parts->canary_count - rollout->ok_count;

@@ -13,7 +13,7 @@
 #include "node/ledger/attempts.h"
 
 struct definition;
-struct parts;
+struct spread;
 
 struct rollout {         // summary of the tasks in the attempt table
     uint32_t open_count; // tasks that are running or await a retry
@@ -27,15 +27,15 @@ struct rollout {         // summary of the tasks in the attempt table
     int64_t ended_ms;         // wall time of the latest task result since the last stop, or 0 if none
 };
 
-struct rollout rollout_of(const struct known *known, const struct definition *definition,
-                          const struct known_due *parent);
-bool rollout_is_stopped(const struct known_due *parent, int64_t resumed_ms);
+struct rollout rollout_of(const struct attempt_table *known, const struct definition *definition,
+                          const struct attempts_due *parent);
+bool rollout_is_stopped(const struct attempts_due *parent, int64_t resumed_ms);
 // Returns true if the task failed before the last stop and has had no attempt since.
-bool rollout_must_repeat(const struct definition *definition, const struct known_due *parent,
-                         const struct known_due *task);
+bool rollout_must_repeat(const struct definition *definition, const struct attempts_due *parent,
+                         const struct attempts_due *task);
 
 // Returns true if too many tasks have failed. `count` is the total number of tasks, started or not.
-bool rollout_must_stop(const struct rollout *rollout, const struct parts *parts, uint32_t count);
-uint32_t rollout_batch_count(const struct rollout *rollout, const struct parts *parts, uint32_t count);
+bool rollout_must_stop(const struct rollout *rollout, const struct spread *parts, uint32_t count);
+uint32_t rollout_batch_count(const struct rollout *rollout, const struct spread *parts, uint32_t count);
 
 #endif

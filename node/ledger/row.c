@@ -14,9 +14,9 @@ int row_list_decode(const struct envelope *envelope, struct arena *arena, struct
     case ENVELOPE_RESULT:
         *list = (struct row_list){.kind = EVENT_ROW_RESULT, .item_size = sizeof *list->results};
         return ledger_results_decode(envelope->body, arena, &list->results, &list->count);
-    case ENVELOPE_VERDICT:
-        *list = (struct row_list){.kind = EVENT_ROW_VERDICT, .item_size = sizeof *list->verdicts};
-        return ledger_verdicts_decode(envelope->body, arena, &list->verdicts, &list->count);
+    case ENVELOPE_SKIP:
+        *list = (struct row_list){.kind = EVENT_ROW_SKIP, .item_size = sizeof *list->skips};
+        return ledger_skips_decode(envelope->body, arena, &list->skips, &list->count);
     case ENVELOPE_CURSOR:
         *list = (struct row_list){.kind = EVENT_ROW_CURSOR, .item_size = sizeof *list->cursors};
         return ledger_cursors_decode(envelope->body, arena, &list->cursors, &list->count);
@@ -43,8 +43,8 @@ const struct ledger_occurrence *row_occurrence(const struct event_row *row)
         return &row->is.claim.occurrence;
     case EVENT_ROW_RESULT:
         return &row->is.result.occurrence;
-    case EVENT_ROW_VERDICT:
-        return &row->is.verdict.occurrence;
+    case EVENT_ROW_SKIP:
+        return &row->is.skip.occurrence;
     default:
         return NULL;
     }
@@ -64,8 +64,8 @@ int64_t row_last_due_ms(const struct event_row *row)
         return ledger_claim_due_ms(&row->is.claim, row->is.claim.count - 1);
     case EVENT_ROW_RESULT:
         return ledger_result_due_ms(&row->is.result, row->is.result.count ? row->is.result.count - 1 : 0);
-    case EVENT_ROW_VERDICT:
-        return row->is.verdict.last_due_ms;
+    case EVENT_ROW_SKIP:
+        return row->is.skip.last_due_ms;
     case EVENT_ROW_CURSOR:
         return row->is.cursor.decided_ms;
     default:
@@ -80,8 +80,8 @@ int64_t row_written_ms(const struct event_row *row)
         return row->is.claim.at_ms;
     case EVENT_ROW_RESULT:
         return row->is.result.ended_ms;
-    case EVENT_ROW_VERDICT:
-        return row->is.verdict.at_ms;
+    case EVENT_ROW_SKIP:
+        return row->is.skip.at_ms;
     case EVENT_ROW_CURSOR:
         return row->is.cursor.decided_ms;
     case EVENT_ROW_SEGMENT:
@@ -95,7 +95,7 @@ enum ledger_status row_status(const struct event_row *row)
 {
     if (row->kind == EVENT_ROW_RESULT)
         return row->is.result.status;
-    return row->kind == EVENT_ROW_VERDICT ? row->is.verdict.status : LEDGER_OPEN;
+    return row->kind == EVENT_ROW_SKIP ? row->is.skip.status : LEDGER_OPEN;
 }
 
 bool row_run(const struct event_row *row, uint32_t index, struct row_run *ret)

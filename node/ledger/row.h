@@ -16,7 +16,7 @@ struct row_list { // the items of one record
         const void *any;
         struct ledger_claim *claims;
         struct ledger_result *results;
-        struct ledger_verdict *verdicts;
+        struct ledger_skip *skips;
         struct ledger_cursor *cursors;
         struct ledger_segment *segments;
     };

@@ -35,11 +35,12 @@ static size_t printable_size(const char *text, size_t size)
     return is_control ? 0 : length;
 }
 
-size_t notice_format(enum effect_level level, bool for_journal, const char *text, char out[NOTICE_SIZE_MAX])
+size_t process_log_format(enum effect_level level, bool for_journal, const char *text,
+                          char out[PROCESS_LOG_SIZE_MAX])
 {
-    const size_t limit = NOTICE_SIZE_MAX - 8; // leaves space for one more character, the newline and NUL
+    const size_t limit = PROCESS_LOG_SIZE_MAX - 8; // leaves space for one more character, the newline and NUL
     size_t length = strlen(text);
-    size_t used = (size_t)snprintf(out, NOTICE_SIZE_MAX, "%s", prefix_of(level, for_journal));
+    size_t used = (size_t)snprintf(out, PROCESS_LOG_SIZE_MAX, "%s", prefix_of(level, for_journal));
     while (length && used < limit) {
         size_t size = printable_size(text, length);
         if (size) {
@@ -47,7 +48,8 @@ size_t notice_format(enum effect_level level, bool for_journal, const char *text
             used += size;
         } else {
             size = 1;
-            used += (size_t)snprintf(out + used, NOTICE_SIZE_MAX - used, "\\x%02x", (unsigned char)text[0]);
+            used +=
+                (size_t)snprintf(out + used, PROCESS_LOG_SIZE_MAX - used, "\\x%02x", (unsigned char)text[0]);
         }
         text += size;
         length -= size;
@@ -68,7 +70,7 @@ static bool is_journal(void)
 
 // Reopens standard error, because O_NONBLOCK applies to the open file description, which the parent shell
 // shares.
-void notice_prepare(void)
+void process_log_prepare(void)
 {
     struct stat status;
     if (fstat(STDERR_FILENO, &status) != 0 || !(S_ISFIFO(status.st_mode) || S_ISCHR(status.st_mode)))
@@ -91,22 +93,22 @@ static bool write_line(const char *line, size_t size)
     return written >= 0 || errno != EAGAIN; // other errors are ignored: there is nowhere to report them
 }
 
-void notice_log(enum effect_level level, const char *format, ...)
+void process_log_log(enum effect_level level, const char *format, ...)
 {
     static _Atomic unsigned dropped; // atomic because several threads log
-    char text[NOTICE_SIZE_MAX], line[NOTICE_SIZE_MAX];
+    char text[PROCESS_LOG_SIZE_MAX], line[PROCESS_LOG_SIZE_MAX];
     FORMAT_TEXT(text, format);
-    if (!write_line(line, notice_format(level, is_journal(), text, line))) {
+    if (!write_line(line, process_log_format(level, is_journal(), text, line))) {
         dropped++;
     } else if (dropped) {
         snprintf(text, sizeof text, "%u earlier log lines were dropped because the log was not being read",
                  dropped);
-        if (write_line(line, notice_format(EFFECT_WARNING, is_journal(), text, line)))
+        if (write_line(line, process_log_format(EFFECT_WARNING, is_journal(), text, line)))
             dropped = 0;
     }
 }
 
-void notice_service(const char *state)
+void process_log_service(const char *state)
 {
     struct sockaddr_un address = {.sun_family = AF_UNIX};
     const char *name = getenv("NOTIFY_SOCKET");

@@ -11,18 +11,19 @@
 
 #include "node/core/effect.h"
 
-enum { NOTICE_SIZE_MAX = 2048 }; // longer lines are truncated
+enum { PROCESS_LOG_SIZE_MAX = 2048 }; // longer lines are truncated
 
 // Makes standard error non-blocking without affecting other users of the same pipe or terminal. Call once at
 // startup; child processes inherit the setting.
-void notice_prepare(void);
+void process_log_prepare(void);
 
-void notice_log(enum effect_level level, const char *format, ...) PRINTF_LIKE(2, 3);
+void process_log_log(enum effect_level level, const char *format, ...) PRINTF_LIKE(2, 3);
 // Sends "READY=1" or "STOPPING=1" to the service manager, like sd_notify(3). Does nothing unless
 // $NOTIFY_SOCKET holds a socket path or abstract name.
-void notice_service(const char *state);
+void process_log_service(const char *state);
 
 // Formats one log line, including the newline. Returns its length.
-size_t notice_format(enum effect_level level, bool for_journal, const char *text, char out[NOTICE_SIZE_MAX]);
+size_t process_log_format(enum effect_level level, bool for_journal, const char *text,
+                          char out[PROCESS_LOG_SIZE_MAX]);
 
 #endif

@@ -5,18 +5,18 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
-bool ballast_exists(int directory)
+bool reserve_file_exists(int directory)
 {
     struct stat status;
-    return fstatat(directory, BALLAST_FILE, &status, AT_SYMLINK_NOFOLLOW) == 0 &&
-           status.st_size == BALLAST_SIZE;
+    return fstatat(directory, RESERVE_FILE_FILE, &status, AT_SYMLINK_NOFOLLOW) == 0 &&
+           status.st_size == RESERVE_FILE_SIZE;
 }
 
 static bool has_space(int directory)
 {
     struct statvfs disk;
     return fstatvfs(directory, &disk) == 0 &&
-           (uint64_t)disk.f_bavail * disk.f_frsize > (uint64_t)BALLAST_FREE_MIN;
+           (uint64_t)disk.f_bavail * disk.f_frsize > (uint64_t)RESERVE_FILE_FREE_MIN;
 }
 
 // Fills the file with pseudo-random bytes, so that a compressing file system cannot shrink it.
@@ -24,7 +24,7 @@ static bool fill(int file)
 {
     uint32_t block[4096];
     uint32_t state = 1;
-    for (size_t written = 0; written < BALLAST_SIZE; written += sizeof block) {
+    for (size_t written = 0; written < RESERVE_FILE_SIZE; written += sizeof block) {
         for (size_t i = 0; i < COUNT_OF(block); i++)
             block[i] = state = state * 1664525u + 1013904223u;
         if (write(file, block, sizeof block) != (ssize_t)sizeof block)
@@ -33,23 +33,24 @@ static bool fill(int file)
     return fsync(file) == 0;
 }
 
-bool ballast_make(int directory)
+bool reserve_file_make(int directory)
 {
-    if (ballast_exists(directory))
+    if (reserve_file_exists(directory))
         return true;
     if (!has_space(directory))
         return false;
-    int file = openat(directory, BALLAST_FILE, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, 0600);
+    int file =
+        openat(directory, RESERVE_FILE_FILE, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, 0600);
     if (file < 0)
         return false;
     bool is_filled = fill(file);
     close(file);
     if (!is_filled)
-        ballast_remove(directory);
+        reserve_file_remove(directory);
     return is_filled;
 }
 
-void ballast_remove(int directory)
+void reserve_file_remove(int directory)
 {
-    unlinkat(directory, BALLAST_FILE, 0);
+    unlinkat(directory, RESERVE_FILE_FILE, 0);
 }

@@ -7,16 +7,17 @@
 
 #include "proto/base/base.h"
 
-#define BALLAST_FILE "ballast"
+#define RESERVE_FILE_FILE "ballast"
 
 enum {
-    BALLAST_SIZE = 1024 * 1024,
-    BALLAST_FREE_MIN = 4 * 1024 * 1024, // free space required to create the file
+    RESERVE_FILE_SIZE = 1024 * 1024,
+    RESERVE_FILE_FREE_MIN = 4 * 1024 * 1024, // free space required to create the file
 };
 
-bool ballast_exists(int directory); // true if the file exists with its full size
-// Creates the file unless it exists. Returns false if less than BALLAST_FREE_MIN is free or the write fails.
-bool ballast_make(int directory);
-void ballast_remove(int directory);
+bool reserve_file_exists(int directory); // true if the file exists with its full size
+// Creates the file unless it exists. Returns false if less than RESERVE_FILE_FREE_MIN is free or the write
+// fails.
+bool reserve_file_make(int directory);
+void reserve_file_remove(int directory);
 
 #endif

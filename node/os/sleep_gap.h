@@ -1,5 +1,5 @@
-// sleep_gap.h - detects that the process was stopped or the machine suspended, by measuring how late the event loop
-// wakes up.
+// sleep_gap.h - detects that the process was stopped or the machine suspended, by measuring how late the
+// event loop wakes up.
 //
 // Before the loop sleeps, it records its planned wake-up time on CLOCK_BOOTTIME, which advances during
 // suspend. After waking it compares that with the actual time. Normal lag is a few milliseconds.

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { HOST_NAME_ROOM = 256 };
+enum { HOST_NAME_SIZE = 256 };
 
 void socket_from_address(const struct address *address, struct sockaddr_storage *ret_system)
 {
@@ -63,13 +63,13 @@ bool socket_is_local(const struct address *address)
 }
 
 // Splits "name" or "name:port" at the last colon. Callers handle bracketed IPv6 addresses first.
-static bool split(const char *text, char name[HOST_NAME_ROOM], uint16_t *port)
+static bool split(const char *text, char name[HOST_NAME_SIZE], uint16_t *port)
 {
     const char *colon = strrchr(text, ':');
     size_t size = colon ? (size_t)(colon - text) : strlen(text);
     char *end = NULL;
     unsigned long number = colon ? strtoul(colon + 1, &end, 10) : *port;
-    if (size == 0 || size >= HOST_NAME_ROOM || number > UINT16_MAX || (colon && (!colon[1] || *end)))
+    if (size == 0 || size >= HOST_NAME_SIZE || number > UINT16_MAX || (colon && (!colon[1] || *end)))
         return false;
     memcpy(name, text, size);
     name[size] = '\0';
@@ -80,7 +80,7 @@ static bool split(const char *text, char name[HOST_NAME_ROOM], uint16_t *port)
 bool socket_is_endpoint(const char *text, uint16_t port)
 {
     struct address address;
-    char name[HOST_NAME_ROOM];
+    char name[HOST_NAME_SIZE];
     return address_parse(text, port, &address) || split(text, name, &port);
 }
 
@@ -88,7 +88,7 @@ bool socket_look_up(const char *text, uint16_t port, struct socket_lookup *ret)
 {
     const struct addrinfo wanted = {.ai_socktype = SOCK_DGRAM, .ai_flags = AI_ADDRCONFIG};
     struct addrinfo *found = NULL;
-    char name[HOST_NAME_ROOM];
+    char name[HOST_NAME_SIZE];
     *ret = (struct socket_lookup){0};
     ret->count = address_parse(text, port, &ret->addresses[0]);
     if (ret->count)

@@ -10,8 +10,8 @@
 #include "node/calendar/zone.h"
 #include "node/calendar/zone_link.h"
 #include "node/os/file.h"
-#include "proto/record/definition.h"
 #include "proto/base/limits.h"
+#include "proto/record/definition.h"
 
 bool zone_source_is_name(const char *name)
 {

@@ -61,17 +61,17 @@ static size_t address_print_ipv6(const uint8_t ip[16], char *out, size_t size_ma
     return used;
 }
 
-void address_print(const struct address *address, char out[ADDRESS_TEXT_ROOM])
+void address_print(const struct address *address, char out[ADDRESS_TEXT_SIZE])
 {
-    char ip[ADDRESS_TEXT_ROOM - 16];
+    char ip[ADDRESS_TEXT_SIZE - 16];
     if (address->ip_size == 4) {
         address_print_ipv4(address->ip, ip, sizeof ip);
-        snprintf(out, ADDRESS_TEXT_ROOM, "%s:%d", ip, address->port);
+        snprintf(out, ADDRESS_TEXT_SIZE, "%s:%d", ip, address->port);
     } else if (address->ip_size == 16) {
         address_print_ipv6(address->ip, ip, sizeof ip);
-        snprintf(out, ADDRESS_TEXT_ROOM, "[%s]:%d", ip, address->port);
+        snprintf(out, ADDRESS_TEXT_SIZE, "[%s]:%d", ip, address->port);
     } else {
-        snprintf(out, ADDRESS_TEXT_ROOM, "none");
+        snprintf(out, ADDRESS_TEXT_SIZE, "none");
     }
 }
 

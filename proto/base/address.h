@@ -14,11 +14,11 @@ struct address {
 };
 
 enum {
-    ADDRESS_TEXT_ROOM = 64,
+    ADDRESS_TEXT_SIZE = 64,
 };
 
 // Prints an address as "1.2.3.4:5289", "[::1]:5289" or "none".
-void address_print(const struct address *address, char out[ADDRESS_TEXT_ROOM]);
+void address_print(const struct address *address, char out[ADDRESS_TEXT_SIZE]);
 // Parses a numeric address. A missing port becomes `default_port`, and port 0 is allowed. IPv6 needs brackets
 // only before a port.
 bool address_parse(const char *text, uint16_t default_port, struct address *ret) WARN_UNUSED;

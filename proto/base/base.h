@@ -1,10 +1,9 @@
 // base.h - basics used everywhere: aborting allocators, always-on assertions and small macros.
 //
-// Allocation failures abort. Every size that a peer controls is first checked against proto/base/limits.h, so a
-// peer cannot cause one.
-// Error convention: a function that can fail returns int. 0 is success, a negative value is a fatal -errno
-// that is passed up unchanged, and a positive value is an outcome listed in its header, which the caller
-// handles.
+// Allocation failures abort. Every size that a peer controls is first checked against proto/base/limits.h, so
+// a peer cannot cause one. Error convention: a function that can fail returns int. 0 is success, a negative
+// value is a fatal -errno that is passed up unchanged, and a positive value is an outcome listed in its
+// header, which the caller handles.
 #ifndef PROTO_BASE_BASE_H
 #define PROTO_BASE_BASE_H
 

@@ -16,8 +16,8 @@ enum {
     LIMIT_DEFINITION_SIZE_MAX = 32 * 1024,
     LIMIT_AUTHORITY_SIZE_MAX = 8 * 1024,
     LIMIT_AUTHORITY_COUNT_MAX = 4096,
-    LIMIT_KEEP_COUNT_MAX = 400,         // records that one revocation entry can keep valid
-    LIMIT_RUMOUR_RECORD_SIZE_MAX = 900, // larger records are announced, then fetched over a stream
+    LIMIT_KEEP_COUNT_MAX = 400,        // records that one revocation entry can keep valid
+    LIMIT_RUMOR_RECORD_SIZE_MAX = 900, // larger records are announced, then fetched over a stream
     LIMIT_ARENA_BASE_SIZE =
         64 * 1024, // decoding n bytes may allocate 8 n plus this, enough for full lists of tiny items
 
@@ -91,7 +91,7 @@ enum {
 #define LIMIT_WALL_MS_MAX           4102444800000LL * 4 // latest valid time, in the year 2488
 #define LIMIT_PROBE_INTERVAL_MS_MIN 10
 #define LIMIT_PROBE_INTERVAL_MS_MAX (10 * 60 * 1000)
-#define LIMIT_ORDER_MS_MAX          (7LL * 24 * 3600 * 1000) // longest validity of a run request
+#define LIMIT_RUN_REQUEST_MS_MAX    (7LL * 24 * 3600 * 1000) // longest validity of a run request
 #define LIMIT_EVENT_MS_MAX          (24LL * 3600 * 1000)     // longest lifetime of an event
 #define LIMIT_STAMP_AHEAD_MS        60000LL // a new record may be this far ahead of our clock
 

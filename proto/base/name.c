@@ -74,7 +74,7 @@ void name_trim(char *text)
         text[--size] = 0;
 }
 
-bool name_split_job(const char *text, char ret_namespace[NAME_ROOM], char ret_name[NAME_ROOM])
+bool name_split_job(const char *text, char ret_namespace[NAME_SIZE], char ret_name[NAME_SIZE])
 {
     const char *slash = strchr(text, '/');
     struct bytes first = slash ? bytes_of(text, (size_t)(slash - text)) : bytes_of_text("main");
@@ -87,7 +87,7 @@ bool name_split_job(const char *text, char ret_namespace[NAME_ROOM], char ret_na
     return true;
 }
 
-void name_join_job(const char *namespace_name, const char *name, char ret_job[NAME_JOB_ROOM])
+void name_join_job(const char *namespace_name, const char *name, char ret_job[NAME_JOB_SIZE])
 {
     size_t first = strlen(namespace_name), second = strlen(name);
     assert(first <= LIMIT_NAME_SIZE_MAX && second <= LIMIT_NAME_SIZE_MAX);

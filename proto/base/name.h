@@ -10,8 +10,8 @@
 #include "proto/base/limits.h"
 
 enum {
-    NAME_ROOM = LIMIT_NAME_SIZE_MAX + 1,
-    NAME_JOB_ROOM = 2 * LIMIT_NAME_SIZE_MAX + 2, // "namespace/name"
+    NAME_SIZE = LIMIT_NAME_SIZE_MAX + 1,
+    NAME_JOB_SIZE = 2 * LIMIT_NAME_SIZE_MAX + 2, // "namespace/name"
 };
 
 bool name_is_valid(struct bytes text);
@@ -28,9 +28,9 @@ bool name_is_text(struct bytes text, size_t size_max);
 void name_trim(char *text);
 // Splits "namespace/name", or "name" in the namespace `main`. Returns false if either part is not a valid
 // name.
-bool name_split_job(const char *text, char ret_namespace[NAME_ROOM], char ret_name[NAME_ROOM]) WARN_UNUSED;
+bool name_split_job(const char *text, char ret_namespace[NAME_SIZE], char ret_name[NAME_SIZE]) WARN_UNUSED;
 // Writes "namespace/name".
-void name_join_job(const char *namespace_name, const char *name, char ret_job[NAME_JOB_ROOM]);
+void name_join_job(const char *namespace_name, const char *name, char ret_job[NAME_JOB_SIZE]);
 // Returns the job's name for display, without a leading "main/". The result points into `job`.
 const char *name_short_job(const char *job);
 

@@ -9,7 +9,7 @@
 
 enum {
     TYPO_WORD_SIZE_MAX = 40, // longer words get no suggestion
-    TYPO_HINT_ROOM = 96,
+    TYPO_HINT_SIZE = 96,
 };
 
 struct typo {                           // set `typed` and zero the other fields
@@ -19,7 +19,7 @@ struct typo {                           // set `typed` and zero the other fields
 };
 
 struct typo_hint {
-    char text[TYPO_HINT_ROOM];
+    char text[TYPO_HINT_SIZE];
 };
 
 // Returns the edit distance between two words, or SIZE_MAX if one is too long.

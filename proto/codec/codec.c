@@ -122,9 +122,9 @@ static const char *codec_read_text(struct codec *codec, const struct codec_field
 }
 
 // Decodes a "namespace/name" job name, or fails the codec if it is invalid.
-static void codec_read_job(struct codec *codec, struct bytes in, char ret_job[NAME_JOB_ROOM])
+static void codec_read_job(struct codec *codec, struct bytes in, char ret_job[NAME_JOB_SIZE])
 {
-    char text[NAME_JOB_ROOM] = "", namespace_name[NAME_ROOM], name[NAME_ROOM];
+    char text[NAME_JOB_SIZE] = "", namespace_name[NAME_SIZE], name[NAME_SIZE];
     if (name_is_text(in, sizeof text - 1) && in.size)
         memcpy(text, in.data, in.size);
     if (strchr(text, '/') && name_split_job(text, namespace_name, name))
@@ -155,7 +155,7 @@ static void codec_read_array(struct codec *codec, const struct codec_field *fiel
 
 static void codec_read_data(struct codec *codec, const struct codec_field *field, struct bytes in, void *out)
 {
-    char job[NAME_JOB_ROOM];
+    char job[NAME_JOB_SIZE];
     const char *text;
     struct bytes bytes;
     switch (field->rule) {

@@ -30,8 +30,8 @@ struct codec {
 enum codec_rule {
     CODEC_IS_NUMBER,   // any integer, enumeration or bool
     CODEC_IS_COUNT,    // a count of at least 1; the value 1 is omitted on the wire
-    CODEC_IS_NAME,     // char[NAME_ROOM], checked by name_is_valid
-    CODEC_IS_JOB,      // char[NAME_JOB_ROOM], "namespace/name"
+    CODEC_IS_NAME,     // char[NAME_SIZE], checked by name_is_valid
+    CODEC_IS_JOB,      // char[NAME_JOB_SIZE], "namespace/name"
     CODEC_IS_WORD,     // text in a fixed-size char array
     CODEC_IS_TEXT,     // const char *, in the arena, never NULL
     CODEC_IS_JOB_TEXT, // like CODEC_IS_TEXT, but must be "" or "namespace/name"
@@ -123,7 +123,7 @@ struct codec_record {
 #define CODEC_REASON(field, type, member) CODEC_TEXT(field, type, member, LIMIT_TEXT_SIZE_MAX) // see reason.h
 #define CODEC_JOB_TEXT(field, type, member)                                                                  \
     {                                                                                                        \
-        CODEC_ROW(field, CODEC_IS_JOB_TEXT, type, member), .upper = NAME_JOB_ROOM - 1                        \
+        CODEC_ROW(field, CODEC_IS_JOB_TEXT, type, member), .upper = NAME_JOB_SIZE - 1                        \
     }
 #define CODEC_ID(field, type, member)                                                                        \
     {                                                                                                        \
@@ -180,7 +180,7 @@ struct codec_record {
 #define CODEC_LABELS(field, type, member)                                                                    \
     {                                                                                                        \
         CODEC_ROW_LIST(field, CODEC_IS_PART, type, member.items, member.count, LIMIT_LABEL_COUNT_MAX),       \
-            .size = sizeof(struct label), .key_size = NAME_ROOM, .part = &codec_label                        \
+            .size = sizeof(struct label), .key_size = NAME_SIZE, .part = &codec_label                        \
     }
 extern const struct codec_record
     codec_label; // decodes any message with a key in field 1 and a value in field 2

@@ -1,8 +1,8 @@
 // wire.h - bidirectional serialization of fixed layouts: one function both reads and writes a struct.
 //
 // A layout function lists the struct's members in order. When reading it fills them in; when writing it
-// appends them to `out`. Integers are little endian. As with a reader (proto/base/bytes.h), errors are sticky, so
-// check wire_is_done once at the end.
+// appends them to `out`. Integers are little endian. As with a reader (proto/base/bytes.h), errors are
+// sticky, so check wire_is_done once at the end.
 #ifndef PROTO_CODEC_WIRE_H
 #define PROTO_CODEC_WIRE_H
 

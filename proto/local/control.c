@@ -24,12 +24,12 @@ static const struct codec_field REQUEST_FIELDS[] = {
     CODEC_TEXTS(14, struct control_request, names, name_count, CONTROL_NAME_COUNT_MAX, LIMIT_TEXT_SIZE_MAX),
     CODEC_ANY(15, struct control_request, local),
     CODEC_ANY(16, struct control_request, from_number),
-    CODEC_TEXT(40, struct control_request, search, NAME_JOB_ROOM - 1),
+    CODEC_TEXT(40, struct control_request, search, NAME_JOB_SIZE - 1),
     CODEC_ANY(41, struct control_request, conflicts),
     CODEC_TEXT(42, struct control_request, node, LIMIT_TEXT_SIZE_MAX),
     CODEC_JOB_TEXT(43, struct control_request, after),
     CODEC_ANY(59, struct control_request, paused),
-    CODEC_ANY(44, struct control_request, keepers),
+    CODEC_ANY(44, struct control_request, replicas),
     CODEC_INSTANT(70, struct control_request, until_ms),
     CODEC_ANY(60, struct control_request, without_jobs),
 };
@@ -114,12 +114,12 @@ static const struct codec_field MEMBER_FIELDS[] = {
 
 static const struct codec_field JOB_FIELDS[] = {
     CODEC_JOB_TEXT(1, struct control_job, job),
-    CODEC_ANY(2, struct control_job, life),
+    CODEC_ANY(2, struct control_job, incarnation),
     CODEC_ANY(3, struct control_job, version),
     CODEC_ANY(4, struct control_job, paused),
     CODEC_BYTES(5, struct control_job, definition, LIMIT_RECORD_SIZE_MAX),
     CODEC_TEXT(6, struct control_job, owner, LIMIT_TEXT_SIZE_MAX),
-    CODEC_TEXTS(7, struct control_job, keepers, keeper_count, CONTROL_NAME_COUNT_MAX, LIMIT_TEXT_SIZE_MAX),
+    CODEC_TEXTS(7, struct control_job, replicas, replica_count, CONTROL_NAME_COUNT_MAX, LIMIT_TEXT_SIZE_MAX),
     CODEC_ANY(8, struct control_job, next_ms),
     CODEC_ANY(9, struct control_job, last_due_ms),
     CODEC_NUMBER(10, struct control_job, last_status, 0, LEDGER_OK),
@@ -226,14 +226,14 @@ static void write_why(const void *in, struct arena *scratch, void *message)
 }
 
 static const struct codec_field STORY_FIELDS[] = {
-    CODEC_ANY(1, struct control_story, at_ms),
-    CODEC_TEXT(2, struct control_story, node, LIMIT_TEXT_SIZE_MAX),
-    CODEC_REASON(3, struct control_story, what),
-    CODEC_JOB_TEXT(4, struct control_story, job),
-    CODEC_ANY(5, struct control_story, stamp),
-    CODEC_NUMBER(70, struct control_story, kind, CONTROL_STORY_OTHER, CONTROL_STORY_BACK),
-    CODEC_TEXT(71, struct control_story, about, LIMIT_TEXT_SIZE_MAX),
-    CODEC_ANY(72, struct control_story, is_internal),
+    CODEC_ANY(1, struct control_log_entry, at_ms),
+    CODEC_TEXT(2, struct control_log_entry, node, LIMIT_TEXT_SIZE_MAX),
+    CODEC_REASON(3, struct control_log_entry, what),
+    CODEC_JOB_TEXT(4, struct control_log_entry, job),
+    CODEC_ANY(5, struct control_log_entry, stamp),
+    CODEC_NUMBER(70, struct control_log_entry, kind, CONTROL_EVENT_LOG_OTHER, CONTROL_EVENT_LOG_BACK),
+    CODEC_TEXT(71, struct control_log_entry, about, LIMIT_TEXT_SIZE_MAX),
+    CODEC_ANY(72, struct control_log_entry, is_internal),
 };
 
 static const struct codec_field PUT_FIELDS[] = {
@@ -245,7 +245,8 @@ static const struct codec_field PUT_FIELDS[] = {
 static const struct codec_field OWNER_FIELDS[] = {
     CODEC_JOB_TEXT(1, struct control_owner, job),
     CODEC_TEXT(2, struct control_owner, owner, LIMIT_TEXT_SIZE_MAX),
-    CODEC_TEXTS(3, struct control_owner, keepers, keeper_count, CONTROL_NAME_COUNT_MAX, LIMIT_TEXT_SIZE_MAX),
+    CODEC_TEXTS(3, struct control_owner, replicas, replica_count, CONTROL_NAME_COUNT_MAX,
+                LIMIT_TEXT_SIZE_MAX),
     CODEC_ANY(40, struct control_owner, is_per_node),
 };
 
@@ -299,7 +300,7 @@ static const struct codec_field TURN_FIELDS[] = {
 };
 
 // Metrics also arrive from other nodes; this limit allows for later versions with more counters.
-enum { METER_ROW_COUNT_MAX = 64 };
+enum { METRICS_ROW_COUNT_MAX = 64 };
 
 static const struct codec_field OUTCOME_FIELDS[] = {
     CODEC_NUMBER(1, struct control_count, outcome, LEDGER_DENIED, LEDGER_OK),
@@ -315,33 +316,33 @@ static const struct codec_field TRAFFIC_FIELDS[] = {
 };
 static const struct codec_record TRAFFIC = {CODEC_ROWS(TRAFFIC_FIELDS, struct control_traffic)};
 
-static const struct codec_field METER_FIELDS[] = {
-    CODEC_TEXT(1, struct control_meter, node, LIMIT_NAME_SIZE_MAX),
-    CODEC_NUMBER(2, struct control_meter, state, 0, CONTROL_UNHEARD),
-    CODEC_TEXT(3, struct control_meter, version, LIMIT_NAME_SIZE_MAX),
-    CODEC_ANY(4, struct control_meter, answered),
-    CODEC_ANY(5, struct control_meter, up_ms),
-    CODEC_ANY(6, struct control_meter, takes_work),
-    CODEC_ANY(7, struct control_meter, clock_trusted),
-    CODEC_ANY(8, struct control_meter, clock_offset_ms),
-    CODEC_ANY(9, struct control_meter, members_alive),
-    CODEC_ANY(10, struct control_meter, members_suspect),
-    CODEC_ANY(11, struct control_meter, members_dead),
-    CODEC_ANY(12, struct control_meter, jobs_owned),
-    CODEC_ANY(13, struct control_meter, running),
-    CODEC_ANY(14, struct control_meter, waiting),
-    CODEC_NUMBER(15, struct control_meter, storage, 0, MEMBER_STORAGE_FAILED),
-    CODEC_ANY(16, struct control_meter, storage_bytes),
-    CODEC_ANY(17, struct control_meter, storage_max_bytes),
-    CODEC_ANY(18, struct control_meter, disk_free_bytes),
-    CODEC_ANY(19, struct control_meter, takeovers),
-    CODEC_ANY(20, struct control_meter, rejected),
-    CODEC_PARTS(21, struct control_meter, outcomes, outcome_count, METER_ROW_COUNT_MAX, struct control_count,
-                &OUTCOME),
-    CODEC_NUMBERS(22, struct control_meter, late_counts, late_bucket_count, METER_BUCKET_COUNT, 0, 0),
-    CODEC_ANY(23, struct control_meter, late_sum_ms),
-    CODEC_PARTS(24, struct control_meter, traffic, traffic_count, METER_ROW_COUNT_MAX, struct control_traffic,
-                &TRAFFIC),
+static const struct codec_field METRICS_FIELDS[] = {
+    CODEC_TEXT(1, struct control_metrics, node, LIMIT_NAME_SIZE_MAX),
+    CODEC_NUMBER(2, struct control_metrics, state, 0, CONTROL_UNHEARD),
+    CODEC_TEXT(3, struct control_metrics, version, LIMIT_NAME_SIZE_MAX),
+    CODEC_ANY(4, struct control_metrics, answered),
+    CODEC_ANY(5, struct control_metrics, up_ms),
+    CODEC_ANY(6, struct control_metrics, takes_work),
+    CODEC_ANY(7, struct control_metrics, clock_trusted),
+    CODEC_ANY(8, struct control_metrics, clock_offset_ms),
+    CODEC_ANY(9, struct control_metrics, members_alive),
+    CODEC_ANY(10, struct control_metrics, members_suspect),
+    CODEC_ANY(11, struct control_metrics, members_dead),
+    CODEC_ANY(12, struct control_metrics, jobs_owned),
+    CODEC_ANY(13, struct control_metrics, running),
+    CODEC_ANY(14, struct control_metrics, waiting),
+    CODEC_NUMBER(15, struct control_metrics, storage, 0, MEMBER_STORAGE_FAILED),
+    CODEC_ANY(16, struct control_metrics, storage_bytes),
+    CODEC_ANY(17, struct control_metrics, storage_max_bytes),
+    CODEC_ANY(18, struct control_metrics, disk_free_bytes),
+    CODEC_ANY(19, struct control_metrics, takeovers),
+    CODEC_ANY(20, struct control_metrics, rejected),
+    CODEC_PARTS(21, struct control_metrics, outcomes, outcome_count, METRICS_ROW_COUNT_MAX,
+                struct control_count, &OUTCOME),
+    CODEC_NUMBERS(22, struct control_metrics, late_counts, late_bucket_count, METRICS_BUCKET_COUNT, 0, 0),
+    CODEC_ANY(23, struct control_metrics, late_sum_ms),
+    CODEC_PARTS(24, struct control_metrics, traffic, traffic_count, METRICS_ROW_COUNT_MAX,
+                struct control_traffic, &TRAFFIC),
 };
 
 static const struct codec_field STANDING_FIELDS[] = {
@@ -375,13 +376,13 @@ static const struct {
     [CONTROL_REPLY_RUN] = PART(run, RUN_FIELDS, struct control_run, read_run, write_run),
     [CONTROL_REPLY_LOG] = PART(log, LOG_FIELDS, struct control_log, NULL, NULL),
     [CONTROL_REPLY_WHY] = PART(why, WHY_FIELDS, struct control_why, read_why, write_why),
-    [CONTROL_REPLY_STORY] = PART(story, STORY_FIELDS, struct control_story, NULL, NULL),
+    [CONTROL_REPLY_EVENT_LOG] = PART(story, STORY_FIELDS, struct control_log_entry, NULL, NULL),
     [CONTROL_REPLY_OWNER] = PART(owner, OWNER_FIELDS, struct control_owner, NULL, NULL),
     [CONTROL_REPLY_QUEUE] = PART(queue, QUEUE_FIELDS, struct control_queue, NULL, NULL),
     [CONTROL_REPLY_TURN] = PART(turn, TURN_FIELDS, struct control_queue_entry, NULL, NULL),
     [CONTROL_REPLY_TALLY] = PART(tally, TALLY_FIELDS, struct control_tally, NULL, NULL),
     [CONTROL_REPLY_WATCH] = PART(watch, WATCH_FIELDS, struct control_watch, NULL, NULL),
-    [CONTROL_REPLY_METER] = PART(meter, METER_FIELDS, struct control_meter, NULL, NULL),
+    [CONTROL_REPLY_METRICS] = PART(metrics, METRICS_FIELDS, struct control_metrics, NULL, NULL),
     [CONTROL_REPLY_STANDING] = PART(standing, STANDING_FIELDS, struct control_job_health, NULL, NULL),
 };
 
@@ -468,7 +469,7 @@ bool control_is_unprivileged(enum control_request_kind kind)
     case CONTROL_METRICS:
     case CONTROL_LOOK:
     case CONTROL_WATCH:
-    case CONTROL_STORY:
+    case CONTROL_EVENT_LOG:
         return true;
     case CONTROL_DRAIN:
     case CONTROL_LEAVE:

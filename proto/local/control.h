@@ -4,8 +4,8 @@
 // Messages go over the Unix socket DIR/control as a u32 length and a body of at most
 // LIMIT_CONTROL_FRAME_SIZE_MAX. A request is answered by a sequence of replies; the final one has `last` set
 // and carries the exit status. The agent never signs for an operator: changes arrive as signed records
-// (CONTROL_PUT). Decoding follows proto/record/authority.h. Times are Unix milliseconds, with 0 for none; absent
-// texts are "", never NULL.
+// (CONTROL_PUT). Decoding follows proto/record/authority.h. Times are Unix milliseconds, with 0 for none;
+// absent texts are "", never NULL.
 #ifndef PROTO_LOCAL_CONTROL_H
 #define PROTO_LOCAL_CONTROL_H
 
@@ -60,7 +60,7 @@ enum control_request_kind {
     CONTROL_LOOK, // preflight check of `job` on its other nodes; reply.story per problem
     // Lists up to `limit` event-log entries from since_ms to until_ms as reply.story, oldest first. The final
     // reply's next_ms is the since_ms of the next page.
-    CONTROL_STORY,
+    CONTROL_EVENT_LOG,
     // Streams without end: reply.watch at once, then reply.run, reply.member and reply.job for changes
     // anywhere in the fleet.
     CONTROL_WATCH,
@@ -85,7 +85,7 @@ struct control_request {
     size_t name_count;
     uint64_t from_number;
     const char *search, *node, *after; // may be NULL
-    bool conflicts, paused, keepers;
+    bool conflicts, paused, replicas;
     bool without_jobs;
 };
 
@@ -163,12 +163,12 @@ struct control_member {
 
 struct control_job {
     const char *job;
-    uint64_t life, version;
+    uint64_t incarnation, version;
     bool paused, running;
     struct bytes definition; // the signed envelope; clients must verify it
     const char *owner;       // node name, or "" if unknown
-    const char *const *keepers;
-    size_t keeper_count;
+    const char *const *replicas;
+    size_t replica_count;
     int64_t next_ms;
     int64_t last_due_ms;
     enum ledger_status last_status;
@@ -224,22 +224,22 @@ struct control_log {
     struct bytes data;
 };
 
-enum control_story_kind {
-    CONTROL_STORY_OTHER,
-    CONTROL_STORY_TAKEOVER, // `node` took over `job` from an earlier owner
-    CONTROL_STORY_STARTED,  // the agent on `node` started
-    CONTROL_STORY_LOST,     // `node` declared `about` dead, after a failure or a partition
-    CONTROL_STORY_LEFT,     // `node` learned that `about` has left
-    CONTROL_STORY_BACK,     // `node` can reach `about` again
+enum control_event_log_kind {
+    CONTROL_EVENT_LOG_OTHER,
+    CONTROL_EVENT_LOG_TAKEOVER, // `node` took over `job` from an earlier owner
+    CONTROL_EVENT_LOG_STARTED,  // the agent on `node` started
+    CONTROL_EVENT_LOG_LOST,     // `node` declared `about` dead, after a failure or a partition
+    CONTROL_EVENT_LOG_LEFT,     // `node` learned that `about` has left
+    CONTROL_EVENT_LOG_BACK,     // `node` can reach `about` again
 };
 
-struct control_story {
+struct control_log_entry {
     int64_t at_ms;
     uint64_t stamp;
     const char *node;
     const char *what; // a packed reason
     const char *job;
-    enum control_story_kind kind;
+    enum control_event_log_kind kind;
     const char *about; // the other node involved
     bool is_internal;  // routine; `why` shows it only with --all
 };
@@ -273,8 +273,8 @@ struct control_put {
 struct control_owner {
     const char *job;
     const char *owner;
-    const char *const *keepers;
-    size_t keeper_count;
+    const char *const *replicas;
+    size_t replica_count;
     bool is_per_node; // each matching node runs the job itself, so there is no takeover
 };
 
@@ -315,9 +315,9 @@ struct control_queue_entry { // one entry in a node's run queue
     bool is_guess;            // the prediction depends on an unknown duration
     const char *behind;       // job whose run must end first, or "" if none or too far ahead
     uint32_t behind_priority;
-    char group[NAME_ROOM]; // concurrency group whose permit the run waits for (`behind` holds one), or ""
+    char group[NAME_SIZE]; // concurrency group whose permit the run waits for (`behind` holds one), or ""
     uint32_t group_limit, group_held;
-    char group_awaited[NAME_ROOM]; // node that must reply before any permit is granted, or ""
+    char group_awaited[NAME_SIZE]; // node that must reply before any permit is granted, or ""
 };
 
 struct control_count { // see proto/local/metrics.h
@@ -331,7 +331,7 @@ struct control_traffic {
     uint64_t sent_bytes, received_bytes;
 };
 
-struct control_meter { // metrics of one node; counters start with its network process
+struct control_metrics { // metrics of one node; counters start with its network process
     const char *node;
     enum control_state state; // as seen by the queried node
     const char *version;
@@ -346,7 +346,7 @@ struct control_meter { // metrics of one node; counters start with its network p
     uint64_t takeovers, rejected;
     const struct control_count *outcomes; // counts of the outcomes that have occurred
     size_t outcome_count;
-    const uint64_t *late_counts; // histogram of start delays, with buckets meter_bounds_ms
+    const uint64_t *late_counts; // histogram of start delays, with buckets metrics_bounds_ms
     size_t late_bucket_count;
     uint64_t late_sum_ms;
     const struct control_traffic *traffic;
@@ -373,13 +373,13 @@ enum control_reply_kind {
     CONTROL_REPLY_RUN,
     CONTROL_REPLY_LOG,
     CONTROL_REPLY_WHY,
-    CONTROL_REPLY_STORY,
+    CONTROL_REPLY_EVENT_LOG,
     CONTROL_REPLY_OWNER,
     CONTROL_REPLY_QUEUE,
     CONTROL_REPLY_TURN,
     CONTROL_REPLY_TALLY,
     CONTROL_REPLY_WATCH,
-    CONTROL_REPLY_METER,
+    CONTROL_REPLY_METRICS,
     CONTROL_REPLY_STANDING,
 };
 enum { CONTROL_REPLY_KIND_MAX = CONTROL_REPLY_STANDING };
@@ -402,13 +402,13 @@ struct control_reply {
         struct control_run run;
         struct control_log log;
         struct control_why why;
-        struct control_story story;
+        struct control_log_entry story;
         struct control_owner owner;
         struct control_queue queue;
         struct control_queue_entry turn;
         struct control_tally tally;
         struct control_watch watch;
-        struct control_meter meter;
+        struct control_metrics metrics;
         struct control_job_health standing;
     } is;
 };

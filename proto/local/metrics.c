@@ -6,7 +6,7 @@
 #include "proto/reason/reason.h"
 
 // Each outcome ends with a row of REASON_CLASS_OTHER, which counts the rest.
-const struct meter_reason meter_reasons[] = {
+const struct metrics_reason metrics_reasons[] = {
     {LEDGER_OK, "", REASON_CLASS_OTHER},
     {LEDGER_FAILED, "pattern", REASON_CLASS_PATTERN},
     {LEDGER_FAILED, "memory_limit", REASON_CLASS_MEMORY_LIMIT},
@@ -30,83 +30,83 @@ const struct meter_reason meter_reasons[] = {
     {LEDGER_DENIED, "", REASON_CLASS_OTHER},
 };
 
-const uint32_t meter_bounds_ms[] = {5, 10, 25, 100, 250, 1000, 5000, 15000, 60000, 300000, 1800000};
+const uint32_t metrics_bounds_ms[] = {5, 10, 25, 100, 250, 1000, 5000, 15000, 60000, 300000, 1800000};
 
-const char *const meter_class_names[] = {
-    [METER_MEMBERSHIP] = "membership", [METER_TABLE] = "table",         [METER_LEDGER] = "ledger",
-    [METER_REPAIR] = "repair",         [METER_OWNERSHIP] = "ownership", [METER_QUERIES] = "questions",
-    [METER_OTHER] = "other",
+const char *const metrics_class_names[] = {
+    [METRICS_MEMBERSHIP] = "membership", [METRICS_TABLE] = "table",         [METRICS_LEDGER] = "ledger",
+    [METRICS_REPAIR] = "repair",         [METRICS_OWNERSHIP] = "ownership", [METRICS_QUERIES] = "questions",
+    [METRICS_OTHER] = "other",
 };
 
-uint64_t *meter_outcome(struct meter *meter, enum ledger_status outcome, const char *packed)
+uint64_t *metrics_outcome(struct metrics *metrics, enum ledger_status outcome, const char *packed)
 {
     enum reason_class class = reason_class(packed);
-    const struct meter_reason *reason = meter_reasons;
+    const struct metrics_reason *reason = metrics_reasons;
     assert(outcome > LEDGER_OPEN && outcome <= LEDGER_OK);
     while (reason->outcome != outcome || (reason->class && reason->class != class))
         reason++;
-    return &meter->outcomes[reason - meter_reasons];
+    return &metrics->outcomes[reason - metrics_reasons];
 }
 
-size_t meter_reason_index(enum ledger_status outcome, const char *name)
+size_t metrics_reason_index(enum ledger_status outcome, const char *name)
 {
-    const struct meter_reason *reason = meter_reasons;
+    const struct metrics_reason *reason = metrics_reasons;
     assert(outcome > LEDGER_OPEN && outcome <= LEDGER_OK);
     while (reason->outcome != outcome || (reason->class && strcmp(name, reason->name) != 0))
         reason++;
-    return (size_t)(reason - meter_reasons);
+    return (size_t)(reason - metrics_reasons);
 }
 
-enum meter_class meter_class_named(const char *name)
+enum metrics_class metrics_class_named(const char *name)
 {
     size_t at = 0;
-    while (at < METER_OTHER && strcmp(name, meter_class_names[at]) != 0)
+    while (at < METRICS_OTHER && strcmp(name, metrics_class_names[at]) != 0)
         at++;
-    return (enum meter_class)at;
+    return (enum metrics_class)at;
 }
 
-enum meter_class meter_class_of(uint8_t message_type)
+enum metrics_class metrics_class_of(uint8_t message_type)
 {
     switch (message_type) {
     case MESSAGE_PROBE:
     case MESSAGE_MEMBERS:
     case MESSAGE_MEMBERS_WANT:
-    case MESSAGE_TWIN:
-        return METER_MEMBERSHIP;
+    case MESSAGE_CLONE:
+        return METRICS_MEMBERSHIP;
     case MESSAGE_RECORDS:
     case MESSAGE_WANT:
     case MESSAGE_AUTHORITY:
     case MESSAGE_RECONCILE:
-        return METER_TABLE;
+        return METRICS_TABLE;
     case MESSAGE_STORE:
     case MESSAGE_STORED:
     case MESSAGE_PROVISIONAL:
-        return METER_LEDGER;
+        return METRICS_LEDGER;
     case MESSAGE_OFFER:
     case MESSAGE_MISSING:
     case MESSAGE_COMPARE:
     case MESSAGE_COMPARED:
-        return METER_REPAIR;
+        return METRICS_REPAIR;
     case MESSAGE_TAKEOVER:
     case MESSAGE_TAKEOVER_REPLY:
     case MESSAGE_DISPATCH:
     case MESSAGE_PERMITS:
     case MESSAGE_PERMITTED:
-        return METER_OWNERSHIP;
+        return METRICS_OWNERSHIP;
     case MESSAGE_REPLY:
     case MESSAGE_WATCH:
     case MESSAGE_WATCH_EVENTS:
-        return METER_QUERIES;
+        return METRICS_QUERIES;
     default:
-        return message_is_query(message_type) ? METER_QUERIES : METER_OTHER;
+        return message_is_query(message_type) ? METRICS_QUERIES : METRICS_OTHER;
     }
 }
 
-void meter_count_start(struct meter *meter, int64_t late_ms)
+void metrics_count_start(struct metrics *metrics, int64_t late_ms)
 {
     size_t bucket = 0;
-    while (bucket < COUNT_OF(meter_bounds_ms) && late_ms > meter_bounds_ms[bucket])
+    while (bucket < COUNT_OF(metrics_bounds_ms) && late_ms > metrics_bounds_ms[bucket])
         bucket++;
-    meter->late_counts[bucket]++;
-    meter->late_sum_ms += (uint64_t)MAX_OF(late_ms, 0);
+    metrics->late_counts[bucket]++;
+    metrics->late_sum_ms += (uint64_t)MAX_OF(late_ms, 0);
 }

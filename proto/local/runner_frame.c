@@ -38,7 +38,7 @@ static void run(struct wire *wire, struct frame *frame)
 static void target(struct wire *wire, struct frame_start *start)
 {
     enum { ANY_NODE, THIS_NODE, NUMBERED };
-    struct parts_place *part = &start->part;
+    struct spread_place *part = &start->part;
     uint8_t kind = part->number ? NUMBERED : start->targeted ? THIS_NODE : ANY_NODE;
     WIRE_NUMBER(wire, kind, 1);
     wire_check(wire, kind <= NUMBERED);
@@ -48,7 +48,7 @@ static void target(struct wire *wire, struct frame_start *start)
         return;
     WIRE_NUMBER(wire, part->number, 2);
     WIRE_NUMBER(wire, part->count, 2);
-    wire_check(wire, part->number && part->number <= part->count && part->count <= PARTS_COUNT_MAX);
+    wire_check(wire, part->number && part->number <= part->count && part->count <= SPREAD_COUNT_MAX);
 }
 
 static void start(struct wire *wire, struct frame *frame)

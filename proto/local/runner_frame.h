@@ -18,8 +18,8 @@
 #define PROTO_LOCAL_RUNNER_FRAME_H
 
 #include "proto/base/ids.h"
-#include "proto/record/ledger.h"
 #include "proto/base/limits.h"
+#include "proto/record/ledger.h"
 #include "proto/record/member.h"
 #include "proto/record/spread.h"
 
@@ -80,7 +80,7 @@ struct frame_member {
 };
 
 enum {
-    FRAME_TRIGGER_MANUAL = 0xffff, // trigger index of a manual run; equals OCCURRENCE_ORDER
+    FRAME_TRIGGER_MANUAL = 0xffff, // trigger index of a manual run; equals OCCURRENCE_RUN_REQUEST
 };
 
 // Runner rules 9 to 11, which deny a start because of the job's conditions (proto/record/conditions.h).
@@ -94,11 +94,11 @@ enum {
 #define FRAME_ZONE_VERSION "+VERSION"
 
 struct frame_start {
-    struct hash definition;  // record id
-    uint16_t trigger;        // index in the definition, or FRAME_TRIGGER_MANUAL
-    bool targeted;           // the occurrence targets this specific node
-    struct parts_place part; // shard to run; its number is 0 if the job has no shards
-    int64_t due_ms;          // nominal due time, or 0 for a manual run
+    struct hash definition;   // record id
+    uint16_t trigger;         // index in the definition, or FRAME_TRIGGER_MANUAL
+    bool targeted;            // the occurrence targets this specific node
+    struct spread_place part; // shard to run; its number is 0 if the job has no shards
+    int64_t due_ms;           // nominal due time, or 0 for a manual run
     enum frame_cause cause;
     struct hash cause_record;   // id of the run request or event, hash of another cause, or zero
     struct frame_member member; // for a membership trigger, the change that cause_record hashes
@@ -124,8 +124,8 @@ enum frame_signal {
 };
 
 enum {
-    FRAME_REASON_ROOM = 160,
-    FRAME_NAME_ROOM = 2 * NAME_ROOM,
+    FRAME_REASON_SIZE = 160,
+    FRAME_NAME_SIZE = 2 * NAME_SIZE,
     FRAME_ACK_COUNT_MAX = 1024,
 };
 
@@ -142,7 +142,7 @@ struct frame {
     bool ok;                          // RECORD_ACK: the record was accepted
     bool accepts_starts;              // HEARTBEAT of the runner
     uint8_t rule;                     // DENIED: number of the runner rule; 0 if stale or shutting down
-    char reason[FRAME_REASON_ROOM];   // RECORD_ACK DENIED ENDED WATCH PREFLIGHT: packed reason, or ""
+    char reason[FRAME_REASON_SIZE];   // RECORD_ACK DENIED ENDED WATCH PREFLIGHT: packed reason, or ""
     int32_t pid;                      // STARTED RUNNING
     int64_t started_ms;               // STARTED RUNNING ENDED: wall time of the start
     uint64_t consumed[2];             // RUNNING DRAINED SAVED: bytes consumed from stdout and stderr so far
@@ -154,9 +154,9 @@ struct frame {
     uint64_t written_bytes, frozen_ms;         // ENDED
     enum frame_signal action;                  // SIGNAL
     union {                                    // one text; the kind selects the member
-        char zone[FRAME_NAME_ROOM];            // ZONE ZONE_REQUEST: name of the time zone
-        char build[FRAME_NAME_ROOM];           // HELLO: version of the runner
-        char file_change[FRAME_NAME_ROOM];     // FILE_CHANGED: description of the change, for the event log
+        char zone[FRAME_NAME_SIZE];            // ZONE ZONE_REQUEST: name of the time zone
+        char build[FRAME_NAME_SIZE];           // HELLO: version of the runner
+        char file_change[FRAME_NAME_SIZE];     // FILE_CHANGED: description of the change, for the event log
     };
     uint8_t boot[16];     // HELLO
     uint64_t boottime_ns; // RESUME: clock_boottime_ns() when sent

@@ -16,7 +16,7 @@ static bool has_summary(enum packet_type type)
     return type == PACKET_PING || type == PACKET_ACK;
 }
 
-static void wire_clock(struct wire *wire, struct packet *packet)
+static void wire_clock(struct wire *wire, struct decoded_record *packet)
 {
     assert(packet->wall_ms < WALL_DOUBTED);
     uint64_t bits = packet->wall_ms | (packet->is_doubted ? WALL_DOUBTED : 0);
@@ -26,7 +26,7 @@ static void wire_clock(struct wire *wire, struct packet *packet)
 }
 
 // Reads or writes, depending on `wire`, everything after the first byte.
-static void wire_body(struct wire *wire, struct packet *packet)
+static void wire_body(struct wire *wire, struct decoded_record *packet)
 {
     if (packet->type != PACKET_NEWS)
         WIRE_NUMBER(wire, packet->sequence, 4);
@@ -55,11 +55,12 @@ static bool are_complete(struct bytes items)
     return items.size == 0;
 }
 
-int packet_decode(struct bytes input, struct packet *ret_packet)
+int packet_decode(struct bytes input, struct decoded_record *ret_packet)
 {
     struct wire wire = wire_reading(input);
     uint8_t first = reader_u8(&wire.reader);
-    struct packet packet = {.type = (enum packet_type)(first & TYPE_MASK), .is_full = first & FLAG_WHOLE};
+    struct decoded_record packet = {.type = (enum packet_type)(first & TYPE_MASK),
+                                    .is_full = first & FLAG_WHOLE};
     if (input.size > PACKET_SIZE_MAX || packet.type < PACKET_PING || packet.type > PACKET_NEWS)
         return PACKET_MALFORMED;
     if ((first & ~(TYPE_MASK | FLAG_WHOLE)) || (packet.is_full && !has_summary(packet.type)))
@@ -71,10 +72,10 @@ int packet_decode(struct bytes input, struct packet *ret_packet)
     return 0;
 }
 
-void packet_encode(const struct packet *packet, struct buffer *out)
+void packet_encode(const struct decoded_record *packet, struct buffer *out)
 {
     struct wire wire = wire_writing(out);
-    struct packet copy = *packet;
+    struct decoded_record copy = *packet;
     assert(!packet->is_full || has_summary(packet->type));
     buffer_add_u8(out, (uint8_t)(packet->type | (packet->is_full ? FLAG_WHOLE : 0)));
     wire_body(&wire, &copy);

@@ -61,7 +61,7 @@ struct packet_summary {
     uint64_t authority_number;
 };
 
-struct packet {
+struct decoded_record {
     enum packet_type type;
     uint32_t sequence;
     bool is_full; // PING, ACK: the packet carries the full `summary` instead of `digest`
@@ -82,9 +82,9 @@ struct packet_item {
 
 // Decodes a packet and validates the framing of its items. Returns 0 or PACKET_MALFORMED. Slices point into
 // `input`.
-int packet_decode(struct bytes input, struct packet *ret_packet) WARN_UNUSED;
+int packet_decode(struct bytes input, struct decoded_record *ret_packet) WARN_UNUSED;
 // Appends the encoded header and packet->items to `out`.
-void packet_encode(const struct packet *packet, struct buffer *out);
+void packet_encode(const struct decoded_record *packet, struct buffer *out);
 
 // Removes the first item from `items`. Returns false if there is none.
 bool packet_next_item(struct bytes *items, struct packet_item *ret_item);

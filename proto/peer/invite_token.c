@@ -94,7 +94,7 @@ void token_encode(const struct token *token, struct buffer *out)
     buffer_add(&data, token->fleet.hash.b, HASH_SIZE);
     buffer_add_u64(&data, token->authority_number);
     buffer_add(&data, token->authority_head.b, HASH_SIZE);
-    buffer_add(&data, token->redeemer_key.b, PUBLIC_KEY_SIZE);
+    buffer_add(&data, token->inviter_key.b, PUBLIC_KEY_SIZE);
     buffer_add(&data, token->seed, TOKEN_SEED_SIZE);
     buffer_add_u8(&data, (uint8_t)token->address_count);
     for (size_t i = 0; i < token->address_count; i++) {
@@ -131,7 +131,7 @@ static enum shape read_contents(struct bytes data, struct token *token)
     reader_copy(&reader, token->fleet.hash.b, HASH_SIZE);
     token->authority_number = reader_u64(&reader);
     reader_copy(&reader, token->authority_head.b, HASH_SIZE);
-    reader_copy(&reader, token->redeemer_key.b, PUBLIC_KEY_SIZE);
+    reader_copy(&reader, token->inviter_key.b, PUBLIC_KEY_SIZE);
     reader_copy(&reader, token->seed, TOKEN_SEED_SIZE);
     token->address_count = reader_u8(&reader);
     if (reader.failed)

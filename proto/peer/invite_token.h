@@ -1,4 +1,5 @@
-// invite_token.h - the invite token: tells a joining node which addresses to contact and which fleet to trust.
+// invite_token.h - the invite token: tells a joining node which addresses to contact and which fleet to
+// trust.
 //
 //   version u8 | fleet id 32 | authority number u64 | authority head 32 | inviter's datagram key 32 |
 //   seed 32 | count u8 | count times {ip size u8 (4, 16), ip, port u16} | checksum 4
@@ -33,8 +34,8 @@ struct token {
     struct fleet_id fleet;
     uint64_t authority_number; // the inviter's authority log must reach at least this entry
     struct hash authority_head;
-    struct public_key redeemer_key; // X25519 key with which the inviter must authenticate
-    uint8_t seed[TOKEN_SEED_SIZE];  // seed of the token's signing key pair
+    struct public_key inviter_key; // X25519 key with which the inviter must authenticate
+    uint8_t seed[TOKEN_SEED_SIZE]; // seed of the token's signing key pair
     struct address addresses[LIMIT_ADDRESS_COUNT_MAX];
     size_t address_count; // at least one
 };

@@ -29,7 +29,7 @@ enum join_type {
 
 struct join_request {
     struct public_key node_key;
-    char name[NAME_ROOM];
+    char name[NAME_SIZE];
     bool is_chosen; // the user gave the name explicitly, so it may reuse a dead node's name
     struct signature by_token;
     struct signature by_node;

@@ -2,10 +2,10 @@
 //
 //     node id 16 | signature 64 | list of records that prove the identity (proto/peer/message.h)
 //
-// The node key signs "katydid-call-1\0" followed by the handshake hash (proto/transport/stream.h), so the signature
-// cannot be replayed on another connection. The handshake proves possession of the datagram key, and the
-// node's keys record binds the two keys. A record that claims another node's datagram key is therefore
-// useless.
+// The node key signs "katydid-call-1\0" followed by the handshake hash (proto/transport/stream.h), so the
+// signature cannot be replayed on another connection. The handshake proves possession of the datagram key,
+// and the node's keys record binds the two keys. A record that claims another node's datagram key is
+// therefore useless.
 #ifndef PROTO_PEER_LINK_HELLO_H
 #define PROTO_PEER_LINK_HELLO_H
 
@@ -13,21 +13,21 @@
 #include "proto/base/ids.h"
 
 enum {
-    CALLER_MALFORMED = 1,
-    CALLER_HEAD_SIZE = NODE_ID_SIZE + SIGNATURE_SIZE,
+    LINK_HELLO_MALFORMED = 1,
+    LINK_HELLO_HEAD_SIZE = NODE_ID_SIZE + SIGNATURE_SIZE,
 };
 
-struct caller {
+struct link_hello {
     struct node_id id;
     struct signature signature;
     struct bytes records; // a view into the payload
 };
 
-void caller_encode(const struct caller *caller, struct buffer *out);
-int caller_decode(struct bytes payload, struct caller *ret) WARN_UNUSED;
+void link_hello_encode(const struct link_hello *caller, struct buffer *out);
+int link_hello_decode(struct bytes payload, struct link_hello *ret) WARN_UNUSED;
 
-void caller_sign(struct caller *caller, struct bytes stream_hash, const struct secret_key *node);
-bool caller_verify(const struct caller *caller, struct bytes stream_hash,
-                   const struct public_key *node) WARN_UNUSED;
+void link_hello_sign(struct link_hello *caller, struct bytes stream_hash, const struct secret_key *node);
+bool link_hello_verify(const struct link_hello *caller, struct bytes stream_hash,
+                       const struct public_key *node) WARN_UNUSED;
 
 #endif

@@ -39,10 +39,10 @@ static void text(struct wire *wire, char *member, size_t capacity)
     member[text.size] = 0;
 }
 
-static void job_name(struct wire *wire, char member[NAME_JOB_ROOM])
+static void job_name(struct wire *wire, char member[NAME_JOB_SIZE])
 {
-    char namespace_name[NAME_ROOM], name[NAME_ROOM];
-    text(wire, member, NAME_JOB_ROOM);
+    char namespace_name[NAME_SIZE], name[NAME_SIZE];
+    text(wire, member, NAME_JOB_SIZE);
     wire_check(wire, !wire->failed && strchr(member, '/') && name_split_job(member, namespace_name, name));
 }
 
@@ -343,7 +343,7 @@ static void takeover_job(struct wire *wire, struct arena *arena, void *item)
     struct message_takeover_job *job = item;
     (void)arena;
     job_name(wire, job->job);
-    WIRE_NUMBER(wire, job->life, 8);
+    WIRE_NUMBER(wire, job->incarnation, 8);
     WIRE_NUMBER(wire, job->epoch_number, 8);
     WIRE_NUMBER(wire, job->decided_ms, 8);
     WIRE_NUMBER(wire, job->open_count, 1);
@@ -396,7 +396,7 @@ static void promise_job(struct wire *wire, struct arena *arena, void *item)
     const struct list running =
         LIST(job->running, job->running_count, RUN_ID_SIZE, LIMIT_RUNNING_COUNT_MAX, run);
     job_name(wire, job->job);
-    WIRE_NUMBER(wire, job->life, 8);
+    WIRE_NUMBER(wire, job->incarnation, 8);
     WIRE_NUMBER(wire, job->asked_number, 8);
     WIRE_NUMBER(wire, job->epoch_number, 8);
     WIRE_BYTES(wire, job->epoch_node.b);
@@ -431,7 +431,7 @@ static void health(struct wire *wire, struct arena *arena, void *item)
     struct message_health *health = item;
     (void)arena;
     job_name(wire, health->job);
-    WIRE_NUMBER(wire, health->life, 8);
+    WIRE_NUMBER(wire, health->incarnation, 8);
     WIRE_NUMBER(wire, health->bad_ms, 8);
     WIRE_NUMBER(wire, health->good_ms, 8);
     WIRE_NUMBER(wire, health->status, 1);
@@ -519,7 +519,7 @@ static void arena_string(struct wire *wire, struct arena *arena, const char **me
 
 static void log_entry(struct wire *wire, struct arena *arena, void *item)
 {
-    struct message_story *log_entry = item;
+    struct message_log_entry *log_entry = item;
     text(wire, log_entry->job, sizeof log_entry->job);
     WIRE_BYTES(wire, log_entry->occurrence.b);
     WIRE_NUMBER(wire, log_entry->stamp, 8);
@@ -573,7 +573,7 @@ static void reply(struct wire *wire, struct arena *arena, struct message_reply *
     for (size_t i = 0; !wire->failed && i < COUNT_OF(lists); i++)
         transcode_list(wire, arena, &lists[i]);
     text(wire, reply->metrics.last_job, sizeof reply->metrics.last_job);
-    blob(wire, &reply->metrics.meter);
+    blob(wire, &reply->metrics.metrics);
     arena_string(wire, arena, &reply->preflight_problem);
 }
 

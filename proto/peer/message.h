@@ -1,9 +1,9 @@
 // message.h - the messages that two nodes exchange over a link.
 //
-// The type is the type byte of the stream frame (proto/transport/stream.h). Bodies are little endian; texts and blobs
-// are prefixed with their length, lists with their count. Every count and size is checked against the body
-// (at most LIMIT_STREAM_FRAME_SIZE_MAX) before memory is allocated. Views point into the body. Decoders
-// return 0 or MESSAGE_MALFORMED; a malformed message closes the link.
+// The type is the type byte of the stream frame (proto/transport/stream.h). Bodies are little endian; texts
+// and blobs are prefixed with their length, lists with their count. Every count and size is checked against
+// the body (at most LIMIT_STREAM_FRAME_SIZE_MAX) before memory is allocated. Views point into the body.
+// Decoders return 0 or MESSAGE_MALFORMED; a malformed message closes the link.
 //
 // The protocol can be extended in two ways:
 //  - A new field is appended to the body. Decoders ignore trailing bytes. (PROBE, RECONCILE, DETOUR, CLONE,
@@ -15,9 +15,9 @@
 
 #include "proto/base/arena.h"
 #include "proto/base/ids.h"
-#include "proto/record/ledger.h"
 #include "proto/base/limits.h"
 #include "proto/base/name.h"
+#include "proto/record/ledger.h"
 
 enum message_type {
     MESSAGE_RECORDS = 1, // envelopes of kinds 02-23, pushed or requested
@@ -37,7 +37,7 @@ enum message_type {
     MESSAGE_COMPARE,        // ledger digests of jobs that the receiver replicates
     MESSAGE_COMPARED,       // the jobs whose digests differ
     MESSAGE_DETOUR,         // data of a link that is relayed through a third node
-    MESSAGE_TWIN,      // between clones with one key: u8 (1 query, 0 reply) | the sender's alive envelope
+    MESSAGE_CLONE,     // between clones with one key: u8 (1 query, 0 reply) | the sender's alive envelope
     MESSAGE_MEMBERS,   // member list, each: u16 size | u16 ms since last contact, or 0xffff | alive envelope
     MESSAGE_DISPATCH,  // remote dispatch of one attempt, between a job's owner and its executor
     MESSAGE_PERMITS,   // all permits of a group that the sender holds or wants (proto/peer/permit_list.h)
@@ -68,7 +68,7 @@ enum {
     MESSAGE_MALFORMED = 1,
     MESSAGE_LIST_MAX = 1024,
     MESSAGE_OFFLINE_MAX = 16,
-    MESSAGE_STRETCH_MAX = 16,
+    MESSAGE_RANGE_MAX = 16,
 };
 
 struct message_list { // ids or envelopes
@@ -117,7 +117,7 @@ unsigned message_window(int64_t moment_ms, int64_t at_ms);
 void message_digest(struct bytes ids, uint8_t out[MESSAGE_DIGEST_SIZE]);
 
 struct message_compare_job {
-    char job[NAME_JOB_ROOM];
+    char job[NAME_JOB_SIZE];
     int64_t from_ms;
     uint8_t digest[MESSAGE_DIGEST_SIZE]; // combined digest of all windows
     uint16_t index;                      // the requester's index for this job
@@ -165,17 +165,17 @@ struct message_offer {      // body of MESSAGE_OFFER and MESSAGE_MISSING
 int message_offer_decode(struct bytes body, struct message_offer *ret) WARN_UNUSED;
 void message_offer_encode(const struct message_offer *offer, struct buffer *out);
 
-struct message_stretch { // an inclusive range of due times
+struct message_range { // an inclusive range of due times
     int64_t first_ms, last_ms;
 };
 
 struct message_takeover_job {
-    char job[NAME_JOB_ROOM];
-    uint64_t life;
+    char job[NAME_JOB_SIZE];
+    uint64_t incarnation;
     uint64_t epoch_number; // the new epoch; its node is the sender
     int64_t decided_ms;    // the sender knows the outcome of all due times up to here, except `open`
     size_t open_count;
-    struct message_stretch open[MESSAGE_STRETCH_MAX]; // due times whose outcome the sender does not know
+    struct message_range open[MESSAGE_RANGE_MAX]; // due times whose outcome the sender does not know
 };
 
 struct message_takeover {
@@ -194,8 +194,8 @@ struct message_cursor {
 
 // One job in MESSAGE_TAKEOVER_REPLY: a promise to respect the new epoch, or a refusal.
 struct message_promise_job {
-    char job[NAME_JOB_ROOM];
-    uint64_t life;
+    char job[NAME_JOB_SIZE];
+    uint64_t incarnation;
     uint64_t asked_number; // epoch number of the request being answered
     uint64_t epoch_number; // highest epoch that the sender has promised; above asked_number means refused
     struct node_id epoch_node;
@@ -236,7 +236,7 @@ void message_dispatch_encode(const struct message_dispatch *dispatch, struct buf
 struct message_query {
     enum message_type type;  // MESSAGE_QUERY_*; sent as the frame's type, not in the body
     uint64_t number;         // chosen by the requester and repeated in each reply
-    char job[NAME_JOB_ROOM]; // all but METRICS: the job, or "" for any
+    char job[NAME_JOB_SIZE]; // all but METRICS: the job, or "" for any
     uint32_t limit;          // history, QUEUE: maximum number of rows
     bool failed;             // history, STATUS: failures only
     // History; the meanings are those of struct effect_query.
@@ -247,14 +247,14 @@ struct message_query {
     int64_t since_ms, until_ms;
     struct hash definition;        // PREFLIGHT: record id of the definition to check
     bool wants_jobs;               // METRICS: false requests the node's own metrics only
-    char after_job[NAME_JOB_ROOM]; // METRICS: the page starts after this job; "": first page
+    char after_job[NAME_JOB_SIZE]; // METRICS: the page starts after this job; "": first page
 };
 // `type` must be a query type.
 int message_query_decode(enum message_type type, struct bytes body, struct message_query *ret) WARN_UNUSED;
 void message_query_encode(const struct message_query *query, struct buffer *out);
 
-struct message_story {
-    char job[NAME_JOB_ROOM];
+struct message_log_entry {
+    char job[NAME_JOB_SIZE];
     struct hash occurrence;
     uint64_t stamp;
     struct node_id node;
@@ -262,15 +262,15 @@ struct message_story {
 };
 
 struct message_latest { // the last outcome of a job
-    char job[NAME_JOB_ROOM];
+    char job[NAME_JOB_SIZE];
     int64_t due_ms;
     enum ledger_status status;
     const char *problem; // in the arena; a problem that only the owner can see, or ""
 };
 
 struct message_health { // health of one job; times as in node/core/alerts/job_health.h
-    char job[NAME_JOB_ROOM];
-    uint64_t life;
+    char job[NAME_JOB_SIZE];
+    uint64_t incarnation;
     int64_t bad_ms, good_ms;
     enum ledger_status status; // outcome of the last failure
 };
@@ -286,16 +286,16 @@ size_t message_health_encode(const struct message_health *items, size_t count, s
 // One page of a node's metrics. A page with neither `meter` nor `last_job` means "not ready, retry later".
 struct message_metrics {
     struct message_health_list jobs;
-    char last_job[NAME_JOB_ROOM]; // the next page starts after this job
-    struct bytes meter;           // on the last page only: an encoded CONTROL_REPLY_METER (proto/local/control.h)
+    char last_job[NAME_JOB_SIZE]; // the next page starts after this job
+    struct bytes metrics; // on the last page only: an encoded CONTROL_REPLY_METRICS (proto/local/control.h)
 };
 
 // A reply to a query. The sections that do not belong to the query's type are empty.
 struct message_reply {
     uint64_t number;
-    bool done;                         // this is the last reply to the query
-    struct message_list envelopes;     // signed ledger records
-    struct message_story *log_entries; // in the arena
+    bool done;                             // this is the last reply to the query
+    struct message_list envelopes;         // signed ledger records
+    struct message_log_entry *log_entries; // in the arena
     size_t log_entry_count;
     const struct run_id *live; // runs that are active on the sender; set with `done`
     const int64_t *live_started_ms;

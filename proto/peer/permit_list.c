@@ -6,16 +6,16 @@
 
 enum { ITEM_SIZE_BEFORE_JOB = 31 };
 
-_Static_assert((LIMIT_PERMIT_COUNT_MAX + 2) * (ITEM_SIZE_BEFORE_JOB + NAME_JOB_ROOM) <
+_Static_assert((LIMIT_PERMIT_COUNT_MAX + 2) * (ITEM_SIZE_BEFORE_JOB + NAME_JOB_SIZE) <
                    LIMIT_STREAM_FRAME_SIZE_MAX,
                "a full list must fit in one message");
 
-static void full_name(struct wire *wire, char member[NAME_JOB_ROOM])
+static void full_name(struct wire *wire, char member[NAME_JOB_SIZE])
 {
-    char namespace_name[NAME_ROOM], name[NAME_ROOM];
+    char namespace_name[NAME_SIZE], name[NAME_SIZE];
     size_t size = strlen(member);
     WIRE_NUMBER(wire, size, 1);
-    wire_check(wire, size > 0 && size < NAME_JOB_ROOM);
+    wire_check(wire, size > 0 && size < NAME_JOB_SIZE);
     if (wire->failed)
         return;
     wire_bytes(wire, member, size);

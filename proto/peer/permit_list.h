@@ -1,8 +1,8 @@
 // permit_list.h - the messages between a node and the owner of a concurrency group
 // (node/core/groups/concurrency_groups.h).
 //
-// Both directions use one layout, following the conventions of proto/peer/message.h. MESSAGE_PERMITS lists all
-// permits of the group that a node holds or wants. MESSAGE_PERMITTED is the owner's view of that node's
+// Both directions use one layout, following the conventions of proto/peer/message.h. MESSAGE_PERMITS lists
+// all permits of the group that a node holds or wants. MESSAGE_PERMITTED is the owner's view of that node's
 // permits, and may ask for a fresh list. Each message replaces the previous one, so messages may be lost,
 // duplicated or delayed.
 #ifndef PROTO_PEER_PERMIT_LIST_H
@@ -21,11 +21,11 @@ struct permit_list_item {
     uint16_t held_count; // from the owner, for a waiting permit: number held in its scope
     uint8_t priority;
     bool is_held;            // the permit is held or, from the owner, granted
-    char job[NAME_JOB_ROOM]; // the job; from the owner with a held_count, a job that holds a permit
+    char job[NAME_JOB_SIZE]; // the job; from the owner with a held_count, a job that holds a permit
 };
 
 struct permit_list {
-    char group[NAME_JOB_ROOM]; // "namespace/name"
+    char group[NAME_JOB_SIZE]; // "namespace/name"
     // The node's generation and the list's increasing serial number. The owner echoes those of the last list
     // that it accepted.
     uint64_t generation, serial;

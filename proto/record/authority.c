@@ -2,8 +2,8 @@
 
 #include <string.h>
 
-#include "proto/record/authority.pb-c.h"
 #include "proto/codec/codec.h"
+#include "proto/record/authority.pb-c.h"
 
 _Static_assert((int)AUTHORITY_MALFORMED == (int)CODEC_MALFORMED, "error codes must match");
 
@@ -168,7 +168,7 @@ static void invite_check(struct codec *codec, void *out)
 
 static const struct codec_field INVITE_FIELDS[] = {
     CODEC_ID(1, struct invite, token_key),
-    CODEC_ID(2, struct invite, redeemer),
+    CODEC_ID(2, struct invite, inviter),
     CODEC_LABELS(3, struct invite, labels),
     CODEC_NUMBER(4, struct invite, uses, 0, LIMIT_MEMBER_COUNT_MAX),
     CODEC_INSTANT(5, struct invite, expires_ms),

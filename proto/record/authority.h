@@ -2,11 +2,10 @@
 // records.
 //
 // Decoders take a verified body and an arena; the returned pointers point into the arena. They check every
-// size against proto/base/limits.h, every name and text, and every numeric range, so the result is well-formed.
-// Whether the signer is authorized is checked in crdt/authority_log.h. Encoders append to a buffer and assume
-// valid input.
-// Every decoder returns 0 or AUTHORITY_MALFORMED. These records must not contain unknown fields; other
-// records skip unknown fields, and list required features in `needs`.
+// size against proto/base/limits.h, every name and text, and every numeric range, so the result is
+// well-formed. Whether the signer is authorized is checked in crdt/authority_log.h. Encoders append to a
+// buffer and assume valid input. Every decoder returns 0 or AUTHORITY_MALFORMED. These records must not
+// contain unknown fields; other records skip unknown fields, and list required features in `needs`.
 #ifndef PROTO_RECORD_AUTHORITY_H
 #define PROTO_RECORD_AUTHORITY_H
 
@@ -19,8 +18,8 @@ enum {
 };
 
 struct label {
-    char key[NAME_ROOM];
-    char value[NAME_ROOM];
+    char key[NAME_SIZE];
+    char value[NAME_SIZE];
 };
 
 struct labels {
@@ -33,7 +32,7 @@ struct genesis { // envelope kind 01, signed by root_keys[0]
     size_t root_key_count; // 1..LIMIT_ROOT_COUNT_MAX
     uint32_t threshold;    // always 1
     uint8_t random[16];
-    char name[NAME_ROOM];
+    char name[NAME_SIZE];
 };
 
 // An operator's permissions. "*" in a list means all, and an empty list means none; empty `labels` match any
@@ -61,7 +60,7 @@ struct authority_entry {  // envelope kind 02, signed by a root key
     enum authority_change change;
     struct { // AUTHORITY_OPERATOR
         struct public_key key;
-        char name[NAME_ROOM];
+        char name[NAME_SIZE];
         struct scope scope;
         int64_t not_after_ms; // expiry of the grant, or 0 for never
         int64_t granted_ms;   // signer's wall time when granting, or 0 if not recorded
@@ -74,20 +73,20 @@ struct authority_entry {  // envelope kind 02, signed by a root key
         bool more;                        // the list continues in the next entry; only the last entry revokes
     } revoke;
     struct { // AUTHORITY_VOTERS
-        char group[NAME_ROOM];
+        char group[NAME_SIZE];
         uint64_t epoch;
         const struct node_id *nodes;
         size_t node_count;
     } voters;
     struct { // AUTHORITY_SETTING
-        char key[NAME_ROOM];
+        char key[NAME_SIZE];
         const char *value;
     } setting;
 };
 
 struct invite { // envelope kind 10, signed by an operator
     struct public_key token_key;
-    struct node_id redeemer;
+    struct node_id inviter;
     struct labels labels;
     uint32_t uses; // at most LIMIT_MEMBER_COUNT_MAX; 0 revokes the other invites for this token key
     int64_t expires_ms;
@@ -101,7 +100,7 @@ struct admission { // envelope kind 11, signed by the inviting node
     struct hash invite;
     uint32_t use; // which use of the invite this is, 0..uses-1
     struct public_key node_key;
-    char name[NAME_ROOM];
+    char name[NAME_SIZE];
     uint8_t salt[16];
     uint32_t weight; // <= LIMIT_WEIGHT_MAX
     int64_t at_ms;
@@ -111,14 +110,14 @@ struct node_keys {                  // envelope kind 12, signed by the node
     struct public_key datagram_key; // X25519
     uint64_t serial;
     struct hash admission; // id of the admission or node record that admitted the node
-    char version[NAME_ROOM];
+    char version[NAME_SIZE];
 };
 
 enum { AUTHORITY_KEPT_SIZE = 16 }; // size of a record id prefix
 
 struct node_record { // envelope kind 13, signed by an operator
     struct public_key node_key;
-    char name[NAME_ROOM];
+    char name[NAME_SIZE];
     struct labels labels;
     uint8_t salt[16];
     uint32_t weight;

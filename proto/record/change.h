@@ -11,9 +11,9 @@ enum {
 };
 
 struct pause { // kind 21: a pause, or a resume if `lifts` is not empty
-    char namespace_name[NAME_ROOM];
-    char name[NAME_ROOM];
-    uint64_t life; // the job's incarnation; always odd
+    char namespace_name[NAME_SIZE];
+    char name[NAME_SIZE];
+    uint64_t incarnation; // the job's incarnation; always odd
     uint64_t stamp;
     int64_t until_ms; // end of the pause, or 0 for until resumed
     const struct hash *lifts;
@@ -23,43 +23,43 @@ struct pause { // kind 21: a pause, or a resume if `lifts` is not empty
 };
 
 struct removal { // kind 22: deletes a job
-    char namespace_name[NAME_ROOM];
-    char name[NAME_ROOM];
-    uint64_t life; // the deleted incarnation plus 1; always even
+    char namespace_name[NAME_SIZE];
+    char name[NAME_SIZE];
+    uint64_t incarnation; // the deleted incarnation plus 1; always even
     uint64_t stamp;
     uint64_t authority_number;
 };
 
-enum order_action {
-    ORDER_RUN = 1,
-    ORDER_CANCEL,
-    ORDER_EMIT,
+enum run_request_action {
+    RUN_REQUEST_RUN = 1,
+    RUN_REQUEST_CANCEL,
+    RUN_REQUEST_EMIT,
 };
 
 enum {
-    ORDER_ARGUMENT_COUNT_MAX = 64,
-    ORDER_VARIABLE_COUNT_MAX = 32,
-    ORDER_OVERRIDE_SIZE_MAX = 4096, // total size of arguments and variables
+    RUN_REQUEST_ARGUMENT_COUNT_MAX = 64,
+    RUN_REQUEST_VARIABLE_COUNT_MAX = 32,
+    RUN_REQUEST_OVERRIDE_SIZE_MAX = 4096, // total size of arguments and variables
 };
 
-struct order { // kind 23: a request to run or cancel a job, or to emit an event
+struct run_request { // kind 23: a request to run or cancel a job, or to emit an event
     uint8_t random[16];
-    enum order_action action;
-    char namespace_name[NAME_ROOM];
-    char name[NAME_ROOM];
-    uint64_t life;                 // the job's incarnation (odd), or 0 for an event
+    enum run_request_action action;
+    char namespace_name[NAME_SIZE];
+    char name[NAME_SIZE];
+    uint64_t incarnation;          // the job's incarnation (odd), or 0 for an event
     struct run_id run;             // run to cancel, or zero for all runs of the job
     const struct node_id *targets; // nodes to run on; if empty, the job's owner decides
     size_t target_count;
     int64_t not_before_ms;
-    int64_t not_after_ms; // at most not_before_ms + LIMIT_ORDER_MS_MAX
+    int64_t not_after_ms; // at most not_before_ms + LIMIT_RUN_REQUEST_MS_MAX
     int64_t from_ms;      // backfill the due times in [from_ms, until_ms]; both 0 to run once now
     int64_t until_ms;
     uint64_t stamp;
     uint64_t authority_number;
     // A manual run may override the arguments and environment. The signer then controls what runs, and so
     // must name the user that it runs as.
-    char user[NAME_ROOM];         // "" if nothing is overridden; the fields below are then unset
+    char user[NAME_SIZE];         // "" if nothing is overridden; the fields below are then unset
     bool has_arguments;           // `arguments`, even if empty, replace the job's arguments
     const char *const *arguments; // for a shell job these become $1, $2, ...
     size_t argument_count;
@@ -68,8 +68,8 @@ struct order { // kind 23: a request to run or cancel a job, or to emit an event
 };
 
 struct event_record { // kind 50: a custom event
-    char namespace_name[NAME_ROOM];
-    char name[NAME_ROOM];
+    char namespace_name[NAME_SIZE];
+    char name[NAME_SIZE];
     uint8_t random[16];
     uint64_t stamp;
     int64_t expires_ms;
@@ -81,12 +81,12 @@ int pause_decode(struct bytes body, struct arena *arena, struct pause *ret) WARN
 void pause_encode(const struct pause *pause, struct buffer *out);
 int removal_decode(struct bytes body, struct arena *arena, struct removal *ret) WARN_UNUSED;
 void removal_encode(const struct removal *removal, struct buffer *out);
-int order_decode(struct bytes body, struct arena *arena, struct order *ret) WARN_UNUSED;
-void order_encode(const struct order *order, struct buffer *out);
-bool order_changes_command(const struct order *order);
+int run_request_decode(struct bytes body, struct arena *arena, struct run_request *ret) WARN_UNUSED;
+void run_request_encode(const struct run_request *order, struct buffer *out);
+bool run_request_changes_command(const struct run_request *order);
 // Returns why variable `index` is invalid, as a phrase such as "is given twice", or NULL if it is valid.
-const char *order_variable_problem(const struct order *order, size_t index);
-size_t order_override_size(const struct order *order); // total size of arguments and variables
+const char *run_request_variable_problem(const struct run_request *order, size_t index);
+size_t run_request_override_size(const struct run_request *order); // total size of arguments and variables
 int event_record_decode(struct bytes body, struct arena *arena, struct event_record *ret) WARN_UNUSED;
 void event_record_encode(const struct event_record *event, struct buffer *out);
 

@@ -32,7 +32,7 @@ bool conditions_is_link(const char *name)
     for (size_t i = 0; i < size; i++)
         if (name[i] <= ' ' || name[i] > '~' || name[i] == '/' || name[i] == ':')
             return false;
-    return size > 0 && size < CONDITIONS_LINK_ROOM && name[0] != '.';
+    return size > 0 && size < CONDITIONS_LINK_SIZE && name[0] != '.';
 }
 
 static bool is_valid(const struct conditions_item *item)
@@ -90,11 +90,11 @@ const char *conditions_parse_centi(const char *text, int64_t *ret_centi)
     return text;
 }
 
-void conditions_print_centi(int64_t centi, char out[CONDITIONS_NUMBER_ROOM])
+void conditions_print_centi(int64_t centi, char out[CONDITIONS_NUMBER_SIZE])
 {
     long long size = centi < 0 ? -centi : centi;
     int end =
-        snprintf(out, CONDITIONS_NUMBER_ROOM, "%s%lld.%02lld", centi < 0 ? "-" : "", size / 100, size % 100);
+        snprintf(out, CONDITIONS_NUMBER_SIZE, "%s%lld.%02lld", centi < 0 ? "-" : "", size / 100, size % 100);
     out[end - (size % 100 == 0 ? 3 : size % 10 == 0)] = '\0';
 }
 
@@ -118,7 +118,7 @@ const char *conditions_parse(enum conditions_kind kind, const char *value, struc
     return NULL;
 }
 
-const char *conditions_print(const struct conditions_item *item, char buffer[CONDITIONS_NUMBER_ROOM])
+const char *conditions_print(const struct conditions_item *item, char buffer[CONDITIONS_NUMBER_SIZE])
 {
     if (!item->limit_centi)
         return item->text ? item->text : "yes";

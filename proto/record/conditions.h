@@ -24,8 +24,8 @@ enum conditions_kind {
 
 enum {
     CONDITIONS_COUNT_MAX = CONDITIONS_COMMAND, // one of each kind
-    CONDITIONS_LINK_ROOM = 16,                 // the kernel's IFNAMSIZ
-    CONDITIONS_NUMBER_ROOM = 24,
+    CONDITIONS_LINK_SIZE = 16,                 // the kernel's IFNAMSIZ
+    CONDITIONS_NUMBER_SIZE = 24,
 };
 
 struct conditions_item {
@@ -58,11 +58,11 @@ bool conditions_is_link(const char *name); // true for a valid interface name
 // borrows `value`.
 const char *conditions_parse(enum conditions_kind kind, const char *value, struct conditions_item *ret_item);
 // Returns the value in the syntax that conditions_parse accepts, using `buffer` if needed.
-const char *conditions_print(const struct conditions_item *item, char buffer[CONDITIONS_NUMBER_ROOM]);
+const char *conditions_print(const struct conditions_item *item, char buffer[CONDITIONS_NUMBER_SIZE]);
 
 // Parses a decimal such as "12" or "3.25" into hundredths. Returns the text after it, or NULL if there is no
 // number or it is too large.
 const char *conditions_parse_centi(const char *text, int64_t *ret_centi);
-void conditions_print_centi(int64_t centi, char out[CONDITIONS_NUMBER_ROOM]);
+void conditions_print_centi(int64_t centi, char out[CONDITIONS_NUMBER_SIZE]);
 
 #endif

@@ -45,7 +45,7 @@ static bool definition_is_pattern(const char *pattern)
     size_t size = strlen(pattern);
     if (strspn(pattern, "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789._-*?/") != size)
         return false;
-    return size < NAME_JOB_ROOM &&
+    return size < NAME_JOB_SIZE &&
            (slash ? slash > pattern && slash[1] && !strchr(slash + 1, '/') : strcmp(pattern, "*") == 0);
 }
 
@@ -122,7 +122,7 @@ static const struct codec_field TRIGGER_FIELDS[] = {
     CODEC_SPAN(13, struct definition_trigger, throttle_ms),
     CODEC_TEXT_OR_NULL(14, struct definition_trigger, path, LIMIT_TEXT_SIZE_MAX),
     CODEC_ANY(15, struct definition_trigger, changes),
-    CODEC_TEXTS(16, struct definition_trigger, jobs, job_count, LIMIT_UPSTREAM_COUNT_MAX, NAME_JOB_ROOM - 1),
+    CODEC_TEXTS(16, struct definition_trigger, jobs, job_count, LIMIT_UPSTREAM_COUNT_MAX, NAME_JOB_SIZE - 1),
     CODEC_ANY(17, struct definition_trigger, all),
     CODEC_NUMBER(18, struct definition_trigger, outcome, 0, DEFINITION_OUTCOME_ANY),
     CODEC_ANY(19, struct definition_trigger, latest),
@@ -182,7 +182,7 @@ static void definition_check(struct codec *codec, void *out)
     struct definition *definition = out;
     codec_check(codec, name_is_user(bytes_of_text(definition->user)));
     codec_check(codec, definition_is_zone(definition->zone) || definition_is_rule_zone(definition->zone));
-    codec_check(codec, definition->life % 2 == 1);
+    codec_check(codec, definition->incarnation % 2 == 1);
     for (size_t i = 0; i < definition->need_count; i++)
         codec_check(codec, name_is_valid(bytes_of_text(definition->needs[i])));
     for (size_t i = 0; i < definition->not_node_count; i++)
@@ -193,7 +193,7 @@ static void definition_check(struct codec *codec, void *out)
     codec_check(codec, !definition->group.name[0] == !definition->group.limit);
     codec_check(codec, definition->group.name[0] || !definition->group.per[0]);
     codec_check(codec, !definition->retry_is_linear || !definition->retry_growth_milli);
-    codec_check(codec, parts_are_valid(&definition->parts));
+    codec_check(codec, spread_are_valid(&definition->parts));
     codec_check(codec, !definition->parts.kind || definition->spread == DEFINITION_SPREAD_ONE);
     definition_check_environment(codec, definition);
 }
@@ -215,7 +215,7 @@ static const struct codec_field FIELDS[] = {
     DEFINITION_OPTIONS(OPTION_ROW) // the single-valued options
     CODEC_NAME(1, struct definition, namespace_name),
     CODEC_NAME(2, struct definition, name),
-    CODEC_NUMBER(3, struct definition, life, 1, INT64_MAX),
+    CODEC_NUMBER(3, struct definition, incarnation, 1, INT64_MAX),
     CODEC_NUMBER(4, struct definition, version, 1, INT64_MAX),
     CODEC_STAMP(5, struct definition, stamp),
     CODEC_ID_OR_ZERO(6, struct definition, edited_from),
@@ -264,10 +264,10 @@ static const struct codec_field FIELDS[] = {
     CODEC_ANY(80, struct definition, retry_is_linear),
     CODEC_SPAN(81, struct definition, retry_jitter_ms),
     CODEC_NUMBER(50, struct definition, spread, 0, DEFINITION_SPREAD_ALL),
-    CODEC_NUMBER(100, struct definition, parts.kind, 0, PARTS_ROLLING),
-    CODEC_NUMBER(101, struct definition, parts.count, 0, PARTS_COUNT_MAX),
-    CODEC_NUMBER(102, struct definition, parts.canary_count, 0, PARTS_COUNT_MAX),
-    CODEC_NUMBER(103, struct definition, parts.batch_count, 0, PARTS_COUNT_MAX),
+    CODEC_NUMBER(100, struct definition, parts.kind, 0, SPREAD_ROLLING),
+    CODEC_NUMBER(101, struct definition, parts.count, 0, SPREAD_COUNT_MAX),
+    CODEC_NUMBER(102, struct definition, parts.canary_count, 0, SPREAD_COUNT_MAX),
+    CODEC_NUMBER(103, struct definition, parts.batch_count, 0, SPREAD_COUNT_MAX),
     CODEC_NUMBER(104, struct definition, parts.batch_percent, 0, 100),
     CODEC_SPAN(105, struct definition, parts.wait_ms),
     CODEC_NUMBER(106, struct definition, parts.failed_percent, 0, 100),
@@ -319,7 +319,7 @@ const char *definition_channel_name(const char *job)
 
 void definition_set_version(struct definition *definition, const struct definition *of)
 {
-    definition->life = of->life;
+    definition->incarnation = of->incarnation;
     definition->version = of->version;
     definition->stamp = of->stamp;
     definition->edited_from = of->edited_from;

@@ -1,7 +1,7 @@
 // definition.h - the job definition, a record signed by an operator (kind 20).
 //
-// Decoding follows the conventions of proto/record/authority.h. Durations and instants are in milliseconds. A zero
-// duration or count selects the default (DEFINITION_..._DEFAULT below), so a record holds only what its
+// Decoding follows the conventions of proto/record/authority.h. Durations and instants are in milliseconds. A
+// zero duration or count selects the default (DEFINITION_..._DEFAULT below), so a record holds only what its
 // author specified. The encoder omits empty text, so NULL and "" are equivalent.
 #ifndef PROTO_RECORD_DEFINITION_H
 #define PROTO_RECORD_DEFINITION_H
@@ -9,8 +9,8 @@
 #include "proto/record/authority.h"
 #include "proto/record/conditions.h"
 #include "proto/record/definition_options.h"
-#include "proto/record/spread.h"
 #include "proto/record/resources.h"
+#include "proto/record/spread.h"
 
 enum definition_trigger_kind {
     DEFINITION_CRON = 1,
@@ -82,7 +82,7 @@ struct definition_trigger {
     const char *name; // event: "namespace/pattern"; file: file name pattern, or NULL for `path` itself
     enum definition_from from; // event: accepted emitters; a node must also match `where` and `node`
     struct labels where;       // event, member: only nodes with these labels
-    char node[NAME_ROOM];      // event, member: only the node with this name, or "" for any
+    char node[NAME_SIZE];      // event, member: only the node with this name, or "" for any
     uint64_t quiet_ms;         // event, file: debounce; fire after this long without further events
     uint64_t throttle_ms;      // event, file: minimum interval between runs
     const char *path;          // file: absolute path to watch
@@ -106,10 +106,11 @@ struct definition_blackout {
     uint64_t length_ms;
 };
 
-struct definition_group { // a concurrency limit shared by jobs of one namespace (node/core/groups/concurrency_groups.h)
-    char name[NAME_ROOM]; // "" if the job is in no group; the other fields are then unset
+struct definition_group { // a concurrency limit shared by jobs of one namespace
+                          // (node/core/groups/concurrency_groups.h)
+    char name[NAME_SIZE]; // "" if the job is in no group; the other fields are then unset
     uint32_t limit;       // concurrent runs, 1 to LIMIT_GROUP_COUNT_MAX
-    char per[NAME_ROOM];  // label key to apply the limit per value, or "" for fleet-wide
+    char per[NAME_SIZE];  // label key to apply the limit per value, or "" for fleet-wide
 };
 
 #define DEFINITION_SPAN_MEMBER(member)               uint64_t member;
@@ -118,17 +119,17 @@ struct definition_group { // a concurrency limit shared by jobs of one namespace
 #define DEFINITION_LEVEL_MEMBER(member)              uint32_t member;
 #define DEFINITION_MILLI_MEMBER(member)              uint32_t member;
 #define DEFINITION_LIST_MEMBER(member)               const char *member;
-#define DEFINITION_NAME_MEMBER(member)               char member[NAME_ROOM];
-#define DEFINITION_USER_MEMBER(member)               char member[NAME_ROOM];
+#define DEFINITION_NAME_MEMBER(member)               char member[NAME_SIZE];
+#define DEFINITION_USER_MEMBER(member)               char member[NAME_SIZE];
 #define DEFINITION_TEXT_MEMBER(member)               const char *member;
 #define DEFINITION_PATH_MEMBER(member)               const char *member;
 #define DEFINITION_WORD_MEMBER(member)               enum definition_##member member;
 #define DEFINITION_MEMBER(number, kind, member, max) DEFINITION_##kind##_MEMBER(member)
 
 struct definition {
-    char namespace_name[NAME_ROOM];
-    char name[NAME_ROOM];
-    uint64_t life; // the job's incarnation; always odd
+    char namespace_name[NAME_SIZE];
+    char name[NAME_SIZE];
+    uint64_t incarnation; // the job's incarnation; always odd
     uint64_t version;
     uint64_t stamp;
     struct hash edited_from;    // record id of the previous version, or zero for the first
@@ -170,7 +171,7 @@ struct definition {
     struct resources demand;
     struct definition_group group;
     enum definition_spread spread;
-    struct parts parts; // fan-out settings; if set, `spread` is DEFINITION_SPREAD_ONE
+    struct spread parts; // fan-out settings; if set, `spread` is DEFINITION_SPREAD_ONE
     enum definition_guarantee guarantee;
     uint32_t retry_times; // <= LIMIT_RETRY_COUNT_MAX
     uint64_t retry_delay_ms;

@@ -1,7 +1,8 @@
 // definition_options.h - the job settings that are a single value.
 //
 // Each row declares a member of struct definition (proto/record/definition.h), its limit on the wire
-// (proto/record/definition.c) and its type in a job file (node/cli/jobfile/job_keys.c, which has the key and its help).
+// (proto/record/definition.c) and its type in a job file (node/cli/jobfile/job_keys.c, which has the key and
+// its help).
 //
 //   FIELD(number, kind, member, max)
 //   number  the field number in definition.proto

@@ -23,7 +23,7 @@ static size_t envelope_body_max(uint8_t kind)
     case ENVELOPE_ALIVE: // membership records must always fit in a rumor
     case ENVELOPE_LEAVE:
     case ENVELOPE_SUSPICION:
-        return LIMIT_RUMOUR_RECORD_SIZE_MAX - ENVELOPE_HEADER_SIZE;
+        return LIMIT_RUMOR_RECORD_SIZE_MAX - ENVELOPE_HEADER_SIZE;
     default:
         return LIMIT_RECORD_SIZE_MAX - ENVELOPE_HEADER_SIZE;
     }
@@ -40,7 +40,7 @@ int envelope_parse(struct bytes input, struct envelope *ret_envelope)
     if (input.size > LIMIT_RECORD_SIZE_MAX)
         return ENVELOPE_TOO_LARGE;
     bool is_grouped = envelope.version == ENVELOPE_VERSION_GROUP && envelope.kind >= ENVELOPE_DEFINITION &&
-                      envelope.kind <= ENVELOPE_ORDER;
+                      envelope.kind <= ENVELOPE_RUN_REQUEST;
     if (envelope.version != ENVELOPE_VERSION && !is_grouped)
         return ENVELOPE_VERSION_NEW; // the rest may have a different layout
     reader_copy(&reader, envelope.signer.b, sizeof envelope.signer.b);

@@ -133,14 +133,14 @@ static const struct codec_record EPOCH = {CODEC_ROWS(EPOCH_FIELDS, struct ledger
 static void ledger_check_occurrence(struct codec *codec, void *out)
 {
     const struct ledger_occurrence *occurrence = out;
-    codec_check(codec, occurrence->life % 2 == 1);
+    codec_check(codec, occurrence->incarnation % 2 == 1);
     // A manual run must have no due time, so that each occurrence has exactly one id.
     codec_check(codec, occurrence->trigger != UINT16_MAX || occurrence->due_ms == 0);
 }
 
 static const struct codec_field OCCURRENCE_FIELDS[] = {
     CODEC_JOB(1, struct ledger_occurrence, job),
-    CODEC_COUNTER(2, struct ledger_occurrence, life),
+    CODEC_COUNTER(2, struct ledger_occurrence, incarnation),
     CODEC_COUNTER(3, struct ledger_occurrence, schedule_version),
     CODEC_NUMBER(4, struct ledger_occurrence, trigger, 0, UINT16_MAX),
     CODEC_ID_OR_ZERO(5, struct ledger_occurrence, target),
@@ -278,37 +278,37 @@ static const struct codec_record RESULT = {CODEC_ROWS(RESULT_FIELDS, struct ledg
 LEDGER_LIST(result, RESULT);
 
 // Validates a skip record. Its range can hold at most one due time per millisecond.
-static void ledger_check_verdict(struct codec *codec, void *out)
+static void ledger_check_skip(struct codec *codec, void *out)
 {
-    const struct ledger_verdict *verdict = out;
-    codec_check(codec, verdict->last_due_ms >= verdict->occurrence.due_ms);
-    uint64_t length_ms = (uint64_t)(verdict->last_due_ms - verdict->occurrence.due_ms);
-    codec_check(codec, (verdict->count == 1) == (length_ms == 0) && verdict->count - 1 <= length_ms);
-    codec_check(codec, verdict->count == 1 || hash_is_zero(&verdict->occurrence.cause));
+    const struct ledger_skip *skip = out;
+    codec_check(codec, skip->last_due_ms >= skip->occurrence.due_ms);
+    uint64_t length_ms = (uint64_t)(skip->last_due_ms - skip->occurrence.due_ms);
+    codec_check(codec, (skip->count == 1) == (length_ms == 0) && skip->count - 1 <= length_ms);
+    codec_check(codec, skip->count == 1 || hash_is_zero(&skip->occurrence.cause));
 }
 
-static const struct codec_field VERDICT_FIELDS[] = {
-    CODEC_PART(1, struct ledger_verdict, occurrence, &OCCURRENCE),
-    CODEC_INSTANT(2, struct ledger_verdict, last_due_ms),
-    CODEC_COUNT(3, struct ledger_verdict, count),
-    CODEC_NUMBER(4, struct ledger_verdict, status, LEDGER_DENIED, LEDGER_CANCELLED),
-    CODEC_REASON(5, struct ledger_verdict, reason),
-    CODEC_INSTANT(6, struct ledger_verdict, at_ms),
+static const struct codec_field SKIP_FIELDS[] = {
+    CODEC_PART(1, struct ledger_skip, occurrence, &OCCURRENCE),
+    CODEC_INSTANT(2, struct ledger_skip, last_due_ms),
+    CODEC_COUNT(3, struct ledger_skip, count),
+    CODEC_NUMBER(4, struct ledger_skip, status, LEDGER_DENIED, LEDGER_CANCELLED),
+    CODEC_REASON(5, struct ledger_skip, reason),
+    CODEC_INSTANT(6, struct ledger_skip, at_ms),
 };
-static const struct codec_record VERDICT = {CODEC_ROWS(VERDICT_FIELDS, struct ledger_verdict),
-                                            .read = ledger_check_verdict};
+static const struct codec_record SKIP = {CODEC_ROWS(SKIP_FIELDS, struct ledger_skip),
+                                         .read = ledger_check_skip};
 
-LEDGER_LIST(verdict, VERDICT);
+LEDGER_LIST(skip, SKIP);
 
 static void ledger_check_cursor(struct codec *codec, void *out)
 {
     const struct ledger_cursor *cursor = out;
-    codec_check(codec, cursor->life % 2 == 1);
+    codec_check(codec, cursor->incarnation % 2 == 1);
 }
 
 static const struct codec_field CURSOR_FIELDS[] = {
     CODEC_JOB(1, struct ledger_cursor, job),
-    CODEC_COUNTER(2, struct ledger_cursor, life),
+    CODEC_COUNTER(2, struct ledger_cursor, incarnation),
     CODEC_COUNTER(3, struct ledger_cursor, schedule_version),
     CODEC_NUMBER(4, struct ledger_cursor, trigger, 0, UINT16_MAX),
     CODEC_ID_OR_ZERO(5, struct ledger_cursor, target),

@@ -45,11 +45,11 @@ struct ledger_epoch { // ownership epoch; ordered by number, then node id
 int ledger_epoch_compare(const struct ledger_epoch *a, const struct ledger_epoch *b);
 
 struct ledger_occurrence {
-    char job[NAME_JOB_ROOM]; // "namespace/name"
-    uint64_t life;           // the job's incarnation; always odd
+    char job[NAME_JOB_SIZE]; // "namespace/name"
+    uint64_t incarnation;    // the job's incarnation; always odd
     // 0 for a manual run, which is independent of schedule changes.
     uint64_t schedule_version;
-    uint16_t trigger;      // index in the definition, or OCCURRENCE_ORDER for a manual run
+    uint16_t trigger;      // index in the definition, or OCCURRENCE_RUN_REQUEST for a manual run
     struct node_id target; // target node, or zero for any
     int64_t due_ms; // due time before jitter, or 0 if `cause` identifies the occurrence; a backfill has both
     struct hash cause; // id of the run request, hash of the trigger event, or zero
@@ -107,7 +107,7 @@ int64_t ledger_result_due_ms(const struct ledger_result *result, uint32_t index)
 int64_t ledger_result_started_ms(const struct ledger_result *result, uint32_t index);
 int64_t ledger_result_ended_ms(const struct ledger_result *result, uint32_t index);
 
-struct ledger_verdict {                  // kind 43: a skip record, the outcome of due times that had no run
+struct ledger_skip {                     // kind 43: a skip record, the outcome of due times that had no run
     struct ledger_occurrence occurrence; // due_ms is the first due time of the range
     int64_t last_due_ms;
     uint64_t count;            // number of due times; 1 if and only if last_due_ms equals due_ms
@@ -117,8 +117,8 @@ struct ledger_verdict {                  // kind 43: a skip record, the outcome 
 };
 
 struct ledger_cursor { // kind 44: the due time up to which a trigger has been processed
-    char job[NAME_JOB_ROOM];
-    uint64_t life;
+    char job[NAME_JOB_SIZE];
+    uint64_t incarnation;
     uint64_t schedule_version;
     uint16_t trigger;
     struct node_id target;
@@ -144,9 +144,9 @@ void ledger_claims_encode(const struct ledger_claim *items, size_t count, struct
 int ledger_results_decode(struct bytes body, struct arena *arena, struct ledger_result **ret_items,
                           size_t *ret_count) WARN_UNUSED;
 void ledger_results_encode(const struct ledger_result *items, size_t count, struct buffer *out);
-int ledger_verdicts_decode(struct bytes body, struct arena *arena, struct ledger_verdict **ret_items,
-                           size_t *ret_count) WARN_UNUSED;
-void ledger_verdicts_encode(const struct ledger_verdict *items, size_t count, struct buffer *out);
+int ledger_skips_decode(struct bytes body, struct arena *arena, struct ledger_skip **ret_items,
+                        size_t *ret_count) WARN_UNUSED;
+void ledger_skips_encode(const struct ledger_skip *items, size_t count, struct buffer *out);
 int ledger_cursors_decode(struct bytes body, struct arena *arena, struct ledger_cursor **ret_items,
                           size_t *ret_count) WARN_UNUSED;
 void ledger_cursors_encode(const struct ledger_cursor *items, size_t count, struct buffer *out);

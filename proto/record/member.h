@@ -13,7 +13,7 @@ enum {
 };
 
 enum {
-    MEMBER_ZONE_DATA_ROOM = 16,
+    MEMBER_ZONE_DATA_SIZE = 16,
     MEMBER_UNKNOWN_ZONE_COUNT_MAX = 16,
 };
 
@@ -46,8 +46,8 @@ struct member_alive {
     struct hash authority_head;
     enum member_confined confined;
     enum member_storage storage;
-    char version[NAME_ROOM];
-    char zone_data[MEMBER_ZONE_DATA_ROOM]; // version of the time zone data, such as "2026a", or "" if unknown
+    char version[NAME_SIZE];
+    char zone_data[MEMBER_ZONE_DATA_SIZE]; // version of the time zone data, such as "2026a", or "" if unknown
     struct member_zones zones;
     uint64_t active_ms;   // how long this process has been active as the node
     struct address clone; // address of a passive clone of the node; ip_size is 0 if none

@@ -1,13 +1,13 @@
 #include "proto/record/record_batch.h"
 
-void parcel_add(struct buffer *parcel, struct bytes envelope)
+void record_batch_add(struct buffer *parcel, struct bytes envelope)
 {
     assert(envelope.size <= LIMIT_RECORD_SIZE_MAX);
     buffer_add_u32(parcel, (uint32_t)envelope.size);
     buffer_add(parcel, envelope.data, envelope.size);
 }
 
-bool parcel_next(struct reader *reader, struct bytes *ret_envelope)
+bool record_batch_next(struct reader *reader, struct bytes *ret_envelope)
 {
     if (reader->failed || reader->rest.size == 0)
         return false;

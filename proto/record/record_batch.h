@@ -8,10 +8,10 @@
 #include "proto/base/bytes.h"
 #include "proto/base/limits.h"
 
-void parcel_add(struct buffer *parcel, struct bytes envelope);
+void record_batch_add(struct buffer *parcel, struct bytes envelope);
 
 // Walks from reader = reader_of(parcel) on. False at the end, and where a length does not fit what is left
 // or is out of bounds: then reader.failed is set.
-bool parcel_next(struct reader *reader, struct bytes *ret_envelope) WARN_UNUSED;
+bool record_batch_next(struct reader *reader, struct bytes *ret_envelope) WARN_UNUSED;
 
 #endif

@@ -3,8 +3,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "proto/codec/codec.h"
 #include "proto/base/name.h"
+#include "proto/codec/codec.h"
 
 static const char UNITS[] = "KMGT"; // size suffixes, in ascending order
 
@@ -120,33 +120,33 @@ const char *resources_parse(const char *name, const char *amount, struct resourc
 const char *resources_parse_pair(const char *text, struct resources_item *ret_item)
 {
     const char *equals = strchr(text, '=');
-    char name[2 * RESOURCES_NAME_ROOM] = "";
+    char name[2 * RESOURCES_NAME_SIZE] = "";
     if (!equals)
         return "expected a name and an amount, like gpu=1";
     memcpy(name, text, MIN_OF((size_t)(equals - text), sizeof name - 1));
     return resources_parse(name, equals + 1, ret_item);
 }
 
-static void print_memory(uint64_t bytes, bool is_short, char out[RESOURCES_TEXT_ROOM])
+static void print_memory(uint64_t bytes, bool is_short, char out[RESOURCES_TEXT_SIZE])
 {
     int power = 0;
     while (UNITS[power] && bytes >> 10 * (power + 1) &&
            (is_short || bytes % (UINT64_C(1) << 10 * (power + 1)) == 0))
         power++;
     uint64_t tenths = 10 * bytes >> 10 * power;
-    int size = snprintf(out, RESOURCES_TEXT_ROOM, "%llu", (unsigned long long)(tenths / 10));
+    int size = snprintf(out, RESOURCES_TEXT_SIZE, "%llu", (unsigned long long)(tenths / 10));
     if (tenths % 10 && tenths < 100)
-        size += snprintf(out + size, RESOURCES_TEXT_ROOM - (size_t)size, ".%u", (unsigned)(tenths % 10));
+        size += snprintf(out + size, RESOURCES_TEXT_SIZE - (size_t)size, ".%u", (unsigned)(tenths % 10));
     if (power)
-        snprintf(out + size, RESOURCES_TEXT_ROOM - (size_t)size, "%c", UNITS[power - 1]);
+        snprintf(out + size, RESOURCES_TEXT_SIZE - (size_t)size, "%c", UNITS[power - 1]);
 }
 
-void resources_print(const struct resources_item *item, bool is_short, char out[RESOURCES_TEXT_ROOM])
+void resources_print(const struct resources_item *item, bool is_short, char out[RESOURCES_TEXT_SIZE])
 {
     if (is_memory(item))
         print_memory(item->amount, is_short, out);
     else if (strcmp(item->name, RESOURCES_CPU) == 0)
-        snprintf(out, RESOURCES_TEXT_ROOM, "%.9g", (double)item->amount / 1000);
+        snprintf(out, RESOURCES_TEXT_SIZE, "%.9g", (double)item->amount / 1000);
     else
-        snprintf(out, RESOURCES_TEXT_ROOM, "%llu", (unsigned long long)item->amount);
+        snprintf(out, RESOURCES_TEXT_SIZE, "%llu", (unsigned long long)item->amount);
 }

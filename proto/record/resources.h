@@ -15,13 +15,13 @@
 
 enum {
     RESOURCES_COUNT_MAX = 10, // keeps an alive record within one datagram
-    RESOURCES_NAME_ROOM = 16,
+    RESOURCES_NAME_SIZE = 16,
     RESOURCES_AMOUNT_MAX = 10000000, // limit for all resources except memory and slots
-    RESOURCES_TEXT_ROOM = 48,
+    RESOURCES_TEXT_SIZE = 48,
 };
 
 struct resources_item {
-    char name[RESOURCES_NAME_ROOM]; // must be first: it is the list's unique key
+    char name[RESOURCES_NAME_SIZE]; // must be first: it is the list's unique key
     uint64_t amount;                // at least 1
 };
 
@@ -35,7 +35,7 @@ extern const struct codec_record resources_record;
 #define RESOURCES_ROW(field, type, member)                                                                   \
     {                                                                                                        \
         CODEC_ROW_LIST(field, CODEC_IS_PART, type, member.items, member.count, RESOURCES_COUNT_MAX),         \
-            .size = sizeof(struct resources_item), .key_size = RESOURCES_NAME_ROOM,                          \
+            .size = sizeof(struct resources_item), .key_size = RESOURCES_NAME_SIZE,                          \
             .part = &resources_record                                                                        \
     }
 
@@ -53,7 +53,7 @@ const char *resources_parse(const char *name, const char *amount, struct resourc
 const char *resources_parse_pair(const char *text, struct resources_item *ret_item);
 // Prints an amount in the syntax that resources_parse accepts. With `is_short`, memory may be rounded for
 // display.
-void resources_print(const struct resources_item *item, bool is_short, char out[RESOURCES_TEXT_ROOM]);
+void resources_print(const struct resources_item *item, bool is_short, char out[RESOURCES_TEXT_SIZE]);
 
 // Parses a size such as "4096", "64k" or "1.5G" (up to three decimals). K, M, G and T, in either case, are
 // powers of `base`. Returns bytes, rounded down; 0 if the text is invalid or the size exceeds `max_bytes`

@@ -10,17 +10,17 @@
 
 #include "proto/base/ids.h"
 
-enum parts_kind {
-    PARTS_NONE,
-    PARTS_NODES,   // `spread: N`: each task on a different node
-    PARTS_SHARDS,  // `spread: shards K`: each task on the best node, which may get several
-    PARTS_ROLLING, // `spread: all` with `rolling`: one task per matching node, in batches
+enum spread_kind {
+    SPREAD_NONE,
+    SPREAD_NODES,   // `spread: N`: each task on a different node
+    SPREAD_SHARDS,  // `spread: shards K`: each task on the best node, which may get several
+    SPREAD_ROLLING, // `spread: all` with `rolling`: one task per matching node, in batches
 };
 
-enum { PARTS_COUNT_MAX = 256 };
+enum { SPREAD_COUNT_MAX = 256 };
 
-struct parts {
-    enum parts_kind kind;
+struct spread {
+    enum spread_kind kind;
     uint32_t count; // number of nodes or shards (at least 2), or 0 for other kinds
     // Only for rolling jobs:
     uint32_t canary_count;   // nodes that run first; any failure among them stops the rollout
@@ -30,14 +30,15 @@ struct parts {
     uint32_t failed_percent; // stop when more than this percentage of the nodes have failed
 };
 
-struct parts_place {
+struct spread_place {
     uint16_t number; // task number from 1, or 0 if not a numbered task
     uint16_t count;
 };
 
-bool parts_are_valid(const struct parts *parts);
-struct node_id parts_target(struct parts_place place); // encodes a task number as a target; zero for number 0
+bool spread_are_valid(const struct spread *parts);
+struct node_id
+spread_target(struct spread_place place); // encodes a task number as a target; zero for number 0
 // Decodes a target; number 0 if it is zero or a real node
-struct parts_place parts_place_of(const struct node_id *target);
+struct spread_place spread_place_of(const struct node_id *target);
 
 #endif

@@ -49,8 +49,8 @@
 #ifndef PROTO_TRANSPORT_DATAGRAM_H
 #define PROTO_TRANSPORT_DATAGRAM_H
 
-#include "proto/transport/datagram_local.h"
 #include "proto/base/limits.h"
+#include "proto/transport/datagram_local.h"
 
 enum {
     DATAGRAM_NONCE_SIZE = 24,

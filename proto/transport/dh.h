@@ -1,7 +1,8 @@
 // dh.h - X25519 Diffie-Hellman key agreement (RFC 7748).
 //
-// Each node has one such key pair besides its signing key, used for both streams (proto/transport/noise.h) and
-// datagrams (proto/transport/datagram.h). A secret is 32 random bytes from the caller; clamping is done internally.
+// Each node has one such key pair besides its signing key, used for both streams (proto/transport/noise.h)
+// and datagrams (proto/transport/datagram.h). A secret is 32 random bytes from the caller; clamping is done
+// internally.
 #ifndef PROTO_TRANSPORT_DH_H
 #define PROTO_TRANSPORT_DH_H
 

@@ -8,10 +8,10 @@
 //   message 2   one-time key 32 | identity 32 + 16 | tag 16                  no payload
 //   message 3   identity 32 + 16 | payload 0..STREAM_PAYLOAD_OF_CONFIRM_MAX + 16
 //   frames      encrypted {type u8, payload 0..LIMIT_STREAM_FRAME_SIZE_MAX} + 16
-// The handshake is Noise (proto/transport/noise.h) with the prologue "katydid/1 stream" | fleet id 32. Its pre-shared
-// key is derived from the fleet id, so outsiders get no reply and learn no identities. Messages 1 and 2 have
-// the same size, which prevents amplification. Lengths are checked against the limits of the current state
-// before allocating. Unlike in Noise, the largest frame is a few bytes over 65,535.
+// The handshake is Noise (proto/transport/noise.h) with the prologue "katydid/1 stream" | fleet id 32. Its
+// pre-shared key is derived from the fleet id, so outsiders get no reply and learn no identities. Messages 1
+// and 2 have the same size, which prevents amplification. Lengths are checked against the limits of the
+// current state before allocating. Unlike in Noise, the largest frame is a few bytes over 65,535.
 //
 // Transitions (function calls above the arrows, received messages below):
 //

@@ -19,8 +19,8 @@
 #include "node/calendar/every.h"
 #include "node/calendar/trigger_error.h"
 #include "node/core/event.h"
-#include "node/os/clock.h"
 #include "node/io/timer.h"
+#include "node/os/clock.h"
 #include "proto/base/heap.h"
 
 enum { BATCH = 64, PERIOD_MS = 1000 };

@@ -18,8 +18,8 @@
 #include <uv.h>
 
 #include "node/core/event.h"
-#include "node/os/clock.h"
 #include "node/io/timer.h"
+#include "node/os/clock.h"
 #include "proto/base/heap.h"
 
 struct bench {

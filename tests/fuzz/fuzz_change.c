@@ -7,7 +7,7 @@
 
 ROUND(pause, pause)
 ROUND(removal, removal)
-ROUND(order, order)
+ROUND(run_request, run_request)
 ROUND(event_record, event_record)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
@@ -20,8 +20,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     case ENVELOPE_DELETE:
         round_removal(body);
         break;
-    case ENVELOPE_ORDER:
-        round_order(body);
+    case ENVELOPE_RUN_REQUEST:
+        round_run_request(body);
         break;
     default:
         round_event_record(body);

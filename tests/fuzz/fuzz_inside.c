@@ -1,12 +1,12 @@
 // fuzz_inside.c - sends arbitrary messages from an authenticated malicious node to a simulated node that runs
 // jobs.
 //
-// Input: {what u8, size u16, bytes}*, see tests/sim/world/sim_hostile.h. One fleet is reused for 300 inputs, so the
-// effect of an input depends on earlier ones. The seed given to libFuzzer or replay.c reproduces the
+// Input: {what u8, size u16, bytes}*, see tests/sim/world/sim_hostile.h. One fleet is reused for 300 inputs,
+// so the effect of an input depends on earlier ones. The seed given to libFuzzer or replay.c reproduces the
 // sequence.
 #include "tests/fuzz/fuzz.h"
-#include "tests/sim/world/sim_hostile.h"
 #include "tests/sim/world/scenario.h"
+#include "tests/sim/world/sim_hostile.h"
 
 enum { INPUTS_PER_FLEET = 300, SEND_COUNT_MAX = 32, VICTIM = 0, ATTACKER = 1 };
 

@@ -54,11 +54,11 @@ static void prepare(void)
         memset(seed, (int)(i + 1), sizeof seed);
         envelope_keypair(seed, &signers[i].key, &signers[i].secret);
     }
-    memset(token.redeemer_key.b, 9, sizeof token.redeemer_key.b);
+    memset(token.inviter_key.b, 9, sizeof token.inviter_key.b);
     memset(token.seed, 8, sizeof token.seed);
     sign_first(&genesis, &entry);
-    parcel_add(&trust, buffer_view(&genesis));
-    parcel_add(&trust, buffer_view(&entry));
+    record_batch_add(&trust, buffer_view(&genesis));
+    record_batch_add(&trust, buffer_view(&entry));
     buffer_deinit(&genesis);
     buffer_deinit(&entry);
 }
@@ -92,7 +92,7 @@ static struct record_id read_records(struct bytes script, struct buffer *parcel)
         if (kind == ENVELOPE_ADMISSION)
             admission = id;
         if (envelope.size <= LIMIT_RECORD_SIZE_MAX)
-            parcel_add(parcel, buffer_view(&envelope));
+            record_batch_add(parcel, buffer_view(&envelope));
         buffer_deinit(&envelope);
     }
     return admission;
@@ -101,20 +101,20 @@ static struct record_id read_records(struct bytes script, struct buffer *parcel)
 static void check_admission(struct bytes script)
 {
     struct buffer parcel = {0};
-    struct newcomer newcomer;
+    struct join_verify newcomer;
     buffer_add(&parcel, trust.data, trust.size);
-    struct newcomer_claim claim = {.token = &token, .node_key = signers[MACHINE].key};
+    struct join_verify_claim claim = {.token = &token, .node_key = signers[MACHINE].key};
     claim.admission = read_records(script, &parcel);
     claim.records = buffer_view(&parcel);
-    if (newcomer_init(&newcomer, &claim) == 0) {
+    if (join_verify_init(&newcomer, &claim) == 0) {
         const struct directory_record *admission =
             directory_find_record(&newcomer.directory, &claim.admission);
         struct node_id inviter = node_id_of(&signers[INVITER].key), own = node_id_of(&signers[MACHINE].key);
         assert(node_id_equal(&newcomer.self->id, &own));
         assert(node_id_equal(&admission->signer, &inviter) || node_id_equal(&admission->signer, &own));
-        assert(node_id_equal(&admission->invite->body.invite.redeemer, &admission->signer));
+        assert(node_id_equal(&admission->invite->body.invite.inviter, &admission->signer));
     }
-    newcomer_deinit(&newcomer);
+    join_verify_deinit(&newcomer);
     buffer_deinit(&parcel);
 }
 

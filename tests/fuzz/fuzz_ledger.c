@@ -7,7 +7,7 @@
 
 ROUND_LIST(ledger_claim, ledger_claims)
 ROUND_LIST(ledger_result, ledger_results)
-ROUND_LIST(ledger_verdict, ledger_verdicts)
+ROUND_LIST(ledger_skip, ledger_skips)
 ROUND_LIST(ledger_cursor, ledger_cursors)
 ROUND_LIST(ledger_segment, ledger_segments)
 
@@ -21,8 +21,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     case ENVELOPE_RESULT:
         round_ledger_results(body);
         break;
-    case ENVELOPE_VERDICT:
-        round_ledger_verdicts(body);
+    case ENVELOPE_SKIP:
+        round_ledger_skips(body);
         break;
     case ENVELOPE_CURSOR:
         round_ledger_cursors(body);

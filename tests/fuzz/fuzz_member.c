@@ -14,7 +14,7 @@ ROUND(member_suspicion, member_suspicion)
 static void check_address(struct bytes text)
 {
     struct address address, again;
-    char printed[ADDRESS_TEXT_ROOM], *copy = base_alloc(1, text.size + 1);
+    char printed[ADDRESS_TEXT_SIZE], *copy = base_alloc(1, text.size + 1);
     memcpy(copy, text.data, text.size);
     if (address_parse(copy, 5289, &address)) {
         address_print(&address, printed);

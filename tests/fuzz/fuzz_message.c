@@ -20,7 +20,7 @@ static void try_queries(struct bytes input)
         if (!message_is_query(type) || message_query_decode((enum message_type)type, input, &query))
             continue;
         message_query_encode(&query, &again);
-        assert(strlen(query.job) < NAME_JOB_ROOM && is_prefix(&again, input));
+        assert(strlen(query.job) < NAME_JOB_SIZE && is_prefix(&again, input));
         buffer_deinit(&again);
     }
 }

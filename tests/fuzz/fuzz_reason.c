@@ -4,8 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "node/cli/output/local_time.h"
 #include "node/calendar/zone.h"
+#include "node/cli/output/local_time.h"
 #include "proto/reason/reason.h"
 #include "tests/fuzz/fuzz.h"
 

@@ -43,7 +43,7 @@ static struct http *get_server(void)
     struct address address;
     if (!server.read_buffer) {
         bool is_open =
-            !uv_loop_init(&loop) && gate_parse_address("0", &address) && !http_open(&server, &loop, &address);
+            !uv_loop_init(&loop) && auth_parse_address("0", &address) && !http_open(&server, &loop, &address);
         assert(is_open && signal(SIGPIPE, SIG_IGN) != SIG_ERR);
     }
     return &server;

@@ -80,7 +80,7 @@ static void put_definition(struct sequence *sequence, int signer, const char *na
     static const char *const argv[] = {"/bin/true"};
     struct definition definition = {
         .namespace_name = "main",
-        .life = number & 4 ? 3 : 1,
+        .incarnation = number & 4 ? 3 : 1,
         .version = 1 + number % 4,
         .stamp = stamp,
         .schedule_version = 1,
@@ -103,7 +103,7 @@ static void put_pause(struct sequence *sequence, int signer, const char *name, u
 {
     struct pause pause = {
         .namespace_name = "main",
-        .life = number & 4 ? 3 : 1,
+        .incarnation = number & 4 ? 3 : 1,
         .stamp = stamp,
         .until_ms = number & 8 ? stamp : 0,
         .authority_number = 2,
@@ -122,7 +122,7 @@ static void put_pause(struct sequence *sequence, int signer, const char *name, u
 static void put_delete(struct sequence *sequence, int signer, const char *name, uint8_t number, uint8_t stamp)
 {
     struct removal removal = {
-        .namespace_name = "main", .life = number & 4 ? 4 : 2, .stamp = stamp, .authority_number = 2};
+        .namespace_name = "main", .incarnation = number & 4 ? 4 : 2, .stamp = stamp, .authority_number = 2};
     struct buffer body = {0};
     memcpy(removal.name, name, strlen(name) + 1);
     removal_encode(&removal, &body);
@@ -133,19 +133,19 @@ static void put_delete(struct sequence *sequence, int signer, const char *name, 
 static void put_run_request(struct sequence *sequence, int signer, const char *name, uint8_t number,
                             uint8_t stamp)
 {
-    struct order order = {
+    struct run_request order = {
         .random = {number},
-        .action = ORDER_RUN,
+        .action = RUN_REQUEST_RUN,
         .namespace_name = "main",
-        .life = 1,
+        .incarnation = 1,
         .not_after_ms = (int64_t)number * 3600000,
         .stamp = stamp,
         .authority_number = 2,
     };
     struct buffer body = {0};
     memcpy(order.name, name, strlen(name) + 1);
-    order_encode(&order, &body);
-    put(sequence, signer, ENVELOPE_ORDER, buffer_view(&body));
+    run_request_encode(&order, &body);
+    put(sequence, signer, ENVELOPE_RUN_REQUEST, buffer_view(&body));
     buffer_deinit(&body);
 }
 

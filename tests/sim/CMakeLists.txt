@@ -48,13 +48,13 @@ target_link_libraries(sim_steps PRIVATE sim_fast_crypto)
 target_link_options(sim_steps PRIVATE LINKER:--wrap=core_step)
 
 # Known bugs, injected by wrapping these functions of the core. The simulator must find each of them.
-set(planted core_step envelope_verify_next table_add table_job_is_paused known_find due_next jobs_add_pending
+set(planted core_step envelope_verify_next table_add table_job_is_paused attempts_find due_next jobs_add_pending
             history_status takeover_start fleet_is_gone takeover_drop_all takeover_on_request outbox_write_meta
-            ledger_writer_claim known_mark_running judge_acked claims_compare replication_record anti_entropy_tick
-            ask_fleet recovery_known recovery_of_due discovery_on_beacon discovery_moved twin_on_record twin_received twin_load
-            clock_handle_jump learn_row queue_add queue_remove runs_signal schedule_is_unblocked admission_give_up
+            ledger_writer_claim attempts_mark_running detector_acked claims_compare replication_record anti_entropy_tick
+            peer_query_fleet recovery_known recovery_of_due discovery_on_beacon discovery_moved clone_on_record clone_received clone_load
+            clock_handle_jump ledger_apply_row queue_add queue_remove runs_signal schedule_is_unblocked admission_give_up
             rollout_of
-            book_set_members permits_add permits_list)
+            permit_table_set_members permits_add permits_list)
 list(TRANSFORM planted PREPEND "LINKER:--wrap=")
 add_executable(sim_planted random/planted.c random/planted_bugs.c)
 target_link_libraries(sim_planted PRIVATE random_runs)

@@ -9,10 +9,10 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/calendar/duration.h"
 #include "node/cli/help_topics.h"
 #include "node/cli/jobfile/job_keys.h"
 #include "node/cli/output/print.h"
-#include "node/calendar/duration.h"
 
 static const char VALUE_TYPES[] =
     "\n## Value types\n\n"

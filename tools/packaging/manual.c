@@ -21,7 +21,7 @@ static const char DESCRIPTION[] =
 
 static const char FILES[] =
     ".SH FILES\n"
-    ".TP\n.I " PLACE_SYSTEM_DIR "\nthe data directory of a node run by root\n"
+    ".TP\n.I " LOCATION_SYSTEM_DIR "\nthe data directory of a node run by root\n"
     ".TP\n.I \\[ti]/.local/share/katydid\nthe data directory of a node run by any other user\n"
     ".TP\n.I \\[ti]/.config/katydid\nthe user's operator and root keys\n";
 

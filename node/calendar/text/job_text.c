@@ -82,10 +82,10 @@ void job_text_when(const struct definition *definition, const struct job_text_re
 
 static void add_spread(const struct definition *definition, const char *joint, struct buffer *out)
 {
-    const struct parts *parts = &definition->parts;
+    const struct spread *parts = &definition->parts;
     if (parts->count)
         buffer_add_format(out, "%s%u %s", joint, (unsigned)parts->count,
-                          parts->kind == PARTS_SHARDS ? "shards" : "nodes");
+                          parts->kind == SPREAD_SHARDS ? "shards" : "nodes");
     else if (parts->kind || definition->spread == DEFINITION_SPREAD_ALL)
         buffer_add_format(out, "%s%s", joint, parts->kind ? "rolling" : "all");
 }
@@ -109,10 +109,10 @@ void job_text_where(const struct definition *definition, struct buffer *out)
 
 struct job_text_word job_text_spread(const struct definition *definition)
 {
-    const struct parts *parts = &definition->parts;
+    const struct spread *parts = &definition->parts;
     struct job_text_word word = {"one"};
     if (parts->count)
-        snprintf(word.text, sizeof word.text, "%s%u", parts->kind == PARTS_SHARDS ? "shards " : "",
+        snprintf(word.text, sizeof word.text, "%s%u", parts->kind == SPREAD_SHARDS ? "shards " : "",
                  (unsigned)parts->count);
     else if (parts->kind || definition->spread == DEFINITION_SPREAD_ALL)
         word = (struct job_text_word){"all"};

@@ -24,12 +24,12 @@ struct wall_time wall_time_of(const struct zone *zone, int64_t at_ms)
 }
 
 void wall_time_print(const struct zone *zone, int64_t at_ms, int64_t now_ms, bool is_exact,
-                     char out[WALL_TIME_TEXT_ROOM])
+                     char out[WALL_TIME_TEXT_SIZE])
 {
     const struct wall_time wall = wall_time_of(zone, at_ms);
     int64_t distance = wall.day - wall_time_of(zone, now_ms).day;
     struct phrase phrase;
-    phrase_init(&phrase, out, WALL_TIME_TEXT_ROOM);
+    phrase_init(&phrase, out, WALL_TIME_TEXT_SIZE);
     phrase_add(&phrase, "%s ", wall.weekday);
     if (distance < -6 || distance > 6)
         phrase_add(&phrase, "%04d-%02d-%02d ", (int)wall.date.year, (int)wall.date.month, (int)wall.date.day);

@@ -5,7 +5,7 @@
 #include "node/calendar/calendar.h"
 #include "node/calendar/zone.h"
 
-enum { WALL_TIME_TEXT_ROOM = 64 };
+enum { WALL_TIME_TEXT_SIZE = 64 };
 
 struct wall_time {
     struct calendar_date date;
@@ -18,7 +18,7 @@ struct wall_time wall_time_of(const struct zone *zone, int64_t at_ms);
 // Prints "Sun 02:30" for times within six days of now, else "Sun 2026-11-22 02:30". Seconds are added if they
 // are not zero or `is_exact` is set.
 void wall_time_print(const struct zone *zone, int64_t at_ms, int64_t now_ms, bool is_exact,
-                     char out[WALL_TIME_TEXT_ROOM]);
+                     char out[WALL_TIME_TEXT_SIZE]);
 
 // Returns the weekday (0 for Sunday to 6) named by the `size` bytes of `word`, such as "sun" or "Sunday", or
 // -1.

@@ -10,9 +10,9 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#include "node/cli/setup/service_manager.h"
 #include "node/cli/client/location.h"
 #include "node/cli/output/print.h"
+#include "node/cli/setup/service_manager.h"
 #include "node/os/clock.h"
 
 enum {
@@ -75,7 +75,7 @@ static int connect_control(const char *directory, int *ret_socket)
 
 int client_open(const struct command_line *line, struct client *ret_client)
 {
-    *ret_client = (struct client){.socket = -1, .directory = place_agent(line)};
+    *ret_client = (struct client){.socket = -1, .directory = location_agent(line)};
     int error = connect_control(ret_client->directory, &ret_client->socket);
     return error ? fail_connect(ret_client->directory, -error) : COMMAND_DONE;
 }

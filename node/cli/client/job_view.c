@@ -5,9 +5,9 @@
 
 #include "node/cli/output/print.h"
 
-int job_view_name(const char *typed, char ret_job[NAME_JOB_ROOM])
+int job_view_name(const char *typed, char ret_job[NAME_JOB_SIZE])
 {
-    char namespace_name[NAME_ROOM], name[NAME_ROOM];
+    char namespace_name[NAME_SIZE], name[NAME_SIZE];
     if (!name_split_job(typed, namespace_name, name))
         return print_usage("`%.80s` is not a valid job name: use NAME or NAMESPACE/NAME, each with at most "
                            "%d letters, digits, `.`, `_` and `-`, starting with a letter or digit",
@@ -23,8 +23,8 @@ static int verify_reply(const struct trust *trust, const struct control_reply *r
     *ret_view = (struct job_view){.reply = *reply};
     const struct control_job *row = &ret_view->reply.is.job;
     snprintf(ret_view->job, sizeof ret_view->job, "%s", row->job);
-    if (row->definition.size == 0 && row->life % 2 == 0) {
-        ret_view->dead_life = row->life;
+    if (row->definition.size == 0 && row->incarnation % 2 == 0) {
+        ret_view->dead_incarnation = row->incarnation;
         return COMMAND_DONE;
     }
     RETURN_IF_ERROR(trust_open_definition(trust, row->job, row->definition, &ret_view->signed_));

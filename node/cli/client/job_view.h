@@ -8,16 +8,16 @@
 #include "node/cli/output/json_output.h"
 
 struct job_view {
-    char job[NAME_JOB_ROOM];         // "namespace/name"
+    char job[NAME_JOB_SIZE];         // "namespace/name"
     const struct control_job *row;   // the agent's unverified data, or NULL if there is no such job
     struct control_reply reply;      // backs `row`; its strings are valid until the next request
     struct trust_definition signed_; // the verified definition, as signed by an operator
-    uint64_t dead_life;              // incarnation of the deleted job (even), or 0 if the name is unused
+    uint64_t dead_incarnation;       // incarnation of the deleted job (even), or 0 if the name is unused
 };
 
 // Expands a job name typed by the user to "namespace/name". If it is invalid, prints an error and returns
 // COMMAND_USAGE.
-int job_view_name(const char *typed, char ret_job[NAME_JOB_ROOM]) WARN_UNUSED;
+int job_view_name(const char *typed, char ret_job[NAME_JOB_SIZE]) WARN_UNUSED;
 
 // Fetches and verifies one job. If it does not exist, prints an error and returns COMMAND_NOT_FOUND.
 int job_view_open(struct client *client, const struct trust *trust, const char *job,
@@ -37,7 +37,7 @@ int job_view_each(struct client *client, const struct trust *trust, job_view_vis
 // Job names ("namespace/name") for job_view_each_of(), which visits them in this order with all the data that
 // an edit needs. A job that does not exist is visited with a NULL `row`.
 struct job_view_names {
-    char (*list)[NAME_JOB_ROOM];
+    char (*list)[NAME_JOB_SIZE];
     size_t count;
 };
 int job_view_each_of(struct client *client, const struct trust *trust, const struct job_view_names *names,

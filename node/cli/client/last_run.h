@@ -17,7 +17,7 @@ enum {
 struct last_run {
     struct run_id run;
     uint64_t output_bytes;
-    char node[NAME_ROOM];
+    char node[NAME_SIZE];
     char reason[LIMIT_TEXT_SIZE_MAX + 1];
     uint64_t count; // number of consecutive failed due times, or 0 if unknown
     bool has_more;  // true if there may be more failures than `count`

@@ -28,10 +28,10 @@ static const char *find_chosen(const struct command_line *line, const char *opti
 
 static const char *system_dir(void)
 {
-    return access("/etc/openwrt_release", F_OK) == 0 ? PLACE_OPENWRT_DIR : PLACE_SYSTEM_DIR;
+    return access("/etc/openwrt_release", F_OK) == 0 ? LOCATION_OPENWRT_DIR : LOCATION_SYSTEM_DIR;
 }
 
-char *place_dir(const struct command_line *line)
+char *location_dir(const struct command_line *line)
 {
     const char *chosen = find_chosen(line, "dir", "KATYDID_DIR");
     if (chosen)
@@ -47,23 +47,23 @@ static bool has_node(const char *directory)
     return access(path, F_OK) == 0;
 }
 
-char *place_agent(const struct command_line *line)
+char *location_agent(const struct command_line *line)
 {
-    char *directory = place_dir(line);
+    char *directory = location_dir(line);
     if (find_chosen(line, "dir", "KATYDID_DIR") || has_node(directory) || !has_node(system_dir()))
         return directory;
     free(directory);
     return base_copy_text(system_dir());
 }
 
-char *place_keys(const struct command_line *line, const struct fleet_id *fleet)
+char *location_keys(const struct command_line *line, const struct fleet_id *fleet)
 {
     const char *chosen = find_chosen(line, "keys", "KATYDID_KEYS");
     return chosen ? base_copy_text(chosen)
                   : print_new("%s/.config/katydid/%s", home(), print_hex(fleet, 8).text);
 }
 
-const char *place_login(void)
+const char *location_login(void)
 {
     static char number[16];
     const struct passwd *user = getpwuid(geteuid());
@@ -71,11 +71,11 @@ const char *place_login(void)
     return user ? user->pw_name : geteuid() == 0 ? "root" : number;
 }
 
-const char *place_user(void)
+const char *location_user(void)
 {
     const char *caller = getenv("SUDO_USER");
     if (geteuid() != 0) {
-        const char *login = place_login();
+        const char *login = location_login();
         return name_is_user(bytes_of_text(login)) ? login : NULL;
     }
     if (!caller || strcmp(caller, "root") == 0 || !name_is_user(bytes_of_text(caller)))

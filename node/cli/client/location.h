@@ -5,23 +5,23 @@
 #include "node/cli/command_line.h"
 #include "proto/base/ids.h"
 
-#define PLACE_SYSTEM_DIR  "/var/lib/katydid"
-#define PLACE_OPENWRT_DIR "/etc/katydid/node" // on OpenWrt, /var is in memory
+#define LOCATION_SYSTEM_DIR  "/var/lib/katydid"
+#define LOCATION_OPENWRT_DIR "/etc/katydid/node" // on OpenWrt, /var is in memory
 
 // Returns the node's data directory: --dir, else $KATYDID_DIR, else the system directory for root, else
 // ~/.local/share/katydid. The caller frees it.
-char *place_dir(const struct command_line *line);
-// Returns the directory of the agent to connect to. Like place_dir(), but falls back to the system-wide node
-// if the user chose no directory and has no node of their own.
-char *place_agent(const struct command_line *line);
+char *location_dir(const struct command_line *line);
+// Returns the directory of the agent to connect to. Like location_dir(), but falls back to the system-wide
+// node if the user chose no directory and has no node of their own.
+char *location_agent(const struct command_line *line);
 // Returns the key directory: --keys, else $KATYDID_KEYS, else ~/.config/katydid/<first 16 hexadecimal digits
 // of the fleet id>. The caller frees it.
-char *place_keys(const struct command_line *line, const struct fleet_id *fleet);
+char *location_keys(const struct command_line *line, const struct fleet_id *fleet);
 // Returns the login name of the effective user, or the numeric uid if the user has no passwd entry.
-const char *place_login(void);
+const char *location_login(void);
 
 // Returns the default user for new jobs: the caller's login, or under sudo the user who ran sudo. Returns
 // NULL for root, who must be named explicitly.
-const char *place_user(void);
+const char *location_user(void);
 
 #endif

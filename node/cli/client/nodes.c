@@ -5,9 +5,9 @@
 
 #include "crdt/scope.h"
 #include "node/cli/output/print.h"
-#include "proto/record/record_batch.h"
 #include "proto/base/text.h"
 #include "proto/base/typo.h"
+#include "proto/record/record_batch.h"
 
 enum { PASS_COUNT_MAX = 64 }; // records in a sensible order need only one or two passes
 
@@ -42,7 +42,7 @@ bool nodes_fill(struct bytes parcel, const struct authority_log *log, struct dir
     struct bytes record, *records = NULL;
     size_t count = 0, capacity = 0;
     struct reader reader = reader_of(parcel);
-    while (parcel_next(&reader, &record))
+    while (record_batch_next(&reader, &record))
         if (is_node_record(record))
             *APPEND(records, count, capacity) = record;
     bool is_genuine = add_all(records, count, log, directory);
@@ -71,7 +71,7 @@ int nodes_load(struct session *session)
                                                   .from_number = authority_log_get_head(log).number + 1});
     while (client_next(client, CONTROL_REPLY_RECORD, &reply))
         if (is_node_record(reply.is.record))
-            parcel_add(&records, reply.is.record);
+            record_batch_add(&records, reply.is.record);
     RETURN_IF_ERROR(client_end(client));
     if (!nodes_fill(buffer_view(&records), log, &session->directory))
         return print_failure("the agent sent forged or malformed node records; do not trust it");

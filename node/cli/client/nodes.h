@@ -7,8 +7,8 @@
 #include "crdt/directory.h"
 #include "node/cli/client/session.h"
 
-// Adds the node records in a parcel (proto/record/record_batch.h) that are valid under `log` to the directory. The records
-// may be in any order. Returns false if one is forged or malformed.
+// Adds the node records in a parcel (proto/record/record_batch.h) that are valid under `log` to the
+// directory. The records may be in any order. Returns false if one is forged or malformed.
 bool nodes_fill(struct bytes parcel, const struct authority_log *log,
                 struct directory *directory) WARN_UNUSED;
 

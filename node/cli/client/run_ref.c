@@ -23,7 +23,7 @@ static bool is_run_id(const char *typed, char ret_run[2 * RUN_ID_SIZE + 1])
 
 int run_ref_resolve(struct client *client, const char *typed, struct run_ref *ret_ref)
 {
-    char namespace_name[NAME_ROOM], name[NAME_ROOM];
+    char namespace_name[NAME_SIZE], name[NAME_SIZE];
     bool is_job = name_split_job(typed, namespace_name, name);
     *ret_ref = (struct run_ref){0};
     bool is_run = is_run_id(typed, ret_ref->run);

@@ -9,7 +9,7 @@ enum {
 };
 
 struct run_ref {
-    char job[NAME_JOB_ROOM];       // the named job, or the run's job if it was looked up; "" if unknown
+    char job[NAME_JOB_SIZE];       // the named job, or the run's job if it was looked up; "" if unknown
     char run[2 * RUN_ID_SIZE + 1]; // the run id prefix in lower case, or "" if the argument is a job
 };
 

@@ -20,7 +20,7 @@ int session_open_signing(const struct command_line *line, struct session *ret_se
 
 int session_open_job(const struct command_line *line, const char *action, struct session *ret_session)
 {
-    char name[NAME_JOB_ROOM];
+    char name[NAME_JOB_SIZE];
     *ret_session = (struct session){0};
     RETURN_IF_ERROR(job_view_name(command_line_argument(line, 0), name));
     RETURN_IF_ERROR(action ? session_open_signing(line, ret_session) : session_open(line, ret_session));

@@ -141,21 +141,21 @@ uint64_t sign_stamp(struct signer *signer)
         record->authority_number = signer->authority_number;                                                 \
         type##_encode(record, &body);                                                                        \
         const struct record_id id = envelope_sign(&signer->key, kind, buffer_view(&body), out);              \
-        proven_add(signer->trust->proven, &id);                                                              \
+        signature_cache_add(signer->trust->proven, &id);                                                     \
         buffer_deinit(&body);                                                                                \
         return id;                                                                                           \
     }
 SIGN(sign_definition, definition, ENVELOPE_DEFINITION)
 SIGN(sign_pause, pause, ENVELOPE_PAUSE)
 SIGN(sign_removal, removal, ENVELOPE_DELETE)
-SIGN(sign_order, order, ENVELOPE_ORDER)
+SIGN(sign_run_request, run_request, ENVELOPE_RUN_REQUEST)
 SIGN(sign_event, event_record, ENVELOPE_EVENT)
 
 void sign_all(const struct signer *signer, struct envelope_draft *drafts, size_t count)
 {
     envelope_sign_all(&signer->key, drafts, count);
     for (size_t i = 0; i < count; i++)
-        proven_add(signer->trust->proven, &drafts[i].id);
+        signature_cache_add(signer->trust->proven, &drafts[i].id);
 }
 
 static int put_batch(struct client *client, const struct bytes *records, size_t count, bool follow)

@@ -21,7 +21,8 @@ static struct record_prefix prefix_of(const struct record_id *id)
 }
 
 // Returns the slot that holds `prefix`, or the free slot where it belongs (linear probing).
-static struct record_prefix *find_slot(const struct proven *proven, const struct record_prefix *prefix)
+static struct record_prefix *find_slot(const struct signature_cache *proven,
+                                       const struct record_prefix *prefix)
 {
     static const struct record_prefix free_slot;
     for (uint64_t at = bytes_load(prefix->b, sizeof at);; at++) { // the prefix is already a hash
@@ -31,9 +32,9 @@ static struct record_prefix *find_slot(const struct proven *proven, const struct
     }
 }
 
-static void reserve(struct proven *proven, size_t count)
+static void reserve(struct signature_cache *proven, size_t count)
 {
-    struct proven larger = {.slot_count = MAX_OF(proven->slot_count, (size_t)SLOT_COUNT_MIN)};
+    struct signature_cache larger = {.slot_count = MAX_OF(proven->slot_count, (size_t)SLOT_COUNT_MIN)};
     while (larger.slot_count < 2 * count)
         larger.slot_count *= 2;
     if (larger.slot_count == proven->slot_count)
@@ -46,7 +47,7 @@ static void reserve(struct proven *proven, size_t count)
     proven->slot_count = larger.slot_count;
 }
 
-static void insert(struct proven *proven, const struct record_prefix *prefix)
+static void insert(struct signature_cache *proven, const struct record_prefix *prefix)
 {
     reserve(proven, ++proven->count);
     *find_slot(proven, prefix) = *prefix;
@@ -66,7 +67,7 @@ static bool is_usable(int file, size_t *ret_count)
     return ftruncate(file, 0) == 0;
 }
 
-static void load(struct proven *proven, size_t count)
+static void load(struct signature_cache *proven, size_t count)
 {
     struct record_prefix part[1024];
     ssize_t size;
@@ -76,9 +77,9 @@ static void load(struct proven *proven, size_t count)
             insert(proven, &part[i]);
 }
 
-struct proven *proven_open(const char *directory)
+struct signature_cache *signature_cache_open(const char *directory)
 {
-    struct proven *proven = base_alloc(1, sizeof *proven);
+    struct signature_cache *proven = base_alloc(1, sizeof *proven);
     AUTO_FREE char *path = keystore_path(directory, "proven");
     size_t count = 0;
     reserve(proven, 0);
@@ -92,7 +93,7 @@ struct proven *proven_open(const char *directory)
     return proven;
 }
 
-void proven_close(struct proven *proven)
+void signature_cache_close(struct signature_cache *proven)
 {
     if (!proven)
         return;
@@ -106,16 +107,16 @@ void proven_close(struct proven *proven)
     free(proven);
 }
 
-bool proven_has(const struct proven *proven, const struct record_id *id)
+bool signature_cache_has(const struct signature_cache *proven, const struct record_id *id)
 {
     struct record_prefix prefix = prefix_of(id);
     return memcmp(find_slot(proven, &prefix), &prefix, sizeof prefix) == 0;
 }
 
-void proven_add(struct proven *proven, const struct record_id *id)
+void signature_cache_add(struct signature_cache *proven, const struct record_id *id)
 {
     struct record_prefix prefix = prefix_of(id);
-    if (proven_has(proven, id))
+    if (signature_cache_has(proven, id))
         return;
     insert(proven, &prefix);
     buffer_add(&proven->fresh, &prefix, sizeof prefix);

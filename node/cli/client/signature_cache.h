@@ -11,7 +11,7 @@
 #include "proto/base/bytes.h"
 #include "proto/base/ids.h"
 
-struct proven {
+struct signature_cache {
     int file;                    // the cache file, or -1 if the cache is in memory only
     struct record_prefix *slots; // owned; hash table, at most half full; a zeroed slot is free
     size_t slot_count;           // a power of two
@@ -20,9 +20,10 @@ struct proven {
 };
 
 // Loads the cache from the key directory. If that directory does not exist, the cache is in memory only.
-struct proven *proven_open(const char *directory);
-void proven_close(struct proven *proven); // Saves new entries and frees the cache. Accepts NULL.
-bool proven_has(const struct proven *proven, const struct record_id *id);
-void proven_add(struct proven *proven, const struct record_id *id);
+struct signature_cache *signature_cache_open(const char *directory);
+void signature_cache_close(
+    struct signature_cache *proven); // Saves new entries and frees the cache. Accepts NULL.
+bool signature_cache_has(const struct signature_cache *proven, const struct record_id *id);
+void signature_cache_add(struct signature_cache *proven, const struct record_id *id);
 
 #endif

@@ -154,7 +154,7 @@ static void add_instant(struct phrase *phrase, const char *before, int64_t at_ms
 static void add_blackout(struct phrase *phrase, const struct definition *definition,
                          const struct definition_blackout *blackout)
 {
-    char starts[EXPLAIN_TEXT_SIZE] = "", job[NAME_JOB_ROOM];
+    char starts[EXPLAIN_TEXT_SIZE] = "", job[NAME_JOB_SIZE];
     struct trigger_error error;
     struct cron cron;
     phrase_add(phrase, "%sskipped for ", phrase->size ? "; " : "");

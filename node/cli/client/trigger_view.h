@@ -2,8 +2,8 @@
 #ifndef NODE_CLI_CLIENT_TRIGGER_VIEW_H
 #define NODE_CLI_CLIENT_TRIGGER_VIEW_H
 
-#include "node/cli/jobfile/zone_file.h"
 #include "node/calendar/text/explain.h"
+#include "node/cli/jobfile/zone_file.h"
 #include "proto/record/definition.h"
 
 // Describes the trigger with the given index. `out` must hold EXPLAIN_TEXT_SIZE bytes, and `zone` is the

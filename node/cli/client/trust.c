@@ -7,8 +7,8 @@
 #include <unistd.h>
 
 #include "crdt/scope.h"
-#include "node/cli/keys/keystore.h"
 #include "node/cli/client/location.h"
+#include "node/cli/keys/keystore.h"
 #include "node/cli/output/print.h"
 #include "node/os/clock.h"
 
@@ -105,8 +105,8 @@ int trust_open(const struct command_line *line, struct client *client, struct tr
     *ret_trust = (struct trust){0};
     RETURN_IF_ERROR(trust_load_pin(client->directory, &pin));
     ret_trust->node = node_id_of(&pin.node_key);
-    ret_trust->keys = place_keys(line, &pin.fleet);
-    ret_trust->proven = proven_open(ret_trust->keys);
+    ret_trust->keys = location_keys(line, &pin.fleet);
+    ret_trust->proven = signature_cache_open(ret_trust->keys);
     RETURN_IF_ERROR(fetch_log(client, &pin, ret_trust));
     if (ret_trust->log.has_fork)
         print_notice("the root key signed two different entries with the same number: it may be compromised");
@@ -117,7 +117,7 @@ void trust_close(struct trust *trust)
 {
     authority_log_deinit(&trust->log);
     free(trust->keys);
-    proven_close(trust->proven);
+    signature_cache_close(trust->proven);
     *trust = (struct trust){0};
 }
 
@@ -131,11 +131,11 @@ static int verify_once(const struct trust *trust, const struct envelope *envelop
                        const struct public_key *key, struct record_id *ret_id)
 {
     *ret_id = envelope_id(envelope, &trust->log.fleet, key);
-    if (proven_has(trust->proven, ret_id))
+    if (signature_cache_has(trust->proven, ret_id))
         return 0;
     int outcome = envelope_verify(envelope, &trust->log.fleet, key, ret_id);
     if (!outcome)
-        proven_add(trust->proven, ret_id);
+        signature_cache_add(trust->proven, ret_id);
     return outcome;
 }
 
@@ -164,7 +164,7 @@ static int verify(const struct trust *trust, const char *job, struct bytes bytes
 static int check_permission(const struct trust *trust, const struct verified *record, const char *name,
                             const struct permission_request *request, enum permission *ret_permission)
 {
-    char signed_job[NAME_JOB_ROOM];
+    char signed_job[NAME_JOB_SIZE];
     name_join_job(request->namespace_name, name, signed_job);
     if (strcmp(record->job, signed_job) != 0)
         return print_failure("the agent returned job %s instead of %s; do not trust it", signed_job,

@@ -17,9 +17,9 @@
 
 struct trust {
     struct authority_log log;
-    struct node_id node;   // id of the node in DIR, from its pin file
-    char *keys;            // owned; path of the user's key directory, which may not exist
-    struct proven *proven; // owned
+    struct node_id node;            // id of the node in DIR, from its pin file
+    char *keys;                     // owned; path of the user's key directory, which may not exist
+    struct signature_cache *proven; // owned
 };
 
 // Fetches the agent's authority log and verifies it. Returns a command_status and prints errors to stderr.

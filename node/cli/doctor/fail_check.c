@@ -25,10 +25,11 @@ static bool is_failure(const struct control_run *row)
 
 // Returns the newest failure to report, or NULL. For a fan-out run this is its first failed task, or the run
 // itself if no task ran and failed.
-static const struct control_run *find_newest(const struct checkup *checkup, const struct chart *chart)
+static const struct control_run *find_newest(const struct doctor_context *checkup,
+                                             const struct job_facts *chart)
 {
     for (const struct control_run *row = chart->rows; row < chart->rows + chart->row_count; row++) {
-        if (!ledger_status_is(row->status, LEDGER_IS_FAILURE) || !chart_is_of_interest(chart, checkup, row))
+        if (!ledger_status_is(row->status, LEDGER_IS_FAILURE) || !facts_is_of_interest(chart, checkup, row))
             continue;
         for (const struct control_run *part = row + 1; part < chart->rows + chart->row_count && part->is_part;
              part++)
@@ -41,7 +42,7 @@ static const struct control_run *find_newest(const struct checkup *checkup, cons
 
 // Counts the failures up to `newest`. For a job that runs on several nodes, a success on another node does
 // not end the series of consecutive failures.
-static struct failures count_failures(const struct checkup *checkup, const struct chart *chart,
+static struct failures count_failures(const struct doctor_context *checkup, const struct job_facts *chart,
                                       const struct control_run *newest)
 {
     struct failures failures = {.newest = newest, .first = newest, .row_count = 1, .count = 1};
@@ -62,7 +63,7 @@ static struct failures count_failures(const struct checkup *checkup, const struc
 }
 
 // Describes on which nodes the job fails, like " only on pi1 (ok on nas)" or " on pi1".
-static struct print_text describe_where(const struct chart *chart, const struct failures *failures)
+static struct print_text describe_where(const struct job_facts *chart, const struct failures *failures)
 {
     const char *node = failures->newest->node, *other_node = NULL, *ok_node = NULL;
     // Each shard does different work, so the success of other shards says nothing about their nodes.
@@ -90,12 +91,12 @@ static struct print_text describe_where(const struct chart *chart, const struct 
     return print_format("%s%s", node[0] ? " on " : "", node);
 }
 
-static struct print_text describe_change(const struct checkup *checkup, const struct chart *chart,
+static struct print_text describe_change(const struct doctor_context *checkup, const struct job_facts *chart,
                                          const struct failures *failures)
 {
     const struct control_run *good = failures->good;
     const int64_t first_ms = MAX_OF(failures->first->started_ms, failures->first->due_ms);
-    const struct print_text changed = checkup_time(checkup, chart->changed_ms);
+    const struct print_text changed = doctor_time(checkup, chart->changed_ms);
     if (chart->changed_ms > MAX_OF(failures->newest->started_ms, failures->newest->due_ms))
         return print_format("; the job has been changed and has not run since");
     if (good && good->started_ms < chart->changed_ms && chart->changed_ms <= first_ms)
@@ -112,7 +113,7 @@ static const char *explain_exit_code(const struct control_run *row)
     return row->status == LEDGER_FAILED && row->exit_code == 127 ? " (a command was not found)" : "";
 }
 
-static struct print_text describe_how(const struct checkup *checkup, const struct control_run *row)
+static struct print_text describe_how(const struct doctor_context *checkup, const struct control_run *row)
 {
     const enum reason_code code = reason_code(row->reason);
     if (row->status == LEDGER_TIMEOUT && (code == REASON_TIME_LIMIT || code == REASON_TIME_LIMIT_KILLED))
@@ -120,23 +121,24 @@ static struct print_text describe_how(const struct checkup *checkup, const struc
                             print_duration(MAX_OF(row->ended_ms - row->started_ms, 0)).text);
     const char *status = row->status == LEDGER_FAILED && code ? "" : ledger_status_text(row->status);
     struct print_text how = print_format("%s%s%s%s", status, status[0] && code ? ", " : "",
-                                         checkup_text(checkup, row->reason).text, explain_exit_code(row));
+                                         doctor_text(checkup, row->reason).text, explain_exit_code(row));
     name_trim(how.text);
     return how;
 }
 
-static void advise(struct checkup *checkup, const struct chart *chart, const struct control_run *row)
+static void advise(struct doctor_context *checkup, const struct job_facts *chart,
+                   const struct control_run *row)
 {
     const char *channel = definition_channel_name(chart->job);
     if (channel)
         report_command(&checkup->report, "katydid notify test %s", channel);
     else if (row->output_bytes && !row->part_count)
-        chart_advise_logs(checkup, row);
+        facts_advise_logs(checkup, row);
     else
-        chart_advise_why(chart, checkup, row);
+        facts_advise_why(chart, checkup, row);
 }
 
-static void add_cancelled(struct checkup *checkup, const struct chart *chart)
+static void add_cancelled(struct doctor_context *checkup, const struct job_facts *chart)
 {
     const struct control_run *newest = NULL;
     size_t count = 0;
@@ -148,12 +150,12 @@ static void add_cancelled(struct checkup *checkup, const struct chart *chart)
     report_add(&checkup->report, &(struct report_finding){.kind = "failed", .job = chart->job},
                "%s was cancelled %sat %s%s", chart->name,
                count > 1 ? print_format("%zu times, last ", count).text : "",
-               checkup_time(checkup, newest->due_ms).text,
+               doctor_time(checkup, newest->due_ms).text,
                chart->replaces ? ": with `--busy replace` each new run cancels the previous one" : "");
-    chart_advise_why(chart, checkup, newest);
+    facts_advise_why(chart, checkup, newest);
 }
 
-void fail_check_job(struct checkup *checkup, const struct chart *chart)
+void fail_check_job(struct doctor_context *checkup, const struct job_facts *chart)
 {
     const struct control_run *row = find_newest(checkup, chart);
     add_cancelled(checkup, chart);
@@ -164,10 +166,10 @@ void fail_check_job(struct checkup *checkup, const struct chart *chart)
                              reason_code(chart->problem) == REASON_SELF_PAUSED;
     const uint64_t count = still_fails ? failures.row_count : failures.count;
     const struct print_text line =
-        row->output_bytes && !row->part_count && checkup_has_time(checkup)
+        row->output_bytes && !row->part_count && doctor_has_time(checkup)
             ? last_run_fetch_line(&checkup->client, &row->run, clock_now_ms() + READ_MS)
             : print_format("%s", "");
-    const struct print_text at = checkup_time(checkup, still_fails ? failures.first->due_ms : row->due_ms);
+    const struct print_text at = doctor_time(checkup, still_fails ? failures.first->due_ms : row->due_ms);
     const struct print_text when = count == 1
                                        ? print_format("at %s", at.text)
                                        : print_format("%llu times%s %s", (unsigned long long)count,

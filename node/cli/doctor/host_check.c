@@ -9,9 +9,9 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
-#include "node/cli/setup/service_manager.h"
-#include "node/cli/options/option.h"
 #include "node/cli/import/import_text.h"
+#include "node/cli/options/option.h"
+#include "node/cli/setup/service_manager.h"
 #include "node/os/file.h"
 #include "proto/base/text.h"
 
@@ -25,7 +25,7 @@ enum {
 static const struct report_finding AGENT = {.kind = "agent", .needs_action = true};
 
 // Returns the running service manager if it has a service for this node, or NULL.
-static const struct manager *find_service(const struct checkup *checkup)
+static const struct manager *find_service(const struct doctor_context *checkup)
 {
     const struct manager *manager = manager_find_running();
     AUTO_FREE char *path = realpath(checkup->client.directory, NULL);
@@ -47,7 +47,7 @@ static bool is_port_taken(int type)
     return is_taken;
 }
 
-void host_check_absent(struct checkup *checkup)
+void host_check_absent(struct doctor_context *checkup)
 {
     const struct manager *service = find_service(checkup);
     struct report *report = &checkup->report;
@@ -69,7 +69,7 @@ void host_check_absent(struct checkup *checkup)
 }
 
 // Returns the pid of the runner, which listens on the control socket, or 0 if unknown.
-static pid_t find_runner(const struct checkup *checkup)
+static pid_t find_runner(const struct doctor_context *checkup)
 {
     struct ucred peer = {0};
     socklen_t size = sizeof peer;
@@ -77,22 +77,22 @@ static pid_t find_runner(const struct checkup *checkup)
 }
 
 // Returns the contents of /proc/PID/FILE, or "" if it cannot be read.
-static const char *read_proc(struct checkup *checkup, long pid, const char *file)
+static const char *read_proc(struct doctor_context *checkup, long pid, const char *file)
 {
     CLEANUP(buffer_deinit) struct buffer text = {0};
-    return checkup_copy(checkup, wording_load(print_format("/proc/%ld/%s", pid, file).text, &text));
+    return doctor_copy(checkup, import_text_load(print_format("/proc/%ld/%s", pid, file).text, &text));
 }
 
 // Returns true if the process is stopped and has the runner's command name. The name check excludes the
 // runner's job processes, which may be frozen on purpose.
-static bool is_stopped_agent(struct checkup *checkup, long pid, const char *name)
+static bool is_stopped_agent(struct doctor_context *checkup, long pid, const char *name)
 {
     const char *state = strrchr(read_proc(checkup, pid, "stat"), ')');
     return state && text_starts_with(state, ") T") &&
            strncmp(read_proc(checkup, pid, "comm"), name, strcspn(name, "\n")) == 0;
 }
 
-bool host_check_stopped(struct checkup *checkup)
+bool host_check_stopped(struct doctor_context *checkup)
 {
     const long runner = find_runner(checkup);
     const char *name = read_proc(checkup, runner, "comm");
@@ -110,7 +110,7 @@ bool host_check_stopped(struct checkup *checkup)
     return true;
 }
 
-void host_check_hung(struct checkup *checkup)
+void host_check_hung(struct doctor_context *checkup)
 {
     const struct manager *service = find_service(checkup);
     const char *error = checkup->client.end.text;
@@ -119,7 +119,7 @@ void host_check_hung(struct checkup *checkup)
         report_add(&checkup->report, &AGENT,
                    "the agent is running but has not responded for %s: it may be stuck on disk I/O, or the "
                    "machine is overloaded",
-                   print_duration(CHECKUP_TIMEOUT_MS).text);
+                   print_duration(DOCTOR_TIMEOUT_MS).text);
     else
         report_add(&checkup->report, &AGENT, "the agent is running but returned an error: %s", error);
     if (service)
@@ -131,17 +131,17 @@ void host_check_hung(struct checkup *checkup)
 // ---- the machine ----
 
 // Returns the directory of the database, which may be on its own file system.
-static const char *store_path(struct checkup *checkup)
+static const char *store_path(struct doctor_context *checkup)
 {
-    return wording_format(&checkup->arena, "%s/net", checkup->client.directory);
+    return import_text_format(&checkup->arena, "%s/net", checkup->client.directory);
 }
 
-void host_check_advise_disk(struct checkup *checkup)
+void host_check_advise_disk(struct doctor_context *checkup)
 {
-    report_command(&checkup->report, "df -h %s", wording_quote(&checkup->arena, store_path(checkup)));
+    report_command(&checkup->report, "df -h %s", import_text_quote(&checkup->arena, store_path(checkup)));
 }
 
-void host_check_disk(struct checkup *checkup)
+void host_check_disk(struct doctor_context *checkup)
 {
     struct statvfs disk;
     if (statvfs(store_path(checkup), &disk) != 0 || !disk.f_blocks) {
@@ -164,7 +164,7 @@ void host_check_disk(struct checkup *checkup)
     }
 }
 
-void host_check_boot(struct checkup *checkup)
+void host_check_boot(struct doctor_context *checkup)
 {
     const struct manager *service = find_service(checkup);
     const struct report_finding finding = {.kind = "boot"};
@@ -182,7 +182,7 @@ void host_check_boot(struct checkup *checkup)
     }
 }
 
-void host_check_advise_zones(struct checkup *checkup)
+void host_check_advise_zones(struct doctor_context *checkup)
 {
     static const struct {
         const char *sign, *command;

@@ -5,9 +5,9 @@
 
 #include "node/cli/client/queues.h"
 #include "node/cli/doctor/fail_check.h"
-#include "node/cli/doctor/not_run_check.h"
 #include "node/cli/doctor/late_check.h"
 #include "node/cli/doctor/log_check.h"
+#include "node/cli/doctor/not_run_check.h"
 
 enum {
     RUN_COUNT_MAX = 2000, // row limit of a fleet-wide history query
@@ -15,10 +15,10 @@ enum {
 };
 
 struct survey {
-    struct checkup *checkup;
+    struct doctor_context *checkup;
     struct trust trust;
     struct queues queues;
-    struct chart *charts; // owned; sorted by job name
+    struct job_facts *charts; // owned; sorted by job name
     size_t count, capacity;
 };
 
@@ -26,27 +26,27 @@ static int add_job(void *context, const struct job_view *view)
 {
     struct survey *survey = context;
     if (view->row)
-        chart_init(APPEND(survey->charts, survey->count, survey->capacity), survey->checkup, view);
+        facts_init(APPEND(survey->charts, survey->count, survey->capacity), survey->checkup, view);
     return COMMAND_DONE;
 }
 
 static int compare_charts(const void *left, const void *right)
 {
-    return strcmp(((const struct chart *)left)->job, ((const struct chart *)right)->job);
+    return strcmp(((const struct job_facts *)left)->job, ((const struct job_facts *)right)->job);
 }
 
-static struct chart *find(const struct survey *survey, const char *job)
+static struct job_facts *find(const struct survey *survey, const char *job)
 {
-    const struct chart key = {.job = job};
+    const struct job_facts key = {.job = job};
     return survey->count ? bsearch(&key, survey->charts, survey->count, sizeof key, compare_charts) : NULL;
 }
 
 // ---- screening ----
 
-static void find_absent_upstreams(const struct survey *survey, struct chart *chart)
+static void find_absent_upstreams(const struct survey *survey, struct job_facts *chart)
 {
     for (size_t i = 0; i < chart->upstream_count; i++) {
-        const struct chart *upstream = find(survey, chart->upstreams[i]);
+        const struct job_facts *upstream = find(survey, chart->upstreams[i]);
         if (!upstream)
             chart->missing = name_short_job(chart->upstreams[i]);
         else if (upstream->is_paused)
@@ -55,11 +55,11 @@ static void find_absent_upstreams(const struct survey *survey, struct chart *cha
 }
 
 // Sets chart->blocker to an upstream job that failed or is stuck. Returns true if this call set it.
-static bool find_blocker(const struct survey *survey, struct chart *chart)
+static bool find_blocker(const struct survey *survey, struct job_facts *chart)
 {
     for (size_t i = 0; !chart->blocker && i < chart->upstream_count; i++) {
-        const struct chart *upstream = find(survey, chart->upstreams[i]);
-        if (upstream && (upstream->has_failed || fire_check_is_stuck(upstream))) {
+        const struct job_facts *upstream = find(survey, chart->upstreams[i]);
+        if (upstream && (upstream->has_failed || not_run_check_is_stuck(upstream))) {
             chart->blocker = upstream;
             return true;
         }
@@ -84,14 +84,14 @@ static void screen_queues(struct survey *survey)
 {
     const struct control_request request = {
         .kind = CONTROL_QUEUE, .job = survey->checkup->job, .limit = TURN_COUNT_MAX};
-    if (!checkup_has_time(survey->checkup) ||
+    if (!doctor_has_time(survey->checkup) ||
         !queues_fetch(&survey->checkup->client, &request, &survey->queues))
         report_skipped(&survey->checkup->report, "the queues");
     for (size_t i = 0; i < survey->queues.turn_count; i++) {
         const struct control_queue_entry *turn = &survey->queues.turns[i];
-        struct chart *chart = turn->state == CONTROL_WAITING && turn->waited_ms >= CHART_LATE_MS
-                                  ? find(survey, turn->job)
-                                  : NULL;
+        struct job_facts *chart = turn->state == CONTROL_WAITING && turn->waited_ms >= FACTS_LATE_MS
+                                      ? find(survey, turn->job)
+                                      : NULL;
         if (chart && (!chart->turn || turn->waited_ms > chart->turn->waited_ms))
             chart->turn = turn;
     }
@@ -99,25 +99,25 @@ static void screen_queues(struct survey *survey)
 
 static void screen_runs(struct survey *survey, bool failed)
 {
-    struct checkup *checkup = survey->checkup;
+    struct doctor_context *checkup = survey->checkup;
     struct control_reply reply;
     size_t count = 0;
-    checkup_send(checkup, &(struct control_request){.kind = CONTROL_RUNS,
-                                                    .since_ms = checkup->since_ms,
-                                                    .limit = RUN_COUNT_MAX,
-                                                    .failed = failed});
-    while (checkup_next(checkup, CONTROL_REPLY_RUN, &reply)) {
+    doctor_send(checkup, &(struct control_request){.kind = CONTROL_RUNS,
+                                                   .since_ms = checkup->since_ms,
+                                                   .limit = RUN_COUNT_MAX,
+                                                   .failed = failed});
+    while (doctor_next(checkup, CONTROL_REPLY_RUN, &reply)) {
         const struct control_run *row = &reply.is.run;
-        struct chart *chart = find(survey, row->job);
+        struct job_facts *chart = find(survey, row->job);
         if (chart)
             chart->is_suspect |= (row->status != LEDGER_OK && row->status != LEDGER_OPEN) ||
                                  row->duplicate_count ||
-                                 chart_late_ms(row, checkup->now_ms) >= CHART_LATE_MS ||
+                                 facts_late_ms(row, checkup->now_ms) >= FACTS_LATE_MS ||
                                  (!row->part_count && row->output_bytes > chart->output_limit_bytes);
         if (!row->is_part && ++count == RUN_COUNT_MAX)
             report_skipped(&checkup->report,
                            "%s before %s (too many runs; `katydid doctor JOB` looks further back)",
-                           failed ? "failures" : "late starts", checkup_time(checkup, row->due_ms).text);
+                           failed ? "failures" : "late starts", doctor_time(checkup, row->due_ms).text);
     }
 }
 
@@ -125,9 +125,9 @@ static void screen_runs(struct survey *survey, bool failed)
 
 enum urgency { NEEDS_ACTION, BLOCKED_UPSTREAM, HAD_PROBLEM, PAUSED, HEALTHY };
 
-static enum urgency urgency_of(const struct chart *chart)
+static enum urgency urgency_of(const struct job_facts *chart)
 {
-    if (chart->has_failed || fire_check_is_stuck(chart))
+    if (chart->has_failed || not_run_check_is_stuck(chart))
         return chart->blocker ? BLOCKED_UPSTREAM : NEEDS_ACTION;
     if (chart->is_paused || chart->problem[0] || chart->paused_upstream)
         return PAUSED;
@@ -136,18 +136,18 @@ static enum urgency urgency_of(const struct chart *chart)
 
 // Reports a failed last run that the fetched history does not show. The job's owner may have newer
 // information than the replicas.
-static void add_last_failure(struct checkup *checkup, const struct chart *chart)
+static void add_last_failure(struct doctor_context *checkup, const struct job_facts *chart)
 {
     const char *kind = ledger_status_is(chart->last_status, LEDGER_IS_FAILURE) ? "failed" : "not_fired";
     report_add(&checkup->report,
                &(struct report_finding){.kind = kind, .needs_action = true, .job = chart->job},
-               "the last run of %s, due %s, %s", chart->name, checkup_time(checkup, chart->last_due_ms).text,
+               "the last run of %s, due %s, %s", chart->name, doctor_time(checkup, chart->last_due_ms).text,
                print_outcome(chart->last_status));
     report_command(&checkup->report, "katydid why %s", chart->name);
 }
 
 // Reports duplicate runs and conflicting edits, both of which a network partition can cause.
-static void add_duplicates(struct checkup *checkup, const struct chart *chart)
+static void add_duplicates(struct doctor_context *checkup, const struct job_facts *chart)
 {
     const struct report_finding finding = {.kind = "double", .job = chart->job};
     const struct control_run *newest = NULL;
@@ -160,7 +160,7 @@ static void add_duplicates(struct checkup *checkup, const struct chart *chart)
                    "%s ran more than once for %s, most recently for %s: during a network partition each side "
                    "runs the job",
                    chart->name, print_count(count, "due time").text,
-                   checkup_time(checkup, newest->due_ms).text);
+                   doctor_time(checkup, newest->due_ms).text);
         report_command(&checkup->report, "katydid runs %s --duplicates", chart->name);
     }
     if (chart->has_conflict) {
@@ -172,13 +172,13 @@ static void add_duplicates(struct checkup *checkup, const struct chart *chart)
 }
 
 // Runs all checks on one job. Returns true if they added a finding.
-static bool examine_job(struct survey *survey, struct chart *chart)
+static bool examine_job(struct survey *survey, struct job_facts *chart)
 {
-    struct checkup *checkup = survey->checkup;
+    struct doctor_context *checkup = survey->checkup;
     const size_t before = checkup->report.count;
-    chart_fetch_rows(chart, checkup);
+    facts_fetch_rows(chart, checkup);
     fail_check_job(checkup, chart);
-    fire_check_job(checkup, &survey->trust, chart);
+    not_run_check_job(checkup, &survey->trust, chart);
     if (chart->has_failed && !report_count_needs(&checkup->report, chart->job))
         add_last_failure(checkup, chart);
     late_check_job(checkup, chart);
@@ -189,9 +189,9 @@ static bool examine_job(struct survey *survey, struct chart *chart)
 
 // Merges other jobs with the same problem into this job's finding. One offline node may block thousands of
 // jobs, which would otherwise crowd out all other findings.
-static void group_alike(const struct survey *survey, struct chart *chart)
+static void group_alike(const struct survey *survey, struct job_facts *chart)
 {
-    for (struct chart *other = chart + 1;
+    for (struct job_facts *other = chart + 1;
          chart->problem[0] && !chart->is_paused && other < survey->charts + survey->count; other++) {
         if (urgency_of(other) != urgency_of(chart) || other->is_paused ||
             strcmp(other->problem, chart->problem) != 0)
@@ -203,10 +203,10 @@ static void group_alike(const struct survey *survey, struct chart *chart)
 
 struct rest { // jobs with problems that were not examined
     size_t count, urgent_count;
-    const struct chart *first;
+    const struct job_facts *first;
 };
 
-static void add_remainder(struct checkup *checkup, const struct rest *rest)
+static void add_remainder(struct doctor_context *checkup, const struct rest *rest)
 {
     if (!rest->count)
         return;
@@ -225,16 +225,16 @@ static void add_remainder(struct checkup *checkup, const struct rest *rest)
 
 static void examine_fleet(struct survey *survey)
 {
-    struct checkup *checkup = survey->checkup;
+    struct doctor_context *checkup = survey->checkup;
     struct rest rest = {0};
     size_t seen = 0, troubled = 0;
     screen_runs(survey, false);
     screen_runs(survey, true);
     for (enum urgency urgency = 0; urgency < HEALTHY; urgency++)
-        for (struct chart *chart = survey->charts; chart < survey->charts + survey->count; chart++) {
+        for (struct job_facts *chart = survey->charts; chart < survey->charts + survey->count; chart++) {
             if (urgency_of(chart) != urgency || chart->is_reported)
                 continue;
-            if (seen++ < JOB_CHECK_COUNT_MAX && checkup_has_time(checkup)) {
+            if (seen++ < JOB_CHECK_COUNT_MAX && doctor_has_time(checkup)) {
                 group_alike(survey, chart);
                 troubled += examine_job(survey, chart) + chart->alike_count;
                 continue;
@@ -248,26 +248,26 @@ static void examine_fleet(struct survey *survey)
                   print_count(survey->count, "job").text);
 }
 
-static void add_not_due(struct checkup *checkup, const struct chart *chart)
+static void add_not_due(struct doctor_context *checkup, const struct job_facts *chart)
 {
     struct print_text last = {""}, next = {""};
     if (chart->row_count)
-        last = print_format("; last due %s", checkup_time(checkup, chart->rows[0].last_due_ms).text);
+        last = print_format("; last due %s", doctor_time(checkup, chart->rows[0].last_due_ms).text);
     if (chart->next_ms)
-        next = print_format("; next due %s", checkup_time(checkup, chart->next_ms).text);
+        next = print_format("; next due %s", doctor_time(checkup, chart->next_ms).text);
     report_add(&checkup->report, &(struct report_finding){.kind = "not_fired", .job = chart->job},
                "%s did not run because it was not due in that period (schedule: %s)%s%s", chart->name,
                chart->when, last.text, next.text);
     report_command(&checkup->report, "katydid show %s", chart->name);
 }
 
-static void add_summary(struct checkup *checkup, const struct chart *chart)
+static void add_summary(struct doctor_context *checkup, const struct job_facts *chart)
 {
     size_t count = 0, due_count = 0;
     for (const struct control_run *row = chart->rows; row < chart->rows + chart->row_count; row++) {
         bool counts = !row->is_part && row->last_due_ms >= checkup->since_ms;
         due_count += counts;
-        count += counts && row->status == LEDGER_OK && chart_late_ms(row, checkup->now_ms) < CHART_LATE_MS;
+        count += counts && row->status == LEDGER_OK && facts_late_ms(row, checkup->now_ms) < FACTS_LATE_MS;
     }
     if (count)
         report_ok(&checkup->report, "%s ok and on time", print_count(count, "run").text);
@@ -277,7 +277,7 @@ static void add_summary(struct checkup *checkup, const struct chart *chart)
 
 static int examine_one(struct survey *survey)
 {
-    struct chart *chart = find(survey, survey->checkup->job);
+    struct job_facts *chart = find(survey, survey->checkup->job);
     struct job_view view = {0};
     if (chart) {
         (void)examine_job(survey, chart);
@@ -303,7 +303,7 @@ static int examine_all(struct survey *survey)
     return COMMAND_DONE;
 }
 
-int job_check_all(struct checkup *checkup, const struct command_line *line)
+int job_check_all(struct doctor_context *checkup, const struct command_line *line)
 {
     struct survey survey = {.checkup = checkup};
     int status = trust_open(line, &checkup->client, &survey.trust);
@@ -312,7 +312,7 @@ int job_check_all(struct checkup *checkup, const struct command_line *line)
     if (status == COMMAND_DONE)
         status = examine_all(&survey);
     while (survey.count)
-        chart_deinit(&survey.charts[--survey.count]);
+        facts_deinit(&survey.charts[--survey.count]);
     free(survey.charts);
     queues_deinit(&survey.queues);
     trust_close(&survey.trust);

@@ -4,23 +4,23 @@
 #include <string.h>
 
 #include "crdt/hlc_stamp.h"
-#include "node/cli/client/last_run.h"
 #include "node/calendar/instant.h"
+#include "node/cli/client/last_run.h"
 
 // Returns the job's problem as this node sees it, or else the one that its owner reported to `status`.
-static const char *problem_of(struct checkup *checkup, const struct job_view *view)
+static const char *problem_of(struct doctor_context *checkup, const struct job_view *view)
 {
     for (size_t i = 0; !view->row->problem[0] && i < checkup->problem_count; i++) {
         const struct control_problem *finding = &checkup->problems[i];
         if (strcmp(finding->subject, view->job) == 0 && reason_find(finding->text, REASON_FINDING_REPORTED))
-            return checkup_copy(checkup, reason_string(finding->text, "problem").text);
+            return doctor_copy(checkup, reason_string(finding->text, "problem").text);
     }
-    return checkup_copy(checkup, view->row->problem);
+    return doctor_copy(checkup, view->row->problem);
 }
 
 // Collects the upstream jobs that must succeed for this job to run. Collects none if the job can also become
 // due in another way, and skips wildcard patterns.
-static void collect_upstreams(struct chart *chart, struct checkup *checkup,
+static void collect_upstreams(struct job_facts *chart, struct doctor_context *checkup,
                               const struct definition *definition)
 {
     const struct definition_trigger *trigger = definition->triggers;
@@ -30,23 +30,23 @@ static void collect_upstreams(struct chart *chart, struct checkup *checkup,
     for (size_t i = 0; i < trigger->job_count; i++)
         if (!strpbrk(trigger->jobs[i], "*?["))
             *APPEND(chart->upstreams, chart->upstream_count, chart->upstream_capacity) =
-                checkup_copy(checkup, trigger->jobs[i]);
+                doctor_copy(checkup, trigger->jobs[i]);
 }
 
-void chart_init(struct chart *chart, struct checkup *checkup, const struct job_view *view)
+void facts_init(struct job_facts *chart, struct doctor_context *checkup, const struct job_view *view)
 {
     const struct definition *definition = &view->signed_.definition;
-    const char *job = checkup_copy(checkup, view->job);
-    *chart = (struct chart){
+    const char *job = doctor_copy(checkup, view->job);
+    *chart = (struct job_facts){
         .job = job,
         .name = name_short_job(job),
         .problem = problem_of(checkup, view),
-        .when = checkup_copy(checkup, view->row->when),
+        .when = doctor_copy(checkup, view->row->when),
         .is_paused = view->row->paused,
         .has_failed = last_run_failed(view->row) && !view->row->paused,
         .is_each = definition->spread == DEFINITION_SPREAD_ALL,
         .is_spread = definition->spread == DEFINITION_SPREAD_ALL || definition->parts.kind,
-        .has_shards = definition->parts.kind == PARTS_SHARDS,
+        .has_shards = definition->parts.kind == SPREAD_SHARDS,
         .replaces = definition->busy == DEFINITION_BUSY_REPLACE,
         .has_conflict = view->row->conflict_total > 0,
         .next_ms = view->row->next_ms,
@@ -60,48 +60,48 @@ void chart_init(struct chart *chart, struct checkup *checkup, const struct job_v
     collect_upstreams(chart, checkup, definition);
 }
 
-void chart_deinit(struct chart *chart)
+void facts_deinit(struct job_facts *chart)
 {
     free(chart->upstreams);
     free(chart->rows);
 }
 
-static void add_row(struct chart *chart, struct checkup *checkup, struct control_run row)
+static void add_row(struct job_facts *chart, struct doctor_context *checkup, struct control_run row)
 {
     row.job = chart->job;
-    row.node = checkup_copy(checkup, row.node);
-    row.reason = checkup_copy(checkup, row.reason);
-    row.owner = checkup_copy(checkup, row.owner);
-    row.part_text = checkup_copy(checkup, row.part_text);
+    row.node = doctor_copy(checkup, row.node);
+    row.reason = doctor_copy(checkup, row.reason);
+    row.owner = doctor_copy(checkup, row.owner);
+    row.part_text = doctor_copy(checkup, row.part_text);
     row.trigger_text = "";
     *APPEND(chart->rows, chart->row_count, chart->row_capacity) = row;
 }
 
 // Fetches the job's history. If it does not reach back to --since, the report says which runs were not
 // checked.
-void chart_fetch_rows(struct chart *chart, struct checkup *checkup)
+void facts_fetch_rows(struct job_facts *chart, struct doctor_context *checkup)
 {
     struct control_reply reply;
     size_t count = 0;
-    checkup_send(checkup, &(struct control_request){
-                              .kind = CONTROL_RUNS, .job = chart->job, .limit = CHART_ROW_COUNT_MAX});
-    while (checkup_next(checkup, CONTROL_REPLY_RUN, &reply)) {
+    doctor_send(checkup, &(struct control_request){
+                             .kind = CONTROL_RUNS, .job = chart->job, .limit = FACTS_ROW_COUNT_MAX});
+    while (doctor_next(checkup, CONTROL_REPLY_RUN, &reply)) {
         add_row(chart, checkup, reply.is.run);
         count += !reply.is.run.is_part;
     }
     const int64_t oldest_ms = count ? chart->rows[chart->row_count - 1].due_ms : 0;
     if (!checkup->job || oldest_ms <= checkup->since_ms)
         return;
-    if (count == CHART_ROW_COUNT_MAX)
+    if (count == FACTS_ROW_COUNT_MAX)
         report_skipped(&checkup->report, "runs before %s (only the last %zu are checked)",
-                       checkup_time(checkup, oldest_ms).text, count);
+                       doctor_time(checkup, oldest_ms).text, count);
     else if (count >= chart->keep_runs)
         report_skipped(&checkup->report,
                        "runs before %s (the job keeps only its last %u runs and their logs)",
-                       checkup_time(checkup, oldest_ms).text, chart->keep_runs);
+                       doctor_time(checkup, oldest_ms).text, chart->keep_runs);
 }
 
-bool chart_is_of_interest(const struct chart *chart, const struct checkup *checkup,
+bool facts_is_of_interest(const struct job_facts *chart, const struct doctor_context *checkup,
                           const struct control_run *row)
 {
     return row->last_due_ms >= checkup->since_ms ||
@@ -110,19 +110,20 @@ bool chart_is_of_interest(const struct chart *chart, const struct checkup *check
 
 // Lateness does not apply to a task (it may have to wait for other tasks), to a backfill (late by design), or
 // to a failed retry (reported as a failure instead).
-int64_t chart_late_ms(const struct control_run *row, int64_t now_ms)
+int64_t facts_late_ms(const struct control_run *row, int64_t now_ms)
 {
     const int64_t start_ms = row->started_ms ? row->started_ms : row->status == LEDGER_OPEN ? now_ms : 0;
     const bool is_backfill =
         reason_find(row->reason, REASON_BACKFILL) ||
-        (!hash_is_zero(&row->cause) && row->claimed_ms > row->due_ms + CHART_LATE_MS && row->attempt == 1);
+        (!hash_is_zero(&row->cause) && row->claimed_ms > row->due_ms + FACTS_LATE_MS && row->attempt == 1);
     if (!row->has_run || row->is_part || row->count > 1 || is_backfill ||
         (row->attempt > 1 && ledger_status_is(row->status, LEDGER_IS_FAILURE)))
         return 0;
     return MAX_OF(start_ms - row->due_ms - (int64_t)row->jitter_ms, 0);
 }
 
-void chart_advise_why(const struct chart *chart, struct checkup *checkup, const struct control_run *row)
+void facts_advise_why(const struct job_facts *chart, struct doctor_context *checkup,
+                      const struct control_run *row)
 {
     char due[INSTANT_TEXT_SIZE];
     instant_print(row->last_due_ms, due);
@@ -131,7 +132,7 @@ void chart_advise_why(const struct chart *chart, struct checkup *checkup, const 
     report_command(&checkup->report, "katydid why %s %s", chart->name, due);
 }
 
-void chart_advise_logs(struct checkup *checkup, const struct control_run *row)
+void facts_advise_logs(struct doctor_context *checkup, const struct control_run *row)
 {
     const size_t id_size = 6; // enough bytes to identify the run uniquely
     report_command(&checkup->report, "katydid logs %s", print_hex(&row->run, id_size).text);

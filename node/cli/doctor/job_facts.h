@@ -8,11 +8,11 @@
 #include "node/cli/doctor/doctor_context.h"
 
 enum {
-    CHART_ROW_COUNT_MAX = 500, // maximum number of due times examined per job
-    CHART_LATE_MS = 2000,      // a start delayed by more than this is reported
+    FACTS_ROW_COUNT_MAX = 500, // maximum number of due times examined per job
+    FACTS_LATE_MS = 2000,      // a start delayed by more than this is reported
 };
 
-struct chart {
+struct job_facts {
     const char *job, *name; // "namespace/name", and the short form that users type
     const char *problem;    // why the job cannot run, as a packed reason, or "" if it can
     const char *when;       // description of the job's schedule
@@ -31,10 +31,10 @@ struct chart {
     const char **upstreams; // owned; jobs that must all succeed before this job becomes due
     size_t upstream_count, upstream_capacity;
 
-    const struct chart *blocker;            // an upstream job that did not succeed, or NULL
-    const char *missing;                    // name of an upstream job that does not exist, or NULL
-    const struct chart *paused_upstream;    // an upstream job that is paused, or NULL
-    const struct control_queue_entry *turn; // queue entry of a waiting run of this job, or NULL
+    const struct job_facts *blocker;         // an upstream job that did not succeed, or NULL
+    const char *missing;                     // name of an upstream job that does not exist, or NULL
+    const struct job_facts *paused_upstream; // an upstream job that is paused, or NULL
+    const struct control_queue_entry *turn;  // queue entry of a waiting run of this job, or NULL
     size_t alike_count;       // number of other jobs with the same problem, reported with this one
     bool is_reported;         // true if the problem is reported together with another job's
     bool is_suspect;          // true if the fleet's history has a run of this job to examine
@@ -42,19 +42,20 @@ struct chart {
     size_t row_count, row_capacity;
 };
 
-void chart_init(struct chart *chart, struct checkup *checkup, const struct job_view *view);
-void chart_deinit(struct chart *chart);
-void chart_fetch_rows(struct chart *chart, struct checkup *checkup);
+void facts_init(struct job_facts *chart, struct doctor_context *checkup, const struct job_view *view);
+void facts_deinit(struct job_facts *chart);
+void facts_fetch_rows(struct job_facts *chart, struct doctor_context *checkup);
 
 // Returns true if the row is within the examined period, or is the job's latest failure, however old.
-bool chart_is_of_interest(const struct chart *chart, const struct checkup *checkup,
+bool facts_is_of_interest(const struct job_facts *chart, const struct doctor_context *checkup,
                           const struct control_run *row);
 // Returns the run's start delay in ms beyond its due time and jitter, up to now if it has not started.
 // Returns 0 if lateness does not apply to this row.
-int64_t chart_late_ms(const struct control_run *row, int64_t now_ms);
+int64_t facts_late_ms(const struct control_run *row, int64_t now_ms);
 
 // These add a suggested `katydid why` or `katydid logs` command for the row to the most recent finding.
-void chart_advise_why(const struct chart *chart, struct checkup *checkup, const struct control_run *row);
-void chart_advise_logs(struct checkup *checkup, const struct control_run *row);
+void facts_advise_why(const struct job_facts *chart, struct doctor_context *checkup,
+                      const struct control_run *row);
+void facts_advise_logs(struct doctor_context *checkup, const struct control_run *row);
 
 #endif

@@ -36,7 +36,8 @@ struct cause {
     struct print_text text;
 };
 
-static void rank_entry(const struct control_run *row, const struct control_story *line, struct cause *best)
+static void rank_entry(const struct control_run *row, const struct control_log_entry *line,
+                       struct cause *best)
 {
     for (size_t i = 0; i < best->rank; i++) {
         if (reason_code(line->what) != CAUSES[i].code ||
@@ -49,18 +50,18 @@ static void rank_entry(const struct control_run *row, const struct control_story
     }
 }
 
-static void scan_event_log(struct checkup *checkup, const struct control_run *row, int64_t at_ms,
+static void scan_event_log(struct doctor_context *checkup, const struct control_run *row, int64_t at_ms,
                            struct cause *best)
 {
     const int64_t start_ms = row->started_ms ? row->started_ms : checkup->now_ms;
     struct control_reply reply;
-    checkup_send(checkup, &(struct control_request){.kind = CONTROL_WHY, .job = row->job, .at_ms = at_ms});
-    while (checkup_next(checkup, CONTROL_REPLY_STORY, &reply))
+    doctor_send(checkup, &(struct control_request){.kind = CONTROL_WHY, .job = row->job, .at_ms = at_ms});
+    while (doctor_next(checkup, CONTROL_REPLY_EVENT_LOG, &reply))
         if (reply.is.story.at_ms >= row->due_ms && reply.is.story.at_ms <= start_ms + SLACK_MS)
             rank_entry(row, &reply.is.story, best);
 }
 
-static bool waited_for_previous(const struct chart *chart, const struct control_run *row)
+static bool waited_for_previous(const struct job_facts *chart, const struct control_run *row)
 {
     for (const struct control_run *before = chart->rows; before < chart->rows + chart->row_count; before++) {
         bool is_running = before->status == LEDGER_OPEN && !row->started_ms;
@@ -74,7 +75,7 @@ static bool waited_for_previous(const struct chart *chart, const struct control_
 
 // Returns the name of a node that went offline around the due time, or NULL if there is none or the run was
 // claimed on time. This covers the last remaining node, which logs no takeover.
-static const char *find_dead_node(const struct checkup *checkup, const struct control_run *row)
+static const char *find_dead_node(const struct doctor_context *checkup, const struct control_run *row)
 {
     for (size_t i = 0; row->claimed_ms > row->due_ms && i < checkup->member_count; i++) {
         const struct control_member *member = &checkup->members[i];
@@ -86,7 +87,7 @@ static const char *find_dead_node(const struct checkup *checkup, const struct co
     return NULL;
 }
 
-static struct print_text find_cause(struct checkup *checkup, const struct chart *chart,
+static struct print_text find_cause(struct doctor_context *checkup, const struct job_facts *chart,
                                     const struct control_run *row)
 {
     struct cause best = {.rank = COUNT_OF(CAUSES)};
@@ -106,8 +107,8 @@ static struct print_text find_cause(struct checkup *checkup, const struct chart 
 }
 
 // Reports a run that was late because it was queued. The last clauses of its reason say what it waited for.
-static void add_queued(struct checkup *checkup, const struct chart *chart, const struct control_run *row,
-                       const char *head)
+static void add_queued(struct doctor_context *checkup, const struct job_facts *chart,
+                       const struct control_run *row, const char *head)
 {
     const struct report_finding finding = {.kind = "late", .job = chart->job};
     const char *for_group = reason_find(row->reason, REASON_WAITED_FOR_GROUP);
@@ -122,12 +123,12 @@ static void add_queued(struct checkup *checkup, const struct chart *chart, const
                    (long long)((checkup->now_ms - row->due_ms) / 60000 + 1));
 }
 
-static void add_late(struct checkup *checkup, const struct chart *chart, const struct control_run *row,
-                     size_t count)
+static void add_late(struct doctor_context *checkup, const struct job_facts *chart,
+                     const struct control_run *row, size_t count)
 {
-    const int64_t late_ms = chart_late_ms(row, checkup->now_ms);
+    const int64_t late_ms = facts_late_ms(row, checkup->now_ms);
     const struct print_text span = print_duration((late_ms + 500) / 1000 * 1000),
-                            due = checkup_time(checkup, row->due_ms);
+                            due = doctor_time(checkup, row->due_ms);
     AUTO_FREE char *head =
         !row->started_ms ? print_new("%s is %s late at %s", chart->name, span.text, due.text)
         : count > 1
@@ -139,32 +140,34 @@ static void add_late(struct checkup *checkup, const struct chart *chart, const s
         const struct print_text cause = find_cause(checkup, chart, row);
         report_add(&checkup->report, &(struct report_finding){.kind = "late", .job = chart->job}, "%s: %s",
                    head, cause.text);
-        chart_advise_why(chart, checkup, row);
+        facts_advise_why(chart, checkup, row);
     }
 }
 
 // Reports a run whose node went offline before it reported a start. Behind a network partition, the run may
 // still have started on time.
-static void add_unconfirmed(struct checkup *checkup, const struct chart *chart, const struct control_run *row)
+static void add_unconfirmed(struct doctor_context *checkup, const struct job_facts *chart,
+                            const struct control_run *row)
 {
     report_add(&checkup->report, &(struct report_finding){.kind = "late", .job = chart->job},
                "%s may not have started at %s: it was assigned to %s, which has been offline since",
-               chart->name, checkup_time(checkup, row->due_ms).text, row->node);
-    chart_advise_why(chart, checkup, row);
+               chart->name, doctor_time(checkup, row->due_ms).text, row->node);
+    facts_advise_why(chart, checkup, row);
 }
 
-static void add_waiting(struct checkup *checkup, const struct chart *chart)
+static void add_waiting(struct doctor_context *checkup, const struct job_facts *chart)
 {
     const struct control_queue_entry *turn = chart->turn;
     const struct report_finding finding = {
         .kind = "late", .job = chart->job, .needs_action = turn->waited_ms >= PROBLEMS_WAIT_MS};
     report_add(&checkup->report, &finding, "%s is late on %s%s: %s", chart->name, turn->node,
-               turn->group[0] ? "" : ", which is at capacity", turn_sentence(turn, checkup->now_ms).text);
+               turn->group[0] ? "" : ", which is at capacity",
+               queue_row_sentence(turn, checkup->now_ms).text);
     report_command(&checkup->report, "katydid queue");
 }
 
 // Mentions the job's jitter. This is not a problem, so only `doctor JOB` shows it.
-static void add_jitter(struct checkup *checkup, const struct chart *chart)
+static void add_jitter(struct doctor_context *checkup, const struct job_facts *chart)
 {
     if (!checkup->job || !chart->row_count || !chart->rows[0].jitter_ms)
         return;
@@ -174,21 +177,21 @@ static void add_jitter(struct checkup *checkup, const struct chart *chart)
     report_command(&checkup->report, "katydid show %s", chart->name);
 }
 
-void late_check_job(struct checkup *checkup, const struct chart *chart)
+void late_check_job(struct doctor_context *checkup, const struct job_facts *chart)
 {
     const struct control_run *worst = NULL, *unconfirmed = NULL;
     size_t count = 0;
     for (const struct control_run *row = chart->rows; row < chart->rows + chart->row_count; row++) {
-        const int64_t late_ms = chart_late_ms(row, checkup->now_ms);
-        if (late_ms < CHART_LATE_MS || row->due_ms < checkup->since_ms ||
+        const int64_t late_ms = facts_late_ms(row, checkup->now_ms);
+        if (late_ms < FACTS_LATE_MS || row->due_ms < checkup->since_ms ||
             (chart->turn && row->status == LEDGER_OPEN))
             continue;
-        if (!row->started_ms && row->node[0] && checkup_is_offline(checkup, row->node)) {
+        if (!row->started_ms && row->node[0] && doctor_is_offline(checkup, row->node)) {
             unconfirmed = row;
             continue;
         }
         count++;
-        worst = !worst || late_ms > chart_late_ms(worst, checkup->now_ms) ? row : worst;
+        worst = !worst || late_ms > facts_late_ms(worst, checkup->now_ms) ? row : worst;
     }
     if (chart->turn)
         add_waiting(checkup, chart);

@@ -11,7 +11,8 @@ enum {
     REPLICATED_MS = 10000,         // time after which a finished run should be on all replicas
 };
 
-static const struct control_run *choose_run(const struct checkup *checkup, const struct chart *chart)
+static const struct control_run *choose_run(const struct doctor_context *checkup,
+                                            const struct job_facts *chart)
 {
     const struct control_run *newest = NULL;
     for (const struct control_run *row = chart->rows; row < chart->rows + chart->row_count; row++) {
@@ -26,17 +27,17 @@ static const struct control_run *choose_run(const struct checkup *checkup, const
 
 struct log_size {
     uint64_t kept_bytes;
-    char unreachable[NAME_ROOM]; // an unreachable node, preferably the run's own, or "" if none
+    char unreachable[NAME_SIZE]; // an unreachable node, preferably the run's own, or "" if none
 };
 
-static struct log_size read_log(struct checkup *checkup, const struct control_run *row)
+static struct log_size read_log(struct doctor_context *checkup, const struct control_run *row)
 {
     const struct print_text id = print_hex(&row->run, sizeof row->run);
     const struct control_reply *end = &checkup->client.end;
     struct log_size log_size = {0};
     struct control_reply reply;
-    checkup_send(checkup, &(struct control_request){.kind = CONTROL_LOGS, .run = id.text});
-    while (checkup_next(checkup, CONTROL_REPLY_LOG, &reply))
+    doctor_send(checkup, &(struct control_request){.kind = CONTROL_LOGS, .run = id.text});
+    while (doctor_next(checkup, CONTROL_REPLY_LOG, &reply))
         log_size.kept_bytes += reply.is.log.stream ? reply.is.log.data.size : 0;
     for (size_t i = 0; i < end->unreachable_count; i++)
         if (i == 0 || strcmp(end->unreachable[i], row->node) == 0)
@@ -44,7 +45,8 @@ static struct log_size read_log(struct checkup *checkup, const struct control_ru
     return log_size;
 }
 
-static void add_truncated(struct checkup *checkup, const struct chart *chart, const struct control_run *row)
+static void add_truncated(struct doctor_context *checkup, const struct job_facts *chart,
+                          const struct control_run *row)
 {
     uint64_t mebibytes = 1;
     while (mebibytes * MEBIBYTE < row->output_bytes && mebibytes < LIMIT_MEBIBYTES_MAX)
@@ -52,21 +54,22 @@ static void add_truncated(struct checkup *checkup, const struct chart *chart, co
     report_add(
         &checkup->report, &(struct report_finding){.kind = "log", .job = chart->job},
         "the log of %s at %s was truncated in the middle: the run wrote %s, and the output limit is %s",
-        chart->name, checkup_time(checkup, row->due_ms).text, print_size(row->output_bytes).text,
+        chart->name, doctor_time(checkup, row->due_ms).text, print_size(row->output_bytes).text,
         print_size(chart->output_limit_bytes).text);
     report_command(&checkup->report, "katydid set %s --output-limit %lluM", chart->name,
                    (unsigned long long)mebibytes);
 }
 
-static void add_gap(struct checkup *checkup, const struct chart *chart, const struct control_run *row,
-                    const char *why)
+static void add_gap(struct doctor_context *checkup, const struct job_facts *chart,
+                    const struct control_run *row, const char *why)
 {
     report_add(&checkup->report, &(struct report_finding){.kind = "log", .job = chart->job},
-               "the log of %s at %s %s", chart->name, checkup_time(checkup, row->due_ms).text, why);
-    chart_advise_logs(checkup, row);
+               "the log of %s at %s %s", chart->name, doctor_time(checkup, row->due_ms).text, why);
+    facts_advise_logs(checkup, row);
 }
 
-static void check_bytes(struct checkup *checkup, const struct chart *chart, const struct control_run *row)
+static void check_bytes(struct doctor_context *checkup, const struct job_facts *chart,
+                        const struct control_run *row)
 {
     const struct log_size log_size = read_log(checkup, row);
     const struct print_text has = print_format("has %s of %s", print_size(log_size.kept_bytes).text,
@@ -87,7 +90,8 @@ static void check_bytes(struct checkup *checkup, const struct chart *chart, cons
 }
 
 // Warns if only one node stores the run. Skipped in a single-node fleet, where this is obvious.
-static void check_copies(struct checkup *checkup, const struct chart *chart, const struct control_run *row)
+static void check_copies(struct doctor_context *checkup, const struct job_facts *chart,
+                         const struct control_run *row)
 {
     if (!checkup->job || row->copies != 1 || checkup->member_count < 2 ||
         checkup->now_ms - row->ended_ms < REPLICATED_MS)
@@ -95,12 +99,12 @@ static void check_copies(struct checkup *checkup, const struct chart *chart, con
     report_add(
         &checkup->report, &(struct report_finding){.kind = "log", .job = chart->job},
         "only one reachable node stores the run of %s at %s and its log; both are lost if its disk fails",
-        chart->name, checkup_time(checkup, row->due_ms).text);
+        chart->name, doctor_time(checkup, row->due_ms).text);
     report_command(&checkup->report, "katydid owner %s", chart->name);
 }
 
 // Mentions that the log is incomplete because the run is still in progress. Only `doctor JOB` shows this.
-static void add_running(struct checkup *checkup, const struct chart *chart)
+static void add_running(struct doctor_context *checkup, const struct job_facts *chart)
 {
     const struct control_run *row = chart->rows;
     if (checkup->job && chart->row_count && row->status == LEDGER_OPEN && row->started_ms && !row->part_count)
@@ -110,7 +114,7 @@ static void add_running(struct checkup *checkup, const struct chart *chart)
                     .text);
 }
 
-void log_check_job(struct checkup *checkup, const struct chart *chart)
+void log_check_job(struct doctor_context *checkup, const struct job_facts *chart)
 {
     const struct control_run *row = choose_run(checkup, chart);
     add_running(checkup, chart);
@@ -121,7 +125,7 @@ void log_check_job(struct checkup *checkup, const struct chart *chart)
                 print_format("may be incomplete: %s went down during the run", row->node).text);
     else if (row->output_bytes > chart->output_limit_bytes && row->started_ms >= chart->changed_ms)
         add_truncated(checkup, chart, row);
-    else if (row->output_bytes <= READ_BYTES_MAX && checkup_has_time(checkup))
+    else if (row->output_bytes <= READ_BYTES_MAX && doctor_has_time(checkup))
         check_bytes(checkup, chart, row);
     else
         report_skipped(&checkup->report, "whether the log of %s is complete", chart->name);

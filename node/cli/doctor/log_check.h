@@ -7,6 +7,6 @@
 
 #include "node/cli/doctor/job_facts.h"
 
-void log_check_job(struct checkup *checkup, const struct chart *chart);
+void log_check_job(struct doctor_context *checkup, const struct job_facts *chart);
 
 #endif

@@ -4,8 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "node/cli/setup/tcp_client.h"
 #include "node/cli/doctor/host_check.h"
+#include "node/cli/setup/tcp_client.h"
 
 enum { CLOCK_APART_MS = 2000 }; // largest tolerated offset from the median clock
 
@@ -19,14 +19,14 @@ static const char *place_of(const struct control_member *member)
     return member->self ? NULL : member->name;
 }
 
-// Adds an "and N more" finding if only the first CHECKUP_NAMED_MAX of `count` nodes were named.
-static void add_remainder(struct checkup *checkup, struct report_finding finding, size_t count,
+// Adds an "and N more" finding if only the first DOCTOR_NAMED_MAX of `count` nodes were named.
+static void add_remainder(struct doctor_context *checkup, struct report_finding finding, size_t count,
                           const char *what)
 {
-    if (count <= CHECKUP_NAMED_MAX)
+    if (count <= DOCTOR_NAMED_MAX)
         return;
     finding.on = NULL;
-    report_add(&checkup->report, &finding, "and %zu more %s", count - CHECKUP_NAMED_MAX, what);
+    report_add(&checkup->report, &finding, "and %zu more %s", count - DOCTOR_NAMED_MAX, what);
     report_command(&checkup->report, "katydid members");
 }
 
@@ -34,16 +34,16 @@ static void add_remainder(struct checkup *checkup, struct report_finding finding
 
 struct probe { // a TCP reachability test of another node
     const struct control_member *member;
-    struct call_try tcp;
+    struct tcp_client_try tcp;
 };
 
-static void add_dead(struct checkup *checkup, const struct probe *probe)
+static void add_dead(struct doctor_context *checkup, const struct probe *probe)
 {
     const struct control_member *member = probe->member;
     const struct print_text span = print_duration((int64_t)member->silent_ms / 1000 * 1000);
     struct report_finding finding = {.kind = "node", .needs_action = true, .on = member->name};
     struct report *report = &checkup->report;
-    char ip[ADDRESS_TEXT_ROOM];
+    char ip[ADDRESS_TEXT_SIZE];
     if (!probe->tcp.to.ip_size) {
         report_add(report, &finding, "%s has been offline for %s, and its address is unknown", member->name,
                    span.text);
@@ -79,7 +79,7 @@ static bool is_half_open(const struct probe *probe)
            (probe->tcp.outcome || probe->member->is_tcp_only);
 }
 
-static void add_half_open(struct checkup *checkup, const struct probe *probe)
+static void add_half_open(struct doctor_context *checkup, const struct probe *probe)
 {
     const struct control_member *member = probe->member;
     struct report_finding finding = PORT;
@@ -97,13 +97,13 @@ static void add_half_open(struct checkup *checkup, const struct probe *probe)
     report_command(&checkup->report, "nft list ruleset");
 }
 
-static void add_port_findings(struct checkup *checkup, const struct probe *probes, size_t count)
+static void add_port_findings(struct doctor_context *checkup, const struct probe *probes, size_t count)
 {
     size_t dead = 0, blocked = 0, open = 0;
     for (const struct probe *probe = probes; probe < probes + count; probe++) {
-        if (probe->member->state == CONTROL_DEAD && dead++ < CHECKUP_NAMED_MAX)
+        if (probe->member->state == CONTROL_DEAD && dead++ < DOCTOR_NAMED_MAX)
             add_dead(checkup, probe);
-        if (is_half_open(probe) && blocked++ < CHECKUP_NAMED_MAX)
+        if (is_half_open(probe) && blocked++ < DOCTOR_NAMED_MAX)
             add_half_open(checkup, probe);
         open += probe->member->state == CONTROL_ALIVE && probe->tcp.to.ip_size && !is_half_open(probe);
     }
@@ -117,11 +117,12 @@ static void add_port_findings(struct checkup *checkup, const struct probe *probe
                        print_count(checkup->member_count - 1 - dead - blocked - open, "node").text);
 }
 
-// Appends a probe for each other node in the given state, up to CALL_TRY_COUNT_MAX. Returns the new count.
-static size_t add_probes(const struct checkup *checkup, enum control_state state, struct probe *probes,
+// Appends a probe for each other node in the given state, up to TCP_CLIENT_TRY_COUNT_MAX. Returns the new
+// count.
+static size_t add_probes(const struct doctor_context *checkup, enum control_state state, struct probe *probes,
                          size_t count)
 {
-    for (size_t i = 0; i < checkup->member_count && count < CALL_TRY_COUNT_MAX; i++) {
+    for (size_t i = 0; i < checkup->member_count && count < TCP_CLIENT_TRY_COUNT_MAX; i++) {
         const struct control_member *member = &checkup->members[i];
         if (member->self || member->state != state)
             continue;
@@ -133,16 +134,16 @@ static size_t add_probes(const struct checkup *checkup, enum control_state state
     return count;
 }
 
-static void check_ports(struct checkup *checkup)
+static void check_ports(struct doctor_context *checkup)
 {
-    struct probe *probes = base_alloc(CALL_TRY_COUNT_MAX, sizeof *probes);
-    struct call_try *tries = base_alloc(CALL_TRY_COUNT_MAX, sizeof *tries);
+    struct probe *probes = base_alloc(TCP_CLIENT_TRY_COUNT_MAX, sizeof *probes);
+    struct tcp_client_try *tries = base_alloc(TCP_CLIENT_TRY_COUNT_MAX, sizeof *tries);
     size_t count = add_probes(checkup, CONTROL_ALIVE, probes, add_probes(checkup, CONTROL_DEAD, probes, 0)),
            tried = 0;
     for (size_t i = 0; i < count; i++)
         if (probes[i].tcp.to.ip_size)
             tries[tried++] = probes[i].tcp;
-    call_try_all(tries, tried);
+    tcp_client_try_all(tries, tried);
     for (size_t i = count; i-- > 0;)
         if (probes[i].tcp.to.ip_size)
             probes[i].tcp = tries[--tried];
@@ -153,12 +154,12 @@ static void check_ports(struct checkup *checkup)
 
 // Reports nodes that this agent has not heard from yet, for example because they have just joined or the
 // agent has just started.
-static void check_unheard(struct checkup *checkup)
+static void check_unheard(struct doctor_context *checkup)
 {
     struct report_finding finding = {.kind = "node"};
     size_t count = 0;
     for (size_t i = 0; i < checkup->member_count; i++) {
-        if (checkup->members[i].state != CONTROL_UNHEARD || count++ >= CHECKUP_NAMED_MAX)
+        if (checkup->members[i].state != CONTROL_UNHEARD || count++ >= DOCTOR_NAMED_MAX)
             continue;
         finding.on = checkup->members[i].name;
         report_add(&checkup->report, &finding,
@@ -192,7 +193,7 @@ struct clocks {
     int64_t spread_ms;
 };
 
-static struct clocks compare_clocks(const struct checkup *checkup)
+static struct clocks compare_clocks(const struct doctor_context *checkup)
 {
     int64_t *offsets = base_alloc(checkup->member_count + 1, sizeof *offsets);
     size_t count = 0;
@@ -210,7 +211,7 @@ static struct clocks compare_clocks(const struct checkup *checkup)
 
 static const struct report_finding CLOCK = {.kind = "clock", .needs_action = true};
 
-static void add_clock(struct checkup *checkup, const struct control_member *member, int64_t apart_ms,
+static void add_clock(struct doctor_context *checkup, const struct control_member *member, int64_t apart_ms,
                       const char *from)
 {
     const char *so = !member->clock_trusted ? "it starts no scheduled runs"
@@ -230,7 +231,7 @@ static void add_clock(struct checkup *checkup, const struct control_member *memb
 
 // Reports nodes whose clock is untrusted or far from the median. If this node distrusts its own clock, the
 // `status` findings already cover that.
-static void check_clocks(struct checkup *checkup)
+static void check_clocks(struct doctor_context *checkup)
 {
     const struct clocks clocks = compare_clocks(checkup);
     size_t wrong = 0;
@@ -238,7 +239,7 @@ static void check_clocks(struct checkup *checkup)
         const struct control_member *member = &checkup->members[i];
         const int64_t apart_ms = has_clock(member) ? offset_ms(member) - clocks.median_ms : 0;
         const bool is_untrusted = is_online(member) && member->version[0] && !member->clock_trusted;
-        if ((is_untrusted ? !member->self : llabs(apart_ms) >= CLOCK_APART_MS) && wrong++ < CHECKUP_NAMED_MAX)
+        if ((is_untrusted ? !member->self : llabs(apart_ms) >= CLOCK_APART_MS) && wrong++ < DOCTOR_NAMED_MAX)
             add_clock(checkup, member, apart_ms, clocks.count > 2 ? "the others" : "this one");
     }
     add_remainder(checkup, CLOCK, wrong, "clocks are off");
@@ -251,7 +252,7 @@ static void check_clocks(struct checkup *checkup)
 
 // ---- state that the nodes report about themselves ----
 
-static void check_versions(struct checkup *checkup)
+static void check_versions(struct doctor_context *checkup)
 {
     const struct control_member *other = NULL;
     const char *own = KATYDID_VERSION;
@@ -281,13 +282,13 @@ static void check_versions(struct checkup *checkup)
     }
 }
 
-static void check_zones(struct checkup *checkup)
+static void check_zones(struct doctor_context *checkup)
 {
     struct report_finding finding = {.kind = "zone"};
     size_t count = 0;
     for (size_t i = 0; i < checkup->member_count; i++) {
         const struct control_member *member = &checkup->members[i];
-        if (!is_online(member) || !member->lacks_zones || count++ >= CHECKUP_NAMED_MAX)
+        if (!is_online(member) || !member->lacks_zones || count++ >= DOCTOR_NAMED_MAX)
             continue;
         finding.on = place_of(member);
         report_add(&checkup->report, &finding,
@@ -302,7 +303,7 @@ static void check_zones(struct checkup *checkup)
         report_ok(&checkup->report, "time zones");
 }
 
-static bool is_degraded(const struct checkup *checkup, const struct control_member *member)
+static bool is_degraded(const struct doctor_context *checkup, const struct control_member *member)
 {
     for (size_t i = 0; i < checkup->problem_count; i++) {
         const enum reason_code code = reason_code(checkup->problems[i].text);
@@ -315,14 +316,14 @@ static bool is_degraded(const struct checkup *checkup, const struct control_memb
 }
 
 // Reports other nodes that accept no work. The `status` findings already cover this node and degraded nodes.
-static void check_drained(struct checkup *checkup)
+static void check_drained(struct doctor_context *checkup)
 {
     struct report_finding finding = {.kind = "node"};
     size_t count = 0;
     for (size_t i = 0; i < checkup->member_count; i++) {
         const struct control_member *member = &checkup->members[i];
         if (member->self || !is_online(member) || !member->version[0] || member->takes_work ||
-            is_degraded(checkup, member) || count++ >= CHECKUP_NAMED_MAX)
+            is_degraded(checkup, member) || count++ >= DOCTOR_NAMED_MAX)
             continue;
         finding.on = member->name;
         report_add(&checkup->report, &finding, "%s accepts no work: it is drained or has just started",
@@ -333,7 +334,7 @@ static void check_drained(struct checkup *checkup)
 }
 
 // Reports other nodes whose network process is not sandboxed. The `status` findings already cover this node.
-static void check_confinement(struct checkup *checkup)
+static void check_confinement(struct doctor_context *checkup)
 {
     struct report_finding finding = {.kind = "confinement", .needs_action = true};
     size_t count = 0, partly = 0;
@@ -342,7 +343,7 @@ static void check_confinement(struct checkup *checkup)
         bool has_reported = is_online(member) && member->version[0];
         partly += has_reported && member->confined == MEMBER_CONFINED_PARTLY;
         if (!has_reported || member->self || member->confined != MEMBER_CONFINED_NO ||
-            count++ >= CHECKUP_NAMED_MAX)
+            count++ >= DOCTOR_NAMED_MAX)
             continue;
         finding.on = member->name;
         report_add(&checkup->report, &finding, "the network process on %s is not confined", member->name);
@@ -354,7 +355,7 @@ static void check_confinement(struct checkup *checkup)
                   partly ? print_format(" (partial on %s)", print_count(partly, "node").text).text : "");
 }
 
-void member_check_all(struct checkup *checkup)
+void member_check_all(struct doctor_context *checkup)
 {
     if (!checkup->member_count)
         return;

@@ -8,6 +8,7 @@
 
 #include "node/cli/doctor/doctor_context.h"
 
-void member_check_all(struct checkup *checkup); // Runs all node checks. Call checkup_fetch_members() first.
+void member_check_all(
+    struct doctor_context *checkup); // Runs all node checks. Call doctor_fetch_members() first.
 
 #endif

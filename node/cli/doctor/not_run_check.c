@@ -8,7 +8,7 @@
 
 // ---- what blocks the job now ----
 
-bool fire_check_is_stuck(const struct chart *chart)
+bool not_run_check_is_stuck(const struct job_facts *chart)
 {
     if (chart->is_paused)
         return reason_code(chart->problem) == REASON_SELF_PAUSED;
@@ -32,7 +32,7 @@ static bool has_any(const char *problem, const enum reason_code *codes, size_t c
 
 // Suggests the command that helps with the job's problem. Key and node problems point to `key list` and
 // `members`. Any other problem is assumed to be in the job's definition.
-static void advise_problem(struct checkup *checkup, const struct chart *chart)
+static void advise_problem(struct doctor_context *checkup, const struct job_facts *chart)
 {
     static const enum reason_code KEY_REASONS[] = {REASON_SIGNER_INVALID, REASON_SIGNER_REVOKED,
                                                    REASON_SIGNER_EXPIRED, REASON_SIGNER_POSTDATED};
@@ -62,7 +62,7 @@ static void advise_problem(struct checkup *checkup, const struct chart *chart)
 }
 
 // Describes the first active pause, like " by ann since Sun 02:30: the disk is being replaced".
-static struct print_text describe_pause(struct checkup *checkup, const struct trust *trust,
+static struct print_text describe_pause(struct doctor_context *checkup, const struct trust *trust,
                                         const struct job_view *view)
 {
     struct print_text text = {""};
@@ -73,7 +73,7 @@ static struct print_text describe_pause(struct checkup *checkup, const struct tr
             (!pause->until_ms || pause->until_ms > checkup->now_ms))
             text = print_format(
                 " by %s %s %s%s%s", opened.signer, pause->until_ms ? "until" : "since",
-                checkup_time(checkup, pause->until_ms ? pause->until_ms : stamp_wall_ms(pause->stamp)).text,
+                doctor_time(checkup, pause->until_ms ? pause->until_ms : stamp_wall_ms(pause->stamp)).text,
                 pause->note ? ": " : "", pause->note ? pause->note : "");
         trust_close_pause(&opened);
     }
@@ -81,7 +81,8 @@ static struct print_text describe_pause(struct checkup *checkup, const struct tr
     return text;
 }
 
-static void add_pause(struct checkup *checkup, const struct trust *trust, const struct chart *chart)
+static void add_pause(struct doctor_context *checkup, const struct trust *trust,
+                      const struct job_facts *chart)
 {
     CLEANUP(job_view_close) struct job_view view = {0};
     bool is_open = !checkup->timed_out &&
@@ -92,11 +93,12 @@ static void add_pause(struct checkup *checkup, const struct trust *trust, const 
     report_command(&checkup->report, "katydid resume %s", chart->name);
 }
 
-static void add_current_state(struct checkup *checkup, const struct trust *trust, const struct chart *chart)
+static void add_current_state(struct doctor_context *checkup, const struct trust *trust,
+                              const struct job_facts *chart)
 {
     const struct report_finding finding = {
-        .kind = "not_fired", .job = chart->job, .needs_action = fire_check_is_stuck(chart)};
-    const struct chart *blocker = chart->blocker;
+        .kind = "not_fired", .job = chart->job, .needs_action = not_run_check_is_stuck(chart)};
+    const struct job_facts *blocker = chart->blocker;
     if (chart->is_paused && !finding.needs_action) {
         add_pause(checkup, trust, chart);
     } else if (chart->problem[0]) {
@@ -105,7 +107,7 @@ static void add_current_state(struct checkup *checkup, const struct trust *trust
                        ? print_format(" and %s", print_count(chart->alike_count, "more job").text).text
                        : "",
                    is_rate_limited(chart->problem) ? "hit a rate limit" : "will not run",
-                   checkup_text(checkup, chart->problem).text);
+                   doctor_text(checkup, chart->problem).text);
         advise_problem(checkup, chart);
     } else if (chart->missing) {
         report_add(&checkup->report, &finding, "%s will not run: it depends on %s, which does not exist",
@@ -115,7 +117,7 @@ static void add_current_state(struct checkup *checkup, const struct trust *trust
         report_add(&checkup->report, &finding, "%s did not run: it depends on %s, which %s", chart->name,
                    blocker->name,
                    blocker->has_failed ? print_format("%s at %s", print_outcome(blocker->last_status),
-                                                      checkup_time(checkup, blocker->last_due_ms).text)
+                                                      doctor_time(checkup, blocker->last_due_ms).text)
                                              .text
                                        : "is not running either");
         report_command(&checkup->report, "katydid doctor %s", blocker->name);
@@ -148,7 +150,7 @@ struct tally { // the due times that did not run because of one kind of obstacle
 };
 
 // Returns the run that was in progress at `at_ms`, or NULL if the fetched history has none.
-static const struct control_run *find_running(const struct chart *chart, int64_t at_ms)
+static const struct control_run *find_running(const struct job_facts *chart, int64_t at_ms)
 {
     for (const struct control_run *row = chart->rows; row < chart->rows + chart->row_count; row++)
         if (row->started_ms && row->started_ms <= at_ms &&
@@ -157,17 +159,17 @@ static const struct control_run *find_running(const struct chart *chart, int64_t
     return NULL;
 }
 
-static char *explain_busy(const struct checkup *checkup, const struct control_run *running)
+static char *explain_busy(const struct doctor_context *checkup, const struct control_run *running)
 {
     const bool is_running = running->status == LEDGER_OPEN;
     const int64_t span_ms = (is_running ? checkup->now_ms : running->ended_ms) - running->started_ms;
-    return print_new("the previous run (due %s) %s %s", checkup_time(checkup, running->due_ms).text,
+    return print_new("the previous run (due %s) %s %s", doctor_time(checkup, running->due_ms).text,
                      is_running ? "has been running for" : "took", print_duration(MAX_OF(span_ms, 0)).text);
 }
 
 // Returns why the occurrence did not run, in a new string.
-static char *explain(const struct checkup *checkup, const struct chart *chart, const struct control_run *row,
-                     enum obstacle obstacle)
+static char *explain(const struct doctor_context *checkup, const struct job_facts *chart,
+                     const struct control_run *row, enum obstacle obstacle)
 {
     const char *node = obstacle == DENIED                      ? row->node
                        : obstacle == SKIPPED && chart->is_each ? row->owner
@@ -178,10 +180,10 @@ static char *explain(const struct checkup *checkup, const struct chart *chart, c
         return print_new("the agent of %s was down or suspended until it was too late",
                          reason_string(row->reason, "node").text);
     return print_new("%s%s%s%s", node[0] ? "on " : "", node, node[0] ? ", " : "",
-                     checkup_text(checkup, row->reason).text);
+                     doctor_text(checkup, row->reason).text);
 }
 
-static void add_tally(struct checkup *checkup, const struct chart *chart, enum obstacle obstacle,
+static void add_tally(struct doctor_context *checkup, const struct job_facts *chart, enum obstacle obstacle,
                       struct tally tally)
 {
     const struct control_run *row = tally.newest;
@@ -194,33 +196,34 @@ static void add_tally(struct checkup *checkup, const struct chart *chart, enum o
     AUTO_FREE char *cause = running ? explain_busy(checkup, running) : explain(checkup, chart, row, obstacle);
     report_add(&checkup->report, &finding, "%s did not run %sat %s: %s", chart->name,
                tally.count > 1 ? print_format("%llu times, last ", (unsigned long long)tally.count).text : "",
-               checkup_time(checkup, row->last_due_ms).text, cause);
+               doctor_time(checkup, row->last_due_ms).text, cause);
     if (running && running->status == LEDGER_OPEN && !running->part_count)
-        chart_advise_logs(checkup, running);
+        facts_advise_logs(checkup, running);
     else if (obstacle == ALL_OFF && finding.needs_action)
         report_command(&checkup->report, "katydid run %s", chart->name);
     else
-        chart_advise_why(chart, checkup, row);
+        facts_advise_why(chart, checkup, row);
 }
 
 // Returns true if the finding about the job's current state already covers this obstacle, so that it need not
 // be repeated for past due times.
-static bool is_covered(const struct chart *chart, enum obstacle obstacle)
+static bool is_covered(const struct job_facts *chart, enum obstacle obstacle)
 {
     if (obstacle == PAUSED)
         return chart->is_paused;
     if (obstacle == BLACKOUT)
         return reason_class(chart->problem) == REASON_CLASS_BLACKOUT;
-    return (obstacle == DENIED || obstacle == BLOCKED) && chart->problem[0] && fire_check_is_stuck(chart);
+    return (obstacle == DENIED || obstacle == BLOCKED) && chart->problem[0] && not_run_check_is_stuck(chart);
 }
 
-void fire_check_job(struct checkup *checkup, const struct trust *trust, const struct chart *chart)
+void not_run_check_job(struct doctor_context *checkup, const struct trust *trust,
+                       const struct job_facts *chart)
 {
     struct tally tallies[OBSTACLE_COUNT] = {0};
     add_current_state(checkup, trust, chart);
     for (const struct control_run *row = chart->rows; row < chart->rows + chart->row_count; row++) {
         if (row->is_part || !ledger_status_is(row->status, LEDGER_IS_NOT_RUN) ||
-            !chart_is_of_interest(chart, checkup, row))
+            !facts_is_of_interest(chart, checkup, row))
             continue;
         struct tally *tally = &tallies[obstacle_of(row)];
         tally->newest = tally->newest ? tally->newest : row;

@@ -5,8 +5,9 @@
 
 #include "node/cli/doctor/job_facts.h"
 
-void fire_check_job(struct checkup *checkup, const struct trust *trust, const struct chart *chart);
+void not_run_check_job(struct doctor_context *checkup, const struct trust *trust,
+                       const struct job_facts *chart);
 // Returns true if the job cannot run until a user intervenes. A deliberate pause does not count.
-bool fire_check_is_stuck(const struct chart *chart);
+bool not_run_check_is_stuck(const struct job_facts *chart);
 
 #endif

@@ -12,7 +12,7 @@
 
 enum {
     WIDTH = 80, // also in a pipe, because reports get pasted into mail
-    TEXT_ROOM = 1024,
+    TEXT_SIZE = 1024,
 };
 
 struct report_entry { // a stored finding; absent strings are ""
@@ -28,7 +28,7 @@ static const char *copy(struct report *report, const char *text)
 
 void report_add(struct report *report, const struct report_finding *finding, const char *format, ...)
 {
-    char text[TEXT_ROOM];
+    char text[TEXT_SIZE];
     FORMAT_TEXT(text, format);
     *APPEND(report->entries, report->count, report->capacity) =
         (struct report_entry){.kind = finding->kind,
@@ -41,21 +41,21 @@ void report_add(struct report *report, const struct report_finding *finding, con
 
 static const char *without_advice(struct arena *arena, const char *text, const char *command)
 {
-    const char *advice = wording_format(arena, "; `%s`", command), *at = strstr(text, advice);
+    const char *advice = import_text_format(arena, "; `%s`", command), *at = strstr(text, advice);
     bool is_last = at && (!at[strlen(advice)] || strcmp(at + strlen(advice), " there") == 0);
-    return is_last ? wording_trim(arena, text, (size_t)(at - text)) : text;
+    return is_last ? import_text_trim(arena, text, (size_t)(at - text)) : text;
 }
 
 void report_command(struct report *report, const char *format, ...)
 {
-    char command[TEXT_ROOM];
+    char command[TEXT_SIZE];
     FORMAT_TEXT(command, format);
     assert(report->count && !report->entries[report->count - 1].command);
     struct report_entry *entry = &report->entries[report->count - 1];
     entry->text = without_advice(&report->arena, entry->text, command);
     if (report->directory && !entry->on[0] && text_starts_with(command, "katydid "))
-        entry->command = wording_format(&report->arena, "%s --dir %s", command,
-                                        wording_quote(&report->arena, report->directory));
+        entry->command = import_text_format(&report->arena, "%s --dir %s", command,
+                                            import_text_quote(&report->arena, report->directory));
     else
         entry->command = copy(report, command);
 }
@@ -70,14 +70,14 @@ static void add_once(struct report *report, struct report_texts *texts, const ch
 
 void report_ok(struct report *report, const char *format, ...)
 {
-    char text[TEXT_ROOM];
+    char text[TEXT_SIZE];
     FORMAT_TEXT(text, format);
     add_once(report, &report->passed, text);
 }
 
 void report_skipped(struct report *report, const char *format, ...)
 {
-    char text[TEXT_ROOM];
+    char text[TEXT_SIZE];
     FORMAT_TEXT(text, format);
     add_once(report, &report->skipped, text);
 }

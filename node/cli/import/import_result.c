@@ -6,80 +6,80 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "node/cli/jobfile/job_set.h"
-#include "node/cli/jobfile/job_yaml.h"
-#include "node/cli/import/import_text.h"
-#include "node/cli/jobfile/yaml_writer.h"
-#include "node/cli/output/print.h"
 #include "node/calendar/ascii.h"
 #include "node/calendar/due.h"
+#include "node/cli/import/import_text.h"
+#include "node/cli/jobfile/job_set.h"
+#include "node/cli/jobfile/job_yaml.h"
+#include "node/cli/jobfile/yaml_writer.h"
+#include "node/cli/output/print.h"
 #include "node/os/clock.h"
 #include "proto/base/name.h"
 #include "proto/base/text.h"
 
 #define ANCHOR_MS 1672531200000LL // 2023-01-01; fixed, so that imports are reproducible
 
-enum { NOTE_ROOM = 1024, NAME_ATTEMPT_COUNT_MAX = 100 };
+enum { NOTE_SIZE = 1024, NAME_ATTEMPT_COUNT_MAX = 100 };
 
-void carried_init(struct carried *carried, struct carried_machine machine)
+void import_result_init(struct import_result *carried, struct import_result_machine machine)
 {
-    *carried = (struct carried){.machine = machine, .arena = {.ceiling = SIZE_MAX}};
+    *carried = (struct import_result){.machine = machine, .arena = {.ceiling = SIZE_MAX}};
 }
 
-void carried_deinit(struct carried *carried)
+void import_result_deinit(struct import_result *carried)
 {
     arena_deinit(&carried->arena);
     buffer_deinit(&carried->yaml);
     buffer_deinit(&carried->report);
     buffer_deinit(&carried->advice);
     free(carried->names);
-    *carried = (struct carried){0};
+    *carried = (struct import_result){0};
 }
 
 // ---- notes and advice ----
 
-void carried_advise(struct carried *carried, const char *format, ...)
+void import_result_advise(struct import_result *carried, const char *format, ...)
 {
-    char text[8 * NOTE_ROOM];
+    char text[8 * NOTE_SIZE];
     FORMAT_TEXT(text, format);
-    const char *line = wording_format(&carried->arena, "%s\n", text);
+    const char *line = import_text_format(&carried->arena, "%s\n", text);
     if (!carried->advice.size || !memmem(carried->advice.data, carried->advice.size, line, strlen(line)))
         buffer_add_text(&carried->advice, line);
 }
 
-void carried_comment(struct carried *carried, const char *text)
+void import_result_comment(struct import_result *carried, const char *text)
 {
     buffer_add_text(&carried->yaml, *text == '#' ? "  " : "  # ");
     yaml_writer_comment(&carried->yaml, text);
     buffer_add_text(&carried->yaml, "\n");
 }
 
-static void add_note(struct carried_job *job, const char *title, const char *text)
+static void add_note(struct import_result_job *job, const char *title, const char *text)
 {
-    const char *note = wording_format(job->arena, "%s: %s", title, text);
+    const char *note = import_text_format(job->arena, "%s: %s", title, text);
     job->notes = job_file_extend(job->arena, job->notes, &job->note_count, &note, sizeof note);
 }
 
-void carried_note_dropped(struct carried_job *job, const char *format, ...)
+void import_result_note_dropped(struct import_result_job *job, const char *format, ...)
 {
-    char text[NOTE_ROOM];
+    char text[NOTE_SIZE];
     FORMAT_TEXT(text, format);
     add_note(job, "not carried over", text);
-    job->last_dropped = wording_format(job->arena, "%s", text);
+    job->last_dropped = import_text_format(job->arena, "%s", text);
     job->dropped_count++;
 }
 
-void carried_note(struct carried_job *job, const char *format, ...)
+void import_result_note(struct import_result_job *job, const char *format, ...)
 {
-    char text[NOTE_ROOM];
+    char text[NOTE_SIZE];
     FORMAT_TEXT(text, format);
     add_note(job, "note", text);
 }
 
-static void report_line(struct carried *carried, const char *indent, const char *text)
+static void report_line(struct import_result *carried, const char *indent, const char *text)
 {
     buffer_add_format(&carried->report, "%s%s\n", indent, text);
-    carried_comment(carried, text);
+    import_result_comment(carried, text);
 }
 
 // ---- job fields ----
@@ -91,7 +91,7 @@ static void *copy_with_spare(struct arena *arena, const void *items, size_t coun
     return count ? memcpy(copy, items, count * size) : copy;
 }
 
-const char *carried_add_trigger(struct carried_job *job, struct definition_trigger trigger)
+const char *import_result_add_trigger(struct import_result_job *job, struct definition_trigger trigger)
 {
     struct definition *definition = &job->definition;
     if (definition->trigger_count == LIMIT_TRIGGER_COUNT_MAX)
@@ -101,17 +101,17 @@ const char *carried_add_trigger(struct carried_job *job, struct definition_trigg
     return NULL;
 }
 
-const char *carried_set_user(struct carried_job *job, const char *user)
+const char *import_result_set_user(struct import_result_job *job, const char *user)
 {
     if (!name_is_user(bytes_of_text(user)))
-        return wording_format(job->arena, "invalid user name %s", user);
+        return import_text_format(job->arena, "invalid user name %s", user);
     if (job->machine->is_local && !getpwnam(user))
-        return wording_format(job->arena, "there is no user %s on this machine", user);
+        return import_text_format(job->arena, "there is no user %s on this machine", user);
     snprintf(job->definition.user, sizeof job->definition.user, "%s", user);
     return NULL;
 }
 
-void carried_set_shell(struct carried_job *job, const char *shell, const char *command)
+void import_result_set_shell(struct import_result_job *job, const char *shell, const char *command)
 {
     const char *const argv[] = {shell, "-c", command};
     if (strcmp(shell, "/bin/sh") == 0) {
@@ -122,7 +122,7 @@ void carried_set_shell(struct carried_job *job, const char *shell, const char *c
     job->definition.argument_count = COUNT_OF(argv);
 }
 
-void carried_set_condition(struct carried_job *job, enum conditions_kind kind, const char *text)
+void import_result_set_condition(struct import_result_job *job, enum conditions_kind kind, const char *text)
 {
     struct conditions *when = &job->definition.when;
     struct conditions_item *items = copy_with_spare(job->arena, when->items, when->count, sizeof *items);
@@ -141,7 +141,7 @@ static size_t variable_index(const struct definition *definition, const char *na
     return at;
 }
 
-bool carried_set_variable(struct carried_job *job, const char *name, const char *value)
+bool import_result_set_variable(struct import_result_job *job, const char *name, const char *value)
 {
     struct definition *definition = &job->definition;
     size_t at = variable_index(definition, name);
@@ -156,13 +156,13 @@ bool carried_set_variable(struct carried_job *job, const char *name, const char 
     return true;
 }
 
-const char *carried_find_variable(const struct carried_job *job, const char *name)
+const char *import_result_find_variable(const struct import_result_job *job, const char *name)
 {
     size_t at = variable_index(&job->definition, name);
     return at < job->definition.environment_count ? job->definition.environment[at].value : NULL;
 }
 
-bool carried_read_size(const char *text, uint64_t base, uint64_t *ret_bytes)
+bool import_result_read_size(const char *text, uint64_t base, uint64_t *ret_bytes)
 {
     const uint64_t max_bytes = UINT64_C(1) << 44;
     char *end = NULL;
@@ -176,22 +176,22 @@ bool carried_read_size(const char *text, uint64_t base, uint64_t *ret_bytes)
 
 // ---- starting and finishing a job ----
 
-struct carried_job carried_begin(struct carried *carried, const char *source)
+struct import_result_job import_result_begin(struct import_result *carried, const char *source)
 {
-    struct carried_job job = {.machine = &carried->machine,
-                              .arena = &carried->arena,
-                              .source = source,
-                              .definition = {.namespace_name = "main",
-                                             .zone = carried->machine.zone,
-                                             .time_limit_ms = DEFINITION_TIME_LIMIT_MS_NONE,
-                                             .privileges = DEFINITION_PRIVILEGES_GAIN,
-                                             .on_lost = DEFINITION_ON_LOST_REPORT}};
+    struct import_result_job job = {.machine = &carried->machine,
+                                    .arena = &carried->arena,
+                                    .source = source,
+                                    .definition = {.namespace_name = "main",
+                                                   .zone = carried->machine.zone,
+                                                   .time_limit_ms = DEFINITION_TIME_LIMIT_MS_NONE,
+                                                   .privileges = DEFINITION_PRIVILEGES_GAIN,
+                                                   .on_lost = DEFINITION_ON_LOST_REPORT}};
     snprintf(job.definition.node, sizeof job.definition.node, "%s",
              carried->machine.node ? carried->machine.node : "");
     return job;
 }
 
-static bool is_name_used(const struct carried *carried, const char *name)
+static bool is_name_used(const struct import_result *carried, const char *name)
 {
     for (size_t i = 0; i < carried->job_count; i++)
         if (strcmp(carried->names[i], name) == 0)
@@ -199,32 +199,32 @@ static bool is_name_used(const struct carried *carried, const char *name)
     return false;
 }
 
-bool carried_name(struct carried *carried, const char *hint, const char *command, const char *schedule,
-                  char ret_name[NAME_ROOM])
+bool import_result_name(struct import_result *carried, const char *hint, const char *command,
+                        const char *schedule, char ret_name[NAME_SIZE])
 {
     struct arena *arena = &carried->arena;
     const char *full_name =
-        wording_format(arena, "%s.%s", carried->machine.name, wording_name(arena, hint, true));
-    bool is_truncated = snprintf(ret_name, NAME_ROOM, "%s", full_name) >= NAME_ROOM;
+        import_text_format(arena, "%s.%s", carried->machine.name, import_text_name(arena, hint, true));
+    bool is_truncated = snprintf(ret_name, NAME_SIZE, "%s", full_name) >= NAME_SIZE;
     for (size_t round = 0; is_truncated || is_name_used(carried, ret_name); round++, is_truncated = false) {
         if (round == NAME_ATTEMPT_COUNT_MAX)
             return false;
         AUTO_FREE char *seed = print_new("%s %s %s %zu", full_name, command, round ? schedule : "", round);
         const struct hash hash = hash_tagged("katydid-import-name-1", bytes_of_text(seed));
-        snprintf(ret_name, NAME_ROOM, "%.*s-%02x%02x", LIMIT_NAME_SIZE_MAX - (int)strlen("-3fa2"), full_name,
+        snprintf(ret_name, NAME_SIZE, "%.*s-%02x%02x", LIMIT_NAME_SIZE_MAX - (int)strlen("-3fa2"), full_name,
                  hash.b[0], hash.b[1]);
     }
     return true;
 }
 
-void carried_append(struct carried *carried, const struct definition *definition)
+void import_result_append(struct import_result *carried, const struct definition *definition)
 {
     job_yaml_print(definition, definition->name, &carried->yaml);
-    memcpy(APPEND(carried->names, carried->job_count, carried->name_capacity), definition->name, NAME_ROOM);
+    memcpy(APPEND(carried->names, carried->job_count, carried->name_capacity), definition->name, NAME_SIZE);
 }
 
 // Fills in derived fields: interval triggers get an anchor, and an unpinned boot job runs on all nodes.
-static void complete(struct carried_job *job)
+static void complete(struct import_result_job *job)
 {
     static const struct node_id everywhere;
     struct definition *definition = &job->definition;
@@ -242,7 +242,7 @@ static void complete(struct carried_job *job)
 }
 
 // Validates the job. Returns NULL, or the error that `apply` would report.
-static const char *validate_job(const struct carried_job *job)
+static const char *validate_job(const struct import_result_job *job)
 {
     const struct job_schema_context context = {.now_ms = clock_wall_ms()};
     struct job_file_error error = {0};
@@ -253,12 +253,13 @@ static const char *validate_job(const struct carried_job *job)
     buffer_add_text(&file, "katydid: 1\njobs:\n");
     job_yaml_print(&job->definition, job->definition.name, &file);
     bool is_valid = job_set_add(&set, buffer_view(&file), &context, &error);
-    return is_valid ? NULL : wording_format(job->arena, "%s", error.text);
+    return is_valid ? NULL : import_text_format(job->arena, "%s", error.text);
 }
 
-bool carried_end(struct carried *carried, struct carried_job *job, const char *hint, const char *why)
+bool import_result_end(struct import_result *carried, struct import_result_job *job, const char *hint,
+                       const char *why)
 {
-    if (!why && !carried_name(carried, hint, hint, job->source, job->definition.name))
+    if (!why && !import_result_name(carried, hint, hint, job->source, job->definition.name))
         why = "too many jobs would have the same name";
     if (!why) {
         complete(job);
@@ -267,7 +268,7 @@ bool carried_end(struct carried *carried, struct carried_job *job, const char *h
     buffer_add_text(&carried->yaml, "\n");
     report_line(carried, "", job->source);
     if (why)
-        report_line(carried, "    -> ", wording_format(job->arena, "not carried over: %s", why));
+        report_line(carried, "    -> ", import_text_format(job->arena, "not carried over: %s", why));
     else
         buffer_add_format(&carried->report, "    -> job %s\n", job->definition.name);
     // The notes of a rejected job would describe a job that does not exist.
@@ -276,7 +277,7 @@ bool carried_end(struct carried *carried, struct carried_job *job, const char *h
     carried->skipped_count += why != NULL;
     if (why)
         return false;
-    carried_append(carried, &job->definition);
+    import_result_append(carried, &job->definition);
     carried->dropped_count += job->dropped_count;
     return true;
 }

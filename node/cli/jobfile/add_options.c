@@ -3,13 +3,13 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "node/cli/jobfile/job_keys.h"
+#include "node/calendar/instant.h"
+#include "node/calendar/trigger_error.h"
 #include "node/cli/import/import_text.h"
+#include "node/cli/jobfile/job_keys.h"
 #include "node/cli/jobfile/zone_file.h"
 #include "node/cli/output/print.h"
 #include "node/cli/output/typed_time.h"
-#include "node/calendar/instant.h"
-#include "node/calendar/trigger_error.h"
 #include "node/os/clock.h"
 
 struct time_of_option {
@@ -26,7 +26,7 @@ static const char *resolve_time(const struct time_of_option *of, const char *tex
     struct zone_file zone;
     struct typed_time time;
     struct trigger_error error;
-    char why[ZONE_FILE_WHY_ROOM], note[TYPED_TIME_NOTE_ROOM], written[INSTANT_TEXT_SIZE];
+    char why[ZONE_FILE_WHY_SIZE], note[TYPED_TIME_NOTE_SIZE], written[INSTANT_TEXT_SIZE];
     *ret_ms = 0;
     if (!zone_file_open_typed(command_line_find(of->line, "zone"), &zone, why))
         return text; // the error is reported when --zone is parsed
@@ -66,7 +66,7 @@ static const char *resolve_blackout(const struct command_line *line, const char 
     }
     if (!from_ms || !to)
         return text;
-    return wording_format(arena, "%s until %s", from, to);
+    return import_text_format(arena, "%s until %s", from, to);
 }
 
 // Converts one value of a row's option into the text that a job file would have.
@@ -80,7 +80,7 @@ static const char *text_of(const struct command_line *line, const struct job_key
     if (strcmp(option, "blackout") == 0)
         return resolve_blackout(line, text, arena);
     if (strcmp(option, "shards") == 0)
-        return wording_format(arena, "shards %s", text);
+        return import_text_format(arena, "shards %s", text);
     return row->option.argument ? text : "true";
 }
 
@@ -207,10 +207,10 @@ static const char *option_of(const char *name, size_t size)
 }
 
 // A plain word in backticks at the start of the text usually quotes the user's input, so it is not replaced.
-void add_options_reword(const char *text, char ret_text[ADD_OPTIONS_TEXT_ROOM])
+void add_options_reword(const char *text, char ret_text[ADD_OPTIONS_TEXT_SIZE])
 {
     size_t used = 0;
-    for (const char *at = text; *at && used + 1 < ADD_OPTIONS_TEXT_ROOM;) {
+    for (const char *at = text; *at && used + 1 < ADD_OPTIONS_TEXT_SIZE;) {
         size_t size = strspn(at + 1, "abcdefghijklmnopqrstuvwxyz_");
         bool has_value = at[1 + size] == ':' && at[2 + size] == ' ';
         const char *option = NULL;
@@ -221,8 +221,8 @@ void add_options_reword(const char *text, char ret_text[ADD_OPTIONS_TEXT_ROOM])
             continue;
         }
         int added =
-            snprintf(ret_text + used, ADD_OPTIONS_TEXT_ROOM - used, "`--%s%s", option, has_value ? " " : "");
-        used = MIN_OF(used + (size_t)added, (size_t)ADD_OPTIONS_TEXT_ROOM - 1);
+            snprintf(ret_text + used, ADD_OPTIONS_TEXT_SIZE - used, "`--%s%s", option, has_value ? " " : "");
+        used = MIN_OF(used + (size_t)added, (size_t)ADD_OPTIONS_TEXT_SIZE - 1);
         at += 1 + size + (has_value ? 2 : 0);
     }
     ret_text[used] = '\0';
@@ -231,7 +231,7 @@ void add_options_reword(const char *text, char ret_text[ADD_OPTIONS_TEXT_ROOM])
 int add_options_print_error(const struct job_file_error *error)
 {
     const char *option = error->key ? option_of(error->key, strlen(error->key)) : NULL;
-    char text[ADD_OPTIONS_TEXT_ROOM];
+    char text[ADD_OPTIONS_TEXT_SIZE];
     add_options_reword(error->text, text);
     if (option)
         return print_usage("--%s: %s", option, text);

@@ -30,10 +30,10 @@ struct add_options_key add_options_key_of(const char *option);
 int add_options_print_error(const struct job_file_error *error);
 
 enum {
-    ADD_OPTIONS_TEXT_ROOM = 512,
+    ADD_OPTIONS_TEXT_SIZE = 512,
 };
 
 // Copies `text`, replacing job-file keys with option names: "`not_before`" becomes "`--not-before`".
-void add_options_reword(const char *text, char ret_text[ADD_OPTIONS_TEXT_ROOM]);
+void add_options_reword(const char *text, char ret_text[ADD_OPTIONS_TEXT_SIZE]);
 
 #endif

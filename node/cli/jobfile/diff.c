@@ -15,7 +15,7 @@ static struct bytes split(struct bytes text, struct lines *ret)
 {
     ret->count = 0;
     while (text.size && ret->count < DIFF_LINE_COUNT_MAX) {
-        struct bytes line = wording_next_raw_line(&text);
+        struct bytes line = import_text_next_raw_line(&text);
         ret->items[ret->count++] = bytes_of(line.data, line.size - (line.data[line.size - 1] == '\n'));
     }
     return text;

@@ -30,9 +30,9 @@ bool job_change_is_signed(const struct definition *definition, const struct defi
     return is_equal || job_change_is_none(definition, base); // encodings may differ by version
 }
 
-void job_change_set_first(struct definition *definition, uint64_t life, uint64_t stamp)
+void job_change_set_first(struct definition *definition, uint64_t incarnation, uint64_t stamp)
 {
-    definition->life = life;
+    definition->incarnation = incarnation;
     definition->version = 1;
     definition->stamp = stamp;
     definition->edited_from = (struct hash){0};
@@ -52,7 +52,7 @@ void job_change_set_next(struct definition *definition, const struct job_change_
     const struct definition *before = base->definition;
     struct hash wanted = definition_schedule(definition), present = definition_schedule(before);
     bool is_same = hash_equal(&wanted, &present);
-    definition->life = before->life;
+    definition->incarnation = before->incarnation;
     definition->version = before->version + 1;
     definition->stamp = stamp;
     definition->edited_from = base->id;

@@ -17,7 +17,7 @@ bool job_change_is_none(const struct definition *definition, const struct defini
 bool job_change_is_signed(const struct definition *definition, const struct definition *base,
                           struct bytes body);
 
-void job_change_set_first(struct definition *definition, uint64_t life, uint64_t stamp);
+void job_change_set_first(struct definition *definition, uint64_t incarnation, uint64_t stamp);
 // The state that the user edited: the previous version, and the conflicting versions that the new one
 // resolves.
 struct job_change_base {

@@ -3,19 +3,19 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "node/cli/jobfile/job_schema.h"
 #include "node/cli/import/import_text.h"
+#include "node/cli/jobfile/job_schema.h"
 
 enum {
     NAME_INDENT = 2,
     KEY_INDENT = 4,
-    KEY_ROOM = 32,
+    KEY_TEXT_SIZE = 32,
 };
 
 // A block of YAML text: either a job key with all lines of its value, or a single other line.
 struct block {
     struct bytes text;
-    char key[KEY_ROOM]; // empty if the block is not a job key
+    char key[KEY_TEXT_SIZE]; // empty if the block is not a job key
     bool is_default;
 };
 
@@ -43,7 +43,7 @@ static void add_line(struct blocks *blocks, struct bytes line)
     }
     struct block block = {.text = line};
     const uint8_t *key = line.data + indent, *colon = memchr(key, ':', line.size - indent);
-    if (indent == KEY_INDENT && colon && colon - key < KEY_ROOM)
+    if (indent == KEY_INDENT && colon && colon - key < KEY_TEXT_SIZE)
         memcpy(block.key, key, (size_t)(colon - key));
     blocks->job_count += indent == NAME_INDENT;
     *APPEND(blocks->items, blocks->count, blocks->capacity) = block;
@@ -83,7 +83,7 @@ static void extract_default(struct blocks *blocks, const char *key, struct buffe
     for (size_t i = 0; i < blocks->count; i++)
         blocks->items[i].is_default |= bytes_equal(blocks->items[i].text, text);
     while (text.size) {
-        struct bytes line = wording_next_raw_line(&text);
+        struct bytes line = import_text_next_raw_line(&text);
         buffer_add(defaults, line.data + NAME_INDENT, line.size - NAME_INDENT);
     }
 }
@@ -104,7 +104,7 @@ void job_defaults_print_file(struct bytes jobs, struct buffer *out)
     struct blocks blocks = {0};
     CLEANUP(buffer_deinit) struct buffer defaults = {0};
     while (jobs.size)
-        add_line(&blocks, wording_next_raw_line(&jobs));
+        add_line(&blocks, import_text_next_raw_line(&jobs));
     extract_defaults(&blocks, &defaults);
     buffer_add_text(out, defaults.size ? "katydid: 1\ndefaults:\n" : "katydid: 1\n");
     buffer_add(out, defaults.data, defaults.size);

@@ -3,10 +3,10 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "node/calendar/duration.h"
 #include "node/cli/import/import_text.h"
 #include "node/cli/jobfile/yaml_writer.h"
 #include "node/cli/output/print.h"
-#include "node/calendar/duration.h"
 #include "proto/base/number_list.h"
 
 enum { MILLI_MIN = 10 };
@@ -113,7 +113,7 @@ static bool read_pattern(struct job_reading *reading, const struct job_file_node
 {
     static const char ALLOWED[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789._-*?";
     const char *text;
-    if (!job_value_text(&reading->value, node, NAME_JOB_ROOM - 1, &text))
+    if (!job_value_text(&reading->value, node, NAME_JOB_SIZE - 1, &text))
         return false;
     const char *slash = strchr(text, '/'), *name = slash ? slash + 1 : text;
     size_t space_size = slash ? (size_t)(slash - text) : 0, name_size = strlen(name);
@@ -122,7 +122,7 @@ static bool read_pattern(struct job_reading *reading, const struct job_file_node
         return job_reading_fail(reading, node, "`%.70s`: expected a name like deploy, usb/* or backup-?",
                                 text);
     *ret_pattern =
-        slash || strcmp(text, "*") == 0 ? text : wording_format(reading->value.arena, "main/%s", name);
+        slash || strcmp(text, "*") == 0 ? text : import_text_format(reading->value.arena, "main/%s", name);
     return true;
 }
 
@@ -182,7 +182,7 @@ static bool read_arguments(struct job_reading *reading, const struct job_file_no
 static bool read_excluded_node(struct job_reading *reading, const struct job_file_node *node)
 {
     struct definition *definition = reading->definition;
-    char *name = arena_alloc(reading->value.arena, NAME_ROOM, 1);
+    char *name = arena_alloc(reading->value.arena, NAME_SIZE, 1);
     if (definition->not_node_count == LIMIT_NOT_NODE_COUNT_MAX)
         return job_reading_fail(reading, node, "more than %d nodes; select nodes by label with `where`",
                                 LIMIT_NOT_NODE_COUNT_MAX);
@@ -315,7 +315,7 @@ static void print_words(struct buffer *out, const char *choices, uint32_t bits)
 
 static void print_resources(struct buffer *out, const struct resources *resources)
 {
-    char amount[RESOURCES_TEXT_ROOM];
+    char amount[RESOURCES_TEXT_SIZE];
     for (size_t i = 0; i < resources->count; i++) {
         resources_print(&resources->items[i], false, amount);
         buffer_add_format(out, "%s%s: %s%s", i ? ", " : "{", resources->items[i].name, amount,
@@ -325,7 +325,7 @@ static void print_resources(struct buffer *out, const struct resources *resource
 
 static void print_condition(struct buffer *out, const struct conditions *when, enum conditions_kind kind)
 {
-    char number[CONDITIONS_NUMBER_ROOM];
+    char number[CONDITIONS_NUMBER_SIZE];
     for (size_t i = 0; i < when->count; i++) {
         if (when->items[i].kind == kind && when->items[i].text)
             yaml_writer_value(out, when->items[i].text);

@@ -12,7 +12,7 @@
 
 enum {
     JOB_FILE_NODE_COUNT_MAX = 200000,
-    JOB_FILE_TEXT_ROOM = 320,
+    JOB_FILE_TEXT_SIZE = 320,
 };
 
 enum job_file_kind {
@@ -45,7 +45,7 @@ struct job_file_node {
 struct job_file_error {
     struct job_file_position place;
     const char *key; // job key that caused the error, or NULL if unknown
-    char text[JOB_FILE_TEXT_ROOM];
+    char text[JOB_FILE_TEXT_SIZE];
 };
 
 // Parses `text` into a tree allocated in `arena`. Returns false and fills *ret_error on failure.

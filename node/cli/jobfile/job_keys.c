@@ -13,7 +13,7 @@ enum { KEEP_RUNS_MAX = 100000, GROWTH_MILLI_MIN = 1000, GROWTH_MILLI_MAX = 10000
 
 static bool check_zone(struct job_reading *reading, const struct job_file_node *node)
 {
-    char why[ZONE_FILE_WHY_ROOM];
+    char why[ZONE_FILE_WHY_SIZE];
     reading->job->has_zone = true;
     return strcmp(node->text, "local") == 0 || zone_file_open(node->text, &reading->zone, why) ||
            job_reading_fail(reading, node, "`%.60s`: %s", node->text, why);
@@ -197,7 +197,7 @@ const struct job_key job_keys[] = {
      NO_OPTION("how long a node must be offline, or a job blocked, before an alert", .default_text = "10m"),
      JOB_KEY_STORES_DEFAULT},
 
-    {"zone", NULL, JOB(TEXT, zone, ZONE_FILE_NAME_ROOM - 1),
+    {"zone", NULL, JOB(TEXT, zone, ZONE_FILE_NAME_SIZE - 1),
      OPTION("zone", "ZONE", "time zone of the schedule, like Europe/Berlin; local means the zone of "
             "each node",
             .default_text = "this machine's zone; UTC in a job file", .alias = "timezone",
@@ -296,7 +296,7 @@ const struct job_key job_keys[] = {
     {"rolling", "batch", TYPE(TEXT, 0),
      OPTION("rolling", "N|N%", "run on all matching nodes (up to 256), this many at a time"),
      .read = job_spread_read_batch, .print = job_spread_print_batch, .check = job_spread_check_rolling},
-    {"rolling", "canary", JOB(NUMBER, parts.canary_count, PARTS_COUNT_MAX),
+    {"rolling", "canary", JOB(NUMBER, parts.canary_count, SPREAD_COUNT_MAX),
      OPTION("canary", "N", "run on this many nodes first, and stop the rollout if one of them fails")},
     {"rolling", "wait", JOB(SPAN, parts.wait_ms, DEFINITION_WAIT_LIMIT_MS_MAX),
      OPTION("rolling-wait", "DUR", "pause between the batches of a rollout; less than 23h")},

@@ -8,7 +8,7 @@
 
 bool job_reading_fail(struct job_reading *reading, const struct job_file_node *node, const char *format, ...)
 {
-    char text[JOB_FILE_TEXT_ROOM];
+    char text[JOB_FILE_TEXT_SIZE];
     FORMAT_TEXT(text, format);
     return job_file_fail(reading->value.error, node->place, "%s", text);
 }

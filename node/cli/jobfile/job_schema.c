@@ -3,12 +3,12 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "node/calendar/due.h"
+#include "node/calendar/zone.h"
 #include "node/cli/jobfile/job_keys.h"
 #include "node/cli/jobfile/job_spread.h"
 #include "node/cli/jobfile/job_trigger.h"
 #include "node/cli/jobfile/preview.h"
-#include "node/calendar/due.h"
-#include "node/calendar/zone.h"
 
 enum { KEY_COUNT_MAX = 96 };
 
@@ -136,7 +136,7 @@ static bool check_triggers(struct job_reading *reading, const struct job_file_no
 // of a file.
 static size_t size_bound(const struct job_file_node *node)
 {
-    size_t size = 2 * NAME_ROOM; // allows for a namespace prefix on the value
+    size_t size = 2 * NAME_SIZE; // allows for a namespace prefix on the value
     if (!node || node->kind == JOB_FILE_SCALAR)
         return node ? size + strlen(node->text) : 0;
     for (size_t i = 0; i < node->count; i++)
@@ -190,14 +190,14 @@ static bool fill_user(struct job_reading *reading, const struct job_file_node *m
         return true;
     if (!reading->context->user)
         return job_reading_fail(reading, map, "%s", reading->context->user_hint);
-    snprintf(reading->definition->user, NAME_ROOM, "%s", reading->context->user);
+    snprintf(reading->definition->user, NAME_SIZE, "%s", reading->context->user);
     return true;
 }
 
 // Sets the default time zone, which applies unless the job has a `zone` key.
 static void set_default_zone(struct job_reading *reading)
 {
-    char why[ZONE_FILE_WHY_ROOM];
+    char why[ZONE_FILE_WHY_SIZE];
     const char *zone = reading->context->zone ? reading->context->zone : "UTC";
     reading->definition->zone = zone;
     if (!zone_file_open(zone, &reading->zone, why)) {

@@ -18,7 +18,7 @@ struct job_schema_job {
     bool needs_zone;                     // a trigger depends on local time
     // Note about the first time in the job that a daylight saving change skips or repeats, and how it was
     // resolved. Empty if there is no such time.
-    char dst_note[TYPED_TIME_NOTE_ROOM];
+    char dst_note[TYPED_TIME_NOTE_SIZE];
     struct job_file_position dst_place;
     uint32_t anchored; // bit i is set if trigger i has an explicit anchor
 };

@@ -48,7 +48,7 @@ bool job_set_has_namespace(const struct job_set *set, const char *namespace_name
 
 bool job_set_has_job(const struct job_set *set, const char *namespace_name, const char *name)
 {
-    char job[NAME_JOB_ROOM];
+    char job[NAME_JOB_SIZE];
     name_join_job(namespace_name, name, job);
     return tree_find(&set->names, job) != NULL;
 }
@@ -57,13 +57,13 @@ bool job_set_has_job(const struct job_set *set, const char *namespace_name, cons
 static bool read_name(const struct job_file_entry *entry, const char *namespace_name,
                       struct definition *definition, struct job_file_error *error)
 {
-    char part[NAME_ROOM];
+    char part[NAME_SIZE];
     if (!name_split_job(entry->key, part, definition->name))
         return job_file_fail(error, entry->place,
                              "`%.80s` is not a valid job name: use letters, digits, `.`, `_` and `-`, at "
                              "most %d, starting with a letter or digit",
                              entry->key, LIMIT_NAME_SIZE_MAX);
-    snprintf(definition->namespace_name, NAME_ROOM, "%s", strchr(entry->key, '/') ? part : namespace_name);
+    snprintf(definition->namespace_name, NAME_SIZE, "%s", strchr(entry->key, '/') ? part : namespace_name);
     return true;
 }
 
@@ -71,7 +71,7 @@ static bool add_job(struct job_set *set, const struct job_file_entry *entry, con
                     const struct job_schema_context *context, struct job_file_error *error)
 {
     struct job_schema_job job = {.place = entry->place};
-    char name[NAME_JOB_ROOM];
+    char name[NAME_JOB_SIZE];
     if (!read_name(entry, namespace_name, &job.definition, error))
         return false;
     name_join_job(job.definition.namespace_name, job.definition.name, name);
@@ -86,7 +86,7 @@ static bool add_job(struct job_set *set, const struct job_file_entry *entry, con
 }
 
 static bool check_head(const struct job_value *value, const struct job_file_node *root,
-                       char ret_namespace[NAME_ROOM])
+                       char ret_namespace[NAME_SIZE])
 {
     const char *keys[JOB_KEYS_TOP_LEVEL_COUNT];
     for (size_t i = 0; i < COUNT_OF(keys); i++)
@@ -102,7 +102,7 @@ static bool check_head(const struct job_value *value, const struct job_file_node
                              "`katydid: 1` is missing: it declares the format version");
     if (version->kind != JOB_FILE_SCALAR || strcmp(version->text, "1") != 0)
         return job_file_fail(value->error, version->place, "this version reads job files of version 1 only");
-    snprintf(ret_namespace, NAME_ROOM, "main");
+    snprintf(ret_namespace, NAME_SIZE, "main");
     return (!name || job_value_name(value, name, ret_namespace)) &&
            (!defaults || job_schema_check_defaults(defaults, value->arena, value->error));
 }
@@ -112,7 +112,7 @@ bool job_set_add(struct job_set *set, struct bytes text, const struct job_schema
 {
     struct job_file_node *root;
     struct job_value value = {&set->arena, ret_error};
-    char namespace_name[NAME_ROOM];
+    char namespace_name[NAME_SIZE];
     if (!job_file_parse(text, &set->arena, &root, ret_error) || !check_head(&value, root, namespace_name))
         return false;
     const struct job_file_node *jobs = job_file_find(root, "jobs");

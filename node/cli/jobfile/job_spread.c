@@ -33,26 +33,26 @@ bool job_spread_read(struct job_reading *reading, const struct job_file_node *no
     if (strcmp(node->text, "all") == 0 || strcmp(node->text, "one") == 0)
         return true;
     bool is_sharded = strncmp(node->text, SHARDS, strlen(SHARDS)) == 0;
-    if (!parse(node->text + (is_sharded ? strlen(SHARDS) : 0), "", PARTS_COUNT_MAX, &count) || !count)
+    if (!parse(node->text + (is_sharded ? strlen(SHARDS) : 0), "", SPREAD_COUNT_MAX, &count) || !count)
         return job_reading_fail(reading, node,
                                 "`%.40s`: expected one, all, a number of nodes N, or shards N; N is 1 to %d",
-                                node->text, PARTS_COUNT_MAX);
+                                node->text, SPREAD_COUNT_MAX);
     if (count > 1)
         reading->definition->parts =
-            (struct parts){.kind = is_sharded ? PARTS_SHARDS : PARTS_NODES, .count = count};
+            (struct spread){.kind = is_sharded ? SPREAD_SHARDS : SPREAD_NODES, .count = count};
     return true;
 }
 
 bool job_spread_read_batch(struct job_reading *reading, const struct job_file_node *node)
 {
-    struct parts *parts = &reading->definition->parts;
+    struct spread *parts = &reading->definition->parts;
     if (!job_value_is(&reading->value, node, JOB_FILE_SCALAR, "a batch like 2 or 25%"))
         return false;
     if (!parse(node->text, "%", 100, &parts->batch_percent))
-        (void)parse(node->text, "", PARTS_COUNT_MAX, &parts->batch_count);
+        (void)parse(node->text, "", SPREAD_COUNT_MAX, &parts->batch_count);
     return parts->batch_count || parts->batch_percent ||
            job_reading_fail(reading, node, "`%.40s`: a batch is 1 to %d nodes, or 1%% to 100%% of them",
-                            node->text, PARTS_COUNT_MAX);
+                            node->text, SPREAD_COUNT_MAX);
 }
 
 bool job_spread_check_rolling(struct job_reading *reading, const struct job_file_node *node)
@@ -64,7 +64,7 @@ bool job_spread_check_rolling(struct job_reading *reading, const struct job_file
         return job_reading_fail(reading, job_file_find(node, "wait"),
                                 "a rollout must finish within 23h; use a shorter wait between batches");
     definition->spread = DEFINITION_SPREAD_ONE;
-    definition->parts.kind = PARTS_ROLLING;
+    definition->parts.kind = SPREAD_ROLLING;
     definition->parts.batch_count += !job_file_find(node, "batch");
     return true;
 }
@@ -74,7 +74,7 @@ static const char *check_retry_on(const struct definition *definition)
     if (!definition->retry_times)
         return "`retry_on: other` has no effect without retries; add `retry`";
     if (definition->node[0] || definition->spread == DEFINITION_SPREAD_ALL ||
-        definition->parts.kind == PARTS_ROLLING)
+        definition->parts.kind == SPREAD_ROLLING)
         return "`retry_on: other` conflicts with `node`, `spread: all` and `rolling`, which tie a run to its "
                "node";
     return NULL;
@@ -83,7 +83,7 @@ static const char *check_retry_on(const struct definition *definition)
 static const char *check_node_names(const struct definition *definition)
 {
     bool has_choice = !definition->node[0] && definition->spread != DEFINITION_SPREAD_ALL &&
-                      definition->parts.kind != PARTS_ROLLING;
+                      definition->parts.kind != SPREAD_ROLLING;
     if (definition->node[0] && !definition_allows_name(definition, definition->node))
         return "`node` names a node that `not_node` rules out; remove one of them";
     if (definition->prefer[0] && !has_choice)
@@ -95,10 +95,10 @@ static const char *check_node_names(const struct definition *definition)
 
 const char *job_spread_find_conflict(const struct definition *definition)
 {
-    enum parts_kind kind = definition->parts.kind;
+    enum spread_kind kind = definition->parts.kind;
     if (check_node_names(definition))
         return check_node_names(definition);
-    if (kind && kind != PARTS_SHARDS && definition->node[0])
+    if (kind && kind != SPREAD_SHARDS && definition->node[0])
         return "the job runs on several nodes, but `node` names one node; select them with `where`";
     if (kind && (due_count_kind(definition, DEFINITION_BOOT) || due_count_kind(definition, DEFINITION_FILE) ||
                  due_count_kind(definition, DEFINITION_MEMBER)))
@@ -112,7 +112,7 @@ const char *job_spread_find_conflict(const struct definition *definition)
 
 // ---- printing ----
 
-static struct print_text describe_batch(const struct parts *parts)
+static struct print_text describe_batch(const struct spread *parts)
 {
     return parts->batch_percent ? print_format("%u%%", (unsigned)parts->batch_percent)
                                 : print_format("%u", (unsigned)MAX_OF(parts->batch_count, 1U));
@@ -127,12 +127,12 @@ void job_spread_print(struct buffer *out, const void *record)
 
 void job_spread_print_batch(struct buffer *out, const void *record)
 {
-    const struct parts *parts = &((const struct definition *)record)->parts;
-    if (parts->kind == PARTS_ROLLING)
+    const struct spread *parts = &((const struct definition *)record)->parts;
+    if (parts->kind == SPREAD_ROLLING)
         buffer_add_text(out, describe_batch(parts).text);
 }
 
-static void explain_rolling(const struct parts *parts, struct phrase *phrase)
+static void explain_rolling(const struct spread *parts, struct phrase *phrase)
 {
     char wait[DURATION_TEXT_SIZE];
     duration_print(parts->wait_ms, wait);
@@ -149,15 +149,15 @@ static void explain_rolling(const struct parts *parts, struct phrase *phrase)
         phrase_add(phrase, "; stops when one fails");
 }
 
-void job_spread_explain(const struct parts *parts, char ret_text[JOB_SPREAD_TEXT_ROOM])
+void job_spread_explain(const struct spread *parts, char ret_text[JOB_SPREAD_TEXT_SIZE])
 {
     struct phrase phrase;
     unsigned count = parts->count;
-    phrase_init(&phrase, ret_text, JOB_SPREAD_TEXT_ROOM);
-    if (parts->kind == PARTS_ROLLING)
+    phrase_init(&phrase, ret_text, JOB_SPREAD_TEXT_SIZE);
+    if (parts->kind == SPREAD_ROLLING)
         explain_rolling(parts, &phrase);
     else if (parts->kind)
         phrase_add(&phrase, "%s %u %s, with KATYDID_SHARD 0 to %u; ok when all are",
-                   parts->kind == PARTS_SHARDS ? "in" : "on", count,
-                   parts->kind == PARTS_SHARDS ? "shards" : "nodes", count - 1);
+                   parts->kind == SPREAD_SHARDS ? "in" : "on", count,
+                   parts->kind == SPREAD_SHARDS ? "shards" : "nodes", count - 1);
 }

@@ -21,9 +21,9 @@ void job_spread_print_batch(struct buffer *out, const void *record);
 // otherwise NULL.
 const char *job_spread_find_conflict(const struct definition *definition);
 
-enum { JOB_SPREAD_TEXT_ROOM = 256 };
+enum { JOB_SPREAD_TEXT_SIZE = 256 };
 
 // Describes the fan-out in plain words. The text is empty if the job has no fan-out.
-void job_spread_explain(const struct parts *parts, char ret_text[JOB_SPREAD_TEXT_ROOM]);
+void job_spread_explain(const struct spread *parts, char ret_text[JOB_SPREAD_TEXT_SIZE]);
 
 #endif

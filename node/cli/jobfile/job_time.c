@@ -3,13 +3,13 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "node/cli/output/print.h"
 #include "node/calendar/due.h"
 #include "node/calendar/instant.h"
 #include "node/calendar/text/dst_note.h"
 #include "node/calendar/trigger.h"
 #include "node/calendar/trigger_error.h"
 #include "node/calendar/zone.h"
+#include "node/cli/output/print.h"
 
 bool job_time_has_zone(const struct definition *definition)
 {
@@ -31,7 +31,7 @@ int job_time_open_zone(const struct command_line *line, const struct definition 
                        struct zone_file *ret_zone)
 {
     const char *typed = command_line_find(line, "zone");
-    char why[ZONE_FILE_WHY_ROOM];
+    char why[ZONE_FILE_WHY_SIZE];
     if (typed || !definition)
         return zone_file_open_typed(typed, ret_zone, why) ? COMMAND_DONE
                                                           : print_usage("--zone %s: %s", typed, why);
@@ -113,15 +113,15 @@ static const char *describe(const struct definition *definition, const struct zo
 }
 
 void job_time_note(const struct definition *definition, const struct zone_file *zone,
-                   const struct typed_time *time, char ret_text[JOB_TIME_NOTE_ROOM])
+                   const struct typed_time *time, char ret_text[JOB_TIME_NOTE_SIZE])
 {
-    char second[INSTANT_TEXT_SIZE] = "", note[TYPED_TIME_NOTE_ROOM];
+    char second[INSTANT_TEXT_SIZE] = "", note[TYPED_TIME_NOTE_SIZE];
     typed_time_note(time, zone->zone, note);
     bool is_of_job =
         definition && (strcmp(definition->zone, zone->name) == 0 || strcmp(definition->zone, "local") == 0);
     if (time->kind == ZONE_OVERLAP)
         instant_print_local(zone_local_at(zone->zone, time->local_s).second_s * 1000, zone->zone, second);
-    snprintf(ret_text, JOB_TIME_NOTE_ROOM, "%s%s%s%s%s", note, second[0] ? ", the second is " : "", second,
+    snprintf(ret_text, JOB_TIME_NOTE_SIZE, "%s%s%s%s%s", note, second[0] ? ", the second is " : "", second,
              note[0] && is_of_job ? "; " : "",
              note[0] && is_of_job ? describe(definition, zone->zone, time) : "");
 }

@@ -12,7 +12,7 @@
 #include "proto/record/definition.h"
 
 enum {
-    JOB_TIME_NOTE_ROOM = TYPED_TIME_NOTE_ROOM + 160,
+    JOB_TIME_NOTE_SIZE = TYPED_TIME_NOTE_SIZE + 160,
 };
 
 // Returns true if the job's time zone is meaningful. A job that does not depend on local time stores UTC only
@@ -28,6 +28,6 @@ int job_time_open_zone(const struct command_line *line, const struct definition 
 // Explains how a time that daylight saving skips or repeats in `zone` was resolved and, if that is the job's
 // zone, whether the job runs then. The text is empty for any other time. `definition` may be NULL.
 void job_time_note(const struct definition *definition, const struct zone_file *zone,
-                   const struct typed_time *time, char ret_text[JOB_TIME_NOTE_ROOM]);
+                   const struct typed_time *time, char ret_text[JOB_TIME_NOTE_SIZE]);
 
 #endif

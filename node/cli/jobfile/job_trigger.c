@@ -4,16 +4,16 @@
 #include <string.h>
 
 #include "crdt/hlc_stamp.h"
-#include "node/cli/jobfile/job_field.h"
-#include "node/cli/jobfile/preview.h"
-#include "node/cli/import/import_text.h"
-#include "node/cli/jobfile/yaml_writer.h"
-#include "node/cli/nearest.h"
 #include "node/calendar/ascii.h"
 #include "node/calendar/due.h"
 #include "node/calendar/shorthand.h"
 #include "node/calendar/text/wall_time.h"
 #include "node/calendar/trigger_error.h"
+#include "node/cli/import/import_text.h"
+#include "node/cli/jobfile/job_field.h"
+#include "node/cli/jobfile/preview.h"
+#include "node/cli/jobfile/yaml_writer.h"
+#include "node/cli/nearest.h"
 
 enum {
     SIGNING_MS = 30 * 1000, // the longest expected time between reading a job and signing it
@@ -36,7 +36,7 @@ bool job_trigger_fail(struct job_reading *reading, struct job_file_position plac
 static int64_t phase_ms(const struct definition *definition, uint64_t period_ms)
 {
     static const struct node_id everywhere; // the phase is the same on all nodes
-    char job[NAME_JOB_ROOM];
+    char job[NAME_JOB_SIZE];
     name_join_job(definition->namespace_name, definition->name, job);
     return due_offset_ms(MIN_OF(period_ms, PHASE_SPAN_MS), job, &everywhere) / PHASE_STEP_MS * PHASE_STEP_MS;
 }
@@ -113,9 +113,9 @@ bool job_trigger_read_cron(struct job_reading *reading, const struct job_file_no
 static bool set_time_of_day(struct job_reading *reading, int64_t second, const char *days)
 {
     struct arena *arena = reading->value.arena;
-    const char *seconds = second % 60 ? wording_format(arena, "%d ", (int)(second % 60)) : "";
-    reading->trigger->expression =
-        wording_format(arena, "%s%d %d * * %s", seconds, (int)(second / 60 % 60), (int)(second / 3600), days);
+    const char *seconds = second % 60 ? import_text_format(arena, "%d ", (int)(second % 60)) : "";
+    reading->trigger->expression = import_text_format(arena, "%s%d %d * * %s", seconds,
+                                                      (int)(second / 60 % 60), (int)(second / 3600), days);
     reading->job->needs_zone = true;
     return true;
 }

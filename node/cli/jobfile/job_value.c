@@ -32,7 +32,7 @@ bool job_value_text(const struct job_value *reader, const struct job_file_node *
 }
 
 bool job_value_name(const struct job_value *reader, const struct job_file_node *node,
-                    char ret_name[NAME_ROOM])
+                    char ret_name[NAME_SIZE])
 {
     const char *text;
     if (!job_value_text(reader, node, LIMIT_TEXT_SIZE_MAX, &text))
@@ -42,7 +42,7 @@ bool job_value_name(const struct job_value *reader, const struct job_file_node *
                              "`%.70s` is not a valid name: use letters, digits, `.`, `_` and `-`, at most "
                              "%d, starting with a letter or digit",
                              text, LIMIT_NAME_SIZE_MAX);
-    snprintf(ret_name, NAME_ROOM, "%s", text);
+    snprintf(ret_name, NAME_SIZE, "%s", text);
     return true;
 }
 

@@ -5,8 +5,8 @@
 #ifndef NODE_CLI_JOBFILE_JOB_VALUE_H
 #define NODE_CLI_JOBFILE_JOB_VALUE_H
 
-#include "node/cli/jobfile/job_file.h"
 #include "node/calendar/trigger_error.h"
+#include "node/cli/jobfile/job_file.h"
 #include "proto/record/authority.h"
 #include "proto/record/definition.h"
 
@@ -18,7 +18,7 @@ struct job_value {
 bool job_value_text(const struct job_value *reader, const struct job_file_node *node, size_t size_max,
                     const char **ret_text) WARN_UNUSED; // rejects an empty string
 bool job_value_name(const struct job_value *reader, const struct job_file_node *node,
-                    char ret_name[NAME_ROOM]) WARN_UNUSED;
+                    char ret_name[NAME_SIZE]) WARN_UNUSED;
 bool job_value_number(const struct job_value *reader, const struct job_file_node *node, uint64_t min,
                       uint64_t max, uint64_t *ret_number) WARN_UNUSED;
 // Reads "0%" to "100%", or "0".

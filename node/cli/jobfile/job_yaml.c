@@ -2,10 +2,10 @@
 
 #include <stdio.h>
 
+#include "node/calendar/due.h"
 #include "node/cli/jobfile/job_keys.h"
 #include "node/cli/jobfile/job_trigger.h"
 #include "node/cli/jobfile/yaml_writer.h"
-#include "node/calendar/due.h"
 
 static void print_row(struct buffer *out, const struct job_key *row, const void *record, bool prints_zero)
 {
@@ -59,7 +59,7 @@ bool job_yaml_can_print(const struct definition *definition)
     CLEANUP(buffer_deinit) struct buffer body = {0};
     CLEANUP(arena_deinit) struct arena arena = {0};
     struct definition signed_ = *definition, again;
-    signed_.life = signed_.version = 1;
+    signed_.incarnation = signed_.version = 1;
     definition_encode(&signed_, &body);
     return body.size < LIMIT_DEFINITION_SIZE_MAX - 1024 &&
            definition_decode(buffer_view(&body), &arena, &again) == 0;

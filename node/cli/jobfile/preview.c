@@ -5,9 +5,9 @@
 #include <string.h>
 
 #include "crdt/hlc_stamp.h"
-#include "node/cli/output/wrap.h"
 #include "node/calendar/instant.h"
 #include "node/calendar/shorthand.h"
+#include "node/cli/output/wrap.h"
 #include "node/os/clock.h"
 
 enum {
@@ -43,7 +43,7 @@ int preview_open_definition(const struct definition *definition, const char *zon
                             struct preview_error *ret_error)
 {
     struct definition begun = *definition;
-    char why[ZONE_FILE_WHY_ROOM];
+    char why[ZONE_FILE_WHY_SIZE];
     *ret = (struct preview){0};
     *ret_error = (struct preview_error){0};
     if (begun.due_count && !begun.since) // not signed yet, so count due times from now
@@ -129,7 +129,7 @@ static bool next_outside(const struct preview *preview, int64_t after_ms, int64_
 }
 
 const char *preview_why_never(const struct preview *preview, const struct definition *definition,
-                              int64_t now_ms, char buffer[PREVIEW_WHY_ROOM])
+                              int64_t now_ms, char buffer[PREVIEW_WHY_SIZE])
 {
     char until[INSTANT_TEXT_SIZE];
     int64_t due_ms, until_ms;
@@ -143,10 +143,10 @@ const char *preview_why_never(const struct preview *preview, const struct defini
         return "all of its scheduled times have passed";
     if (next_outside(preview, now_ms, &due_ms, &until_ms))
         return NULL;
-    snprintf(buffer, PREVIEW_WHY_ROOM, "every due time is in a blackout");
+    snprintf(buffer, PREVIEW_WHY_SIZE, "every due time is in a blackout");
     instant_print(until_ms, until);
     if (until_ms != INT64_MAX)
-        snprintf(buffer + strlen(buffer), PREVIEW_WHY_ROOM - strlen(buffer), " (checked until %.10s)", until);
+        snprintf(buffer + strlen(buffer), PREVIEW_WHY_SIZE - strlen(buffer), " (checked until %.10s)", until);
     return buffer;
 }
 

@@ -5,10 +5,10 @@
 #ifndef NODE_CLI_JOBFILE_PREVIEW_H
 #define NODE_CLI_JOBFILE_PREVIEW_H
 
-#include "node/cli/jobfile/zone_file.h"
-#include "node/cli/output/local_time.h"
 #include "node/calendar/due.h"
 #include "node/calendar/trigger_error.h"
+#include "node/cli/jobfile/zone_file.h"
+#include "node/cli/output/local_time.h"
 #include "proto/record/definition.h"
 
 struct preview {
@@ -43,11 +43,11 @@ bool preview_next(const struct preview *preview, int64_t after_ms, int64_t *ret_
 // if at_ms is not in a blackout.
 int64_t preview_blackout_end_ms(const struct preview *preview, int64_t at_ms);
 
-enum { PREVIEW_WHY_ROOM = 128 };
+enum { PREVIEW_WHY_SIZE = 128 };
 
 // Returns the reason why the job will never be due, or NULL if it may be. The result may point into `buffer`.
 const char *preview_why_never(const struct preview *preview, const struct definition *definition,
-                              int64_t now_ms, char buffer[PREVIEW_WHY_ROOM]);
+                              int64_t now_ms, char buffer[PREVIEW_WHY_SIZE]);
 
 // Returns a label such as "(blackout until Sun 18:00)" for a due time in a blackout, or else an empty text.
 struct print_text preview_mark(const struct preview *preview, const struct zone *shown, int64_t due_ms,

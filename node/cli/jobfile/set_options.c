@@ -165,8 +165,8 @@ int set_options_read(const struct command_line *line, const struct definition *b
     struct job_schema_job job = {0};
     struct job_file_node *map = NULL;
     struct job_file_error error = {0};
-    memcpy(job.definition.namespace_name, before->namespace_name, NAME_ROOM);
-    memcpy(job.definition.name, before->name, NAME_ROOM);
+    memcpy(job.definition.namespace_name, before->namespace_name, NAME_SIZE);
+    memcpy(job.definition.name, before->name, NAME_SIZE);
     RETURN_IF_ERROR(read_before(before, arena, &map));
     RETURN_IF_ERROR(change(line, arena, map));
     if (!job_schema_read(map, &context, arena, &job, &error))

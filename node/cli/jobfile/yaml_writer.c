@@ -5,10 +5,10 @@
 #include <string.h>
 #include <strings.h>
 
-#include "node/cli/output/terminal.h"
 #include "node/calendar/duration.h"
 #include "node/calendar/instant.h"
 #include "node/calendar/trigger_error.h"
+#include "node/cli/output/terminal.h"
 
 #define NESTED_LINE "\n      " // starts a line below a key of a job
 

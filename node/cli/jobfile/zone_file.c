@@ -7,13 +7,13 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "node/cli/import/import_text.h"
 #include "node/calendar/zone_link.h"
+#include "node/cli/import/import_text.h"
 #include "node/os/file.h"
 #include "node/os/zone_source.h"
-#include "proto/record/definition.h"
 #include "proto/base/limits.h"
 #include "proto/base/typo.h"
+#include "proto/record/definition.h"
 
 // Suggests a zone for a misspelled name, comparing it with the full names or the cities in zone.tab.
 static struct typo_hint suggest_zone(const char *name)
@@ -34,20 +34,20 @@ static struct typo_hint suggest_zone(const char *name)
     return typo_hint(&whole, "see " ZONE_SOURCE_FOLDER " or write UTC");
 }
 
-static bool refuse(const char *name, int error, int outcome, char ret_why[ZONE_FILE_WHY_ROOM])
+static bool refuse(const char *name, int error, int outcome, char ret_why[ZONE_FILE_WHY_SIZE])
 {
     if (definition_zone_rule(name))
-        snprintf(ret_why, ZONE_FILE_WHY_ROOM, "not a POSIX rule like TZ=CET-1CEST,M3.5.0,M10.5.0/3");
+        snprintf(ret_why, ZONE_FILE_WHY_SIZE, "not a POSIX rule like TZ=CET-1CEST,M3.5.0,M10.5.0/3");
     else if (error == -EINVAL)
-        snprintf(ret_why, ZONE_FILE_WHY_ROOM,
+        snprintf(ret_why, ZONE_FILE_WHY_SIZE,
                  "not the name of a time zone; use one like Europe/Berlin or UTC");
     else if (error != -ENOENT && error != -ENOTDIR && error != -EISDIR)
-        snprintf(ret_why, ZONE_FILE_WHY_ROOM, "%s/%s: %s", ZONE_SOURCE_FOLDER, name,
+        snprintf(ret_why, ZONE_FILE_WHY_SIZE, "%s/%s: %s", ZONE_SOURCE_FOLDER, name,
                  error ? strerror(-error) : zone_outcome_text(outcome));
     else if (access(ZONE_SOURCE_FOLDER "/Europe/Berlin", F_OK) == 0)
-        snprintf(ret_why, ZONE_FILE_WHY_ROOM, "unknown time zone here; %s", suggest_zone(name).text);
+        snprintf(ret_why, ZONE_FILE_WHY_SIZE, "unknown time zone here; %s", suggest_zone(name).text);
     else
-        snprintf(ret_why, ZONE_FILE_WHY_ROOM,
+        snprintf(ret_why, ZONE_FILE_WHY_SIZE,
                  "this machine has no time zone data; install tzdata, or use UTC");
     return false;
 }
@@ -76,7 +76,7 @@ static struct zone_file cache_zone(const char *name, const struct zone *zone)
     return cached->file;
 }
 
-bool zone_file_open(const char *name, struct zone_file *ret_zone, char ret_why[ZONE_FILE_WHY_ROOM])
+bool zone_file_open(const char *name, struct zone_file *ret_zone, char ret_why[ZONE_FILE_WHY_SIZE])
 {
     CLEANUP(buffer_deinit) struct buffer bytes = {0};
     struct zone *zone = NULL;
@@ -86,7 +86,7 @@ bool zone_file_open(const char *name, struct zone_file *ret_zone, char ret_why[Z
         return true;
     }
     int error =
-        strlen(name) < ZONE_FILE_NAME_ROOM ? zone_source_load(ZONE_SOURCE_FOLDER, name, &bytes) : -EINVAL;
+        strlen(name) < ZONE_FILE_NAME_SIZE ? zone_source_load(ZONE_SOURCE_FOLDER, name, &bytes) : -EINVAL;
     bool is_builtin = zone_link_is_utc(name) && bytes_equal(buffer_view(&bytes), zone_utc_file());
     int outcome = error || is_builtin ? 0 : zone_decode(buffer_view(&bytes), &zone);
     if (error || outcome)
@@ -99,7 +99,7 @@ bool zone_file_open(const char *name, struct zone_file *ret_zone, char ret_why[Z
 
 static bool is_original(const char *name, struct bytes copy)
 {
-    char path[sizeof ZONE_SOURCE_FOLDER + ZONE_FILE_NAME_ROOM];
+    char path[sizeof ZONE_SOURCE_FOLDER + ZONE_FILE_NAME_SIZE];
     CLEANUP(buffer_deinit) struct buffer bytes = {0};
     struct stat status;
     snprintf(path, sizeof path, ZONE_SOURCE_FOLDER "/%.63s", name);
@@ -109,13 +109,13 @@ static bool is_original(const char *name, struct bytes copy)
 
 // Searches the zone names in the file `list` for a zone whose data equals `copy`. Returns true and writes its
 // name to `out` if found.
-static bool find_original(const char *list, struct bytes copy, char out[ZONE_FILE_NAME_ROOM])
+static bool find_original(const char *list, struct bytes copy, char out[ZONE_FILE_NAME_SIZE])
 {
     CLEANUP(buffer_deinit) struct buffer text = {0};
     bool is_found = false;
-    for (char *rest = wording_load(list, &text), *word; !is_found && (word = strsep(&rest, " \t\n"));)
+    for (char *rest = import_text_load(list, &text), *word; !is_found && (word = strsep(&rest, " \t\n"));)
         if ((is_found = strchr(word, '/') && is_original(word, copy)))
-            snprintf(out, ZONE_FILE_NAME_ROOM, "%s", word);
+            snprintf(out, ZONE_FILE_NAME_SIZE, "%s", word);
     return is_found;
 }
 
@@ -130,37 +130,37 @@ static bool is_always_utc(struct bytes file)
     return false;
 }
 
-static bool open_copy(struct bytes copy, struct zone_file *ret_zone, char ret_why[ZONE_FILE_WHY_ROOM])
+static bool open_copy(struct bytes copy, struct zone_file *ret_zone, char ret_why[ZONE_FILE_WHY_SIZE])
 {
-    char name[ZONE_FILE_NAME_ROOM] = "UTC";
+    char name[ZONE_FILE_NAME_SIZE] = "UTC";
     struct zone *zone = NULL;
     if (is_always_utc(copy) || find_original("/etc/timezone", copy, name) ||
         find_original(ZONE_SOURCE_FOLDER "/zone.tab", copy, name))
         return zone_file_open(name, ret_zone, ret_why);
     int outcome = zone_decode(copy, &zone);
     if (outcome)
-        snprintf(ret_why, ZONE_FILE_WHY_ROOM, ZONE_SOURCE_LOCAL_FILE ": %s", zone_outcome_text(outcome));
+        snprintf(ret_why, ZONE_FILE_WHY_SIZE, ZONE_SOURCE_LOCAL_FILE ": %s", zone_outcome_text(outcome));
     else
         *ret_zone = cache_zone("local", zone);
     return !outcome;
 }
 
 // Opens `text` as a zone name or else as a POSIX rule, the way the C library interprets $TZ.
-static bool open_chosen(const char *text, struct zone_file *ret_zone, char ret_why[ZONE_FILE_WHY_ROOM])
+static bool open_chosen(const char *text, struct zone_file *ret_zone, char ret_why[ZONE_FILE_WHY_SIZE])
 {
     bool is_utc = !*text || zone_link_is_utc(text) || strcmp(text, "UTC0") == 0;
-    char rule[2 * ZONE_FILE_NAME_ROOM];
+    char rule[2 * ZONE_FILE_NAME_SIZE];
     snprintf(rule, sizeof rule, DEFINITION_ZONE_RULE "%s", text);
     if (zone_file_open(is_utc ? "UTC" : text, ret_zone, ret_why) || zone_file_open(rule, ret_zone, ret_why))
         return true;
-    snprintf(ret_why, ZONE_FILE_WHY_ROOM,
+    snprintf(ret_why, ZONE_FILE_WHY_SIZE,
              "the time zone of this machine, %.60s, is not in " ZONE_SOURCE_FOLDER, text);
     return false;
 }
 
-bool zone_file_find_own(const char *variable, struct zone_file *ret_zone, char ret_why[ZONE_FILE_WHY_ROOM])
+bool zone_file_find_own(const char *variable, struct zone_file *ret_zone, char ret_why[ZONE_FILE_WHY_SIZE])
 {
-    char name[ZONE_FILE_NAME_ROOM];
+    char name[ZONE_FILE_NAME_SIZE];
     CLEANUP(buffer_deinit) struct buffer bytes = {0};
     variable = variable ? variable + (*variable == ':') : "";
     if (*variable && strcmp(variable, ZONE_SOURCE_LOCAL_FILE) != 0)
@@ -178,11 +178,11 @@ bool zone_file_find_own(const char *variable, struct zone_file *ret_zone, char r
 struct zone_file zone_file_local(void)
 {
     struct zone_file zone;
-    char why[ZONE_FILE_WHY_ROOM];
+    char why[ZONE_FILE_WHY_SIZE];
     return zone_file_find_own(getenv("TZ"), &zone, why) ? zone : (struct zone_file){"UTC", zone_utc()};
 }
 
-bool zone_file_open_typed(const char *name, struct zone_file *ret_zone, char ret_why[ZONE_FILE_WHY_ROOM])
+bool zone_file_open_typed(const char *name, struct zone_file *ret_zone, char ret_why[ZONE_FILE_WHY_SIZE])
 {
     if (name && strcmp(name, "local") != 0)
         return zone_file_open(name, ret_zone, ret_why);

@@ -9,27 +9,27 @@
 #include "node/calendar/zone.h"
 
 enum {
-    ZONE_FILE_NAME_ROOM = 64,
-    ZONE_FILE_WHY_ROOM = 160,
+    ZONE_FILE_NAME_SIZE = 64,
+    ZONE_FILE_WHY_SIZE = 160,
 };
 
 struct zone_file {
-    char name[ZONE_FILE_NAME_ROOM]; // "Europe/Berlin"
+    char name[ZONE_FILE_NAME_SIZE]; // "Europe/Berlin"
     const struct zone *zone;        // valid until the process exits
 };
 
 // Loads the zone `name`. "UTC" and POSIX rules such as "TZ=JST-9" always work. Returns false with the reason
 // in ret_why if the zone is missing or invalid.
 bool zone_file_open(const char *name, struct zone_file *ret_zone,
-                    char ret_why[ZONE_FILE_WHY_ROOM]) WARN_UNUSED;
+                    char ret_why[ZONE_FILE_WHY_SIZE]) WARN_UNUSED;
 // Like zone_file_open, but NULL and "local" mean this machine's zone.
 bool zone_file_open_typed(const char *name, struct zone_file *ret_zone,
-                          char ret_why[ZONE_FILE_WHY_ROOM]) WARN_UNUSED;
+                          char ret_why[ZONE_FILE_WHY_SIZE]) WARN_UNUSED;
 // Finds this machine's zone from `variable` ($TZ or NULL), else /etc/localtime, else OpenWrt's /etc/TZ, else
 // UTC. A copied zone file gets the name of the identical installed zone, or "local" if there is none. Returns
 // false if the zone cannot be read.
 bool zone_file_find_own(const char *variable, struct zone_file *ret_zone,
-                        char ret_why[ZONE_FILE_WHY_ROOM]) WARN_UNUSED;
+                        char ret_why[ZONE_FILE_WHY_SIZE]) WARN_UNUSED;
 // Returns this machine's zone, honoring $TZ. Falls back to UTC on any error.
 struct zone_file zone_file_local(void);
 

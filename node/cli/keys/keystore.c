@@ -103,7 +103,7 @@ static int write_file(const char *path, const char *text, bool may_replace)
     return file_update_write(&update, bytes_of_text(text), 0600, (uid_t)-1, (gid_t)-1);
 }
 
-static int read_file(const char *path, char out[KEYSTORE_FILE_ROOM])
+static int read_file(const char *path, char out[KEYSTORE_FILE_SIZE])
 {
     struct stat status;
     int file = open(path, O_RDONLY | O_CLOEXEC | O_NOCTTY | O_NONBLOCK);
@@ -114,7 +114,7 @@ static int read_file(const char *path, char out[KEYSTORE_FILE_ROOM])
         return print_failure("the key file %s cannot be read: %s", path, strerror(error));
     }
     int outcome = check_private(path, &status, "600");
-    ssize_t size = outcome ? 0 : read(file, out, KEYSTORE_FILE_ROOM - 1);
+    ssize_t size = outcome ? 0 : read(file, out, KEYSTORE_FILE_SIZE - 1);
     close(file);
     if (!outcome && (size <= 0 || !S_ISREG(status.st_mode)))
         return print_failure("%s: not a key file", path);
@@ -252,7 +252,7 @@ int keystore_load(const char *path, struct keystore_key *ret_key)
 int keystore_load_seen(const char *directory, struct keystore_seen *ret_seen)
 {
     AUTO_FREE char *path = keystore_path(directory, SEEN_FILE);
-    char text[KEYSTORE_FILE_ROOM] = "", number[24];
+    char text[KEYSTORE_FILE_SIZE] = "", number[24];
     struct keystore_seen seen = {0};
     if (access(path, F_OK) == 0) {
         RETURN_IF_ERROR(read_file(path, text));
@@ -269,7 +269,7 @@ int keystore_load_seen(const char *directory, struct keystore_seen *ret_seen)
 int keystore_save_seen(const char *directory, const struct keystore_seen *seen)
 {
     AUTO_FREE char *path = keystore_path(directory, SEEN_FILE);
-    char text[KEYSTORE_FILE_ROOM];
+    char text[KEYSTORE_FILE_SIZE];
     snprintf(text, sizeof text, "fleet %s\nnumber %llu\nentry %s\n", print_hex(&seen->fleet, HASH_SIZE).text,
              (unsigned long long)seen->number, print_hex(&seen->id, HASH_SIZE).text);
     int error = write_file(path, text, true);

@@ -17,8 +17,8 @@
 #define NODE_CLI_KEYS_KEYSTORE_H
 
 #include "node/cli/command.h"
-#include "proto/record/envelope.h"
 #include "proto/base/name.h"
+#include "proto/record/envelope.h"
 
 enum keystore_role {
     KEYSTORE_ROOT,
@@ -28,16 +28,16 @@ enum keystore_role {
 struct keystore_key {
     enum keystore_role role;
     struct fleet_id fleet;
-    char name[NAME_ROOM];
+    char name[NAME_SIZE];
     uint8_t seed[32];
     struct public_key public_key; // derived from `seed`
     bool is_sealed;               // true if the key file is encrypted with a passphrase
 };
 
-enum { KEYSTORE_FILE_ROOM = 4096 };
+enum { KEYSTORE_FILE_SIZE = 4096 };
 
 struct keystore_text { // contents of a key file; wipe with sodium_memzero() after use
-    char text[KEYSTORE_FILE_ROOM];
+    char text[KEYSTORE_FILE_SIZE];
 };
 
 struct keystore_seen {

@@ -9,8 +9,8 @@
 #include "node/cli/output/terminal.h"
 #include "node/core/job/jobs.h"
 #include "node/os/clock.h"
-#include "proto/record/definition.h"
 #include "proto/reason/reason.h"
+#include "proto/record/definition.h"
 
 enum {
     TAIL_SIZE = 16 * 1024,
@@ -18,14 +18,14 @@ enum {
     CLAIM_MS = 2000, // clock tolerance for runs that are listed by claim time, not due time
 };
 
-void letter_deinit(struct letter *letter)
+void alert_message_deinit(struct alert_message *letter)
 {
     buffer_deinit(&letter->text);
 }
 
 // --- escaping ---
 
-PRINTF_LIKE(2, 3) static void set_title(struct letter *letter, const char *format, ...)
+PRINTF_LIKE(2, 3) static void set_title(struct alert_message *letter, const char *format, ...)
 {
     FORMAT_TEXT(letter->title, format);
     for (char *c = letter->title; *c; c++)
@@ -40,11 +40,11 @@ static const char *checked_name(const char *node)
     return name_is_valid(bytes_of_text(node)) ? node : "?";
 }
 
-static void add_escaped(struct letter *letter, struct bytes line)
+static void add_escaped(struct alert_message *letter, struct bytes line)
 {
     CLEANUP(buffer_deinit) struct buffer safe = {0};
     terminal_escape(line, TERMINAL_MANY_LINES, &safe);
-    size_t size = MIN_OF(safe.size, (size_t)LETTER_LINE_SIZE);
+    size_t size = MIN_OF(safe.size, (size_t)ALERT_MESSAGE_LINE_SIZE);
     while (size < safe.size && (safe.data[size] & 0xc0) == 0x80)
         size--;
     for (size_t i = 0; i < size; i++)
@@ -52,9 +52,9 @@ static void add_escaped(struct letter *letter, struct bytes line)
     buffer_add_text(&letter->text, size < safe.size ? "...\n" : "\n");
 }
 
-PRINTF_LIKE(2, 3) static void add_line(struct letter *letter, const char *format, ...)
+PRINTF_LIKE(2, 3) static void add_line(struct alert_message *letter, const char *format, ...)
 {
-    char line[2 * LETTER_LINE_SIZE];
+    char line[2 * ALERT_MESSAGE_LINE_SIZE];
     FORMAT_TEXT(line, format);
     add_escaped(letter, bytes_of_text(line));
 }
@@ -66,7 +66,8 @@ static struct print_text time_text(int64_t at_ms)
 
 // --- the log ---
 
-void letter_find_tail(struct client *client, const struct run_id *run, size_t line_count, struct buffer *out)
+void alert_message_find_tail(struct client *client, const struct run_id *run, size_t line_count,
+                             struct buffer *out)
 {
     const struct print_text id = print_hex(run, sizeof *run);
     struct control_reply reply;
@@ -89,10 +90,10 @@ void letter_find_tail(struct client *client, const struct run_id *run, size_t li
 
 // Quotes the last lines of the run's output, each prefixed with "| " so that it cannot pass for katydid's own
 // text. Of a line with carriage returns, such as a progress bar, only the final state is kept.
-static void add_tail(struct client *client, const struct run_id *run, struct letter *letter)
+static void add_tail(struct client *client, const struct run_id *run, struct alert_message *letter)
 {
     CLEANUP(buffer_deinit) struct buffer tail = {0};
-    letter_find_tail(client, run, LETTER_LINE_COUNT, &tail);
+    alert_message_find_tail(client, run, ALERT_MESSAGE_LINE_COUNT, &tail);
     if (tail.size)
         buffer_add_u8(&letter->text, '\n');
     for (size_t at = 0; at < tail.size;) {
@@ -111,7 +112,7 @@ static void add_tail(struct client *client, const struct run_id *run, struct let
 
 struct findings {
     struct arena arena; // holds the strings of this struct
-    char job[NAME_JOB_ROOM];
+    char job[NAME_JOB_SIZE];
     const char *problem;     // why the job cannot run, or ""
     struct control_run bad;  // the run that the alert is about; status is LEDGER_OPEN if not found
     struct control_run part; // the first failed task of `bad`, if that is a fan-out run
@@ -130,12 +131,12 @@ static struct control_run copy_row(struct findings *found, const struct control_
     return kept;
 }
 
-static int find_job(struct client *client, const struct news *news, struct findings *found)
+static int find_job(struct client *client, const struct alert *news, struct findings *found)
 {
     struct control_reply reply;
     client_send(client, &(struct control_request){.kind = CONTROL_JOBS, .local = true});
     while (client_next(client, CONTROL_REPLY_JOB, &reply)) {
-        const struct node_id subject = news_subject(reply.is.job.job, reply.is.job.life);
+        const struct node_id subject = alert_subject(reply.is.job.job, reply.is.job.incarnation);
         if (!node_id_equal(&subject, &news->subject))
             continue;
         snprintf(found->job, sizeof found->job, "%s", reply.is.job.job);
@@ -151,7 +152,7 @@ static bool has_failed(const struct control_run *row)
 
 // Updates `found` with one history row; rows arrive newest first. Returns true if this is the run that the
 // alert is about.
-static bool scan_row(struct findings *found, const struct news *news, const struct control_run *row)
+static bool scan_row(struct findings *found, const struct alert *news, const struct control_run *row)
 {
     bool is_match = !found->bad.status && row->status == news->status &&
                     row->due_ms <= news->bad_ms + CLAIM_MS * !hash_is_zero(&row->cause);
@@ -166,7 +167,7 @@ static bool scan_row(struct findings *found, const struct news *news, const stru
 }
 
 // Fetches the job's recent history. Errors are ignored, because the alert is sent even without these details.
-static void find_rows(struct client *client, const struct news *news, struct findings *found)
+static void find_rows(struct client *client, const struct alert *news, struct findings *found)
 {
     struct control_reply reply;
     size_t count = 0;
@@ -190,7 +191,7 @@ static const struct control_run *failed_row(const struct findings *found)
 }
 
 // Describes the outcome for the title, like "failed on nas: exit 12".
-static struct print_text describe_end(const struct news *news, const struct findings *found)
+static struct print_text describe_end(const struct alert *news, const struct findings *found)
 {
     const struct control_run *row = failed_row(found);
     bool has_node = row->status && news->status > LEDGER_MISSED && row->node[0],
@@ -205,7 +206,7 @@ static struct print_text describe_end(const struct news *news, const struct find
 }
 
 // Adds a line like "due Sun 02:30, took 48s, 3 times in a row", followed by the reason for the failure.
-static void add_facts(const struct news *news, const struct findings *found, struct letter *letter)
+static void add_facts(const struct alert *news, const struct findings *found, struct alert_message *letter)
 {
     const struct control_run *bad = &found->bad, *row = failed_row(found);
     CLEANUP(buffer_deinit) struct buffer line = {0};
@@ -232,7 +233,7 @@ static void add_facts(const struct news *news, const struct findings *found, str
                  reason_text(reason).text);
 }
 
-static void add_last_success(const struct findings *found, struct letter *letter)
+static void add_last_success(const struct findings *found, struct alert_message *letter)
 {
     const struct control_run *good = &found->good;
     if (good->status)
@@ -240,21 +241,21 @@ static void add_last_success(const struct findings *found, struct letter *letter
                  good->node[0] ? " on " : "", good->node);
 }
 
-static void format_job_alert(struct client *client, const struct news *news, const struct findings *found,
-                             struct letter *letter)
+static void format_job_alert(struct client *client, const struct alert *news, const struct findings *found,
+                             struct alert_message *letter)
 {
     const struct control_run *row = failed_row(found);
     const char *name = letter->subject;
     const char *channel = definition_channel_name(found->job);
-    if (news->kind == NEWS_RECOVERED) {
+    if (news->kind == ALERT_RECOVERED) {
         set_title(letter, "%s has recovered", name);
         add_last_success(found, letter);
         buffer_add_u8(&letter->text, '\n');
         add_line(letter, "katydid runs %s", name);
         return;
     }
-    set_title(letter, "%s%s %s%s", news->kind == NEWS_REMINDER ? "still: " : "", name,
-              describe_end(news, found).text, news->kind == NEWS_TRANSIENT ? ", and has recovered" : "");
+    set_title(letter, "%s%s %s%s", news->kind == ALERT_REMINDER ? "still: " : "", name,
+              describe_end(news, found).text, news->kind == ALERT_TRANSIENT ? ", and has recovered" : "");
     add_facts(news, found, letter);
     if (found->good.last_due_ms > news->bad_ms)
         add_last_success(found, letter);
@@ -269,7 +270,7 @@ static void format_job_alert(struct client *client, const struct news *news, con
         add_line(letter, "katydid %s %s", news->status == LEDGER_MISSED ? "runs" : "why", name);
 }
 
-static int write_job_alert(struct client *client, const struct news *news, struct letter *letter)
+static int write_job_alert(struct client *client, const struct alert *news, struct alert_message *letter)
 {
     struct findings found = {.arena.ceiling = SIZE_MAX};
     int status = find_job(client, news, &found);
@@ -284,23 +285,23 @@ static int write_job_alert(struct client *client, const struct news *news, struc
 
 // --- nodes ---
 
-static void format_node_alert(const struct news *news, struct letter *letter)
+static void format_node_alert(const struct alert *news, struct alert_message *letter)
 {
     const char *name = letter->subject;
     const struct print_text since = time_text(news->bad_ms),
                             span = print_duration((news->at_ms - news->bad_ms) / 1000 * 1000);
-    if (news->kind == NEWS_RECOVERED) {
+    if (news->kind == ALERT_RECOVERED) {
         set_title(letter, "%s is back", name);
         add_line(letter, "it had been offline since %s, for %s", since.text, span.text);
         return;
     }
-    set_title(letter, "%s%s is offline", news->kind == NEWS_REMINDER ? "still: " : "", name);
+    set_title(letter, "%s%s is offline", news->kind == ALERT_REMINDER ? "still: " : "", name);
     add_line(letter, "it has not responded since %s, for %s", since.text, span.text);
     add_line(letter, "to remove it permanently: katydid expel %s", name);
     buffer_add_text(&letter->text, "\nkatydid status\n");
 }
 
-static int write_node_alert(struct client *client, const struct news *news, struct letter *letter)
+static int write_node_alert(struct client *client, const struct alert *news, struct alert_message *letter)
 {
     struct control_reply reply;
     client_send(client, &(struct control_request){.kind = CONTROL_MEMBERS});
@@ -312,17 +313,17 @@ static int write_node_alert(struct client *client, const struct news *news, stru
     return client_end(client);
 }
 
-int letter_write(struct client *client, const struct news *news, const char *channel,
-                 struct letter *ret_letter)
+int alert_message_write(struct client *client, const struct alert *news, const char *channel,
+                        struct alert_message *ret_letter)
 {
-    static const char *const KINDS[] = {[NEWS_FAILING] = "bad",
-                                        [NEWS_REMINDER] = "reminder",
-                                        [NEWS_RECOVERED] = "well",
-                                        [NEWS_TRANSIENT] = "passed"};
-    struct letter *letter = ret_letter;
+    static const char *const KINDS[] = {[ALERT_FAILING] = "bad",
+                                        [ALERT_REMINDER] = "reminder",
+                                        [ALERT_RECOVERED] = "well",
+                                        [ALERT_TRANSIENT] = "passed"};
+    struct alert_message *letter = ret_letter;
     struct control_reply reply;
-    char fleet[NAME_ROOM];
-    *letter = (struct letter){.kind = news ? KINDS[news->kind] : "test"};
+    char fleet[NAME_SIZE];
+    *letter = (struct alert_message){.kind = news ? KINDS[news->kind] : "test"};
     int status = client_ask_self(client, &reply);
     if (status != COMMAND_DONE)
         return status;

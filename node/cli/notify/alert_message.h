@@ -10,28 +10,29 @@
 #include "node/core/alerts/alert_policy.h"
 
 enum {
-    LETTER_TITLE_ROOM = 256,
-    LETTER_LINE_COUNT = 5, // number of log lines to quote
+    ALERT_MESSAGE_TITLE_SIZE = 256,
+    ALERT_MESSAGE_LINE_COUNT = 5, // number of log lines to quote
     // Bytes per line; keeps the message below 4096 bytes, above which ntfy sends an attachment
-    LETTER_LINE_SIZE = 300,
+    ALERT_MESSAGE_LINE_SIZE = 300,
 };
 
-struct letter {
-    char title[LETTER_TITLE_ROOM]; // "" if the job or node no longer exists and nothing should be sent
-    struct buffer text;            // owned; the body as newline-terminated lines of valid UTF-8
-    char subject[NAME_JOB_ROOM];   // name of the job or node that the alert is about
-    const char *kind;              // "bad", "reminder", "well", "passed" or "test"
-    char node[NAME_ROOM];          // name of the sending node
+struct alert_message {
+    char title[ALERT_MESSAGE_TITLE_SIZE]; // "" if the job or node no longer exists and nothing should be sent
+    struct buffer text;                   // owned; the body as newline-terminated lines of valid UTF-8
+    char subject[NAME_JOB_SIZE];          // name of the job or node that the alert is about
+    const char *kind;                     // "bad", "reminder", "well", "passed" or "test"
+    char node[NAME_SIZE];                 // name of the sending node
 };
 
 // Composes the message for an alert with details from the agent, or a test message if `news` is NULL. Returns
-// a command_status and prints errors to stderr. Call letter_deinit() even after a failure.
-int letter_write(struct client *client, const struct news *news, const char *channel,
-                 struct letter *ret_letter) WARN_UNUSED;
-void letter_deinit(struct letter *letter);
+// a command_status and prints errors to stderr. Call alert_message_deinit() even after a failure.
+int alert_message_write(struct client *client, const struct alert *news, const char *channel,
+                        struct alert_message *ret_letter) WARN_UNUSED;
+void alert_message_deinit(struct alert_message *letter);
 
 // Appends the last `line_count` lines of a run's output, unescaped. Appends nothing if the log is
 // unavailable.
-void letter_find_tail(struct client *client, const struct run_id *run, size_t line_count, struct buffer *out);
+void alert_message_find_tail(struct client *client, const struct run_id *run, size_t line_count,
+                             struct buffer *out);
 
 #endif

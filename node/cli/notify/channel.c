@@ -5,10 +5,10 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "node/cli/options/option.h"
 #include "node/cli/client/location.h"
 #include "node/cli/jobfile/add_options.h"
 #include "node/cli/notify/destination.h"
+#include "node/cli/options/option.h"
 #include "node/cli/output/print.h"
 #include "node/os/clock.h"
 #include "proto/base/text.h"
@@ -21,7 +21,7 @@ static const char SETTINGS[] =
     "{retry: {times: 3, delay: 1s, growth: 2}, time_limit: 2m, busy: queue, priority: 100,"
     " output_limit: 16K, keep: {runs: 2000}}";
 
-int channel_job_name(const char *typed, char ret_job[NAME_JOB_ROOM])
+int channel_job_name(const char *typed, char ret_job[NAME_JOB_SIZE])
 {
     const char *name = definition_channel_name(typed) ? definition_channel_name(typed) : typed;
     if (!name_is_valid(bytes_of_text(name)))
@@ -99,9 +99,9 @@ static void set_command(const struct destination *destination, const char *to, s
 static const char *find_user(const struct command_line *line)
 {
     struct stat status;
-    AUTO_FREE char *directory = place_agent(line);
+    AUTO_FREE char *directory = location_agent(line);
     const struct passwd *owner = stat(directory, &status) == 0 ? getpwuid(status.st_uid) : NULL;
-    return owner ? owner->pw_name : place_login();
+    return owner ? owner->pw_name : location_login();
 }
 
 static int fill(const struct command_line *line, struct arena *arena, struct job_file_node *map)
@@ -124,7 +124,7 @@ int channel_read(const struct command_line *line, struct arena *arena, struct jo
     const struct job_schema_context context = {.now_ms = clock_wall_ms()};
     struct job_file_error error;
     struct job_file_node *map;
-    char name[NAME_JOB_ROOM];
+    char name[NAME_JOB_SIZE];
     *ret_job = (struct job_schema_job){0};
     RETURN_IF_ERROR(channel_job_name(command_line_argument(line, 1), name));
     if (!name_split_job(name, ret_job->definition.namespace_name, ret_job->definition.name) ||

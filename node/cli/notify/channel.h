@@ -12,7 +12,7 @@
 
 // Converts a channel name to its job name, "notify/NAME". Returns a command_status and prints errors to
 // stderr.
-int channel_job_name(const char *typed, char ret_job[NAME_JOB_ROOM]) WARN_UNUSED;
+int channel_job_name(const char *typed, char ret_job[NAME_JOB_SIZE]) WARN_UNUSED;
 // Builds the channel's job from `notify add NAME TO` and its options. Returns a command_status and prints
 // errors to stderr.
 int channel_read(const struct command_line *line, struct arena *arena,

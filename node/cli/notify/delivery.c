@@ -18,16 +18,16 @@ enum { CURL_TIMEOUT_S = 20 };
 
 struct delivery {
     const struct destination *destination;
-    const struct letter *letter;
+    const struct alert_message *letter;
     struct buffer body;    // owned; standard input for the delivery program
     struct buffer options; // owned; contents of curl's config file
-    char answer[DELIVERY_ANSWER_ROOM];
+    char answer[DELIVERY_ANSWER_SIZE];
 };
 
 // Formats the result text into delivery->answer and returns `is_sent`.
 PRINTF_LIKE(3, 4) static bool set_result(struct delivery *delivery, bool is_sent, const char *format, ...)
 {
-    char text[DELIVERY_ANSWER_ROOM]; // a copy, because delivery->answer may be one of the arguments
+    char text[DELIVERY_ANSWER_SIZE]; // a copy, because delivery->answer may be one of the arguments
     FORMAT_TEXT(text, format);
     memcpy(delivery->answer, text, sizeof text);
     return is_sent;
@@ -81,7 +81,7 @@ static bool run(struct delivery *delivery, const char *const *argv)
 // of its quotes.
 PRINTF_LIKE(3, 4) static void add_option(struct delivery *delivery, const char *name, const char *format, ...)
 {
-    char value[DESTINATION_ROOM + 32];
+    char value[DESTINATION_SIZE + 32];
     FORMAT_TEXT(value, format);
     for (char *c = value; (c = strpbrk(c, "\"\\"));)
         *c = '?';
@@ -119,7 +119,7 @@ static bool request(struct delivery *delivery)
 
 static bool post_text(struct delivery *delivery)
 {
-    const struct letter *letter = delivery->letter;
+    const struct alert_message *letter = delivery->letter;
     bool is_bad = strcmp(letter->kind, "bad") == 0;
     add_option(delivery, "header", "Content-Type: text/plain; charset=utf-8");
     add_option(delivery, "header", "Title: %s", letter->title);
@@ -161,7 +161,7 @@ static bool post_to_chat(struct delivery *delivery)
 // NULL, sendmail chooses the sender.
 static void write_mail(struct delivery *delivery, const char *from, const char *newline)
 {
-    const struct letter *letter = delivery->letter;
+    const struct alert_message *letter = delivery->letter;
     const time_t now = (time_t)(clock_wall_ms() / 1000);
     CLEANUP(buffer_deinit) struct buffer mail = {0};
     struct tm parts;
@@ -205,7 +205,7 @@ static bool mail_by_sendmail(struct delivery *delivery)
 
 static bool send_to_program(struct delivery *delivery)
 {
-    const struct letter *letter = delivery->letter;
+    const struct alert_message *letter = delivery->letter;
     buffer_add(&delivery->body, letter->text.data, letter->text.size);
     setenv("KATYDID_NEWS_KIND", letter->kind, 1);
     setenv("KATYDID_NEWS_SUBJECT", letter->subject, 1);
@@ -213,8 +213,8 @@ static bool send_to_program(struct delivery *delivery)
            set_result(delivery, true, "exit 0");
 }
 
-bool delivery_send(const struct destination *destination, const struct letter *letter,
-                   char ret_answer[DELIVERY_ANSWER_ROOM])
+bool delivery_send(const struct destination *destination, const struct alert_message *letter,
+                   char ret_answer[DELIVERY_ANSWER_SIZE])
 {
     static bool (*const SENDERS[])(struct delivery *) = {[DESTINATION_TEXT] = post_text,
                                                          [DESTINATION_SLACK] = post_to_chat,

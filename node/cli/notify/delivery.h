@@ -5,14 +5,14 @@
 #ifndef NODE_CLI_NOTIFY_DELIVERY_H
 #define NODE_CLI_NOTIFY_DELIVERY_H
 
-#include "node/cli/notify/destination.h"
 #include "node/cli/notify/alert_message.h"
+#include "node/cli/notify/destination.h"
 
-enum { DELIVERY_ANSWER_ROOM = 256 };
+enum { DELIVERY_ANSWER_SIZE = 256 };
 
 // Sends the message to a destination that destination_resolve() has resolved. Returns true on success. Always
 // fills `ret_answer` with the receiver's response or the error.
-bool delivery_send(const struct destination *destination, const struct letter *letter,
-                   char ret_answer[DELIVERY_ANSWER_ROOM]) WARN_UNUSED;
+bool delivery_send(const struct destination *destination, const struct alert_message *letter,
+                   char ret_answer[DELIVERY_ANSWER_SIZE]) WARN_UNUSED;
 
 #endif

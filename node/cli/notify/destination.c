@@ -17,12 +17,12 @@ static const char *find_login_end(const char *url)
     return start ? memrchr(start + 3, '@', strcspn(start + 3, text_after(url, "smtp") ? "/" : "/?#")) : NULL;
 }
 
-static const char *read_mailbox(const char *text, size_t size, char out[DESTINATION_MAILBOX_ROOM])
+static const char *read_mailbox(const char *text, size_t size, char out[DESTINATION_MAILBOX_SIZE])
 {
-    if (!size || size >= DESTINATION_MAILBOX_ROOM || strspn(text, LETTERS "@._+=-") < size ||
+    if (!size || size >= DESTINATION_MAILBOX_SIZE || strspn(text, LETTERS "@._+=-") < size ||
         strchr("@-", *text) || text[size - 1] == '@')
         return "expected one mail address, like me@example.org";
-    snprintf(out, DESTINATION_MAILBOX_ROOM, "%.*s", (int)size, text);
+    snprintf(out, DESTINATION_MAILBOX_SIZE, "%.*s", (int)size, text);
     return NULL;
 }
 
@@ -96,7 +96,7 @@ const char *destination_parse(const char *text, struct destination *ret_destinat
         {"exec:", DESTINATION_EXEC, false, read_path},
         {"file:", DESTINATION_FILE, true, read_url},
     };
-    if (strlen(text) >= DESTINATION_ROOM)
+    if (strlen(text) >= DESTINATION_SIZE)
         return "it is longer than 1023 characters";
     if (text[strspn(text, LETTERS "!#$%&()*+,-./:;=?@[]_~")])
         return "it contains a space, a quote or another invalid character; in a URL, percent-encode it, like "
@@ -134,7 +134,7 @@ int destination_resolve(struct destination *destination)
     CLEANUP(buffer_deinit) struct buffer text = {0};
     if (!destination->is_in_file)
         return COMMAND_DONE;
-    int outcome = file_load(destination->target, DESTINATION_ROOM, &text);
+    int outcome = file_load(destination->target, DESTINATION_SIZE, &text);
     buffer_add_u8(&text, 0);
     text.data[strcspn((char *)text.data, "\r\n")] = 0;
     const char *error = outcome ? strerror(-outcome) : parse_stored((char *)text.data, destination);

@@ -13,8 +13,8 @@
 #include "proto/base/bytes.h"
 
 enum {
-    DESTINATION_ROOM = 1024,
-    DESTINATION_MAILBOX_ROOM = 256,
+    DESTINATION_SIZE = 1024,
+    DESTINATION_MAILBOX_SIZE = 256,
 };
 
 enum destination_kind {
@@ -30,8 +30,8 @@ enum destination_kind {
 struct destination { // all strings are printable ASCII without spaces, quotes or backslashes
     enum destination_kind kind;
     bool is_in_file;
-    char target[DESTINATION_ROOM]; // a URL or a path; for SMTP, the server's URL
-    char to[DESTINATION_MAILBOX_ROOM], from[DESTINATION_MAILBOX_ROOM]; // mail addresses; `from` may be ""
+    char target[DESTINATION_SIZE]; // a URL or a path; for SMTP, the server's URL
+    char to[DESTINATION_MAILBOX_SIZE], from[DESTINATION_MAILBOX_SIZE]; // mail addresses; `from` may be ""
     bool has_password;
 };
 

@@ -11,15 +11,15 @@
 #include "node/cli/output/typed_time.h"
 #include "node/os/clock.h"
 
-void option_host_name(char ret_name[NAME_ROOM])
+void option_host_name(char ret_name[NAME_SIZE])
 {
     char host[256] = "";
     if (gethostname(host, sizeof host - 1) == 0)
         host[strcspn(host, ".")] = '\0';
-    snprintf(ret_name, NAME_ROOM, "%.*s", NAME_ROOM - 1, name_is_valid(bytes_of_text(host)) ? host : "node");
+    snprintf(ret_name, NAME_SIZE, "%.*s", NAME_SIZE - 1, name_is_valid(bytes_of_text(host)) ? host : "node");
 }
 
-int option_name(const struct command_line *line, const char *option, char ret_name[NAME_ROOM])
+int option_name(const struct command_line *line, const char *option, char ret_name[NAME_SIZE])
 {
     const char *name = command_line_find(line, option);
     if (name && !name_is_valid(bytes_of_text(name)))
@@ -27,7 +27,7 @@ int option_name(const struct command_line *line, const char *option, char ret_na
                            "`-`, starting with a letter or digit",
                            option, name, LIMIT_NAME_SIZE_MAX);
     if (name)
-        snprintf(ret_name, NAME_ROOM, "%s", name);
+        snprintf(ret_name, NAME_SIZE, "%s", name);
     return COMMAND_DONE;
 }
 
@@ -80,7 +80,7 @@ int option_time(const struct command_line *line, const char *option, const struc
                 int64_t *ret_ms)
 {
     const char *text = command_line_find(line, option);
-    char note[TYPED_TIME_NOTE_ROOM];
+    char note[TYPED_TIME_NOTE_SIZE];
     struct typed_time time;
     struct trigger_error error;
     if (!text)

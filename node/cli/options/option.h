@@ -10,9 +10,9 @@
 #include "proto/record/authority.h"
 
 // Returns the host name up to the first dot, or "node" if that is not a valid node name.
-void option_host_name(char ret_name[NAME_ROOM]);
+void option_host_name(char ret_name[NAME_SIZE]);
 // Parses `--OPTION NAME`. Leaves `ret_name` unchanged if the option is absent.
-int option_name(const struct command_line *line, const char *option, char ret_name[NAME_ROOM]) WARN_UNUSED;
+int option_name(const struct command_line *line, const char *option, char ret_name[NAME_SIZE]) WARN_UNUSED;
 // Parses every `--label K=V` into the arena. Leaves `ret_labels` unchanged if there is none.
 int option_labels(const struct command_line *line, struct arena *arena,
                   struct labels *ret_labels) WARN_UNUSED;

@@ -7,17 +7,18 @@
 #include "node/cli/client/nodes.h"
 #include "node/cli/output/print.h"
 
-static int read_variables(const struct command_line *line, struct order_options *storage, struct order *order)
+static int read_variables(const struct command_line *line, struct run_options *storage,
+                          struct run_request *order)
 {
     const char *text;
     order->variables = storage->variables;
     for (size_t i = 0; (text = command_line_find_nth(line, "env", i)); i++) {
-        if (i == ORDER_VARIABLE_COUNT_MAX)
+        if (i == RUN_REQUEST_VARIABLE_COUNT_MAX)
             return print_usage(
                 "--env: a manual run accepts at most %d variables; put the others into the job",
-                ORDER_VARIABLE_COUNT_MAX);
+                RUN_REQUEST_VARIABLE_COUNT_MAX);
         storage->variables[order->variable_count++] = text;
-        const char *problem = order_variable_problem(order, i);
+        const char *problem = run_request_variable_problem(order, i);
         if (problem)
             return print_usage("--env: `%.*s` %s", (int)MIN_OF(strcspn(text, "="), (size_t)80), text,
                                problem);
@@ -28,23 +29,23 @@ static int read_variables(const struct command_line *line, struct order_options 
 static bool are_utf8(const char *const *words, size_t count)
 {
     for (size_t i = 0; i < count; i++)
-        if (!name_is_text(bytes_of_text(words[i]), ORDER_OVERRIDE_SIZE_MAX))
+        if (!name_is_text(bytes_of_text(words[i]), RUN_REQUEST_OVERRIDE_SIZE_MAX))
             return false;
     return true;
 }
 
-static int check_changes(const struct command_line *line, const struct order *order)
+static int check_changes(const struct command_line *line, const struct run_request *order)
 {
     if (command_line_has(line, "from"))
         return print_usage(
             "--from: past due times run as the job is defined; omit --env and replacement arguments");
-    if (order->argument_count > ORDER_ARGUMENT_COUNT_MAX)
+    if (order->argument_count > RUN_REQUEST_ARGUMENT_COUNT_MAX)
         return print_usage("%zu arguments given, but a manual run accepts at most %d; pass them in a file",
-                           order->argument_count, ORDER_ARGUMENT_COUNT_MAX);
-    if (order_override_size(order) > ORDER_OVERRIDE_SIZE_MAX)
+                           order->argument_count, RUN_REQUEST_ARGUMENT_COUNT_MAX);
+    if (run_request_override_size(order) > RUN_REQUEST_OVERRIDE_SIZE_MAX)
         return print_usage("arguments and variables total %zu bytes, but a manual run accepts at most %d; "
                            "pass them in a file",
-                           order_override_size(order), ORDER_OVERRIDE_SIZE_MAX);
+                           run_request_override_size(order), RUN_REQUEST_OVERRIDE_SIZE_MAX);
     if (!are_utf8(order->arguments, order->argument_count) ||
         !are_utf8(order->variables, order->variable_count))
         return print_usage("an argument or variable is not UTF-8 text; pass it in a file");
@@ -52,7 +53,7 @@ static int check_changes(const struct command_line *line, const struct order *or
 }
 
 static int read_changes(const struct command_line *line, const struct session *session,
-                        struct order_options *storage, struct order *order)
+                        struct run_options *storage, struct run_request *order)
 {
     const struct definition *definition = &session->view.signed_.definition;
     order->has_arguments = line->has_rest;
@@ -83,7 +84,7 @@ static int check_node(const struct session *session, const struct directory_node
     if (!labels_cover(&node->labels, &definition->where))
         return print_failure("--on %s: the node lacks labels that %s requires; see `katydid show %s`",
                              node->name, job, job);
-    if (definition->parts.kind == PARTS_NODES)
+    if (definition->parts.kind == SPREAD_NODES)
         return print_failure("--on %s: %s must run on %u nodes to succeed; omit --on", node->name, job,
                              (unsigned)definition->parts.count);
     if (!scope_has_node(&by->grants[by->grant_count - 1].scope, &node->labels))
@@ -113,8 +114,8 @@ static int check_alive(struct session *session, const struct directory_node *nod
 
 // Resolves --on and sets the request's target node. A pinned job gets no target, which lets other nodes
 // record that its node was offline.
-static int read_target(const char *text, struct session *session, struct order_options *storage,
-                       struct order *order)
+static int read_target(const char *text, struct session *session, struct run_options *storage,
+                       struct run_request *order)
 {
     const struct directory_node *node = NULL;
     RETURN_IF_ERROR(nodes_load(session));
@@ -129,8 +130,8 @@ static int read_target(const char *text, struct session *session, struct order_o
     return COMMAND_DONE;
 }
 
-int order_options_read(const struct command_line *line, struct session *session,
-                       struct order_options *storage, struct order *order)
+int run_options_read(const struct command_line *line, struct session *session, struct run_options *storage,
+                     struct run_request *order)
 {
     const char *node = command_line_find(line, "on");
     RETURN_IF_ERROR(read_changes(line, session, storage, order));

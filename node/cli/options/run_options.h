@@ -6,14 +6,14 @@
 #include "node/cli/client/session.h"
 #include "proto/record/change.h"
 
-struct order_options { // storage that the run request points into, in addition to argv
-    const char *variables[ORDER_VARIABLE_COUNT_MAX];
+struct run_options { // storage that the run request points into, in addition to argv
+    const char *variables[RUN_REQUEST_VARIABLE_COUNT_MAX];
     struct node_id target;
 };
 
 // Applies the options to a run request for the job loaded by session_open_job(), and checks that the signer
 // is allowed to use them. Returns a command_status and prints errors to stderr.
-int order_options_read(const struct command_line *line, struct session *session,
-                       struct order_options *storage, struct order *order) WARN_UNUSED;
+int run_options_read(const struct command_line *line, struct session *session, struct run_options *storage,
+                     struct run_request *order) WARN_UNUSED;
 
 #endif

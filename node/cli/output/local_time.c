@@ -7,7 +7,7 @@
 
 static struct print_text print_near(const struct zone *zone, int64_t at_ms, int64_t now_ms, bool is_exact)
 {
-    char text[WALL_TIME_TEXT_ROOM] = "-";
+    char text[WALL_TIME_TEXT_SIZE] = "-";
     if (at_ms)
         wall_time_print(zone, at_ms, now_ms, is_exact, text);
     return print_format("%s", text);

@@ -2,8 +2,8 @@
 #ifndef NODE_CLI_OUTPUT_LOCAL_TIME_H
 #define NODE_CLI_OUTPUT_LOCAL_TIME_H
 
-#include "node/cli/output/print.h"
 #include "node/calendar/zone.h"
+#include "node/cli/output/print.h"
 #include "proto/reason/reason.h"
 
 // Formats a time as "Sun 02:30" if it is within six days of now, or else as "Sun 2026-11-22 02:30". Seconds

@@ -10,12 +10,12 @@
 #include "proto/record/ledger.h"
 #include "proto/record/member.h"
 
-enum { PRINT_ROOM = 128 };
+enum { PRINT_SIZE = 128 };
 
 // A short string returned by value, as in print_line("%s", print_size(n).text). Unless it is stored in a
 // variable, the text is valid until the end of the statement.
 struct print_text {
-    char text[PRINT_ROOM];
+    char text[PRINT_SIZE];
 };
 
 // These print "katydid: ..." to stderr and return COMMAND_USAGE, COMMAND_FAILED or `status`, respectively.

@@ -4,12 +4,12 @@
 
 #include "proto/base/name.h"
 
-const char *turn_state(const struct control_queue_entry *turn)
+const char *queue_row_state(const struct control_queue_entry *turn)
 {
     return turn->state == CONTROL_RUNNING ? "running" : turn->state == CONTROL_FROZEN ? "frozen" : "waiting";
 }
 
-enum terminal_colour turn_colour(const struct control_queue_entry *turn)
+enum terminal_colour queue_row_colour(const struct control_queue_entry *turn)
 {
     return turn->state == CONTROL_RUNNING  ? TERMINAL_GREEN
            : turn->state == CONTROL_FROZEN ? TERMINAL_BLUE
@@ -39,9 +39,9 @@ static struct print_text describe_future(const struct control_queue_entry *turn,
     return turn->end_ms ? print_format("; to end %s", end.text) : (struct print_text){""};
 }
 
-static struct turn_sentence describe_group(const struct control_queue_entry *turn)
+static struct queue_row_sentence describe_group(const struct control_queue_entry *turn)
 {
-    struct turn_sentence sentence;
+    struct queue_row_sentence sentence;
     struct print_text why = {""};
     if (turn->group_awaited[0])
         why = print_format(" (until %s has answered)", turn->group_awaited);
@@ -53,15 +53,15 @@ static struct turn_sentence describe_group(const struct control_queue_entry *tur
     return sentence;
 }
 
-struct turn_sentence turn_sentence(const struct control_queue_entry *turn, int64_t now_ms)
+struct queue_row_sentence queue_row_sentence(const struct control_queue_entry *turn, int64_t now_ms)
 {
     if (turn->group[0])
         return describe_group(turn);
-    struct turn_sentence sentence;
+    struct queue_row_sentence sentence;
     bool is_frozen = turn->state == CONTROL_FROZEN, is_running = turn->state == CONTROL_RUNNING;
     bool is_behind = turn->behind[0] && !is_running;
     uint64_t span_ms = is_running ? turn->ran_ms : is_frozen ? turn->frozen_ms : turn->waited_ms;
-    snprintf(sentence.text, sizeof sentence.text, "%s for %s%s%s%s%s%s", turn_state(turn),
+    snprintf(sentence.text, sizeof sentence.text, "%s for %s%s%s%s%s%s", queue_row_state(turn),
              print_duration((int64_t)span_ms).text, is_behind ? " behind " : "",
              is_behind ? name_short_job(turn->behind) : "",
              is_behind ? print_format(", priority %u", turn->behind_priority).text : "",
@@ -71,12 +71,12 @@ struct turn_sentence turn_sentence(const struct control_queue_entry *turn, int64
     return sentence;
 }
 
-struct print_text turn_span(uint64_t span_ms)
+struct print_text queue_row_span(uint64_t span_ms)
 {
     return span_ms ? print_duration((int64_t)span_ms) : print_format("-");
 }
 
-struct print_text turn_length(const struct control_queue_entry *turn)
+struct print_text queue_row_length(const struct control_queue_entry *turn)
 {
     struct print_text length = print_duration((int64_t)turn->length_ms);
     if (turn->length_from == CONTROL_LENGTH_STATED)
@@ -95,19 +95,19 @@ static struct print_text describe_predicted(const struct control_queue_entry *tu
                         print_relative(MAX_OF(at_ms, now_ms), now_ms).text);
 }
 
-struct print_text turn_start(const struct control_queue_entry *turn, int64_t now_ms)
+struct print_text queue_row_start(const struct control_queue_entry *turn, int64_t now_ms)
 {
     if (turn->state != CONTROL_WAITING && turn->start_ms)
         return print_relative(MIN_OF(turn->start_ms, now_ms), now_ms);
     return describe_predicted(turn, turn->start_ms, now_ms);
 }
 
-struct print_text turn_end(const struct control_queue_entry *turn, int64_t now_ms)
+struct print_text queue_row_end(const struct control_queue_entry *turn, int64_t now_ms)
 {
     return describe_predicted(turn, turn->end_ms, now_ms);
 }
 
-struct print_text turn_behind(const struct control_queue_entry *turn)
+struct print_text queue_row_behind(const struct control_queue_entry *turn)
 {
     if (turn->group[0])
         return print_format("group %s", turn->group);
@@ -118,7 +118,7 @@ struct print_text turn_behind(const struct control_queue_entry *turn)
 
 static void print_share(const struct resources_item *total, uint64_t amount, struct buffer *out)
 {
-    char used[RESOURCES_TEXT_ROOM], all[RESOURCES_TEXT_ROOM];
+    char used[RESOURCES_TEXT_SIZE], all[RESOURCES_TEXT_SIZE];
     struct resources_item part = *total;
     part.amount = amount;
     resources_print(&part, true, used);
@@ -126,7 +126,7 @@ static void print_share(const struct resources_item *total, uint64_t amount, str
     buffer_add_format(out, "%s %s/%s", total->name, used, all);
 }
 
-void turn_print_used(const struct control_queue *queue, struct buffer *out)
+void queue_row_print_used(const struct control_queue *queue, struct buffer *out)
 {
     const struct resources_item slots = {RESOURCES_SLOTS,
                                          resources_capacity(&queue->capacity, RESOURCES_SLOTS)};

@@ -9,28 +9,29 @@
 #include "node/cli/output/terminal.h"
 #include "proto/local/control.h"
 
-struct turn_sentence {
-    char text[6 * PRINT_ROOM];
+struct queue_row_sentence {
+    char text[6 * PRINT_SIZE];
 };
 
-const char *turn_state(const struct control_queue_entry *turn);
-enum terminal_colour turn_colour(const struct control_queue_entry *turn);
+const char *queue_row_state(const struct control_queue_entry *turn);
+enum terminal_colour queue_row_colour(const struct control_queue_entry *turn);
 
 // Describes a queue entry, like "waiting for 41s behind backup, priority 80; to start in 12s, end in 20s".
-struct turn_sentence turn_sentence(const struct control_queue_entry *turn, int64_t now_ms);
+struct queue_row_sentence queue_row_sentence(const struct control_queue_entry *turn, int64_t now_ms);
 
 // These functions format table cells, with "-" for an absent value.
-struct print_text turn_span(uint64_t span_ms);
+struct print_text queue_row_span(uint64_t span_ms);
 // Formats the expected run length, like "8s stated" or "8s +-1s learnt".
-struct print_text turn_length(const struct control_queue_entry *turn);
-struct print_text turn_start(const struct control_queue_entry *turn,
-                             int64_t now_ms); // Formats the start time, like "in 12s", "~in 12s" or "3s ago".
-struct print_text turn_end(const struct control_queue_entry *turn, int64_t now_ms);
+struct print_text queue_row_length(const struct control_queue_entry *turn);
+struct print_text
+queue_row_start(const struct control_queue_entry *turn,
+                int64_t now_ms); // Formats the start time, like "in 12s", "~in 12s" or "3s ago".
+struct print_text queue_row_end(const struct control_queue_entry *turn, int64_t now_ms);
 // Names the job or group that the run waits for, like "backup (80)", or "" if none.
-struct print_text turn_behind(const struct control_queue_entry *turn);
+struct print_text queue_row_behind(const struct control_queue_entry *turn);
 
 // Appends the node's resource usage as a NUL-terminated string, like "slots 1/8, gpu 1/1, cpu 0/2, memory
 // 0/3.8G". Resources in use come first.
-void turn_print_used(const struct control_queue *queue, struct buffer *out);
+void queue_row_print_used(const struct control_queue *queue, struct buffer *out);
 
 #endif

@@ -10,7 +10,7 @@
 
 enum { SHOWN_ID_SIZE = 4 };
 
-void part_rows_add(struct part_rows *parts, const struct control_run *row)
+void task_rows_add(struct task_rows *parts, const struct control_run *row)
 {
     struct control_run *copy = APPEND(parts->rows, parts->count, parts->capacity);
     parts->texts.ceiling = SIZE_MAX;
@@ -26,17 +26,17 @@ static int compare_nodes(const void *a, const void *b)
     return strcmp(((const struct control_run *)a)->node, ((const struct control_run *)b)->node);
 }
 
-void part_rows_sort(struct part_rows *parts)
+void task_rows_sort(struct task_rows *parts)
 {
     if (parts->count)
         qsort(parts->rows, parts->count, sizeof *parts->rows, compare_nodes);
 }
 
-void part_rows_deinit(struct part_rows *parts)
+void task_rows_deinit(struct task_rows *parts)
 {
     free(parts->rows);
     arena_deinit(&parts->texts);
-    *parts = (struct part_rows){0};
+    *parts = (struct task_rows){0};
 }
 
 static void add_row(struct grid *grid, const struct control_run *row)
@@ -51,7 +51,7 @@ static void add_row(struct grid *grid, const struct control_run *row)
     grid_add(grid, reason_text(row->reason).text);
 }
 
-void part_rows_print(const struct part_rows *parts)
+void task_rows_print(const struct task_rows *parts)
 {
     static const char *const HEADINGS[] = {"PART", "OUTCOME", "NODE", "ATTEMPT", "TOOK", "RUN", "REASON"};
     CLEANUP(grid_deinit) struct grid grid = {0};
@@ -62,7 +62,7 @@ void part_rows_print(const struct part_rows *parts)
         grid_print(&grid, stdout);
 }
 
-json_t *part_rows_document(const struct part_rows *parts)
+json_t *task_rows_document(const struct task_rows *parts)
 {
     json_t *list = json_array();
     for (size_t i = 0; i < parts->count; i++)

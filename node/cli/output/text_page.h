@@ -1,5 +1,5 @@
-// text_page.h - a buffer of fixed-width text lines. Text is escaped when it is added, and truncated at the line
-// width.
+// text_page.h - a buffer of fixed-width text lines. Text is escaped when it is added, and truncated at the
+// line width.
 #ifndef NODE_CLI_OUTPUT_TEXT_PAGE_H
 #define NODE_CLI_OUTPUT_TEXT_PAGE_H
 

@@ -8,9 +8,9 @@
 #ifndef NODE_CLI_OUTPUT_TIMELINE_H
 #define NODE_CLI_OUTPUT_TIMELINE_H
 
+#include "node/calendar/zone.h"
 #include "node/cli/output/json_output.h"
 #include "node/cli/output/text_page.h"
-#include "node/calendar/zone.h"
 #include "proto/local/control.h"
 
 // If several spans fall into one column, the kind that comes later in this list is drawn.

@@ -185,13 +185,13 @@ bool typed_time_parse(const char *text, const struct typed_time_context *context
 }
 
 void typed_time_note(const struct typed_time *time, const struct zone *zone,
-                     char ret_text[TYPED_TIME_NOTE_ROOM])
+                     char ret_text[TYPED_TIME_NOTE_SIZE])
 {
     struct dst_note note = {.kind = DST_NOTE_NONE};
     char text[DST_NOTE_TEXT_SIZE] = "";
     if (time->kind != ZONE_UNIQUE)
         note = dst_note_of_local(zone, time->local_s);
     dst_note_print(&note, text);
-    snprintf(ret_text, TYPED_TIME_NOTE_ROOM, "%s%s", text,
+    snprintf(ret_text, TYPED_TIME_NOTE_SIZE, "%s%s", text,
              time->kind == ZONE_GAP ? "; using the time right after the jump" : "");
 }

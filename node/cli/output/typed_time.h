@@ -12,7 +12,7 @@
 #include "node/calendar/zone.h"
 
 enum {
-    TYPED_TIME_NOTE_ROOM = DST_NOTE_TEXT_SIZE + 40,
+    TYPED_TIME_NOTE_SIZE = DST_NOTE_TEXT_SIZE + 40,
 };
 
 enum typed_time_direction {
@@ -46,6 +46,6 @@ bool typed_time_parse_duration(const char *text, uint64_t *ret_ms,
 // other time. Example: "02:30 does not exist (the clock jumps 02:00 -> 03:00); using the time right after the
 // jump".
 void typed_time_note(const struct typed_time *time, const struct zone *zone,
-                     char ret_text[TYPED_TIME_NOTE_ROOM]);
+                     char ret_text[TYPED_TIME_NOTE_SIZE]);
 
 #endif

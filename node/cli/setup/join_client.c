@@ -7,11 +7,11 @@
 #include "proto/peer/message.h"
 #include "proto/record/record_batch.h"
 
-void joiner_init(struct joiner *joiner, const struct joiner_options *options)
+void join_client_init(struct join_client *joiner, const struct join_client_options *options)
 {
     struct public_key token_key;
     struct secret_key token_secret;
-    *joiner = (struct joiner){.options = *options};
+    *joiner = (struct join_client){.options = *options};
     struct stream_options stream = {.initiator = true,
                                     .purpose = STREAM_JOIN,
                                     .fleet = options->token->fleet,
@@ -24,19 +24,19 @@ void joiner_init(struct joiner *joiner, const struct joiner_options *options)
     sodium_memzero(&stream, sizeof stream);
 }
 
-void joiner_deinit(struct joiner *joiner)
+void join_client_deinit(struct join_client *joiner)
 {
     stream_deinit(&joiner->stream);
     buffer_deinit(&joiner->records);
     sodium_memzero(joiner, sizeof *joiner);
 }
 
-struct buffer *joiner_output(struct joiner *joiner)
+struct buffer *join_client_output(struct join_client *joiner)
 {
     return stream_output(&joiner->stream);
 }
 
-static void request(struct joiner *joiner)
+static void request(struct join_client *joiner)
 {
     struct envelope_signer node = agent_keys_signer(joiner->options.keys);
     struct public_key token_key;
@@ -55,53 +55,53 @@ static void request(struct joiner *joiner)
 
 // Handles the peer's handshake reply. Sends our identity and the join request only if the peer has the key
 // named in the token.
-static int handle_answer(struct joiner *joiner, const struct public_key *remote)
+static int handle_answer(struct join_client *joiner, const struct public_key *remote)
 {
-    if (memcmp(remote, &joiner->options.token->redeemer_key, sizeof *remote) != 0)
-        return JOINER_IMPOSTOR;
+    if (memcmp(remote, &joiner->options.token->inviter_key, sizeof *remote) != 0)
+        return JOIN_CLIENT_IMPOSTOR;
     joiner->stream_outcome = stream_confirm(&joiner->stream, (struct bytes){0});
     if (joiner->stream_outcome)
-        return JOINER_BROKEN;
+        return JOIN_CLIENT_BROKEN;
     request(joiner);
     return 0;
 }
 
-static int collect_records(struct joiner *joiner, struct bytes body)
+static int collect_records(struct join_client *joiner, struct bytes body)
 {
     CLEANUP(arena_deinit) struct arena arena = {0};
     struct message_list list;
     if (message_list_decode(body, &arena, &list))
-        return JOINER_MALFORMED;
+        return JOIN_CLIENT_MALFORMED;
     for (size_t i = 0; i < list.count; i++) {
         if (list.items[i].size > LIMIT_RECORD_SIZE_MAX ||
-            joiner->records.size + list.items[i].size > JOINER_BYTES_MAX)
-            return JOINER_MALFORMED;
-        parcel_add(&joiner->records, list.items[i]);
+            joiner->records.size + list.items[i].size > JOIN_CLIENT_BYTES_MAX)
+            return JOIN_CLIENT_MALFORMED;
+        record_batch_add(&joiner->records, list.items[i]);
     }
     return 0;
 }
 
-static int handle_frame(struct joiner *joiner, uint8_t type, struct bytes body)
+static int handle_frame(struct join_client *joiner, uint8_t type, struct bytes body)
 {
     switch (type) {
     case JOIN_RECORDS:
         return collect_records(joiner, body);
     case JOIN_ADMITTED:
         if (body.size != HASH_SIZE)
-            return JOINER_MALFORMED;
+            return JOIN_CLIENT_MALFORMED;
         memcpy(joiner->admission.hash.b, body.data, HASH_SIZE);
-        return JOINER_ADMITTED;
+        return JOIN_CLIENT_ADMITTED;
     case JOIN_REFUSED:
         if (!body.size || !name_is_text(body, LIMIT_TEXT_SIZE_MAX))
-            return JOINER_MALFORMED;
+            return JOIN_CLIENT_MALFORMED;
         snprintf(joiner->refusal, sizeof joiner->refusal, "%.*s", (int)body.size, (const char *)body.data);
-        return JOINER_REFUSED;
+        return JOIN_CLIENT_REFUSED;
     default:
-        return JOINER_MALFORMED;
+        return JOIN_CLIENT_MALFORMED;
     }
 }
 
-int joiner_receive(struct joiner *joiner, struct bytes bytes)
+int join_client_receive(struct join_client *joiner, struct bytes bytes)
 {
     struct stream_event event;
     if (joiner->outcome)
@@ -114,15 +114,15 @@ int joiner_receive(struct joiner *joiner, struct bytes bytes)
             joiner->outcome = handle_frame(joiner, event.type, event.payload);
         } else {
             joiner->stream_outcome = event.outcome;
-            joiner->outcome = JOINER_BROKEN;
+            joiner->outcome = JOIN_CLIENT_BROKEN;
         }
     }
     return joiner->outcome;
 }
 
-void joiner_send_keys(struct joiner *joiner, struct bytes envelope)
+void join_client_send_keys(struct join_client *joiner, struct bytes envelope)
 {
-    assert(joiner->outcome == JOINER_ADMITTED);
+    assert(joiner->outcome == JOIN_CLIENT_ADMITTED);
     int outcome = stream_send(&joiner->stream, JOIN_KEYS, envelope);
     assert(outcome == 0);
 }

@@ -1,4 +1,5 @@
-// join_client.h - client side of the join protocol: a state machine without I/O that talks to the inviting node.
+// join_client.h - client side of the join protocol: a state machine without I/O that talks to the inviting
+// node.
 //
 //   handshake -- message 2, from the key in the token --> request sent -- ADMITTED or REFUSED --> done
 //
@@ -9,21 +10,21 @@
 #define NODE_CLI_SETUP_JOIN_CLIENT_H
 
 #include "node/runner/disk/agent_keys.h"
+#include "proto/peer/invite_token.h"
 #include "proto/peer/join.h"
 #include "proto/transport/stream.h"
-#include "proto/peer/invite_token.h"
 
 enum {
-    JOINER_ADMITTED = 1,
-    JOINER_REFUSED,   // `refusal` holds the inviting node's reason
-    JOINER_IMPOSTOR,  // the peer's key is not the one in the token
-    JOINER_BROKEN,    // the encrypted stream failed; see `stream_outcome`
-    JOINER_MALFORMED, // malformed reply, or more than JOINER_BYTES_MAX of records
+    JOIN_CLIENT_ADMITTED = 1,
+    JOIN_CLIENT_REFUSED,   // `refusal` holds the inviting node's reason
+    JOIN_CLIENT_IMPOSTOR,  // the peer's key is not the one in the token
+    JOIN_CLIENT_BROKEN,    // the encrypted stream failed; see `stream_outcome`
+    JOIN_CLIENT_MALFORMED, // malformed reply, or more than JOIN_CLIENT_BYTES_MAX of records
 };
 
-enum { JOINER_BYTES_MAX = 48 * 1024 * 1024 }; // fits a full authority log and some node records
+enum { JOIN_CLIENT_BYTES_MAX = 48 * 1024 * 1024 }; // fits a full authority log and some node records
 
-struct joiner_options {
+struct join_client_options {
     const struct token *token;     // borrowed
     const struct agent_keys *keys; // borrowed
     const char *name;              // borrowed; a valid node name
@@ -31,26 +32,27 @@ struct joiner_options {
     struct dh_secret one_time;     // random ephemeral key for this connection
 };
 
-struct joiner {
-    struct joiner_options options;
+struct join_client {
+    struct join_client_options options;
     struct stream stream;
     int outcome;                // a JOINER_ outcome, or 0 while the join is in progress
-    int stream_outcome;         // the stream's error, if `outcome` is JOINER_BROKEN
+    int stream_outcome;         // the stream's error, if `outcome` is JOIN_CLIENT_BROKEN
     struct buffer records;      // owned; the received records as a parcel (proto/record/record_batch.h)
-    struct record_id admission; // id of our admission record (unverified), after JOINER_ADMITTED
+    struct record_id admission; // id of our admission record (unverified), after JOIN_CLIENT_ADMITTED
     char refusal[LIMIT_TEXT_SIZE_MAX + 1];
 };
 
-void joiner_init(struct joiner *joiner, const struct joiner_options *options);
-void joiner_deinit(struct joiner *joiner); // safe on a zeroed struct
+void join_client_init(struct join_client *joiner, const struct join_client_options *options);
+void join_client_deinit(struct join_client *joiner); // safe on a zeroed struct
 
 // Processes bytes received from the inviting node. Returns 0 while the join is in progress, and the final
 // outcome from then on.
-int joiner_receive(struct joiner *joiner, struct bytes bytes);
+int join_client_receive(struct join_client *joiner, struct bytes bytes);
 // Returns the buffer of bytes to send. The caller removes what it has sent from the front.
-struct buffer *joiner_output(struct joiner *joiner);
+struct buffer *join_client_output(struct join_client *joiner);
 
-// Sends our keys record after JOINER_ADMITTED, so that the fleet knows this node before its agent starts.
-void joiner_send_keys(struct joiner *joiner, struct bytes envelope);
+// Sends our keys record after JOIN_CLIENT_ADMITTED, so that the fleet knows this node before its agent
+// starts.
+void join_client_send_keys(struct join_client *joiner, struct bytes envelope);
 
 #endif

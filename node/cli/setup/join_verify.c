@@ -11,7 +11,7 @@
 // Reads the next record of the given kind from the parcel. Returns false at the end.
 static bool next_record(struct reader *reader, enum envelope_kind kind, struct bytes *ret_record)
 {
-    while (parcel_next(reader, ret_record))
+    while (record_batch_next(reader, ret_record))
         if (ret_record->size && ret_record->data[0] == kind)
             return true;
     return false;
@@ -22,35 +22,35 @@ static int count_all(struct bytes records, size_t *ret_count)
     struct bytes record;
     size_t count = 0;
     struct reader reader = reader_of(records);
-    while (parcel_next(&reader, &record))
+    while (record_batch_next(&reader, &record))
         count++;
-    if (!reader_is_done(&reader) || count > NEWCOMER_RECORD_COUNT_MAX)
-        return NEWCOMER_MALFORMED;
+    if (!reader_is_done(&reader) || count > JOIN_VERIFY_RECORD_COUNT_MAX)
+        return JOIN_VERIFY_MALFORMED;
     *ret_count = count;
     return 0;
 }
 
-static int load_log(struct newcomer *newcomer, const struct newcomer_claim *claim)
+static int load_log(struct join_verify *newcomer, const struct join_verify_claim *claim)
 {
     struct bytes record;
     uint64_t needed;
     struct reader reader = reader_of(claim->records);
     if (!next_record(&reader, ENVELOPE_GENESIS, &record) ||
         authority_log_init(&newcomer->log, record, &claim->token->fleet))
-        return NEWCOMER_OTHER_FLEET;
+        return JOIN_VERIFY_OTHER_FLEET;
     reader = reader_of(claim->records);
     while (next_record(&reader, ENVELOPE_AUTHORITY, &record)) {
         int outcome = authority_log_add(&newcomer->log, record, &needed);
         if (outcome && outcome != AUTHORITY_LOG_KNOWN && outcome != AUTHORITY_LOG_FORK)
-            return NEWCOMER_BAD_LOG;
+            return JOIN_VERIFY_BAD_LOG;
     }
     bool has_entry =
         authority_log_has(&newcomer->log, claim->token->authority_number, &claim->token->authority_head);
-    return has_entry ? 0 : NEWCOMER_OLD_LOG;
+    return has_entry ? 0 : JOIN_VERIFY_OLD_LOG;
 }
 
 // Verifies our admission record, the invite that it refers to, and the signers of both.
-static int check_admission(struct newcomer *newcomer, const struct newcomer_claim *claim)
+static int check_admission(struct join_verify *newcomer, const struct join_verify_claim *claim)
 {
     const struct directory_record *admission = directory_find_record(&newcomer->directory, &claim->admission);
     struct node_id own = node_id_of(&claim->node_key);
@@ -58,23 +58,23 @@ static int check_admission(struct newcomer *newcomer, const struct newcomer_clai
     struct secret_key token_secret;
     if (!admission || !admission->is_live || admission->kind != ENVELOPE_ADMISSION ||
         memcmp(&admission->body.admission.node_key, &claim->node_key, sizeof claim->node_key) != 0)
-        return NEWCOMER_NOT_ADMITTED;
+        return JOIN_VERIFY_NOT_ADMITTED;
     const struct directory_node *inviter = directory_find(&newcomer->directory, &admission->signer);
     if (!inviter || !inviter->has_keys || inviter->is_revoked ||
-        memcmp(&inviter->datagram_key, &claim->token->redeemer_key, sizeof inviter->datagram_key) != 0)
-        return NEWCOMER_OTHER_INVITER;
+        memcmp(&inviter->datagram_key, &claim->token->inviter_key, sizeof inviter->datagram_key) != 0)
+        return JOIN_VERIFY_OTHER_INVITER;
     envelope_keypair(claim->token->seed, &token_key, &token_secret);
     sodium_memzero(&token_secret, sizeof token_secret);
     if (!admission->invite ||
         memcmp(&admission->invite->body.invite.token_key, &token_key, sizeof token_key) != 0)
-        return NEWCOMER_NOT_OUR_INVITE;
+        return JOIN_VERIFY_NOT_OUR_INVITE;
     newcomer->self = directory_find(&newcomer->directory, &own);
-    return newcomer->self && !newcomer->self->is_revoked ? 0 : NEWCOMER_NOT_ADMITTED;
+    return newcomer->self && !newcomer->self->is_revoked ? 0 : JOIN_VERIFY_NOT_ADMITTED;
 }
 
 // Returns true if `record` is a valid alive record of another known node. Sets *ret_forged if the record
 // names such a node but has an invalid signature.
-static bool is_member(const struct newcomer *newcomer, struct bytes record, bool *ret_forged)
+static bool is_member(const struct join_verify *newcomer, struct bytes record, bool *ret_forged)
 {
     struct envelope envelope;
     struct record_id id;
@@ -89,7 +89,8 @@ static bool is_member(const struct newcomer *newcomer, struct bytes record, bool
     return !*ret_forged && member_alive_decode(envelope.body, &arena, &alive) == 0;
 }
 
-static int load_members(struct newcomer *newcomer, const struct newcomer_claim *claim, size_t record_count)
+static int load_members(struct join_verify *newcomer, const struct join_verify_claim *claim,
+                        size_t record_count)
 {
     struct bytes record;
     bool is_forged = false;
@@ -99,44 +100,44 @@ static int load_members(struct newcomer *newcomer, const struct newcomer_claim *
         if (is_member(newcomer, record, &is_forged))
             newcomer->members[newcomer->member_count++] = record;
     }
-    return is_forged ? NEWCOMER_FORGED : 0;
+    return is_forged ? JOIN_VERIFY_FORGED : 0;
 }
 
-int newcomer_init(struct newcomer *newcomer, const struct newcomer_claim *claim)
+int join_verify_init(struct join_verify *newcomer, const struct join_verify_claim *claim)
 {
     size_t count = 0;
-    *newcomer = (struct newcomer){0};
+    *newcomer = (struct join_verify){0};
     directory_init(&newcomer->directory);
     int outcome = count_all(claim->records, &count);
     if (outcome == 0)
         outcome = load_log(newcomer, claim);
     if (outcome == 0 && !nodes_fill(claim->records, &newcomer->log, &newcomer->directory))
-        outcome = NEWCOMER_FORGED;
+        outcome = JOIN_VERIFY_FORGED;
     if (outcome == 0)
         outcome = check_admission(newcomer, claim);
     return outcome ? outcome : load_members(newcomer, claim, count);
 }
 
-void newcomer_deinit(struct newcomer *newcomer)
+void join_verify_deinit(struct join_verify *newcomer)
 {
     authority_log_deinit(&newcomer->log);
     directory_deinit(&newcomer->directory);
     free(newcomer->members);
-    *newcomer = (struct newcomer){0};
+    *newcomer = (struct join_verify){0};
 }
 
-const char *newcomer_outcome_text(int outcome)
+const char *join_verify_outcome_text(int outcome)
 {
     static const char *const TEXTS[] = {
         [0] = "all records are valid",
-        [NEWCOMER_MALFORMED] = "its records cannot be read by this version",
-        [NEWCOMER_OTHER_FLEET] = "it belongs to another fleet than the token",
-        [NEWCOMER_BAD_LOG] = "its authority log is not signed by the fleet's root key",
-        [NEWCOMER_OLD_LOG] = "its authority log lacks the entry that the token names",
-        [NEWCOMER_FORGED] = "it sent records with invalid signatures",
-        [NEWCOMER_OTHER_INVITER] = "the admission is not signed by the node that invited this machine",
-        [NEWCOMER_NOT_OUR_INVITE] = "the admission belongs to another token",
-        [NEWCOMER_NOT_ADMITTED] = "its admission is not valid for this machine's key",
+        [JOIN_VERIFY_MALFORMED] = "its records cannot be read by this version",
+        [JOIN_VERIFY_OTHER_FLEET] = "it belongs to another fleet than the token",
+        [JOIN_VERIFY_BAD_LOG] = "its authority log is not signed by the fleet's root key",
+        [JOIN_VERIFY_OLD_LOG] = "its authority log lacks the entry that the token names",
+        [JOIN_VERIFY_FORGED] = "it sent records with invalid signatures",
+        [JOIN_VERIFY_OTHER_INVITER] = "the admission is not signed by the node that invited this machine",
+        [JOIN_VERIFY_NOT_OUR_INVITE] = "the admission belongs to another token",
+        [JOIN_VERIFY_NOT_ADMITTED] = "its admission is not valid for this machine's key",
     };
     return TEXT_AT(TEXTS, outcome, "its records are invalid");
 }

@@ -12,28 +12,28 @@
 #include "proto/peer/invite_token.h"
 
 enum {
-    NEWCOMER_MALFORMED = 1,  // the records are unreadable or too many
-    NEWCOMER_OTHER_FLEET,    // the genesis record is missing or belongs to another fleet
-    NEWCOMER_BAD_LOG,        // an authority log entry is not signed by the root key
-    NEWCOMER_OLD_LOG,        // the log does not contain the entry that the token names
-    NEWCOMER_FORGED,         // a node or member record has an invalid signature
-    NEWCOMER_OTHER_INVITER,  // the admission is not signed by the node that the token names
-    NEWCOMER_NOT_OUR_INVITE, // the admission refers to the invite of another token
-    NEWCOMER_NOT_ADMITTED,   // our admission record is invalid or names another key
+    JOIN_VERIFY_MALFORMED = 1,  // the records are unreadable or too many
+    JOIN_VERIFY_OTHER_FLEET,    // the genesis record is missing or belongs to another fleet
+    JOIN_VERIFY_BAD_LOG,        // an authority log entry is not signed by the root key
+    JOIN_VERIFY_OLD_LOG,        // the log does not contain the entry that the token names
+    JOIN_VERIFY_FORGED,         // a node or member record has an invalid signature
+    JOIN_VERIFY_OTHER_INVITER,  // the admission is not signed by the node that the token names
+    JOIN_VERIFY_NOT_OUR_INVITE, // the admission refers to the invite of another token
+    JOIN_VERIFY_NOT_ADMITTED,   // our admission record is invalid or names another key
 };
 
 enum {
-    NEWCOMER_RECORD_COUNT_MAX = LIMIT_AUTHORITY_COUNT_MAX + 4096,
+    JOIN_VERIFY_RECORD_COUNT_MAX = LIMIT_AUTHORITY_COUNT_MAX + 4096,
 };
 
-struct newcomer_claim {
+struct join_verify_claim {
     const struct token *token;
     struct public_key node_key;
     struct record_id admission; // id of our admission record, according to the inviting node
-    struct bytes records;       // a parcel (proto/record/record_batch.h); borrowed until newcomer_deinit()
+    struct bytes records;       // a parcel (proto/record/record_batch.h); borrowed until join_verify_deinit()
 };
 
-struct newcomer {
+struct join_verify {
     struct authority_log log;
     struct directory directory;
     const struct directory_node *self; // this node's entry in `directory`
@@ -41,10 +41,10 @@ struct newcomer {
     size_t member_count;
 };
 
-// Verifies the received records. Returns 0 or a NEWCOMER_ error. Call newcomer_deinit() in both cases.
-int newcomer_init(struct newcomer *newcomer, const struct newcomer_claim *claim) WARN_UNUSED;
-void newcomer_deinit(struct newcomer *newcomer); // safe on a zeroed struct
+// Verifies the received records. Returns 0 or a NEWCOMER_ error. Call join_verify_deinit() in both cases.
+int join_verify_init(struct join_verify *newcomer, const struct join_verify_claim *claim) WARN_UNUSED;
+void join_verify_deinit(struct join_verify *newcomer); // safe on a zeroed struct
 
-const char *newcomer_outcome_text(int outcome);
+const char *join_verify_outcome_text(int outcome);
 
 #endif

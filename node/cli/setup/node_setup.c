@@ -11,15 +11,15 @@
 #include <unistd.h>
 
 #include "node/cli/output/print.h"
+#include "node/io/store/store.h"
 #include "node/os/file.h"
 #include "node/os/file_update.h"
 #include "node/os/reserve_file.h"
-#include "node/io/store/store.h"
 
 static const char SEEDS[] = "seeds";
 
-struct record_id birth_sign_keys(const struct agent_keys *keys, const struct record_id *admission,
-                                 struct buffer *out)
+struct record_id node_setup_sign_keys(const struct agent_keys *keys, const struct record_id *admission,
+                                      struct buffer *out)
 {
     struct node_keys record = {
         .datagram_key = agent_keys_datagram_key(keys), .serial = 1, .admission = admission->hash};
@@ -40,8 +40,8 @@ static struct envelope parse(struct bytes verified)
     return envelope;
 }
 
-struct effect_write *birth_add_record(struct birth_records *records, const struct hash *id,
-                                      struct bytes envelope)
+struct effect_write *node_setup_add_record(struct node_setup_records *records, const struct hash *id,
+                                           struct bytes envelope)
 {
     const struct envelope parsed = parse(envelope);
     *APPEND(records->writes, records->count, records->capacity) =
@@ -54,7 +54,7 @@ struct effect_write *birth_add_record(struct birth_records *records, const struc
 }
 
 // The key must match the one under which the core stores known members.
-void birth_add_member(struct birth_records *records, struct bytes envelope)
+void node_setup_add_member(struct node_setup_records *records, struct bytes envelope)
 {
     const struct node_id signer = parse(envelope).signer;
     char key[sizeof "member/" + 2 * sizeof signer] = "member/";
@@ -64,14 +64,14 @@ void birth_add_member(struct birth_records *records, struct bytes envelope)
         .kind = EFFECT_WRITE_META, .key = arena_text(&records->arena, bytes_of_text(key)), .value = envelope};
 }
 
-void birth_records_deinit(struct birth_records *records)
+void node_setup_records_deinit(struct node_setup_records *records)
 {
     free(records->writes);
     arena_deinit(&records->arena);
 }
 
 // Creates the store in runner/, where no other user can plant a file or symlink for SQLite to open.
-static int make_store(const struct agent_dir *dir, const struct birth_records *records)
+static int make_store(const struct agent_dir *dir, const struct node_setup_records *records)
 {
     char path[PATH_MAX];
     struct store *store = NULL;
@@ -98,8 +98,8 @@ static int move_to_net(const struct agent_dir *dir, const char *name)
 // Creates the ballast files that reserve disk space. If the disk is too full, the agent retries later.
 static void make_ballasts(const struct agent_dir *dir)
 {
-    if (ballast_make(dir->runner) && move_to_net(dir, BALLAST_FILE) == 0)
-        (void)ballast_make(dir->runner);
+    if (reserve_file_make(dir->runner) && move_to_net(dir, RESERVE_FILE_FILE) == 0)
+        (void)reserve_file_make(dir->runner);
 }
 
 static int rename_if_exists(int directory, const char *from, const char *to)
@@ -121,7 +121,7 @@ static int rename_old_store(int directory)
     return error ? error : rename_if_exists(directory, STORE_FILE "-wal", log);
 }
 
-static int save_store(const struct agent_dir *dir, const struct birth_records *records)
+static int save_store(const struct agent_dir *dir, const struct node_setup_records *records)
 {
     int error = make_store(dir, records);
     if (!error)
@@ -136,14 +136,14 @@ static int save_file(const struct agent_dir *dir, const char *name, struct bytes
     return file_update_write(&update, content, 0600, dir->network_user, dir->network_group);
 }
 
-int birth_save(const struct agent_dir *dir, const struct birth *birth)
+int node_setup_save(const struct agent_dir *dir, const struct node_setup *birth)
 {
     int error = agent_keys_save(dir->net, dir->network_user, dir->network_group, birth->keys);
     if (!error && birth->seeds.size)
         error = save_file(dir, SEEDS, birth->seeds);
     if (!error)
         error = save_store(dir, birth->records);
-    if (!error && (error = evidence_create(dir->runner, &birth->runner)))
+    if (!error && (error = verified_create(dir->runner, &birth->runner)))
         unlinkat(dir->net, STORE_FILE, 0);
     if (error) {
         unlinkat(dir->net, SEEDS, 0);
@@ -168,22 +168,23 @@ static struct bytes *collect_proof(const struct directory *directory, const stru
     return views;
 }
 
-static void add_known(struct birth_records *records, const struct birth_known *known)
+static void add_known(struct node_setup_records *records, const struct node_setup_known *known)
 {
     const struct authority_log *log = known->log;
     const struct reconcile_view nodes = directory_live(known->directory);
-    birth_add_record(records, &log->fleet.hash, buffer_view(&log->genesis_envelope));
+    node_setup_add_record(records, &log->fleet.hash, buffer_view(&log->genesis_envelope));
     for (size_t i = 0; i < log->entry_count; i++)
-        birth_add_record(records, &log->entries[i]->id.hash, buffer_view(&log->entries[i]->envelope));
+        node_setup_add_record(records, &log->entries[i]->id.hash, buffer_view(&log->entries[i]->envelope));
     for (size_t i = 0; i < nodes.count; i++) {
         const struct record_id id = {nodes.items[i].id};
-        birth_add_record(records, &id.hash,
-                         directory_record_bytes(directory_find_record(known->directory, &id)));
+        node_setup_add_record(records, &id.hash,
+                              directory_record_bytes(directory_find_record(known->directory, &id)));
     }
 }
 
-int birth_save_member(const struct agent_dir *dir, const struct birth_known *known,
-                      const struct agent_keys *keys, struct birth_records *records, struct bytes seeds)
+int node_setup_save_member(const struct agent_dir *dir, const struct node_setup_known *known,
+                           const struct agent_keys *keys, struct node_setup_records *records,
+                           struct bytes seeds)
 {
     const struct authority_log *log = known->log;
     const struct public_key key = agent_keys_node_key(keys);
@@ -194,17 +195,17 @@ int birth_save_member(const struct agent_dir *dir, const struct birth_known *kno
     struct bytes *authority = base_alloc(log->entry_count + 1, sizeof *authority);
     for (size_t i = 0; i < log->entry_count; i++)
         authority[i] = buffer_view(&log->entries[i]->envelope);
-    struct birth birth = {.keys = keys,
-                          .records = records,
-                          .seeds = seeds,
-                          .runner = {.pin = {.fleet = log->fleet, .node_key = key},
-                                     .genesis = buffer_view(&log->genesis_envelope),
-                                     .authority = authority,
-                                     .authority_count = log->entry_count,
-                                     .node = node,
-                                     .node_count = node_count}};
-    snprintf(birth.runner.pin.node_name, NAME_ROOM, "%s", directory_find(known->directory, &self)->name);
-    int status = birth_save(dir, &birth);
+    struct node_setup birth = {.keys = keys,
+                               .records = records,
+                               .seeds = seeds,
+                               .runner = {.pin = {.fleet = log->fleet, .node_key = key},
+                                          .genesis = buffer_view(&log->genesis_envelope),
+                                          .authority = authority,
+                                          .authority_count = log->entry_count,
+                                          .node = node,
+                                          .node_count = node_count}};
+    snprintf(birth.runner.pin.node_name, NAME_SIZE, "%s", directory_find(known->directory, &self)->name);
+    int status = node_setup_save(dir, &birth);
     free(authority);
     free(node);
     return status;

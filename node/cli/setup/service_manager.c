@@ -219,7 +219,7 @@ bool manager_has_foreign_file(const struct manager *manager)
 bool manager_serves(const struct manager *manager, const char *directory)
 {
     if (access(manager->file, F_OK) != 0)
-        return manager_has_package(manager) && strcmp(directory, PLACE_SYSTEM_DIR) == 0;
+        return manager_has_package(manager) && strcmp(directory, LOCATION_SYSTEM_DIR) == 0;
     AUTO_FREE char *needle = print_new("--dir %s ", directory);
     return file_contains(manager->file, needle);
 }

@@ -1,5 +1,5 @@
-// service_manager.h - the service managers (init systems) that can start the agent at boot: systemd, OpenRC and
-// procd.
+// service_manager.h - the service managers (init systems) that can start the agent at boot: systemd, OpenRC
+// and procd.
 //
 // A table describes how to detect each manager, its service file, and the shell commands that control it. All
 // three service files read the agent's options from MANAGER_OPTIONS_FILE and reload with `katydid restart`.

@@ -52,12 +52,12 @@ static int connect_result(int socket)
     return getsockopt(socket, SOL_SOCKET, SO_ERROR, &error, &size) ? -errno : -error;
 }
 
-int call_open(const struct address *to, int *ret_socket)
+int tcp_client_open(const struct address *to, int *ret_socket)
 {
     int connection = start_connect(to);
     if (connection < 0)
         return connection;
-    int outcome = wait_for(connection, POLLOUT, clock_now_ms() + CALL_CONNECT_MS);
+    int outcome = wait_for(connection, POLLOUT, clock_now_ms() + TCP_CLIENT_CONNECT_MS);
     if (outcome || (outcome = connect_result(connection))) {
         close(connection);
         return outcome;
@@ -66,13 +66,13 @@ int call_open(const struct address *to, int *ret_socket)
     return 0;
 }
 
-void call_try_all(struct call_try *tries, size_t count)
+void tcp_client_try_all(struct tcp_client_try *tries, size_t count)
 {
-    int sockets[CALL_TRY_COUNT_MAX];
+    int sockets[TCP_CLIENT_TRY_COUNT_MAX];
     assert(count <= COUNT_OF(sockets));
     for (size_t i = 0; i < count; i++)
         tries[i].outcome = sockets[i] = start_connect(&tries[i].to);
-    const uint64_t until_ms = clock_now_ms() + CALL_CONNECT_MS;
+    const uint64_t until_ms = clock_now_ms() + TCP_CLIENT_CONNECT_MS;
     for (size_t i = 0; i < count; i++) {
         if (sockets[i] < 0)
             continue;
@@ -83,9 +83,9 @@ void call_try_all(struct call_try *tries, size_t count)
     }
 }
 
-int call_send(int socket, struct buffer *data)
+int tcp_client_send(int socket, struct buffer *data)
 {
-    uint64_t until_ms = clock_now_ms() + CALL_SEND_MS;
+    uint64_t until_ms = clock_now_ms() + TCP_CLIENT_SEND_MS;
     size_t sent = 0;
     while (sent < data->size) {
         ssize_t part = send(socket, data->data + sent, data->size - sent, MSG_NOSIGNAL);
@@ -103,7 +103,7 @@ int call_send(int socket, struct buffer *data)
     return 0;
 }
 
-int call_receive(int socket, uint64_t timeout_ms, struct call_data *ret_data)
+int tcp_client_receive(int socket, uint64_t timeout_ms, struct tcp_client_data *ret_data)
 {
     uint64_t until_ms = clock_now_ms() + timeout_ms;
     for (;;) {
@@ -120,7 +120,7 @@ int call_receive(int socket, uint64_t timeout_ms, struct call_data *ret_data)
     }
 }
 
-void call_finish(int socket)
+void tcp_client_finish(int socket)
 {
     uint64_t until_ms = clock_now_ms() + FINISH_MS;
     char discard[512];

@@ -8,34 +8,34 @@
 #include "proto/base/bytes.h"
 
 enum {
-    CALL_CONNECT_MS = 4000,
-    CALL_SEND_MS = 10000,
-    CALL_TRY_COUNT_MAX = 512, // half of the usual limit of 1024 open files
-    CALL_ROOM = 16 * 1024,
+    TCP_CLIENT_CONNECT_MS = 4000,
+    TCP_CLIENT_SEND_MS = 10000,
+    TCP_CLIENT_TRY_COUNT_MAX = 512, // half of the usual limit of 1024 open files
+    TCP_CLIENT_SIZE = 16 * 1024,
 };
 
-struct call_data {
-    uint8_t bytes[CALL_ROOM];
+struct tcp_client_data {
+    uint8_t bytes[TCP_CLIENT_SIZE];
     size_t size;
 };
 
-// Connects to `to` within CALL_CONNECT_MS. The caller closes *ret_socket.
-int call_open(const struct address *to, int *ret_socket) WARN_UNUSED;
+// Connects to `to` within TCP_CLIENT_CONNECT_MS. The caller closes *ret_socket.
+int tcp_client_open(const struct address *to, int *ret_socket) WARN_UNUSED;
 
-struct call_try {
+struct tcp_client_try {
     struct address to;
-    int outcome; // 0 or -errno, as returned by call_open()
+    int outcome; // 0 or -errno, as returned by tcp_client_open()
 };
 // Tests reachability: connects to all addresses in parallel and closes the connections. Takes at most
-// CALL_CONNECT_MS.
-void call_try_all(struct call_try *tries, size_t count);
+// TCP_CLIENT_CONNECT_MS.
+void tcp_client_try_all(struct tcp_client_try *tries, size_t count);
 
 // Sends the whole buffer and then clears it.
-int call_send(int socket, struct buffer *data) WARN_UNUSED;
+int tcp_client_send(int socket, struct buffer *data) WARN_UNUSED;
 // Waits up to `timeout_ms` for data and receives at least one byte. A size of 0 means that the peer closed
 // the connection.
-int call_receive(int socket, uint64_t timeout_ms, struct call_data *ret_data) WARN_UNUSED;
+int tcp_client_receive(int socket, uint64_t timeout_ms, struct tcp_client_data *ret_data) WARN_UNUSED;
 // Shuts down the sending side and waits up to 2 s for the peer to read everything and close the connection.
-void call_finish(int socket);
+void tcp_client_finish(int socket);
 
 #endif

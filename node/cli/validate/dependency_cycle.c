@@ -4,9 +4,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/calendar/due.h"
 #include "node/cli/client/job_view.h"
 #include "node/cli/output/print.h"
-#include "node/calendar/due.h"
 #include "node/core/triggers/sources/upstream_match.h"
 #include "proto/base/typo.h"
 
@@ -47,7 +47,7 @@ static struct cycle_job *find_or_add(struct cycle *cycle, const char *name)
     if (job)
         return job;
     job = base_alloc(1, sizeof *job);
-    snprintf(job->name, NAME_JOB_ROOM, "%s", name);
+    snprintf(job->name, NAME_JOB_SIZE, "%s", name);
     cycle->jobs.compare = compare;
     tree_add(&cycle->jobs, &job->by_name, job->name);
     return job;
@@ -55,7 +55,7 @@ static struct cycle_job *find_or_add(struct cycle *cycle, const char *name)
 
 void cycle_add(struct cycle *cycle, const struct definition *definition)
 {
-    char name[NAME_JOB_ROOM];
+    char name[NAME_JOB_SIZE];
     name_join_job(definition->namespace_name, definition->name, name);
     struct cycle_job *job = find_or_add(cycle, name);
     buffer_clear(&job->patterns);
@@ -88,17 +88,17 @@ static bool is_name(const char *pattern)
 }
 
 // Formats the cycle as "a -> b -> a" by following the `back` pointers from `start`.
-static void format_cycle(const struct cycle_job *start, char text[CYCLE_TEXT_ROOM])
+static void format_cycle(const struct cycle_job *start, char text[CYCLE_TEXT_SIZE])
 {
     const struct cycle_job *at = start;
     size_t used = 0;
     text[0] = 0;
     do {
-        int size = snprintf(text + used, CYCLE_TEXT_ROOM - used, "%s -> ", name_short_job(at->name));
+        int size = snprintf(text + used, CYCLE_TEXT_SIZE - used, "%s -> ", name_short_job(at->name));
         used += (size_t)size;
         at = at->back;
-    } while (at != start && used < CYCLE_TEXT_ROOM - NAME_JOB_ROOM - 16);
-    snprintf(text + used, CYCLE_TEXT_ROOM - used, "%s%s", at == start ? "" : "... -> ",
+    } while (at != start && used < CYCLE_TEXT_SIZE - NAME_JOB_SIZE - 16);
+    snprintf(text + used, CYCLE_TEXT_SIZE - used, "%s%s", at == start ? "" : "... -> ",
              name_short_job(start->name));
 }
 
@@ -134,7 +134,7 @@ static bool visit_pattern(struct walk *walk, struct cycle_job *job, const char *
 }
 
 // Uses breadth-first search along the dependencies, so the reported cycle is a shortest one.
-bool cycle_find(struct cycle *cycle, const char *job, char ret_text[CYCLE_TEXT_ROOM])
+bool cycle_find(struct cycle *cycle, const char *job, char ret_text[CYCLE_TEXT_SIZE])
 {
     struct cycle_job *start = find(cycle, job);
     struct walk walk = {cycle, start, start};
@@ -150,7 +150,7 @@ bool cycle_find(struct cycle *cycle, const char *job, char ret_text[CYCLE_TEXT_R
     return false;
 }
 
-bool cycle_find_any(struct cycle *cycle, const char **ret_job, char ret_text[CYCLE_TEXT_ROOM])
+bool cycle_find_any(struct cycle *cycle, const char **ret_job, char ret_text[CYCLE_TEXT_SIZE])
 {
     for (const struct cycle_job *job = NULL; (job = next_job(cycle, job));)
         if (cycle_find(cycle, job->name, ret_text)) {
@@ -204,7 +204,7 @@ void cycle_notice_missing(const struct cycle *cycle, const char *job)
 int cycle_check(struct session *session, const struct definition *definition)
 {
     CLEANUP(cycle_deinit) struct cycle cycle = {0};
-    char name[NAME_JOB_ROOM], path[CYCLE_TEXT_ROOM];
+    char name[NAME_JOB_SIZE], path[CYCLE_TEXT_SIZE];
     if (!cycle_has_upstream(definition))
         return COMMAND_DONE;
     name_join_job(definition->namespace_name, definition->name, name);

@@ -2,19 +2,19 @@
 //
 // The graph holds the fleet's job table plus the definitions that the command is about to sign. A pattern
 // matches every job except the job itself, and `*` does not match hooks; the agents apply the same rule
-// (node/core/triggers/sources/upstream_match.h). Two users can still create a cycle by adding jobs at the same moment. The
-// limit on starts per hour then contains it.
+// (node/core/triggers/sources/upstream_match.h). Two users can still create a cycle by adding jobs at the
+// same moment. The limit on starts per hour then contains it.
 #ifndef NODE_CLI_VALIDATE_DEPENDENCY_CYCLE_H
 #define NODE_CLI_VALIDATE_DEPENDENCY_CYCLE_H
 
 #include "crdt/tree.h"
 #include "node/cli/client/session.h"
 
-enum { CYCLE_TEXT_ROOM = 1024 };
+enum { CYCLE_TEXT_SIZE = 1024 };
 
 struct cycle_job {
     struct tree_node by_name; // must be first: tree nodes are cast to jobs
-    char name[NAME_JOB_ROOM];
+    char name[NAME_JOB_SIZE];
     struct buffer patterns; // owned; the job's upstream patterns as consecutive C strings
     bool is_hook;
     uint64_t search;          // number of the last search that visited this job
@@ -33,10 +33,10 @@ void cycle_add(struct cycle *cycle, const struct definition *definition);
 void cycle_remove(struct cycle *cycle, const char *job);
 // Finds a dependency cycle through `job` and formats it as "a -> b -> a" (b depends on a, and a on b).
 // Returns false if there is none.
-bool cycle_find(struct cycle *cycle, const char *job, char ret_text[CYCLE_TEXT_ROOM]);
+bool cycle_find(struct cycle *cycle, const char *job, char ret_text[CYCLE_TEXT_SIZE]);
 
 // Finds the first job, in name order, that is part of a dependency cycle. Returns false if there is none.
-bool cycle_find_any(struct cycle *cycle, const char **ret_job, char ret_text[CYCLE_TEXT_ROOM]);
+bool cycle_find_any(struct cycle *cycle, const char **ret_job, char ret_text[CYCLE_TEXT_SIZE]);
 
 // Returns true if the job depends on another job.
 bool cycle_has_upstream(const struct definition *definition);

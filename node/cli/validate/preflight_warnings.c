@@ -12,12 +12,12 @@
 #include "proto/reason/reason.h"
 
 struct check {
-    struct prospect *prospect;
+    struct warnings *prospect;
     const struct definition *definition;
     const char *node; // name of this node, or NULL if the job cannot run here
 };
 
-void prospect_deinit(struct prospect *prospect)
+void warnings_deinit(struct warnings *prospect)
 {
     demand_nodes_deinit(&prospect->nodes);
 }
@@ -25,22 +25,22 @@ void prospect_deinit(struct prospect *prospect)
 PRINTF_LIKE(2, 3)
 static void print_warning(const struct check *check, const char *format, ...)
 {
-    char text[1024], job[NAME_JOB_ROOM];
+    char text[1024], job[NAME_JOB_SIZE];
     FORMAT_TEXT(text, format);
     name_join_job(check->definition->namespace_name, check->definition->name, job);
-    if (++check->prospect->notice_count <= PROSPECT_NOTICE_COUNT_MAX)
+    if (++check->prospect->notice_count <= WARNINGS_NOTICE_COUNT_MAX)
         print_notice("%s: %s", name_short_job(job), text);
-    else if (check->prospect->notice_count == PROSPECT_NOTICE_COUNT_MAX + 1)
+    else if (check->prospect->notice_count == WARNINGS_NOTICE_COUNT_MAX + 1)
         print_notice("too many warnings; the remaining jobs were not checked");
 }
 
 static void check_program(const struct check *check)
 {
-    const struct flaw_subject subject = flaw_subject_of(check->definition, check->node);
-    struct flaw flaw;
-    flaw_find(&subject, flaw_search_path(check->definition), &flaw);
-    if (flaw_is_fatal(&subject, &flaw))
-        print_warning(check, "%s", reason_text(flaw_explain(&subject, &flaw).packed).text);
+    const struct exec_check_subject subject = exec_check_subject_of(check->definition, check->node);
+    struct exec_check flaw;
+    exec_check_find(&subject, exec_check_search_path(check->definition), &flaw);
+    if (exec_check_is_fatal(&subject, &flaw))
+        print_warning(check, "%s", reason_text(exec_check_explain(&subject, &flaw).packed).text);
 }
 
 // Warns only if the directory is known to be missing. A permission error proves nothing.
@@ -55,7 +55,7 @@ static void check_user(const struct check *check)
     const char *user = check->definition->user;
     char *known = check->prospect->known_user;
     if (strcmp(user, known) == 0 || getpwnam(user))
-        memcpy(known, user, NAME_ROOM);
+        memcpy(known, user, NAME_SIZE);
     else
         print_warning(check, "there is no user %s on %s", user, check->node);
 }
@@ -83,7 +83,7 @@ static void check_local(const struct check *check)
     check_directory(check, definition->directory);
 }
 
-size_t prospect_check_local(struct prospect *prospect, struct session *session,
+size_t warnings_check_local(struct warnings *prospect, struct session *session,
                             const struct definition *definition)
 {
     struct check check = {.prospect = prospect, .definition = definition};
@@ -98,7 +98,7 @@ size_t prospect_check_local(struct prospect *prospect, struct session *session,
         count++;
         check.node = member->self ? member->name : check.node;
     }
-    if (prospect->notice_count <= PROSPECT_NOTICE_COUNT_MAX)
+    if (prospect->notice_count <= WARNINGS_NOTICE_COUNT_MAX)
         check_local(&check);
     return count;
 }
@@ -106,22 +106,22 @@ size_t prospect_check_local(struct prospect *prospect, struct session *session,
 static bool selects_nodes(const struct definition *definition)
 {
     return definition->node[0] || definition->prefer[0] || definition->where.count ||
-           definition->spread == DEFINITION_SPREAD_ALL || definition->parts.kind == PARTS_ROLLING;
+           definition->spread == DEFINITION_SPREAD_ALL || definition->parts.kind == SPREAD_ROLLING;
 }
 
-void prospect_check_remote(struct prospect *prospect, struct session *session,
+void warnings_check_remote(struct warnings *prospect, struct session *session,
                            const struct definition *definition)
 {
     const struct check check = {.prospect = prospect, .definition = definition};
     const uint64_t start_ms = clock_now_ms();
     struct control_reply reply;
-    char job[NAME_JOB_ROOM];
-    if (!selects_nodes(definition) || is_shell_line(definition) || prospect->waited_ms >= PROSPECT_WAIT_MS ||
-        prospect->notice_count > PROSPECT_NOTICE_COUNT_MAX)
+    char job[NAME_JOB_SIZE];
+    if (!selects_nodes(definition) || is_shell_line(definition) || prospect->waited_ms >= WARNINGS_WAIT_MS ||
+        prospect->notice_count > WARNINGS_NOTICE_COUNT_MAX)
         return;
     name_join_job(definition->namespace_name, definition->name, job);
     client_send(&session->client, &(struct control_request){.kind = CONTROL_LOOK, .job = job});
-    while (client_next(&session->client, CONTROL_REPLY_STORY, &reply))
+    while (client_next(&session->client, CONTROL_REPLY_EVENT_LOG, &reply))
         print_warning(&check, "%s", reason_text(reply.is.story.what).text);
-    prospect->waited_ms += session->client.end.exit_status ? PROSPECT_WAIT_MS : clock_now_ms() - start_ms;
+    prospect->waited_ms += session->client.end.exit_status ? WARNINGS_WAIT_MS : clock_now_ms() - start_ms;
 }

@@ -64,7 +64,7 @@ static double distance_of(const struct control_member *member, const struct reso
 
 static struct print_text describe(const struct resources_item *item, bool is_short)
 {
-    char amount[RESOURCES_TEXT_ROOM];
+    char amount[RESOURCES_TEXT_SIZE];
     resources_print(item, is_short, amount);
     return item->amount ? print_format("%s=%s", item->name, amount) : print_format("no %s", item->name);
 }
@@ -83,26 +83,26 @@ static void describe_missing(const struct control_member *member, const struct r
     }
 }
 
-struct verdict {
+struct skip {
     const struct control_member *nearest; // node that comes closest, or NULL if none reported a capacity
     const struct control_member *silent;  // a node that has not reported its capacity, or NULL
     bool is_narrowed;                     // true if the job is restricted to some of the nodes
 };
 
-static int refuse(const struct definition *definition, const struct verdict *verdict)
+static int refuse(const struct definition *definition, const struct skip *skip)
 {
     const struct resources *demand = &definition->demand;
-    const struct resources_item *lack = resources_find_shortage(&verdict->nearest->capacity, demand);
+    const struct resources_item *lack = resources_find_shortage(&skip->nearest->capacity, demand);
     CLEANUP(buffer_deinit) struct buffer text = {0};
-    char job[NAME_JOB_ROOM];
+    char job[NAME_JOB_SIZE];
     name_join_job(definition->namespace_name, definition->name, job);
     for (size_t i = 0; i < demand->count; i++)
         buffer_add_format(&text, "%s%s", i ? " with " : "", describe(&demand->items[i], false).text);
     buffer_add_format(&text, " fits no node%s; the nearest is %s with ",
-                      verdict->is_narrowed ? " that the job may run on" : "", verdict->nearest->name);
-    describe_missing(verdict->nearest, demand, &text);
-    if (verdict->silent)
-        buffer_add_format(&text, ", and %s has not reported its capacity", verdict->silent->name);
+                      skip->is_narrowed ? " that the job may run on" : "", skip->nearest->name);
+    describe_missing(skip->nearest, demand, &text);
+    if (skip->silent)
+        buffer_add_format(&text, ", and %s has not reported its capacity", skip->silent->name);
     if (strcmp(lack->name, RESOURCES_SLOTS) == 0)
         buffer_add_format(&text, "; request less, or start an agent with --slots %u", (unsigned)lack->amount);
     else
@@ -115,19 +115,19 @@ static int check_capacity(const struct session *session, const struct definition
                           const struct demand_nodes *nodes)
 {
     const struct resources *demand = &definition->demand;
-    struct verdict verdict = {0};
+    struct skip skip = {0};
     for (size_t i = 0; i < nodes->count; i++) {
         const struct control_member *member = &nodes->members[i];
         if (!demand_may_run(&session->signer, definition, member))
-            verdict.is_narrowed = true;
+            skip.is_narrowed = true;
         else if (!resources_find_shortage(&member->capacity, demand))
             return COMMAND_DONE;
         else if (!member->capacity.count)
-            verdict.silent = member;
-        else if (!verdict.nearest || distance_of(member, demand) < distance_of(verdict.nearest, demand))
-            verdict.nearest = member;
+            skip.silent = member;
+        else if (!skip.nearest || distance_of(member, demand) < distance_of(skip.nearest, demand))
+            skip.nearest = member;
     }
-    return verdict.nearest ? refuse(definition, &verdict) : COMMAND_DONE;
+    return skip.nearest ? refuse(definition, &skip) : COMMAND_DONE;
 }
 
 static size_t count_matching(const struct session *session, const struct definition *definition,
@@ -144,21 +144,21 @@ static size_t count_matching(const struct session *session, const struct definit
 
 static int check_parts(const struct definition *definition, size_t matching)
 {
-    const struct parts *parts = &definition->parts;
+    const struct spread *parts = &definition->parts;
     const struct print_text match =
         print_format("%zu node%s", matching, matching == 1 ? " matches" : "s match");
     unsigned count = parts->count;
-    char full[NAME_JOB_ROOM];
+    char full[NAME_JOB_SIZE];
     name_join_job(definition->namespace_name, definition->name, full);
     const char *job = name_short_job(full);
-    if (parts->kind == PARTS_NODES && matching < count)
+    if (parts->kind == SPREAD_NODES && matching < count)
         return print_failure(
             "%s: needs %u nodes, but only %s; request fewer nodes, or %u shards, which can share a node", job,
             count, match.text, count);
-    if (parts->kind == PARTS_ROLLING && matching > PARTS_COUNT_MAX)
+    if (parts->kind == SPREAD_ROLLING && matching > SPREAD_COUNT_MAX)
         return print_failure("%s: a rolling run covers at most %d nodes, but %s; select fewer with a label",
-                             job, PARTS_COUNT_MAX, match.text);
-    if (parts->kind == PARTS_SHARDS && matching && matching < count)
+                             job, SPREAD_COUNT_MAX, match.text);
+    if (parts->kind == SPREAD_SHARDS && matching && matching < count)
         print_notice("%s: %u shards, but only %s; some nodes will run several shards", job, count,
                      match.text);
     return COMMAND_DONE;

@@ -14,7 +14,7 @@ struct demand_nodes {               // cache of the fleet's nodes; starts zeroed
     size_t count, capacity;
     struct arena arena; // memory that `members` points into
     bool is_loaded;
-    char last_unknown[NAME_ROOM]; // last unknown node name that was warned about, to avoid repeats
+    char last_unknown[NAME_SIZE]; // last unknown node name that was warned about, to avoid repeats
 };
 
 // Checks the job's requirements against the fleet's nodes and returns a command_status. The error message

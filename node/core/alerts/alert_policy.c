@@ -22,15 +22,15 @@ enum { // byte offsets within an encoded alert
 _Static_assert((int)AT_BAD + (int)TIME_SIZE == (int)HASH_SIZE,
                "an encoded alert must fill a cause hash exactly");
 
-struct node_id news_subject(const char *job, uint64_t life)
+struct node_id alert_subject(const char *job, uint64_t incarnation)
 {
-    const struct hash hash = job_hash_of(job, life);
+    const struct hash hash = job_hash_of(job, incarnation);
     struct node_id subject;
     memcpy(subject.b, hash.b, sizeof subject.b);
     return subject;
 }
 
-struct hash news_encode(const struct news *news)
+struct hash alert_encode(const struct alert *news)
 {
     struct hash cause = {.b = {[AT_MARK] = MARK,
                                [AT_KIND] = (uint8_t)news->kind,
@@ -42,15 +42,15 @@ struct hash news_encode(const struct news *news)
     return cause;
 }
 
-bool news_decode(const struct hash *cause, struct news *ret_alert)
+bool alert_decode(const struct hash *cause, struct alert *ret_alert)
 {
     const uint8_t *b = cause->b;
-    struct news news = {.kind = (enum news_kind)b[AT_KIND],
-                        .status = (enum ledger_status)b[AT_STATUS],
-                        .tries = b[AT_TRIES],
-                        .at_ms = (int64_t)bytes_load(b + AT_MADE, TIME_SIZE),
-                        .bad_ms = (int64_t)bytes_load(b + AT_BAD, TIME_SIZE)};
-    if (b[AT_MARK] != MARK || b[AT_KIND] < NEWS_FAILING || b[AT_KIND] > NEWS_TRANSIENT ||
+    struct alert news = {.kind = (enum alert_kind)b[AT_KIND],
+                         .status = (enum ledger_status)b[AT_STATUS],
+                         .tries = b[AT_TRIES],
+                         .at_ms = (int64_t)bytes_load(b + AT_MADE, TIME_SIZE),
+                         .bad_ms = (int64_t)bytes_load(b + AT_BAD, TIME_SIZE)};
+    if (b[AT_MARK] != MARK || b[AT_KIND] < ALERT_FAILING || b[AT_KIND] > ALERT_TRANSIENT ||
         b[AT_STATUS] >= LEDGER_OK || news.tries > TRIES_MAX || news.at_ms > LIMIT_WALL_MS_MAX ||
         news.bad_ms > LIMIT_WALL_MS_MAX)
         return false;
@@ -59,43 +59,43 @@ bool news_decode(const struct hash *cause, struct news *ret_alert)
     return true;
 }
 
-enum reason_code news_reason(const struct hash *cause)
+enum reason_code alert_reason(const struct hash *cause)
 {
-    static const enum reason_code OF_JOBS[] = {[NEWS_FAILING] = REASON_BY_ALERT_FAILING,
-                                               [NEWS_REMINDER] = REASON_BY_ALERT_STILL_FAILING,
-                                               [NEWS_RECOVERED] = REASON_BY_ALERT_RECOVERED,
-                                               [NEWS_TRANSIENT] = REASON_BY_ALERT_FAILED_AND_RECOVERED};
-    struct news news;
-    if (!news_decode(cause, &news))
+    static const enum reason_code OF_JOBS[] = {[ALERT_FAILING] = REASON_BY_ALERT_FAILING,
+                                               [ALERT_REMINDER] = REASON_BY_ALERT_STILL_FAILING,
+                                               [ALERT_RECOVERED] = REASON_BY_ALERT_RECOVERED,
+                                               [ALERT_TRANSIENT] = REASON_BY_ALERT_FAILED_AND_RECOVERED};
+    struct alert news;
+    if (!alert_decode(cause, &news))
         return REASON_BY_ALERT;
     if (news.status)
         return OF_JOBS[news.kind];
-    return news.kind == NEWS_RECOVERED ? REASON_BY_ALERT_NODE_ONLINE : REASON_BY_ALERT_NODE_OFFLINE;
+    return news.kind == ALERT_RECOVERED ? REASON_BY_ALERT_NODE_ONLINE : REASON_BY_ALERT_NODE_OFFLINE;
 }
 
 // --- alert history ---
 
-void news_add(struct news_history *history, const struct news *news, enum news_delivery delivery)
+void alert_add(struct alert_history *history, const struct alert *news, enum alert_delivery delivery)
 {
     if (news->at_ms >= history->last.at_ms) {
         history->last = *news;
         history->delivery = delivery;
     }
-    if (delivery == NEWS_DELIVERED && news->at_ms >= history->delivered.at_ms)
+    if (delivery == ALERT_DELIVERED && news->at_ms >= history->delivered.at_ms)
         history->delivered = *news;
-    history->delivered_count += delivery == NEWS_DELIVERED;
+    history->delivered_count += delivery == ALERT_DELIVERED;
 }
 
 // Returns the alert that users currently regard as an open failure, or NULL. Delivered alerts are forgotten
 // after a day, but a later undelivered reminder or recovery implies that there was one.
-static const struct news *find_open_alert(const struct news_history *history)
+static const struct alert *find_open_alert(const struct alert_history *history)
 {
     if (history->delivered.kind)
-        return history->delivered.kind == NEWS_FAILING || history->delivered.kind == NEWS_REMINDER
+        return history->delivered.kind == ALERT_FAILING || history->delivered.kind == ALERT_REMINDER
                    ? &history->delivered
                    : NULL;
-    return history->last.kind == NEWS_REMINDER || history->last.kind == NEWS_RECOVERED ? &history->last
-                                                                                       : NULL;
+    return history->last.kind == ALERT_REMINDER || history->last.kind == ALERT_RECOVERED ? &history->last
+                                                                                         : NULL;
 }
 
 // Returns true for an offline node or a blocked job. These are reported only while they last, because the
@@ -105,76 +105,76 @@ static bool is_absence(enum ledger_status status)
     return status == LEDGER_OPEN || status == LEDGER_BLOCKED;
 }
 
-static bool is_owed(const struct news_history *history)
+static bool is_owed(const struct alert_history *history)
 {
-    return history->delivery == NEWS_UNDELIVERED && !is_absence(history->last.status);
+    return history->delivery == ALERT_UNDELIVERED && !is_absence(history->last.status);
 }
 
-bool news_is_pending(const struct news_history *history)
+bool alert_is_pending(const struct alert_history *history)
 {
     return find_open_alert(history) || is_owed(history);
 }
 
 // --- choosing the next alert ---
 
-static bool has_to_wait(const struct news_history *history, int64_t wall_ms)
+static bool has_to_wait(const struct alert_history *history, int64_t wall_ms)
 {
-    int64_t retry_ms = MIN_OF((int64_t)NEWS_RETRY_MS << history->last.tries, (int64_t)NEWS_RETRY_MS_MAX);
-    if (!history->last.kind || history->delivery == NEWS_DELIVERED)
+    int64_t retry_ms = MIN_OF((int64_t)ALERT_RETRY_MS << history->last.tries, (int64_t)ALERT_RETRY_MS_MAX);
+    if (!history->last.kind || history->delivery == ALERT_DELIVERED)
         return false;
     return wall_ms - history->last.at_ms <
-           (history->delivery == NEWS_IN_FLIGHT ? NEWS_RETRY_MS_MAX : retry_ms);
+           (history->delivery == ALERT_IN_FLIGHT ? ALERT_RETRY_MS_MAX : retry_ms);
 }
 
-static bool is_flapping(const struct news_history *history, const struct news_state *state,
+static bool is_flapping(const struct alert_history *history, const struct alert_state *state,
                         uint32_t free_count, int64_t wall_ms)
 {
     return !is_absence(state->status) && history->delivered_count >= free_count &&
-           wall_ms - state->bad_ms < NEWS_CALM_MS;
+           wall_ms - state->bad_ms < ALERT_CALM_MS;
 }
 
-static enum news_kind next_when_ok(const struct news_history *history, const struct news_state *state,
-                                   const struct news_rules *rules)
+static enum alert_kind next_when_ok(const struct alert_history *history, const struct alert_state *state,
+                                    const struct alert_rules *rules)
 {
     if (state->bad_ms <= history->delivered.bad_ms) // this failure was already reported as resolved
         return 0;
     if (is_absence(state->status))
-        return state->is_bad && rules->wall_ms - state->bad_ms >= rules->grace_ms ? NEWS_FAILING : 0;
+        return state->is_bad && rules->wall_ms - state->bad_ms >= rules->grace_ms ? ALERT_FAILING : 0;
     if (state->is_bad || is_flapping(history, state, FREE_COUNT, rules->wall_ms))
-        return NEWS_FAILING;
-    return is_owed(history) || state->bad_ms > MAX_OF(rules->since_ms, rules->wall_ms - NEWS_FRESH_MS)
-               ? NEWS_TRANSIENT
+        return ALERT_FAILING;
+    return is_owed(history) || state->bad_ms > MAX_OF(rules->since_ms, rules->wall_ms - ALERT_FRESH_MS)
+               ? ALERT_TRANSIENT
                : 0;
 }
 
-static enum news_kind next_when_failing(const struct news_history *history, const struct news *open_alert,
-                                        const struct news_state *state, int64_t wall_ms)
+static enum alert_kind next_when_failing(const struct alert_history *history, const struct alert *open_alert,
+                                         const struct alert_state *state, int64_t wall_ms)
 {
     if (!state->is_bad && state->good_ms < open_alert->bad_ms) // the reporter has not seen the failure yet
         return 0;
     if (!state->is_bad && !is_flapping(history, state, FREE_COUNT + 1, wall_ms))
-        return NEWS_RECOVERED;
+        return ALERT_RECOVERED;
     if (open_alert->status <= LEDGER_MISSED && state->status >= LEDGER_TIMEOUT &&
         state->bad_ms >= open_alert->bad_ms)
-        return NEWS_FAILING; // the job did not start before; now it starts but fails
-    return wall_ms - history->delivered.at_ms >= NEWS_REMINDER_MS ? NEWS_REMINDER : 0;
+        return ALERT_FAILING; // the job did not start before; now it starts but fails
+    return wall_ms - history->delivered.at_ms >= ALERT_REMINDER_MS ? ALERT_REMINDER : 0;
 }
 
-bool news_next(const struct news_history *history, const struct news_state *state,
-               const struct news_rules *rules, struct news *ret_alert)
+bool alert_next(const struct alert_history *history, const struct alert_state *state,
+                const struct alert_rules *rules, struct alert *ret_alert)
 {
-    const struct news *open_alert = find_open_alert(history);
+    const struct alert *open_alert = find_open_alert(history);
     if (has_to_wait(history, rules->wall_ms))
         return false;
-    struct news news = {.subject = state->subject,
-                        .kind = open_alert ? next_when_failing(history, open_alert, state, rules->wall_ms)
-                                           : next_when_ok(history, state, rules),
-                        .status = state->status,
-                        .tries = history->last.kind && history->delivery != NEWS_DELIVERED
-                                     ? (uint8_t)MIN_OF(history->last.tries + 1, TRIES_MAX)
-                                     : 0,
-                        .at_ms = MAX_OF(rules->wall_ms, history->last.at_ms + 1),
-                        .bad_ms = state->bad_ms};
+    struct alert news = {.subject = state->subject,
+                         .kind = open_alert ? next_when_failing(history, open_alert, state, rules->wall_ms)
+                                            : next_when_ok(history, state, rules),
+                         .status = state->status,
+                         .tries = history->last.kind && history->delivery != ALERT_DELIVERED
+                                      ? (uint8_t)MIN_OF(history->last.tries + 1, TRIES_MAX)
+                                      : 0,
+                         .at_ms = MAX_OF(rules->wall_ms, history->last.at_ms + 1),
+                         .bad_ms = state->bad_ms};
     // Keep the failure time of the open alert for an offline node, or if the current state is older than that
     // alert.
     if (open_alert && (!state->status || state->bad_ms < open_alert->bad_ms)) {

@@ -5,24 +5,24 @@
 #include "crdt/hlc_stamp.h"
 #include "gossip/gossip.h"
 #include "gossip/members.h"
-#include "node/core/triggers/sources/trigger_sources.h"
-#include "node/core/alerts/job_health.h"
 #include "node/core/alerts/alert_policy.h"
+#include "node/core/alerts/health_report.h"
+#include "node/core/alerts/job_health.h"
 #include "node/core/job/blackout.h"
 #include "node/core/job/jobs.h"
-#include "node/ledger/attempts.h"
-#include "node/ledger/retry.h"
 #include "node/core/membership/fleet.h"
 #include "node/core/scheduler/schedule.h"
 #include "node/core/state/self.h"
-#include "node/core/alerts/health_report.h"
+#include "node/core/triggers/sources/trigger_sources.h"
+#include "node/ledger/attempts.h"
+#include "node/ledger/retry.h"
 #include "proto/base/sorted.h"
 
 #include <stdlib.h>
 
 struct subject {
-    struct news_state state; // must be first: the array is sorted by its subject id
-    struct news_history history;
+    struct alert_state state; // must be first: the array is sorted by its subject id
+    struct alert_history history;
     bool has_state; // `state` is valid
 };
 
@@ -58,15 +58,15 @@ static const struct definition_trigger *trigger_of(const struct scan *scan)
 
 // --- alerts already sent ---
 
-static enum news_delivery fate_of(const struct scan *scan, const struct known_due *due)
+static enum alert_delivery fate_of(const struct scan *scan, const struct attempts_due *due)
 {
     struct retry retry;
     if (due->status == LEDGER_OK)
-        return NEWS_DELIVERED;
+        return ALERT_DELIVERED;
     return due->status == LEDGER_OPEN ||
                    retry_find(jobs_definition(scan->schedule->jobs, scan->job), due, &retry)
-               ? NEWS_IN_FLIGHT
-               : NEWS_UNDELIVERED;
+               ? ALERT_IN_FLIGHT
+               : ALERT_UNDELIVERED;
 }
 
 // Collects the channel's recent alerts from all schedule versions, so that editing the channel repeats no
@@ -75,15 +75,15 @@ static void add_sent_alerts(struct scan *scan)
 {
     int64_t wall_ms = scan->schedule->self->wall_ms;
     for (size_t i = 0; i < scan->job->attempts.count; i++) {
-        const struct known_due *due = &scan->job->attempts.items[i];
-        struct news news;
-        if (!known_is_event(&due->key) || jobs_is_task(scan->job, &due->key.target) ||
-            !news_decode(&due->key.cause, &news) || news.at_ms > wall_ms + NEWS_RETRY_MS ||
-            news.at_ms < wall_ms - 2 * NEWS_REMINDER_MS)
+        const struct attempts_due *due = &scan->job->attempts.items[i];
+        struct alert news;
+        if (!attempts_is_event(&due->key) || jobs_is_task(scan->job, &due->key.target) ||
+            !alert_decode(&due->key.cause, &news) || news.at_ms > wall_ms + ALERT_RETRY_MS ||
+            news.at_ms < wall_ms - 2 * ALERT_REMINDER_MS)
             continue;
-        enum news_delivery fate = fate_of(scan, due);
-        scan->in_flight_count += fate == NEWS_IN_FLIGHT && wall_ms - news.at_ms < NEWS_RETRY_MS_MAX;
-        news_add(&get_subject(scan, &news.subject)->history, &news, fate);
+        enum alert_delivery fate = fate_of(scan, due);
+        scan->in_flight_count += fate == ALERT_IN_FLIGHT && wall_ms - news.at_ms < ALERT_RETRY_MS_MAX;
+        alert_add(&get_subject(scan, &news.subject)->history, &news, fate);
     }
 }
 
@@ -105,7 +105,7 @@ static bool is_wanted(const struct scan *scan, const struct job *job)
 // node reports success.
 static void add_report(struct subject *subject, const struct job *job, const struct message_health *report)
 {
-    struct news_state *state = &subject->state;
+    struct alert_state *state = &subject->state;
     bool is_bad = report->bad_ms > report->good_ms;
     if (is_bad != state->is_bad ? is_bad : report->bad_ms >= state->bad_ms) {
         state->is_bad = is_bad;
@@ -122,7 +122,7 @@ static void add_jobs(struct scan *scan)
     for (size_t i = 0; i < health->report_count; i++) {
         const struct health_report *report = &health->reports[i];
         const struct job *job = jobs_find(scan->schedule->jobs, report->message.job);
-        if (is_wanted(scan, job) && job->life == report->message.life)
+        if (is_wanted(scan, job) && job->incarnation == report->message.incarnation)
             add_report(get_subject(scan, &report->subject), job, &report->message);
     }
 }
@@ -163,7 +163,7 @@ static void add_nodes(struct scan *scan)
 static bool lacks_report(const struct subject *subject)
 {
     return subject && !subject->has_state && subject->history.last.status &&
-           news_is_pending(&subject->history);
+           alert_is_pending(&subject->history);
 }
 
 // Requests reports for jobs with an open alert but no report. Their current owner may not know of the failure
@@ -176,9 +176,9 @@ static void request_reports(const struct scan *scan)
         is_any |= lacks_report(&scan->subjects[i]);
     for (size_t i = 0; is_any && i < jobs->count; i++) {
         const struct job *job = jobs->items[i];
-        const struct node_id id = news_subject(job->name, job->life);
+        const struct node_id id = alert_subject(job->name, job->incarnation);
         if (lacks_report(find_subject(scan, &id)) && is_wanted(scan, job))
-            bulletin_request(scan->schedule, job);
+            health_report_request(scan->schedule, job);
     }
 }
 
@@ -188,21 +188,21 @@ static void request_reports(const struct scan *scan)
 // undeliverable alert blocks no others.
 static void send_alerts(struct scan *scan, bool is_first_try)
 {
-    const struct news_rules rules = {.wall_ms = scan->schedule->self->wall_ms,
-                                     .since_ms = stamp_wall_ms(scan->job->spec.since),
-                                     .grace_ms = (int64_t)trigger_of(scan)->delay_ms};
-    for (size_t i = 0; i < scan->count && scan->in_flight_count < NEWS_TRIGGER_IN_FLIGHT_MAX; i++) {
+    const struct alert_rules rules = {.wall_ms = scan->schedule->self->wall_ms,
+                                      .since_ms = stamp_wall_ms(scan->job->spec.since),
+                                      .grace_ms = (int64_t)trigger_of(scan)->delay_ms};
+    for (size_t i = 0; i < scan->count && scan->in_flight_count < ALERT_TRIGGER_IN_FLIGHT_MAX; i++) {
         const struct subject *subject = &scan->subjects[i];
-        struct news news;
-        if (!subject->has_state || !news_next(&subject->history, &subject->state, &rules, &news) ||
+        struct alert news;
+        if (!subject->has_state || !alert_next(&subject->history, &subject->state, &rules, &news) ||
             !news.tries != is_first_try)
             continue;
-        const struct hash cause = news_encode(&news);
+        const struct hash cause = alert_encode(&news);
         scan->in_flight_count += schedule_fire(scan->schedule, scan->job, scan->trigger, &cause);
     }
 }
 
-void news_trigger_scan(struct schedule *schedule, struct job *job, uint16_t trigger)
+void alert_trigger_scan(struct schedule *schedule, struct job *job, uint16_t trigger)
 {
     struct scan scan = {.schedule = schedule, .job = job, .trigger = trigger};
     if (!job->health.is_read || !schedule_can_claim(schedule, job) ||

@@ -3,8 +3,8 @@
 //
 // For each subject, the channel's owner compares the alerts already in the channel's ledger with the current
 // state, taken from health reports for jobs (alerts/job_health.h) and from its own membership view for nodes.
-// alerts/alert_policy.h decides whether an alert is due. An alert is then an ordinary occurrence, so it is retried, on
-// other nodes too, and survives a takeover.
+// alerts/alert_policy.h decides whether an alert is due. An alert is then an ordinary occurrence, so it is
+// retried, on other nodes too, and survives a takeover.
 //
 // During a partition, each side alerts on what it sees. A channel receives alerts about other channels but
 // not about itself.
@@ -16,9 +16,9 @@
 struct job;
 struct schedule;
 
-enum { NEWS_TRIGGER_IN_FLIGHT_MAX = 32 }; // alerts in flight per channel; further ones wait
+enum { ALERT_TRIGGER_IN_FLIGHT_MAX = 32 }; // alerts in flight per channel; further ones wait
 
 // Called once per second
-void news_trigger_scan(struct schedule *schedule, struct job *job, uint16_t trigger);
+void alert_trigger_scan(struct schedule *schedule, struct job *job, uint16_t trigger);
 
 #endif

@@ -1,14 +1,12 @@
 #include "node/core/alerts/health_report.h"
 
 #include "node/calendar/due.h"
-#include "node/core/triggers/sources/trigger_sources.h"
-#include "node/core/alerts/job_health.h"
 #include "node/core/alerts/alert_policy.h"
+#include "node/core/alerts/job_health.h"
 #include "node/core/effect.h"
 #include "node/core/event.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/owner.h"
-#include "node/ledger/attempts.h"
 #include "node/core/membership/fleet.h"
 #include "node/core/scheduler/schedule.h"
 #include "node/core/scheduler/suspension.h"
@@ -16,6 +14,8 @@
 #include "node/core/state/query_id.h"
 #include "node/core/state/self.h"
 #include "node/core/transport/links.h"
+#include "node/core/triggers/sources/trigger_sources.h"
+#include "node/ledger/attempts.h"
 #include "proto/base/sorted.h"
 
 #include <stdio.h>
@@ -25,7 +25,7 @@ enum {
     READ_COUNT = 16,           // due times read per job
     RECALL_COUNT = 4,          // failures read per job; the latest may still be retried
     READ_CHANNEL_COUNT = 2048, // due times read per alert channel
-    READ_CHANNEL_MS = NEWS_REMINDER_MS + 3600 * 1000,
+    READ_CHANNEL_MS = ALERT_REMINDER_MS + 3600 * 1000,
 };
 
 static bool is_self(const struct schedule *schedule, const struct node_id *id)
@@ -36,7 +36,7 @@ static bool is_self(const struct schedule *schedule, const struct node_id *id)
 static bool is_responsible(const struct job *job)
 {
     return job->row && !job->spec.is_paused &&
-           (job->tenure.role == TENURE_OWNER || job->ranking.records_skips);
+           (job->ownership.role == OWNER_STATE_OWNER || job->ranking.records_skips);
 }
 
 static bool can_report(const struct job *job)
@@ -77,24 +77,24 @@ static struct health_query *find_reading(const struct health *health, uint64_t q
     return FIND_BY(health->queries, health->query_count, query, &query);
 }
 
-bool bulletin_row(struct schedule *schedule, uint64_t query, const struct event_row *row)
+bool health_report_row(struct schedule *schedule, uint64_t query, const struct event_row *row)
 {
     const struct health_query *reading = find_reading(&schedule->causes->health, query);
     struct job *job = reading ? jobs_find(schedule->jobs, reading->job) : NULL;
-    if (!job || (row->kind != EVENT_ROW_RESULT && row->kind != EVENT_ROW_VERDICT) ||
+    if (!job || (row->kind != EVENT_ROW_RESULT && row->kind != EVENT_ROW_SKIP) ||
         fleet_is_expelled(schedule->fleet, &row->signer))
         return reading != NULL;
     health_apply(schedule->causes, row);
     const struct ledger_result *result = &row->is.result;
-    struct news news;
+    struct alert news;
     if (job->health.is_channel && !reading->is_recall && row->kind == EVENT_ROW_RESULT &&
-        result->status == LEDGER_OK && result->count == 1 && result->occurrence.life == job->life &&
-        news_decode(&result->occurrence.cause, &news))
-        known_result(&job->attempts, result, &row->signer);
+        result->status == LEDGER_OK && result->count == 1 &&
+        result->occurrence.incarnation == job->incarnation && alert_decode(&result->occurrence.cause, &news))
+        attempts_result(&job->attempts, result, &row->signer);
     return true;
 }
 
-bool bulletin_rows_done(struct schedule *schedule, uint64_t query)
+bool health_report_rows_done(struct schedule *schedule, uint64_t query)
 {
     struct health *health = &schedule->causes->health;
     const struct health_query *reading = find_reading(health, query);
@@ -118,7 +118,7 @@ static void send_to(struct schedule *schedule, const struct node_id *to, enum me
         CLEANUP(buffer_deinit) struct buffer body = {0};
         at += message_health_encode(list->items + at, list->count - at, &body);
         if (is_self(schedule, to))
-            (void)bulletin_received(schedule, to, type, buffer_view(&body));
+            (void)health_report_received(schedule, to, type, buffer_view(&body));
         else
             (void)links_send(schedule->net, to, type, buffer_view(&body));
     }
@@ -146,7 +146,7 @@ static struct hash find_recipients(struct schedule *schedule)
         owner_rank(schedule->jobs, channel, NULL, 0, &rank);
         if (rank.count && !rank.none_eligible)
             add_recipient(schedule, &rank.nodes[0], &hasher);
-        if (channel->tenure.role == TENURE_OWNER)
+        if (channel->ownership.role == OWNER_STATE_OWNER)
             add_recipient(schedule, &schedule->self->id, &hasher);
         hasher_add(&hasher, &channel->spec.definition_id, sizeof channel->spec.definition_id);
     }
@@ -155,7 +155,7 @@ static struct hash find_recipients(struct schedule *schedule)
 
 enum { SOON_MS = 5000 }; // early repeat, as a new channel owner may not be listening yet
 
-void bulletin_tick(struct schedule *schedule)
+void health_report_tick(struct schedule *schedule)
 {
     struct health *health = &schedule->causes->health;
     health_expire(schedule->causes);
@@ -175,7 +175,7 @@ void bulletin_tick(struct schedule *schedule)
 static void note_blocked(const struct schedule *schedule, struct job *job)
 {
     int64_t due_ms;
-    for (size_t i = 0; stall_may_settle(schedule, job) && job->suspension->status == LEDGER_BLOCKED &&
+    for (size_t i = 0; suspension_may_settle(schedule, job) && job->suspension->status == LEDGER_BLOCKED &&
                        i < job->trigger_count;
          i++) {
         const struct trigger_state *slot = &job->triggers[i];
@@ -186,7 +186,7 @@ static void note_blocked(const struct schedule *schedule, struct job *job)
     }
 }
 
-bool bulletin_load(struct schedule *schedule, struct job *job)
+bool health_report_load(struct schedule *schedule, struct job *job)
 {
     struct job_health *own = &job->health;
     if (own->is_recalled && is_responsible(job))
@@ -203,7 +203,7 @@ bool bulletin_load(struct schedule *schedule, struct job *job)
     return false;
 }
 
-void bulletin_tick_job(struct schedule *schedule, struct job *job)
+void health_report_tick_job(struct schedule *schedule, struct job *job)
 {
     struct health *health = &schedule->causes->health;
     struct job_health *own = &job->health;
@@ -216,7 +216,7 @@ void bulletin_tick_job(struct schedule *schedule, struct job *job)
     read_disk(schedule, job);
     note_blocked(schedule, job);
     bool is_recent_failure =
-        own->bad_ms > own->good_ms || own->bad_ms > schedule->self->wall_ms - NEWS_FRESH_MS;
+        own->bad_ms > own->good_ms || own->bad_ms > schedule->self->wall_ms - ALERT_FRESH_MS;
     if (!own->bad_ms || !can_report(job) ||
         !(own->is_unreported || (health->is_repeating && is_recent_failure)))
         return;
@@ -224,7 +224,7 @@ void bulletin_tick_job(struct schedule *schedule, struct job *job)
     *APPEND(health->unsent, health->unsent_count, health->unsent_capacity) = health_of(job);
 }
 
-void bulletin_send(struct schedule *schedule)
+void health_report_send(struct schedule *schedule)
 {
     struct health *health = &schedule->causes->health;
     for (size_t i = 0; i < health->recipient_count; i++)
@@ -235,7 +235,7 @@ void bulletin_send(struct schedule *schedule)
 
 // --- requesting and receiving reports ---
 
-void bulletin_request(struct schedule *schedule, const struct job *job)
+void health_report_request(struct schedule *schedule, const struct job *job)
 {
     struct message_health asked = health_of(job);
     struct owner_rank rank;
@@ -258,8 +258,8 @@ static void reply_reports(struct schedule *schedule, const struct node_id *to,
     send_to(schedule, to, MESSAGE_HEALTH, list);
 }
 
-bool bulletin_received(struct schedule *schedule, const struct node_id *from, enum message_type type,
-                       struct bytes body)
+bool health_report_received(struct schedule *schedule, const struct node_id *from, enum message_type type,
+                            struct bytes body)
 {
     CLEANUP(arena_deinit) struct arena arena = {0};
     struct message_health_list list = {0};

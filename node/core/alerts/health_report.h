@@ -1,7 +1,7 @@
 // health_report.h - health reports: the node responsible for a job reports its state to the owners of alert
 // channels (alerts/job_health.h).
 //
-// A change is sent within a second. A job that is failing, or failed within NEWS_FRESH_MS, is reported again
+// A change is sent within a second. A job that is failing, or failed within ALERT_FRESH_MS, is reported again
 // every minute and whenever a channel changes owner, so reports need no acknowledgement. Healthy jobs are
 // reported only on request, and nothing is sent in a fleet without channels.
 //
@@ -17,22 +17,22 @@ struct job;
 struct schedule;
 
 // Called once per second in this order; the last two for one batch of jobs at a time.
-void bulletin_tick(struct schedule *schedule);
-void bulletin_tick_job(struct schedule *schedule, struct job *job);
-void bulletin_send(struct schedule *schedule);
+void health_report_tick(struct schedule *schedule);
+void health_report_tick_job(struct schedule *schedule, struct job *job);
+void health_report_send(struct schedule *schedule);
 
 // Returns true if job->health holds the last success and failure on disk, however old. Otherwise starts
 // reading them.
-bool bulletin_load(struct schedule *schedule, struct job *job);
+bool health_report_load(struct schedule *schedule, struct job *job);
 
-void bulletin_request(struct schedule *schedule,
-                      const struct job *job); // requests a report from the job's owner
+void health_report_request(struct schedule *schedule,
+                           const struct job *job); // requests a report from the job's owner
 // Handles MESSAGE_HEALTH and MESSAGE_HEALTH_WANT. Returns false if the message is malformed.
-bool bulletin_received(struct schedule *schedule, const struct node_id *from, enum message_type type,
-                       struct bytes body);
+bool health_report_received(struct schedule *schedule, const struct node_id *from, enum message_type type,
+                            struct bytes body);
 
 // Deliver results from the local disk. Both return false if the query does not belong to this module.
-bool bulletin_row(struct schedule *schedule, uint64_t query, const struct event_row *row);
-bool bulletin_rows_done(struct schedule *schedule, uint64_t query);
+bool health_report_row(struct schedule *schedule, uint64_t query, const struct event_row *row);
+bool health_report_rows_done(struct schedule *schedule, uint64_t query);
 
 #endif

@@ -1,12 +1,12 @@
 #include "node/core/alerts/job_health.h"
 
-#include "node/core/triggers/sources/trigger_sources.h"
 #include "node/core/alerts/alert_policy.h"
 #include "node/core/event.h"
 #include "node/core/job/jobs.h"
+#include "node/core/state/self.h"
+#include "node/core/triggers/sources/trigger_sources.h"
 #include "node/ledger/retry.h"
 #include "node/ledger/row.h"
-#include "node/core/state/self.h"
 #include "proto/base/sorted.h"
 
 #include <stdio.h>
@@ -30,7 +30,7 @@ void health_deinit(struct health *health)
     *health = (struct health){0};
 }
 
-void health_set_channel(struct causes *causes, struct job *job, bool is_channel)
+void health_set_channel(struct trigger_sources *causes, struct job *job, bool is_channel)
 {
     struct health *health = &causes->health;
     if (job->health.is_channel == is_channel)
@@ -75,34 +75,35 @@ static void record_success(struct job_health *health, int64_t due_ms)
 static int64_t time_of(const struct event_row *row)
 {
     const struct ledger_result *result = &row->is.result;
-    const struct ledger_verdict *verdict = &row->is.verdict;
+    const struct ledger_skip *skip = &row->is.skip;
     bool has_due_time = hash_is_zero(&row_occurrence(row)->cause);
     if (row->kind == EVENT_ROW_RESULT)
         return has_due_time         ? row_last_due_ms(row)
                : result->started_ms ? result->started_ms
                                     : result->ended_ms;
     if (!has_due_time)
-        return verdict->at_ms;
-    return verdict->status == LEDGER_BLOCKED ? verdict->occurrence.due_ms : verdict->last_due_ms;
+        return skip->at_ms;
+    return skip->status == LEDGER_BLOCKED ? skip->occurrence.due_ms : skip->last_due_ms;
 }
 
 // Returns true if the failed run will be retried. A fan-out run never is: only its tasks are retried.
-static bool will_retry(const struct causes *causes, const struct job *job, const struct event_row *row)
+static bool will_retry(const struct trigger_sources *causes, const struct job *job,
+                       const struct event_row *row)
 {
     return row->kind == EVENT_ROW_RESULT && !job->spec.fanout_kind &&
            retry_is_wanted(jobs_definition(causes->jobs, job), MAX_OF(row->is.result.attempt, 1U),
                            row->is.result.status, row->is.result.ended_ms);
 }
 
-void health_apply(struct causes *causes, const struct event_row *row)
+void health_apply(struct trigger_sources *causes, const struct event_row *row)
 {
     const struct ledger_occurrence *of = row_occurrence(row);
     struct job *job = jobs_find(causes->jobs, of->job);
-    if (!job || !job->row || job->life != of->life)
+    if (!job || !job->row || job->incarnation != of->incarnation)
         return;
     const struct node_id target = jobs_target(causes->jobs, job);
     const struct jobs_last end = {time_of(row), row->kind == EVENT_ROW_RESULT ? row->is.result.status
-                                                                              : row->is.verdict.status};
+                                                                              : row->is.skip.status};
     if ((!node_id_is_zero(&of->target) && !node_id_equal(&of->target, &target)) ||
         end.due_ms > causes->self->wall_ms + AHEAD_MS)
         return;
@@ -117,7 +118,7 @@ void health_apply(struct causes *causes, const struct event_row *row)
 
 struct message_health health_of(const struct job *job)
 {
-    struct message_health message = {.life = job->life,
+    struct message_health message = {.incarnation = job->incarnation,
                                      .bad_ms = job->health.bad_ms,
                                      .good_ms = job->health.good_ms,
                                      .status = (enum ledger_status)job->health.status};
@@ -134,16 +135,17 @@ static int by_subject(const void *element, const void *key)
     return order ? order : memcmp(&a->from, &b->from, sizeof a->from);
 }
 
-void health_receive(struct causes *causes, const struct node_id *from, const struct message_health *message)
+void health_receive(struct trigger_sources *causes, const struct node_id *from,
+                    const struct message_health *message)
 {
     struct health *health = &causes->health;
     const struct job *job = jobs_find(causes->jobs, message->job);
     const struct jobs_last last = {message->bad_ms, message->status};
-    if (!health->channel_count || !job || !job->row || job->life != message->life ||
+    if (!health->channel_count || !job || !job->row || job->incarnation != message->incarnation ||
         MAX_OF(message->bad_ms, message->good_ms) > causes->self->wall_ms + AHEAD_MS ||
         (message->bad_ms && !jobs_is_failure(&last)))
         return;
-    const struct health_report report = {.subject = news_subject(job->name, job->life),
+    const struct health_report report = {.subject = alert_subject(job->name, job->incarnation),
                                          .from = job->spec.is_per_node ? *from : (struct node_id){{0}},
                                          .message = *message,
                                          .received_ms = causes->self->now_ms};
@@ -154,7 +156,7 @@ void health_receive(struct causes *causes, const struct node_id *from, const str
         *SORTED_INSERT(health->reports, health->report_count, health->report_capacity, at) = report;
 }
 
-void health_expire(struct causes *causes)
+void health_expire(struct trigger_sources *causes)
 {
     struct health *health = &causes->health;
     size_t kept = 0;

@@ -1,5 +1,5 @@
-// job_health.h - job health for alerts: each job's latest failure and success, observed locally or reported by
-// peers.
+// job_health.h - job health for alerts: each job's latest failure and success, observed locally or reported
+// by peers.
 //
 // A failure is an outcome of failed, timed out, lost, denied, missed or blocked with no retry to follow.
 // Skipped and cancelled runs count as neither. Outcomes are ordered by due time (or start time if there is
@@ -12,7 +12,7 @@
 
 #include "proto/peer/message.h"
 
-struct causes;
+struct trigger_sources;
 struct event_row;
 
 enum {
@@ -23,7 +23,7 @@ enum {
 };
 
 struct health_report {
-    struct node_id subject; // from news_subject(); must be first
+    struct node_id subject; // from alert_subject(); must be first
     struct node_id from;    // reporting node for a per-node job; otherwise zero, and the latest report wins
     struct message_health message;
     uint64_t received_ms; // monotonic time of receipt
@@ -32,7 +32,7 @@ struct health_report {
 struct health_query { // a disk query in progress
     uint64_t query;
     bool is_recall;
-    char job[NAME_JOB_ROOM];
+    char job[NAME_JOB_SIZE];
 };
 
 struct health {
@@ -54,16 +54,19 @@ struct health {
 };
 
 void health_deinit(struct health *health);
-void health_set_channel(struct causes *causes, struct job *job, bool is_channel); // updates the channel list
-void health_reset_job(struct job *job); // for a new incarnation: forgets past failures and successes
+void health_set_channel(struct trigger_sources *causes, struct job *job,
+                        bool is_channel); // updates the channel list
+void health_reset_job(struct job *job);   // for a new incarnation: forgets past failures and successes
 
-void health_apply(struct causes *causes, const struct event_row *row); // applies a result or skip record
+void health_apply(struct trigger_sources *causes,
+                  const struct event_row *row); // applies a result or skip record
 // Records a failure with `status` at `due_ms`. The ledger need not contain a record of it yet.
 void health_set_failed(struct job *job, enum ledger_status status, int64_t due_ms);
 struct message_health health_of(const struct job *job);
 
 // Stores a peer's health report. Ignores reports about unknown jobs and reports with future timestamps.
-void health_receive(struct causes *causes, const struct node_id *from, const struct message_health *message);
-void health_expire(struct causes *causes); // drops expired reports; call once per second
+void health_receive(struct trigger_sources *causes, const struct node_id *from,
+                    const struct message_health *message);
+void health_expire(struct trigger_sources *causes); // drops expired reports; call once per second
 
 #endif

@@ -1,17 +1,17 @@
 #include "node/core/api/api.h"
 
-#include "node/core/query/pending_answer.h"
 #include "node/core/event.h"
-#include "node/core/query/peer_query.h"
 #include "node/core/ingest/ingest.h"
 #include "node/core/ingest/ledger_apply.h"
 #include "node/core/ingest/retired_schedules.h"
 #include "node/core/job/jobs.h"
-#include "node/ledger/history_page.h"
-#include "node/ledger/row.h"
 #include "node/core/membership/fleet.h"
+#include "node/core/query/peer_query.h"
+#include "node/core/query/pending_answer.h"
 #include "node/core/state/query_id.h"
 #include "node/core/state/self.h"
+#include "node/ledger/history_page.h"
+#include "node/ledger/row.h"
 #include "proto/peer/message.h"
 
 #include <stdlib.h>
@@ -47,7 +47,7 @@ static const struct {
     [CONTROL_BACKUP] = {api_backup, api_backup_done},
     [CONTROL_LOOK] = {api_look, api_look_done},
     [CONTROL_WATCH] = {api_watch, NULL},
-    [CONTROL_STORY] = {api_story, api_story_done},
+    [CONTROL_EVENT_LOG] = {api_event_log, api_event_log_done},
 };
 
 void api_request(struct api *api, uint64_t client, const struct control_request *request)
@@ -72,7 +72,7 @@ static bool matches_request(const struct answer *answer, const struct event_row 
     if (row->kind == EVENT_ROW_SEGMENT)
         return run_id_equal(&row->is.segment.run, &answer->run);
     if (!occurrence)
-        return row->kind == EVENT_ROW_STORY;
+        return row->kind == EVENT_ROW_LOG_ENTRY;
     if (answer->job[0] && strcmp(answer->job, occurrence->job) != 0)
         return false;
     if (answer->kind == CONTROL_WHY && answer->at_ms && occurrence->due_ms)
@@ -88,13 +88,13 @@ void api_row(struct api *api, uint64_t query, const struct event_row *row, const
         return;
     }
     // A batch can mix valid rows with rows written during a clock jump, so each row is checked.
-    if (!answer || !matches_request(answer, row) || learn_is_from_future(api->intake, row))
+    if (!answer || !matches_request(answer, row) || ledger_apply_is_from_future(api->ingest, row))
         return;
     if (answer->stage == ANSWER_SEGMENTS)
         answer_logs_row(answer, row);
-    else if (row->kind == EVENT_ROW_STORY && answer->kind == CONTROL_STORY)
-        api_story_row(answer, &row->is.story);
-    else if (row->kind == EVENT_ROW_STORY)
+    else if (row->kind == EVENT_ROW_LOG_ENTRY && answer->kind == CONTROL_EVENT_LOG)
+        api_event_log_row(answer, &row->is.story);
+    else if (row->kind == EVENT_ROW_LOG_ENTRY)
         api_why_row(answer, row);
     else if (answer->page && row_occurrence(row))
         history_page_row(answer->page, row, source);
@@ -125,8 +125,8 @@ void api_latest(struct api *api, uint64_t query, const struct message_latest *la
 static void finish_query(struct api *api, struct answer *answer)
 {
     answer->query = 0;
-    if (api->intake->retired.client && answer->client == api->intake->retired.client)
-        past_answered(api->intake, answer);
+    if (api->ingest->retired.client && answer->client == api->ingest->retired.client)
+        retired_answered(api->ingest, answer);
     else
         KINDS[answer->kind].finish(api, answer);
 }
@@ -135,7 +135,7 @@ void api_ask_latest(struct api *api, struct answer *answer)
 {
     answer->query = query_id_new(api->self, QUERY_API);
     answer->deadline_ms = api->self->now_ms + ASK_TIMEOUT_MS;
-    answer->waiting = ask_latest(api->intake, answer);
+    answer->waiting = peer_query_latest(api->ingest, answer);
     if (!answer->waiting)
         finish_query(api, answer);
 }

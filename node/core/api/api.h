@@ -1,8 +1,8 @@
 // api.h - handlers for requests from local clients (the command line and the web page).
 //
 // A request that can be served from memory is answered immediately. One that needs the disk or other nodes
-// becomes a pending answer (query/pending_answer.h), which lasts until its rows have arrived, the awaited event
-// occurs or the client disconnects. Requests and replies are defined in proto/local/control.h.
+// becomes a pending answer (query/pending_answer.h), which lasts until its rows have arrived, the awaited
+// event occurs or the client disconnects. Requests and replies are defined in proto/local/control.h.
 #ifndef NODE_CORE_API_API_H
 #define NODE_CORE_API_API_H
 
@@ -12,7 +12,7 @@
 struct answer;
 struct directory_node;
 struct event_row;
-struct event_story;
+struct event_log_entry;
 struct history;
 struct history_due;
 struct history_run;
@@ -30,7 +30,7 @@ struct api {
     struct ledger *ledger;
     struct answers *answers;
     struct runs *runs;
-    struct intake *intake;
+    struct ingest *ingest;
 };
 
 // Sends the final error reply for an unknown job ("namespace/name"), suggesting a similar name.
@@ -130,9 +130,9 @@ bool api_reply_if_asked(struct api *api, const struct answer *answer, const stru
 void api_window(struct api *api, struct answer *answer, const struct control_request *request);
 void api_window_done(struct api *api, struct answer *answer);
 void api_window_more(struct api *api, struct answer *answer);
-void api_story(struct api *api, uint64_t client, const struct control_request *request);
-void api_story_row(struct answer *answer, const struct event_story *story);
-void api_story_done(struct api *api, struct answer *answer);
+void api_event_log(struct api *api, uint64_t client, const struct control_request *request);
+void api_event_log_row(struct answer *answer, const struct event_log_entry *story);
+void api_event_log_done(struct api *api, struct answer *answer);
 
 // api_logs.c
 // Finds the collected run whose id has the requested prefix. Returns its due time entry, or NULL.

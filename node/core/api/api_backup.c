@@ -4,10 +4,10 @@
 #include "crdt/table.h"
 #include "crdt/table_job.h"
 #include "crdt/table_record.h"
-#include "node/core/query/pending_answer.h"
 #include "node/core/effect.h"
 #include "node/core/event.h"
 #include "node/core/query/peer_query.h"
+#include "node/core/query/pending_answer.h"
 #include "node/core/state/self.h"
 
 // Sends all live records of the job table except run requests, which would run again after a restore.
@@ -15,7 +15,7 @@ static void reply_table(struct api *api, uint64_t client)
 {
     for (struct table_job *job = NULL; (job = table_next_job(&api->self->table, job));)
         for (const struct table_record *record = NULL; (record = table_job_next_record(job, record));)
-            if (record->is_live && record->kind != TABLE_RECORD_ORDER)
+            if (record->is_live && record->kind != TABLE_RECORD_RUN_REQUEST)
                 api_reply_record(api, client, table_record_bytes(record));
     answer_last(api->answers, client, 0, "%s", "");
 }
@@ -33,7 +33,7 @@ void api_backup(struct api *api, uint64_t client, const struct control_request *
     } else {
         struct answer *answer = answer_new(api->answers, client, request);
         query.job = request->run[0] ? "" : answer->job;
-        ask_fleet(api->intake, answer, &query);
+        peer_query_fleet(api->ingest, answer, &query);
     }
 }
 
@@ -41,7 +41,7 @@ void api_backup(struct api *api, uint64_t client, const struct control_request *
 // is enough.
 void api_backup_row(struct api *api, struct answer *answer, const struct event_row *row)
 {
-    if (row->kind == EVENT_ROW_STORY || hash_equal(&answer->cause, &row->record))
+    if (row->kind == EVENT_ROW_LOG_ENTRY || hash_equal(&answer->cause, &row->record))
         return;
     answer->cause = row->record;
     api_reply_record(api, answer->client, row->envelope);

@@ -4,15 +4,15 @@
 #include "crdt/table_record.h"
 #include "node/calendar/due.h"
 #include "node/calendar/text/job_text.h"
-#include "node/core/query/pending_answer.h"
-#include "node/core/query/peer_query.h"
 #include "node/core/job/blackout.h"
 #include "node/core/job/fixed_delay.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/owner.h"
-#include "node/ledger/circuit_breaker.h"
 #include "node/core/membership/fleet.h"
+#include "node/core/query/peer_query.h"
+#include "node/core/query/pending_answer.h"
 #include "node/core/state/self.h"
+#include "node/ledger/circuit_breaker.h"
 #include "proto/reason/reason.h"
 
 #include <string.h>
@@ -60,18 +60,18 @@ int64_t api_job_next_ms(const struct api *api, const struct job *job)
 
 // Fills in the names of the replicas. Returns the owner's name, or "" if no node is eligible.
 static const char *name_rank(struct api *api, const struct owner_rank *rank,
-                             const char *keepers[OWNER_KEEPER_COUNT])
+                             const char *replicas[OWNER_REPLICA_COUNT])
 {
     for (size_t i = 0; i < rank->count; i++)
-        keepers[i] = fleet_node_name(api->fleet, &rank->nodes[i]);
-    return rank->count && !rank->none_eligible ? keepers[0] : "";
+        replicas[i] = fleet_node_name(api->fleet, &rank->nodes[i]);
+    return rank->count && !rank->none_eligible ? replicas[0] : "";
 }
 
 // Returns the job's latest result, from local state if this node is the owner and otherwise from the owner's
 // reply.
 static struct jobs_last latest_result(const struct job *job)
 {
-    bool is_reported = job->reported.last.due_ms && job->tenure.role != TENURE_OWNER;
+    bool is_reported = job->reported.last.due_ms && job->ownership.role != OWNER_STATE_OWNER;
     bool is_worse = job->spec.is_per_node && jobs_is_failure(&job->reported.last) &&
                     !jobs_is_failure(&job->outcomes.last);
     return is_reported || is_worse ? job->reported.last : job->outcomes.last;
@@ -88,7 +88,7 @@ static struct control_reply build_signed_reply(const struct job *job, struct sig
     struct control_reply reply = {.kind = CONTROL_REPLY_JOB};
     struct control_job *out = &reply.is.job;
     *out = (struct control_job){.job = job->name,
-                                .life = job->life,
+                                .incarnation = job->incarnation,
                                 .version = job->row->active->version,
                                 .paused = job->spec.is_paused,
                                 .definition = table_record_bytes(job->row->active),
@@ -109,8 +109,8 @@ static struct control_reply build_signed_reply(const struct job *job, struct sig
 // none.
 static const char *owner_problem(const struct api *api, const struct job *job)
 {
-    bool is_fresh =
-        job->reported.received_ms + ASK_TIMEOUT_MS >= api->self->now_ms && job->tenure.role != TENURE_OWNER;
+    bool is_fresh = job->reported.received_ms + ASK_TIMEOUT_MS >= api->self->now_ms &&
+                    job->ownership.role != OWNER_STATE_OWNER;
     return is_fresh ? job->reported.warning : jobs_warning(job);
 }
 
@@ -159,7 +159,7 @@ static void reply_job(struct api *api, uint64_t client, const struct job *job, s
 {
     const struct api_job_state state = api_job_state(api, job);
     const struct jobs_last last = latest_result(job);
-    const char *keepers[OWNER_KEEPER_COUNT] = {0};
+    const char *replicas[OWNER_REPLICA_COUNT] = {0};
     struct control_job *out = &reply.is.job;
     CLEANUP(buffer_deinit) struct buffer when = {0}, where = {0};
     struct owner_rank rank;
@@ -168,9 +168,9 @@ static void reply_job(struct api *api, uint64_t client, const struct job *job, s
     describe_job(api, job, &when, &where);
     out->paused = state.is_paused;
     out->running = job->run_count > 0;
-    out->owner = name_rank(api, &rank, keepers);
-    out->keepers = keepers;
-    out->keeper_count = rank.count;
+    out->owner = name_rank(api, &rank, replicas);
+    out->replicas = replicas;
+    out->replica_count = rank.count;
     out->next_ms = api_job_next_ms(api, job);
     out->last_due_ms = last.due_ms;
     out->last_status = last.status;
@@ -192,7 +192,7 @@ static struct job *find_or_refuse(struct api *api, uint64_t client, const char *
     if (job && job->row)
         return job;
     const struct table_job *row = jobs_row(api->jobs, name);
-    if (row && row->life && row->life % 2 == 0)
+    if (row && row->incarnation && row->incarnation % 2 == 0)
         answer_last(api->answers, client, 4, "%s was deleted; `katydid runs %s` shows its history",
                     name_short_job(name), name_short_job(name));
     else
@@ -205,9 +205,10 @@ static struct job *find_or_refuse(struct api *api, uint64_t client, const char *
 static void reply_deleted(struct api *api, uint64_t client, const char *name)
 {
     const struct table_job *row = jobs_row(api->jobs, name);
-    if (!row || row->life == 0 || row->life % 2)
+    if (!row || row->incarnation == 0 || row->incarnation % 2)
         return;
-    struct control_reply reply = {.kind = CONTROL_REPLY_JOB, .is.job = {.job = name, .life = row->life}};
+    struct control_reply reply = {.kind = CONTROL_REPLY_JOB,
+                                  .is.job = {.job = name, .incarnation = row->incarnation}};
     answer_reply(api->answers, client, &reply);
 }
 
@@ -283,12 +284,12 @@ void api_job_done(struct api *api, struct answer *answer)
 
 void api_owner_reply(struct api *api, uint64_t client, const struct job *job, const struct owner_rank *rank)
 {
-    const char *keepers[OWNER_KEEPER_COUNT] = {0};
+    const char *replicas[OWNER_REPLICA_COUNT] = {0};
     struct control_reply reply = {.kind = CONTROL_REPLY_OWNER,
                                   .is.owner = {.job = job->name,
-                                               .owner = name_rank(api, rank, keepers),
-                                               .keepers = keepers,
-                                               .keeper_count = rank->count,
+                                               .owner = name_rank(api, rank, replicas),
+                                               .replicas = replicas,
+                                               .replica_count = rank->count,
                                                .is_per_node = job->spec.is_per_node}};
     answer_reply(api->answers, client, &reply);
 }

@@ -3,11 +3,11 @@
 #include "crdt/directory.h"
 #include "crdt/directory_node.h"
 #include "gossip/gossip.h"
-#include "node/core/query/pending_answer.h"
+#include "node/core/job/event_log.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/owner.h"
-#include "node/core/job/event_log.h"
 #include "node/core/membership/fleet.h"
+#include "node/core/query/pending_answer.h"
 #include "node/core/replication/anti_entropy.h"
 #include "node/core/replication/replication.h"
 #include "node/core/run/coalesce_results.h"
@@ -28,7 +28,7 @@ static void set_drained(struct api *api, bool drained)
     const uint8_t one = 1;
     outbox_write_meta(&api->self->outbox, "drained", bytes_of(&one, drained ? 1 : 0));
     api->self->drained = drained;
-    story_add(api->self, NULL, NULL, drained ? REASON_LOG_DRAINED : REASON_LOG_UNDRAINED);
+    event_log_add(api->self, NULL, NULL, drained ? REASON_LOG_DRAINED : REASON_LOG_UNDRAINED);
     fleet_renew(api->fleet);
     fleet_dirty(api->fleet);
 }
@@ -38,7 +38,7 @@ static bool may_move(struct api *api)
 {
     for (size_t i = 0; i < api->jobs->count; i++) {
         const struct job *job = api->jobs->items[i];
-        if (job->row && job->tenure.role == TENURE_OWNER && !job->spec.is_per_node &&
+        if (job->row && job->ownership.role == OWNER_STATE_OWNER && !job->spec.is_per_node &&
             owner_is_another(api->jobs, job))
             return true;
     }
@@ -72,7 +72,7 @@ void api_drain_more(struct api *api, struct answer *answer)
         return;
     }
     for (size_t i = 0; i < api->jobs->count; i++)
-        kept += api->jobs->items[i]->tenure.role == TENURE_OWNER;
+        kept += api->jobs->items[i]->ownership.role == OWNER_STATE_OWNER;
     if (kept)
         answer_close(api->answers, answer, 0, "drained; %zu job%s, because no other node may run %s", kept,
                      kept == 1 ? " stays" : "s stay", kept == 1 ? "it" : "them");

@@ -6,9 +6,9 @@
 
 #include "crdt/table_job.h"
 #include "node/calendar/ascii.h"
-#include "node/core/query/pending_answer.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/owner.h"
+#include "node/core/query/pending_answer.h"
 #include "node/core/state/self.h"
 
 #include <stdio.h>

@@ -1,13 +1,13 @@
 #include "node/core/api/api.h"
 
-#include "node/core/query/pending_answer.h"
 #include "node/core/effect.h"
-#include "node/core/query/peer_query.h"
 #include "node/core/job/jobs.h"
-#include "node/ledger/history.h"
 #include "node/core/membership/fleet.h"
+#include "node/core/query/peer_query.h"
+#include "node/core/query/pending_answer.h"
 #include "node/core/run/local_runs.h"
 #include "node/core/state/self.h"
+#include "node/ledger/history.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -23,7 +23,7 @@ void api_logs_more(struct api *api, struct answer *answer)
                                  .run = answer->run,
                                  .from = answer->next_segment,
                                  .limit = ANSWER_LOGS_PAGE};
-    ask_fleet(api->intake, answer, &query);
+    peer_query_fleet(api->ingest, answer, &query);
 }
 
 void api_logs(struct api *api, uint64_t client, const struct control_request *request)
@@ -42,7 +42,7 @@ void api_logs(struct api *api, uint64_t client, const struct control_request *re
                                  .until_ms = api->self->wall_ms, // runs claimed in advance have no output yet
                                  .limit = 5};
     snprintf(query.run_prefix, sizeof query.run_prefix, "%s", request->run);
-    ask_fleet(api->intake, answer, &query);
+    peer_query_fleet(api->ingest, answer, &query);
 }
 
 // Returns true if the run may have output: it has ended, is running, or its node died after sending output to
@@ -50,7 +50,7 @@ void api_logs(struct api *api, uint64_t client, const struct control_request *re
 static bool may_have_output(const struct api *api, const struct answer *answer, const struct history_due *due,
                             const struct history_run *run)
 {
-    return run->status != LEDGER_OPEN || due->verdict == LEDGER_LOST || runs_has(api->runs, &run->run) ||
+    return run->status != LEDGER_OPEN || due->skip == LEDGER_LOST || runs_has(api->runs, &run->run) ||
            answer_is_live(answer, &run->run) || fleet_is_gone(api->fleet, &run->executor);
 }
 

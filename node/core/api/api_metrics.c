@@ -6,11 +6,11 @@
 #include "node/core/api/api.h"
 
 #include "crdt/directory_node.h"
-#include "node/core/query/pending_answer.h"
-#include "node/core/query/peer_query.h"
-#include "node/core/query/node_metrics.h"
 #include "node/core/job/jobs.h"
 #include "node/core/membership/fleet.h"
+#include "node/core/query/node_metrics.h"
+#include "node/core/query/peer_query.h"
+#include "node/core/query/pending_answer.h"
 #include "node/core/state/query_id.h"
 #include "node/core/state/self.h"
 
@@ -69,7 +69,7 @@ void api_metrics(struct api *api, uint64_t client, const struct control_request 
 // reused.
 static uint32_t tag_of(const struct job *job)
 {
-    uint32_t tag = 2166136261u ^ (uint32_t)job->life;
+    uint32_t tag = 2166136261u ^ (uint32_t)job->incarnation;
     for (const char *at = job->name; *at; at++)
         tag = (tag ^ (uint8_t)*at) * 16777619u;
     return tag | 1;
@@ -100,7 +100,9 @@ static void merge_report(struct api *api, struct answer_metrics *metering,
     bool is_plausible = MAX_OF(report->good_ms, report->bad_ms) <= api->self->wall_ms + SKEW_MAX_MS ||
                         !clock_is_sure(api->self);
     struct answer_job_status *entry =
-        job && job->row && job->life == report->life && is_plausible ? find_status(api, metering, job) : NULL;
+        job && job->row && job->incarnation == report->incarnation && is_plausible
+            ? find_status(api, metering, job)
+            : NULL;
     if (!entry)
         return;
     if (report->bad_ms > entry->bad_ms) {
@@ -120,20 +122,20 @@ static void merge_report(struct api *api, struct answer_metrics *metering,
 
 // Sends a node's metrics to the client. Its name, state and version come from local membership data, not from
 // its reply.
-static void reply_meter(struct api *api, const struct answer *answer, const struct answer_source *source,
-                        const struct control_meter *meter)
+static void reply_metrics(struct api *api, const struct answer *answer, const struct answer_source *source,
+                          const struct control_metrics *metrics)
 {
     const struct directory_node *node = directory_find(&api->self->directory, &source->node);
-    struct control_reply reply = {.kind = CONTROL_REPLY_METER, .is.meter = *meter};
+    struct control_reply reply = {.kind = CONTROL_REPLY_METRICS, .is.metrics = *metrics};
     struct control_member member;
-    char address[ADDRESS_TEXT_ROOM];
+    char address[ADDRESS_TEXT_SIZE];
     if (!node)
         return;
     fleet_show_member(api->fleet, node, &member, address);
-    reply.is.meter.node = member.name;
-    reply.is.meter.state = member.state;
-    reply.is.meter.version = member.version;
-    reply.is.meter.answered = source->has_answered;
+    reply.is.metrics.node = member.name;
+    reply.is.metrics.state = member.state;
+    reply.is.metrics.version = member.version;
+    reply.is.metrics.answered = source->has_answered;
     answer_reply(api->answers, answer->client, &reply);
 }
 
@@ -153,15 +155,15 @@ static void handle_page(struct api *api, struct answer *answer, struct answer_so
 {
     CLEANUP(arena_deinit) struct arena arena = {0};
     struct control_reply last;
-    const bool is_last = page->meter.size != 0;
-    const bool is_valid =
-        page->jobs.count <= READOUT_JOB_COUNT &&
-        (!is_last || (!control_reply_decode(page->meter, &arena, &last) && last.kind == CONTROL_REPLY_METER));
+    const bool is_last = page->metrics.size != 0;
+    const bool is_valid = page->jobs.count <= NODE_METRICS_JOB_COUNT &&
+                          (!is_last || (!control_reply_decode(page->metrics, &arena, &last) &&
+                                        last.kind == CONTROL_REPLY_METRICS));
     for (size_t i = 0; is_valid && answer->metrics.has_jobs && i < page->jobs.count; i++)
         merge_report(api, &answer->metrics, &page->jobs.items[i]);
     source->has_answered = is_valid && is_last;
     if (source->has_answered)
-        reply_meter(api, answer, source, &last.is.meter);
+        reply_metrics(api, answer, source, &last.is.metrics);
     else if (is_valid)
         request_next_page(api, source, page->last_job);
 }
@@ -181,9 +183,9 @@ static void query_self(struct api *api, struct answer *answer, struct answer_sou
                        const char *after)
 {
     struct message_metrics page;
-    readout_page(api->intake, after, &page);
+    node_metrics_page(api->ingest, after, &page);
     handle_page(api, answer, source, &page);
-    readout_page_deinit(&page);
+    node_metrics_page_deinit(&page);
 }
 
 // Requests a node's next page. Near the timeout only node metrics are requested, since other replicas may
@@ -199,7 +201,7 @@ static void query_node(struct api *api, struct answer *answer, struct answer_sou
     if (is_self(api, &source->node))
         query_self(api, answer, source, after);
     else
-        answer->waiting += ask_metrics(api->intake, answer, &source->node, after);
+        answer->waiting += peer_query_metrics(api->ingest, answer, &source->node, after);
 }
 
 // Queries the nodes round-robin, so that a node with many pages cannot starve the others.
@@ -268,7 +270,7 @@ void api_metrics_list(struct api *api, struct answer *answer)
         const struct answer_source *source = &metering->sources[--metering->source_count];
         if (source->has_answered)
             continue;
-        reply_meter(api, answer, source, &(struct control_meter){0});
+        reply_metrics(api, answer, source, &(struct control_metrics){0});
         answer_unreachable(answer, fleet_node_name(api->fleet, &source->node));
     }
     if (!metering->source_count && (!metering->has_jobs || list_jobs(api, answer)))

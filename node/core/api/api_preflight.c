@@ -4,10 +4,10 @@
 
 #include "crdt/directory.h"
 #include "crdt/directory_node.h"
-#include "node/core/query/pending_answer.h"
-#include "node/core/query/peer_query.h"
 #include "node/core/job/jobs.h"
 #include "node/core/membership/fleet.h"
+#include "node/core/query/peer_query.h"
+#include "node/core/query/pending_answer.h"
 #include "node/core/state/query_id.h"
 #include "node/core/state/self.h"
 
@@ -39,7 +39,7 @@ void api_look(struct api *api, uint64_t client, const struct control_request *re
     struct answer *answer = answer_new(api->answers, client, request);
     answer->query = query_id_new(api->self, QUERY_API);
     answer->deadline_ms = api->self->now_ms + ASK_TIMEOUT_MS;
-    answer->waiting = count ? ask_preflight(api->intake, answer, job, nodes, count) : 0;
+    answer->waiting = count ? peer_query_preflight(api->ingest, answer, job, nodes, count) : 0;
     if (!answer->waiting)
         api_look_done(api, answer);
 }
@@ -48,7 +48,7 @@ void api_look_received(struct api *api, const struct answer *answer, const char 
                        const struct node_id *from)
 {
     struct control_reply reply = {
-        .kind = CONTROL_REPLY_STORY,
+        .kind = CONTROL_REPLY_EVENT_LOG,
         .is.story = {
             .node = fleet_node_name(api->fleet, from), .what = problem, .job = answer->job, .about = ""}};
     if (problem[0])

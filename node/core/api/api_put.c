@@ -2,11 +2,11 @@
 
 #include "crdt/hlc_stamp.h"
 #include "gossip/random.h"
-#include "node/core/query/pending_answer.h"
+#include "node/core/clock/clock_trust.h"
 #include "node/core/event.h"
 #include "node/core/ingest/ingest.h"
 #include "node/core/membership/fleet.h"
-#include "node/core/clock/clock_trust.h"
+#include "node/core/query/pending_answer.h"
 #include "node/core/state/ingest_outcome.h"
 #include "node/core/state/self.h"
 #include "proto/record/change.h"
@@ -15,9 +15,9 @@
 static bool is_run_request(const struct envelope *envelope)
 {
     CLEANUP(arena_deinit) struct arena arena = {0};
-    struct order order;
-    return envelope->kind == ENVELOPE_ORDER && !order_decode(envelope->body, &arena, &order) &&
-           order.action == ORDER_RUN;
+    struct run_request order;
+    return envelope->kind == ENVELOPE_RUN_REQUEST && !run_request_decode(envelope->body, &arena, &order) &&
+           order.action == RUN_REQUEST_RUN;
 }
 
 // Returns why this node cannot accept the record, or NULL. A full disk rejects records that start runs,
@@ -43,22 +43,22 @@ static const char *refuse_record(const struct api *api, struct bytes record)
 static void ingest_one(struct api *api, struct answer *answer, struct bytes record)
 {
     struct control_put *put = &answer->puts[answer->put_count++];
-    struct intake_result note = {.text = refuse_record(api, record)};
-    int outcome = note.text ? INTAKE_REFUSED : intake_record(api->intake, record, INTAKE_CLIENT, &note);
+    struct ingest_result note = {.text = refuse_record(api, record)};
+    int outcome = note.text ? INGEST_REFUSED : ingest_record(api->ingest, record, INGEST_CLIENT, &note);
     if (outcome == 0) {
         fleet_spread(api->fleet, &note.id, record, NULL);
         api_watch_record(api, record);
     }
     // Unlike a peer's record, a client's record with an unknown signer is rejected rather than held back. An
     // already known record may not be on disk yet, so the reply waits for pending writes.
-    api->self->rejected += outcome == INTAKE_SIGNER_UNKNOWN;
-    if (outcome == INTAKE_KNOWN)
+    api->self->rejected += outcome == INGEST_SIGNER_UNKNOWN;
+    if (outcome == INGEST_KNOWN)
         note.ticket = api->self->outbox.ticket;
     put->record = note.id.hash;
     put->text =
-        base_copy_text(outcome == INTAKE_REFUSED || outcome == INTAKE_SIGNER_UNKNOWN ? note.text : "");
+        base_copy_text(outcome == INGEST_REFUSED || outcome == INGEST_SIGNER_UNKNOWN ? note.text : "");
     put->outcome = outcome == 0              ? CONTROL_PUT_ADDED
-                   : outcome == INTAKE_KNOWN ? CONTROL_PUT_KNOWN
+                   : outcome == INGEST_KNOWN ? CONTROL_PUT_KNOWN
                                              : CONTROL_PUT_REFUSED;
     answer->ticket = MAX_OF(answer->ticket, note.ticket);
 }
@@ -70,7 +70,7 @@ void api_put(struct api *api, uint64_t client, const struct control_request *req
     answer->puts = base_alloc(request->record_count, sizeof *answer->puts);
     for (size_t i = 0; i < request->record_count; i++)
         ingest_one(api, answer, request->records[i]);
-    intake_apply_changes(api->intake);
+    ingest_apply_changes(api->ingest);
     if (answer->follow || answer->ticket <= api->self->settled_ticket)
         api_put_done(api, answer);
 }
@@ -92,15 +92,15 @@ void api_put_done(struct api *api, struct answer *answer)
 
 // --- events ---
 
-// Signs an event with this node's key and ingests it. Returns the same values as emissions_add.
-static int emit(struct api *api, struct event_record *event, struct intake_result *note)
+// Signs an event with this node's key and ingests it. Returns the same values as custom_events_add.
+static int emit(struct api *api, struct event_record *event, struct ingest_result *note)
 {
     CLEANUP(buffer_deinit) struct buffer body = {0}, envelope = {0};
     random_fill(&api->self->random, event->random, sizeof event->random);
     event->stamp = stamp_next(&api->self->stamps, api->self->wall_ms);
     event_record_encode(event, &body);
     envelope_sign(&api->self->signer, ENVELOPE_EVENT, buffer_view(&body), &envelope);
-    int outcome = intake_record(api->intake, buffer_view(&envelope), INTAKE_CLIENT, note);
+    int outcome = ingest_record(api->ingest, buffer_view(&envelope), INGEST_CLIENT, note);
     if (outcome == 0)
         fleet_spread(api->fleet, &note->id, buffer_view(&envelope), NULL);
     return outcome;
@@ -130,10 +130,10 @@ static bool read_event(const struct control_request *request, struct event_recor
 void api_emit(struct api *api, uint64_t client, const struct control_request *request)
 {
     struct event_record event;
-    struct intake_result note = {.text = refuse_event(api)};
+    struct ingest_result note = {.text = refuse_event(api)};
     if (!note.text && !read_event(request, &event))
         note.text = "an event needs a valid name and at most 4096 bytes of data";
-    int outcome = note.text ? INTAKE_REFUSED : emit(api, &event, &note);
+    int outcome = note.text ? INGEST_REFUSED : emit(api, &event, &note);
     if (outcome != 0) {
         answer_last(api->answers, client, 1, "%s", note.text);
         return;

@@ -2,10 +2,10 @@
 // unsigned, so the data is used for display only.
 #include "node/core/api/api.h"
 
-#include "node/core/query/pending_answer.h"
-#include "node/core/query/peer_query.h"
 #include "node/core/ingest/ingest.h"
 #include "node/core/membership/fleet.h"
+#include "node/core/query/peer_query.h"
+#include "node/core/query/pending_answer.h"
 #include "node/core/scheduler/queue_view.h"
 #include "node/core/state/query_id.h"
 #include "node/core/state/self.h"
@@ -30,11 +30,11 @@ void api_queue(struct api *api, uint64_t client, const struct control_request *r
         return;
     struct answer *answer = answer_new(api->answers, client, request);
     if (!request->name_count || node_id_is_among(&api->self->id, nodes, request->name_count))
-        queue_view_list(api->intake->schedule,
+        queue_view_list(api->ingest->schedule,
                         &(struct queue_view){answer->job, answer->limit, forward_reply, &listener});
     answer->query = query_id_new(api->self, QUERY_API);
     answer->deadline_ms = api->self->now_ms + ASK_TIMEOUT_MS;
-    answer->waiting = ask_queues(api->intake, answer, nodes, request->name_count);
+    answer->waiting = peer_query_queues(api->ingest, answer, nodes, request->name_count);
     if (!answer->waiting)
         api_queue_done(api, answer);
 }

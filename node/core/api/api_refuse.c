@@ -2,9 +2,9 @@
 
 #include "crdt/directory.h"
 #include "crdt/directory_node.h"
-#include "node/core/query/pending_answer.h"
 #include "node/core/job/jobs.h"
 #include "node/core/membership/fleet.h"
+#include "node/core/query/pending_answer.h"
 #include "node/core/state/self.h"
 #include "proto/base/typo.h"
 

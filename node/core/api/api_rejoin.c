@@ -2,8 +2,8 @@
 
 #include "gossip/gossip.h"
 #include "gossip/members.h"
-#include "node/core/query/pending_answer.h"
 #include "node/core/membership/fleet.h"
+#include "node/core/query/pending_answer.h"
 #include "node/core/state/self.h"
 #include "node/core/transport/discovery.h"
 #include "node/core/transport/net.h"
@@ -51,7 +51,7 @@ static const struct members_node *find_reached(const struct api *api)
 static void reply_outcome(struct api *api, struct answer *answer, const struct members_node *node)
 {
     struct control_status status = {0};
-    char text[ADDRESS_TEXT_ROOM];
+    char text[ADDRESS_TEXT_SIZE];
     fleet_count_members(api->fleet, &status);
     address_print(node ? &node->reached : &api->net->discovery.wanted[0], text);
     if (node)

@@ -4,17 +4,17 @@
 #include "crdt/directory_node.h"
 #include "crdt/hlc_stamp.h"
 #include "crdt/table.h"
-#include "node/core/query/pending_answer.h"
 #include "node/core/effect.h"
-#include "node/core/query/peer_query.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/start_time.h"
+#include "node/core/membership/fleet.h"
+#include "node/core/query/peer_query.h"
+#include "node/core/query/pending_answer.h"
+#include "node/core/run/local_runs.h"
+#include "node/core/state/self.h"
 #include "node/ledger/history.h"
 #include "node/ledger/occurrence.h"
 #include "node/ledger/retry.h"
-#include "node/core/membership/fleet.h"
-#include "node/core/run/local_runs.h"
-#include "node/core/state/self.h"
 #include "proto/reason/reason.h"
 
 #include <stdio.h>
@@ -51,7 +51,7 @@ static void add_live(struct api *api, const struct answer *answer, struct histor
 static const struct job *find_job(const struct api *api, const struct history_due *due)
 {
     const struct job *job = jobs_find(api->jobs, due->job);
-    return job && job->row && job->life == due->life &&
+    return job && job->row && job->incarnation == due->incarnation &&
                    job->spec.schedule_version == due->key.schedule_version
                ? job
                : NULL;
@@ -135,7 +135,7 @@ static bool was_resumed(const struct api *api, const struct history_due *fanout,
                         const struct history_run *run)
 {
     const struct job *job = jobs_find(api->jobs, fanout->job);
-    if (!job || job->spec.fanout_kind != PARTS_ROLLING || fanout->verdict != LEDGER_OPEN ||
+    if (!job || job->spec.fanout_kind != SPREAD_ROLLING || fanout->skip != LEDGER_OPEN ||
         run->status == LEDGER_OK || !history_has_open_attempt(fanout))
         return false;
     for (const struct history_due *part = fanout + 1; part <= fanout + fanout->task_count; part++)
@@ -183,7 +183,7 @@ struct control_run api_run_row(struct api *api, const struct history_due *due,
                               .trigger_text = trigger_text,
                               .cause = due->key.cause,
                               .is_part = due->is_task,
-                              .part_number = parts_place_of(&due->key.target).number,
+                              .part_number = spread_place_of(&due->key.target).number,
                               .part_text = "",
                               .owner = "",
                               .node = "",
@@ -212,7 +212,7 @@ struct control_run api_run_row(struct api *api, const struct history_due *due,
         row.reason = REASON_CONST(EXECUTOR_EXPELLED);
     } else if (row.status == LEDGER_OPEN)
         row.reason = open_reason(run);
-    else if (run->reason && run->status >= due->verdict)
+    else if (run->reason && run->status >= due->skip)
         row.reason = run->reason;
     if (row.status == LEDGER_FAILED && !row.reason[0])
         row.reason = limit_reason(due);
@@ -227,25 +227,25 @@ static void reply_row(struct api *api, const struct answer *answer, const struct
     answer_reply(api->answers, answer->client, &reply);
 }
 
-enum { PART_TEXT_ROOM = NAME_ROOM + 16 };
+enum { PART_TEXT_SIZE = NAME_SIZE + 16 };
 
-static void name_task(const struct api *api, const struct history_due *due, char text[PART_TEXT_ROOM])
+static void name_task(const struct api *api, const struct history_due *due, char text[PART_TEXT_SIZE])
 {
-    const struct parts_place place = parts_place_of(&due->key.target);
+    const struct spread_place place = spread_place_of(&due->key.target);
     const struct job *job = jobs_find(api->jobs, due->job);
     const struct definition *definition = job && place.number ? jobs_definition(api->jobs, job) : NULL;
     text[0] = 0;
     if (place.number)
-        snprintf(text, PART_TEXT_ROOM, "%s %u/%u",
-                 definition && definition->parts.kind == PARTS_SHARDS ? "shard" : "part", place.number,
+        snprintf(text, PART_TEXT_SIZE, "%s %u/%u",
+                 definition && definition->parts.kind == SPREAD_SHARDS ? "shard" : "part", place.number,
                  place.count);
     else if (due->is_task)
-        snprintf(text, PART_TEXT_ROOM, "node %s", fleet_node_name(api->fleet, &due->key.target));
+        snprintf(text, PART_TEXT_SIZE, "node %s", fleet_node_name(api->fleet, &due->key.target));
 }
 
 static void reply_due(struct api *api, const struct answer *answer, const struct history_due *due)
 {
-    char trigger[TRIGGER_TEXT_SIZE], part[PART_TEXT_ROOM];
+    char trigger[TRIGGER_TEXT_SIZE], part[PART_TEXT_SIZE];
     struct control_run row = api_run_row(api, due, trigger);
     name_task(api, due, part);
     row.part_text = part;
@@ -271,7 +271,7 @@ static void reply_duplicates(struct api *api, const struct answer *answer, const
         struct history_due alone = *due;
         alone.runs = &due->runs[i];
         alone.run_count = 1;
-        char trigger[TRIGGER_TEXT_SIZE], part[PART_TEXT_ROOM];
+        char trigger[TRIGGER_TEXT_SIZE], part[PART_TEXT_SIZE];
         struct control_run row = api_run_row(api, &alone, trigger);
         name_task(api, due, part);
         row.part_text = part;
@@ -309,14 +309,14 @@ void api_runs(struct api *api, uint64_t client, const struct control_request *re
     if (request->duplicates)
         query.limit = MAX_OF(query.limit, (uint32_t)DUPLICATE_SEARCH_MIN);
     snprintf(query.run_prefix, sizeof query.run_prefix, "%s", request->run);
-    ask_fleet(api->intake, answer, &query);
+    peer_query_fleet(api->ingest, answer, &query);
 }
 
 // Returns false if the entry's target contradicts the job's schedule (per-node or any node). Only a malicious
 // node writes such claims; they stay open (ingest/ledger_apply.c) and would be shown as a fan-out run.
 static bool is_plausible(const void *api, const struct history_due *due)
 {
-    const struct job *job = due->key.trigger != OCCURRENCE_ORDER ? find_job(api, due) : NULL;
+    const struct job *job = due->key.trigger != OCCURRENCE_RUN_REQUEST ? find_job(api, due) : NULL;
     bool is_for_any = node_id_is_zero(&due->key.target) || jobs_is_task(job, &due->key.target);
     return !job || !hash_is_zero(&due->key.cause) || job->spec.is_per_node != is_for_any;
 }
@@ -408,7 +408,8 @@ enum {
 // Returns true if the run request has expired without any node recording a claim or skip for it.
 static bool has_expired(const struct api *api, const struct answer *answer, const struct history_due *due)
 {
-    const struct table_order *row = table_find_order(&api->self->table, &(struct record_id){answer->cause});
+    const struct table_run_request *row =
+        table_find_run_request(&api->self->table, &(struct record_id){answer->cause});
     return !due && row && api->self->wall_ms - row->order.not_after_ms > ANSWER_WAIT_LONGEST_MS;
 }
 
@@ -433,7 +434,7 @@ static bool is_settled(struct api *api, const struct history_due *due)
         return false;
     if (due->task_count)
         return !was_resumed(api, due, history_deciding_run(due));
-    return status == LEDGER_OK || due->verdict != LEDGER_OPEN ||
+    return status == LEDGER_OK || due->skip != LEDGER_OPEN ||
            !(history_has_open_attempt(due) || is_retry_expected(api, definition, due));
 }
 
@@ -445,7 +446,8 @@ static bool has_due_of(const struct history *gather, const struct node_id *node)
 // Returns true if a target node of the run request has yet to record a claim or skip for it.
 static bool awaits_node(const struct api *api, const struct answer *answer, const struct job *job)
 {
-    const struct table_order *row = table_find_order(&api->self->table, &(struct record_id){answer->cause});
+    const struct table_run_request *row =
+        table_find_run_request(&api->self->table, &(struct record_id){answer->cause});
     if (!row || row->order.target_count ||
         api->self->wall_ms - stamp_wall_ms(row->order.stamp) > ANSWER_WAIT_EACH_MS)
         return false;
@@ -501,5 +503,5 @@ void api_wait_poll(struct api *api, struct answer *answer)
 {
     struct effect_query query = {.kind = EFFECT_QUERY_CAUSE, .job = "", .cause = answer->cause, .limit = 1};
     answer->stage = ANSWER_GATHERING;
-    ask_fleet(api->intake, answer, &query);
+    peer_query_fleet(api->ingest, answer, &query);
 }

@@ -8,9 +8,9 @@
 #include "crdt/table.h"
 #include "crdt/table_job.h"
 #include "crdt/table_record.h"
+#include "node/core/join/join_sessions.h"
 #include "node/core/query/pending_answer.h"
 #include "node/core/state/self.h"
-#include "node/core/join/join_sessions.h"
 
 void api_reply_record(struct api *api, uint64_t client, struct bytes envelope)
 {
@@ -67,7 +67,7 @@ void api_signed(struct api *api, uint64_t client, const struct control_request *
 void api_invites(struct api *api, uint64_t client, const struct control_request *request)
 {
     (void)request;
-    for (const struct directory_record *invite = NULL; (invite = door_guests_next_open(api->net, invite));)
+    for (const struct directory_record *invite = NULL; (invite = join_sessions_next_open(api->net, invite));)
         api_reply_record(api, client, directory_record_bytes(invite));
     answer_last(api->answers, client, 0, "%s", "");
 }

@@ -7,12 +7,12 @@
 #include "gossip/gossip.h"
 #include "gossip/members.h"
 #include "node/core/api/problems.h"
-#include "node/core/query/pending_answer.h"
 #include "node/core/clock/clock_jump.h"
+#include "node/core/clock/clock_trust.h"
 #include "node/core/job/jobs.h"
 #include "node/core/membership/fleet.h"
+#include "node/core/query/pending_answer.h"
 #include "node/core/run/local_runs.h"
-#include "node/core/clock/clock_trust.h"
 #include "node/core/state/self.h"
 #include "node/core/transport/net.h"
 #include "proto/local/runner_frame.h"
@@ -23,7 +23,7 @@ static void count_jobs(const struct api *api, struct control_status *status)
         const struct job *job = api->jobs->items[i];
         status->jobs += job->row != NULL;
         status->jobs_paused += job->spec.is_paused;
-        status->jobs_owned += job->tenure.role == TENURE_OWNER;
+        status->jobs_owned += job->ownership.role == OWNER_STATE_OWNER;
         for (size_t k = 0; k < job->pending.count; k++)
             status->queued += job->pending.items[k].cause == FRAME_QUEUED || job->pending.items[k].entry;
     }
@@ -41,7 +41,7 @@ void api_status(struct api *api, uint64_t client, const struct control_request *
 void api_status_done(struct api *api, struct answer *answer)
 {
     struct problems problems;
-    char listen_text[LIMIT_ADDRESS_COUNT_MAX][ADDRESS_TEXT_ROOM];
+    char listen_text[LIMIT_ADDRESS_COUNT_MAX][ADDRESS_TEXT_SIZE];
     const char *listen[LIMIT_ADDRESS_COUNT_MAX];
     for (size_t i = 0; i < api->self->address_count; i++) {
         address_print(&api->self->addresses[i], listen_text[i]);
@@ -63,7 +63,7 @@ void api_status_done(struct api *api, struct answer *answer)
         .takes_work = fleet_takes_work(api->fleet),
         .drained = api->self->drained,
         .isolated = fleet_is_isolated(api->fleet),
-        .is_clone = api->fleet->twin.is_passive,
+        .is_clone = api->fleet->clone.is_passive,
         .clock_trusted = clock_is_trusted(api->self),
         .clock_reason = api->self->clock.reason,
         .clock_error_ms = clock_error_ms(api->self),
@@ -93,7 +93,7 @@ void api_status_done(struct api *api, struct answer *answer)
 
 void api_member_reply(struct api *api, uint64_t client, const struct directory_node *node)
 {
-    char address[ADDRESS_TEXT_ROOM], copy[ADDRESS_TEXT_ROOM] = "";
+    char address[ADDRESS_TEXT_SIZE], copy[ADDRESS_TEXT_SIZE] = "";
     struct control_reply reply = {.kind = CONTROL_REPLY_MEMBER};
     const struct members_node *member = gossip_find(api->fleet->gossip, &node->id);
     fleet_show_member(api->fleet, node, &reply.is.member, address);
@@ -121,7 +121,7 @@ void api_clock_trust(struct api *api, uint64_t client, const struct control_requ
 {
     struct answer *answer = answer_new(api->answers, client, request);
     answer->stage = ANSWER_STORING;
-    answer->ticket = clock_vouch(api->intake, !request->undo);
+    answer->ticket = clock_vouch(api->ingest, !request->undo);
 }
 
 void api_clock_trusted(struct api *api, struct answer *answer)

@@ -1,21 +1,21 @@
 // api_watch.c - streams live events from the whole fleet to subscribed clients.
 //
 // Changes to members and jobs are visible in this node's own tables, but runs are not. While a client is
-// subscribed, this node therefore subscribes to the runs of every peer (query/subscriptions.h), under a lease that
-// expires if this node dies. Each peer reports only its own runs, unsigned, so the data is used for display
-// only.
+// subscribed, this node therefore subscribes to the runs of every peer (query/subscriptions.h), under a lease
+// that expires if this node dies. Each peer reports only its own runs, unsigned, so the data is used for
+// display only.
 #include "node/core/api/api.h"
 
 #include "crdt/directory.h"
 #include "crdt/directory_node.h"
 #include "gossip/gossip.h"
 #include "gossip/members.h"
-#include "node/core/query/pending_answer.h"
 #include "node/core/membership/fleet.h"
+#include "node/core/query/pending_answer.h"
 #include "node/core/state/self.h"
 #include "node/core/transport/links.h"
-#include "proto/peer/message.h"
 #include "proto/base/sorted.h"
+#include "proto/peer/message.h"
 
 // Returns the next subscribed client from index *at on, or 0 if there is none.
 static uint64_t next_client(const struct api *api, size_t *at)
@@ -54,10 +54,10 @@ static void send_lease(struct api *api, const struct node_id *id, uint32_t lease
 
 static void send_leases(struct api *api, uint32_t lease_ms)
 {
-    struct watch *watch = &api->answers->watch;
+    struct subscriptions *watch = &api->answers->watch;
     for (size_t i = 0; i < watch->member_count; i++)
         send_lease(api, &watch->members[i].id, lease_ms);
-    watch->renew_ms = api->self->now_ms + WATCH_RENEW_MS;
+    watch->renew_ms = api->self->now_ms + SUBSCRIPTIONS_RENEW_MS;
 }
 
 // Returns a fingerprint of the member state worth reporting. Clock offsets and last-heard times are left out,
@@ -80,7 +80,7 @@ static uint64_t fingerprint_of(const struct api *api, const struct directory_nod
     return short_hash(key, bytes_of(facts, sizeof facts));
 }
 
-static bool has_changed(struct watch *watch, const struct node_id *id, uint64_t print)
+static bool has_changed(struct subscriptions *watch, const struct node_id *id, uint64_t print)
 {
     size_t at;
     if (!sorted_find(SORTED(watch->members, watch->member_count, sorted_by_node), id, &at))
@@ -106,7 +106,7 @@ static void report_members(struct api *api, bool is_first)
             continue;
         for (uint64_t client; (client = next_client(api, &at));)
             api_member_reply(api, client, node);
-        send_lease(api, &node->id, WATCH_LEASE_MS);
+        send_lease(api, &node->id, SUBSCRIPTIONS_LEASE_MS);
     }
 }
 
@@ -119,15 +119,15 @@ void api_watch(struct api *api, uint64_t client, const struct control_request *r
         return;
     api->answers->watch.is_watched = true;
     report_members(api, true);
-    send_leases(api, WATCH_LEASE_MS);
+    send_leases(api, SUBSCRIPTIONS_LEASE_MS);
 }
 
 // --- run notifications ---
 
 static void forward_run(struct api *api, struct control_run run, const char *sender)
 {
-    struct watch *watch = &api->answers->watch;
-    if (!watch_is_within(watch->received_count, WATCH_RECEIVED_PER_S, run.status)) {
+    struct subscriptions *watch = &api->answers->watch;
+    if (!subscriptions_is_within(watch->received_count, SUBSCRIPTIONS_RECEIVED_PER_S, run.status)) {
         watch->fleet_drops++;
         return;
     }
@@ -167,7 +167,8 @@ bool api_watch_subscribe(struct api *api, const struct node_id *from, struct byt
     uint32_t lease_ms;
     if (message_watch_decode(body, &lease_ms))
         return false;
-    watch_lease(&api->answers->watch, from, api->self->now_ms + MIN_OF(lease_ms, (uint32_t)WATCH_LEASE_MS));
+    subscriptions_lease(&api->answers->watch, from,
+                        api->self->now_ms + MIN_OF(lease_ms, (uint32_t)SUBSCRIPTIONS_LEASE_MS));
     return true;
 }
 
@@ -183,7 +184,7 @@ bool api_watch_receive(struct api *api, const struct node_id *from, struct bytes
 
 static void send_to_peers(struct api *api, enum message_type type, struct bytes body)
 {
-    const struct watch *watch = &api->answers->watch;
+    const struct subscriptions *watch = &api->answers->watch;
     for (size_t i = 0; i < watch->peer_count; i++)
         if (!links_is_congested(api->net, &watch->peers[i].id))
             (void)links_send(api->net, &watch->peers[i].id, type, body);
@@ -191,23 +192,23 @@ static void send_to_peers(struct api *api, enum message_type type, struct bytes 
 
 static void flush_notes(struct api *api)
 {
-    struct watch *watch = &api->answers->watch;
+    struct subscriptions *watch = &api->answers->watch;
     CLEANUP(buffer_deinit) struct buffer body = {0};
-    watch_report_drops(watch);
+    subscriptions_report_drops(watch);
     if (!watch->update_count)
         return;
     message_list_encode(watch->updates, watch->update_count, &body);
     send_to_peers(api, MESSAGE_WATCH_EVENTS, buffer_view(&body));
     api_watch_forward(api, &(struct message_list){watch->updates, watch->update_count}, &api->self->id);
-    watch_clear(watch);
+    subscriptions_clear(watch);
 }
 
 // Pushes a client's record directly to subscribed peers, which is faster than gossip. Rate-limited.
 void api_watch_record(struct api *api, struct bytes record)
 {
-    struct watch *watch = &api->answers->watch;
+    struct subscriptions *watch = &api->answers->watch;
     CLEANUP(buffer_deinit) struct buffer body = {0};
-    if (!watch->peer_count || watch->record_count++ >= WATCH_RECORDS_PER_S)
+    if (!watch->peer_count || watch->record_count++ >= SUBSCRIPTIONS_RECORDS_PER_S)
         return;
     message_list_encode(&record, 1, &body);
     send_to_peers(api, MESSAGE_RECORDS, buffer_view(&body));
@@ -215,7 +216,7 @@ void api_watch_record(struct api *api, struct bytes record)
 
 static void flush_jobs(struct api *api)
 {
-    struct watch *watch = &api->answers->watch;
+    struct subscriptions *watch = &api->answers->watch;
     size_t at = 0;
     for (uint64_t client; (client = next_client(api, &at));)
         for (size_t i = 0; i < watch->job_count; i++)
@@ -232,15 +233,15 @@ static bool has_new_members(const struct api *api)
 
 static uint64_t flush_due_ms(const struct api *api)
 {
-    const struct watch *watch = &api->answers->watch;
+    const struct subscriptions *watch = &api->answers->watch;
     if (watch->update_count || watch->job_count || has_new_members(api))
-        return watch->flushed_ms + WATCH_FLUSH_MS;
-    return watch->local_drops ? watch->flushed_ms + WATCH_DROPS_MS : UINT64_MAX;
+        return watch->flushed_ms + SUBSCRIPTIONS_FLUSH_MS;
+    return watch->local_drops ? watch->flushed_ms + SUBSCRIPTIONS_DROPS_MS : UINT64_MAX;
 }
 
-static uint64_t drop_report_ms(const struct watch *watch)
+static uint64_t drop_report_ms(const struct subscriptions *watch)
 {
-    return watch->fleet_drops ? watch->drops_sent_ms + WATCH_DROPS_MS : UINT64_MAX;
+    return watch->fleet_drops ? watch->drops_sent_ms + SUBSCRIPTIONS_DROPS_MS : UINT64_MAX;
 }
 
 uint64_t api_watch_deadline_ms(const struct api *api)
@@ -250,7 +251,7 @@ uint64_t api_watch_deadline_ms(const struct api *api)
 
 static void expire_subscribers(struct api *api)
 {
-    struct watch *watch = &api->answers->watch;
+    struct subscriptions *watch = &api->answers->watch;
     for (size_t i = watch->peer_count; i-- > 0;)
         if (watch->peers[i].until_ms <= api->self->now_ms)
             watch->peers[i] = watch->peers[--watch->peer_count];
@@ -261,23 +262,23 @@ static void expire_subscribers(struct api *api)
         watch->fleet_drops = 0;
     }
     if (!watch->is_watched && !watch->peer_count)
-        watch_deinit(watch);
+        subscriptions_deinit(watch);
 }
 
 static void begin_second(struct api *api)
 {
-    struct watch *watch = &api->answers->watch;
+    struct subscriptions *watch = &api->answers->watch;
     watch->second_ms = api->self->now_ms;
     watch->queued_count = watch->received_count = watch->record_count = 0;
     if (watch->is_watched)
         report_members(api, false); // changes to this node's own state bump no counter
     if (watch->is_watched && api->self->now_ms >= watch->renew_ms)
-        send_leases(api, WATCH_LEASE_MS);
+        send_leases(api, SUBSCRIPTIONS_LEASE_MS);
 }
 
 void api_watch_tick(struct api *api)
 {
-    struct watch *watch = &api->answers->watch;
+    struct subscriptions *watch = &api->answers->watch;
     uint64_t now_ms = api->self->now_ms;
     if (!watch->is_watched && !watch->peer_count)
         return;

@@ -3,20 +3,20 @@
 #include "crdt/hlc_stamp.h"
 #include "crdt/table.h"
 #include "node/calendar/due.h"
-#include "node/core/query/pending_answer.h"
 #include "node/core/effect.h"
 #include "node/core/event.h"
-#include "node/core/query/peer_query.h"
 #include "node/core/job/blackout.h"
+#include "node/core/job/event_log.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/owner.h"
-#include "node/core/job/event_log.h"
-#include "node/ledger/history.h"
-#include "node/ledger/occurrence.h"
 #include "node/core/membership/fleet.h"
+#include "node/core/query/peer_query.h"
+#include "node/core/query/pending_answer.h"
 #include "node/core/run/local_runs.h"
 #include "node/core/state/self.h"
 #include "node/core/triggers/manual_runs.h"
+#include "node/ledger/history.h"
+#include "node/ledger/occurrence.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -42,7 +42,7 @@ static struct reason outcome_entry(enum ledger_status status, const char *cause)
 
 void api_why_row(struct answer *answer, const struct event_row *row)
 {
-    const struct event_story *story = &row->is.story;
+    const struct event_log_entry *story = &row->is.story;
     if (!hash_is_zero(&story->occurrence) && !hash_equal(&story->occurrence, &answer->cause))
         return; // the entry concerns another occurrence
     const struct answer_line shape = {.at_ms = stamp_wall_ms(story->stamp),
@@ -54,7 +54,7 @@ void api_why_row(struct answer *answer, const struct event_row *row)
 
 static struct occurrence_id occurrence_of(const struct history_due *due)
 {
-    const struct ledger_occurrence occurrence = known_occurrence(due->job, due->life, &due->key);
+    const struct ledger_occurrence occurrence = attempts_occurrence(due->job, due->incarnation, &due->key);
     return occurrence_id_of(&occurrence);
 }
 
@@ -82,12 +82,12 @@ static struct control_why nearest_due(const struct job *job, int64_t at_ms)
 static void query_story(struct api *api, struct answer *answer)
 {
     answer->stage = ANSWER_FOLLOWING;
-    struct effect_query query = {.kind = EFFECT_QUERY_STORY,
+    struct effect_query query = {.kind = EFFECT_QUERY_EVENT_LOG,
                                  .job = answer->job,
                                  .since_ms = answer->at_ms - ANSWER_WHY_AROUND_MS,
                                  .until_ms = answer->at_ms + ANSWER_WHY_AROUND_MS,
                                  .limit = ANSWER_WHY_LINE_MAX};
-    ask_fleet(api->intake, answer, &query);
+    peer_query_fleet(api->ingest, answer, &query);
 }
 
 // Returns how far past `at_ms` to search. Event-triggered runs have millisecond times, but users give a whole
@@ -126,7 +126,7 @@ void api_why(struct api *api, uint64_t client, const struct control_request *req
         query.until_ms = answer->at_ms + precision_ms(answer->at_ms);
         query.limit = 50;
     }
-    ask_fleet(api->intake, answer, &query);
+    peer_query_fleet(api->ingest, answer, &query);
 }
 
 // Adds the entries for a fan-out run. It executes no command, so it has a claim and an end but no start.
@@ -202,14 +202,15 @@ static void add_replica_line(struct api *api, struct answer *answer, const struc
 // accepted the request.
 static void add_request_line(struct api *api, struct answer *answer, const struct history_due *due)
 {
-    const struct table_order *row = table_find_order(&api->self->table, &(struct record_id){due->key.cause});
+    const struct table_run_request *row =
+        table_find_run_request(&api->self->table, &(struct record_id){due->key.cause});
     if (!row)
         return;
     for (size_t i = 0; i < answer->line_count; i++)
         if (reason_code(answer->lines[i].what) == REASON_LOG_MANUAL_RUN)
             return;
     const struct answer_line given = {.at_ms = stamp_wall_ms(row->order.stamp), .node = api->self->id};
-    add_line(answer, &given, orders_describe(api->self, row).packed);
+    add_line(answer, &given, manual_runs_describe(api->self, row).packed);
 }
 
 static void add_due_lines(struct api *api, struct answer *answer, const struct history_due *due)
@@ -222,13 +223,12 @@ static void add_due_lines(struct api *api, struct answer *answer, const struct h
             add_run_lines(api, answer, &due->runs[i]);
     }
     const struct answer_line skipped = {.at_ms = due->at_ms, .node = due->skipped_by};
-    if (due->verdict != LEDGER_OPEN && due->count > 1)
-        add_line(
-            answer, &skipped,
-            reason_make(REASON_LOG_RANGE_OUTCOME, ledger_status_text(due->verdict), due->count, due->reason)
-                .packed);
-    else if (due->verdict != LEDGER_OPEN)
-        add_line(answer, &skipped, outcome_entry(due->verdict, due->reason).packed);
+    if (due->skip != LEDGER_OPEN && due->count > 1)
+        add_line(answer, &skipped,
+                 reason_make(REASON_LOG_RANGE_OUTCOME, ledger_status_text(due->skip), due->count, due->reason)
+                     .packed);
+    else if (due->skip != LEDGER_OPEN)
+        add_line(answer, &skipped, outcome_entry(due->skip, due->reason).packed);
     add_replica_line(api, answer, due);
 }
 
@@ -329,7 +329,7 @@ static bool is_involved(struct api *api, const struct answer *answer, const stru
     if (!job || !job->row)
         return false;
     owner_rank(api->jobs, job, NULL, 0, &rank);
-    return node_id_equal(&job->tenure.promised.node, node) ||
+    return node_id_equal(&job->ownership.promised.node, node) ||
            (rank.count && node_id_equal(&rank.nodes[0], node)) || job->spec.is_per_node;
 }
 
@@ -378,13 +378,13 @@ static void reply_lines(struct api *api, struct answer *answer, const struct his
         const struct answer_line *line = &answer->lines[i];
         if (is_repeated(answer, i) || (line->is_node_wide && !is_involved(api, answer, due, &line->node)))
             continue;
-        struct control_reply reply = {.kind = CONTROL_REPLY_STORY,
+        struct control_reply reply = {.kind = CONTROL_REPLY_EVENT_LOG,
                                       .is.story = {.at_ms = line->at_ms,
                                                    .stamp = line->stamp,
                                                    .node = fleet_node_name(api->fleet, &line->node),
                                                    .what = line->what,
                                                    .job = answer->job,
-                                                   .kind = story_kind(line->what),
+                                                   .kind = event_log_kind(line->what),
                                                    .is_internal = is_internal(line->what, status),
                                                    .about = ""}};
         answer_reply(api->answers, answer->client, &reply);
@@ -406,7 +406,7 @@ static const struct history_due *find_named(const struct answer *answer)
 // within the given second or minute. If no time was given, selects the newest past one.
 static const struct history_due *choose_due(const struct api *api, const struct answer *answer)
 {
-    const struct history_due *stretch = NULL, *meant = NULL; // `meant` is the earliest approximate match
+    const struct history_due *range = NULL, *meant = NULL; // `meant` is the earliest approximate match
     if (find_named(answer))
         return find_named(answer);
     for (size_t i = 0; i < answer->gather.count; i++) {
@@ -417,15 +417,15 @@ static const struct history_due *choose_due(const struct api *api, const struct 
         if (answer->at_ms ? time_ms == answer->at_ms && due->count == 1 : time_ms <= api->self->wall_ms)
             return due;
         if (answer->at_ms && due->count > 1 && time_ms <= answer->at_ms && answer->at_ms <= due->last_due_ms)
-            stretch = due;
+            range = due;
         bool is_event_match = due->key.due_ms == 0 && time_ms > answer->at_ms &&
                               time_ms <= answer->at_ms + precision_ms(answer->at_ms);
         if (answer->at_ms &&
             (is_event_match || (due->count == 1 && is_within_second(answer->at_ms, time_ms))))
             meant = due;
     }
-    if (stretch || !meant)
-        return stretch;
+    if (range || !meant)
+        return range;
     // An approximate match does not apply if the current schedule has exactly this due time.
     return nearest_due(jobs_find(api->jobs, answer->job), answer->at_ms).is_due ? NULL : meant;
 }

@@ -2,14 +2,14 @@
 #include "node/core/api/api.h"
 
 #include "crdt/hlc_stamp.h"
-#include "node/core/query/pending_answer.h"
 #include "node/core/effect.h"
 #include "node/core/event.h"
-#include "node/core/query/peer_query.h"
 #include "node/core/job/event_log.h"
-#include "node/ledger/history_page.h"
 #include "node/core/membership/fleet.h"
+#include "node/core/query/peer_query.h"
+#include "node/core/query/pending_answer.h"
 #include "node/core/state/self.h"
+#include "node/ledger/history_page.h"
 #include "proto/base/sorted.h"
 
 #include <stdio.h>
@@ -33,7 +33,7 @@ static void query_page(struct api *api, struct answer *answer, struct history_pa
                                  .failed = answer->failed};
     history_page_free(answer->page);
     answer->page = page;
-    ask_fleet(api->intake, answer, &query);
+    peer_query_fleet(api->ingest, answer, &query);
 }
 
 void api_window(struct api *api, struct answer *answer, const struct control_request *request)
@@ -89,17 +89,17 @@ void api_window_more(struct api *api, struct answer *answer)
 
 // --- event log ---
 
-void api_story(struct api *api, uint64_t client, const struct control_request *request)
+void api_event_log(struct api *api, uint64_t client, const struct control_request *request)
 {
     struct answer *answer = answer_new(api->answers, client, request);
     uint32_t limit = answer->limit ? answer->limit : WINDOW_LINE_COUNT_MAX;
     answer->limit = MIN_OF(limit, (uint32_t)WINDOW_LINE_COUNT_MAX);
-    struct effect_query query = {.kind = EFFECT_QUERY_STORY,
+    struct effect_query query = {.kind = EFFECT_QUERY_EVENT_LOG,
                                  .job = answer->job,
                                  .since_ms = request->since_ms,
                                  .until_ms = request->until_ms,
                                  .limit = answer->limit + 1};
-    ask_fleet(api->intake, answer, &query);
+    peer_query_fleet(api->ingest, answer, &query);
 }
 
 static int by_stamp(const void *element, const void *key)
@@ -110,7 +110,7 @@ static int by_stamp(const void *element, const void *key)
 
 // Inserts an entry in stamp order. Keeps the oldest `limit` entries, plus one that marks the start of the
 // next page.
-void api_story_row(struct answer *answer, const struct event_story *story)
+void api_event_log_row(struct answer *answer, const struct event_log_entry *story)
 {
     size_t at;
     (void)sorted_find(SORTED(answer->lines, answer->line_count, by_stamp), &story->stamp, &at);
@@ -124,7 +124,7 @@ void api_story_row(struct answer *answer, const struct event_story *story)
         (struct answer_line){.at_ms = stamp_wall_ms(story->stamp),
                              .stamp = story->stamp,
                              .node = story->node,
-                             .about = story_about(story),
+                             .about = event_log_about(story),
                              .job = base_copy_text(story->job),
                              .what = base_copy_text(story->what)};
 }
@@ -132,18 +132,18 @@ void api_story_row(struct answer *answer, const struct event_story *story)
 static void reply_line(struct api *api, const struct answer *answer, const struct answer_line *line)
 {
     const char *about = node_id_is_zero(&line->about) ? "" : fleet_node_name(api->fleet, &line->about);
-    struct control_reply reply = {.kind = CONTROL_REPLY_STORY,
+    struct control_reply reply = {.kind = CONTROL_REPLY_EVENT_LOG,
                                   .is.story = {.at_ms = line->at_ms,
                                                .stamp = line->stamp,
                                                .node = fleet_node_name(api->fleet, &line->node),
                                                .what = line->what,
                                                .job = line->job,
-                                               .kind = story_kind(line->what),
+                                               .kind = event_log_kind(line->what),
                                                .about = about}};
     answer_reply(api->answers, answer->client, &reply);
 }
 
-void api_story_done(struct api *api, struct answer *answer)
+void api_event_log_done(struct api *api, struct answer *answer)
 {
     if (answer->line_count > answer->limit) {
         int64_t last_ms = answer->lines[answer->limit].at_ms;

@@ -7,20 +7,20 @@
 #include "gossip/gossip.h"
 #include "gossip/members.h"
 #include "node/core/api/api.h"
+#include "node/core/clock/clock_trust.h"
 #include "node/core/event.h"
 #include "node/core/job/jobs.h"
 #include "node/core/membership/fleet.h"
 #include "node/core/ownership/takeover.h"
-#include "node/core/clock/clock_trust.h"
 #include "node/core/state/self.h"
 #include "node/core/transport/discovery.h"
 #include "proto/base/address.h"
 #include "proto/base/bytes.h"
-#include "proto/record/definition.h"
 #include "proto/base/ids.h"
+#include "proto/base/name.h"
+#include "proto/record/definition.h"
 #include "proto/record/ledger.h"
 #include "proto/record/member.h"
-#include "proto/base/name.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -138,7 +138,7 @@ static void compare_names(const struct api *api, struct found *found)
 static void find_clones(const struct api *api, struct found *found)
 {
     const struct members *members = gossip_members(api->fleet->gossip);
-    char address[ADDRESS_TEXT_ROOM];
+    char address[ADDRESS_TEXT_SIZE];
     for (size_t i = 0; i < members->count; i++) {
         if (!members->nodes[i]->copy.ip_size || !members_is_live(members->nodes[i]))
             continue;
@@ -188,11 +188,11 @@ static void find_key_problems(const struct api *api, struct found *found)
 // matters then.
 static bool find_excluded(const struct api *api, struct found *found)
 {
-    char address[ADDRESS_TEXT_ROOM];
+    char address[ADDRESS_TEXT_SIZE];
     if (api->self->is_expelled)
         add_problem(found, about_node(api, &api->self->id), reason_make(REASON_FINDING_EXPELLED));
-    else if (api->fleet->twin.is_passive) {
-        address_print(&api->fleet->twin.address, address);
+    else if (api->fleet->clone.is_passive) {
+        address_print(&api->fleet->clone.address, address);
         add_problem(
             found, about(CONTROL_OF_CLONE, fleet_node_name(api->fleet, &api->self->id)),
             reason_make(REASON_FINDING_IS_CLONE, fleet_node_name(api->fleet, &api->self->id), address));
@@ -244,7 +244,7 @@ static void find_silent(const struct api *api, struct found *found)
 {
     for (size_t i = 0; i < api->jobs->count; i++) {
         const struct job *job = api->jobs->items[i];
-        for (size_t k = 0; job->tenure.role == TENURE_TAKING && k < job->takeover.peer_count; k++) {
+        for (size_t k = 0; job->ownership.role == OWNER_STATE_TAKING && k < job->takeover.peer_count; k++) {
             const char *name = fleet_node_name(api->fleet, &job->takeover.peers[k].id);
             if (job->takeover.peers[k].answered || job->takeover.peers[k].tries < TAKEOVER_SILENT_TRIES)
                 continue;
@@ -260,7 +260,7 @@ static void find_failures(const struct api *api, uint64_t asked_ms, struct found
     for (size_t i = 0; i < api->jobs->count; i++) {
         const struct job *job = api->jobs->items[i];
         bool is_reported = job->reported.received_ms >= asked_ms && jobs_is_failure(&job->reported.last);
-        bool is_own = job->tenure.role == TENURE_OWNER && jobs_is_failure(&job->outcomes.last);
+        bool is_own = job->ownership.role == OWNER_STATE_OWNER && jobs_is_failure(&job->outcomes.last);
         if (!job->row || job->spec.is_paused || jobs_diagnostic(api->jobs, job) || !(is_reported || is_own))
             continue;
         const char *outcome =

@@ -2,19 +2,19 @@
 
 #include "crdt/hlc_stamp.h"
 #include "gossip/gossip.h"
+#include "node/core/clock/clock_trust.h"
 #include "node/core/effect.h"
 #include "node/core/event.h"
 #include "node/core/ingest/ingest.h"
 #include "node/core/ingest/job_compile.h"
-#include "node/core/job/jobs.h"
 #include "node/core/job/event_log.h"
+#include "node/core/job/jobs.h"
 #include "node/core/membership/fleet.h"
 #include "node/core/ownership/takeover.h"
 #include "node/core/replication/ledger_writer.h"
 #include "node/core/run/coalesce_results.h"
 #include "node/core/run/ledger_flush.h"
 #include "node/core/scheduler/schedule.h"
-#include "node/core/clock/clock_trust.h"
 #include "node/core/state/outbox.h"
 #include "node/core/state/self.h"
 #include "proto/base/ids.h"
@@ -23,10 +23,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-static uint32_t measure_error_ms(const struct intake *intake)
+static uint32_t measure_error_ms(const struct ingest *ingest)
 {
     static const uint32_t STEPS_MS[] = {100, 1000, 10000, 60000, UINT32_MAX};
-    const struct clock *clock = &intake->self->clock;
+    const struct clock *clock = &ingest->self->clock;
     uint64_t error_ms = clock->kernel_error_ms;
     if (!clock->is_synchronised && !clock->peer_count)
         return CLOCK_ERROR_UNKNOWN;
@@ -40,41 +40,41 @@ static uint32_t measure_error_ms(const struct intake *intake)
 
 // Updates the published clock error. Improvements are delayed, because measurements fluctuate and every node
 // must verify each change.
-static void update_error(struct intake *intake)
+static void update_error(struct ingest *ingest)
 {
-    struct clock *clock = &intake->self->clock;
-    uint32_t error_ms = measure_error_ms(intake);
+    struct clock *clock = &ingest->self->clock;
+    uint32_t error_ms = measure_error_ms(ingest);
     bool is_better = error_ms != CLOCK_ERROR_UNKNOWN && error_ms < clock->error_ms;
     if (!is_better)
-        clock->better_ms = intake->self->now_ms + CLOCK_BETTER_MS;
-    if (error_ms == clock->error_ms || (is_better && intake->self->now_ms < clock->better_ms))
+        clock->better_ms = ingest->self->now_ms + CLOCK_BETTER_MS;
+    if (error_ms == clock->error_ms || (is_better && ingest->self->now_ms < clock->better_ms))
         return;
     clock->error_ms = error_ms;
-    if (intake->self->is_ready)
-        fleet_renew_later(intake->fleet);
+    if (ingest->self->is_ready)
+        fleet_renew_later(ingest->fleet);
 }
 
 // --- evidence ---
 
 // Returns true if the clock was set or is synchronized, which outweighs stored times. A clock behind the
 // stored time must also have run for CLOCK_SURE_MS.
-static bool is_confirmed(const struct intake *intake)
+static bool is_confirmed(const struct ingest *ingest)
 {
-    const struct clock *clock = &intake->self->clock;
+    const struct clock *clock = &ingest->self->clock;
     bool is_proven_wrong = clock->system_ms < clock->stored_ms;
     return (clock->was_set || clock->is_synchronised) &&
-           (!is_proven_wrong || intake->self->now_ms - clock->set_ms >= CLOCK_SURE_MS);
+           (!is_proven_wrong || ingest->self->now_ms - clock->set_ms >= CLOCK_SURE_MS);
 }
 
-static bool is_too_early(const struct intake *intake, char *reason, size_t size)
+static bool is_too_early(const struct ingest *ingest, char *reason, size_t size)
 {
-    const struct clock *clock = &intake->self->clock;
+    const struct clock *clock = &ingest->self->clock;
     bool is_before_build = clock->system_ms < clock->built_ms;
     // A clock that was behind stays distrusted even after it ticks past the stored time.
     bool is_still_behind =
         clock->is_distrusted && !clock->follows_peers && clock->correction_ms > CLOCK_FAR_MS;
     bool is_before_stored = is_still_behind || clock->system_ms < MAX_OF(clock->stored_ms, clock->certain_ms);
-    if (clock->vouched_ms || (!is_before_build && (!is_before_stored || is_confirmed(intake))))
+    if (clock->vouched_ms || (!is_before_build && (!is_before_stored || is_confirmed(ingest))))
         return false;
     reason_copy(reason, size,
                 is_before_build ? REASON_CONST(CLOCK_BEFORE_BUILD) : REASON_CONST(CLOCK_BEFORE_STORED));
@@ -92,123 +92,123 @@ static bool is_far(const struct gossip_clock *others, char *reason, size_t size)
     return true;
 }
 
-static void set_distrust(struct intake *intake, const char *reason)
+static void set_distrust(struct ingest *ingest, const char *reason)
 {
-    struct clock *clock = &intake->self->clock;
+    struct clock *clock = &ingest->self->clock;
     clock->is_distrusted = *reason;
     snprintf(clock->reason, sizeof clock->reason, "%s", reason);
     const struct reason entry =
         *reason ? reason_make(REASON_LOG_CLOCK_UNTRUSTED, reason) : reason_make(REASON_LOG_CLOCK_TRUSTED);
-    outbox_notice(&intake->self->outbox, *reason ? EFFECT_WARNING : EFFECT_INFO, "%s",
+    outbox_notice(&ingest->self->outbox, *reason ? EFFECT_WARNING : EFFECT_INFO, "%s",
                   reason_text(entry.packed).text);
-    story_write(intake->self, NULL, NULL, entry.packed);
-    fleet_renew(intake->fleet);
-    fleet_dirty(intake->fleet);
+    event_log_write(ingest->self, NULL, NULL, entry.packed);
+    fleet_renew(ingest->fleet);
+    fleet_dirty(ingest->fleet);
 }
 
-static void log_step(struct intake *intake)
+static void log_step(struct ingest *ingest)
 {
-    struct clock *clock = &intake->self->clock;
+    struct clock *clock = &ingest->self->clock;
     long long step_ms = clock->step_ms;
     if (!step_ms)
         return;
     clock->step_ms = 0;
-    outbox_notice(&intake->self->outbox, EFFECT_WARNING, "the clock was set %s by %lld ms",
+    outbox_notice(&ingest->self->outbox, EFFECT_WARNING, "the clock was set %s by %lld ms",
                   step_ms > 0 ? "forward" : "back", llabs(step_ms));
-    story_add(intake->self, NULL, NULL,
-              step_ms > 0 ? REASON_LOG_CLOCK_SET_FORWARD : REASON_LOG_CLOCK_SET_BACK, llabs(step_ms));
+    event_log_add(ingest->self, NULL, NULL,
+                  step_ms > 0 ? REASON_LOG_CLOCK_SET_FORWARD : REASON_LOG_CLOCK_SET_BACK, llabs(step_ms));
 }
 
-static void store_time(struct intake *intake)
+static void store_time(struct ingest *ingest)
 {
-    struct clock *clock = &intake->self->clock;
-    bool is_proven = clock->is_synchronised || intake->self->now_ms - clock->set_ms >= CLOCK_PROVEN_MS;
+    struct clock *clock = &ingest->self->clock;
+    bool is_proven = clock->is_synchronised || ingest->self->now_ms - clock->set_ms >= CLOCK_PROVEN_MS;
     if (clock->is_distrusted || !is_proven || clock->system_ms < clock->stored_ms + CLOCK_STORE_MS)
         return;
     clock->stored_ms = clock->system_ms;
-    (void)clock_store(intake->self, CLOCK_STORED_KEY, clock->stored_ms);
+    (void)clock_store(ingest->self, CLOCK_STORED_KEY, clock->stored_ms);
 }
 
-static void advance_age(struct intake *intake)
+static void advance_age(struct ingest *ingest)
 {
-    struct clock *clock = &intake->self->clock;
-    int64_t passed_ms = (int64_t)(intake->self->now_ms - clock->aged_ms) * CLOCK_AGING_SPEED;
+    struct clock *clock = &ingest->self->clock;
+    int64_t passed_ms = (int64_t)(ingest->self->now_ms - clock->aged_ms) * CLOCK_AGING_SPEED;
     bool is_sure = !clock->aging_ms || (clock->is_synchronised && !clock->is_distrusted);
     clock->aging_ms =
-        is_sure ? intake->self->wall_ms : MIN_OF(intake->self->wall_ms, clock->aging_ms + passed_ms);
-    clock->aged_ms = intake->self->now_ms;
-    bool was_ahead = clock_is_sure(intake->self) && clock->aging_stored_ms > clock->aging_ms + CLOCK_BACK_MS;
+        is_sure ? ingest->self->wall_ms : MIN_OF(ingest->self->wall_ms, clock->aging_ms + passed_ms);
+    clock->aged_ms = ingest->self->now_ms;
+    bool was_ahead = clock_is_sure(ingest->self) && clock->aging_stored_ms > clock->aging_ms + CLOCK_BACK_MS;
     if (was_ahead || llabs(clock->aging_ms - clock->aging_stored_ms) >= CLOCK_OLD_MS)
-        (void)clock_store(intake->self, CLOCK_OLD_KEY, clock->aging_stored_ms = clock->aging_ms);
+        (void)clock_store(ingest->self, CLOCK_OLD_KEY, clock->aging_stored_ms = clock->aging_ms);
 }
 
 // Sets the offset that is added to the system clock. Small changes are ignored.
-static void set_correction(struct intake *intake, int64_t correction_ms)
+static void set_correction(struct ingest *ingest, int64_t correction_ms)
 {
-    struct clock *clock = &intake->self->clock;
+    struct clock *clock = &ingest->self->clock;
     bool is_near = correction_ms && llabs(correction_ms - clock->correction_ms) <= CLOCK_CORRECT_MS;
     if (is_near || correction_ms == clock->correction_ms)
         return;
     clock->correction_ms = correction_ms;
-    intake->self->wall_ms = clock->system_ms + correction_ms;
-    fleet_dirty(intake->fleet); // due-time timers must be recomputed
+    ingest->self->wall_ms = clock->system_ms + correction_ms;
+    fleet_dirty(ingest->fleet); // due-time timers must be recomputed
 }
 
 // Returns the peers' median clock offset. If this clock is distrusted and far off, a tie between two middle
 // values is broken by the corrected time, which starts from the latest stored time.
-static struct gossip_clock peer_clocks(const struct intake *intake)
+static struct gossip_clock peer_clocks(const struct ingest *ingest)
 {
-    const struct clock *clock = &intake->self->clock;
-    const struct gossip_clock others = gossip_clock(intake->fleet->gossip, clock->is_distrusted, 0);
+    const struct clock *clock = &ingest->self->clock;
+    const struct gossip_clock others = gossip_clock(ingest->fleet->gossip, clock->is_distrusted, 0);
     bool is_lost = clock->is_distrusted && llabs(others.offset_ms) > CLOCK_FAR_MS;
-    return is_lost ? gossip_clock(intake->fleet->gossip, true, clock->correction_ms) : others;
+    return is_lost ? gossip_clock(ingest->fleet->gossip, true, clock->correction_ms) : others;
 }
 
 // Returns true while startup waits for the job table to match a peer's. With a stale table, a job that was
 // paused meanwhile might be caught up.
-static bool awaits_table(const struct intake *intake, const struct gossip_clock *others)
+static bool awaits_table(const struct ingest *ingest, const struct gossip_clock *others)
 {
-    const struct clock *clock = &intake->self->clock;
+    const struct clock *clock = &ingest->self->clock;
     return !clock->was_checked && others->peer_count &&
-           !gossip_was_equal(intake->fleet->gossip, GOSSIP_TABLE) &&
-           intake->self->now_ms + CLOCK_ASK_MS < clock->query_until_ms + CLOCK_TABLE_MS;
+           !gossip_was_equal(ingest->fleet->gossip, GOSSIP_TABLE) &&
+           ingest->self->now_ms + CLOCK_ASK_MS < clock->query_until_ms + CLOCK_TABLE_MS;
 }
 
-static bool has_enough_peers(const struct intake *intake, const struct gossip_clock *others)
+static bool has_enough_peers(const struct ingest *ingest, const struct gossip_clock *others)
 {
-    if (awaits_table(intake, others))
+    if (awaits_table(ingest, others))
         return false;
     struct node_id other;
-    bool is_alone = !fleet_list(intake->fleet, UINT64_MAX, &other, 1);
+    bool is_alone = !fleet_list(ingest->fleet, UINT64_MAX, &other, 1);
     // When two clocks disagree, wait longer: the peer may have a time source, which becomes known slightly
     // later.
-    bool is_far = llabs(gossip_clock(intake->fleet->gossip, true, 0).offset_ms) > CLOCK_FAR_MS;
+    bool is_far = llabs(gossip_clock(ingest->fleet->gossip, true, 0).offset_ms) > CLOCK_FAR_MS;
     bool has_all =
-        fleet_is_settled(intake->fleet) && !others->unmeasured_count && (!is_far || others->offset_ms);
+        fleet_is_settled(ingest->fleet) && !others->unmeasured_count && (!is_far || others->offset_ms);
     return is_alone || has_all || others->peer_count >= CLOCK_ASK_COUNT ||
-           intake->self->now_ms >= intake->self->clock.query_until_ms;
+           ingest->self->now_ms >= ingest->self->clock.query_until_ms;
 }
 
-static void end_peer_wait(struct intake *intake)
+static void end_peer_wait(struct ingest *ingest)
 {
-    intake->self->clock.query_until_ms = 0;
-    intake->self->clock.was_checked = true;
-    for (size_t i = 0; i < intake->jobs->count; i++)
-        schedule_job(intake->schedule, intake->jobs->items[i]);
+    ingest->self->clock.query_until_ms = 0;
+    ingest->self->clock.was_checked = true;
+    for (size_t i = 0; i < ingest->jobs->count; i++)
+        schedule_job(ingest->schedule, ingest->jobs->items[i]);
 }
 
 // Returns the correction to use without peers: the last one, or else enough to reach the latest stored time.
-static int64_t correction_alone_ms(const struct intake *intake)
+static int64_t correction_alone_ms(const struct ingest *ingest)
 {
-    const struct clock *clock = &intake->self->clock;
+    const struct clock *clock = &ingest->self->clock;
     if (clock->correction_ms)
         return clock->correction_ms;
     return MAX_OF(MAX_OF(clock->stored_ms, clock->written_ms) - clock->system_ms, 0);
 }
 
-static void evaluate(struct intake *intake, const struct gossip_clock *others)
+static void evaluate(struct ingest *ingest, const struct gossip_clock *others)
 {
-    struct clock *clock = &intake->self->clock;
+    struct clock *clock = &ingest->self->clock;
     char reason[sizeof clock->reason] = "";
     // If the peers agree with this clock, any later stored time was wrong.
     bool is_agreed = others->peer_count && llabs(others->offset_ms) <= CLOCK_FAR_MS;
@@ -217,86 +217,86 @@ static void evaluate(struct intake *intake, const struct gossip_clock *others)
     if (is_now_alone)
         snprintf(reason, sizeof reason, "%s", clock->reason);
     else if (!is_far(others, reason, sizeof reason) && !is_agreed)
-        (void)is_too_early(intake, reason, sizeof reason);
+        (void)is_too_early(ingest, reason, sizeof reason);
     if ((*reason != 0) != clock->is_distrusted)
-        set_distrust(intake, reason);
+        set_distrust(ingest, reason);
     if (!clock->is_distrusted) { // the clock is trusted, so discard stored times that contradict it
         if (clock->system_ms < clock->stored_ms)
-            (void)clock_store(intake->self, CLOCK_STORED_KEY, clock->stored_ms = 0);
+            (void)clock_store(ingest->self, CLOCK_STORED_KEY, clock->stored_ms = 0);
         clock->written_ms = clock->certain_ms = 0;
     }
     clock->follows_peers = clock->is_distrusted && (others->peer_count || is_now_alone);
     if (others->peer_count || !clock->is_distrusted)
-        set_correction(intake, clock->is_distrusted ? others->offset_ms : 0);
+        set_correction(ingest, clock->is_distrusted ? others->offset_ms : 0);
     else
-        set_correction(intake, correction_alone_ms(intake));
+        set_correction(ingest, correction_alone_ms(ingest));
 }
 
-static void undo(struct intake *intake, const char *job, int64_t after_ms)
+static void undo(struct ingest *ingest, const char *job, int64_t after_ms)
 {
     const struct effect_write write = {.kind = EFFECT_WRITE_UNDO,
                                        .class = EFFECT_WRITE_MUST,
                                        .job = job,
                                        .after_ms = after_ms,
-                                       .is_disputable = intake->self->clock.must_restart};
-    outbox_write(&intake->self->outbox, &write);
+                                       .is_disputable = ingest->self->clock.must_restart};
+    outbox_write(&ingest->self->outbox, &write);
 }
 
 // Deletes stored records dated in the future, once the clock is confirmed. They were never applied in memory,
 // so no restart is needed.
-static void undo_future(struct intake *intake)
+static void undo_future(struct ingest *ingest)
 {
-    struct clock *clock = &intake->self->clock;
+    struct clock *clock = &ingest->self->clock;
     if (!clock->has_future || !clock->was_checked || clock->is_distrusted ||
-        clock_is_disputed(intake->self) || (!clock->peer_count && !clock->is_synchronised))
+        clock_is_disputed(ingest->self) || (!clock->peer_count && !clock->is_synchronised))
         return;
     clock->has_future = false;
-    undo(intake, "", intake->self->wall_ms + CLOCK_BACK_MS);
+    undo(ingest, "", ingest->self->wall_ms + CLOCK_BACK_MS);
 }
 
-void clock_evaluate(struct intake *intake)
+void clock_evaluate(struct ingest *ingest)
 {
-    struct clock *clock = &intake->self->clock;
-    struct gossip_clock others = peer_clocks(intake);
-    log_step(intake);
-    if (clock->query_until_ms && has_enough_peers(intake, &others))
-        end_peer_wait(intake);
+    struct clock *clock = &ingest->self->clock;
+    struct gossip_clock others = peer_clocks(ingest);
+    log_step(ingest);
+    if (clock->query_until_ms && has_enough_peers(ingest, &others))
+        end_peer_wait(ingest);
     if (clock->query_until_ms &&
         clock->was_checked) // keep the previous assessment until the peers have replied
         return;
     clock->offset_ms = others.offset_ms;
-    clock->apart_ms = gossip_clock(intake->fleet->gossip, true, 0).offset_ms;
+    clock->apart_ms = gossip_clock(ingest->fleet->gossip, true, 0).offset_ms;
     clock->peer_count = others.peer_count;
-    evaluate(intake, &others);
+    evaluate(ingest, &others);
     if (clock->was_checked) // nothing is scheduled by this clock before then
-        clock->reached_ms = MAX_OF(clock->reached_ms, intake->self->wall_ms);
-    advance_age(intake);
-    undo_future(intake);
-    update_error(intake);
-    store_time(intake);
+        clock->reached_ms = MAX_OF(clock->reached_ms, ingest->self->wall_ms);
+    advance_age(ingest);
+    undo_future(ingest);
+    update_error(ingest);
+    store_time(ingest);
 }
 
-void clock_tick(struct intake *intake)
+void clock_tick(struct ingest *ingest)
 {
-    const struct clock *clock = &intake->self->clock;
+    const struct clock *clock = &ingest->self->clock;
     if (!clock->query_until_ms)
         return;
-    struct gossip_clock others = peer_clocks(intake);
-    if (!has_enough_peers(intake, &others))
+    struct gossip_clock others = peer_clocks(ingest);
+    if (!has_enough_peers(ingest, &others))
         return;
     if (clock->correction_ms || llabs(others.offset_ms) > CLOCK_FAR_MS)
-        clock_evaluate(intake);
+        clock_evaluate(ingest);
     else
-        end_peer_wait(intake);
+        end_peer_wait(ingest);
 }
 
-void clock_begin(struct intake *intake)
+void clock_begin(struct ingest *ingest)
 {
-    struct clock *clock = &intake->self->clock;
+    struct clock *clock = &ingest->self->clock;
     clock->written_ms = clock->aging_stored_ms; // lower bound for a disk that has no jobs
     clock->certain_ms = MAX_OF(clock->aging_stored_ms - CLOCK_BACK_MS, 0);
-    for (size_t i = 0; i < intake->jobs->count; i++) {
-        struct job *job = intake->jobs->items[i];
+    for (size_t i = 0; i < ingest->jobs->count; i++) {
+        struct job *job = ingest->jobs->items[i];
         for (size_t k = 0; k < job->trigger_count; k++) {
             struct trigger_state *slot = &job->triggers[k];
             cursor_mark_loaded(&slot->cursor);
@@ -305,161 +305,161 @@ void clock_begin(struct intake *intake)
             clock->certain_ms = MAX_OF(clock->certain_ms, slot->cursor.loaded_ms - CLOCK_BACK_MS);
         }
     }
-    clock->set_ms = clock->aged_ms = intake->self->now_ms;
+    clock->set_ms = clock->aged_ms = ingest->self->now_ms;
 }
 
 // Returns true if the job has claims due after `back_ms`, which may be all that remains of a replaced
 // schedule. Running attempts are ignored, as the runner reports them again after any undo
 // (scheduler/run_events.c).
-static bool has_claims_ahead(const struct intake *intake, const struct known *known, int64_t back_ms)
+static bool has_claims_ahead(const struct ingest *ingest, const struct attempt_table *known, int64_t back_ms)
 {
     for (size_t i = known->count; i > 0 && known->items[i - 1].key.due_ms > back_ms; i--)
-        if (!takeover_is_running_here(intake->takeovers, &known->items[i - 1]))
+        if (!takeover_is_running_here(ingest->takeovers, &known->items[i - 1]))
             return true;
     return false;
 }
 
-static bool is_ahead(const struct intake *intake, const struct job *job)
+static bool is_ahead(const struct ingest *ingest, const struct job *job)
 {
-    int64_t back_ms = intake->self->wall_ms + CLOCK_BACK_MS,
+    int64_t back_ms = ingest->self->wall_ms + CLOCK_BACK_MS,
             max_ms = MAX_OF(stamp_wall_ms(job->spec.since), back_ms);
-    bool is_ahead = has_claims_ahead(intake, &job->attempts, back_ms);
+    bool is_ahead = has_claims_ahead(ingest, &job->attempts, back_ms);
     for (size_t i = 0; i < job->trigger_count; i++)
         is_ahead |= job->triggers[i].cursor.decided_ms > max_ms;
     return is_ahead;
 }
 
-static bool has_jumped(const struct intake *intake)
+static bool has_jumped(const struct ingest *ingest)
 {
-    int64_t offset_ms = intake->self->wall_ms - (int64_t)intake->self->now_ms;
-    return !intake->self->clock.followed_ms ||
-           llabs(offset_ms - intake->self->clock.followed_ms) >= CLOCK_FAR_MS;
+    int64_t offset_ms = ingest->self->wall_ms - (int64_t)ingest->self->now_ms;
+    return !ingest->self->clock.followed_ms ||
+           llabs(offset_ms - ingest->self->clock.followed_ms) >= CLOCK_FAR_MS;
 }
 
-void clock_handle_jump(struct intake *intake)
+void clock_handle_jump(struct ingest *ingest)
 {
-    struct clock *clock = &intake->self->clock;
-    if (has_jumped(intake) && !clock->query_until_ms)
-        clock_evaluate(intake);
+    struct clock *clock = &ingest->self->clock;
+    if (has_jumped(ingest) && !clock->query_until_ms)
+        clock_evaluate(ingest);
     // A pending `clock trust` must be answered first
-    bool is_answered = clock->vouched_ticket <= intake->self->settled_ticket;
-    if (!clock_is_known(intake->self) || !is_answered || !has_jumped(intake))
+    bool is_answered = clock->vouched_ticket <= ingest->self->settled_ticket;
+    if (!clock_is_known(ingest->self) || !is_answered || !has_jumped(ingest))
         return;
-    clock->followed_ms = intake->self->wall_ms - (int64_t)intake->self->now_ms;
+    clock->followed_ms = ingest->self->wall_ms - (int64_t)ingest->self->now_ms;
     clock->has_future = true; // records accepted before the jump may now be in the future
-    clock->must_restart = intake->self->wall_ms + CLOCK_BACK_MS < clock->reached_ms;
-    for (size_t i = 0; i < intake->jobs->count && !clock->must_restart; i++)
-        clock->must_restart = is_ahead(intake, intake->jobs->items[i]);
+    clock->must_restart = ingest->self->wall_ms + CLOCK_BACK_MS < clock->reached_ms;
+    for (size_t i = 0; i < ingest->jobs->count && !clock->must_restart; i++)
+        clock->must_restart = is_ahead(ingest, ingest->jobs->items[i]);
     if (!clock->must_restart)
-        jobs_on_time_jump(intake);
+        jobs_on_time_jump(ingest);
 }
 
 // Returns the trigger's cursor from before the clock jump. If that is unknown, goes back far enough for the
 // next process to rebuild it from disk, and before the first skip record of the jump, as the current time may
 // be wrong too.
-static int64_t certain_ms(const struct intake *intake, const struct trigger_state *slot)
+static int64_t certain_ms(const struct ingest *ingest, const struct trigger_state *slot)
 {
-    int64_t reload_ms = intake->self->wall_ms - CLOCK_LOADED_MS;
-    if (slot->cursor.loaded_ms <= intake->self->wall_ms)
+    int64_t reload_ms = ingest->self->wall_ms - CLOCK_LOADED_MS;
+    if (slot->cursor.loaded_ms <= ingest->self->wall_ms)
         return slot->cursor.loaded_ms;
     return slot->cursor.first_skip_ms ? MIN_OF(slot->cursor.first_skip_ms - 1, reload_ms) : reload_ms;
 }
 
 // Writes earlier cursors to replace the undone ones, which had overwritten their predecessors.
-static void write_cursors(struct intake *intake, const struct job *job)
+static void write_cursors(struct ingest *ingest, const struct job *job)
 {
     for (size_t i = 0; i < job->trigger_count; i++) {
         const struct trigger_state *slot = &job->triggers[i];
         const struct ledger_cursor cursor =
-            jobs_cursor(intake->jobs, job, slot->trigger, certain_ms(intake, slot));
-        if (slot->cursor.decided_ms > intake->self->wall_ms && cursor.decided_ms > 0)
-            ledger_writer_cursor(intake->ledger, &cursor);
+            jobs_cursor(ingest->jobs, job, slot->trigger, certain_ms(ingest, slot));
+        if (slot->cursor.decided_ms > ingest->self->wall_ms && cursor.decided_ms > 0)
+            ledger_writer_cursor(ingest->ledger, &cursor);
     }
 }
 
-void clock_end(struct intake *intake)
+void clock_end(struct ingest *ingest)
 {
-    struct clock *clock = &intake->self->clock;
+    struct clock *clock = &ingest->self->clock;
     if (!clock->must_restart || clock->is_restarting)
         return;
     clock->is_restarting = true;
-    coalesce_write_all(intake->runs);
-    ledger_flush(intake->runs);
-    bool is_all = intake->self->wall_ms + CLOCK_BACK_MS < clock->reached_ms;
+    coalesce_write_all(ingest->runs);
+    ledger_flush(ingest->runs);
+    bool is_all = ingest->self->wall_ms + CLOCK_BACK_MS < clock->reached_ms;
     if (is_all)
-        undo(intake, "", intake->self->wall_ms);
-    for (size_t i = 0; i < intake->jobs->count; i++) {
-        const struct job *job = intake->jobs->items[i];
-        bool is_undone = is_all || is_ahead(intake, job);
+        undo(ingest, "", ingest->self->wall_ms);
+    for (size_t i = 0; i < ingest->jobs->count; i++) {
+        const struct job *job = ingest->jobs->items[i];
+        bool is_undone = is_all || is_ahead(ingest, job);
         if (is_undone && !is_all)
-            undo(intake, job->name, intake->self->wall_ms);
+            undo(ingest, job->name, ingest->self->wall_ms);
         if (is_undone)
-            write_cursors(intake, job);
+            write_cursors(ingest, job);
     }
-    long long back_s = (clock->reached_ms - intake->self->wall_ms) / 1000;
-    story_add(intake->self, NULL, NULL, REASON_LOG_CLOCK_JUMP_UNDONE, back_s * 1000);
-    outbox_notice(&intake->self->outbox, EFFECT_WARNING, "the clock was %lld s ahead; restarting", back_s);
-    ledger_flush(intake->runs);
-    outbox_restart(&intake->self->outbox);
+    long long back_s = (clock->reached_ms - ingest->self->wall_ms) / 1000;
+    event_log_add(ingest->self, NULL, NULL, REASON_LOG_CLOCK_JUMP_UNDONE, back_s * 1000);
+    outbox_notice(&ingest->self->outbox, EFFECT_WARNING, "the clock was %lld s ahead; restarting", back_s);
+    ledger_flush(ingest->runs);
+    outbox_restart(&ingest->self->outbox);
 }
 
 // --- clock events ---
 
 // Handles a clock step. The previous time is kept, through the correction, until the peers have been
 // consulted.
-static void handle_step(struct intake *intake, int64_t step_ms)
+static void handle_step(struct ingest *ingest, int64_t step_ms)
 {
-    struct clock *clock = &intake->self->clock;
+    struct clock *clock = &ingest->self->clock;
     clock->step_ms += step_ms;
-    clock->set_ms = intake->self->now_ms;
+    clock->set_ms = ingest->self->now_ms;
     clock->was_set = true;
-    if (!intake->self->is_ready)
+    if (!ingest->self->is_ready)
         return;
-    struct gossip_clock others = peer_clocks(intake);
-    gossip_forget_clocks(intake->fleet->gossip);
+    struct gossip_clock others = peer_clocks(ingest);
+    gossip_forget_clocks(ingest->fleet->gossip);
     if (!others.peer_count && !others.unmeasured_count && !clock->correction_ms)
         return;
     clock->correction_ms -= step_ms;
-    clock->query_until_ms = intake->self->now_ms + CLOCK_ASK_MS;
+    clock->query_until_ms = ingest->self->now_ms + CLOCK_ASK_MS;
 }
 
-void clock_advance(struct intake *intake, int64_t shown_ms)
+void clock_advance(struct ingest *ingest, int64_t shown_ms)
 {
-    struct clock *clock = &intake->self->clock;
+    struct clock *clock = &ingest->self->clock;
     // Boot time is used because it includes time spent suspended.
-    uint64_t boottime_ms = intake->self->boottime_ns / 1000000;
+    uint64_t boottime_ms = ingest->self->boottime_ns / 1000000;
     int64_t passed_ms = (int64_t)(boottime_ms - clock->last_boottime_ms),
             step_ms = shown_ms - clock->last_wall_ms - passed_ms;
     clock->system_ms = shown_ms;
     if (clock->last_wall_ms && llabs(step_ms) >= CLOCK_STEP_MS)
-        handle_step(intake, step_ms);
+        handle_step(ingest, step_ms);
     clock->last_wall_ms = shown_ms;
     clock->last_boottime_ms = boottime_ms;
-    intake->self->wall_ms = shown_ms + clock->correction_ms;
+    ingest->self->wall_ms = shown_ms + clock->correction_ms;
 }
 
-void clock_kernel(struct intake *intake, const struct event_clock *kernel)
+void clock_kernel(struct ingest *ingest, const struct event_clock *kernel)
 {
-    bool has_changed = kernel->is_synchronised != intake->self->clock.is_synchronised;
-    intake->self->clock.is_synchronised = kernel->is_synchronised;
-    intake->self->clock.kernel_error_ms = kernel->error_ms;
-    update_error(intake);
-    if (has_changed && intake->self->is_ready)
-        fleet_renew(intake->fleet);
+    bool has_changed = kernel->is_synchronised != ingest->self->clock.is_synchronised;
+    ingest->self->clock.is_synchronised = kernel->is_synchronised;
+    ingest->self->clock.kernel_error_ms = kernel->error_ms;
+    update_error(ingest);
+    if (has_changed && ingest->self->is_ready)
+        fleet_renew(ingest->fleet);
 }
 
-uint64_t clock_vouch(struct intake *intake, bool is_right)
+uint64_t clock_vouch(struct ingest *ingest, bool is_right)
 {
-    struct clock *clock = &intake->self->clock;
+    struct clock *clock = &ingest->self->clock;
     clock->vouched_ms = is_right ? MAX_OF(clock->system_ms, 1) : 0;
-    uint64_t ticket = clock_store(intake->self, CLOCK_VOUCHED_KEY, clock->vouched_ms);
+    uint64_t ticket = clock_store(ingest->self, CLOCK_VOUCHED_KEY, clock->vouched_ms);
     if (is_right) { // the operator's word overrides any stored time
         clock->stored_ms = 0;
-        ticket = clock_store(intake->self, CLOCK_STORED_KEY, 0);
-        set_correction(intake, 0);
+        ticket = clock_store(ingest->self, CLOCK_STORED_KEY, 0);
+        set_correction(ingest, 0);
     }
-    story_add(intake->self, NULL, NULL, is_right ? REASON_LOG_CLOCK_VOUCHED : REASON_LOG_CLOCK_UNVOUCHED);
+    event_log_add(ingest->self, NULL, NULL, is_right ? REASON_LOG_CLOCK_VOUCHED : REASON_LOG_CLOCK_UNVOUCHED);
     clock->vouched_ticket = ticket;
-    clock_evaluate(intake);
+    clock_evaluate(ingest);
     return ticket;
 }

@@ -1,6 +1,7 @@
 // clock_evaluate.h - decides whether to trust this machine's clock, and recovers from clock jumps.
 //
-// clock/clock_trust.h describes the evidence used and the effect on jobs and records, and holds the resulting state.
+// clock/clock_trust.h describes the evidence used and the effect on jobs and records, and holds the resulting
+// state.
 #ifndef NODE_CORE_CLOCK_CLOCK_JUMP_H
 #define NODE_CORE_CLOCK_CLOCK_JUMP_H
 
@@ -8,18 +9,18 @@
 #include <stdint.h>
 
 struct event_clock;
-struct intake;
+struct ingest;
 
-void clock_begin(struct intake *intake); // derives the latest stored time after loading
+void clock_begin(struct ingest *ingest); // derives the latest stored time after loading
 // Sets the wall time for the next event from the system clock reading `shown_ms`, and detects clock steps.
-void clock_advance(struct intake *intake, int64_t shown_ms);
-void clock_kernel(struct intake *intake, const struct event_clock *kernel);
-void clock_evaluate(struct intake *intake); // re-evaluates trust; called each second and on new evidence
-void clock_tick(struct intake *intake);     // ends the wait for peers' clocks; called after every event
+void clock_advance(struct ingest *ingest, int64_t shown_ms);
+void clock_kernel(struct ingest *ingest, const struct event_clock *kernel);
+void clock_evaluate(struct ingest *ingest); // re-evaluates trust; called each second and on new evidence
+void clock_tick(struct ingest *ingest);     // ends the wait for peers' clocks; called after every event
 // Reacts to a time jump before any run starts: reschedules the jobs, or marks this process for a restart.
-void clock_handle_jump(struct intake *intake);
-void clock_end(struct intake *intake); // if marked for a restart, undoes future records and restarts
+void clock_handle_jump(struct ingest *ingest);
+void clock_end(struct ingest *ingest); // if marked for a restart, undoes future records and restarts
 // Records that an operator vouches for the clock, or withdraws that. Returns the ticket of the write.
-uint64_t clock_vouch(struct intake *intake, bool is_right);
+uint64_t clock_vouch(struct ingest *ingest, bool is_right);
 
 #endif

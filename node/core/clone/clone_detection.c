@@ -2,23 +2,23 @@
 
 #include "gossip/gossip.h"
 #include "gossip/members.h"
+#include "node/core/clone/clone_state.h"
+#include "node/core/core_state.h"
 #include "node/core/effect.h"
 #include "node/core/handlers/link_loss.h"
 #include "node/core/job/event_log.h"
-#include "node/core/clone/clone_state.h"
 #include "node/core/replication/anti_entropy.h"
 #include "node/core/replication/replication.h"
 #include "node/core/run/coalesce_results.h"
 #include "node/core/run/ledger_flush.h"
 #include "node/core/state/outbox.h"
-#include "node/core/core_state.h"
 #include "node/core/transport/discovery.h"
 #include "node/core/transport/links.h"
 #include "node/core/transport/table_sync.h"
 
 #include <string.h>
 
-enum kind { // first byte of MESSAGE_TWIN, followed by an alive record; part of the wire format
+enum kind { // first byte of MESSAGE_CLONE, followed by an alive record; part of the wire format
     KIND_ANSWER,
     KIND_QUESTION, // questions are sent only by a passive clone
     KIND_CLAIM,    // sent by a process that considers itself the active node
@@ -35,8 +35,8 @@ static void refute(struct core *core, uint64_t generation)
 {
     uint8_t value[sizeof core->self.announced];
     core->self.announced = member_next_generation(generation, (uint32_t)core->self.generation);
-    core->fleet.twin.refuted_ms = core->self.now_ms;
-    core->fleet.twin.is_unsent = true;
+    core->fleet.clone.refuted_ms = core->self.now_ms;
+    core->fleet.clone.is_unsent = true;
     bytes_store(core->self.announced, value, sizeof value);
     outbox_write_meta(&core->self.outbox, MEMBER_GENERATION_META, bytes_of(value, sizeof value));
     gossip_refute(core->fleet.gossip);
@@ -47,70 +47,70 @@ static void send_to_clone(struct core *core, enum kind kind)
     CLEANUP(buffer_deinit) struct buffer body = {0};
     buffer_add_u8(&body, (uint8_t)kind);
     fleet_sign_self(&core->fleet, &body);
-    links_send(&core->net, &core->self.id, MESSAGE_TWIN, buffer_view(&body));
+    links_send(&core->net, &core->self.id, MESSAGE_CLONE, buffer_view(&body));
 }
 
-void twin_on_beacon(struct core *core, const struct address *from)
+void clone_on_beacon(struct core *core, const struct address *from)
 {
-    if (core->fleet.twin.heard_ms || fleet_is_out(&core->fleet) || !core->self.is_ready)
+    if (core->fleet.clone.heard_ms || fleet_is_out(&core->fleet) || !core->self.is_ready)
         return;
-    core->fleet.twin.address = *from;
+    core->fleet.clone.address = *from;
     send_to_clone(core, KIND_CLAIM);
 }
 
-void twin_on_signed(struct core *core, struct bytes envelope)
+void clone_on_signed(struct core *core, struct bytes envelope)
 {
     const struct members *members = gossip_members(core->fleet.gossip);
     CLEANUP(buffer_deinit) struct buffer body = {0};
-    size_t sent_count = core->fleet.twin.is_unsent ? 0 : TWIN_NOTIFY_COUNT;
-    if (core->fleet.twin.is_unsent && links_is_open(&core->net, &core->self.id))
+    size_t sent_count = core->fleet.clone.is_unsent ? 0 : CLONE_NOTIFY_COUNT;
+    if (core->fleet.clone.is_unsent && links_is_open(&core->net, &core->self.id))
         send_to_clone(core, KIND_CLAIM);
-    core->fleet.twin.is_unsent = false;
+    core->fleet.clone.is_unsent = false;
     message_list_encode(&envelope, 1, &body);
-    for (size_t i = 0; i < members->count && sent_count < TWIN_NOTIFY_COUNT; i++)
+    for (size_t i = 0; i < members->count && sent_count < CLONE_NOTIFY_COUNT; i++)
         if (!members_is_self(members, members->nodes[i]) && members_is_counted(members->nodes[i]))
             sent_count += links_send(&core->net, &members->nodes[i]->id, MESSAGE_RECORDS, buffer_view(&body));
 }
 
 static bool is_senior(const struct core *core, const struct member_alive *other)
 {
-    const struct twin *twin = &core->fleet.twin;
+    const struct clone *clone = &core->fleet.clone;
     // Uptime at the estimated moment the other signed
-    uint64_t own_ms = (twin->refuted_ms + core->self.now_ms) / 2 - twin->active_ms;
-    bool is_tie = own_ms < other->active_ms + TWIN_TIE_MS && other->active_ms < own_ms + TWIN_TIE_MS;
-    if (is_tie || twin->round_count > TWIN_ROUNDS_MAX)
+    uint64_t own_ms = (clone->refuted_ms + core->self.now_ms) / 2 - clone->active_ms;
+    bool is_tie = own_ms < other->active_ms + CLONE_TIE_MS && other->active_ms < own_ms + CLONE_TIE_MS;
+    if (is_tie || clone->round_count > CLONE_ROUNDS_MAX)
         return memcmp(core->self.instance, other->instance, sizeof other->instance) > 0;
     return own_ms > other->active_ms;
 }
 
-void twin_load(struct core *core, struct bytes value)
+void clone_load(struct core *core, struct bytes value)
 {
-    struct twin *twin = &core->fleet.twin;
-    char text[ADDRESS_TEXT_ROOM] = "";
+    struct clone *clone = &core->fleet.clone;
+    char text[ADDRESS_TEXT_SIZE] = "";
     memcpy(text, value.data, MIN_OF(value.size, sizeof text - 1));
-    if (!address_parse(text, 0, &twin->address))
+    if (!address_parse(text, 0, &clone->address))
         return;
-    twin->is_passive = true;
-    twin->heard_ms = twin->probe_ms = core->self.now_ms;
+    clone->is_passive = true;
+    clone->heard_ms = clone->probe_ms = core->self.now_ms;
 }
 
 static void become_passive(struct core *core, const struct member_alive *other)
 {
-    struct twin *twin = &core->fleet.twin;
-    char address[ADDRESS_TEXT_ROOM];
+    struct clone *clone = &core->fleet.clone;
+    char address[ADDRESS_TEXT_SIZE];
     coalesce_write_all(&core->runs);
     ledger_flush(&core->runs);
-    twin->is_passive = true;
-    twin->address = other->addresses[0];
-    twin->heard_ms = core->self.now_ms;
-    twin->probe_ms = core->self.now_ms; // contact the active node at once, to report this clone and its runs
-    address_print(&twin->address, address);
+    clone->is_passive = true;
+    clone->address = other->addresses[0];
+    clone->heard_ms = core->self.now_ms;
+    clone->probe_ms = core->self.now_ms; // contact the active node at once, to report this clone and its runs
+    address_print(&clone->address, address);
     // Persist the passive state, or a restarted clone would run due jobs before it hears from the original.
-    outbox_write_meta(&core->self.outbox, TWIN_META, bytes_of_text(address));
+    outbox_write_meta(&core->self.outbox, CLONE_META, bytes_of_text(address));
     outbox_notice(&core->self.outbox, EFFECT_ERROR,
                   "this node is a clone of %s, which is running at %s; it stays passive and runs no jobs",
                   fleet_node_name(&core->fleet, &core->self.id), address);
-    story_add(&core->self, NULL, NULL, REASON_LOG_CLONE_PASSIVE, address);
+    event_log_add(&core->self, NULL, NULL, REASON_LOG_CLONE_PASSIVE, address);
     takeover_drop_all(&core->takeovers);
     links_drop_all(core);
     anti_entropy_forget(&core->ledger); // the original may lack records that only this disk has
@@ -119,12 +119,12 @@ static void become_passive(struct core *core, const struct member_alive *other)
 
 static void become_active(struct core *core, uint64_t generation)
 {
-    core->fleet.twin = (struct twin){.active_ms = core->self.now_ms};
-    outbox_write_meta(&core->self.outbox, TWIN_META, bytes_of_text(""));
+    core->fleet.clone = (struct clone){.active_ms = core->self.now_ms};
+    outbox_write_meta(&core->self.outbox, CLONE_META, bytes_of_text(""));
     outbox_notice(
         &core->self.outbox, EFFECT_WARNING,
         "the node this machine was cloned from is no longer reachable; this machine takes over its identity");
-    story_add(&core->self, NULL, NULL, REASON_LOG_CLONE_ACTIVE);
+    event_log_add(&core->self, NULL, NULL, REASON_LOG_CLONE_ACTIVE);
     core->fleet.returned_ms = core->self.now_ms;
     core->runs.needs_resume = true;
     refute(core, generation);
@@ -133,10 +133,10 @@ static void become_active(struct core *core, uint64_t generation)
 
 static void record_clone(struct core *core, const struct member_alive *copy)
 {
-    struct twin *twin = &core->fleet.twin;
-    bool is_new = !twin->heard_ms || !address_equal(&twin->address, &copy->addresses[0]);
-    twin->heard_ms = core->self.now_ms;
-    twin->address = copy->addresses[0];
+    struct clone *clone = &core->fleet.clone;
+    bool is_new = !clone->heard_ms || !address_equal(&clone->address, &copy->addresses[0]);
+    clone->heard_ms = core->self.now_ms;
+    clone->address = copy->addresses[0];
     if (!is_new)
         return;
     fleet_renew(&core->fleet);
@@ -145,12 +145,12 @@ static void record_clone(struct core *core, const struct member_alive *copy)
 
 static void handle_rival(struct core *core, const struct member_alive *other)
 {
-    struct twin *twin = &core->fleet.twin;
-    bool is_same = twin->round_count && memcmp(twin->other, other->instance, sizeof twin->other) == 0;
+    struct clone *clone = &core->fleet.clone;
+    bool is_same = clone->round_count && memcmp(clone->other, other->instance, sizeof clone->other) == 0;
     if (other->generation < core->self.announced)
         return; // already refuted
-    twin->round_count = is_same ? twin->round_count + 1 : 1;
-    memcpy(twin->other, other->instance, sizeof twin->other);
+    clone->round_count = is_same ? clone->round_count + 1 : 1;
+    memcpy(clone->other, other->instance, sizeof clone->other);
     if (is_same && !is_senior(core, other)) {
         become_passive(core, other);
         return;
@@ -160,13 +160,13 @@ static void handle_rival(struct core *core, const struct member_alive *other)
     refute(core, other->generation);
 }
 
-void twin_on_record(struct core *core, struct bytes bytes)
+void clone_on_record(struct core *core, struct bytes bytes)
 {
     CLEANUP(arena_deinit) struct arena arena = {0};
     struct member_alive other;
     struct member_leave leave;
     struct envelope envelope;
-    if (core->fleet.twin.is_passive || core->self.is_expelled)
+    if (core->fleet.clone.is_passive || core->self.is_expelled)
         return;
     if (decode(bytes, &arena, &other))
         handle_rival(core, &other);
@@ -183,13 +183,13 @@ static bool handle_poll(struct core *core, const struct member_alive *other, boo
     int order = memcmp(core->self.instance, other->instance, sizeof other->instance);
     if (order == 0)
         return false; // the address leads back to this process
-    if (core->fleet.twin.is_passive && is_question) {
+    if (core->fleet.clone.is_passive && is_question) {
         if (order > 0)
             become_active(core, MAX_OF(core->self.announced, other->generation));
         return false;
     }
-    if (core->fleet.twin.is_passive) {
-        core->fleet.twin.heard_ms = core->self.now_ms;
+    if (core->fleet.clone.is_passive) {
+        core->fleet.clone.heard_ms = core->self.now_ms;
         // The records were sent before the question, so they have arrived
         replication_deinit(&core->ledger.replication);
     } else if (is_question) {
@@ -204,21 +204,21 @@ static bool handle_poll(struct core *core, const struct member_alive *other, boo
 // refute. A passive clone only updates the active node's address.
 static bool handle_claim(struct core *core, const struct member_alive *other, struct bytes envelope)
 {
-    struct twin *twin = &core->fleet.twin;
+    struct clone *clone = &core->fleet.clone;
     if (core->self.is_expelled || memcmp(core->self.instance, other->instance, sizeof other->instance) == 0)
         return false;
-    if (twin->is_passive) {
-        twin->address = other->addresses[0];
-        twin->probe_ms = core->self.now_ms;
+    if (clone->is_passive) {
+        clone->address = other->addresses[0];
+        clone->probe_ms = core->self.now_ms;
     } else if (other->generation < core->self.announced) {
         send_to_clone(core, KIND_CLAIM);
     } else {
-        twin_on_record(core, envelope);
+        clone_on_record(core, envelope);
     }
     return true;
 }
 
-bool twin_received(struct core *core, struct bytes body)
+bool clone_received(struct core *core, struct bytes body)
 {
     CLEANUP(arena_deinit) struct arena arena = {0};
     struct member_alive other;
@@ -235,25 +235,25 @@ static void poll_original(struct core *core, uint64_t silent_ms)
     sync_repair(&core->net, &core->self.id, GOSSIP_AUTHORITY);
     sync_repair(&core->net, &core->self.id, GOSSIP_TABLE);
     send_to_clone(core, KIND_QUESTION);
-    if (silent_ms > TWIN_EXPIRY_MS)
+    if (silent_ms > CLONE_EXPIRY_MS)
         discovery_broadcast(&core->net);
 }
 
-void twin_tick(struct core *core)
+void clone_tick(struct core *core)
 {
-    struct twin *twin = &core->fleet.twin;
-    if (!twin->heard_ms)
+    struct clone *clone = &core->fleet.clone;
+    if (!clone->heard_ms)
         return;
-    uint64_t silent_ms = core->self.now_ms - twin->heard_ms;
-    if (!twin->is_passive && silent_ms > TWIN_EXPIRY_MS) {
-        twin->heard_ms = 0;
+    uint64_t silent_ms = core->self.now_ms - clone->heard_ms;
+    if (!clone->is_passive && silent_ms > CLONE_EXPIRY_MS) {
+        clone->heard_ms = 0;
         fleet_renew(&core->fleet);
-    } else if (twin->is_passive && silent_ms > TWIN_GONE_MS) {
+    } else if (clone->is_passive && silent_ms > CLONE_GONE_MS) {
         become_active(core, core->self.announced);
-    } else if (core->self.now_ms >= twin->probe_ms &&
-               (twin->is_passive || silent_ms > TWIN_PROBE_MS + TWIN_TIE_MS)) {
-        twin->probe_ms = core->self.now_ms + TWIN_PROBE_MS;
-        if (twin->is_passive)
+    } else if (core->self.now_ms >= clone->probe_ms &&
+               (clone->is_passive || silent_ms > CLONE_PROBE_MS + CLONE_TIE_MS)) {
+        clone->probe_ms = core->self.now_ms + CLONE_PROBE_MS;
+        if (clone->is_passive)
             poll_original(core, silent_ms);
         else
             send_to_clone(core, KIND_CLAIM); // this node's address may have changed

@@ -1,5 +1,5 @@
-// clone_detection.h - clone detection: another process is using this node's key, because the disk was copied or restored
-// from an old backup.
+// clone_detection.h - clone detection: another process is using this node's key, because the disk was copied
+// or restored from an old backup.
 //
 // A node that receives an alive record with its own key that it never signed, at least as new as its own,
 // refutes it with a higher generation. If the record is merely stale (this disk is an old copy and the
@@ -12,13 +12,13 @@
 //   ACTIVE --------------------------------------> MET -----------------------------------> PASSIVE
 //      ^  ^------- it does not respond ------------' |                                         |
 //      |------------- it refutes too, and is younger-'                                         |
-//      '------------------- the other was unreachable for TWIN_GONE_MS ------------------------'
+//      '------------------- the other was unreachable for CLONE_GONE_MS ------------------------'
 //
 // The two learn of each other through members that hear both. Failing that, a beacon with this node's key
 // from a foreign address (transport/discovery.h) is answered over a link.
 //
 // A passive clone starts no runs, owns no jobs and does not gossip. It only contacts the active node every
-// TWIN_PROBE_MS over a link, first sending any run history and operator records that the fleet lacks. If one
+// CLONE_PROBE_MS over a link, first sending any run history and operator records that the fleet lacks. If one
 // of them moves, the other tries the old address and beacons find the new one. The active node can thus
 // publish the clone's address (`copy` in its alive record) until the clone gets its own identity (`join
 // --anew`), at which point the notice expires. The passive state is stored on disk and survives a restart.
@@ -30,18 +30,18 @@
 struct address;
 struct core;
 
-void twin_load(struct core *core, struct bytes value); // loads the stored TWIN_META value
-void twin_tick(struct core *core);                     // called once per second
+void clone_load(struct core *core, struct bytes value); // loads the stored CLONE_META value
+void clone_tick(struct core *core);                     // called once per second
 
 // Called with each alive record that this process signs. A refutation is also sent to a few members over
 // links, because two processes with one key invalidate each other's datagram sessions.
-void twin_on_signed(struct core *core, struct bytes envelope);
+void clone_on_signed(struct core *core, struct bytes envelope);
 // Handles a record with this node's key that this process did not sign: an alive record at least as new as
 // its own, or a leave record.
-void twin_on_record(struct core *core, struct bytes envelope);
+void clone_on_record(struct core *core, struct bytes envelope);
 // Handles a beacon with this node's key from a foreign address. It may come from a clone or be an echo.
-void twin_on_beacon(struct core *core, const struct address *from);
-// Handles MESSAGE_TWIN from a peer that has this node's key. Returns false if the link should be closed.
-bool twin_received(struct core *core, struct bytes body);
+void clone_on_beacon(struct core *core, const struct address *from);
+// Handles MESSAGE_CLONE from a peer that has this node's key. Returns false if the link should be closed.
+bool clone_received(struct core *core, struct bytes body);
 
 #endif

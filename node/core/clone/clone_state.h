@@ -1,25 +1,25 @@
 // clone_state.h - clone detection state that the rest of the core needs (clone/clone_detection.h).
 //
-// When two processes share one node key, clone/clone_detection.c decides which one is the real node. Lower modules need
-// only the outcome: the passive clone sends and starts nothing (fleet_is_out), and the active node advertises
-// the clone's address.
+// When two processes share one node key, clone/clone_detection.c decides which one is the real node. Lower
+// modules need only the outcome: the passive clone sends and starts nothing (fleet_is_out), and the active
+// node advertises the clone's address.
 #ifndef NODE_CORE_CLONE_CLONE_STATE_H
 #define NODE_CORE_CLONE_CLONE_STATE_H
 
 #include "proto/base/address.h"
 
 enum {
-    TWIN_PROBE_MS = 10 * 1000,
-    TWIN_EXPIRY_MS = 3 * TWIN_PROBE_MS, // a clone that is silent for this long is forgotten
-    TWIN_GONE_MS = 10 * 60 * 1000,      // a clone takes over after the original is silent for this long
-    TWIN_TIE_MS = 5000,                 // smaller differences in age count as a tie
-    TWIN_ROUNDS_MAX = 4,                // rounds of negotiation before instance ids break the tie
-    TWIN_NOTIFY_COUNT = 3,              // number of peers that are notified directly
+    CLONE_PROBE_MS = 10 * 1000,
+    CLONE_EXPIRY_MS = 3 * CLONE_PROBE_MS, // a clone that is silent for this long is forgotten
+    CLONE_GONE_MS = 10 * 60 * 1000,       // a clone takes over after the original is silent for this long
+    CLONE_TIE_MS = 5000,                  // smaller differences in age count as a tie
+    CLONE_ROUNDS_MAX = 4,                 // rounds of negotiation before instance ids break the tie
+    CLONE_NOTIFY_COUNT = 3,               // number of peers that are notified directly
 };
 
-#define TWIN_META "aside" // meta key for the original's address; absent unless this is a passive clone
+#define CLONE_META "aside" // meta key for the original's address; absent unless this is a passive clone
 
-struct twin {
+struct clone {
     uint64_t active_ms;  // time since which this process has acted as the node
     uint64_t refuted_ms; // time at which this process last overrode the other's alive record
     bool is_unsent;      // the overriding record has not been sent yet

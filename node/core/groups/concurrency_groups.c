@@ -8,8 +8,8 @@
 #include "node/core/membership/fleet.h"
 #include "node/core/state/self.h"
 #include "node/core/transport/net.h"
-#include "proto/record/definition.h"
 #include "proto/base/sorted.h"
+#include "proto/record/definition.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -21,7 +21,7 @@ void groups_init(struct groups *groups, struct net *net, struct jobs *jobs)
 
 static void close_table(struct groups *groups, size_t at)
 {
-    book_deinit(groups->tables[at]);
+    permit_table_deinit(groups->tables[at]);
     free(groups->tables[at]);
     SORTED_REMOVE(groups->tables, groups->count, at);
 }
@@ -92,12 +92,12 @@ static bool is_same_array(const void *a, size_t a_count, const void *b, size_t b
 static void view_changed(struct groups *groups)
 {
     for (size_t i = groups->count; i-- > 0;) {
-        struct book *book = groups->tables[i];
+        struct permit_table *book = groups->tables[i];
         if (!is_first(groups, book->group, &groups->net->self->id)) {
             close_table(groups, i);
             continue;
         }
-        book_set_members(book, groups->view.members, groups->view.member_count);
+        permit_table_set_members(book, groups->view.members, groups->view.member_count);
         groups->check_ms = book->check_ms = 0;
     }
     for (size_t i = 0; i < groups->permits.count; i++) {
@@ -146,7 +146,7 @@ static void send_list(struct groups *groups, const struct node_id *to, enum mess
 
 static int compare_table(const void *element, const void *group)
 {
-    struct book *const *book = element;
+    struct permit_table *const *book = element;
     return strcmp((*book)->group, group);
 }
 
@@ -155,7 +155,7 @@ static int compare_table(const void *element, const void *group)
 static bool is_wanted(const struct groups *groups, const struct permit_list *list)
 {
     const struct jobs *jobs = groups->permits.jobs;
-    char name[NAME_JOB_ROOM];
+    char name[NAME_JOB_SIZE];
     for (size_t i = 0; i < list->count; i++) {
         const struct job *job = list->items[i].is_held ? NULL : jobs_find(jobs, list->items[i].job);
         const struct definition *definition = job && job->row ? jobs_definition(jobs, job) : NULL;
@@ -170,7 +170,7 @@ static bool is_wanted(const struct groups *groups, const struct permit_list *lis
 
 // Returns the group's permit table, opening one if this node is the owner and a run is waiting; otherwise
 // NULL.
-static struct book *find_table(struct groups *groups, const struct permit_list *list)
+static struct permit_table *find_table(struct groups *groups, const struct permit_list *list)
 {
     struct self *self = groups->net->self;
     size_t at;
@@ -178,18 +178,18 @@ static struct book *find_table(struct groups *groups, const struct permit_list *
         return groups->tables[at];
     if (!is_first(groups, list->group, &self->id) || !is_wanted(groups, list))
         return NULL;
-    struct book *book = base_alloc(1, sizeof *book);
+    struct permit_table *book = base_alloc(1, sizeof *book);
     memcpy(book->group, list->group, sizeof book->group);
     book->query = random_u64(&self->random);
     book->used_ms = self->now_ms;
-    book_set_members(book, groups->view.members, groups->view.member_count);
+    permit_table_set_members(book, groups->view.members, groups->view.member_count);
     *SORTED_INSERT(groups->tables, groups->count, groups->capacity, at) = book;
     return book;
 }
 
 // Closes a link that was opened only for a query. A node can keep a few dozen links but may query thousands
 // of peers.
-static void close_query_link(struct groups *groups, struct book_row *row)
+static void close_query_link(struct groups *groups, struct permit_table_row *row)
 {
     struct link *link = links_find_node(groups->net, &row->node);
     row->opened_link = false;
@@ -199,11 +199,11 @@ static void close_query_link(struct groups *groups, struct book_row *row)
 
 static void on_member_list(struct groups *groups, const struct node_id *from, const struct permit_list *list)
 {
-    struct book *book = find_table(groups, list);
-    struct book_row *row = book ? book_find(book, from) : NULL;
+    struct permit_table *book = find_table(groups, list);
+    struct permit_table_row *row = book ? permit_table_find(book, from) : NULL;
     if (!row)
         return;
-    book_receive(row, list, groups->net->self->now_ms);
+    permit_table_receive(row, list, groups->net->self->now_ms);
     groups->check_ms = book->check_ms = 0;
     if (row->opened_link && !row->query)
         close_query_link(groups, row);
@@ -245,9 +245,10 @@ bool groups_received(struct groups *groups, const struct node_id *from, enum mes
 
 // --- timers ---
 
-static void send_to_member(struct groups *groups, const struct book *book, struct book_row *row)
+static void send_to_member(struct groups *groups, const struct permit_table *book,
+                           struct permit_table_row *row)
 {
-    CLEANUP(permit_list_deinit) struct permit_list list = book_reply(book, row);
+    CLEANUP(permit_list_deinit) struct permit_list list = permit_table_reply(book, row);
     row->must_send = false;
     if (is_self(groups, &row->node)) {
         on_owner_list(groups, &row->node, &list);
@@ -259,11 +260,12 @@ static void send_to_member(struct groups *groups, const struct book *book, struc
     }
 }
 
-// Runs book_decide() and sends the changed rows. Our own row goes last, because its reply modifies the table.
-static void process_table(struct groups *groups, struct book *book)
+// Runs permit_table_decide() and sends the changed rows. Our own row goes last, because its reply modifies
+// the table.
+static void process_table(struct groups *groups, struct permit_table *book)
 {
-    struct book_row *own = book_find(book, &groups->net->self->id);
-    uint64_t next_ms = book_decide(book, GROUPS_OPEN_MAX, groups->net->self->now_ms);
+    struct permit_table_row *own = permit_table_find(book, &groups->net->self->id);
+    uint64_t next_ms = permit_table_decide(book, GROUPS_OPEN_MAX, groups->net->self->now_ms);
     book->check_ms = MIN_OF(next_ms, book->used_ms + GROUPS_IDLE_MS);
     for (size_t i = 0; i < book->count; i++)
         if (book->rows[i].must_send && &book->rows[i] != own)
@@ -276,7 +278,7 @@ static void process_tables(struct groups *groups, uint64_t now_ms)
 {
     groups->check_ms = UINT64_MAX;
     for (size_t i = groups->count; i-- > 0;) {
-        struct book *book = groups->tables[i];
+        struct permit_table *book = groups->tables[i];
         if (book->check_ms <= now_ms)
             process_table(groups, book);
         if (book->used_ms + GROUPS_IDLE_MS <= now_ms)

@@ -1,8 +1,9 @@
-// concurrency_groups.h - concurrency groups: fleet-wide limits on how many runs of a group's jobs execute at once.
+// concurrency_groups.h - concurrency groups: fleet-wide limits on how many runs of a group's jobs execute at
+// once.
 //
 // A group is a distributed semaphore without leases. Its owner is chosen among the counted nodes by
-// rendezvous hashing of the group name, and keeps the permit table (permit_table.h). The node that executes an
-// attempt requests a permit and holds it until the run ends (permits.h). This module selects the owner and
+// rendezvous hashing of the group name, and keeps the permit table (permit_table.h). The node that executes
+// an attempt requests a permit and holds it until the run ends (permits.h). This module selects the owner and
 // exchanges the messages (proto/peer/permit_list.h). Nothing is persisted: a new owner queries all nodes.
 //
 // The limit holds among nodes that are not considered dead. A dead node's permits are released although its
@@ -37,7 +38,7 @@ struct groups {
     struct net *net;
     struct permits permits;
     struct groups_view view;
-    struct book **tables; // owned, sorted by group name
+    struct permit_table **tables; // owned, sorted by group name
     size_t count, capacity;
     uint64_t check_ms; // earliest time at which a permit table needs processing
 };

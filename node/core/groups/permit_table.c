@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-void book_deinit(struct book *book)
+void permit_table_deinit(struct permit_table *book)
 {
     for (size_t i = 0; i < book->count; i++)
         free(book->rows[i].entries);
@@ -14,22 +14,22 @@ void book_deinit(struct book *book)
     book->count = 0;
 }
 
-struct book_row *book_find(const struct book *book, const struct node_id *node)
+struct permit_table_row *permit_table_find(const struct permit_table *book, const struct node_id *node)
 {
     size_t at;
     return sorted_find(SORTED(book->rows, book->count, sorted_by_node), node, &at) ? &book->rows[at] : NULL;
 }
 
-void book_set_members(struct book *book, const struct node_id *ids, size_t count)
+void permit_table_set_members(struct permit_table *book, const struct node_id *ids, size_t count)
 {
-    struct book_row *rows = base_alloc(count + 1, sizeof *rows);
+    struct permit_table_row *rows = base_alloc(count + 1, sizeof *rows);
     for (size_t i = 0; i < count; i++) {
-        struct book_row *row = book_find(book, &ids[i]);
-        rows[i] = row ? *row : (struct book_row){.node = ids[i]};
+        struct permit_table_row *row = permit_table_find(book, &ids[i]);
+        rows[i] = row ? *row : (struct permit_table_row){.node = ids[i]};
         if (row)
             row->entries = NULL;
     }
-    book_deinit(book);
+    permit_table_deinit(book);
     book->rows = rows;
     book->count = count;
 }
@@ -38,12 +38,12 @@ void book_set_members(struct book *book, const struct node_id *ids, size_t count
 
 // Replaces a row's entries with `list`. A granted permit stays granted while it is listed, because the node
 // may not have received the grant yet.
-static void replace_entries(struct book_row *row, const struct permit_list *list, uint64_t now_ms)
+static void replace_entries(struct permit_table_row *row, const struct permit_list *list, uint64_t now_ms)
 {
-    struct book_entry *entries = list->count ? base_alloc(list->count, sizeof *entries) : NULL;
+    struct permit_table_entry *entries = list->count ? base_alloc(list->count, sizeof *entries) : NULL;
     size_t known_count = row->generation == list->generation ? row->count : 0;
     for (size_t i = 0; i < list->count; i++) {
-        entries[i] = (struct book_entry){.item = list->items[i], .since_ms = now_ms};
+        entries[i] = (struct permit_table_entry){.item = list->items[i], .since_ms = now_ms};
         for (size_t k = 0; k < known_count; k++) {
             if (row->entries[k].item.id != entries[i].item.id)
                 continue;
@@ -61,12 +61,12 @@ static void replace_entries(struct book_row *row, const struct permit_list *list
 
 // Only a reply to our query can change the row's generation. Generation numbers alone do not show which
 // process is newer, because a disk may have been restored from a backup.
-void book_receive(struct book_row *row, const struct permit_list *list, uint64_t now_ms)
+void permit_table_receive(struct permit_table_row *row, const struct permit_list *list, uint64_t now_ms)
 {
     bool is_answer = row->query && list->challenge == row->query;
     bool is_same = !row->generation || row->generation == list->generation;
     if (is_answer) {
-        row->stage = row->stage == BOOK_UNASKED ? BOOK_YIELDED : BOOK_SYNCED;
+        row->stage = row->stage == PERMIT_TABLE_UNASKED ? PERMIT_TABLE_YIELDED : PERMIT_TABLE_SYNCED;
         row->query = 0;
         row->is_suspect = false;
     } else if (!is_same) {
@@ -81,16 +81,16 @@ void book_receive(struct book_row *row, const struct permit_list *list, uint64_t
 
 // --- queries ---
 
-const struct book_row *book_find_awaited(const struct book *book)
+const struct permit_table_row *permit_table_find_awaited(const struct permit_table *book)
 {
-    const struct book_row *awaited = NULL;
+    const struct permit_table_row *awaited = NULL;
     for (size_t i = 0; i < book->count; i++)
-        if (book->rows[i].stage < (awaited ? awaited->stage : BOOK_SYNCED))
+        if (book->rows[i].stage < (awaited ? awaited->stage : PERMIT_TABLE_SYNCED))
             awaited = &book->rows[i];
     return awaited;
 }
 
-static bool has_waiting(const struct book *book)
+static bool has_waiting(const struct permit_table *book)
 {
     for (size_t i = 0; i < book->count; i++) {
         if (book->rows[i].is_suspect)
@@ -103,20 +103,20 @@ static bool has_waiting(const struct book *book)
 }
 
 // Returns when to query the node next, or UINT64_MAX for never. `surveyed` is the stage whose nodes are being
-// queried in this round, or BOOK_SYNCED if no round is in progress.
-static uint64_t query_time_ms(const struct book_row *row, enum book_stage surveyed)
+// queried in this round, or PERMIT_TABLE_SYNCED if no round is in progress.
+static uint64_t query_time_ms(const struct permit_table_row *row, enum permit_table_stage surveyed)
 {
-    if (row->stage != BOOK_SYNCED && row->stage != surveyed)
+    if (row->stage != PERMIT_TABLE_SYNCED && row->stage != surveyed)
         return UINT64_MAX;
     if (row->query)
-        return row->queried_ms + BOOK_RETRY_MS;
-    if (row->stage != BOOK_SYNCED || row->is_suspect)
+        return row->queried_ms + PERMIT_TABLE_RETRY_MS;
+    if (row->stage != PERMIT_TABLE_SYNCED || row->is_suspect)
         return 0;
     // Its final, empty list may have been lost
-    return row->count ? row->received_ms + BOOK_SILENT_MS : UINT64_MAX;
+    return row->count ? row->received_ms + PERMIT_TABLE_SILENT_MS : UINT64_MAX;
 }
 
-static void start_query(struct book *book, struct book_row *row, uint64_t now_ms)
+static void start_query(struct permit_table *book, struct permit_table_row *row, uint64_t now_ms)
 {
     row->tries = row->query ? (uint8_t)MIN_OF(row->tries + 1, UINT8_MAX) : 0;
     while (!row->query)
@@ -125,16 +125,16 @@ static void start_query(struct book *book, struct book_row *row, uint64_t now_ms
     row->must_send = true;
 }
 
-static uint64_t start_queries(struct book *book, size_t open_max, uint64_t now_ms)
+static uint64_t start_queries(struct permit_table *book, size_t open_max, uint64_t now_ms)
 {
-    const struct book_row *awaited = has_waiting(book) ? book_find_awaited(book) : NULL;
-    enum book_stage surveyed = awaited ? awaited->stage : BOOK_SYNCED;
+    const struct permit_table_row *awaited = has_waiting(book) ? permit_table_find_awaited(book) : NULL;
+    enum permit_table_stage surveyed = awaited ? awaited->stage : PERMIT_TABLE_SYNCED;
     uint64_t next_ms = UINT64_MAX;
     size_t open_count = 0;
     for (size_t i = 0; i < book->count; i++)
         open_count += book->rows[i].query && query_time_ms(&book->rows[i], surveyed) != UINT64_MAX;
     for (size_t i = 0; i < book->count; i++) {
-        struct book_row *row = &book->rows[i];
+        struct permit_table_row *row = &book->rows[i];
         if (!row->query && open_count >= open_max)
             continue;
         if (query_time_ms(row, surveyed) <= now_ms) {
@@ -149,11 +149,11 @@ static uint64_t start_queries(struct book *book, size_t open_max, uint64_t now_m
 // --- permits ---
 
 struct place {
-    struct book_row *page;
-    struct book_entry *line;
+    struct permit_table_row *page;
+    struct permit_table_entry *line;
 };
 
-int book_compare(const struct permit_list_item *a, const struct permit_list_item *b)
+int permit_table_compare(const struct permit_list_item *a, const struct permit_list_item *b)
 {
     if (a->is_held != b->is_held)
         return a->is_held ? -1 : 1;
@@ -170,7 +170,7 @@ static int compare_places(const void *left, const void *right)
     const struct place *a = left, *b = right;
     if (a->line->item.scope != b->line->item.scope)
         return a->line->item.scope < b->line->item.scope ? -1 : 1;
-    int order = book_compare(&a->line->item, &b->line->item);
+    int order = permit_table_compare(&a->line->item, &b->line->item);
     if (order || a->page != b->page)
         return order ? order : a->page < b->page ? -1 : 1;
     return (a->line > b->line) - (a->line < b->line);
@@ -181,7 +181,7 @@ static uint64_t gathered_ms(const struct place *places, size_t count)
     uint64_t at_ms = UINT64_MAX;
     for (size_t i = 0; i < count; i++)
         if (!places[i].line->item.is_held)
-            at_ms = MIN_OF(at_ms, places[i].line->since_ms + BOOK_GATHER_MS);
+            at_ms = MIN_OF(at_ms, places[i].line->since_ms + PERMIT_TABLE_GATHER_MS);
     return at_ms;
 }
 
@@ -203,12 +203,12 @@ static void grant_scope(const struct place *places, size_t count, bool may_grant
     }
 }
 
-static uint64_t grant_all(struct book *book, uint64_t now_ms)
+static uint64_t grant_all(struct permit_table *book, uint64_t now_ms)
 {
     struct place *places = NULL;
     size_t count = 0, capacity = 0;
     uint64_t next_ms = UINT64_MAX;
-    bool is_synced = !book_find_awaited(book);
+    bool is_synced = !permit_table_find_awaited(book);
     for (size_t i = 0; i < book->count; i++)
         for (size_t k = 0; k < book->rows[i].count; k++)
             *APPEND(places, count, capacity) = (struct place){&book->rows[i], &book->rows[i].entries[k]};
@@ -228,15 +228,15 @@ static uint64_t grant_all(struct book *book, uint64_t now_ms)
     return next_ms;
 }
 
-uint64_t book_decide(struct book *book, size_t open_max, uint64_t now_ms)
+uint64_t permit_table_decide(struct permit_table *book, size_t open_max, uint64_t now_ms)
 {
     uint64_t ask_ms = start_queries(book, open_max, now_ms), grant_ms = grant_all(book, now_ms);
     return MIN_OF(ask_ms, grant_ms);
 }
 
-struct permit_list book_reply(const struct book *book, const struct book_row *row)
+struct permit_list permit_table_reply(const struct permit_table *book, const struct permit_table_row *row)
 {
-    const struct book_row *awaited = row->count ? book_find_awaited(book) : NULL;
+    const struct permit_table_row *awaited = row->count ? permit_table_find_awaited(book) : NULL;
     struct permit_list list = {.generation = row->generation,
                                .serial = row->serial,
                                .challenge = row->query,
@@ -245,7 +245,7 @@ struct permit_list book_reply(const struct book *book, const struct book_row *ro
                                .count = row->count};
     memcpy(list.group, book->group, sizeof list.group);
     for (size_t i = 0; i < row->count; i++) {
-        const struct book_entry *line = &row->entries[i];
+        const struct permit_table_entry *line = &row->entries[i];
         list.items[i] = line->item;
         list.items[i].held_count = line->item.is_held ? 0 : line->held_count;
         if (list.items[i].held_count)

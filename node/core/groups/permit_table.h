@@ -1,7 +1,8 @@
-// permit_table.h - the permit table that a concurrency group's owner uses to grant permits (pure logic, no I/O).
+// permit_table.h - the permit table that a concurrency group's owner uses to grant permits (pure logic, no
+// I/O).
 //
-// The table has one row per node, holding that node's latest permit list (proto/peer/permit_list.h). It is never
-// persisted. No permit is granted until every node has answered two queries:
+// The table has one row per node, holding that node's latest permit list (proto/peer/permit_list.h). It is
+// never persisted. No permit is granted until every node has answered two queries:
 //
 //               replies                  replies to a query sent after all nodes replied once
 //   UNASKED ------------> YIELDED ---------------------------------------------------------------> SYNCED
@@ -20,23 +21,24 @@
 #include "proto/peer/permit_list.h"
 
 enum {
-    BOOK_GATHER_MS = 200,  // delay before granting, to collect simultaneous requests from other nodes
-    BOOK_RETRY_MS = 1000,  // retry interval for an unanswered query
-    BOOK_SILENT_MS = 7000, // a node with entries in the table is queried after this much silence
+    PERMIT_TABLE_GATHER_MS = 200,  // delay before granting, to collect simultaneous requests from other nodes
+    PERMIT_TABLE_RETRY_MS = 1000,  // retry interval for an unanswered query
+    PERMIT_TABLE_SILENT_MS = 7000, // a node with entries in the table is queried after this much silence
 };
 
-enum book_stage { BOOK_UNASKED, BOOK_YIELDED, BOOK_SYNCED };
+enum permit_table_stage { PERMIT_TABLE_UNASKED, PERMIT_TABLE_YIELDED, PERMIT_TABLE_SYNCED };
 
-struct book_entry {
-    struct permit_list_item item;    // item.is_held is also set once the permit is granted
-    uint64_t since_ms;               // time at which the entry was added to this table
-    uint16_t held_count;             // for a waiting entry: number of permits held in its scope
-    const struct book_entry *holder; // one of those holders; valid from book_decide() until the next change
+struct permit_table_entry {
+    struct permit_list_item item; // item.is_held is also set once the permit is granted
+    uint64_t since_ms;            // time at which the entry was added to this table
+    uint16_t held_count;          // for a waiting entry: number of permits held in its scope
+    const struct permit_table_entry
+        *holder; // one of those holders; valid from permit_table_decide() until the next change
 };
 
-struct book_row {
+struct permit_table_row {
     struct node_id node; // must be first
-    enum book_stage stage;
+    enum permit_table_stage stage;
     bool is_suspect;             // a list arrived from a different generation of this node
     bool must_send;              // the row must be sent to the node
     bool opened_link;            // set by the caller: a link was opened only to query this node
@@ -44,33 +46,35 @@ struct book_row {
     uint64_t generation, serial; // identify the node's latest list; 0 if none was received
     uint64_t query;              // id of the outstanding query, or 0 if none
     uint64_t queried_ms, received_ms;
-    struct book_entry *entries; // owned
+    struct permit_table_entry *entries; // owned
     size_t count;
 };
 
-struct book { // to initialize: zero it, then set the group name and a random query id
-    char group[NAME_JOB_ROOM];
+struct permit_table { // to initialize: zero it, then set the group name and a random query id
+    char group[NAME_JOB_SIZE];
     uint64_t query; // last query id; starts at a random value so that replies to other tables do not match
-    struct book_row *rows; // owned, sorted by node
+    struct permit_table_row *rows; // owned, sorted by node
     size_t count;
     uint64_t used_ms;  // last time at which the table had an entry
-    uint64_t check_ms; // set by the caller: time of the next book_decide()
+    uint64_t check_ms; // set by the caller: time of the next permit_table_decide()
 };
 
-void book_deinit(struct book *table);
+void permit_table_deinit(struct permit_table *table);
 // Sets the member nodes; `ids` must be sorted. Permits held by removed nodes are released.
-void book_set_members(struct book *table, const struct node_id *ids, size_t count);
-struct book_row *book_find(const struct book *table, const struct node_id *node); // NULL if not a member
-void book_receive(struct book_row *row, const struct permit_list *list, uint64_t now_ms);
+void permit_table_set_members(struct permit_table *table, const struct node_id *ids, size_t count);
+struct permit_table_row *permit_table_find(const struct permit_table *table,
+                                           const struct node_id *node); // NULL if not a member
+void permit_table_receive(struct permit_table_row *row, const struct permit_list *list, uint64_t now_ms);
 
 // Starts the queries that are due, up to `open_max` outstanding, and grants permits where possible. Marks the
 // rows that must be sent. Returns the time of the next call, unless a list arrives earlier.
-uint64_t book_decide(struct book *table, size_t open_max, uint64_t now_ms);
-const struct book_row *book_find_awaited(const struct book *table); // returns an unsynced row, or NULL
-// Builds the list to send to a node. Call right after book_decide(); free with permit_list_deinit().
-struct permit_list book_reply(const struct book *table, const struct book_row *row);
+uint64_t permit_table_decide(struct permit_table *table, size_t open_max, uint64_t now_ms);
+const struct permit_table_row *
+permit_table_find_awaited(const struct permit_table *table); // returns an unsynced row, or NULL
+// Builds the list to send to a node. Call right after permit_table_decide(); free with permit_list_deinit().
+struct permit_list permit_table_reply(const struct permit_table *table, const struct permit_table_row *row);
 
 // Orders permit requests. Returns < 0 if `a` is served first, or 0 for a tie that the caller must break.
-int book_compare(const struct permit_list_item *a, const struct permit_list_item *b);
+int permit_table_compare(const struct permit_list_item *a, const struct permit_list_item *b);
 
 #endif

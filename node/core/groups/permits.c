@@ -4,8 +4,8 @@
 #include "node/core/groups/permit_table.h"
 #include "node/core/job/jobs.h"
 #include "node/core/state/self.h"
-#include "proto/record/definition.h"
 #include "proto/base/sorted.h"
+#include "proto/record/definition.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -42,7 +42,7 @@ static struct permit_list_item item_of(const struct permit *permit)
 static int compare_permits(const struct tree_node *node, const void *key)
 {
     const struct permit_list_item a = item_of((const void *)node), b = item_of(key);
-    int order = book_compare(&a, &b);
+    int order = permit_table_compare(&a, &b);
     return order ? order : (a.id > b.id) - (a.id < b.id);
 }
 
@@ -60,7 +60,7 @@ static struct permits_group *find_group(const struct permits *permits, const cha
 
 static struct permits_group *get_group(struct permits *permits, const struct definition *definition)
 {
-    char name[NAME_JOB_ROOM];
+    char name[NAME_JOB_SIZE];
     size_t at;
     name_join_job(definition->namespace_name, definition->group.name, name);
     struct permits_group *group = find_group(permits, name, &at);

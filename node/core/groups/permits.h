@@ -40,7 +40,7 @@ struct permit {
 };
 
 struct permits_group {
-    char name[NAME_JOB_ROOM]; // "namespace/name"
+    char name[NAME_JOB_SIZE]; // "namespace/name"
     struct tree permits;      // owned
     size_t waiting_count;
     uint64_t serial;        // serial number of the last list sent

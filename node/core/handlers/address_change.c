@@ -2,12 +2,12 @@
 
 #include "crdt/directory.h"
 #include "gossip/gossip.h"
+#include "node/core/clone/clone_detection.h"
+#include "node/core/core_state.h"
 #include "node/core/effect.h"
 #include "node/core/handlers/link_loss.h"
-#include "node/core/clone/clone_detection.h"
 #include "node/core/job/event_log.h"
 #include "node/core/state/outbox.h"
-#include "node/core/core_state.h"
 #include "node/core/transport/discovery.h"
 #include "node/core/transport/peers.h"
 
@@ -53,7 +53,7 @@ void discovery_on_beacon(struct core *core, const struct address *from, struct b
     if (is_own && address_is_among(from, core->self.addresses, core->self.address_count))
         return;
     if (is_own)
-        twin_on_beacon(core, from);
+        clone_on_beacon(core, from);
     else if (!directory_find(&core->self.directory, &beacon.sender))
         call_back(core, from);
     else
@@ -62,13 +62,13 @@ void discovery_on_beacon(struct core *core, const struct address *from, struct b
 
 static void log_addresses(struct core *core)
 {
-    char text[LIMIT_ADDRESS_COUNT_MAX * (ADDRESS_TEXT_ROOM + 2)] = "", one[ADDRESS_TEXT_ROOM];
+    char text[LIMIT_ADDRESS_COUNT_MAX * (ADDRESS_TEXT_SIZE + 2)] = "", one[ADDRESS_TEXT_SIZE];
     for (size_t i = 0; i < core->self.address_count; i++) {
         address_print(&core->self.addresses[i], one);
         strcat(strcat(text, i ? ", " : ""), one);
     }
     outbox_notice(&core->self.outbox, EFFECT_INFO, "this node is now reachable at %s", text);
-    story_add(&core->self, NULL, NULL, REASON_LOG_ADDRESS_CHANGED, text);
+    event_log_add(&core->self, NULL, NULL, REASON_LOG_ADDRESS_CHANGED, text);
 }
 
 void discovery_moved(struct core *core, const struct address *addresses, size_t count)

@@ -5,10 +5,10 @@
 #include "crdt/directory_record.h"
 #include "gossip/gossip.h"
 #include "gossip/members.h"
+#include "node/core/core_state.h"
 #include "node/core/effect.h"
 #include "node/core/job/event_log.h"
 #include "node/core/state/outbox.h"
-#include "node/core/core_state.h"
 #include "node/core/transport/links.h"
 #include "node/core/transport/table_sync.h"
 
@@ -42,7 +42,7 @@ static struct buffer build_proof(const struct core *core, const struct directory
     return body;
 }
 
-void expelled_answer(struct core *core, struct link *link, const struct node_id *id)
+void expulsion_answer(struct core *core, struct link *link, const struct node_id *id)
 {
     CLEANUP(buffer_deinit) struct buffer body = build_proof(core, directory_find(&core->self.directory, id));
     (void)!stream_send(&link->stream, MESSAGE_RECORDS, buffer_view(&body));
@@ -55,7 +55,7 @@ static void expel_peer(struct core *core, const struct directory_node *node)
         CLEANUP(buffer_deinit) struct buffer body = build_proof(core, node);
         links_send(&core->net, &node->id, MESSAGE_RECORDS, buffer_view(&body));
     }
-    story_add(&core->self, NULL, NULL, REASON_LOG_NODE_EXPELLED, node->name);
+    event_log_add(&core->self, NULL, NULL, REASON_LOG_NODE_EXPELLED, node->name);
     gossip_expel(core->fleet.gossip, &node->id);
     fleet_write_member(&core->fleet, &node->id, EFFECT_WRITE_MUST, (struct bytes){0});
     sync_forget(&core->net, &node->id);
@@ -66,11 +66,11 @@ static void expel_self(struct core *core)
     core->self.is_expelled = true;
     outbox_notice(&core->self.outbox, EFFECT_ERROR,
                   "this node was expelled from the fleet and will start no more runs");
-    story_add(&core->self, NULL, NULL, REASON_LOG_EXPELLED);
+    event_log_add(&core->self, NULL, NULL, REASON_LOG_EXPELLED);
     takeover_drop_all(&core->takeovers);
 }
 
-void expelled_follow(struct core *core)
+void expulsion_follow(struct core *core)
 {
     directory_resolve_names(&core->self.directory);
     for (const struct directory_node *node = NULL; (node = directory_next(&core->self.directory, node));) {

@@ -2,26 +2,26 @@
 
 #include "crdt/table.h"
 #include "crdt/table_job.h"
-#include "node/core/triggers/sources/member_events.h"
-#include "node/core/triggers/sources/custom_events.h"
+#include "node/core/alerts/health_report.h"
+#include "node/core/clock/clock_trust.h"
 #include "node/core/clone/clone_detection.h"
+#include "node/core/core_state.h"
 #include "node/core/ingest/job_compile.h"
 #include "node/core/ingest/retired_schedules.h"
-#include "node/ledger/attempts.h"
 #include "node/core/replication/anti_entropy.h"
 #include "node/core/replication/ledger_writer.h"
 #include "node/core/replication/provisional_results.h"
 #include "node/core/replication/replication.h"
 #include "node/core/replication/retention.h"
 #include "node/core/scheduler/blackout_skip.h"
-#include "node/core/scheduler/suspension.h"
 #include "node/core/scheduler/fanout.h"
-#include "node/core/clock/clock_trust.h"
-#include "node/core/core_state.h"
+#include "node/core/scheduler/suspension.h"
 #include "node/core/transport/links.h"
-#include "node/core/alerts/health_report.h"
 #include "node/core/triggers/manual_runs.h"
+#include "node/core/triggers/sources/custom_events.h"
+#include "node/core/triggers/sources/member_events.h"
 #include "node/core/triggers/triggers.h"
+#include "node/ledger/attempts.h"
 
 enum {
     INTERVAL_MS = 1000,
@@ -47,20 +47,20 @@ static void write_cursors(struct core *core, struct job *job)
 static void maintain_job(struct core *core, struct job *job)
 {
     takeover_tick_job(&core->takeovers, job);
-    bulletin_tick_job(&core->schedule, job);
+    health_report_tick_job(&core->schedule, job);
     triggers_scan(&core->schedule, job);
-    known_evict(&job->attempts, core->self.wall_ms - SETTLED_KEEP_MS, SETTLED_KEEP_COUNT);
+    attempts_evict(&job->attempts, core->self.wall_ms - SETTLED_KEEP_MS, SETTLED_KEEP_COUNT);
     core->round.known_count += job->attempts.count;
     write_cursors(core, job);
-    stall_tick(&core->schedule, job);
+    suspension_tick(&core->schedule, job);
     schedule_expire(&core->schedule, job);
-    whole_advance(&core->schedule, job);
+    fanout_advance(&core->schedule, job);
     schedule_send_definition(&core->schedule, job);
-    barred_tick(&core->schedule, job);
-    jobs_tick(&core->intake, job);
+    blackout_skip_tick(&core->schedule, job);
+    jobs_tick(&core->ingest, job);
     struct table_job *row = job->spec.is_paused ? jobs_row(&core->jobs, job->name) : NULL;
     if (row && !table_job_is_paused(row, core->self.wall_ms))
-        jobs_update(&core->intake, row);
+        jobs_update(&core->ingest, row);
 }
 
 // Processes the next batch of this round's jobs. Thousands of jobs in one step would delay all other events.
@@ -71,7 +71,7 @@ static void maintain_jobs(struct core *core)
     while (left > end)
         maintain_job(core, core->jobs.items[--left]);
     core->round.left_count = left;
-    bulletin_send(&core->schedule);
+    health_report_send(&core->schedule);
     if (!left)
         core->jobs.known_count = core->round.known_count;
 }
@@ -79,7 +79,7 @@ static void maintain_jobs(struct core *core)
 static void prune(struct core *core)
 {
     table_prune(&core->self.table, clock_aging_ms(&core->self));
-    intake_apply_changes(&core->intake);
+    ingest_apply_changes(&core->ingest);
 }
 
 static void start_round(struct core *core)
@@ -89,16 +89,16 @@ static void start_round(struct core *core)
     links_tick(&core->net);
     replication_tick(&core->ledger);
     anti_entropy_tick(&core->ledger);
-    emissions_tick(&core->causes);
-    comings_tick(&core->causes);
+    custom_events_tick(&core->causes);
+    member_events_tick(&core->causes);
     triggers_finish_boot(&core->schedule);
-    bulletin_tick(&core->schedule);
+    health_report_tick(&core->schedule);
     provisional_tick(&core->ledger);
-    twin_tick(core);
-    past_tick(&core->intake);
-    orders_tick(&core->schedule);
+    clone_tick(core);
+    retired_tick(&core->ingest);
+    manual_runs_tick(&core->schedule);
     dispatch_tick(&core->schedule);
-    handover_offer(&core->schedule);
+    remote_dispatch_offer(&core->schedule);
     core->round = (struct core_round){.left_count = core->jobs.count};
     maintain_jobs(core);
     if (core->self.now_ms / INTERVAL_MS % 60 == 0) {

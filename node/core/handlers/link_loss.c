@@ -1,7 +1,7 @@
 #include "node/core/handlers/link_loss.h"
 
-#include "node/core/query/peer_reply.h"
 #include "node/core/core_state.h"
+#include "node/core/query/peer_reply.h"
 #include "node/core/transport/links.h"
 
 void links_closed(struct core *core, uint64_t id)
@@ -12,7 +12,7 @@ void links_closed(struct core *core, uint64_t id)
     struct node_id node = link->node;
     links_forget(&core->net, link);
     if (!node_id_is_zero(&node) && !links_find_node(&core->net, &node)) // no other link to that node remains
-        told_disconnected(&core->api, &node);
+        peer_reply_disconnected(&core->api, &node);
 }
 
 void links_drop(struct core *core, const struct node_id *node)
@@ -21,7 +21,7 @@ void links_drop(struct core *core, const struct node_id *node)
         if (node_id_equal(&core->net.links.items[i]->node, node) ||
             node_id_equal(&core->net.links.items[i]->via, node))
             links_close(&core->net, core->net.links.items[i]);
-    told_disconnected(&core->api, node);
+    peer_reply_disconnected(&core->api, node);
 }
 
 void links_drop_all(struct core *core)

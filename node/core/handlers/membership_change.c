@@ -8,20 +8,20 @@
 #include "gossip/members.h"
 #include "gossip/random.h"
 #include "gossip/rumor_queue.h"
-#include "node/core/triggers/sources/member_events.h"
+#include "node/core/clone/clone_detection.h"
+#include "node/core/core_state.h"
 #include "node/core/effect.h"
 #include "node/core/event.h"
 #include "node/core/handlers/expulsion.h"
 #include "node/core/handlers/link_loss.h"
-#include "node/core/clone/clone_detection.h"
 #include "node/core/job/owner.h"
 #include "node/core/ownership/owner_update.h"
 #include "node/core/replication/anti_entropy.h"
-#include "node/core/core_state.h"
 #include "node/core/transport/discovery.h"
 #include "node/core/transport/links.h"
 #include "node/core/transport/peers.h"
 #include "node/core/transport/table_sync.h"
+#include "node/core/triggers/sources/member_events.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -87,7 +87,7 @@ static void sign_alive(struct core *core, uint64_t incarnation)
     member_alive_encode(&alive, &body);
     const struct gossip_record record = fleet_sign(&core->fleet, ENVELOPE_ALIVE, &body, &envelope);
     (void)gossip_add_alive(core->fleet.gossip, &record, &alive);
-    twin_on_signed(core, record.envelope);
+    clone_on_signed(core, record.envelope);
     buffer_deinit(&envelope);
 }
 
@@ -106,7 +106,7 @@ static void apply_directory(struct core *core)
         return;
     core->fleet.has_changed = true;
     gossip_set_admitted(core->fleet.gossip, core->net.peers.count + 1);
-    expelled_follow(core);
+    expulsion_follow(core);
 }
 
 void fleet_loaded(struct core *core)
@@ -138,7 +138,7 @@ static void deliver(struct core *core, const struct gossip_output *output)
         if (!fleet_add_record(&core->fleet, buffer_view(&data), &record))
             sync_wait(&core->net, &output->node, buffer_view(&data));
     } else if (output->class == FLEET_CLASS_RECORD) {
-        intake_peer_record(&core->intake, &output->node, buffer_view(&data));
+        ingest_peer_record(&core->ingest, &output->node, buffer_view(&data));
     } else if (output->class == FLEET_CLASS_ID && data.size == HASH_SIZE) {
         sync_announced(&core->net, &output->node, (const struct hash *)data.data);
     }
@@ -171,7 +171,7 @@ static void member_changed(struct core *core, const struct node_id *id)
     struct peers_peer *peer = peers_find(&core->net.peers, id);
     bool is_counted = member && members_is_counted(member);
     core->fleet.has_changed = true;
-    comings_on_change(&core->causes, id);
+    member_events_on_change(&core->causes, id);
     if (peer && member)
         persist_member(core, peer, member);
     if (peer && member && peer->seen_moves != member->moves) {
@@ -231,7 +231,7 @@ static void perform(struct core *core, const struct gossip_output *output)
         sync_repair(&core->net, &output->node, output->what);
         return;
     case GOSSIP_CLONE:
-        twin_on_record(core, output->data);
+        clone_on_record(core, output->data);
         return;
     case GOSSIP_SETTLED:
         core->fleet.is_dirty = true;

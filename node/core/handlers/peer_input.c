@@ -6,23 +6,23 @@
 #include "crdt/record_queue.h"
 #include "gossip/gossip.h"
 #include "gossip/random.h"
+#include "node/core/alerts/health_report.h"
 #include "node/core/api/api.h"
-#include "node/core/query/peer_reply.h"
+#include "node/core/clone/clone_detection.h"
+#include "node/core/core_state.h"
 #include "node/core/handlers/address_change.h"
 #include "node/core/handlers/expulsion.h"
-#include "node/core/clone/clone_detection.h"
-#include "node/core/query/peer_query.h"
-#include "node/core/join/join_server.h"
 #include "node/core/ingest/ledger_receive.h"
+#include "node/core/join/join_server.h"
 #include "node/core/ownership/remote_executor.h"
+#include "node/core/query/peer_query.h"
+#include "node/core/query/peer_reply.h"
 #include "node/core/replication/anti_entropy.h"
 #include "node/core/replication/replication.h"
-#include "node/core/core_state.h"
 #include "node/core/transport/connection_limit.h"
 #include "node/core/transport/links.h"
 #include "node/core/transport/peers.h"
 #include "node/core/transport/table_sync.h"
-#include "node/core/alerts/health_report.h"
 #include "proto/peer/link_hello.h"
 
 #include <string.h>
@@ -47,14 +47,14 @@ static void handle_probe(struct core *core, const struct node_id *from, struct b
     gossip_receive_stream(core->fleet.gossip, from, packet);
 }
 
-void inbox_datagram(struct core *core, const struct address *from, struct bytes packet)
+void peer_input_datagram(struct core *core, const struct address *from, struct bytes packet)
 {
     struct datagram_received received;
     struct datagram_nonce nonce;
     CLEANUP(buffer_deinit) struct buffer out = {0};
     if (fleet_is_out(&core->fleet))
         return;
-    core->self.meter.received_bytes[METER_MEMBERSHIP] += packet.size;
+    core->self.metrics.received_bytes[METRICS_MEMBERSHIP] += packet.size;
     if (packet.size && packet.data[0] == BEACON_KIND) {
         discovery_on_beacon(core, from, packet);
         return;
@@ -99,7 +99,7 @@ static void detour_arrived(struct core *core, const struct node_id *via, const s
                                                        .channel = detour->channel,
                                                        .is_accepted = true});
     if (link)
-        inbox_bytes(core, link->id, detour->bytes);
+        peer_input_bytes(core, link->id, detour->bytes);
 }
 
 // Delivers relayed bytes to a local link, or forwards them one hop to a live member. Returns false if the
@@ -122,7 +122,7 @@ static bool handle_detour(struct core *core, const struct node_id *from, struct 
 // --- messages ---
 
 // Returns true for the message types used to sync data between this node and its clone (clone_detection.h).
-static bool is_for_twin(uint8_t type)
+static bool is_for_clone(uint8_t type)
 {
     static const uint8_t types[] = {MESSAGE_STORE,       MESSAGE_RECORDS,     MESSAGE_RECONCILE,
                                     MESSAGE_AUTHORITY,   MESSAGE_WANT,        MESSAGE_COMPARE,
@@ -145,11 +145,11 @@ static bool route_message(struct core *core, const struct node_id *from, uint8_t
 {
     if (!message_is_known(type))
         return reply_unsupported(core, from, type, body);
-    if (node_id_equal(from, &core->self.id) && !is_for_twin(type))
-        return type == MESSAGE_STORED || (type == MESSAGE_TWIN && twin_received(core, body));
+    if (node_id_equal(from, &core->self.id) && !is_for_clone(type))
+        return type == MESSAGE_STORED || (type == MESSAGE_CLONE && clone_received(core, body));
     switch ((enum message_type)type) {
     case MESSAGE_RECORDS:
-        return intake_peer_list(&core->intake, from, body);
+        return ingest_peer_list(&core->ingest, from, body);
     case MESSAGE_WANT:
         return sync_on_want(&core->net, from, body);
     case MESSAGE_AUTHORITY:
@@ -157,7 +157,7 @@ static bool route_message(struct core *core, const struct node_id *from, uint8_t
     case MESSAGE_RECONCILE:
         return sync_reconcile(&core->net, from, body);
     case MESSAGE_STORE:
-        return ledger_receive(&core->intake, from, body);
+        return ledger_receive(&core->ingest, from, body);
     case MESSAGE_STORED:
         return replication_acknowledged(&core->ledger, from, body);
     case MESSAGE_OFFER:
@@ -169,18 +169,18 @@ static bool route_message(struct core *core, const struct node_id *from, uint8_t
     case MESSAGE_TAKEOVER_REPLY:
         return takeover_on_reply(&core->takeovers, from, body);
     case MESSAGE_UNSUPPORTED:
-        return told_unsupported(&core->api, from, body);
+        return peer_reply_unsupported(&core->api, from, body);
     case MESSAGE_WATCH:
         return api_watch_subscribe(&core->api, from, body);
     case MESSAGE_WATCH_EVENTS:
         return api_watch_receive(&core->api, from, body);
     case MESSAGE_REPLY:
-        return told_received(&core->api, from, body);
+        return peer_reply_received(&core->api, from, body);
     case MESSAGE_PROBE:
         handle_probe(core, from, body);
         return true;
     case MESSAGE_PROVISIONAL:
-        return ledger_receive_provisional(&core->intake, from, body);
+        return ledger_receive_provisional(&core->ingest, from, body);
     case MESSAGE_COMPARE:
         return anti_entropy_on_compare(&core->ledger, from, body);
     case MESSAGE_COMPARED:
@@ -198,9 +198,10 @@ static bool route_message(struct core *core, const struct node_id *from, uint8_t
         return groups_received(&core->groups, from, (enum message_type)type, body);
     case MESSAGE_HEALTH:
     case MESSAGE_HEALTH_WANT:
-        return bulletin_received(&core->schedule, from, (enum message_type)type, body);
+        return health_report_received(&core->schedule, from, (enum message_type)type, body);
     default:
-        return message_is_query(type) && ask_received(&core->intake, from, (enum message_type)type, body);
+        return message_is_query(type) &&
+               peer_query_received(&core->ingest, from, (enum message_type)type, body);
     }
 }
 
@@ -216,7 +217,7 @@ static bool is_request(uint8_t type)
 static bool has_to_wait(const struct core *core, const struct link *link, uint8_t type)
 {
     return links_is_full(&core->net, link) ||
-           (message_is_query(type) && ask_is_busy(&core->intake, &link->node));
+           (message_is_query(type) && peer_query_is_busy(&core->ingest, &link->node));
 }
 
 static void serve_link(struct core *core, struct link *link)
@@ -238,7 +239,7 @@ static void serve_link(struct core *core, struct link *link)
         buffer_deinit(&link->requests);
 }
 
-void inbox_serve(struct core *core)
+void peer_input_serve(struct core *core)
 {
     for (size_t i = core->net.links.count; i-- > 0;)
         if (i < core->net.links.count && core->net.links.items[i]->requests.size)
@@ -247,7 +248,7 @@ void inbox_serve(struct core *core)
 
 // --- links ---
 
-void inbox_opened(struct core *core, uint64_t id, const struct address *peer, bool accepted)
+void peer_input_opened(struct core *core, uint64_t id, const struct address *peer, bool accepted)
 {
     struct link *link = accepted ? links_add(&core->net, id, false) : links_find(&core->net, id);
     if (!link)
@@ -281,7 +282,7 @@ static struct buffer build_hello(struct core *core, const struct link *link)
     CLEANUP(record_queue_deinit) struct record_queue proof = {0};
     struct bytes items[64];
     struct buffer records = {0}, payload = {0};
-    size_t first = COUNT_OF(items), size = CALLER_HEAD_SIZE + 4;
+    size_t first = COUNT_OF(items), size = LINK_HELLO_HEAD_SIZE + 4;
     directory_prove(&core->self.directory, &core->self.id, &proof);
     for (size_t i = proof.count; i-- > 0 && first > 0;) {
         struct bytes record =
@@ -292,9 +293,9 @@ static struct buffer build_hello(struct core *core, const struct link *link)
         items[--first] = record;
     }
     message_list_encode(items + first, COUNT_OF(items) - first, &records);
-    struct caller caller = {.id = core->self.id, .records = buffer_view(&records)};
-    caller_sign(&caller, stream_hash(&link->stream), &core->self.signer.secret);
-    caller_encode(&caller, &payload);
+    struct link_hello caller = {.id = core->self.id, .records = buffer_view(&records)};
+    link_hello_sign(&caller, stream_hash(&link->stream), &core->self.signer.secret);
+    link_hello_encode(&caller, &payload);
     buffer_deinit(&records);
     return payload;
 }
@@ -326,19 +327,19 @@ static bool confirm_outgoing(struct core *core, struct link *link, const struct 
 // link.
 static bool confirm_incoming(struct core *core, struct link *link, const struct stream_event *event)
 {
-    struct caller caller;
-    if (caller_decode(event->payload, &caller) ||
+    struct link_hello caller;
+    if (link_hello_decode(event->payload, &caller) ||
         (links_is_detour(link) && !node_id_equal(&caller.id, &link->far)))
         return false;
     const struct directory_node *node = find_with_key(core, &caller.id, &event->remote);
     if (!node) {
-        intake_peer_introduction(&core->intake, caller.records);
+        ingest_peer_introduction(&core->ingest, caller.records);
         node = find_with_key(core, &caller.id, &event->remote);
     }
-    if (!node || !caller_verify(&caller, stream_hash(&link->stream), &node->key))
+    if (!node || !link_hello_verify(&caller, stream_hash(&link->stream), &node->key))
         return false;
     if (node->is_revoked) {
-        expelled_answer(core, link, &node->id);
+        expulsion_answer(core, link, &node->id);
         return true;
     }
     if (fleet_is_out(&core->fleet) && !node_id_equal(&node->id, &core->self.id))
@@ -352,10 +353,10 @@ static bool confirm_incoming(struct core *core, struct link *link, const struct 
 // Dispatches a message, or queues it under backpressure. Returns false if the link must be closed.
 static bool receive_message(struct core *core, struct link *link, uint8_t type, struct bytes body)
 {
-    core->self.meter.received_bytes[meter_class_of(type)] += body.size;
+    core->self.metrics.received_bytes[metrics_class_of(type)] += body.size;
     if (is_request(type) && (link->requests.size || has_to_wait(core, link, type))) {
         links_enqueue(&link->requests, type, body);
-        return link->requests.size <= INBOX_WAITING_SIZE_MAX;
+        return link->requests.size <= PEER_INPUT_WAITING_SIZE_MAX;
     }
     if (type == MESSAGE_DETOUR && links_is_detour(link))
         return false; // nested relaying could re-enter a link that is being processed
@@ -368,7 +369,7 @@ static bool handle_event(struct core *core, struct link *link, const struct stre
     case STREAM_EVENT_CALLED:
         return event->purpose == STREAM_PEER
                    ? stream_accept(&link->stream) == 0
-                   : !links_is_detour(link) && door_accept(&core->intake, link, event->tag);
+                   : !links_is_detour(link) && join_server_accept(&core->ingest, link, event->tag);
     case STREAM_EVENT_ANSWERED:
         return confirm_outgoing(core, link, &event->remote);
     case STREAM_EVENT_OPEN:
@@ -377,7 +378,7 @@ static bool handle_event(struct core *core, struct link *link, const struct stre
     case STREAM_EVENT_FRAME:
         link->used_ms = core->self.now_ms;
         if (link->is_joining)
-            return door_frame(&core->intake, link, event->type, event->payload);
+            return join_server_frame(&core->ingest, link, event->type, event->payload);
         if (receive_message(core, link, event->type, event->payload))
             return true;
         core->self.rejected++;
@@ -389,7 +390,7 @@ static bool handle_event(struct core *core, struct link *link, const struct stre
     return false;
 }
 
-void inbox_bytes(struct core *core, uint64_t id, struct bytes data)
+void peer_input_bytes(struct core *core, uint64_t id, struct bytes data)
 {
     struct link *link = links_find(&core->net, id);
     struct stream_event event;

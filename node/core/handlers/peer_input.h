@@ -1,7 +1,7 @@
 // peer_input.h - dispatches incoming datagrams and link messages to the modules that handle them.
 //
-// peer_input.c lists every message type between nodes with its handler. This folder may depend on all other core
-// modules, and none may depend on it.
+// peer_input.c lists every message type between nodes with its handler. This folder may depend on all other
+// core modules, and none may depend on it.
 //
 // Datagrams are decrypted (transport/peers.h). Session requests are answered, packets go to gossip, and
 // beacons go to address_change.h. Nothing else arrives by datagram.
@@ -23,15 +23,15 @@ struct address;
 struct core;
 
 enum {
-    INBOX_WAITING_SIZE_MAX = 256 * 1024, // maximum bytes of queued requests per link
+    PEER_INPUT_WAITING_SIZE_MAX = 256 * 1024, // maximum bytes of queued requests per link
 };
 
-void inbox_datagram(struct core *core, const struct address *from, struct bytes packet);
+void peer_input_datagram(struct core *core, const struct address *from, struct bytes packet);
 // Handles a newly established connection. `accepted` is true if the peer opened it.
-void inbox_opened(struct core *core, uint64_t id, const struct address *peer, bool accepted);
+void peer_input_opened(struct core *core, uint64_t id, const struct address *peer, bool accepted);
 // Handles bytes received on a direct or relayed link. The link may be freed by this call.
-void inbox_bytes(struct core *core, uint64_t id, struct bytes data);
+void peer_input_bytes(struct core *core, uint64_t id, struct bytes data);
 // Serves queued requests that no longer have to wait. Called in every step.
-void inbox_serve(struct core *core);
+void peer_input_serve(struct core *core);
 
 #endif

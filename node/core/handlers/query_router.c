@@ -1,12 +1,12 @@
 #include "node/core/handlers/query_router.h"
 
+#include "node/core/alerts/health_report.h"
+#include "node/core/core_state.h"
 #include "node/core/query/peer_query.h"
 #include "node/core/replication/anti_entropy.h"
 #include "node/core/scheduler/run_events.h"
 #include "node/core/scheduler/self_pause.h"
 #include "node/core/state/query_id.h"
-#include "node/core/core_state.h"
-#include "node/core/alerts/health_report.h"
 
 void query_router_row(struct core *core, uint64_t query, const struct event_row *row)
 {
@@ -15,7 +15,7 @@ void query_router_row(struct core *core, uint64_t query, const struct event_row 
         api_row(&core->api, query, row, &core->self.id);
         return;
     case QUERY_PEER:
-        (void)ask_row(&core->intake, query, row);
+        (void)peer_query_row(&core->ingest, query, row);
         return;
     case QUERY_ANTI_ENTROPY:
         (void)anti_entropy_row(&core->ledger, query, row);
@@ -30,10 +30,10 @@ void query_router_row(struct core *core, uint64_t query, const struct event_row 
         (void)self_pause_row(&core->schedule, query, row);
         return;
     case QUERY_HEALTH:
-        (void)bulletin_row(&core->schedule, query, row);
+        (void)health_report_row(&core->schedule, query, row);
         return;
     case QUERY_METRICS:
-        (void)readout_row(&core->intake, query, row);
+        (void)node_metrics_row(&core->ingest, query, row);
         return;
     }
 }
@@ -45,7 +45,7 @@ void query_router_done(struct core *core, uint64_t query, bool failed, bool more
         api_rows_done(&core->api, query, failed);
         return;
     case QUERY_PEER:
-        (void)ask_rows_done(&core->intake, query, failed);
+        (void)peer_query_rows_done(&core->ingest, query, failed);
         return;
     case QUERY_ANTI_ENTROPY:
         (void)anti_entropy_rows_done(&core->ledger, query, more);
@@ -60,10 +60,10 @@ void query_router_done(struct core *core, uint64_t query, bool failed, bool more
         (void)self_pause_rows_done(&core->schedule, query);
         return;
     case QUERY_HEALTH:
-        (void)bulletin_rows_done(&core->schedule, query);
+        (void)health_report_rows_done(&core->schedule, query);
         return;
     case QUERY_METRICS:
-        (void)readout_rows_done(&core->intake, query);
+        (void)node_metrics_rows_done(&core->ingest, query);
         return;
     }
 }

@@ -3,13 +3,12 @@
 #include "crdt/authority_log.h"
 #include "crdt/directory.h"
 #include "crdt/directory_node.h"
-#include "crdt/permission.h"
 #include "crdt/hlc_stamp.h"
+#include "crdt/permission.h"
 #include "crdt/table.h"
 #include "crdt/table_job.h"
 #include "crdt/table_record.h"
 #include "gossip/gossip.h"
-#include "node/core/triggers/sources/custom_events.h"
 #include "node/core/effect.h"
 #include "node/core/ingest/job_compile.h"
 #include "node/core/membership/fleet.h"
@@ -20,251 +19,252 @@
 #include "node/core/transport/net.h"
 #include "node/core/transport/table_sync.h"
 #include "node/core/triggers/manual_runs.h"
+#include "node/core/triggers/sources/custom_events.h"
 #include "proto/base/arena.h"
-#include "proto/record/envelope.h"
 #include "proto/peer/message.h"
+#include "proto/record/envelope.h"
 
 // Returns true for record kinds that the runner needs at once. Other nodes' membership proofs are sent only
 // along with their records (runner_feed_node).
 static bool concerns_runner(uint8_t kind)
 {
     return kind == ENVELOPE_AUTHORITY || kind == ENVELOPE_NODE || kind == ENVELOPE_DEFINITION ||
-           kind == ENVELOPE_PAUSE || kind == ENVELOPE_DELETE || kind == ENVELOPE_ORDER;
+           kind == ENVELOPE_PAUSE || kind == ENVELOPE_DELETE || kind == ENVELOPE_RUN_REQUEST;
 }
 
 // Returns true if the runner can fetch the record on demand. A job's first definition supersedes nothing that
 // an attacker could roll back to, and thousands may arrive at once.
-static bool is_fetched_on_demand(const struct intake *intake, const struct envelope *envelope,
+static bool is_fetched_on_demand(const struct ingest *ingest, const struct envelope *envelope,
                                  const struct record_id *id)
 {
     const struct table_record *record =
-        envelope->kind == ENVELOPE_DEFINITION ? table_find_record(&intake->self->table, id) : NULL;
-    return record && record->life == 1 && record->version == 1;
+        envelope->kind == ENVELOPE_DEFINITION ? table_find_record(&ingest->self->table, id) : NULL;
+    return record && record->incarnation == 1 && record->version == 1;
 }
 
 // Stores the record and returns the write ticket. On a full disk, a peer's definitions, requests and events
 // may be dropped, since the peer has them. A client's record is already in effect, so it uses the reserved
 // space; later ones are refused (api/api_put.c).
-static uint64_t store_record(struct intake *intake, const struct envelope *envelope,
-                             enum intake_origin origin, const struct intake_result *note)
+static uint64_t store_record(struct ingest *ingest, const struct envelope *envelope,
+                             enum ingest_origin origin, const struct ingest_result *note)
 {
-    bool may_drop =
-        origin != INTAKE_CLIENT && (envelope->kind == ENVELOPE_DEFINITION ||
-                                    envelope->kind == ENVELOPE_ORDER || envelope->kind == ENVELOPE_EVENT);
+    bool may_drop = origin != INGEST_CLIENT &&
+                    (envelope->kind == ENVELOPE_DEFINITION || envelope->kind == ENVELOPE_RUN_REQUEST ||
+                     envelope->kind == ENVELOPE_EVENT);
     bool is_of_new_node =
-        origin == INTAKE_PEER && (envelope->kind == ENVELOPE_ADMISSION || envelope->kind == ENVELOPE_KEYS);
+        origin == INGEST_PEER && (envelope->kind == ENVELOPE_ADMISSION || envelope->kind == ENVELOPE_KEYS);
     const struct effect_write store_record = {.kind = EFFECT_WRITE_RECORD,
                                               .class = may_drop ? EFFECT_WRITE_MAY : EFFECT_WRITE_MUST,
-                                              .can_wait = is_of_new_node && fleet_is_starting(intake->fleet),
+                                              .can_wait = is_of_new_node && fleet_is_starting(ingest->fleet),
                                               .record = note->id.hash,
                                               .stamp = note->stamp,
                                               .record_kind = envelope->kind,
                                               .signer = envelope->signer,
                                               .envelope = envelope->whole};
-    return outbox_write(&intake->self->outbox, &store_record);
+    return outbox_write(&ingest->self->outbox, &store_record);
 }
 
-static int refuse(struct intake_result *note, const char *text)
+static int refuse(struct ingest_result *note, const char *text)
 {
     note->text = text;
-    return INTAKE_REFUSED;
+    return INGEST_REFUSED;
 }
 
 // Returns the record id of an envelope that was just accepted, whose signer is therefore known.
-static struct record_id intake_id(const struct intake *intake, const struct envelope *envelope)
+static struct record_id ingest_id(const struct ingest *ingest, const struct envelope *envelope)
 {
-    const struct public_key *key = authority_log_find_key(&intake->self->authority, &envelope->signer);
+    const struct public_key *key = authority_log_find_key(&ingest->self->authority, &envelope->signer);
     const struct directory_node *node =
-        key ? NULL : directory_find(&intake->self->directory, &envelope->signer);
+        key ? NULL : directory_find(&ingest->self->directory, &envelope->signer);
     assert(key || node);
-    return envelope_id(envelope, &intake->self->fleet, key ? key : &node->key);
+    return envelope_id(envelope, &ingest->self->fleet, key ? key : &node->key);
 }
 
-static int add_authority(struct intake *intake, const struct envelope *envelope, struct intake_result *note)
+static int add_authority(struct ingest *ingest, const struct envelope *envelope, struct ingest_result *note)
 {
     uint64_t needed;
-    int outcome = authority_log_add(&intake->self->authority, envelope->whole, &needed);
+    int outcome = authority_log_add(&ingest->self->authority, envelope->whole, &needed);
     if (outcome == AUTHORITY_LOG_KNOWN)
-        return INTAKE_KNOWN;
+        return INGEST_KNOWN;
     if (outcome == AUTHORITY_LOG_GAP)
-        return INTAKE_SIGNER_UNKNOWN;
+        return INGEST_SIGNER_UNKNOWN;
     if (outcome && outcome != AUTHORITY_LOG_FORK)
         return refuse(note, authority_log_outcome_text(outcome));
     if (outcome == AUTHORITY_LOG_FORK)
-        outbox_notice(&intake->self->outbox, EFFECT_ERROR,
+        outbox_notice(&ingest->self->outbox, EFFECT_ERROR,
                       "the authority log has forked: the root key signed two entries with the same number");
-    note->id = intake_id(intake, envelope);
-    directory_recheck(&intake->self->directory, &intake->self->authority);
-    table_recheck(&intake->self->table, &intake->self->authority);
-    emissions_recheck(intake->causes);
-    takeover_recheck(intake->takeovers);
-    fleet_dirty(intake->fleet); // operator scopes may now cover different nodes
+    note->id = ingest_id(ingest, envelope);
+    directory_recheck(&ingest->self->directory, &ingest->self->authority);
+    table_recheck(&ingest->self->table, &ingest->self->authority);
+    custom_events_recheck(ingest->causes);
+    takeover_recheck(ingest->takeovers);
+    fleet_dirty(ingest->fleet); // operator scopes may now cover different nodes
     return 0;
 }
 
 // Deletes a purged node's ledger records. Runs before the purge record is stored, so that a power loss in
 // between causes the purge to be repeated.
-static void apply_purge(struct intake *intake, const struct record_id *id)
+static void apply_purge(struct ingest *ingest, const struct record_id *id)
 {
-    const struct directory_record *record = directory_find_record(&intake->self->directory, id);
+    const struct directory_record *record = directory_find_record(&ingest->self->directory, id);
     if (!record || record->kind != ENVELOPE_NODE)
         return;
     // Check the node, not the record: a label change can bring an earlier purge into its signer's scope.
-    const struct directory_node *node = directory_find(&intake->self->directory, &record->subject);
+    const struct directory_node *node = directory_find(&ingest->self->directory, &record->subject);
     if (!node || !node->is_purged)
         return;
     const struct effect_write store_record = {
         .kind = EFFECT_WRITE_PURGE, .class = EFFECT_WRITE_MUST, .signer = record->subject};
-    outbox_write(&intake->self->outbox, &store_record);
+    outbox_write(&ingest->self->outbox, &store_record);
 }
 
-static int add_to_directory(struct intake *intake, const struct envelope *envelope, enum intake_origin origin,
-                            struct intake_result *note)
+static int add_to_directory(struct ingest *ingest, const struct envelope *envelope, enum ingest_origin origin,
+                            struct ingest_result *note)
 {
-    int outcome = origin == INTAKE_DISK
-                      ? directory_restore(&intake->self->directory, &intake->self->authority, envelope->whole)
-                      : directory_add(&intake->self->directory, &intake->self->authority, envelope->whole);
+    int outcome = origin == INGEST_DISK
+                      ? directory_restore(&ingest->self->directory, &ingest->self->authority, envelope->whole)
+                      : directory_add(&ingest->self->directory, &ingest->self->authority, envelope->whole);
     note->text = outcome ? directory_outcome_text(outcome) : "";
     switch (outcome) {
     case 0:
-        note->id = intake_id(intake, envelope);
-        if (origin != INTAKE_DISK)
-            apply_purge(intake, &note->id);
+        note->id = ingest_id(ingest, envelope);
+        if (origin != INGEST_DISK)
+            apply_purge(ingest, &note->id);
         return 0;
     case DIRECTORY_KNOWN:
     case DIRECTORY_OUTDATED:
-        return INTAKE_KNOWN;
+        return INGEST_KNOWN;
     case DIRECTORY_SIGNER_UNKNOWN:
     case DIRECTORY_LOG_BEHIND:
     case DIRECTORY_NODE_UNKNOWN:
     case DIRECTORY_INVITE_UNKNOWN:
     case DIRECTORY_ADMISSION_UNKNOWN:
-        return INTAKE_SIGNER_UNKNOWN;
+        return INGEST_SIGNER_UNKNOWN;
     default:
-        return INTAKE_REFUSED;
+        return INGEST_REFUSED;
     }
 }
 
-static int add_to_table(struct intake *intake, const struct envelope *envelope, enum intake_origin origin,
-                        struct intake_result *note)
+static int add_to_table(struct ingest *ingest, const struct envelope *envelope, enum ingest_origin origin,
+                        struct ingest_result *note)
 {
     int outcome;
-    if (origin == INTAKE_DISK)
-        outcome = table_restore(&intake->self->table, &intake->self->authority, envelope->whole);
-    else if (origin == INTAKE_CLIENT)
-        outcome = table_submit(&intake->self->table, &intake->self->authority, envelope->whole,
-                               intake->self->wall_ms, &note->id);
+    if (origin == INGEST_DISK)
+        outcome = table_restore(&ingest->self->table, &ingest->self->authority, envelope->whole);
+    else if (origin == INGEST_CLIENT)
+        outcome = table_submit(&ingest->self->table, &ingest->self->authority, envelope->whole,
+                               ingest->self->wall_ms, &note->id);
     else
-        outcome = table_add(&intake->self->table, &intake->self->authority, envelope->whole, &note->id);
+        outcome = table_add(&ingest->self->table, &ingest->self->authority, envelope->whole, &note->id);
     if (outcome == 0 || outcome == TABLE_SUPERSEDED) {
-        if (origin == INTAKE_DISK)
-            note->id = intake_id(intake, envelope);
-        const struct table_record *record = table_find_record(&intake->self->table, &note->id);
+        if (origin == INGEST_DISK)
+            note->id = ingest_id(ingest, envelope);
+        const struct table_record *record = table_find_record(&ingest->self->table, &note->id);
         if (record)
-            stamp_seen(&intake->self->stamps, note->stamp = record->stamp);
+            stamp_seen(&ingest->self->stamps, note->stamp = record->stamp);
         return 0;
     }
     if (outcome == TABLE_KNOWN)
-        return INTAKE_KNOWN;
+        return INGEST_KNOWN;
     note->text = table_outcome_text(outcome);
-    return outcome == TABLE_SIGNER_UNKNOWN || outcome == TABLE_LOG_BEHIND ? INTAKE_SIGNER_UNKNOWN
-                                                                          : INTAKE_REFUSED;
+    return outcome == TABLE_SIGNER_UNKNOWN || outcome == TABLE_LOG_BEHIND ? INGEST_SIGNER_UNKNOWN
+                                                                          : INGEST_REFUSED;
 }
 
-static int add_record(struct intake *intake, const struct envelope *envelope, enum intake_origin origin,
-                      struct intake_result *note)
+static int add_record(struct ingest *ingest, const struct envelope *envelope, enum ingest_origin origin,
+                      struct ingest_result *note)
 {
     // Reject a client's record from an expired key whatever its date. Peers may still deliver records that
     // were signed in time.
-    if (origin == INTAKE_CLIENT &&
-        permission_has_expired(&intake->self->authority, &envelope->signer, intake->self->wall_ms))
+    if (origin == INGEST_CLIENT &&
+        permission_has_expired(&ingest->self->authority, &envelope->signer, ingest->self->wall_ms))
         return refuse(note, permission_text(PERMISSION_EXPIRED));
     switch (envelope->kind) {
     case ENVELOPE_GENESIS:
-        if (origin != INTAKE_DISK)
-            return INTAKE_KNOWN; // every node received the genesis record when it joined
-        if (authority_log_init(&intake->self->authority, envelope->whole, &intake->self->fleet))
+        if (origin != INGEST_DISK)
+            return INGEST_KNOWN; // every node received the genesis record when it joined
+        if (authority_log_init(&ingest->self->authority, envelope->whole, &ingest->self->fleet))
             return refuse(note, "the genesis record belongs to another fleet");
         return 0;
     case ENVELOPE_AUTHORITY:
-        return add_authority(intake, envelope, note);
+        return add_authority(ingest, envelope, note);
     case ENVELOPE_INVITE:
     case ENVELOPE_ADMISSION:
     case ENVELOPE_KEYS:
     case ENVELOPE_NODE:
-        return add_to_directory(intake, envelope, origin, note);
+        return add_to_directory(ingest, envelope, origin, note);
     case ENVELOPE_DEFINITION:
     case ENVELOPE_PAUSE:
     case ENVELOPE_DELETE:
-    case ENVELOPE_ORDER:
-        return add_to_table(intake, envelope, origin, note);
+    case ENVELOPE_RUN_REQUEST:
+        return add_to_table(ingest, envelope, origin, note);
     case ENVELOPE_EVENT:
-        return emissions_add(intake->causes, envelope->whole, origin, note);
+        return custom_events_add(ingest->causes, envelope->whole, origin, note);
     default:
         return refuse(note, "this kind of record is not accepted here");
     }
 }
 
-int intake_record(struct intake *intake, struct bytes bytes, enum intake_origin origin,
-                  struct intake_result *ret_note)
+int ingest_record(struct ingest *ingest, struct bytes bytes, enum ingest_origin origin,
+                  struct ingest_result *ret_note)
 {
     struct envelope envelope;
-    *ret_note = (struct intake_result){.text = ""};
+    *ret_note = (struct ingest_result){.text = ""};
     int malformed = envelope_parse(bytes, &envelope);
     int outcome = malformed ? refuse(ret_note, envelope_outcome_text(malformed))
-                            : add_record(intake, &envelope, origin, ret_note);
-    if (outcome == INTAKE_REFUSED)
-        intake->self->rejected++;
-    if (outcome || origin == INTAKE_DISK)
+                            : add_record(ingest, &envelope, origin, ret_note);
+    if (outcome == INGEST_REFUSED)
+        ingest->self->rejected++;
+    if (outcome || origin == INGEST_DISK)
         return outcome;
-    ret_note->ticket = store_record(intake, &envelope, origin, ret_note);
-    if (concerns_runner(envelope.kind) && !is_fetched_on_demand(intake, &envelope, &ret_note->id))
-        runner_feed_bytes(intake->self, bytes);
+    ret_note->ticket = store_record(ingest, &envelope, origin, ret_note);
+    if (concerns_runner(envelope.kind) && !is_fetched_on_demand(ingest, &envelope, &ret_note->id))
+        runner_feed_bytes(ingest->self, bytes);
     if (envelope.kind == ENVELOPE_AUTHORITY)
         // A revocation may have voided the records that superseded pauses and deletions
-        runner_feed_stops(intake->self);
+        runner_feed_stops(ingest->self);
     return 0;
 }
 
-static void drop_record(struct intake *intake, const struct hash *id, uint64_t stamp)
+static void drop_record(struct ingest *ingest, const struct hash *id, uint64_t stamp)
 {
     const struct effect_write store_record = {
         .kind = EFFECT_WRITE_RECORD_DROP, .class = EFFECT_WRITE_MUST, .record = *id, .stamp = stamp};
-    outbox_write(&intake->self->outbox, &store_record);
+    outbox_write(&ingest->self->outbox, &store_record);
 }
 
-void intake_apply_changes(struct intake *intake)
+void ingest_apply_changes(struct ingest *ingest)
 {
     struct table_job *job;
-    while ((job = table_pop_changed_job(&intake->self->table)))
-        jobs_update(intake, job);
-    const struct table_order *order;
-    while ((order = table_pop_changed_order(&intake->self->table)))
-        orders_execute(intake->schedule, order);
-    for (struct reconcile_item dropped; table_pop_dropped(&intake->self->table, &dropped);)
-        drop_record(intake, &dropped.id, dropped.stamp);
-    for (struct record_id dropped; directory_pop_dropped(&intake->self->directory, &dropped);)
-        drop_record(intake, &dropped.hash, 0);
+    while ((job = table_pop_changed_job(&ingest->self->table)))
+        jobs_update(ingest, job);
+    const struct table_run_request *order;
+    while ((order = table_pop_changed_run_request(&ingest->self->table)))
+        manual_runs_execute(ingest->schedule, order);
+    for (struct reconcile_item dropped; table_pop_dropped(&ingest->self->table, &dropped);)
+        drop_record(ingest, &dropped.id, dropped.stamp);
+    for (struct record_id dropped; directory_pop_dropped(&ingest->self->directory, &dropped);)
+        drop_record(ingest, &dropped.hash, 0);
 }
 
-static int retry(struct intake *intake, const struct sync_waiting *waiting)
+static int retry(struct ingest *ingest, const struct sync_waiting *waiting)
 {
     struct bytes bytes = buffer_view(&waiting->envelope);
-    struct intake_result note;
+    struct ingest_result note;
     struct gossip_record record = {
         .from = waiting->from, .is_repair = waiting->is_listed, .vouched_ms = GOSSIP_NOT_VOUCHED};
     if (sync_is_membership(bytes))
-        return fleet_add_record(intake->fleet, bytes, &record) ? INTAKE_KNOWN : INTAKE_SIGNER_UNKNOWN;
-    int outcome = intake_record(intake, bytes, INTAKE_PEER, &note);
-    if (outcome == 0 && intake->self->is_loaded)
-        fleet_spread(intake->fleet, &note.id, bytes, &waiting->from);
+        return fleet_add_record(ingest->fleet, bytes, &record) ? INGEST_KNOWN : INGEST_SIGNER_UNKNOWN;
+    int outcome = ingest_record(ingest, bytes, INGEST_PEER, &note);
+    if (outcome == 0 && ingest->self->is_loaded)
+        fleet_spread(ingest->fleet, &note.id, bytes, &waiting->from);
     return outcome;
 }
 
 // Repeats until a pass makes no progress.
-void intake_retry(struct intake *intake)
+void ingest_retry(struct ingest *ingest)
 {
-    struct sync *sync = &intake->net->sync;
+    struct sync *sync = &ingest->net->sync;
     if (sync->is_retrying)
         return;
     sync->is_retrying = true;
@@ -272,86 +272,86 @@ void intake_retry(struct intake *intake)
     while (has_progress) {
         has_progress = false;
         for (size_t i = 0; i < sync->waiting_count;) {
-            int outcome = retry(intake, &sync->waiting[i]);
+            int outcome = retry(ingest, &sync->waiting[i]);
             has_progress |= outcome == 0;
-            if (outcome == INTAKE_SIGNER_UNKNOWN)
+            if (outcome == INGEST_SIGNER_UNKNOWN)
                 i++;
             else
                 sync_drop_waiting(sync, i);
         }
     }
     sync->is_retrying = false;
-    intake_apply_changes(intake);
+    ingest_apply_changes(ingest);
 }
 
 // --- records from peers ---
 
 // Ingests a peer's record. Returns 0 if it is new, in which case the caller must apply the changes.
-static int add_from_peer(struct intake *intake, const struct node_id *from, struct bytes envelope,
+static int add_from_peer(struct ingest *ingest, const struct node_id *from, struct bytes envelope,
                          bool should_gossip)
 {
-    struct intake_result note;
-    int outcome = intake_record(intake, envelope, INTAKE_PEER, &note);
+    struct ingest_result note;
+    int outcome = ingest_record(ingest, envelope, INGEST_PEER, &note);
     if (outcome == 0 && should_gossip)
-        fleet_spread(intake->fleet, &note.id, envelope, from);
-    if (outcome == INTAKE_SIGNER_UNKNOWN)
-        sync_wait(intake->net, from, envelope);
+        fleet_spread(ingest->fleet, &note.id, envelope, from);
+    if (outcome == INGEST_SIGNER_UNKNOWN)
+        sync_wait(ingest->net, from, envelope);
     return outcome;
 }
 
-static void apply_and_retry(struct intake *intake)
+static void apply_and_retry(struct ingest *ingest)
 {
-    intake_apply_changes(intake);
-    intake_retry(intake);
+    ingest_apply_changes(ingest);
+    ingest_retry(ingest);
 }
 
-void intake_peer_record(struct intake *intake, const struct node_id *from, struct bytes envelope)
+void ingest_peer_record(struct ingest *ingest, const struct node_id *from, struct bytes envelope)
 {
-    if (add_from_peer(intake, from, envelope, true) == 0)
-        apply_and_retry(intake);
+    if (add_from_peer(ingest, from, envelope, true) == 0)
+        apply_and_retry(ingest);
 }
 
 // Returns true if an unknown peer may submit this record as proof of membership. Admissions by an expired
 // operator key are rejected whatever their date; timely ones arrive through existing members.
-static bool is_introduction(const struct intake *intake, struct bytes record)
+static bool is_introduction(const struct ingest *ingest, struct bytes record)
 {
     struct envelope envelope;
     if (envelope_parse(record, &envelope))
         return false;
     if (envelope.kind == ENVELOPE_NODE)
-        return !permission_has_expired(&intake->self->authority, &envelope.signer, intake->self->wall_ms);
+        return !permission_has_expired(&ingest->self->authority, &envelope.signer, ingest->self->wall_ms);
     return envelope.kind == ENVELOPE_AUTHORITY || envelope.kind == ENVELOPE_INVITE ||
            envelope.kind == ENVELOPE_ADMISSION || envelope.kind == ENVELOPE_KEYS;
 }
 
-void intake_peer_introduction(struct intake *intake, struct bytes payload)
+void ingest_peer_introduction(struct ingest *ingest, struct bytes payload)
 {
     CLEANUP(arena_deinit) struct arena arena = {0};
     struct message_list list;
     const struct node_id no_node = {{0}};
     if (!message_list_decode(payload, &arena, &list))
         for (size_t i = 0; i < list.count; i++) {
-            if (is_introduction(intake, list.items[i]))
-                intake_peer_record(intake, &no_node, list.items[i]);
+            if (is_introduction(ingest, list.items[i]))
+                ingest_peer_record(ingest, &no_node, list.items[i]);
             else
-                intake->self->rejected++;
+                ingest->self->rejected++;
         }
 }
 
 // Records are gossiped onward only after this node's table has matched a peer's once. Otherwise 100 nodes
 // starting together would resend the whole directory a dozen times.
-bool intake_peer_list(struct intake *intake, const struct node_id *from, struct bytes body)
+bool ingest_peer_list(struct ingest *ingest, const struct node_id *from, struct bytes body)
 {
-    bool should_gossip = gossip_was_equal(intake->fleet->gossip, GOSSIP_TABLE), has_new = false;
+    bool should_gossip = gossip_was_equal(ingest->fleet->gossip, GOSSIP_TABLE), has_new = false;
     CLEANUP(arena_deinit) struct arena arena = {0};
     struct message_list list;
     bool is_well_formed = message_list_decode(body, &arena, &list) == 0;
-    size_t before = intake->self->table.records.count;
+    size_t before = ingest->self->table.records.count;
     for (size_t i = 0; is_well_formed && i < list.count; i++)
-        has_new |= add_from_peer(intake, from, list.items[i], should_gossip) == 0;
-    if (intake->self->table.records.count >= before + SYNC_BULK_COUNT)
-        sync_on_bulk(intake->net, from, should_gossip);
+        has_new |= add_from_peer(ingest, from, list.items[i], should_gossip) == 0;
+    if (ingest->self->table.records.count >= before + SYNC_BULK_COUNT)
+        sync_on_bulk(ingest->net, from, should_gossip);
     if (has_new)
-        apply_and_retry(intake);
+        apply_and_retry(ingest);
     return is_well_formed;
 }

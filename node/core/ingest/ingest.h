@@ -12,39 +12,39 @@
 #include "node/core/state/ingest_outcome.h"
 #include "proto/base/bytes.h"
 
-struct intake {
+struct ingest {
     struct self *self;
     struct fleet *fleet;
     struct net *net;
     struct jobs *jobs;
     struct ledger *ledger;
     struct answers *answers;
-    struct causes *causes;
+    struct trigger_sources *causes;
     struct runs *runs;
     struct schedule *schedule;
     struct takeovers *takeovers;
-    struct past retired;
-    struct readout report;
-    struct ask_incoming *queries; // owned
+    struct retired_schedules retired;
+    struct node_metrics report;
+    struct peer_query_incoming *queries; // owned
     size_t query_count, query_capacity;
 };
 
-// Ingests one record. Returns 0 if it is new and accepted; otherwise an intake_outcome, with the reason in
+// Ingests one record. Returns 0 if it is new and accepted; otherwise an ingest_outcome, with the reason in
 // *ret_note.
-int intake_record(struct intake *intake, struct bytes envelope, enum intake_origin origin,
-                  struct intake_result *ret_note);
+int ingest_record(struct ingest *ingest, struct bytes envelope, enum ingest_origin origin,
+                  struct ingest_result *ret_note);
 // Applies table changes to jobs and run requests, and deletes dropped records from disk. Call after a batch
 // of records.
-void intake_apply_changes(struct intake *intake);
+void ingest_apply_changes(struct ingest *ingest);
 // Retries records that were waiting for a missing dependency (transport/table_sync.h), then calls
-// intake_apply_changes.
-void intake_retry(struct intake *intake);
+// ingest_apply_changes.
+void ingest_retry(struct ingest *ingest);
 
 // Ingests one authority, node or job record from a peer, and gossips it if it is new.
-void intake_peer_record(struct intake *intake, const struct node_id *from, struct bytes envelope);
+void ingest_peer_record(struct ingest *ingest, const struct node_id *from, struct bytes envelope);
 // Ingests a list of records from a peer, such as a reply or a repair. Returns false if it is malformed.
-bool intake_peer_list(struct intake *intake, const struct node_id *from, struct bytes body);
+bool ingest_peer_list(struct ingest *ingest, const struct node_id *from, struct bytes body);
 // Ingests the membership proof that an unknown peer presents in its handshake.
-void intake_peer_introduction(struct intake *intake, struct bytes payload);
+void ingest_peer_introduction(struct ingest *ingest, struct bytes payload);
 
 #endif

@@ -3,44 +3,44 @@
 #include "crdt/authority_log.h"
 #include "crdt/directory.h"
 #include "crdt/directory_node.h"
-#include "crdt/permission.h"
 #include "crdt/hlc_stamp.h"
+#include "crdt/permission.h"
 #include "crdt/table.h"
 #include "crdt/table_job.h"
 #include "crdt/table_record.h"
 #include "node/calendar/due.h"
 #include "node/calendar/trigger_error.h"
 #include "node/calendar/zone.h"
-#include "node/core/triggers/sources/trigger_sources.h"
-#include "node/core/triggers/sources/upstream_match.h"
-#include "node/core/query/pending_answer.h"
+#include "node/core/clock/clock_trust.h"
 #include "node/core/ingest/ingest.h"
 #include "node/core/ingest/retired_schedules.h"
 #include "node/core/job/blackout.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/owner.h"
-#include "node/ledger/attempts.h"
 #include "node/core/membership/fleet.h"
 #include "node/core/ownership/takeover.h"
+#include "node/core/query/pending_answer.h"
 #include "node/core/replication/anti_entropy.h"
 #include "node/core/replication/ledger.h"
 #include "node/core/replication/ledger_writer.h"
 #include "node/core/run/coalesce_results.h"
 #include "node/core/run/local_runs.h"
+#include "node/core/scheduler/orphan_runs.h"
 #include "node/core/scheduler/schedule.h"
 #include "node/core/scheduler/suspension.h"
-#include "node/core/scheduler/orphan_runs.h"
-#include "node/core/clock/clock_trust.h"
 #include "node/core/state/self.h"
 #include "node/core/state/time_zones.h"
+#include "node/core/triggers/sources/trigger_sources.h"
+#include "node/core/triggers/sources/upstream_match.h"
 #include "node/core/triggers/triggers.h"
+#include "node/ledger/attempts.h"
 #include "proto/base/bytes.h"
-#include "proto/record/definition.h"
-#include "proto/local/runner_frame.h"
 #include "proto/base/ids.h"
-#include "proto/record/member.h"
 #include "proto/base/name.h"
+#include "proto/local/runner_frame.h"
 #include "proto/reason/reason.h"
+#include "proto/record/definition.h"
+#include "proto/record/member.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -70,11 +70,11 @@ static void compile_trigger(struct job *job, const struct definition *definition
 
 // Compiles all triggers of the job. While its zone is loading, that is the job's problem; if the zone is
 // unknown here, other nodes own the job.
-static void compile_all(struct intake *intake, struct job *job)
+static void compile_all(struct ingest *ingest, struct job *job)
 {
-    const struct definition *definition = jobs_definition(intake->jobs, job);
+    const struct definition *definition = jobs_definition(ingest->jobs, job);
     const char *problem;
-    const struct zone *zone = zones_find(intake->self, definition->zone, &problem);
+    const struct zone *zone = zones_find(ingest->self, definition->zone, &problem);
     jobs_clear_problem(job);
     for (size_t i = 0; i < job->trigger_count; i++)
         jobs_clear_trigger(&job->triggers[i]);
@@ -83,7 +83,7 @@ static void compile_all(struct intake *intake, struct job *job)
     if (!zone && !*problem) {
         jobs_set_problem(job, REASON_CONST(ZONE_LOADING));
         if (!job->spec.zone_requested_ms)
-            job->spec.zone_requested_ms = intake->self->now_ms;
+            job->spec.zone_requested_ms = ingest->self->now_ms;
         return;
     }
     job->spec.zone_requested_ms = 0;
@@ -91,35 +91,35 @@ static void compile_all(struct intake *intake, struct job *job)
         compile_trigger(job, definition, &job->triggers[i], zone);
 }
 
-static bool is_ahead(const struct intake *intake, uint64_t since)
+static bool is_ahead(const struct ingest *ingest, uint64_t since)
 {
-    return stamp_wall_ms(since) > intake->self->wall_ms + CLOCK_AHEAD_MS;
+    return stamp_wall_ms(since) > ingest->self->wall_ms + CLOCK_AHEAD_MS;
 }
 
 // Returns the schedule's start stamp. If this clock is confirmed, a stamp far in the future came from a wrong
 // clock and is replaced by now.
-static uint64_t effective_since(const struct intake *intake, uint64_t signed_since)
+static uint64_t effective_since(const struct ingest *ingest, uint64_t signed_since)
 {
-    bool is_sure = intake->self->is_ready && intake->self->clock.followed_ms;
-    return is_sure && is_ahead(intake, signed_since) ? stamp_of_wall_ms(intake->self->wall_ms) : signed_since;
+    bool is_sure = ingest->self->is_ready && ingest->self->clock.followed_ms;
+    return is_sure && is_ahead(ingest, signed_since) ? stamp_of_wall_ms(ingest->self->wall_ms) : signed_since;
 }
 
 // Returns this node's join time for a per-node job, which has no earlier due times here; otherwise 0. A
 // future join time came from a wrong clock and is ignored.
-static int64_t own_begin_ms(const struct intake *intake, const struct job *job)
+static int64_t own_begin_ms(const struct ingest *ingest, const struct job *job)
 {
-    const struct directory_node *self = directory_find(&intake->self->directory, &intake->self->id);
+    const struct directory_node *self = directory_find(&ingest->self->directory, &ingest->self->id);
     int64_t joined_ms = job->spec.is_per_node && self ? directory_node_joined_ms(self) : 0;
-    return joined_ms > intake->self->wall_ms + CLOCK_AHEAD_MS ? 0 : MIN_OF(joined_ms, intake->self->wall_ms);
+    return joined_ms > ingest->self->wall_ms + CLOCK_AHEAD_MS ? 0 : MIN_OF(joined_ms, ingest->self->wall_ms);
 }
 
 // Recreates the trigger states for a new schedule version, with cursors at its `since`. During loading a
 // future `since` cannot be verified, so the stored cursors decide.
-static void slots_rebuild(const struct intake *intake, struct job *job, const struct definition *definition)
+static void slots_rebuild(const struct ingest *ingest, struct job *job, const struct definition *definition)
 {
     int64_t decided_ms =
-        intake->self->is_ready || !is_ahead(intake, job->spec.since) ? stamp_wall_ms(job->spec.since) : 0;
-    decided_ms = MAX_OF(decided_ms, own_begin_ms(intake, job));
+        ingest->self->is_ready || !is_ahead(ingest, job->spec.since) ? stamp_wall_ms(job->spec.since) : 0;
+    decided_ms = MAX_OF(decided_ms, own_begin_ms(ingest, job));
     jobs_free_triggers(job);
     job->trigger_count = definition->trigger_count;
     job->triggers = base_alloc(job->trigger_count, sizeof *job->triggers);
@@ -137,16 +137,16 @@ static bool cannot_be_counted(const struct definition *definition)
     return definition->due_count && !due_count_calendars(definition);
 }
 
-static bool is_postdated(const struct intake *intake, const struct job *job)
+static bool is_postdated(const struct ingest *ingest, const struct job *job)
 {
-    return permission_is_postdated(&intake->self->authority, &job->spec.signer, intake->self->wall_ms) &&
-           clock_is_sure(intake->self);
+    return permission_is_postdated(&ingest->self->authority, &job->spec.signer, ingest->self->wall_ms) &&
+           clock_is_sure(ingest->self);
 }
 
-static bool is_outside_term(const struct intake *intake, const struct job *job)
+static bool is_outside_term(const struct ingest *ingest, const struct job *job)
 {
-    return permission_has_expired(&intake->self->authority, &job->spec.signer, intake->self->wall_ms) ||
-           is_postdated(intake, job);
+    return permission_has_expired(&ingest->self->authority, &job->spec.signer, ingest->self->wall_ms) ||
+           is_postdated(ingest, job);
 }
 
 static void deny(struct job *job, const char *cause)
@@ -156,29 +156,29 @@ static void deny(struct job *job, const char *cause)
 
 // Sets the job's problem to the reason why its signer is not authorized: revoked, out of scope, postdated or
 // expired.
-static void deny_signer(const struct intake *intake, struct job *job)
+static void deny_signer(const struct ingest *ingest, struct job *job)
 {
     const struct authority_log_operator *signer =
-        authority_log_find_operator(&intake->self->authority, &job->spec.signer);
+        authority_log_find_operator(&ingest->self->authority, &job->spec.signer);
     enum permission permission = table_job_permission(job->row);
     if (permission == PERMISSION_REVOKED)
         deny(job, reason_make(REASON_SIGNER_REVOKED, signer->name).packed);
     else if (permission)
         deny(job, reason_make(REASON_NOT_PERMITTED, permission_text(permission)).packed);
     else
-        deny(job, reason_make(is_postdated(intake, job) ? REASON_SIGNER_POSTDATED : REASON_SIGNER_EXPIRED,
+        deny(job, reason_make(is_postdated(ingest, job) ? REASON_SIGNER_POSTDATED : REASON_SIGNER_EXPIRED,
                               signer->name)
                       .packed);
 }
 
 // Checks for problems that prevent the job from running on any node, and sets `is_denied` accordingly.
-static void check_runnable(const struct intake *intake, struct job *job)
+static void check_runnable(const struct ingest *ingest, struct job *job)
 {
-    const struct definition *definition = jobs_definition(intake->jobs, job);
+    const struct definition *definition = jobs_definition(ingest->jobs, job);
     job->spec.is_denied = true;
-    job->spec.is_signer_expired = is_outside_term(intake, job);
+    job->spec.is_signer_expired = is_outside_term(ingest, job);
     if (!table_job_is_runnable(job->row) || job->spec.is_signer_expired)
-        deny_signer(intake, job);
+        deny_signer(ingest, job);
     else if (definition_find_unmet_need(definition))
         deny(job, reason_make(REASON_FEATURE_UNSUPPORTED, definition_find_unmet_need(definition)).packed);
     else if (cannot_be_counted(definition))
@@ -198,54 +198,55 @@ static bool needs_clock(const struct definition *definition)
     return needs;
 }
 
-// Updates the indexes of dependent jobs (sources/job_completions.h) and alert subscribers (alerts/job_health.h).
-static void update_dependencies(struct intake *intake, struct job *job, const struct definition *definition)
+// Updates the indexes of dependent jobs (sources/job_completions.h) and alert subscribers
+// (alerts/job_health.h).
+static void update_dependencies(struct ingest *ingest, struct job *job, const struct definition *definition)
 {
     bool has_upstream = definition && due_count_kind(definition, DEFINITION_AFTER);
-    intake->causes->completions.is_stale |= has_upstream || job->spec.has_dependencies;
+    ingest->causes->completions.is_stale |= has_upstream || job->spec.has_dependencies;
     job->spec.has_dependencies = has_upstream;
     job->spec.is_hook = definition && upstream_is_hook(definition);
-    health_set_channel(intake->causes, job, definition && due_count_kind(definition, DEFINITION_NEWS));
+    health_set_channel(ingest->causes, job, definition && due_count_kind(definition, DEFINITION_NEWS));
 }
 
 // Drops ownership if the job switches between per-node and single-owner, since the ownership state of one is
 // invalid for the other.
-static void update_spread(struct intake *intake, struct job *job, const struct definition *definition)
+static void update_spread(struct ingest *ingest, struct job *job, const struct definition *definition)
 {
     if (!job->row || job->spec.is_per_node == (definition->spread == DEFINITION_SPREAD_ALL))
         return;
-    schedule_abandon(intake->schedule, job, REASON_CONST(SCHEDULE_CHANGED_AFTER_CLAIM));
-    takeover_drop(intake->takeovers, job);
+    schedule_abandon(ingest->schedule, job, REASON_CONST(SCHEDULE_CHANGED_AFTER_CLAIM));
+    takeover_drop(ingest->takeovers, job);
 }
 
-static void apply_definition(struct intake *intake, struct job *job, struct table_job *row)
+static void apply_definition(struct ingest *ingest, struct job *job, struct table_job *row)
 {
-    const struct definition *definition = table_definition(&intake->self->table, row);
-    bool is_new_life = job->life != row->life;
+    const struct definition *definition = table_definition(&ingest->self->table, row);
+    bool is_new_incarnation = job->incarnation != row->incarnation;
     bool is_new_schedule =
-        is_new_life || !job->row || job->spec.schedule_version != definition->schedule_version;
+        is_new_incarnation || !job->row || job->spec.schedule_version != definition->schedule_version;
     bool is_new = is_new_schedule || !hash_equal(&job->spec.definition_id, &row->active->id.hash);
     bool was_anywhere = job->spec.runs_anywhere;
-    if (is_new_life) {
-        coalesce_write_job(intake->runs, job->name);
-        known_deinit(&job->attempts);
-        jobs_clear_pending(intake->jobs, job);
+    if (is_new_incarnation) {
+        coalesce_write_job(ingest->runs, job->name);
+        attempts_deinit(&job->attempts);
+        jobs_clear_pending(ingest->jobs, job);
         ledger_writer_reset_job(job);
         triggers_reset_job(job);
         health_reset_job(job);
-        job->life = row->life;
-        runs_recount(intake->runs, job);
-        takeover_remember(intake->takeovers, job);
+        job->incarnation = row->incarnation;
+        runs_recount(ingest->runs, job);
+        takeover_remember(ingest->takeovers, job);
     }
-    update_spread(intake, job, definition);
+    update_spread(ingest, job, definition);
     if (is_new) // queued runs re-enter with the new priority and resource demand
-        jobs_leave_queue_all(intake->jobs, job);
+        jobs_leave_queue_all(ingest->jobs, job);
     job->row = row;
     job->spec.definition_id = row->active->id.hash;
     job->spec.signer = table_record_signer(row->active);
     job->spec.schedule_version = definition->schedule_version;
     job->spec.has_event_trigger = due_count_calendars(definition) < definition->trigger_count;
-    update_dependencies(intake, job, definition);
+    update_dependencies(ingest, job, definition);
     job->spec.needs_clock = needs_clock(definition);
     job->spec.zone_tag = jobs_zone_tag(definition);
     job->spec.max_clock_error_ms = definition->max_clock_error_ms;
@@ -255,77 +256,77 @@ static void apply_definition(struct intake *intake, struct job *job, struct tabl
     job->spec.runs_anywhere = !definition_chooses_nodes(definition) && !definition->demand.count;
     if (is_new_schedule) {
         job->spec.signed_since = definition->since;
-        job->spec.since = effective_since(intake, definition->since);
-        slots_rebuild(intake, job, definition);
+        job->spec.since = effective_since(ingest, definition->since);
+        slots_rebuild(ingest, job, definition);
     }
     if (is_new || job->spec.is_denied) // the cause of a denial may be gone
-        compile_all(intake, job);
-    check_runnable(intake, job);
-    if (is_new_life || (is_new && !(was_anywhere && job->spec.runs_anywhere)))
-        anti_entropy_recheck(intake->ledger);
+        compile_all(ingest, job);
+    check_runnable(ingest, job);
+    if (is_new_incarnation || (is_new && !(was_anywhere && job->spec.runs_anywhere)))
+        anti_entropy_recheck(ingest->ledger);
 }
 
-static void apply_deletion(struct intake *intake, struct job *job)
+static void apply_deletion(struct ingest *ingest, struct job *job)
 {
     job->row = NULL;
-    takeover_forget(intake->takeovers, job);
-    update_dependencies(intake, job, NULL);
-    coalesce_write_job(intake->runs, job->name);
+    takeover_forget(ingest->takeovers, job);
+    update_dependencies(ingest, job, NULL);
+    coalesce_write_job(ingest->runs, job->name);
     jobs_free_triggers(job);
-    schedule_abandon(intake->schedule, job, REASON_CONST(JOB_DELETED));
-    tenure_end(&job->tenure);
-    schedule_job(intake->schedule, job);
-    jobs_free_if_deleted(intake->jobs, job);
+    schedule_abandon(ingest->schedule, job, REASON_CONST(JOB_DELETED));
+    owner_state_end(&job->ownership);
+    schedule_job(ingest->schedule, job);
+    jobs_free_if_deleted(ingest->jobs, job);
 }
 
 // Returns when the job's current schedule ended according to `row`: INT64_MAX if it continues, INT64_MIN if
 // the time is unknown.
-static int64_t schedule_end_ms(const struct intake *intake, const struct job *job, struct table_job *row)
+static int64_t schedule_end_ms(const struct ingest *ingest, const struct job *job, struct table_job *row)
 {
-    if (row->active && row->life == job->life) {
-        const struct definition *definition = table_definition(&intake->self->table, row);
+    if (row->active && row->incarnation == job->incarnation) {
+        const struct definition *definition = table_definition(&ingest->self->table, row);
         bool is_same = definition->schedule_version == job->spec.schedule_version;
-        return is_same ? INT64_MAX : MIN_OF(stamp_wall_ms(definition->since), intake->self->wall_ms);
+        return is_same ? INT64_MAX : MIN_OF(stamp_wall_ms(definition->since), ingest->self->wall_ms);
     }
     for (const struct table_record *record = NULL; (record = table_job_next_record(row, record));)
-        if (record->kind == TABLE_RECORD_DELETE && record->life == job->life + 1)
-            return MIN_OF(stamp_wall_ms(record->stamp), intake->self->wall_ms);
+        if (record->kind == TABLE_RECORD_DELETE && record->incarnation == job->incarnation + 1)
+            return MIN_OF(stamp_wall_ms(record->stamp), ingest->self->wall_ms);
     return INT64_MIN;
 }
 
-void jobs_update(struct intake *intake, struct table_job *row)
+void jobs_update(struct ingest *ingest, struct table_job *row)
 {
     struct table_job_key key = table_job_get_key(row);
-    char name[NAME_JOB_ROOM];
+    char name[NAME_JOB_SIZE];
     name_join_job(key.namespace_name, key.name, name);
-    watch_job(&intake->answers->watch, name);
-    past_update(intake, row, jobs_find(intake->jobs, name));
-    struct job *job = row->active ? jobs_get(intake->jobs, name) : jobs_find(intake->jobs, name);
+    subscriptions_job(&ingest->answers->watch, name);
+    retired_update(ingest, row, jobs_find(ingest->jobs, name));
+    struct job *job = row->active ? jobs_get(ingest->jobs, name) : jobs_find(ingest->jobs, name);
     if (!job)
         return;
-    int64_t end_ms = schedule_end_ms(intake, job, row);
+    int64_t end_ms = schedule_end_ms(ingest, job, row);
     if (end_ms != INT64_MAX)
-        stall_end(intake->schedule, job, end_ms);
+        suspension_end(ingest->schedule, job, end_ms);
     if (!row->active) {
-        apply_deletion(intake, job);
+        apply_deletion(ingest, job);
         return;
     }
-    apply_definition(intake, job, row);
-    strays_on_job(intake->schedule, job);
-    job->spec.is_paused = table_job_is_paused(row, intake->self->wall_ms);
-    stall_update(intake->schedule, job);
-    triggers_watch_files(intake->schedule, job);
-    if (intake->self->is_ready)
-        owner_enqueue(intake->jobs, job);
+    apply_definition(ingest, job, row);
+    orphans_on_job(ingest->schedule, job);
+    job->spec.is_paused = table_job_is_paused(row, ingest->self->wall_ms);
+    suspension_update(ingest->schedule, job);
+    triggers_watch_files(ingest->schedule, job);
+    if (ingest->self->is_ready)
+        owner_enqueue(ingest->jobs, job);
 }
 
-void jobs_tick(struct intake *intake, struct job *job)
+void jobs_tick(struct ingest *ingest, struct job *job)
 {
-    if (job->row && job->spec.is_signer_expired != is_outside_term(intake, job))
-        jobs_update(intake, job->row);
+    if (job->row && job->spec.is_signer_expired != is_outside_term(ingest, job))
+        jobs_update(ingest, job->row);
 }
 
-static void begin_at(struct intake *intake, struct job *job, uint64_t since)
+static void begin_at(struct ingest *ingest, struct job *job, uint64_t since)
 {
     int64_t since_ms = stamp_wall_ms(since);
     bool is_early = since != job->spec.signed_since;
@@ -335,50 +336,50 @@ static void begin_at(struct intake *intake, struct job *job, uint64_t since)
                      is_early && cursor->loaded_ms ? cursor->loaded_ms : MAX_OF(cursor->loaded_ms, since_ms));
     }
     job->spec.since = since;
-    compile_all(intake, job);
-    check_runnable(intake, job);
-    stall_update(intake->schedule, job);
-    schedule_job(intake->schedule, job);
+    compile_all(ingest, job);
+    check_runnable(ingest, job);
+    suspension_update(ingest->schedule, job);
+    schedule_job(ingest->schedule, job);
 }
 
-void jobs_on_time_jump(struct intake *intake)
+void jobs_on_time_jump(struct ingest *ingest)
 {
-    for (size_t i = 0; i < intake->jobs->count; i++) {
-        struct job *job = intake->jobs->items[i];
+    for (size_t i = 0; i < ingest->jobs->count; i++) {
+        struct job *job = ingest->jobs->items[i];
         if (!job->row)
             continue;
-        known_clamp_times(&job->attempts, intake->self->wall_ms);
+        attempts_clamp_times(&job->attempts, ingest->self->wall_ms);
         bool is_early = job->spec.since != job->spec.signed_since;
-        if (is_early != is_ahead(intake, job->spec.signed_since))
-            begin_at(intake, job, effective_since(intake, job->spec.signed_since));
+        if (is_early != is_ahead(ingest, job->spec.signed_since))
+            begin_at(ingest, job, effective_since(ingest, job->spec.signed_since));
         else
-            schedule_job(intake->schedule, job);
+            schedule_job(ingest->schedule, job);
     }
 }
 
 // --- time zones ---
 
-static void recompile_zone(struct intake *intake, const char *zone)
+static void recompile_zone(struct ingest *ingest, const char *zone)
 {
-    for (size_t i = 0; i < intake->jobs->count; i++) {
-        struct job *job = intake->jobs->items[i];
-        const struct definition *definition = jobs_definition(intake->jobs, job);
+    for (size_t i = 0; i < ingest->jobs->count; i++) {
+        struct job *job = ingest->jobs->items[i];
+        const struct definition *definition = jobs_definition(ingest->jobs, job);
         if (!definition || strcmp(definition->zone, zone) != 0)
             continue;
-        compile_all(intake, job);
-        check_runnable(intake, job);
-        stall_update(intake->schedule, job);
-        if (intake->self->is_ready)
-            owner_enqueue(intake->jobs, job);
+        compile_all(ingest, job);
+        check_runnable(ingest, job);
+        suspension_update(ingest->schedule, job);
+        if (ingest->self->is_ready)
+            owner_enqueue(ingest->jobs, job);
     }
 }
 
 // Parses the zone database version from a line such as "# version 2026a", and announces a change.
-static void set_zone_version(struct intake *intake, struct bytes line)
+static void set_zone_version(struct ingest *ingest, struct bytes line)
 {
     static const char before[] = "# version ";
     const size_t skipped = sizeof before - 1;
-    char version[MEMBER_ZONE_DATA_ROOM] = "";
+    char version[MEMBER_ZONE_DATA_SIZE] = "";
     bool has_prefix = line.size > skipped && memcmp(line.data, before, skipped) == 0;
     for (size_t i = skipped; has_prefix && i < line.size && i - skipped < sizeof version - 1; i++) {
         char c = (char)line.data[i];
@@ -386,17 +387,17 @@ static void set_zone_version(struct intake *intake, struct bytes line)
             break;
         version[i - skipped] = c;
     }
-    if (memcmp(version, intake->self->zones.version, sizeof version) == 0)
+    if (memcmp(version, ingest->self->zones.version, sizeof version) == 0)
         return;
-    memcpy(intake->self->zones.version, version, sizeof version);
-    fleet_renew_later(intake->fleet);
-    fleet_dirty(intake->fleet);
+    memcpy(ingest->self->zones.version, version, sizeof version);
+    fleet_renew_later(ingest->fleet);
+    fleet_dirty(ingest->fleet);
 }
 
 // Updates and announces the list of time zones that this machine lacks.
-static void announce_zones(struct intake *intake)
+static void announce_zones(struct ingest *ingest)
 {
-    struct zones *zones = &intake->self->zones;
+    struct zones *zones = &ingest->self->zones;
     struct member_zones known = {0};
     size_t known_count = 0, unknown_count = 0;
     for (size_t i = 0; i < zones->count; i++) {
@@ -410,17 +411,17 @@ static void announce_zones(struct intake *intake)
         memcmp(known.unknown, zones->known.unknown, sizeof known.unknown) == 0)
         return;
     zones->known = known;
-    fleet_renew(intake->fleet);
-    fleet_dirty(intake->fleet);
+    fleet_renew(ingest->fleet);
+    fleet_dirty(ingest->fleet);
 }
 
-void jobs_on_zone(struct intake *intake, const struct frame *frame)
+void jobs_on_zone(struct ingest *ingest, const struct frame *frame)
 {
     if (strcmp(frame->zone, FRAME_ZONE_VERSION) == 0) {
-        set_zone_version(intake, frame->data);
+        set_zone_version(ingest, frame->data);
         return;
     }
-    struct zones_item *item = zones_find_item(&intake->self->zones, frame->zone);
+    struct zones_item *item = zones_find_item(&ingest->self->zones, frame->zone);
     if (!item)
         return;
     struct zone *zone = NULL;
@@ -434,7 +435,7 @@ void jobs_on_zone(struct intake *intake, const struct frame *frame)
                          ? reason_make(REASON_ZONE_INVALID, item->name, zone_outcome_text(outcome))
                          : reason_make(REASON_ZONE_UNKNOWN, item->name))
                         .packed);
-    announce_zones(intake);
-    recompile_zone(intake, item->name);
+    announce_zones(ingest);
+    recompile_zone(ingest, item->name);
     zone_free(old);
 }

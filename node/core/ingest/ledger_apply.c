@@ -6,23 +6,23 @@
 #include "gossip/gossip.h"
 #include "gossip/members.h"
 #include "node/calendar/due.h"
-#include "node/core/triggers/sources/job_completions.h"
 #include "node/core/alerts/job_health.h"
+#include "node/core/clock/clock_trust.h"
 #include "node/core/event.h"
 #include "node/core/ingest/ingest.h"
 #include "node/core/ingest/retired_schedules.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/owner.h"
-#include "node/ledger/attempts.h"
-#include "node/ledger/occurrence.h"
-#include "node/ledger/row.h"
 #include "node/core/membership/fleet.h"
 #include "node/core/ownership/takeover.h"
 #include "node/core/replication/ledger_writer.h"
 #include "node/core/run/local_runs.h"
 #include "node/core/scheduler/schedule.h"
-#include "node/core/clock/clock_trust.h"
 #include "node/core/state/self.h"
+#include "node/core/triggers/sources/job_completions.h"
+#include "node/ledger/attempts.h"
+#include "node/ledger/occurrence.h"
+#include "node/ledger/row.h"
 #include "proto/base/ids.h"
 #include "proto/record/ledger.h"
 
@@ -30,66 +30,68 @@
 
 // Returns true if this node tracks the occurrence: only its own for a per-node job, and all for other jobs.
 // Occurrences of an earlier schedule may be of either kind.
-static bool is_tracked(const struct intake *intake, const struct job *job,
+static bool is_tracked(const struct ingest *ingest, const struct job *job,
                        const struct ledger_occurrence *subject, const struct node_id *signer)
 {
     bool is_current =
-        subject->schedule_version == job->spec.schedule_version || subject->trigger == OCCURRENCE_ORDER;
+        subject->schedule_version == job->spec.schedule_version || subject->trigger == OCCURRENCE_RUN_REQUEST;
     bool is_of_one =
-        node_id_equal(&subject->target, &intake->self->id) && node_id_equal(signer, &intake->self->id);
+        node_id_equal(&subject->target, &ingest->self->id) && node_id_equal(signer, &ingest->self->id);
     bool is_of_any = node_id_is_zero(&subject->target) || jobs_is_task(job, &subject->target);
     return is_current ? (job->spec.is_per_node ? is_of_one : is_of_any) : is_of_one || is_of_any;
 }
 
 // Returns the occurrence's job if this node tracks the occurrence, otherwise NULL.
-static struct job *job_of(struct intake *intake, const struct ledger_occurrence *occurrence,
+static struct job *job_of(struct ingest *ingest, const struct ledger_occurrence *occurrence,
                           const struct node_id *signer)
 {
-    struct job *job = jobs_find(intake->jobs, occurrence->job);
-    return job && job->life == occurrence->life && is_tracked(intake, job, occurrence, signer) ? job : NULL;
+    struct job *job = jobs_find(ingest->jobs, occurrence->job);
+    return job && job->incarnation == occurrence->incarnation && is_tracked(ingest, job, occurrence, signer)
+               ? job
+               : NULL;
 }
 
 // --- plausibility checks ---
 
-static bool is_self(const struct intake *intake, const struct node_id *id)
+static bool is_self(const struct ingest *ingest, const struct node_id *id)
 {
-    return node_id_equal(id, &intake->self->id);
+    return node_id_equal(id, &ingest->self->id);
 }
 
 // Returns true if the signer is a node in the directory and not expelled. It need not be the owner.
-static bool is_valid_signer(const struct intake *intake, const struct node_id *signer)
+static bool is_valid_signer(const struct ingest *ingest, const struct node_id *signer)
 {
-    const struct directory_node *node = directory_find(&intake->self->directory, signer);
+    const struct directory_node *node = directory_find(&ingest->self->directory, signer);
     return node && !node->is_revoked;
 }
 
 // Returns true for an expelled node's record of a past due time. Most expelled nodes were merely replaced,
 // and their runs must not be repeated.
-static bool is_expelled_history(const struct intake *intake, const struct event_row *row)
+static bool is_expelled_history(const struct ingest *ingest, const struct event_row *row)
 {
-    const struct directory_node *node = directory_find(&intake->self->directory, &row->signer);
+    const struct directory_node *node = directory_find(&ingest->self->directory, &row->signer);
     return node && !node->is_purged && row->kind != EVENT_ROW_CURSOR &&
-           row_last_due_ms(row) <= intake->self->wall_ms;
+           row_last_due_ms(row) <= ingest->self->wall_ms;
 }
 
-static bool is_near(const struct intake *intake, int64_t due_ms)
+static bool is_near(const struct ingest *ingest, int64_t due_ms)
 {
-    return due_ms <= clock_horizon_ms(intake->self);
+    return due_ms <= clock_horizon_ms(ingest->self);
 }
 
-bool learn_is_from_future(const struct intake *intake, const struct event_row *row)
+bool ledger_apply_is_from_future(const struct ingest *ingest, const struct event_row *row)
 {
     const struct ledger_occurrence *subject = row_occurrence(row);
     bool has_cause = subject && !hash_is_zero(&subject->cause);
     // Unless this clock is confirmed, it may be the one that is wrong.
-    return clock_is_sure(intake->self) && !has_cause &&
-           row_last_due_ms(row) > intake->self->wall_ms + CLOCK_BACK_MS;
+    return clock_is_sure(ingest->self) && !has_cause &&
+           row_last_due_ms(row) > ingest->self->wall_ms + CLOCK_BACK_MS;
 }
 
 // Clamps `due_ms` to now, except during loading, when this clock may itself be wrong.
-static int64_t clamp_to_now(const struct intake *intake, int64_t due_ms)
+static int64_t clamp_to_now(const struct ingest *ingest, int64_t due_ms)
 {
-    return intake->self->is_ready ? MIN_OF(due_ms, intake->self->wall_ms) : due_ms;
+    return ingest->self->is_ready ? MIN_OF(due_ms, ingest->self->wall_ms) : due_ms;
 }
 
 // Returns true if the claim names a real due time, as far as the schedule is known here. A block claim must
@@ -136,45 +138,46 @@ static bool is_valid_claim(const struct job *job, const struct ledger_claim *cla
            is_in_time(claim) && is_due(job, claim) && names_its_run(claim);
 }
 
-static bool reserve_quota(struct intake *intake, const struct job *job, const struct node_id *signer,
+static bool reserve_quota(struct ingest *ingest, const struct job *job, const struct node_id *signer,
                           uint32_t count)
 {
-    size_t quota = intake->jobs->known_count > LEARN_MANY_COUNT ? LEARN_PER_SIGNER_LOW : LEARN_PER_SIGNER_MAX;
-    quota += job->spec.fanout_kind ? 2 * PARTS_COUNT_MAX : 0;
-    if (!is_self(intake, signer) && known_count_of(&job->attempts, signer) + count > quota)
+    size_t quota = ingest->jobs->known_count > LEDGER_APPLY_MANY_COUNT ? LEDGER_APPLY_PER_SIGNER_LOW
+                                                                       : LEDGER_APPLY_PER_SIGNER_MAX;
+    quota += job->spec.fanout_kind ? 2 * SPREAD_COUNT_MAX : 0;
+    if (!is_self(ingest, signer) && attempts_count_of(&job->attempts, signer) + count > quota)
         return false;
-    intake->jobs->known_count += count; // recounted once per second
+    ingest->jobs->known_count += count; // recounted once per second
     return true;
 }
 
 // Returns an upper bound on how far the node's clock is ahead of this one, from probe measurements.
-static int64_t ahead_ms(const struct intake *intake, const struct node_id *id)
+static int64_t ahead_ms(const struct ingest *ingest, const struct node_id *id)
 {
-    const struct members_node *node = members_find(gossip_members(intake->fleet->gossip), id);
+    const struct members_node *node = members_find(gossip_members(ingest->fleet->gossip), id);
     if (!node || !node->clock.known) // just restarted; assume that its previous offset still holds
-        return LEARN_UNMEASURED_MS + (node ? MAX_OF(node->clock_before_ms, 0) : 0);
+        return LEDGER_APPLY_UNMEASURED_MS + (node ? MAX_OF(node->clock_before_ms, 0) : 0);
     return MAX_OF(node->clock.offset_ms, 0) +
-           (int64_t)clock_offset_uncertainty_ms(&node->clock, intake->self->now_ms);
+           (int64_t)clock_offset_uncertainty_ms(&node->clock, ingest->self->now_ms);
 }
 
 // Returns the latest due time for which `signer` can report an outcome. Clock skew is allowed only for the
 // owner and for nodes queried in a takeover, not for this node's own records, which peers may return from a
 // clock jump.
-static int64_t outcome_limit_ms(const struct intake *intake, const struct job *job,
+static int64_t outcome_limit_ms(const struct ingest *ingest, const struct job *job,
                                 const struct node_id *signer)
 {
-    bool is_asked = node_id_equal(signer, &job->tenure.promised.node) || takeover_is_queried(job, signer);
-    if (!intake->self->is_ready)
+    bool is_asked = node_id_equal(signer, &job->ownership.promised.node) || takeover_is_queried(job, signer);
+    if (!ingest->self->is_ready)
         return INT64_MAX;
-    return intake->self->wall_ms + (is_asked ? ahead_ms(intake, signer) : 0);
+    return ingest->self->wall_ms + (is_asked ? ahead_ms(ingest, signer) : 0);
 }
 
 // Returns how many due times of the claim to accept. Only the owner may claim future due times.
-static uint32_t claimed_count(const struct intake *intake, const struct job *job,
+static uint32_t claimed_count(const struct ingest *ingest, const struct job *job,
                               const struct ledger_claim *claim, const struct node_id *signer)
 {
-    int64_t first_ms = claim->occurrence.due_ms, until_ms = outcome_limit_ms(intake, job, signer);
-    if (until_ms == INT64_MAX || node_id_equal(signer, &job->tenure.promised.node))
+    int64_t first_ms = claim->occurrence.due_ms, until_ms = outcome_limit_ms(ingest, job, signer);
+    if (until_ms == INT64_MAX || node_id_equal(signer, &job->ownership.promised.node))
         return claim->count;
     if (first_ms > until_ms)
         return 0;
@@ -195,13 +198,13 @@ static bool follows_cursor(const struct job *job, const struct trigger_state *sl
 
 // Returns true if the signer's record also settles all earlier due times. That holds for the owner's records
 // of the past, and for this node's own while loading. Any other record must directly follow the cursor.
-static bool covers_earlier(const struct intake *intake, const struct job *job, const struct node_id *signer,
+static bool covers_earlier(const struct ingest *ingest, const struct job *job, const struct node_id *signer,
                            int64_t decided_ms)
 {
-    bool is_owner = node_id_equal(signer, &job->tenure.promised.node);
-    return intake->self->is_ready
-               ? is_owner && !is_self(intake, signer) && decided_ms <= intake->self->wall_ms
-               : is_owner || is_self(intake, signer);
+    bool is_owner = node_id_equal(signer, &job->ownership.promised.node);
+    return ingest->self->is_ready
+               ? is_owner && !is_self(ingest, signer) && decided_ms <= ingest->self->wall_ms
+               : is_owner || is_self(ingest, signer);
 }
 
 // Returns true if the row was written over 30 min after its last due time. The writer's clock may have been
@@ -223,11 +226,12 @@ static struct trigger_state *slot_of(struct job *job, const struct ledger_occurr
 
 // Advances the trigger's cursor if the record directly follows it, or if `is_for_all`. The owner's cursor is
 // never moved by records.
-static void raise_cursor(const struct intake *intake, struct job *job,
+static void raise_cursor(const struct ingest *ingest, struct job *job,
                          const struct ledger_occurrence *subject, int64_t decided_ms, bool is_for_all)
 {
     struct trigger_state *slot = slot_of(job, subject);
-    if (!slot || job->tenure.role == TENURE_OWNER || (intake->self->is_ready && !is_near(intake, decided_ms)))
+    if (!slot || job->ownership.role == OWNER_STATE_OWNER ||
+        (ingest->self->is_ready && !is_near(ingest, decided_ms)))
         return;
     if (is_for_all || follows_cursor(job, slot, subject->due_ms))
         cursor_merge(&slot->cursor, decided_ms);
@@ -235,10 +239,10 @@ static void raise_cursor(const struct intake *intake, struct job *job,
 
 // Clamps stored timestamps to now if a record is dated far ahead, since start times and retry delays are
 // computed from them.
-static void correct_times(const struct intake *intake, struct job *job, int64_t written_ms)
+static void correct_times(const struct ingest *ingest, struct job *job, int64_t written_ms)
 {
-    if (written_ms > intake->self->wall_ms + CLOCK_FAR_MS && clock_is_known(intake->self))
-        known_clamp_times(&job->attempts, intake->self->wall_ms);
+    if (written_ms > ingest->self->wall_ms + CLOCK_FAR_MS && clock_is_known(ingest->self))
+        attempts_clamp_times(&job->attempts, ingest->self->wall_ms);
 }
 
 // Returns true if the claim was made in the normal sequence of due times, neither long after nor too early.
@@ -247,118 +251,118 @@ static bool is_in_turn(const struct event_row *row)
     return !is_long_after(row) && is_in_time(&row->is.claim);
 }
 
-static void apply_claim(struct intake *intake, struct job *job, const struct event_row *row)
+static void apply_claim(struct ingest *ingest, struct job *job, const struct event_row *row)
 {
     struct ledger_claim claim = row->is.claim;
-    bool is_own = !intake->self->is_ready && is_self(intake, &row->signer); // validated when it was written
+    bool is_own = !ingest->self->is_ready && is_self(ingest, &row->signer); // validated when it was written
     if ((!is_own && !is_valid_claim(job, &claim, &row->signer)) ||
-        !reserve_quota(intake, job, &row->signer, claim.count))
+        !reserve_quota(ingest, job, &row->signer, claim.count))
         return;
-    if (intake->self->is_ready && job->tenure.role == TENURE_OWNER)
-        owner_recheck_later(intake->jobs, job);
+    if (ingest->self->is_ready && job->ownership.role == OWNER_STATE_OWNER)
+        owner_recheck_later(ingest->jobs, job);
     // Evaluated before the claim's epoch is noted, because a claim does not make its signer the owner. The
     // epoch must match too, as the claim may predate the signer's ownership.
-    bool is_for_all = is_in_turn(row) && covers_earlier(intake, job, &row->signer, row_last_due_ms(row)) &&
-                      (is_own || ledger_epoch_compare(&claim.epoch, &job->tenure.promised) == 0);
-    if (is_own || is_valid_signer(intake, &row->signer))
-        takeover_note_epoch(intake->takeovers, job, &claim.epoch);
-    claim.count = claimed_count(intake, job, &claim, &row->signer);
-    known_claim(&job->attempts, &claim);
-    correct_times(intake, job, claim.at_ms);
-    if (!intake->self->is_ready || ledger_epoch_compare(&claim.epoch, &job->tenure.promised) == 0)
-        raise_cursor(intake, job, &claim.occurrence, row_last_due_ms(row), is_for_all);
+    bool is_for_all = is_in_turn(row) && covers_earlier(ingest, job, &row->signer, row_last_due_ms(row)) &&
+                      (is_own || ledger_epoch_compare(&claim.epoch, &job->ownership.promised) == 0);
+    if (is_own || is_valid_signer(ingest, &row->signer))
+        takeover_note_epoch(ingest->takeovers, job, &claim.epoch);
+    claim.count = claimed_count(ingest, job, &claim, &row->signer);
+    attempts_claim(&job->attempts, &claim);
+    correct_times(ingest, job, claim.at_ms);
+    if (!ingest->self->is_ready || ledger_epoch_compare(&claim.epoch, &job->ownership.promised) == 0)
+        raise_cursor(ingest, job, &claim.occurrence, row_last_due_ms(row), is_for_all);
 }
 
-static void apply_result(struct intake *intake, struct job *job, const struct event_row *row)
+static void apply_result(struct ingest *ingest, struct job *job, const struct event_row *row)
 {
     const struct ledger_result *result = &row->is.result;
-    const struct known_key key = known_key_of(&result->occurrence, result->occurrence.due_ms);
-    // Ignore a clone's result (clone/clone_detection.h) for a run that is still going here. A clone reports the runs
-    // that it inherited as lost.
-    if (intake->self->is_ready && is_self(intake, &row->signer) && runs_has(intake->runs, &result->run))
+    const struct attempts_key key = attempts_key_of(&result->occurrence, result->occurrence.due_ms);
+    // Ignore a clone's result (clone/clone_detection.h) for a run that is still going here. A clone reports
+    // the runs that it inherited as lost.
+    if (ingest->self->is_ready && is_self(ingest, &row->signer) && runs_has(ingest->runs, &result->run))
         return;
     bool is_owned =
-        intake->self->is_ready && job->tenure.role == TENURE_OWNER && !is_self(intake, &row->signer);
+        ingest->self->is_ready && job->ownership.role == OWNER_STATE_OWNER && !is_self(ingest, &row->signer);
     // A run that was in progress elsewhere at takeover ends by that node's clock, which may be ahead.
-    bool is_awaited = is_owned && known_was_running(&job->attempts, &result->run, &job->tenure.epoch);
-    if ((row_last_due_ms(row) > outcome_limit_ms(intake, job, &row->signer) && !is_awaited) ||
-        !reserve_quota(intake, job, &row->signer, MAX_OF(result->count, 1u)))
+    bool is_awaited = is_owned && attempts_was_running(&job->attempts, &result->run, &job->ownership.epoch);
+    if ((row_last_due_ms(row) > outcome_limit_ms(ingest, job, &row->signer) && !is_awaited) ||
+        !reserve_quota(ingest, job, &row->signer, MAX_OF(result->count, 1u)))
         return;
     ledger_writer_apply_result(job, result, &row->signer);
-    correct_times(intake, job, ledger_result_ended_ms(result, 0));
+    correct_times(ingest, job, ledger_result_ended_ms(result, 0));
     // A result never vouches for earlier due times: after a disk failure, a runner may report a run whose
     // neighbouring claims were lost.
-    raise_cursor(intake, job, &result->occurrence, clamp_to_now(intake, row_last_due_ms(row)), false);
+    raise_cursor(ingest, job, &result->occurrence, clamp_to_now(ingest, row_last_due_ms(row)), false);
     if (is_owned)
-        schedule_run_ended(intake->schedule, job, &key);
+        schedule_run_ended(ingest->schedule, job, &key);
 }
 
-static void apply_skip(struct intake *intake, struct job *job, const struct event_row *row)
+static void apply_skip(struct ingest *ingest, struct job *job, const struct event_row *row)
 {
-    const struct ledger_verdict *verdict = &row->is.verdict;
-    if (row_last_due_ms(row) > outcome_limit_ms(intake, job, &row->signer))
+    const struct ledger_skip *skip = &row->is.skip;
+    if (row_last_due_ms(row) > outcome_limit_ms(ingest, job, &row->signer))
         return;
-    ledger_writer_apply_skip(job, verdict);
-    correct_times(intake, job, verdict->at_ms);
-    const struct ledger_occurrence *subject = &verdict->occurrence;
+    ledger_writer_apply_skip(job, skip);
+    correct_times(ingest, job, skip->at_ms);
+    const struct ledger_occurrence *subject = &skip->occurrence;
     struct trigger_state *slot = slot_of(job, subject);
-    bool is_for_all = !is_long_after(row) && covers_earlier(intake, job, &row->signer, verdict->last_due_ms);
-    if (slot && is_for_all && !intake->self->is_ready)
+    bool is_for_all = !is_long_after(row) && covers_earlier(ingest, job, &row->signer, skip->last_due_ms);
+    if (slot && is_for_all && !ingest->self->is_ready)
         cursor_note_loaded_skip(&slot->cursor, subject->due_ms);
-    raise_cursor(intake, job, subject, verdict->last_due_ms, is_for_all);
+    raise_cursor(ingest, job, subject, skip->last_due_ms, is_for_all);
 }
 
 // Returns true if the cursor was written by the current owner in its current epoch. For old cursors the epoch
 // is not checked, since their due times have records of their own.
-static bool is_from_owner(const struct intake *intake, const struct job *job, const struct event_row *row)
+static bool is_from_owner(const struct ingest *ingest, const struct job *job, const struct event_row *row)
 {
-    return node_id_equal(&row->signer, &job->tenure.promised.node) &&
-           (ledger_epoch_compare(&row->is.cursor.epoch, &job->tenure.promised) == 0 ||
-            row->is.cursor.decided_ms < intake->self->wall_ms - LEARN_OLD_CURSOR_MS);
+    return node_id_equal(&row->signer, &job->ownership.promised.node) &&
+           (ledger_epoch_compare(&row->is.cursor.epoch, &job->ownership.promised) == 0 ||
+            row->is.cursor.decided_ms < ingest->self->wall_ms - LEDGER_APPLY_OLD_CURSOR_MS);
 }
 
 // Applies a cursor. A cursor covers due times without naming them, so only this node's stored cursors and the
 // owner's count. The owner's is moved back by LEARN_AHEAD_MS, leaving recent due times to individual records.
-static void apply_cursor(struct intake *intake, const struct event_row *row)
+static void apply_cursor(struct ingest *ingest, const struct event_row *row)
 {
     const struct ledger_cursor *cursor = &row->is.cursor;
-    struct ledger_occurrence subject = {.life = cursor->life,
+    struct ledger_occurrence subject = {.incarnation = cursor->incarnation,
                                         .schedule_version = cursor->schedule_version,
                                         .trigger = cursor->trigger,
                                         .target = cursor->target,
                                         .due_ms = cursor->decided_ms};
     memcpy(subject.job, cursor->job, sizeof subject.job);
-    struct job *job = job_of(intake, &subject, &row->signer);
-    if (job && is_self(intake, &row->signer) && !intake->self->is_ready)
-        raise_cursor(intake, job, &subject, cursor->decided_ms, true);
-    else if (job && is_from_owner(intake, job, row))
-        raise_cursor(intake, job, &subject, cursor->decided_ms - LEARN_AHEAD_MS,
-                     covers_earlier(intake, job, &row->signer, cursor->decided_ms - LEARN_AHEAD_MS));
+    struct job *job = job_of(ingest, &subject, &row->signer);
+    if (job && is_self(ingest, &row->signer) && !ingest->self->is_ready)
+        raise_cursor(ingest, job, &subject, cursor->decided_ms, true);
+    else if (job && is_from_owner(ingest, job, row))
+        raise_cursor(ingest, job, &subject, cursor->decided_ms - LEARN_AHEAD_MS,
+                     covers_earlier(ingest, job, &row->signer, cursor->decided_ms - LEARN_AHEAD_MS));
 }
 
-void learn_row(struct intake *intake, const struct event_row *row)
+void ledger_apply_row(struct ingest *ingest, const struct event_row *row)
 {
-    intake->self->clock.has_future |= !is_near(intake, row_last_due_ms(row));
+    ingest->self->clock.has_future |= !is_near(ingest, row_last_due_ms(row));
     // This node's own records are trusted only when loaded from disk. Copies from peers may date from a clock
     // jump that was undone.
-    bool is_from_disk = !intake->self->is_ready && is_self(intake, &row->signer);
-    bool is_member = is_from_disk || is_valid_signer(intake, &row->signer);
+    bool is_from_disk = !ingest->self->is_ready && is_self(ingest, &row->signer);
+    bool is_member = is_from_disk || is_valid_signer(ingest, &row->signer);
     if (!is_from_disk &&
-        !(is_member ? is_near(intake, row_last_due_ms(row)) : is_expelled_history(intake, row)))
+        !(is_member ? is_near(ingest, row_last_due_ms(row)) : is_expelled_history(ingest, row)))
         return;
-    past_apply_cursor(intake, row);
-    if (is_member && (row->kind == EVENT_ROW_RESULT || row->kind == EVENT_ROW_VERDICT)) {
-        ends_add(intake->causes, row);
-        health_apply(intake->causes, row);
+    retired_apply_cursor(ingest, row);
+    if (is_member && (row->kind == EVENT_ROW_RESULT || row->kind == EVENT_ROW_SKIP)) {
+        completions_add(ingest->causes, row);
+        health_apply(ingest->causes, row);
     }
     const struct ledger_occurrence *subject = row_occurrence(row);
-    struct job *job = subject ? job_of(intake, subject, &row->signer) : NULL;
+    struct job *job = subject ? job_of(ingest, subject, &row->signer) : NULL;
     if (row->kind == EVENT_ROW_CURSOR)
-        apply_cursor(intake, row);
+        apply_cursor(ingest, row);
     else if (job && row->kind == EVENT_ROW_CLAIM)
-        apply_claim(intake, job, row);
+        apply_claim(ingest, job, row);
     else if (job && row->kind == EVENT_ROW_RESULT)
-        apply_result(intake, job, row);
-    else if (job && row->kind == EVENT_ROW_VERDICT)
-        apply_skip(intake, job, row);
+        apply_result(ingest, job, row);
+    else if (job && row->kind == EVENT_ROW_SKIP)
+        apply_skip(ingest, job, row);
 }

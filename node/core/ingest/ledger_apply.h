@@ -1,5 +1,5 @@
-// ledger_apply.h - applies ledger records (claims, results, skip records and cursors) to the in-memory state of
-// jobs.
+// ledger_apply.h - applies ledger records (claims, results, skip records and cursors) to the in-memory state
+// of jobs.
 //
 // Records from the disk and from peers take the same path, and the outcome does not depend on their order.
 // Rule 7: a record that cannot be true now is stored as history but not applied. That covers:
@@ -18,20 +18,21 @@
 #include <stdbool.h>
 
 struct event_row;
-struct intake;
+struct ingest;
 
 enum {
-    LEARN_UNMEASURED_MS = 2000,        // assumed maximum lead of a peer clock that has not been measured yet
-    LEARN_OLD_CURSOR_MS = 3600 * 1000, // the epoch of an older cursor is not checked
-    LEARN_PER_SIGNER_MAX = 2048,  // attempts per job and signer: a full queue plus 10 min at one per second
-    LEARN_PER_SIGNER_LOW = 64,    // the lower limit that applies beyond LEARN_MANY_COUNT
-    LEARN_MANY_COUNT = 64 * 1024, // threshold for the total attempts of all jobs
+    LEDGER_APPLY_UNMEASURED_MS = 2000, // assumed maximum lead of a peer clock that has not been measured yet
+    LEDGER_APPLY_OLD_CURSOR_MS = 3600 * 1000, // the epoch of an older cursor is not checked
+    LEDGER_APPLY_PER_SIGNER_MAX =
+        2048, // attempts per job and signer: a full queue plus 10 min at one per second
+    LEDGER_APPLY_PER_SIGNER_LOW = 64,    // the lower limit that applies beyond LEDGER_APPLY_MANY_COUNT
+    LEDGER_APPLY_MANY_COUNT = 64 * 1024, // threshold for the total attempts of all jobs
 };
 
 // Applies a claim, result, skip record or cursor whose signature has been verified. Other rows are ignored.
-void learn_row(struct intake *intake, const struct event_row *row);
+void ledger_apply_row(struct ingest *ingest, const struct event_row *row);
 // Returns true if the row covers due times that cannot have come yet. Its writer had a wrong clock and will
 // undo it (clock/clock_trust.h), so the row is neither applied nor stored.
-bool learn_is_from_future(const struct intake *intake, const struct event_row *row);
+bool ledger_apply_is_from_future(const struct ingest *ingest, const struct event_row *row);
 
 #endif

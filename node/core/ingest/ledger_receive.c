@@ -9,17 +9,17 @@
 #include "node/core/ingest/ingest.h"
 #include "node/core/ingest/ledger_apply.h"
 #include "node/core/job/jobs.h"
-#include "node/ledger/row.h"
 #include "node/core/replication/anti_entropy.h"
 #include "node/core/replication/ledger.h"
 #include "node/core/replication/provisional_results.h"
 #include "node/core/replication/replication.h"
 #include "node/core/state/outbox.h"
 #include "node/core/state/self.h"
+#include "node/ledger/row.h"
 #include "proto/base/arena.h"
-#include "proto/record/envelope.h"
 #include "proto/base/ids.h"
 #include "proto/peer/message.h"
+#include "proto/record/envelope.h"
 
 bool ledger_receive_read(struct self *self, struct bytes bytes,
                          void (*each)(void *context, const struct event_row *row), void *context)
@@ -43,7 +43,7 @@ bool ledger_receive_read(struct self *self, struct bytes bytes,
 }
 
 struct batch {
-    struct intake *intake;
+    struct ingest *ingest;
     const struct node_id *from;
     bool is_segment;
     bool is_plausible; // at least one item is not dated in the future
@@ -57,33 +57,34 @@ struct batch {
 static bool is_void(const struct batch *batch)
 {
     const struct authority_log_revocation *revocation =
-        authority_log_find_revocation(&batch->intake->self->authority, &batch->signer);
+        authority_log_find_revocation(&batch->ingest->self->authority, &batch->signer);
     return revocation && batch->at_ms > stamp_wall_ms(revocation->stamp);
 }
 
 // Returns true if the row's job is in the table. Allows a few newer incarnations, whose definitions may still
 // be in transit.
-static bool is_job_known(const struct intake *intake, const struct event_row *row)
+static bool is_job_known(const struct ingest *ingest, const struct event_row *row)
 {
     const uint64_t lives_ahead = 8;
-    const struct table_job *job = jobs_row(intake->jobs, row_job(row));
-    uint64_t life = row->kind == EVENT_ROW_CURSOR ? row->is.cursor.life : row_occurrence(row)->life;
-    return job && life <= job->life + lives_ahead;
+    const struct table_job *job = jobs_row(ingest->jobs, row_job(row));
+    uint64_t incarnation =
+        row->kind == EVENT_ROW_CURSOR ? row->is.cursor.incarnation : row_occurrence(row)->incarnation;
+    return job && incarnation <= job->incarnation + lives_ahead;
 }
 
 // Queues a clone's record for replication if the local disk has failed. The clone's disk will be erased, so
 // this node is now responsible for the record.
 static void replicate_for_clone(const struct batch *batch, const struct event_row *row)
 {
-    const struct self *self = batch->intake->self;
+    const struct self *self = batch->ingest->self;
     const char *job = row_job(row);
-    const struct replication *keep = &batch->intake->ledger->replication;
+    const struct replication *keep = &batch->ingest->ledger->replication;
     bool is_new =
         !row->index && self->storage == EVENT_STORAGE_FAILED && node_id_equal(batch->from, &self->id);
     for (size_t i = 0; is_new && i < keep->count; i++)
         is_new = !hash_equal(&keep->items[i].id, &row->record);
     if (is_new)
-        replication_record(batch->intake->ledger, &row->record, row->envelope, &job, 1);
+        replication_record(batch->ingest->ledger, &row->record, row->envelope, &job, 1);
 }
 
 static void apply_item(void *context, const struct event_row *row)
@@ -93,35 +94,35 @@ static void apply_item(void *context, const struct event_row *row)
     batch->signer = row->signer;
     batch->at_ms = MAX_OF(batch->at_ms, row_written_ms(row));
     batch->is_segment = row->kind == EVENT_ROW_SEGMENT;
-    batch->is_known |= batch->is_segment || is_job_known(batch->intake, row);
-    batch->is_plausible |= batch->is_segment || !learn_is_from_future(batch->intake, row);
+    batch->is_known |= batch->is_segment || is_job_known(batch->ingest, row);
+    batch->is_plausible |= batch->is_segment || !ledger_apply_is_from_future(batch->ingest, row);
     if (batch->is_segment)
         return;
-    learn_row(batch->intake, row);
+    ledger_apply_row(batch->ingest, row);
     replicate_for_clone(batch, row);
     if (node_id_equal(batch->from, &row->signer))
-        anti_entropy_received(batch->intake->ledger, row_job(row), &row->signer);
-    if (row->kind == EVENT_ROW_RESULT || row->kind == EVENT_ROW_VERDICT)
-        provisional_forget(batch->intake->ledger, row);
+        anti_entropy_received(batch->ingest->ledger, row_job(row), &row->signer);
+    if (row->kind == EVENT_ROW_RESULT || row->kind == EVENT_ROW_SKIP)
+        provisional_forget(batch->ingest->ledger, row);
 }
 
 // Stores the record and returns the ticket of the write.
-static uint64_t store_record(struct intake *intake, const struct batch *batch, struct bytes envelope)
+static uint64_t store_record(struct ingest *ingest, const struct batch *batch, struct bytes envelope)
 {
     const struct effect_write write = {.kind = batch->is_segment ? EFFECT_WRITE_SEGMENT : EFFECT_WRITE_LEDGER,
                                        .class = EFFECT_WRITE_MUST,
-                                       .is_foreign = !node_id_equal(&batch->signer, &intake->self->id),
+                                       .is_foreign = !node_id_equal(&batch->signer, &ingest->self->id),
                                        .record = batch->id,
                                        .record_kind = envelope.data[0],
                                        .signer = batch->signer,
                                        .envelope = envelope};
-    return outbox_write(&intake->self->outbox, &write);
+    return outbox_write(&ingest->self->outbox, &write);
 }
 
 // Backpressure: returns false if the peer has too many unacknowledged records. It will offer the rest again.
-static bool has_capacity(const struct intake *intake, const struct node_id *from)
+static bool has_capacity(const struct ingest *ingest, const struct node_id *from)
 {
-    const struct replication *keep = &intake->ledger->replication;
+    const struct replication *keep = &ingest->ledger->replication;
     size_t count = 0, size = 0;
     for (size_t i = 0; i < keep->receipt_count; i++) {
         bool is_from_peer = node_id_equal(&keep->receipts[i].to, from);
@@ -131,20 +132,20 @@ static bool has_capacity(const struct intake *intake, const struct node_id *from
     return count < REPLICATION_UNSETTLED_COUNT_MAX && size < REPLICATION_UNSETTLED_SIZE_MAX;
 }
 
-bool ledger_receive(struct intake *intake, const struct node_id *from, struct bytes body)
+bool ledger_receive(struct ingest *ingest, const struct node_id *from, struct bytes body)
 {
     CLEANUP(arena_deinit) struct arena arena = {0};
     struct message_list list;
-    struct replication *keep = &intake->ledger->replication;
+    struct replication *keep = &ingest->ledger->replication;
     bool is_well_formed = message_list_decode(body, &arena, &list) == 0;
-    bool is_kept = intake->self->storage != EVENT_STORAGE_FAILED && has_capacity(intake, from);
+    bool is_kept = ingest->self->storage != EVENT_STORAGE_FAILED && has_capacity(ingest, from);
     if (!is_kept)
         // Send pending acknowledgements now, as no write will trigger them
-        replication_settled(intake->ledger);
+        replication_settled(ingest->ledger);
     for (size_t i = 0; is_well_formed && i < list.count; i++) {
-        struct batch batch = {.intake = intake, .from = from};
-        if (!ledger_receive_read(intake->self, list.items[i], apply_item, &batch) || is_void(&batch)) {
-            intake->self->rejected++;
+        struct batch batch = {.ingest = ingest, .from = from};
+        if (!ledger_receive_read(ingest->self, list.items[i], apply_item, &batch) || is_void(&batch)) {
+            ingest->self->rejected++;
             continue;
         }
         if (!is_kept || !batch.is_known) // not acknowledged, so the sender will offer it again
@@ -153,13 +154,13 @@ bool ledger_receive(struct intake *intake, const struct node_id *from, struct by
             .to = *from,
             .id = batch.id,
             .size = list.items[i].size,
-            .ticket = batch.is_plausible ? store_record(intake, &batch, list.items[i])
-                                         : intake->self->settled_ticket};
+            .ticket = batch.is_plausible ? store_record(ingest, &batch, list.items[i])
+                                         : ingest->self->settled_ticket};
         *APPEND(keep->receipts, keep->receipt_count, keep->receipt_capacity) = receipt;
     }
     // A passive clone sends its records only to this node, so all peers must be compared again.
-    if (is_well_formed && list.count && node_id_equal(from, &intake->self->id))
-        anti_entropy_forget(intake->ledger);
+    if (is_well_formed && list.count && node_id_equal(from, &ingest->self->id))
+        anti_entropy_forget(ingest->ledger);
     return is_well_formed;
 }
 
@@ -168,24 +169,24 @@ bool ledger_receive(struct intake *intake, const struct node_id *from, struct by
 static void receive_item(void *context, const struct event_row *row)
 {
     const struct batch *batch = context;
-    const struct directory_node *node = directory_find(&batch->intake->self->directory, &row->signer);
+    const struct directory_node *node = directory_find(&batch->ingest->self->directory, &row->signer);
     bool is_single = (row->kind == EVENT_ROW_RESULT && row->is.result.count == 1) ||
-                     (row->kind == EVENT_ROW_VERDICT && row->is.verdict.count == 1);
-    if (learn_is_from_future(batch->intake, row) || !is_single || row->index > 0 ||
+                     (row->kind == EVENT_ROW_SKIP && row->is.skip.count == 1);
+    if (ledger_apply_is_from_future(batch->ingest, row) || !is_single || row->index > 0 ||
         !node_id_equal(&row->signer, batch->from) || node->is_revoked)
         return;
-    learn_row(batch->intake, row);
-    provisional_add(batch->intake->ledger, row);
+    ledger_apply_row(batch->ingest, row);
+    provisional_add(batch->ingest->ledger, row);
 }
 
-bool ledger_receive_provisional(struct intake *intake, const struct node_id *from, struct bytes body)
+bool ledger_receive_provisional(struct ingest *ingest, const struct node_id *from, struct bytes body)
 {
     CLEANUP(arena_deinit) struct arena arena = {0};
     struct message_list list;
-    struct batch batch = {.intake = intake, .from = from};
+    struct batch batch = {.ingest = ingest, .from = from};
     bool is_well_formed = message_list_decode(body, &arena, &list) == 0;
     for (size_t i = 0; is_well_formed && i < list.count; i++)
-        if (!ledger_receive_read(intake->self, list.items[i], receive_item, &batch))
-            intake->self->rejected++;
+        if (!ledger_receive_read(ingest->self, list.items[i], receive_item, &batch))
+            ingest->self->rejected++;
     return is_well_formed;
 }

@@ -9,7 +9,7 @@
 #include "proto/base/bytes.h"
 
 struct event_row;
-struct intake;
+struct ingest;
 struct node_id;
 struct self;
 
@@ -20,9 +20,9 @@ bool ledger_receive_read(struct self *self, struct bytes envelope,
                          void (*each)(void *context, const struct event_row *row), void *context);
 
 // Handles MESSAGE_STORE. Returns false if it is malformed.
-bool ledger_receive(struct intake *intake, const struct node_id *from, struct bytes body);
-// Handles provisional results (replication/provisional_results.h), which are applied but not stored yet. Returns
-// false if malformed.
-bool ledger_receive_provisional(struct intake *intake, const struct node_id *from, struct bytes body);
+bool ledger_receive(struct ingest *ingest, const struct node_id *from, struct bytes body);
+// Handles provisional results (replication/provisional_results.h), which are applied but not stored yet.
+// Returns false if malformed.
+bool ledger_receive_provisional(struct ingest *ingest, const struct node_id *from, struct bytes body);
 
 #endif

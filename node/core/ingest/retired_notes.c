@@ -6,17 +6,17 @@
 #include "crdt/table.h"
 #include "crdt/table_job.h"
 #include "crdt/table_record.h"
+#include "node/core/clock/clock_trust.h"
 #include "node/core/event.h"
 #include "node/core/ingest/ingest.h"
 #include "node/core/job/jobs.h"
+#include "node/core/state/self.h"
 #include "node/ledger/attempts.h"
 #include "node/ledger/occurrence.h"
-#include "node/core/clock/clock_trust.h"
-#include "node/core/state/self.h"
 #include "proto/base/arena.h"
+#include "proto/base/sorted.h"
 #include "proto/record/definition.h"
 #include "proto/record/ledger.h"
-#include "proto/base/sorted.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -24,98 +24,100 @@
 
 #define DAY_MS (24 * 3600 * 1000LL)
 
-void past_deinit(struct past *past)
+void retired_deinit(struct retired_schedules *past)
 {
     free(past->items);
-    *past = (struct past){0};
+    *past = (struct retired_schedules){0};
 }
 
 // --- detecting retired schedules ---
 
 static int compare(const void *element, const void *key)
 {
-    const struct past_item *item = element, *wanted = key;
+    const struct retired_item *item = element, *wanted = key;
     int order = strcmp(item->job, wanted->job);
     if (!order)
-        order = (item->life > wanted->life) - (item->life < wanted->life);
+        order = (item->incarnation > wanted->incarnation) - (item->incarnation < wanted->incarnation);
     return order ? order
                  : (item->schedule_version > wanted->schedule_version) -
                        (item->schedule_version < wanted->schedule_version);
 }
 
-struct past_item *past_find(struct past *past, const char *job, uint64_t life, uint64_t version)
+struct retired_item *retired_find(struct retired_schedules *past, const char *job, uint64_t incarnation,
+                                  uint64_t version)
 {
-    struct past_item wanted = {.life = life, .schedule_version = version};
+    struct retired_item wanted = {.incarnation = incarnation, .schedule_version = version};
     snprintf(wanted.job, sizeof wanted.job, "%s", job);
     size_t at;
     return sorted_find(SORTED(past->items, past->count, compare), &wanted, &at) ? &past->items[at] : NULL;
 }
 
-void past_remove(struct past *past, struct past_item *item)
+void retired_remove(struct retired_schedules *past, struct retired_item *item)
 {
     SORTED_REMOVE(past->items, past->count, (size_t)(item - past->items));
 }
 
 // Returns the time of the earliest record of a later incarnation, an upper bound for the end of this one.
-static int64_t later_life_ms(const struct table_job *row, uint64_t life)
+static int64_t later_incarnation_ms(const struct table_job *row, uint64_t incarnation)
 {
     int64_t later_ms = INT64_MAX;
     for (const struct table_record *record = NULL; (record = table_job_next_record(row, record));)
-        if (record->life > life && table_record_counts(record))
+        if (record->incarnation > incarnation && table_record_counts(record))
             later_ms = MIN_OF(later_ms, stamp_wall_ms(record->stamp));
     return later_ms;
 }
 
 // Returns when the incarnation's last schedule ended, or INT64_MAX if it continues or other nodes will settle
 // it.
-static int64_t last_end_ms(const struct table_job *row, uint64_t life, bool is_per_node, bool *ret_is_unknown)
+static int64_t last_end_ms(const struct table_job *row, uint64_t incarnation, bool is_per_node,
+                           bool *ret_is_unknown)
 {
-    int64_t end_ms = table_job_deleted_ms(row, life);
-    *ret_is_unknown = is_per_node && end_ms == INT64_MAX && life < row->life;
-    return *ret_is_unknown ? later_life_ms(row, life) : end_ms;
+    int64_t end_ms = table_job_deleted_ms(row, incarnation);
+    *ret_is_unknown = is_per_node && end_ms == INT64_MAX && incarnation < row->incarnation;
+    return *ret_is_unknown ? later_incarnation_ms(row, incarnation) : end_ms;
 }
 
 // Advances the item's cursor. A value far past the schedule's end comes from a clock jump and is ignored.
-static void raise_decided(struct past_item *item, size_t trigger, int64_t decided_ms)
+static void raise_decided(struct retired_item *item, size_t trigger, int64_t decided_ms)
 {
     if (decided_ms - CLOCK_BACK_MS <= item->until_ms)
         item->decided_ms[trigger] = MAX_OF(item->decided_ms[trigger], decided_ms);
 }
 
-static void add_item(struct intake *intake, const struct past_item *shape, const struct job *job)
+static void add_item(struct ingest *ingest, const struct retired_item *shape, const struct job *job)
 {
-    struct past *past = &intake->retired;
-    struct past_item item = *shape;
-    bool is_present =
-        job && job->row && job->life == item.life && job->spec.schedule_version == item.schedule_version;
+    struct retired_schedules *past = &ingest->retired;
+    struct retired_item item = *shape;
+    bool is_present = job && job->row && job->incarnation == item.incarnation &&
+                      job->spec.schedule_version == item.schedule_version;
     size_t at;
     if (sorted_find(SORTED(past->items, past->count, compare), &item, &at)) {
         past->items[at].until_ms = item.until_ms;
         past->items[at].is_end_unknown = item.is_end_unknown;
         return;
     }
-    if (item.until_ms < clock_aging_ms(intake->self) - PAST_DAYS * DAY_MS)
+    if (item.until_ms < clock_aging_ms(ingest->self) - RETIRED_DAYS * DAY_MS)
         return;
     for (size_t i = 0; i < item.trigger_count; i++) {
         item.decided_ms[i] = item.since_ms;
         if (is_present && i < job->trigger_count)
             raise_decided(&item, i, job->triggers[i].cursor.decided_ms);
     }
-    item.added_ms = intake->self->now_ms;
-    item.check_ms = intake->self->now_ms + PAST_FIRST_MS;
-    struct past_item *added = SORTED_INSERT(past->items, past->count, past->capacity, at);
+    item.added_ms = ingest->self->now_ms;
+    item.check_ms = ingest->self->now_ms + RETIRED_FIRST_MS;
+    struct retired_item *added = SORTED_INSERT(past->items, past->count, past->capacity, at);
     *added = item;
 }
 
 enum { ANY_VERSION = 0 };
 
-static bool has_definition(const struct table_job *row, uint64_t life, uint64_t version)
+static bool has_definition(const struct table_job *row, uint64_t incarnation, uint64_t version)
 {
     bool has = false;
     for (const struct table_record *record = NULL; !has && (record = table_job_next_record(row, record));) {
         CLEANUP(arena_deinit) struct arena arena = {0};
         struct definition definition;
-        if (record->kind != TABLE_RECORD_DEFINITION || record->life != life)
+        if (record->kind != TABLE_RECORD_DEFINITION || record->incarnation != incarnation)
             continue;
         table_record_definition(record, &arena, &definition);
         has = version == ANY_VERSION || definition.schedule_version == version;
@@ -123,49 +125,51 @@ static bool has_definition(const struct table_job *row, uint64_t life, uint64_t 
     return has;
 }
 
-bool past_has_definition(const struct intake *intake, const char *job, uint64_t life,
-                         const struct known_key *key)
+bool retired_has_definition(const struct ingest *ingest, const char *job, uint64_t incarnation,
+                            const struct attempts_key *key)
 {
-    const struct table_job *row = jobs_row(intake->jobs, job);
+    const struct table_job *row = jobs_row(ingest->jobs, job);
     return row &&
-           has_definition(row, life, key->trigger == OCCURRENCE_ORDER ? ANY_VERSION : key->schedule_version);
+           has_definition(row, incarnation,
+                          key->trigger == OCCURRENCE_RUN_REQUEST ? ANY_VERSION : key->schedule_version);
 }
 
 // Returns true if the row has a new schedule or was deleted, and the preceding definition is missing here.
-static bool has_gap(struct intake *intake, struct table_job *row, const struct job *job)
+static bool has_gap(struct ingest *ingest, struct table_job *row, const struct job *job)
 {
-    uint64_t version = row->active ? table_definition(&intake->self->table, row)->schedule_version : 0;
-    if (job && job->row && job->life == row->life && job->spec.schedule_version == version)
+    uint64_t version = row->active ? table_definition(&ingest->self->table, row)->schedule_version : 0;
+    if (job && job->row && job->incarnation == row->incarnation && job->spec.schedule_version == version)
         return false;
     if (version > 1)
-        return !has_definition(row, row->life, version - 1);
-    uint64_t back = row->life % 2 ? 2 : 1; // live incarnations have odd numbers
-    return row->life > back && !has_definition(row, row->life - back, ANY_VERSION);
+        return !has_definition(row, row->incarnation, version - 1);
+    uint64_t back = row->incarnation % 2 ? 2 : 1; // live incarnations have odd numbers
+    return row->incarnation > back && !has_definition(row, row->incarnation - back, ANY_VERSION);
 }
 
 // Adds an item for the job's unknown schedules, unless this node joined after the job's last change.
-static void add_unknown(struct intake *intake, const struct table_job *row, const char *name)
+static void add_unknown(struct ingest *ingest, const struct table_job *row, const char *name)
 {
-    const struct directory_node *self = directory_find(&intake->self->directory, &intake->self->id);
-    struct past_item item = {.life = PAST_UNKNOWN, .since_ms = self ? directory_node_joined_ms(self) : 0};
+    const struct directory_node *self = directory_find(&ingest->self->directory, &ingest->self->id);
+    struct retired_item item = {.incarnation = RETIRED_UNKNOWN,
+                                .since_ms = self ? directory_node_joined_ms(self) : 0};
     snprintf(item.job, sizeof item.job, "%s", name);
     for (const struct table_record *record = NULL; (record = table_job_next_record(row, record));)
         item.until_ms = MAX_OF(item.until_ms, stamp_wall_ms(record->stamp));
     if (item.until_ms > item.since_ms)
-        add_item(intake, &item, NULL);
+        add_item(ingest, &item, NULL);
 }
 
 // Records are visited newest first. The first record of each schedule version counts, and the one before it
 // in this order ended that schedule.
-void past_update(struct intake *intake, struct table_job *row, const struct job *job)
+void retired_update(struct ingest *ingest, struct table_job *row, const struct job *job)
 {
     struct table_job_key key = table_job_get_key(row);
-    uint64_t life = 0, version = 0;
+    uint64_t incarnation = 0, version = 0;
     int64_t until_ms = INT64_MAX;
-    struct past_item item = {0};
+    struct retired_item item = {0};
     name_join_job(key.namespace_name, key.name, item.job);
-    if (intake->self->is_ready && has_gap(intake, row, job))
-        add_unknown(intake, row, item.job);
+    if (ingest->self->is_ready && has_gap(ingest, row, job))
+        add_unknown(ingest, row, item.job);
     for (const struct table_record *record = NULL; (record = table_job_next_record(row, record));) {
         CLEANUP(arena_deinit) struct arena arena = {0};
         struct definition definition;
@@ -174,24 +178,24 @@ void past_update(struct intake *intake, struct table_job *row, const struct job 
             continue;
         table_record_definition(record, &arena, &definition);
         item.is_per_node = definition.spread == DEFINITION_SPREAD_ALL;
-        if (record->life != life)
-            until_ms = last_end_ms(row, record->life, item.is_per_node, &item.is_end_unknown);
-        bool is_known = record->life == life && definition.schedule_version >= version;
-        bool is_after_gap = record->life == life && definition.schedule_version + 1 < version;
-        life = record->life;
+        if (record->incarnation != incarnation)
+            until_ms = last_end_ms(row, record->incarnation, item.is_per_node, &item.is_end_unknown);
+        bool is_known = record->incarnation == incarnation && definition.schedule_version >= version;
+        bool is_after_gap = record->incarnation == incarnation && definition.schedule_version + 1 < version;
+        incarnation = record->incarnation;
         version = is_known ? version : definition.schedule_version;
         if (!is_known) {
-            item.life = life;
+            item.incarnation = incarnation;
             item.schedule_version = version;
             item.definition = record->id;
             item.since_ms = stamp_wall_ms(definition.since);
             item.until_ms = until_ms;
-            item.is_deleted =
-                item.is_end_unknown || (until_ms != INT64_MAX && until_ms == table_job_deleted_ms(row, life));
+            item.is_deleted = item.is_end_unknown ||
+                              (until_ms != INT64_MAX && until_ms == table_job_deleted_ms(row, incarnation));
             item.is_end_unknown |= is_after_gap;
             item.trigger_count = MIN_OF(definition.trigger_count, (size_t)LIMIT_TRIGGER_COUNT_MAX);
             if (until_ms != INT64_MAX)
-                add_item(intake, &item, job);
+                add_item(ingest, &item, job);
             until_ms = MIN_OF(until_ms, item.since_ms);
             item.is_end_unknown = false; // earlier versions ended when their successor began
         }
@@ -200,28 +204,29 @@ void past_update(struct intake *intake, struct table_job *row, const struct job 
 
 // --- tracking their progress ---
 
-bool past_concerns(const struct intake *intake, const struct node_id *target)
+bool retired_concerns(const struct ingest *ingest, const struct node_id *target)
 {
-    return node_id_is_zero(target) || node_id_equal(target, &intake->self->id);
+    return node_id_is_zero(target) || node_id_equal(target, &ingest->self->id);
 }
 
 // A claim for any node does not settle a per-node due time, and vice versa.
-bool past_matches_target(const struct intake *intake, const struct past_item *item,
-                         const struct node_id *target)
+bool retired_matches_target(const struct ingest *ingest, const struct retired_item *item,
+                            const struct node_id *target)
 {
-    return past_concerns(intake, target) && node_id_is_zero(target) != item->is_per_node;
+    return retired_concerns(ingest, target) && node_id_is_zero(target) != item->is_per_node;
 }
 
 // This node's own cursors are always accepted, a peer's only if it marks the end of the schedule. Individual
 // due times prove nothing about earlier ones.
-void past_apply_cursor(struct intake *intake, const struct event_row *row)
+void retired_apply_cursor(struct ingest *ingest, const struct event_row *row)
 {
     const struct ledger_cursor *cursor = &row->is.cursor;
     if (row->kind != EVENT_ROW_CURSOR)
         return;
-    struct past_item *item = past_find(&intake->retired, cursor->job, cursor->life, cursor->schedule_version);
-    bool is_own = node_id_equal(&row->signer, &intake->self->id);
-    if (!item || !past_matches_target(intake, item, &cursor->target) ||
+    struct retired_item *item =
+        retired_find(&ingest->retired, cursor->job, cursor->incarnation, cursor->schedule_version);
+    bool is_own = node_id_equal(&row->signer, &ingest->self->id);
+    if (!item || !retired_matches_target(ingest, item, &cursor->target) ||
         cursor->trigger >= item->trigger_count)
         return;
     bool is_end = cursor->decided_ms == item->until_ms;

@@ -7,27 +7,27 @@
 #include "node/calendar/due.h"
 #include "node/calendar/trigger_error.h"
 #include "node/calendar/zone.h"
-#include "node/core/query/pending_answer.h"
+#include "node/core/clock/clock_trust.h"
 #include "node/core/effect.h"
-#include "node/core/query/peer_query.h"
 #include "node/core/ingest/ingest.h"
 #include "node/core/job/blackout.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/owner.h"
-#include "node/ledger/history.h"
-#include "node/ledger/attempts.h"
 #include "node/core/membership/fleet.h"
+#include "node/core/query/peer_query.h"
+#include "node/core/query/pending_answer.h"
 #include "node/core/replication/ledger_writer.h"
 #include "node/core/run/local_runs.h"
 #include "node/core/scheduler/schedule.h"
-#include "node/core/clock/clock_trust.h"
 #include "node/core/state/self.h"
 #include "node/core/state/time_zones.h"
+#include "node/ledger/attempts.h"
+#include "node/ledger/history.h"
 #include "proto/base/arena.h"
 #include "proto/local/control.h"
+#include "proto/reason/reason.h"
 #include "proto/record/definition.h"
 #include "proto/record/ledger.h"
-#include "proto/reason/reason.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -36,7 +36,7 @@
 #define DAY_MS (24 * 3600 * 1000LL)
 
 struct past_view { // a retired schedule, rebuilt from its old definition
-    struct past_item *item;
+    struct retired_item *item;
     struct job job;
     struct definition definition;
     struct arena arena;
@@ -56,24 +56,24 @@ enum view_outcome { VIEW_GONE = 1, VIEW_NEEDS_ZONE };
 
 // Rebuilds the schedule. Returns 0 or a view_outcome; call view_deinit in either case. `view->job` is a
 // stand-in, valid as long as the view.
-static int view_init(struct past_view *view, struct intake *intake, struct past_item *item)
+static int view_init(struct past_view *view, struct ingest *ingest, struct retired_item *item)
 {
-    const struct table_record *record = table_find_record(&intake->self->table, &item->definition);
+    const struct table_record *record = table_find_record(&ingest->self->table, &item->definition);
     const char *problem;
     *view = (struct past_view){.item = item};
     if (!record || record->kind != TABLE_RECORD_DEFINITION ||
-        item->until_ms < clock_aging_ms(intake->self) - PAST_DAYS * DAY_MS)
+        item->until_ms < clock_aging_ms(ingest->self) - RETIRED_DAYS * DAY_MS)
         return VIEW_GONE;
     table_record_definition(record, &view->arena, &view->definition);
     view->job = (struct job){.name = item->job,
-                             .life = item->life,
+                             .incarnation = item->incarnation,
                              .former = &view->definition,
                              .spec.definition_id = record->id.hash,
                              .spec.signer = table_record_signer(record),
                              .spec.schedule_version = item->schedule_version,
                              .spec.zone_tag = jobs_zone_tag(&view->definition),
                              .spec.is_per_node = view->definition.spread == DEFINITION_SPREAD_ALL};
-    const struct zone *zone = zones_find(intake->self, view->definition.zone, &problem);
+    const struct zone *zone = zones_find(ingest->self, view->definition.zone, &problem);
     if (!zone && !due_needs_zone(&view->definition))
         zone = zone_utc();
     for (size_t i = 0; zone && i < item->trigger_count; i++) {
@@ -86,30 +86,30 @@ static int view_init(struct past_view *view, struct intake *intake, struct past_
 
 // Ranks the nodes for the old definition, excluding peers that joined after the schedule ended and so never
 // knew it.
-static void rank_candidates(struct intake *intake, const struct past_view *view, struct owner_rank *ret_rank)
+static void rank_candidates(struct ingest *ingest, const struct past_view *view, struct owner_rank *ret_rank)
 {
     AUTO_FREE struct node_id *late = NULL;
     size_t count = 0, capacity = 0;
-    for (const struct directory_node *node = NULL; (node = directory_next(&intake->self->directory, node));)
+    for (const struct directory_node *node = NULL; (node = directory_next(&ingest->self->directory, node));)
         if (directory_node_joined_ms(node) > view->item->until_ms &&
-            !node_id_equal(&node->id, &intake->self->id))
+            !node_id_equal(&node->id, &ingest->self->id))
             *APPEND(late, count, capacity) = node->id;
-    owner_rank(intake->jobs, &view->job, late, count, ret_rank);
+    owner_rank(ingest->jobs, &view->job, late, count, ret_rank);
 }
 
 // Returns true if this node should settle the schedule now. Lower ranks step in after a delay, as the first
 // may lack the old definition. A node that has seen an open claim always proceeds.
-static bool is_responsible(struct intake *intake, const struct past_view *view)
+static bool is_responsible(struct ingest *ingest, const struct past_view *view)
 {
     struct owner_rank rank;
     if (view->job.spec.is_per_node)
-        return jobs_runs_on(intake->jobs, &view->job, &intake->self->id);
+        return jobs_runs_on(ingest->jobs, &view->job, &ingest->self->id);
     if (view->item->has_claims)
         return true;
-    rank_candidates(intake, view, &rank);
-    for (size_t i = 0; i < rank.count && fleet_is_settled(intake->fleet); i++)
-        if (node_id_equal(&rank.nodes[i], &intake->self->id))
-            return intake->self->now_ms >= view->item->added_ms + i * PAST_NEXT_MS;
+    rank_candidates(ingest, view, &rank);
+    for (size_t i = 0; i < rank.count && fleet_is_settled(ingest->fleet); i++)
+        if (node_id_equal(&rank.nodes[i], &ingest->self->id))
+            return ingest->self->now_ms >= view->item->added_ms + i * RETIRED_NEXT_MS;
     return false;
 }
 
@@ -128,14 +128,15 @@ static bool is_done(const struct past_view *view)
         is_closed &= view->item->is_closed[i];
         is_undecided_here |= is_undecided(view, i);
     }
-    // If the job still exists, its owner closes open claims (scheduler/attempt_recovery.h), except those that it never
-    // accepted.
+    // If the job still exists, its owner closes open claims (scheduler/attempt_recovery.h), except those that
+    // it never accepted.
     return !view->item->has_claims && (is_closed || (!view->item->is_deleted && !is_undecided_here));
 }
 
-static void send_query(struct intake *intake, struct answer *answer, const struct past_item *item)
+static void send_query(struct ingest *ingest, struct answer *answer, const struct retired_item *item)
 {
-    int64_t since_ms = item->life == PAST_UNKNOWN ? item->since_ms : item->until_ms - PAST_OPEN_MS;
+    int64_t since_ms =
+        item->incarnation == RETIRED_UNKNOWN ? item->since_ms : item->until_ms - RETIRED_OPEN_MS;
     for (size_t i = 0; i < item->trigger_count; i++)
         since_ms = MIN_OF(since_ms, item->decided_ms[i]);
     struct effect_query query = {.kind = EFFECT_QUERY_DUE,
@@ -143,83 +144,83 @@ static void send_query(struct intake *intake, struct answer *answer, const struc
                                  .since_ms = since_ms,
                                  .until_ms = item->until_ms + LEARN_AHEAD_MS};
     history_deinit(&answer->gather);
-    ask_fleet(intake, answer, &query);
+    peer_query_fleet(ingest, answer, &query);
 }
 
 // Starts a query, on the local disk first, which nearly always suffices. Unknown schedules are queried on all
 // nodes at once.
-static void start_query(struct intake *intake, const struct past_item *item)
+static void start_query(struct ingest *ingest, const struct retired_item *item)
 {
     const struct control_request request = {
-        .kind = CONTROL_RUNS, .job = item->job, .run = "", .local = item->life != PAST_UNKNOWN};
-    intake->retired.queried = *item;
-    intake->retired.client = UINT64_MAX;
-    send_query(intake, answer_new(intake->answers, intake->retired.client, &request), item);
+        .kind = CONTROL_RUNS, .job = item->job, .run = "", .local = item->incarnation != RETIRED_UNKNOWN};
+    ingest->retired.queried = *item;
+    ingest->retired.client = UINT64_MAX;
+    send_query(ingest, answer_new(ingest->answers, ingest->retired.client, &request), item);
 }
 
-static void check_item(struct intake *intake, struct past_item *item)
+static void check_item(struct ingest *ingest, struct retired_item *item)
 {
     struct past_view view;
-    item->check_ms = intake->self->now_ms + PAST_RECHECK_MS;
-    if (item->life == PAST_UNKNOWN) {
-        if (fleet_is_settled(intake->fleet))
-            start_query(intake, item);
+    item->check_ms = ingest->self->now_ms + RETIRED_RECHECK_MS;
+    if (item->incarnation == RETIRED_UNKNOWN) {
+        if (fleet_is_settled(ingest->fleet))
+            start_query(ingest, item);
         return;
     }
-    int outcome = view_init(&view, intake, item);
+    int outcome = view_init(&view, ingest, item);
     if (outcome == VIEW_GONE || (!outcome && is_done(&view)))
-        past_remove(&intake->retired, item);
-    else if (!outcome && is_responsible(intake, &view))
-        start_query(intake, item);
+        retired_remove(&ingest->retired, item);
+    else if (!outcome && is_responsible(ingest, &view))
+        start_query(ingest, item);
     view_deinit(&view);
 }
 
-void past_tick(struct intake *intake)
+void retired_tick(struct ingest *ingest)
 {
-    struct past *past = &intake->retired;
+    struct retired_schedules *past = &ingest->retired;
     size_t count = past->count;
-    for (size_t i = 0, checked = 0; i < count && checked < PAST_CHECK_COUNT && !past->client; i++) {
-        struct past_item *item = past->count ? &past->items[past->next++ % past->count] : NULL;
-        if (!item || intake->self->now_ms < item->check_ms)
+    for (size_t i = 0, checked = 0; i < count && checked < RETIRED_CHECK_COUNT && !past->client; i++) {
+        struct retired_item *item = past->count ? &past->items[past->next++ % past->count] : NULL;
+        if (!item || ingest->self->now_ms < item->check_ms)
             continue;
         checked++;
-        check_item(intake, item);
+        check_item(ingest, item);
     }
 }
 
 // --- processing query results ---
 
-static bool belongs_to(const struct past_item *item, const struct history_due *due)
+static bool belongs_to(const struct retired_item *item, const struct history_due *due)
 {
-    return due->life == item->life && strcmp(due->job, item->job) == 0 &&
+    return due->incarnation == item->incarnation && strcmp(due->job, item->job) == 0 &&
            due->key.schedule_version == item->schedule_version && due->key.trigger < item->trigger_count &&
            hash_is_zero(&due->key.cause);
 }
 
 // Returns true for a range that extends into a clock jump and will be undone entirely. This clock may be the
 // wrong one, but recording a miss twice is harmless.
-static bool may_be_undone(const struct intake *intake, const struct past_item *item,
+static bool may_be_undone(const struct ingest *ingest, const struct retired_item *item,
                           const struct history_due *due)
 {
     return due->count > 1 && due->last_due_ms - CLOCK_BACK_MS >
-                                 (due->verdict == LEDGER_MISSED ? item->until_ms : intake->self->wall_ms);
+                                 (due->skip == LEDGER_MISSED ? item->until_ms : ingest->self->wall_ms);
 }
 
-static bool is_usable(const struct intake *intake, const struct past_item *item,
+static bool is_usable(const struct ingest *ingest, const struct retired_item *item,
                       const struct history_due *due)
 {
-    return belongs_to(item, due) && past_matches_target(intake, item, &due->key.target) &&
-           !may_be_undone(intake, item, due);
+    return belongs_to(item, due) && retired_matches_target(ingest, item, &due->key.target) &&
+           !may_be_undone(ingest, item, due);
 }
 
 // Advances the cursors over collected records that directly follow them. The history must be sorted.
-static void advance_cursors(struct intake *intake, const struct past_view *view, const struct answer *answer)
+static void advance_cursors(struct ingest *ingest, const struct past_view *view, const struct answer *answer)
 {
-    struct past_item *item = view->item;
+    struct retired_item *item = view->item;
     for (size_t i = answer->gather.count; i-- > 0;) {
         const struct history_due *due = &answer->gather.items[i];
         int64_t next_ms;
-        if (!is_usable(intake, item, due))
+        if (!is_usable(ingest, item, due))
             continue;
         int64_t *decided_ms = &item->decided_ms[due->key.trigger];
         const struct due *trigger = view->triggers[due->key.trigger];
@@ -229,12 +230,12 @@ static void advance_cursors(struct intake *intake, const struct past_view *view,
 }
 
 // Returns the time just before the first recorded due time after `after`, or the end of the schedule.
-static int64_t next_known_ms(const struct intake *intake, const struct past_view *view,
-                             const struct answer *answer, const struct known_key *after)
+static int64_t next_known_ms(const struct ingest *ingest, const struct past_view *view,
+                             const struct answer *answer, const struct attempts_key *after)
 {
     for (size_t i = answer->gather.count; i-- > 0;) {
         const struct history_due *due = &answer->gather.items[i];
-        if (is_usable(intake, view->item, due) && due->key.trigger == after->trigger &&
+        if (is_usable(ingest, view->item, due) && due->key.trigger == after->trigger &&
             due->key.due_ms > after->due_ms)
             return MIN_OF(due->key.due_ms - 1, view->item->until_ms);
     }
@@ -242,51 +243,51 @@ static int64_t next_known_ms(const struct intake *intake, const struct past_view
 }
 
 // Returns true for a claim that was rejected on arrival (ledger_apply.h), which no owner will close.
-static bool is_unowned(const struct intake *intake, const struct past_item *item,
+static bool is_unowned(const struct ingest *ingest, const struct retired_item *item,
                        const struct history_due *due)
 {
-    const struct job *job = jobs_find(intake->jobs, item->job);
-    return belongs_to(item, due) && past_concerns(intake, &due->key.target) && job &&
-           job->life == item->life && !known_find(&job->attempts, &due->key);
+    const struct job *job = jobs_find(ingest->jobs, item->job);
+    return belongs_to(item, due) && retired_concerns(ingest, &due->key.target) && job &&
+           job->incarnation == item->incarnation && !attempts_find(&job->attempts, &due->key);
 }
 
 // Returns true if this item must close the claim. Deleting a job ends all claims of the incarnation,
 // including those of earlier schedules.
-static bool must_close(const struct intake *intake, const struct past_item *item,
+static bool must_close(const struct ingest *ingest, const struct retired_item *item,
                        const struct history_due *due)
 {
-    bool is_of_life = past_concerns(intake, &due->key.target) && due->life == item->life &&
-                      strcmp(due->job, item->job) == 0;
-    return item->is_deleted ? is_of_life : is_unowned(intake, item, due);
+    bool is_of_incarnation = retired_concerns(ingest, &due->key.target) &&
+                             due->incarnation == item->incarnation && strcmp(due->job, item->job) == 0;
+    return item->is_deleted ? is_of_incarnation : is_unowned(ingest, item, due);
 }
 
 enum fate { FATE_SETTLED, FATE_RUNNING, FATE_ABANDONED, FATE_LOST };
 
-static bool is_running(const struct intake *intake, const struct answer *answer,
+static bool is_running(const struct ingest *ingest, const struct answer *answer,
                        const struct history_run *run)
 {
-    return answer_is_live(answer, &run->run) || runs_has(intake->runs, &run->run);
+    return answer_is_live(answer, &run->run) || runs_has(ingest->runs, &run->run);
 }
 
-static bool is_waiting(const struct intake *intake, const struct history_due *due)
+static bool is_waiting(const struct ingest *ingest, const struct history_due *due)
 {
-    const struct job *job = jobs_find(intake->jobs, due->job);
-    return job && job->life == due->life && schedule_is_waiting(job, &due->key);
+    const struct job *job = jobs_find(ingest->jobs, due->job);
+    return job && job->incarnation == due->incarnation && schedule_is_waiting(job, &due->key);
 }
 
 // Returns true if the claim is within its grace period. A claim time far in the future is ignored, or the
 // grace period would last until then.
-static bool is_fresh(const struct intake *intake, const struct history_due *due,
+static bool is_fresh(const struct ingest *ingest, const struct history_due *due,
                      const struct history_run *run)
 {
-    int64_t now_ms = intake->self->wall_ms, since_ms = due->key.due_ms;
+    int64_t now_ms = ingest->self->wall_ms, since_ms = due->key.due_ms;
     if (run->claimed_ms <= now_ms + CLOCK_FAR_MS)
         since_ms = MAX_OF(history_time_ms(due), run->claimed_ms);
-    return now_ms < since_ms + PAST_GRACE_MS;
+    return now_ms < since_ms + RETIRED_GRACE_MS;
 }
 
 // Classifies a due time that was claimed but has neither a result nor a skip record.
-static enum fate fate_of(const struct intake *intake, const struct answer *answer,
+static enum fate fate_of(const struct ingest *ingest, const struct answer *answer,
                          const struct history_due *due)
 {
     enum fate fate = FATE_ABANDONED;
@@ -294,131 +295,129 @@ static enum fate fate_of(const struct intake *intake, const struct answer *answe
         return FATE_SETTLED;
     for (size_t i = 0; i < due->run_count; i++) {
         const struct history_run *run = &due->runs[i];
-        bool is_gone = fleet_is_gone(intake->fleet, &run->executor);
-        if (is_running(intake, answer, run) || is_waiting(intake, due) ||
-            (!is_gone && is_fresh(intake, due, run)))
+        bool is_gone = fleet_is_gone(ingest->fleet, &run->executor);
+        if (is_running(ingest, answer, run) || is_waiting(ingest, due) ||
+            (!is_gone && is_fresh(ingest, due, run)))
             return FATE_RUNNING;
-        if (is_gone && history_time_ms(due) <= intake->self->wall_ms)
+        if (is_gone && history_time_ms(due) <= ingest->self->wall_ms)
             fate = FATE_LOST;
     }
     return fate;
 }
 
-static void write_verdict(struct intake *intake, const struct past_view *view,
-                          const struct ledger_verdict *verdict)
+static void write_skip(struct ingest *ingest, const struct past_view *view, const struct ledger_skip *skip)
 {
-    struct job *job = jobs_find(intake->jobs, view->job.name), stand_in = view->job;
-    ledger_writer_apply_skip(job && job->life == view->job.life ? job : &stand_in, verdict);
-    ledger_writer_write_verdict(intake->ledger, verdict);
-    watch_verdict(&intake->answers->watch, job, verdict);
-    known_deinit(&stand_in.attempts);
+    struct job *job = jobs_find(ingest->jobs, view->job.name), stand_in = view->job;
+    ledger_writer_apply_skip(job && job->incarnation == view->job.incarnation ? job : &stand_in, skip);
+    ledger_writer_write_skip(ingest->ledger, skip);
+    subscriptions_skip(&ingest->answers->watch, job, skip);
+    attempts_deinit(&stand_in.attempts);
 }
 
-static void close_claim(struct intake *intake, const struct past_view *view, const struct history_due *due,
+static void close_claim(struct ingest *ingest, const struct past_view *view, const struct history_due *due,
                         enum fate fate)
 {
 
     const struct history_run *run = &due->runs[due->run_count - 1];
     const struct reason reason =
         reason_make(fate == FATE_LOST ? REASON_EXECUTOR_DIED : REASON_CLAIM_ABANDONED,
-                    fleet_node_name(intake->fleet, &run->executor));
-    const struct ledger_verdict verdict = {.occurrence = known_occurrence(due->job, due->life, &due->key),
-                                           .last_due_ms = due->key.due_ms,
-                                           .count = 1,
-                                           .status = fate == FATE_LOST ? LEDGER_LOST : LEDGER_MISSED,
-                                           .reason = reason.packed,
-                                           .at_ms = intake->self->wall_ms};
-    write_verdict(intake, view, &verdict);
+                    fleet_node_name(ingest->fleet, &run->executor));
+    const struct ledger_skip skip = {.occurrence = attempts_occurrence(due->job, due->incarnation, &due->key),
+                                     .last_due_ms = due->key.due_ms,
+                                     .count = 1,
+                                     .status = fate == FATE_LOST ? LEDGER_LOST : LEDGER_MISSED,
+                                     .reason = reason.packed,
+                                     .at_ms = ingest->self->wall_ms};
+    write_skip(ingest, view, &skip);
 }
 
 // Closes this node's own open claims under schedules that it no longer knows. Past ones are marked lost,
 // since they may have run.
-static void close_unknown(struct intake *intake, const struct answer *answer)
+static void close_unknown(struct ingest *ingest, const struct answer *answer)
 {
-    const struct job *job = jobs_find(intake->jobs, answer->job);
+    const struct job *job = jobs_find(ingest->jobs, answer->job);
     for (size_t i = 0; i < answer->gather.count; i++) {
         const struct history_due *due = &answer->gather.items[i];
-        if (!node_id_equal(&due->key.target, &intake->self->id) || history_status(due) != LEDGER_OPEN ||
-            !due->run_count || past_has_definition(intake, due->job, due->life, &due->key) ||
-            (job && job->life == due->life && known_find(&job->attempts, &due->key)) ||
-            is_running(intake, answer, &due->runs[due->run_count - 1]))
+        if (!node_id_equal(&due->key.target, &ingest->self->id) || history_status(due) != LEDGER_OPEN ||
+            !due->run_count || retired_has_definition(ingest, due->job, due->incarnation, &due->key) ||
+            (job && job->incarnation == due->incarnation && attempts_find(&job->attempts, &due->key)) ||
+            is_running(ingest, answer, &due->runs[due->run_count - 1]))
             continue;
-        const struct past_view view = {.job = {.name = due->job, .life = due->life}};
-        close_claim(intake, &view, due,
-                    history_time_ms(due) <= intake->self->wall_ms ? FATE_LOST : FATE_ABANDONED);
+        const struct past_view view = {.job = {.name = due->job, .incarnation = due->incarnation}};
+        close_claim(ingest, &view, due,
+                    history_time_ms(due) <= ingest->self->wall_ms ? FATE_LOST : FATE_ABANDONED);
     }
 }
 
 // Closes abandoned and lost claims. Returns false if a run is still in progress.
-static bool close_claims(struct intake *intake, const struct past_view *view, const struct answer *answer)
+static bool close_claims(struct ingest *ingest, const struct past_view *view, const struct answer *answer)
 {
     bool is_over = true;
     for (size_t i = 0; i < answer->gather.count; i++) {
         const struct history_due *due = &answer->gather.items[i];
-        enum fate fate = must_close(intake, view->item, due) ? fate_of(intake, answer, due) : FATE_SETTLED;
+        enum fate fate = must_close(ingest, view->item, due) ? fate_of(ingest, answer, due) : FATE_SETTLED;
         is_over &= fate != FATE_RUNNING;
         if (fate == FATE_ABANDONED || fate == FATE_LOST)
-            close_claim(intake, view, due, fate);
+            close_claim(ingest, view, due, fate);
     }
     return is_over;
 }
 
-static bool has_open_claims(const struct intake *intake, const struct past_item *item,
+static bool has_open_claims(const struct ingest *ingest, const struct retired_item *item,
                             const struct answer *answer)
 {
     for (size_t i = 0; i < answer->gather.count; i++)
-        if (must_close(intake, item, &answer->gather.items[i]) &&
-            fate_of(intake, answer, &answer->gather.items[i]) != FATE_SETTLED)
+        if (must_close(ingest, item, &answer->gather.items[i]) &&
+            fate_of(ingest, answer, &answer->gather.items[i]) != FATE_SETTLED)
             return true;
     return false;
 }
 
 // Writes one skip record for the next range of undecided due times that share a reason. Returns false if none
 // remain.
-static bool settle_stretch(struct intake *intake, const struct past_view *view, const struct answer *answer,
-                           size_t trigger)
+static bool settle_range(struct ingest *ingest, const struct past_view *view, const struct answer *answer,
+                         size_t trigger)
 {
-    struct past_item *item = view->item;
+    struct retired_item *item = view->item;
     const struct due *due = view->triggers[trigger];
-    struct known_key key = {.schedule_version = item->schedule_version,
-                            .trigger = (uint16_t)trigger,
-                            .target = jobs_target(intake->jobs, &view->job)};
-    struct ledger_verdict verdict = {.status = LEDGER_MISSED,
-                                     .reason = item->is_deleted ? REASON_CONST(NO_NODE_BEFORE_DELETION)
-                                                                : REASON_CONST(NO_NODE_BEFORE_CHANGE),
-                                     .at_ms = intake->self->wall_ms};
+    struct attempts_key key = {.schedule_version = item->schedule_version,
+                               .trigger = (uint16_t)trigger,
+                               .target = jobs_target(ingest->jobs, &view->job)};
+    struct ledger_skip skip = {.status = LEDGER_MISSED,
+                               .reason = item->is_deleted ? REASON_CONST(NO_NODE_BEFORE_DELETION)
+                                                          : REASON_CONST(NO_NODE_BEFORE_CHANGE),
+                               .at_ms = ingest->self->wall_ms};
     int64_t start_ms;
     if (!due || !due_next(due, item->decided_ms[trigger], &key.due_ms) || key.due_ms > item->until_ms)
         return false;
-    int64_t until_ms = next_known_ms(intake, view, answer, &key);
+    int64_t until_ms = next_known_ms(ingest, view, answer, &key);
     int64_t end_ms = blackout_end_ms(due, key.due_ms);
     if (end_ms) {
-        verdict.status = LEDGER_SKIPPED;
-        verdict.reason = REASON_CONST(BLACKOUT);
+        skip.status = LEDGER_SKIPPED;
+        skip.reason = REASON_CONST(BLACKOUT);
         until_ms = MIN_OF(until_ms, end_ms - 1);
     } else if (due_next_blackout(due, key.due_ms, &start_ms)) {
         until_ms = MIN_OF(until_ms, start_ms - 1);
     }
-    verdict.count =
-        due_count_between(due, item->decided_ms[trigger], until_ms, UINT32_MAX, &verdict.last_due_ms);
-    assert(verdict.last_due_ms > item->decided_ms[trigger]); // guarantees progress
-    verdict.occurrence = jobs_occurrence(&view->job, &key);
-    write_verdict(intake, view, &verdict);
-    item->decided_ms[trigger] = verdict.last_due_ms;
+    skip.count = due_count_between(due, item->decided_ms[trigger], until_ms, UINT32_MAX, &skip.last_due_ms);
+    assert(skip.last_due_ms > item->decided_ms[trigger]); // guarantees progress
+    skip.occurrence = jobs_occurrence(&view->job, &key);
+    write_skip(ingest, view, &skip);
+    item->decided_ms[trigger] = skip.last_due_ms;
     return true;
 }
 
-static void write_end(struct intake *intake, const struct past_view *view, size_t trigger)
+static void write_end(struct ingest *ingest, const struct past_view *view, size_t trigger)
 {
-    const struct job *job = jobs_find(intake->jobs, view->job.name);
+    const struct job *job = jobs_find(ingest->jobs, view->job.name);
     struct ledger_cursor cursor =
-        jobs_cursor(intake->jobs, &view->job, (uint16_t)trigger, view->item->until_ms);
-    cursor.epoch = job ? job->tenure.epoch : (struct ledger_epoch){0, intake->self->id};
-    ledger_writer_cursor(intake->ledger, &cursor);
+        jobs_cursor(ingest->jobs, &view->job, (uint16_t)trigger, view->item->until_ms);
+    cursor.epoch = job ? job->ownership.epoch : (struct ledger_epoch){0, ingest->self->id};
+    ledger_writer_cursor(ingest->ledger, &cursor);
 }
 
 // Returns the last due time of the schedule that any node has reported, for any target.
-static int64_t last_reported_ms(const struct past_item *item, const struct answer *answer)
+static int64_t last_reported_ms(const struct retired_item *item, const struct answer *answer)
 {
     int64_t last_ms = item->since_ms;
     for (size_t i = 0; i < answer->gather.count; i++)
@@ -427,53 +426,54 @@ static int64_t last_reported_ms(const struct past_item *item, const struct answe
     return MIN_OF(last_ms, item->until_ms);
 }
 
-static void settle(struct intake *intake, struct past_view *view, struct answer *answer)
+static void settle(struct ingest *ingest, struct past_view *view, struct answer *answer)
 {
     int64_t over_ms = view->item->until_ms;
     if (view->item->is_end_unknown)
         view->item->until_ms = last_reported_ms(view->item, answer);
     for (size_t i = 0; i < view->item->trigger_count; i++)
-        while (settle_stretch(intake, view, answer, i))
-            advance_cursors(intake, view, answer);
+        while (settle_range(ingest, view, answer, i))
+            advance_cursors(ingest, view, answer);
     view->item->until_ms = over_ms;
-    view->item->has_claims = !close_claims(intake, view, answer);
+    view->item->has_claims = !close_claims(ingest, view, answer);
     if (view->item->has_claims)
         return; // checked again after the run has ended
     for (size_t i = 0; i < view->item->trigger_count; i++)
-        write_end(intake, view, i);
-    past_remove(&intake->retired, view->item);
+        write_end(ingest, view, i);
+    retired_remove(&ingest->retired, view->item);
 }
 
-static bool needs_peers(const struct intake *intake, const struct past_view *view,
+static bool needs_peers(const struct ingest *ingest, const struct past_view *view,
                         const struct answer *answer)
 {
-    bool needs = view->item->has_claims || has_open_claims(intake, view->item, answer);
+    bool needs = view->item->has_claims || has_open_claims(ingest, view->item, answer);
     for (size_t i = 0; i < view->item->trigger_count; i++)
         needs |= is_undecided(view, i);
     return needs && answer->local && (!view->job.spec.is_per_node || view->item->is_end_unknown);
 }
 
-void past_answered(struct intake *intake, struct answer *answer)
+void retired_answered(struct ingest *ingest, struct answer *answer)
 {
-    const struct past_item *asked = &intake->retired.queried;
-    struct past_item *item = past_find(&intake->retired, asked->job, asked->life, asked->schedule_version);
+    const struct retired_item *asked = &ingest->retired.queried;
+    struct retired_item *item =
+        retired_find(&ingest->retired, asked->job, asked->incarnation, asked->schedule_version);
     CLEANUP(view_deinit) struct past_view view = {0};
     bool asks_peers = false;
-    if (item && item->life == PAST_UNKNOWN) {
-        close_unknown(intake, answer);
-        past_remove(&intake->retired, item);
-    } else if (item && view_init(&view, intake, item) == 0) {
+    if (item && item->incarnation == RETIRED_UNKNOWN) {
+        close_unknown(ingest, answer);
+        retired_remove(&ingest->retired, item);
+    } else if (item && view_init(&view, ingest, item) == 0) {
         history_sort(&answer->gather);
-        advance_cursors(intake, &view, answer);
-        asks_peers = needs_peers(intake, &view, answer);
-        if (!asks_peers && is_responsible(intake, &view))
-            settle(intake, &view, answer);
+        advance_cursors(ingest, &view, answer);
+        asks_peers = needs_peers(ingest, &view, answer);
+        if (!asks_peers && is_responsible(ingest, &view))
+            settle(ingest, &view, answer);
     }
     if (asks_peers) {
         answer->local = false;
-        send_query(intake, answer, item);
+        send_query(ingest, answer, item);
         return;
     }
-    intake->retired.client = 0;
-    answer_end(intake->answers, answer);
+    ingest->retired.client = 0;
+    answer_end(ingest->answers, answer);
 }

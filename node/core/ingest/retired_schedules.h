@@ -1,5 +1,5 @@
-// retired_schedules.h - retired schedules: makes sure that every due time of a replaced or deleted schedule gets an
-// outcome, even if its owner was dead.
+// retired_schedules.h - retired schedules: makes sure that every due time of a replaced or deleted schedule
+// gets an outcome, even if its owner was dead.
 //
 // A due time belongs to the schedule version with the latest stamp before it. When a job gets a new schedule
 // or is deleted, the old schedule ends at that stamp. A live owner will have claimed its due times in time.
@@ -23,25 +23,25 @@
 
 struct answer;
 struct event_row;
-struct intake;
+struct ingest;
 struct job;
-struct known_key;
+struct attempts_key;
 struct table_job;
 
 enum {
-    PAST_DAYS = 35,          // schedules that ended more days ago are ignored
-    PAST_FIRST_MS = 10000,   // initial delay, so that a live owner can settle the schedule itself
-    PAST_RECHECK_MS = 15000, // recheck interval while another node is responsible or a run is in progress
-    PAST_NEXT_MS = 60000,    // delay per rank before the next node steps in
-    PAST_CHECK_COUNT = 20,   // schedules checked per second
-    PAST_OPEN_MS = 7200000,  // how far before the schedule's end to search for open claims
-    PAST_GRACE_MS = 180000,  // a live node's claim that is neither running nor waiting by then is abandoned
-    PAST_UNKNOWN = 0, // special incarnation that stands for all schedules of the job unknown to this node
+    RETIRED_DAYS = 35,          // schedules that ended more days ago are ignored
+    RETIRED_FIRST_MS = 10000,   // initial delay, so that a live owner can settle the schedule itself
+    RETIRED_RECHECK_MS = 15000, // recheck interval while another node is responsible or a run is in progress
+    RETIRED_NEXT_MS = 60000,    // delay per rank before the next node steps in
+    RETIRED_CHECK_COUNT = 20,   // schedules checked per second
+    RETIRED_OPEN_MS = 7200000,  // how far before the schedule's end to search for open claims
+    RETIRED_GRACE_MS = 180000, // a live node's claim that is neither running nor waiting by then is abandoned
+    RETIRED_UNKNOWN = 0, // special incarnation that stands for all schedules of the job unknown to this node
 };
 
-struct past_item { // one schedule version of one incarnation of a job
-    char job[NAME_JOB_ROOM];
-    uint64_t life, schedule_version;
+struct retired_item { // one schedule version of one incarnation of a job
+    char job[NAME_JOB_SIZE];
+    uint64_t incarnation, schedule_version;
     struct record_id definition; // id of the definition in the job table
     int64_t since_ms, until_ms;  // the schedule's due times lie in (since, until]
     bool is_deleted;             // the schedule ended because the job was deleted
@@ -54,35 +54,36 @@ struct past_item { // one schedule version of one incarnation of a job
     uint64_t added_ms, check_ms;             // monotonic times: when the item was added, and its next check
 };
 
-struct past {
-    struct past_item *items; // owned; sorted by job, incarnation and schedule version
+struct retired_schedules {
+    struct retired_item *items; // owned; sorted by job, incarnation and schedule version
     size_t count, capacity;
-    size_t next;              // index of the next item to check
-    struct past_item queried; // the item being queried
-    uint64_t client;          // pseudo client id of the query in progress, or 0 if none
+    size_t next;                 // index of the next item to check
+    struct retired_item queried; // the item being queried
+    uint64_t client;             // pseudo client id of the query in progress, or 0 if none
 };
 
-void past_deinit(struct past *past);
+void retired_deinit(struct retired_schedules *past);
 
 // Records the schedules that a changed table row has retired. Call while `job` (may be NULL) still has its
 // old schedule.
-void past_update(struct intake *intake, struct table_job *row, const struct job *job);
+void retired_update(struct ingest *ingest, struct table_job *row, const struct job *job);
 // Applies a cursor row to the retired schedule that it belongs to. Other rows are ignored.
-void past_apply_cursor(struct intake *intake, const struct event_row *row);
-void past_tick(struct intake *intake); // called once per second
+void retired_apply_cursor(struct ingest *ingest, const struct event_row *row);
+void retired_tick(struct ingest *ingest); // called once per second
 // Continues after all queried nodes have replied.
-void past_answered(struct intake *intake, struct answer *answer);
+void retired_answered(struct ingest *ingest, struct answer *answer);
 
 // --- shared between retired_schedules.c and retired_notes.c ---
-struct past_item *past_find(struct past *past, const char *job, uint64_t life, uint64_t version);
-void past_remove(struct past *past, struct past_item *item);
+struct retired_item *retired_find(struct retired_schedules *past, const char *job, uint64_t incarnation,
+                                  uint64_t version);
+void retired_remove(struct retired_schedules *past, struct retired_item *item);
 // Returns true if the table has the definition that produced this occurrence.
-bool past_has_definition(const struct intake *intake, const char *job, uint64_t life,
-                         const struct known_key *key);
+bool retired_has_definition(const struct ingest *ingest, const char *job, uint64_t incarnation,
+                            const struct attempts_key *key);
 // Returns true if `target` is zero (any node) or this node.
-bool past_concerns(const struct intake *intake, const struct node_id *target);
-// Like past_concerns, but `target` must also match the schedule's kind: per-node or any node.
-bool past_matches_target(const struct intake *intake, const struct past_item *item,
-                         const struct node_id *target);
+bool retired_concerns(const struct ingest *ingest, const struct node_id *target);
+// Like retired_concerns, but `target` must also match the schedule's kind: per-node or any node.
+bool retired_matches_target(const struct ingest *ingest, const struct retired_item *item,
+                            const struct node_id *target);
 
 #endif

@@ -4,8 +4,8 @@
 #include "node/calendar/instant.h"
 #include "node/calendar/trigger_error.h"
 #include "node/core/job/jobs.h"
-#include "proto/record/definition.h"
 #include "proto/reason/reason.h"
+#include "proto/record/definition.h"
 
 #include <stdio.h>
 #include <stdlib.h>

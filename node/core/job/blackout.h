@@ -2,8 +2,8 @@
 //
 // Blackouts and the bounds `not_before` and `not_after` are part of the definition. For calendar triggers the
 // affected due times are known in advance (calendar/due.h, scheduler/misfire.h). Other triggers can fire at
-// any time, so each gets its own compiled limits here. scheduler/blackout_skip.h handles events that fall in a
-// blackout.
+// any time, so each gets its own compiled limits here. scheduler/blackout_skip.h handles events that fall in
+// a blackout.
 #ifndef NODE_CORE_JOB_BLACKOUT_H
 #define NODE_CORE_JOB_BLACKOUT_H
 

@@ -4,23 +4,24 @@
 #include "node/core/effect.h"
 #include "node/core/event.h"
 #include "node/core/job/jobs.h"
-#include "node/ledger/attempts.h"
 #include "node/core/state/outbox.h"
 #include "node/core/state/self.h"
+#include "node/ledger/attempts.h"
 
 #include <stdio.h>
 #include <string.h>
 
 static struct effect_write line_of(struct self *self, const char *text)
 {
-    struct effect_write write = {.kind = EFFECT_WRITE_STORY, .class = EFFECT_WRITE_MAY};
+    struct effect_write write = {.kind = EFFECT_WRITE_EVENT_LOG, .class = EFFECT_WRITE_MAY};
     write.story.stamp = stamp_next(&self->stamps, self->wall_ms);
     write.story.node = self->id;
     write.story.what = text;
     return write;
 }
 
-void story_write(struct self *self, const struct job *job, const struct known_key *key, const char *entry)
+void event_log_write(struct self *self, const struct job *job, const struct attempts_key *key,
+                     const char *entry)
 {
     struct effect_write write = line_of(self, entry);
     if (job)
@@ -32,7 +33,8 @@ void story_write(struct self *self, const struct job *job, const struct known_ke
 
 // The node's id is stored in place of the occurrence, so `why` filters the entry out. Hundreds of nodes log
 // the same change at once and would crowd out the entries about the run.
-void story_add_member(struct self *self, enum reason_code code, const struct node_id *node, const char *name)
+void event_log_add_member(struct self *self, enum reason_code code, const struct node_id *node,
+                          const char *name)
 {
     const struct reason entry = reason_make(code, name);
     struct effect_write write = line_of(self, entry.packed);
@@ -40,17 +42,17 @@ void story_add_member(struct self *self, enum reason_code code, const struct nod
     outbox_write(&self->outbox, &write);
 }
 
-enum control_story_kind story_kind(const char *entry)
+enum control_event_log_kind event_log_kind(const char *entry)
 {
-    static const uint8_t KINDS[REASON_CODE_COUNT] = {[REASON_LOG_TOOK_OVER] = CONTROL_STORY_TAKEOVER,
-                                                     [REASON_LOG_AGENT_STARTED] = CONTROL_STORY_STARTED,
-                                                     [REASON_LOG_NODE_LOST] = CONTROL_STORY_LOST,
-                                                     [REASON_LOG_NODE_LEFT] = CONTROL_STORY_LEFT,
-                                                     [REASON_LOG_NODE_BACK] = CONTROL_STORY_BACK};
-    return (enum control_story_kind)KINDS[reason_code(entry)];
+    static const uint8_t KINDS[REASON_CODE_COUNT] = {[REASON_LOG_TOOK_OVER] = CONTROL_EVENT_LOG_TAKEOVER,
+                                                     [REASON_LOG_AGENT_STARTED] = CONTROL_EVENT_LOG_STARTED,
+                                                     [REASON_LOG_NODE_LOST] = CONTROL_EVENT_LOG_LOST,
+                                                     [REASON_LOG_NODE_LEFT] = CONTROL_EVENT_LOG_LEFT,
+                                                     [REASON_LOG_NODE_BACK] = CONTROL_EVENT_LOG_BACK};
+    return (enum control_event_log_kind)KINDS[reason_code(entry)];
 }
 
-struct node_id story_about(const struct event_story *story)
+struct node_id event_log_about(const struct event_log_entry *story)
 {
     struct node_id node = {{0}};
     if (!story->job[0])

@@ -11,10 +11,10 @@ bool fixed_delay_is(const struct trigger_state *slot)
     return slot->end_period_ms > 0;
 }
 
-static bool is_unfinished(const struct definition *definition, const struct known_due *due)
+static bool is_unfinished(const struct definition *definition, const struct attempts_due *due)
 {
     struct retry retry;
-    return (due->status == LEDGER_OPEN && due->verdict == LEDGER_OPEN) || retry_find(definition, due, &retry);
+    return (due->status == LEDGER_OPEN && due->skip == LEDGER_OPEN) || retry_find(definition, due, &retry);
 }
 
 bool fixed_delay_due_ms(const struct jobs *jobs, const struct job *job, const struct trigger_state *slot,
@@ -24,7 +24,7 @@ bool fixed_delay_due_ms(const struct jobs *jobs, const struct job *job, const st
     const struct definition *definition = jobs_definition(jobs, job);
     int64_t end_ms = slot->cursor.decided_ms;
     for (size_t i = 0; i < job->attempts.count; i++) {
-        const struct known_due *due = &job->attempts.items[i];
+        const struct attempts_due *due = &job->attempts.items[i];
         if (jobs_is_task(job, &due->key.target))
             continue;
         if (is_unfinished(definition, due))

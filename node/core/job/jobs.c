@@ -8,18 +8,18 @@
 #include "crdt/table_job.h"
 #include "crdt/table_record.h"
 #include "node/calendar/due.h"
-#include "node/core/job/blackout.h"
-#include "node/ledger/occurrence.h"
-#include "node/ledger/circuit_breaker.h"
-#include "node/core/membership/fleet.h"
 #include "node/core/clock/clock_trust.h"
+#include "node/core/job/blackout.h"
+#include "node/core/membership/fleet.h"
 #include "node/core/state/self.h"
 #include "node/core/state/time_zones.h"
-#include "proto/record/definition.h"
-#include "proto/local/runner_frame.h"
-#include "proto/record/member.h"
-#include "proto/reason/reason.h"
+#include "node/ledger/circuit_breaker.h"
+#include "node/ledger/occurrence.h"
 #include "proto/base/sorted.h"
+#include "proto/local/runner_frame.h"
+#include "proto/reason/reason.h"
+#include "proto/record/definition.h"
+#include "proto/record/member.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -48,8 +48,8 @@ static void job_free(struct job *job)
 {
     jobs_free_triggers(job);
     free(job->suspension);
-    streak_free(job->streak);
-    known_deinit(&job->attempts);
+    breaker_free(job->breaker);
+    attempts_deinit(&job->attempts);
     jobs_clear_problem(job);
     free(job->reported.warning);
     free(job->takeover.peers);
@@ -142,7 +142,7 @@ struct node_id jobs_target(const struct jobs *jobs, const struct job *job)
 bool jobs_is_task(const struct job *job, const struct node_id *target)
 {
     return !node_id_is_zero(target) &&
-           ((job && job->spec.fanout_kind == PARTS_ROLLING) || parts_place_of(target).number);
+           ((job && job->spec.fanout_kind == SPREAD_ROLLING) || spread_place_of(target).number);
 }
 
 bool jobs_is_fanout(const struct job *job, const struct node_id *target)
@@ -160,7 +160,8 @@ const struct definition *jobs_definition(const struct jobs *jobs, const struct j
 static struct jobs_retention history_of_deleted(const struct jobs *jobs, const struct table_job *row)
 {
     int64_t since_ms = clock_aging_ms(jobs->self) - DEFINITION_KEEP_MS_DEFAULT;
-    bool is_old = row && row->life % 2 == 0 && table_job_deleted_ms(row, row->life - 1) < since_ms;
+    bool is_old =
+        row && row->incarnation % 2 == 0 && table_job_deleted_ms(row, row->incarnation - 1) < since_ms;
     return (struct jobs_retention){.since_ms = is_old ? since_ms : 0};
 }
 
@@ -283,7 +284,7 @@ void jobs_clear_pending(struct jobs *jobs, struct job *job)
 {
     for (size_t i = 0; i < job->pending.count; i++) {
         const struct jobs_pending *pending = &job->pending.items[i];
-        struct known_due *due = known_find(&job->attempts, &pending->key);
+        struct attempts_due *due = attempts_find(&job->attempts, &pending->key);
         if (due && pending->is_held)
             due->queued_ms = pending->ready_ms;
         else if (due && pending->entry && jobs_pending_cause(jobs, pending) == FRAME_QUEUED)
@@ -320,18 +321,18 @@ uint32_t jobs_zone_tag(const struct definition *definition)
 
 struct table_job *jobs_row(const struct jobs *jobs, const char *name)
 {
-    char namespace_name[NAME_ROOM], short_name[NAME_ROOM];
+    char namespace_name[NAME_SIZE], short_name[NAME_SIZE];
     return name_split_job(name, namespace_name, short_name)
                ? table_find_job(&jobs->self->table, namespace_name, short_name)
                : NULL;
 }
 
-struct ledger_occurrence jobs_occurrence(const struct job *job, const struct known_key *key)
+struct ledger_occurrence jobs_occurrence(const struct job *job, const struct attempts_key *key)
 {
-    return known_occurrence(job->name, job->life, key);
+    return attempts_occurrence(job->name, job->incarnation, key);
 }
 
-struct occurrence_id jobs_occurrence_id(const struct job *job, const struct known_key *key)
+struct occurrence_id jobs_occurrence_id(const struct job *job, const struct attempts_key *key)
 {
     const struct ledger_occurrence occurrence = jobs_occurrence(job, key);
     return occurrence_id_of(&occurrence);
@@ -340,12 +341,12 @@ struct occurrence_id jobs_occurrence_id(const struct job *job, const struct know
 struct ledger_cursor jobs_cursor(const struct jobs *jobs, const struct job *job, uint16_t trigger,
                                  int64_t decided_ms)
 {
-    struct ledger_cursor cursor = {.life = job->life,
+    struct ledger_cursor cursor = {.incarnation = job->incarnation,
                                    .schedule_version = job->spec.schedule_version,
                                    .trigger = trigger,
                                    .target = jobs_target(jobs, job),
                                    .decided_ms = decided_ms,
-                                   .epoch = job->tenure.epoch};
+                                   .epoch = job->ownership.epoch};
     snprintf(cursor.job, sizeof cursor.job, "%s", job->name);
     return cursor;
 }

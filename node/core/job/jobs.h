@@ -14,24 +14,24 @@
 #include "node/core/job/cursor.h"
 #include "node/core/job/owner.h"
 #include "node/core/job/owner_state.h"
-#include "node/ledger/attempts.h"
 #include "node/core/queue/estimate.h"
 #include "node/core/queue/queue.h"
+#include "node/ledger/attempts.h"
 #include "proto/base/base.h"
 #include "proto/base/heap.h"
 #include "proto/base/ids.h"
-#include "proto/record/ledger.h"
 #include "proto/base/limits.h"
 #include "proto/base/name.h"
+#include "proto/record/ledger.h"
 
 struct directory_node;
 
 // Events that a trigger dropped because of a throttle or rate limit. Written by the trigger modules.
 struct trigger_drops {
     uint64_t reported_ms; // monotonic time of the last report of drops, or 0 if none; limits the report rate
-    int64_t first_ms;     // wall time of the first event in the current dropped range (sources/custom_events.h)
-    int64_t last_ms; // wall time of its last event; if after the cursor, the skip record is not written yet
-    uint64_t count;  // events in the range
+    int64_t first_ms; // wall time of the first event in the current dropped range (sources/custom_events.h)
+    int64_t last_ms;  // wall time of its last event; if after the cursor, the skip record is not written yet
+    uint64_t count;   // events in the range
 };
 
 // Run-time state of one trigger of a job.
@@ -48,7 +48,7 @@ struct trigger_state {
 
 // An attempt that has been claimed but not started yet.
 struct jobs_pending {
-    struct known_key key;
+    struct attempts_key key;
     uint32_t attempt;
     uint8_t cause;             // enum frame_cause
     bool is_held;              // waiting for a start condition (scheduler/condition.h)
@@ -59,14 +59,14 @@ struct jobs_pending {
     struct queue_entry *entry; // entry in jobs.queue, or NULL if the attempt is not queued yet
 };
 
-struct jobs_stall {            // state of a suspended job (scheduler/suspension.h)
+struct jobs_suspension {       // state of a suspended job (scheduler/suspension.h)
     enum ledger_status status; // status recorded for due times during the suspension
     char reason[256];
     int64_t from_ms;  // wall time at which an operator stopped the job, or 0 for other suspensions
     int64_t since_ms; // wall time at which this node noticed the suspension
     int64_t write_ms; // wall time at which the next skip record is written
-    int64_t stretch_ms[LIMIT_TRIGGER_COUNT_MAX]; // per trigger: start of the written skip record, or 0
-    uint64_t counted[LIMIT_TRIGGER_COUNT_MAX];   // per trigger: skipped due times already counted in metrics
+    int64_t range_ms[LIMIT_TRIGGER_COUNT_MAX]; // per trigger: start of the written skip record, or 0
+    uint64_t counted[LIMIT_TRIGGER_COUNT_MAX]; // per trigger: skipped due times already counted in metrics
 };
 
 enum { JOBS_ASKED_MAX = 16 };
@@ -109,7 +109,7 @@ struct job_spec {
     uint64_t max_clock_error_ms; // maximum tolerated clock error, or 0 for no limit
     uint64_t zone_requested_ms;  // monotonic time since which the job waits for its time zone, or 0
     uint32_t zone_tag;           // tag of the time zone that an owner must know (proto/record/member.h), or 0
-    uint8_t fanout_kind;         // enum parts_kind
+    uint8_t fanout_kind;         // enum spread_kind
     bool is_paused;              // paused by an operator
     bool is_per_node;            // `spread: all`: every matching node schedules its own occurrences
     bool runs_anywhere;          // no node selector and no resource demand
@@ -151,7 +151,8 @@ struct job_takeover {
 
 // Progress of the triggers that are not calendar triggers. Written by the trigger modules.
 struct job_events {
-    uint64_t upstream_serial; // upstream results up to this serial number are processed (sources/job_completions.h)
+    uint64_t upstream_serial; // upstream results up to this serial number are processed
+                              // (sources/job_completions.h)
     bool awaits_boot;         // a boot trigger has not fired yet for this boot of the machine
 };
 
@@ -181,27 +182,28 @@ struct job_health {
 };
 
 struct job {
-    const char *name;                // "namespace/name"; stored directly after this struct
-    uint64_t life;                   // incarnation: distinguishes jobs created under the same name
-    struct table_job *row;           // borrowed from the job table; NULL while the job is deleted
-    const struct definition *former; // borrowed; set only in a stand-in for a retired schedule (retired_schedules.h)
-    uint32_t index;                  // position in jobs.by_index and id in the timer heap
-    uint32_t run_count;              // runs of this incarnation on this node (run/local_runs.h)
-    bool has_open_fanout;            // a fan-out run may be in progress (scheduler/fanout.h)
-    bool is_sent_to_runner;          // the runner has been sent a definition of this job (scheduler/launch.h)
-    char *problem;                   // owned; why the job cannot be scheduled on this node, or NULL
+    const char *name;      // "namespace/name"; stored directly after this struct
+    uint64_t incarnation;  // incarnation: distinguishes jobs created under the same name
+    struct table_job *row; // borrowed from the job table; NULL while the job is deleted
+    const struct definition
+        *former;            // borrowed; set only in a stand-in for a retired schedule (retired_schedules.h)
+    uint32_t index;         // position in jobs.by_index and id in the timer heap
+    uint32_t run_count;     // runs of this incarnation on this node (run/local_runs.h)
+    bool has_open_fanout;   // a fan-out run may be in progress (scheduler/fanout.h)
+    bool is_sent_to_runner; // the runner has been sent a definition of this job (scheduler/launch.h)
+    char *problem;          // owned; why the job cannot be scheduled on this node, or NULL
 
-    struct jobs_stall *suspension; // owned; suspension state, or NULL if the job is not suspended
-    struct streak *streak;         // owned; circuit breaker state, or NULL if the job has none
+    struct jobs_suspension *suspension; // owned; suspension state, or NULL if the job is not suspended
+    struct breaker *breaker;            // owned; circuit breaker state, or NULL if the job has none
 
     struct job_spec spec;
     struct trigger_state *triggers; // owned, in the order of the definition
     size_t trigger_count;
     struct job_events events;
     struct job_pending_list pending;
-    struct known attempts; // attempt table: recent occurrences and their attempts
+    struct attempt_table attempts; // attempt table: recent occurrences and their attempts
 
-    struct tenure tenure; // ownership state
+    struct owner_state ownership; // ownership state
     struct job_ranking ranking;
     struct job_takeover takeover;
 
@@ -261,8 +263,8 @@ struct node_id jobs_target(const struct jobs *jobs, const struct job *job);
 bool jobs_is_task(const struct job *job, const struct node_id *target);
 bool jobs_is_fanout(const struct job *job, const struct node_id *target); // true for a fan-out run itself
 // Returns the ledger occurrence that an attempt table key refers to.
-struct ledger_occurrence jobs_occurrence(const struct job *job, const struct known_key *key);
-struct occurrence_id jobs_occurrence_id(const struct job *job, const struct known_key *key);
+struct ledger_occurrence jobs_occurrence(const struct job *job, const struct attempts_key *key);
+struct occurrence_id jobs_occurrence_id(const struct job *job, const struct attempts_key *key);
 // Builds the ledger's cursor record for a trigger that is decided up to `decided_ms`.
 struct ledger_cursor jobs_cursor(const struct jobs *jobs, const struct job *job, uint16_t trigger,
                                  int64_t decided_ms);
@@ -276,10 +278,12 @@ bool jobs_runs_on(const struct jobs *jobs, const struct job *job, const struct n
 struct jobs_reach jobs_reach_of(const struct jobs *jobs, const struct job *job);
 bool jobs_reaches(const struct jobs_reach *reach, const struct directory_node *node);
 bool jobs_prefers(const struct jobs_reach *reach, const struct directory_node *node);
-// Returns the tag (proto/record/member.h) of the time zone that the job's schedule uses, or 0 for none or UTC.
+// Returns the tag (proto/record/member.h) of the time zone that the job's schedule uses, or 0 for none or
+// UTC.
 uint32_t jobs_zone_tag(const struct definition *definition);
 
-// Records why the job cannot be scheduled here. Problems and warnings are packed reasons (proto/reason/reason.h).
+// Records why the job cannot be scheduled here. Problems and warnings are packed reasons
+// (proto/reason/reason.h).
 void jobs_set_problem(struct job *job, const char *reason);
 void jobs_clear_problem(struct job *job);
 // Sets the trigger's warning, or clears it if `text` is empty. Returns true if the warning changed.
@@ -310,7 +314,7 @@ uint8_t jobs_pending_cause(const struct jobs *jobs, const struct jobs_pending *p
 void jobs_leave_queue(struct jobs *jobs, struct job *job, struct jobs_pending *pending);
 void jobs_leave_queue_all(struct jobs *jobs, struct job *job);
 void jobs_clear_pending(struct jobs *jobs,
-                        struct job *job); // frees all; see known_due.queued_ms
+                        struct job *job); // frees all; see attempts_due.queued_ms
 // Frees the trigger's compiled calendar and blackouts. The cursor is kept.
 void jobs_clear_trigger(struct trigger_state *slot);
 void jobs_free_triggers(struct job *job);

@@ -4,11 +4,11 @@
 #include "crdt/directory_node.h"
 #include "gossip/random.h"
 #include "gossip/rendezvous.h"
-#include "node/core/job/jobs.h"
-#include "node/ledger/occurrence.h"
-#include "node/core/membership/fleet.h"
 #include "node/core/clock/clock_trust.h"
+#include "node/core/job/jobs.h"
+#include "node/core/membership/fleet.h"
 #include "node/core/state/self.h"
+#include "node/ledger/occurrence.h"
 #include "proto/record/member.h"
 
 #include <stdlib.h>
@@ -31,7 +31,7 @@ enum owner_class {
     CLASS_OWNER,
     CLASS_RETURNING,
     CLASS_BAD_CLOCK,
-    CLASS_KEEPER,
+    CLASS_REPLICA,
     CLASS_NO_ZONE,
     CLASS_NO_DISK
 };
@@ -53,7 +53,7 @@ static enum owner_class class_of(const struct job *job, const struct jobs_reach 
     if (job->spec.zone_tag && !member_knows_zone(node->zones, job->spec.zone_tag))
         return CLASS_NO_ZONE;
     if (!node->takes_work || !is_clock_good(job, node) || !jobs_reaches(reach, node->entry))
-        return CLASS_KEEPER;
+        return CLASS_REPLICA;
     if (!node->trusts_clock)
         return CLASS_BAD_CLOCK;
     return node->is_returning ? CLASS_RETURNING : CLASS_OWNER;
@@ -79,7 +79,7 @@ static struct candidate candidate_of(const struct job *job, const struct jobs_re
 }
 
 struct first { // the best candidates so far, in rank order
-    struct candidate items[OWNER_KEEPER_COUNT + 1];
+    struct candidate items[OWNER_REPLICA_COUNT + 1];
     size_t count;
 };
 
@@ -95,11 +95,11 @@ static bool comes_before(const struct candidate *left, const struct candidate *r
 static void add_candidate(struct first *first, const struct candidate *candidate)
 {
     size_t at = first->count;
-    assert(at <= OWNER_KEEPER_COUNT); // `items` has one spare slot
+    assert(at <= OWNER_REPLICA_COUNT); // `items` has one spare slot
     for (; at > 0 && comes_before(candidate, &first->items[at - 1]); at--)
         first->items[at] = first->items[at - 1];
     first->items[at] = *candidate;
-    first->count = MIN_OF(first->count + 1, (size_t)OWNER_KEEPER_COUNT);
+    first->count = MIN_OF(first->count + 1, (size_t)OWNER_REPLICA_COUNT);
 }
 
 void owner_rank(struct jobs *jobs, const struct job *job, const struct node_id *without, size_t without_count,
@@ -107,13 +107,13 @@ void owner_rank(struct jobs *jobs, const struct job *job, const struct node_id *
 {
     const struct owner_view *view = owner_view_get(jobs);
     const struct jobs_reach reach = jobs_reach_of(jobs, job);
-    const struct hash key = job_hash_of(job->name, job->life);
+    const struct hash key = job_hash_of(job->name, job->incarnation);
     struct first first = {0};
     for (size_t i = 0; i < view->count; i++) {
         const struct owner_view_node *node = &view->nodes[i];
         struct candidate candidate = candidate_of(job, &reach, node);
         bool is_behind =
-            first.count == OWNER_KEEPER_COUNT && candidate.class > first.items[first.count - 1].class;
+            first.count == OWNER_REPLICA_COUNT && candidate.class > first.items[first.count - 1].class;
         if (is_behind || node_id_is_among(&node->rank.id, without, without_count))
             continue;
         candidate.place = rendezvous_draw(&key, &node->rank);
@@ -133,8 +133,8 @@ static bool is_outranked(struct jobs *jobs, const struct job *job, const struct 
 {
     const struct owner_view *view = owner_view_get(jobs);
     const struct jobs_reach reach = jobs_reach_of(jobs, job);
-    const struct hash key = job_hash_of(job->name, job->life);
-    struct candidate own = {.class = CLASS_KEEPER};
+    const struct hash key = job_hash_of(job->name, job->incarnation);
+    struct candidate own = {.class = CLASS_REPLICA};
     if (node) {
         own = candidate_of(job, &reach, node);
         own.place = rendezvous_draw(&key, &node->rank);
@@ -156,9 +156,9 @@ bool owner_is_another(struct jobs *jobs, const struct job *job)
     return is_outranked(jobs, job, owner_view_get(jobs)->own, 1, CLASS_BAD_CLOCK);
 }
 
-bool owner_is_keeper(struct jobs *jobs, const struct job *job)
+bool owner_is_replica(struct jobs *jobs, const struct job *job)
 {
-    return !is_outranked(jobs, job, owner_view_get(jobs)->own, OWNER_KEEPER_COUNT, CLASS_NO_DISK);
+    return !is_outranked(jobs, job, owner_view_get(jobs)->own, OWNER_REPLICA_COUNT, CLASS_NO_DISK);
 }
 
 bool owner_is(struct jobs *jobs, const struct job *job, const struct owner_view_node *node)
@@ -172,7 +172,7 @@ bool owner_is(struct jobs *jobs, const struct job *job, const struct owner_view_
 bool owner_may_store(const struct jobs *jobs, const struct job *job, const struct node_id *id)
 {
     const struct jobs_reach reach = jobs_reach_of(jobs, job);
-    const struct hash key = job_hash_of(job->name, job->life);
+    const struct hash key = job_hash_of(job->name, job->incarnation);
     struct first first = {0};
     for (const struct directory_node *node = NULL; (node = directory_next(&jobs->self->directory, node));) {
         if (fleet_state_of(jobs->fleet, &node->id) == FLEET_LEFT || !jobs_reaches(&reach, node))
@@ -187,7 +187,7 @@ bool owner_may_store(const struct jobs *jobs, const struct job *job, const struc
     for (size_t i = 0; i < first.count; i++)
         if (node_id_equal(first.items[i].place.id, id))
             return true;
-    return first.count < OWNER_KEEPER_COUNT;
+    return first.count < OWNER_REPLICA_COUNT;
 }
 
 void owner_enqueue(struct jobs *jobs, struct job *job)

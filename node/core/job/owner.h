@@ -16,7 +16,7 @@ struct jobs;
 struct jobs_reach;
 
 enum {
-    OWNER_KEEPER_COUNT = 3,    // replication factor R: the owner and the next two nodes store the records
+    OWNER_REPLICA_COUNT = 3,   // replication factor R: the owner and the next two nodes store the records
     OWNER_SETTLE_MS = 5000,    // nodes seen this soon after our own start do not count as returning
     OWNER_STEP_SCORES = 4096,  // (job, node) scores computed per step; a few ms on a small machine
     OWNER_JOB_SCORES = 4,      // fixed cost of ranking one job, in scores
@@ -27,7 +27,7 @@ enum {
 };
 
 struct owner_rank {
-    struct node_id nodes[OWNER_KEEPER_COUNT]; // the first is the owner
+    struct node_id nodes[OWNER_REPLICA_COUNT]; // the first is the owner
     size_t count;
     bool none_eligible; // there are replicas, but none of them may run the job
 };
@@ -48,7 +48,7 @@ void owner_rank(struct jobs *jobs, const struct job *job, const struct node_id *
                 struct owner_rank *ret_rank);
 // Returns true if an eligible node ranks ahead of this one. Much cheaper than owner_rank().
 bool owner_is_another(struct jobs *jobs, const struct job *job);
-bool owner_is_keeper(struct jobs *jobs, const struct job *job); // true if this node is a replica
+bool owner_is_replica(struct jobs *jobs, const struct job *job); // true if this node is a replica
 // Returns true if `node` should own the job. Much cheaper than owner_rank().
 bool owner_is(struct jobs *jobs, const struct job *job, const struct owner_view_node *node);
 // Returns true if `node` is currently eligible to run the job.

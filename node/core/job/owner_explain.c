@@ -2,16 +2,16 @@
 
 #include "crdt/directory.h"
 #include "crdt/directory_node.h"
+#include "node/core/clock/clock_trust.h"
 #include "node/core/event.h"
 #include "node/core/job/jobs.h"
 #include "node/core/membership/fleet.h"
-#include "node/core/clock/clock_trust.h"
 #include "node/core/state/self.h"
+#include "proto/base/name.h"
+#include "proto/base/typo.h"
+#include "proto/reason/reason.h"
 #include "proto/record/authority.h"
 #include "proto/record/definition.h"
-#include "proto/base/name.h"
-#include "proto/reason/reason.h"
-#include "proto/base/typo.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -93,7 +93,7 @@ static struct reason explain_node(const struct explaining *explaining, const str
     if (missing)
         return reason_make(REASON_NODE_LACKS_LABEL, node->name, missing->key, missing->value);
     if (shortage) {
-        char amount[RESOURCES_TEXT_ROOM];
+        char amount[RESOURCES_TEXT_SIZE];
         resources_print(shortage, true, amount);
         return reason_make(REASON_NODE_LACKS_RESOURCE, node->name, shortage->name, amount);
     }

@@ -1,71 +1,72 @@
 #include "node/core/job/owner_state.h"
 
-static uint64_t next_number(const struct tenure *tenure)
+static uint64_t next_number(const struct owner_state *ownership)
 {
-    return tenure->promised.number + (tenure->promised.number < UINT64_MAX);
+    return ownership->promised.number + (ownership->promised.number < UINT64_MAX);
 }
 
-void tenure_begin(struct tenure *tenure, const struct ledger_epoch *promised)
+void owner_state_begin(struct owner_state *ownership, const struct ledger_epoch *promised)
 {
-    *tenure = (struct tenure){.promised = *promised};
+    *ownership = (struct owner_state){.promised = *promised};
 }
 
-void tenure_take(struct tenure *tenure, const struct node_id *self)
+void owner_state_take(struct owner_state *ownership, const struct node_id *self)
 {
-    assert(!node_id_is_zero(self) && tenure->role != TENURE_OWNER && !tenure->is_executor);
-    tenure->role = TENURE_TAKING;
-    tenure->epoch = (struct ledger_epoch){.number = next_number(tenure), .node = *self};
-    tenure->promised = tenure->epoch;
+    assert(!node_id_is_zero(self) && ownership->role != OWNER_STATE_OWNER && !ownership->is_executor);
+    ownership->role = OWNER_STATE_TAKING;
+    ownership->epoch = (struct ledger_epoch){.number = next_number(ownership), .node = *self};
+    ownership->promised = ownership->epoch;
 }
 
-void tenure_complete(struct tenure *tenure)
+void owner_state_complete(struct owner_state *ownership)
 {
-    assert(tenure->role == TENURE_TAKING && tenure->epoch.number);
-    assert(ledger_epoch_compare(&tenure->epoch, &tenure->promised) <= 0);
-    tenure->role = TENURE_OWNER;
+    assert(ownership->role == OWNER_STATE_TAKING && ownership->epoch.number);
+    assert(ledger_epoch_compare(&ownership->epoch, &ownership->promised) <= 0);
+    ownership->role = OWNER_STATE_OWNER;
 }
 
-void tenure_own_each(struct tenure *tenure, const struct node_id *self, uint64_t min)
+void owner_state_own_each(struct owner_state *ownership, const struct node_id *self, uint64_t min)
 {
     assert(!node_id_is_zero(self));
-    tenure->is_executor = false;
-    tenure->role = TENURE_OWNER;
-    tenure->epoch = (struct ledger_epoch){.number = MAX_OF(min, tenure->promised.number + 1), .node = *self};
-    tenure->promised = tenure->epoch;
+    ownership->is_executor = false;
+    ownership->role = OWNER_STATE_OWNER;
+    ownership->epoch =
+        (struct ledger_epoch){.number = MAX_OF(min, ownership->promised.number + 1), .node = *self};
+    ownership->promised = ownership->epoch;
 }
 
-void tenure_end(struct tenure *tenure)
+void owner_state_end(struct owner_state *ownership)
 {
-    tenure->role = TENURE_NOT_MINE;
-    tenure->is_executor = false;
+    ownership->role = OWNER_STATE_NOT_MINE;
+    ownership->is_executor = false;
 }
 
-void tenure_dispatched(struct tenure *tenure)
+void owner_state_dispatched(struct owner_state *ownership)
 {
-    assert(tenure->role == TENURE_NOT_MINE && tenure->promised.number);
-    tenure->is_executor = true;
+    assert(ownership->role == OWNER_STATE_NOT_MINE && ownership->promised.number);
+    ownership->is_executor = true;
 }
 
-bool tenure_may_start(const struct tenure *tenure)
+bool owner_state_may_start(const struct owner_state *ownership)
 {
-    return tenure->role == TENURE_OWNER || tenure->is_executor;
+    return ownership->role == OWNER_STATE_OWNER || ownership->is_executor;
 }
 
-void tenure_promise(struct tenure *tenure, const struct ledger_epoch *epoch)
+void owner_state_promise(struct owner_state *ownership, const struct ledger_epoch *epoch)
 {
-    assert(tenure->role == TENURE_NOT_MINE && !tenure->is_executor);
-    assert(ledger_epoch_compare(epoch, &tenure->promised) >= 0);
-    tenure->promised = *epoch;
+    assert(ownership->role == OWNER_STATE_NOT_MINE && !ownership->is_executor);
+    assert(ledger_epoch_compare(epoch, &ownership->promised) >= 0);
+    ownership->promised = *epoch;
 }
 
-void tenure_observe(struct tenure *tenure, const struct ledger_epoch *epoch)
+void owner_state_observe(struct owner_state *ownership, const struct ledger_epoch *epoch)
 {
-    if (ledger_epoch_compare(epoch, &tenure->promised) > 0)
-        tenure->promised = *epoch;
-    assert(ledger_epoch_compare(&tenure->promised, epoch) >= 0);
+    if (ledger_epoch_compare(epoch, &ownership->promised) > 0)
+        ownership->promised = *epoch;
+    assert(ledger_epoch_compare(&ownership->promised, epoch) >= 0);
 }
 
-void tenure_void(struct tenure *tenure)
+void owner_state_void(struct owner_state *ownership)
 {
-    tenure->promised = (struct ledger_epoch){.number = next_number(tenure)};
+    ownership->promised = (struct ledger_epoch){.number = next_number(ownership)};
 }

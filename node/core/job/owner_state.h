@@ -1,9 +1,9 @@
 // owner_state.h - a job's ownership state on this node. Only the functions below change it.
 //
-//                 tenure_take                  tenure_complete
-//   NOT_MINE ---------------------> TAKING ------------------> OWNER        tenure_own_each: at once
+//                 owner_state_take                  owner_state_complete
+//   NOT_MINE ---------------------> TAKING ------------------> OWNER        owner_state_own_each: at once
 //      ^                              |                          |
-//      '--------- tenure_end ---------+--------------------------'
+//      '--------- owner_state_end ---------+--------------------------'
 //
 // An epoch is a fencing token: a number and the node that took the job over. The higher epoch wins.
 // `promised` is the highest epoch that this node has used or acknowledged. Requests and starts with a lower
@@ -14,34 +14,35 @@
 
 #include "proto/record/ledger.h"
 
-enum tenure_role {
-    TENURE_NOT_MINE,
-    TENURE_TAKING, // querying the replicas; no run may start yet
-    TENURE_OWNER,
+enum owner_state_role {
+    OWNER_STATE_NOT_MINE,
+    OWNER_STATE_TAKING, // querying the replicas; no run may start yet
+    OWNER_STATE_OWNER,
 };
 
-struct tenure {
-    enum tenure_role role;
+struct owner_state {
+    enum owner_state_role role;
     bool is_executor;             // not the owner, but executing an attempt that the owner dispatched here
     struct ledger_epoch epoch;    // epoch of this node's own takeover
     struct ledger_epoch promised; // highest epoch seen; persisted before it is sent to any peer
 };
 
 // Initializes the state for a new job. `promised` is the epoch stored on disk, or zero.
-void tenure_begin(struct tenure *tenure, const struct ledger_epoch *promised);
-void tenure_take(struct tenure *tenure, const struct node_id *self);
-void tenure_complete(struct tenure *tenure); // call once all required peers have replied
+void owner_state_begin(struct owner_state *ownership, const struct ledger_epoch *promised);
+void owner_state_take(struct owner_state *ownership, const struct node_id *self);
+void owner_state_complete(struct owner_state *ownership); // call once all required peers have replied
 // Takes ownership of a per-node job without asking peers, with an epoch above all earlier ones and at least
 // `min`.
-void tenure_own_each(struct tenure *tenure, const struct node_id *self, uint64_t min);
-void tenure_end(struct tenure *tenure);
-void tenure_dispatched(struct tenure *tenure);      // the promised owner dispatched an attempt to this node
-bool tenure_may_start(const struct tenure *tenure); // true for the owner or a remote executor
+void owner_state_own_each(struct owner_state *ownership, const struct node_id *self, uint64_t min);
+void owner_state_end(struct owner_state *ownership);
+void owner_state_dispatched(
+    struct owner_state *ownership); // the promised owner dispatched an attempt to this node
+bool owner_state_may_start(const struct owner_state *ownership); // true for the owner or a remote executor
 // Acknowledges another node's takeover. This node must not be the owner or be taking the job over.
-void tenure_promise(struct tenure *tenure, const struct ledger_epoch *epoch);
+void owner_state_promise(struct owner_state *ownership, const struct ledger_epoch *epoch);
 // Raises the promised epoch to one that a peer reported. A lower epoch is ignored.
-void tenure_observe(struct tenure *tenure, const struct ledger_epoch *epoch);
+void owner_state_observe(struct owner_state *ownership, const struct ledger_epoch *epoch);
 // Cancels the promise to a node that was expelled, and skips an epoch number so that it is never reused.
-void tenure_void(struct tenure *tenure);
+void owner_state_void(struct owner_state *ownership);
 
 #endif

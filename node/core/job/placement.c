@@ -4,44 +4,44 @@
 #include "crdt/table.h"
 #include "gossip/rendezvous.h"
 #include "node/core/job/jobs.h"
-#include "node/ledger/occurrence.h"
 #include "node/core/membership/fleet.h"
 #include "node/core/state/self.h"
-#include "proto/record/definition.h"
+#include "node/ledger/occurrence.h"
 #include "proto/reason/reason.h"
+#include "proto/record/definition.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 
 // Returns the run request behind the occurrence if it names specific nodes, otherwise NULL.
-static const struct order *find_request(const struct jobs *jobs, const struct known_key *key)
+static const struct run_request *find_request(const struct jobs *jobs, const struct attempts_key *key)
 {
-    bool is_requested = key->trigger == OCCURRENCE_ORDER || known_is_backfill(key);
-    const struct table_order *row =
-        is_requested ? table_find_order(&jobs->self->table, &(struct record_id){key->cause}) : NULL;
+    bool is_requested = key->trigger == OCCURRENCE_RUN_REQUEST || attempts_is_backfill(key);
+    const struct table_run_request *row =
+        is_requested ? table_find_run_request(&jobs->self->table, &(struct record_id){key->cause}) : NULL;
     return row && row->order.target_count ? &row->order : NULL;
 }
 
-bool placement_allows(const struct jobs *jobs, const struct known_key *key, const struct node_id *node)
+bool placement_allows(const struct jobs *jobs, const struct attempts_key *key, const struct node_id *node)
 {
-    const struct order *order = find_request(jobs, key);
+    const struct run_request *order = find_request(jobs, key);
     return !order || node_id_is_among(node, order->targets, order->target_count);
 }
 
-static bool is_pinned(const struct known_key *key)
+static bool is_pinned(const struct attempts_key *key)
 {
-    return !node_id_is_zero(&key->target) && !parts_place_of(&key->target).number;
+    return !node_id_is_zero(&key->target) && !spread_place_of(&key->target).number;
 }
 
 // Returns false for a membership event: each node observes these itself, so a remote runner could not verify
 // one.
-static bool can_travel(const struct definition *definition, const struct known_key *key)
+static bool can_travel(const struct definition *definition, const struct attempts_key *key)
 {
-    return !known_is_event(key) || (key->trigger < definition->trigger_count &&
-                                    definition->triggers[key->trigger].kind != DEFINITION_MEMBER);
+    return !attempts_is_event(key) || (key->trigger < definition->trigger_count &&
+                                       definition->triggers[key->trigger].kind != DEFINITION_MEMBER);
 }
 
-bool placement_is_needed(const struct jobs *jobs, const struct job *job, const struct known_key *key,
+bool placement_is_needed(const struct jobs *jobs, const struct job *job, const struct attempts_key *key,
                          uint32_t attempt)
 {
     return !job->spec.is_per_node &&
@@ -79,7 +79,7 @@ struct choice { // inputs shared by all candidates
     const struct job *job;
     const struct jobs_reach *reach;
     const struct placement_request *request;
-    const struct known_due *due; // the occurrence if failed nodes are to be avoided, otherwise NULL
+    const struct attempts_due *due; // the occurrence if failed nodes are to be avoided, otherwise NULL
     bool can_travel;
     struct hash key;
     struct node_id *taken; // owned; the executor of each other task
@@ -88,13 +88,13 @@ struct choice { // inputs shared by all candidates
 
 static void find_tasks(struct choice *choice)
 {
-    const struct known_key *key = choice->request->key, parent = known_parent_of(key);
-    for (const struct known_due *part = NULL;
-         (part = known_next_task(&choice->job->attempts, &parent, part));) {
-        const struct known_attempt *ended = known_last_ended(part);
-        const struct known_attempt *open = known_open_above(part, ended ? ended->number : 0);
-        bool is_running = open && part->verdict == LEDGER_OPEN;
-        if (known_key_compare(&part->key, key) != 0 && (is_running || ended))
+    const struct attempts_key *key = choice->request->key, parent = attempts_parent_of(key);
+    for (const struct attempts_due *part = NULL;
+         (part = attempts_next_task(&choice->job->attempts, &parent, part));) {
+        const struct attempts_entry *ended = attempts_last_ended(part);
+        const struct attempts_entry *open = attempts_open_above(part, ended ? ended->number : 0);
+        bool is_running = open && part->skip == LEDGER_OPEN;
+        if (attempts_key_compare(&part->key, key) != 0 && (is_running || ended))
             *APPEND(choice->taken, choice->taken_count, choice->taken_capacity) =
                 (is_running ? open : ended)->executor;
     }
@@ -118,7 +118,7 @@ static struct candidate rate_node(const struct choice *choice, const struct owne
     for (size_t i = 0; i < choice->taken_count; i++)
         candidate.part_count += node_id_equal(&choice->taken[i], id);
     for (size_t i = 0; choice->due && i < choice->due->attempt_count; i++) {
-        const struct known_attempt *attempt = &choice->due->attempts[i];
+        const struct attempts_entry *attempt = &choice->due->attempts[i];
         if (attempt->status != LEDGER_OPEN && node_id_equal(&attempt->executor, id))
             candidate.failed_attempt = attempt->number;
     }
@@ -127,7 +127,7 @@ static struct candidate rate_node(const struct choice *choice, const struct owne
 
 static bool is_allowed(const struct choice *choice, const struct node_id *id)
 {
-    const struct known_key *key = choice->request->key;
+    const struct attempts_key *key = choice->request->key;
     if (node_id_equal(id, &choice->jobs->self->id) ? choice->request->is_offload : !choice->can_travel)
         return false;
     return is_pinned(key) ? node_id_equal(id, &key->target) : placement_allows(choice->jobs, key, id);
@@ -135,18 +135,18 @@ static bool is_allowed(const struct choice *choice, const struct node_id *id)
 
 static bool qualifies(const struct choice *choice, const struct candidate *candidate)
 {
-    if (choice->job->spec.fanout_kind == PARTS_NODES && candidate->part_count)
+    if (choice->job->spec.fanout_kind == SPREAD_NODES && candidate->part_count)
         return false;
     return !choice->request->is_offload ||
            !(candidate->is_suspect || candidate->is_full || candidate->failed_attempt);
 }
 
-static struct hash key_of(const struct job *job, const struct known_key *key)
+static struct hash key_of(const struct job *job, const struct attempts_key *key)
 {
-    struct hash hash = job_hash_of(job->name, job->life);
+    struct hash hash = job_hash_of(job->name, job->incarnation);
     return node_id_is_zero(&key->target)
                ? hash
-               : jobs_occurrence_id(job, &(struct known_key){.target = key->target}).hash;
+               : jobs_occurrence_id(job, &(struct attempts_key){.target = key->target}).hash;
 }
 
 bool placement_choose(struct jobs *jobs, const struct job *job, const struct placement_request *wish,
@@ -160,13 +160,13 @@ bool placement_choose(struct jobs *jobs, const struct job *job, const struct pla
                             .reach = &reach,
                             .request = wish,
                             .key = key_of(job, wish->key),
-                            .due = definition->retry_on ? known_find(&job->attempts, wish->key) : NULL,
+                            .due = definition->retry_on ? attempts_find(&job->attempts, wish->key) : NULL,
                             .can_travel = can_travel(definition, wish->key)};
     struct candidate best = {0};
     if (wish->is_offload && view->own && jobs_prefers(&reach, view->own->entry) &&
         !jobs_is_task(job, &wish->key->target))
         return false;
-    if (parts_place_of(&wish->key->target).number)
+    if (spread_place_of(&wish->key->target).number)
         find_tasks(&choice);
     for (size_t i = 0; i < view->count; i++) {
         const struct owner_view_node *node = &view->nodes[i];
@@ -182,12 +182,13 @@ bool placement_choose(struct jobs *jobs, const struct job *job, const struct pla
     return best.place.id != NULL;
 }
 
-struct reason placement_explain(const struct jobs *jobs, const struct job *job, const struct known_key *key)
+struct reason placement_explain(const struct jobs *jobs, const struct job *job,
+                                const struct attempts_key *key)
 {
-    const struct order *order = find_request(jobs, key);
-    const struct node_id *node = is_pinned(key)                                  ? &key->target
-                                 : order && job->spec.fanout_kind != PARTS_NODES ? order->targets
-                                                                                 : NULL;
+    const struct run_request *order = find_request(jobs, key);
+    const struct node_id *node = is_pinned(key)                                   ? &key->target
+                                 : order && job->spec.fanout_kind != SPREAD_NODES ? order->targets
+                                                                                  : NULL;
     if (!node)
         return reason_make(REASON_NO_NODE_LEFT);
     enum reason_code code = !fleet_is_counted(jobs->fleet, node) ? REASON_NODE_OFFLINE

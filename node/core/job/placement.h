@@ -15,22 +15,23 @@ struct job;
 struct jobs;
 
 struct placement_request {
-    const struct known_key *key;
+    const struct attempts_key *key;
     const struct node_id *declined; // nodes that just declined the attempt; ranked last
     size_t declined_count;
     bool is_offload; // the owner is busy and wants to offload; only another node with a free slot qualifies
 };
 
 // Returns true if the attempt needs a placement decision instead of simply running on the owner.
-bool placement_is_needed(const struct jobs *jobs, const struct job *job, const struct known_key *key,
+bool placement_is_needed(const struct jobs *jobs, const struct job *job, const struct attempts_key *key,
                          uint32_t attempt);
 // Chooses the best node for the attempt. Returns false if no node qualifies.
 bool placement_choose(struct jobs *jobs, const struct job *job, const struct placement_request *request,
                       struct node_id *ret_node);
 // Returns why the occurrence cannot be placed on any node.
-struct reason placement_explain(const struct jobs *jobs, const struct job *job, const struct known_key *key);
+struct reason placement_explain(const struct jobs *jobs, const struct job *job,
+                                const struct attempts_key *key);
 // Returns false if the occurrence comes from a run request that names specific nodes and `node` is not one of
 // them.
-bool placement_allows(const struct jobs *jobs, const struct known_key *key, const struct node_id *node);
+bool placement_allows(const struct jobs *jobs, const struct attempts_key *key, const struct node_id *node);
 
 #endif

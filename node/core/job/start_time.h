@@ -16,7 +16,7 @@
 
 struct job;
 struct jobs;
-struct known_key;
+struct attempts_key;
 
 enum {
     START_TIME_LATE_MS = 5000, // a claim made this long after the due time counts as catch-up
@@ -24,26 +24,27 @@ enum {
 
 // Returns the wall time at which the first attempt may start, given that it was first claimed at
 // `claimed_ms`.
-int64_t start_time_ms(const struct jobs *jobs, const struct job *job, const struct known_key *key,
+int64_t start_time_ms(const struct jobs *jobs, const struct job *job, const struct attempts_key *key,
                       int64_t claimed_ms);
 // Returns the earliest possible start on any node: due time plus jitter, or `claimed_ms` for a non-calendar
 // run.
-int64_t start_time_first_ms(const struct jobs *jobs, const struct job *job, const struct known_key *key,
+int64_t start_time_first_ms(const struct jobs *jobs, const struct job *job, const struct attempts_key *key,
                             int64_t claimed_ms);
 // Returns the wall time after which the occurrence may no longer start, or INT64_MAX if there is no deadline.
-int64_t start_time_deadline_ms(const struct jobs *jobs, const struct job *job, const struct known_key *key);
+int64_t start_time_deadline_ms(const struct jobs *jobs, const struct job *job,
+                               const struct attempts_key *key);
 // Returns true if it is too late to start: past the deadline for a first attempt, or the total limit for a
 // retry.
-bool start_time_is_expired(const struct jobs *jobs, const struct job *job, const struct known_key *key);
+bool start_time_is_expired(const struct jobs *jobs, const struct job *job, const struct attempts_key *key);
 // Returns true if the occurrence was claimed so late that it counts as a catch-up run.
-bool start_time_is_caught_up(const struct known_key *key, int64_t claimed_ms);
+bool start_time_is_caught_up(const struct attempts_key *key, int64_t claimed_ms);
 
 // Returns the wall time at which the occurrence's total time limit expires, or INT64_MAX if it has none.
-// After that no attempt starts and a running one is stopped (scheduler/exit_policy.h). The limit counts from the
-// due time, or from the first claim for events and manual runs.
-int64_t start_time_limit_ms(const struct jobs *jobs, const struct job *job, const struct known_key *key);
+// After that no attempt starts and a running one is stopped (scheduler/exit_policy.h). The limit counts from
+// the due time, or from the first claim for events and manual runs.
+int64_t start_time_limit_ms(const struct jobs *jobs, const struct job *job, const struct attempts_key *key);
 // Returns the reason for the skip record of an occurrence that is too late to start.
 const char *start_time_why_expired(const struct jobs *jobs, const struct job *job,
-                                   const struct known_key *key);
+                                   const struct attempts_key *key);
 
 #endif

@@ -9,20 +9,20 @@
 #include "gossip/members.h"
 #include "gossip/random.h"
 #include "node/calendar/instant.h"
-#include "node/core/query/pending_answer.h"
-#include "node/core/ingest/ingest.h"
-#include "node/core/membership/fleet.h"
 #include "node/core/clock/clock_trust.h"
+#include "node/core/ingest/ingest.h"
+#include "node/core/join/join_sessions.h"
+#include "node/core/membership/fleet.h"
+#include "node/core/query/pending_answer.h"
 #include "node/core/state/ingest_outcome.h"
 #include "node/core/state/self.h"
-#include "node/core/join/join_sessions.h"
 #include "node/core/transport/links.h"
 #include "node/core/transport/net.h"
-#include "proto/record/authority.h"
-#include "proto/record/envelope.h"
+#include "proto/peer/invite_token.h"
 #include "proto/peer/join.h"
 #include "proto/peer/message.h"
-#include "proto/peer/invite_token.h"
+#include "proto/record/authority.h"
+#include "proto/record/envelope.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -34,27 +34,27 @@ enum {
     DOOR_DIRECTORY_BYTES = 256 * 1024, // about 600 nodes; the new agent fetches the rest
 };
 
-static const struct directory_record *find_invite(const struct intake *intake,
+static const struct directory_record *find_invite(const struct ingest *ingest,
                                                   const uint8_t tag[STREAM_TAG_SIZE])
 {
     for (const struct directory_record *record = NULL;
-         (record = door_guests_next_record(intake->net, record, ENVELOPE_INVITE));) {
+         (record = join_sessions_next_record(ingest->net, record, ENVELOPE_INVITE));) {
         uint8_t own[TOKEN_TAG_SIZE];
         if (!record->is_live || !record->body.invite.uses ||
-            !node_id_equal(&record->body.invite.redeemer, &intake->self->id))
+            !node_id_equal(&record->body.invite.inviter, &ingest->self->id))
             continue;
-        token_tag(&intake->self->fleet, &record->body.invite.token_key, own);
+        token_tag(&ingest->self->fleet, &record->body.invite.token_key, own);
         if (memcmp(own, tag, sizeof own) == 0)
             return record;
     }
     return NULL;
 }
 
-bool door_accept(struct intake *intake, struct link *link, const uint8_t tag[STREAM_TAG_SIZE])
+bool join_server_accept(struct ingest *ingest, struct link *link, const uint8_t tag[STREAM_TAG_SIZE])
 {
-    const struct directory_record *invite = find_invite(intake, tag);
+    const struct directory_record *invite = find_invite(ingest, tag);
     if (!invite) {
-        intake->self->rejected++;
+        ingest->self->rejected++;
         return false;
     }
     link->invite = invite->id;
@@ -63,40 +63,40 @@ bool door_accept(struct intake *intake, struct link *link, const uint8_t tag[STR
 }
 
 PRINTF_LIKE(3, 4)
-static bool refuse(struct intake *intake, struct link *link, const char *format, ...)
+static bool refuse(struct ingest *ingest, struct link *link, const char *format, ...)
 {
     char text[LIMIT_TEXT_SIZE_MAX];
     FORMAT_TEXT(text, format);
-    intake->self->rejected++;
+    ingest->self->rejected++;
     link->is_closing = true;
     return stream_send(&link->stream, JOIN_REFUSED, bytes_of_text(text)) == 0;
 }
 
 // Signs an admission record, ingests it and gossips it. Returns false if it was rejected.
-static bool admit(struct intake *intake, const struct directory_record *invite,
-                  const struct join_request *request, uint32_t use, struct intake_result *ret_note)
+static bool admit(struct ingest *ingest, const struct directory_record *invite,
+                  const struct join_request *request, uint32_t use, struct ingest_result *ret_note)
 {
     struct admission admission = {.invite = invite->id.hash,
                                   .use = use,
                                   .node_key = request->node_key,
                                   .weight = DOOR_WEIGHT,
-                                  .at_ms = intake->self->wall_ms};
+                                  .at_ms = ingest->self->wall_ms};
     memcpy(admission.name, request->name, sizeof admission.name);
-    random_fill(&intake->self->random, admission.salt, sizeof admission.salt);
+    random_fill(&ingest->self->random, admission.salt, sizeof admission.salt);
     CLEANUP(buffer_deinit) struct buffer body = {0}, envelope = {0};
     admission_encode(&admission, &body);
-    envelope_sign(&intake->self->signer, ENVELOPE_ADMISSION, buffer_view(&body), &envelope);
-    int outcome = intake_record(intake, buffer_view(&envelope), INTAKE_JOINING, ret_note);
+    envelope_sign(&ingest->self->signer, ENVELOPE_ADMISSION, buffer_view(&body), &envelope);
+    int outcome = ingest_record(ingest, buffer_view(&envelope), INGEST_JOINING, ret_note);
     if (outcome == 0)
-        fleet_spread(intake->fleet, &ret_note->id, buffer_view(&envelope), NULL);
+        fleet_spread(ingest->fleet, &ret_note->id, buffer_view(&envelope), NULL);
     return outcome == 0;
 }
 
-static bool refuse_used(struct intake *intake, struct link *link, const struct invite_uses *uses)
+static bool refuse_used(struct ingest *ingest, struct link *link, const struct invite_uses *uses)
 {
     char when[INSTANT_TEXT_SIZE];
     instant_print(uses->last->body.admission.at_ms, when);
-    return refuse(intake, link,
+    return refuse(ingest, link,
                   "this token was already used by %s at %s; get a new one with `katydid invite`",
                   uses->last->body.admission.name, when);
 }
@@ -104,21 +104,21 @@ static bool refuse_used(struct intake *intake, struct link *link, const struct i
 // Refuses the request if its name is taken. Names of nodes that left or were expelled are free. A dead node's
 // name is given out only if requested explicitly; the new node then keeps the name and its pinned jobs even
 // if the old one returns.
-static bool is_name_refused(struct intake *intake, struct link *link, const struct join_request *request)
+static bool is_name_refused(struct ingest *ingest, struct link *link, const struct join_request *request)
 {
     struct node_id by = node_id_of(&request->node_key);
-    for (const struct directory_node *node = NULL; (node = directory_next(&intake->self->directory, node));) {
-        enum fleet_state state = fleet_state_of(intake->fleet, &node->id);
+    for (const struct directory_node *node = NULL; (node = directory_next(&ingest->self->directory, node));) {
+        enum fleet_state state = fleet_state_of(ingest->fleet, &node->id);
         if (strcmp(node->name, request->name) != 0 || node_id_equal(&node->id, &by) || state == FLEET_LEFT ||
             (state == FLEET_DEAD && request->is_chosen))
             continue;
         if (state == FLEET_DEAD)
             (void)refuse(
-                intake, link,
+                ingest, link,
                 "%s is the name of a dead node; use --name %s to replace that node, or choose another name",
                 node->name, node->name);
         else
-            (void)refuse(intake, link, "a node named %s already exists; choose another name with --name",
+            (void)refuse(ingest, link, "a node named %s already exists; choose another name with --name",
                          node->name);
         return true;
     }
@@ -127,92 +127,92 @@ static bool is_name_refused(struct intake *intake, struct link *link, const stru
 
 // Applies the invite's terms. A fixed name overrides the requested one, and a replacement invite expels the
 // old node, which frees its name.
-static void apply_invite(struct intake *intake, const struct invite *invite, struct join_request *request)
+static void apply_invite(struct ingest *ingest, const struct invite *invite, struct join_request *request)
 {
-    struct intake_result note;
+    struct ingest_result note;
     if (!strchr(invite->name_pattern, '*'))
         snprintf(request->name, sizeof request->name, "%s", invite->name_pattern);
-    if (invite->expels.size && intake_record(intake, invite->expels, INTAKE_JOINING, &note) == 0)
-        fleet_spread(intake->fleet, &note.id, invite->expels, NULL);
+    if (invite->expels.size && ingest_record(ingest, invite->expels, INGEST_JOINING, &note) == 0)
+        fleet_spread(ingest->fleet, &note.id, invite->expels, NULL);
 }
 
 // Refuses the request and returns true if the token cannot be used now.
-static bool is_token_refused(struct intake *intake, struct link *link, const struct invite *invite,
+static bool is_token_refused(struct ingest *ingest, struct link *link, const struct invite *invite,
                              const struct invite_uses *uses)
 {
-    if (door_guests_find_revocation(intake->net, invite))
-        (void)refuse(intake, link, "this token was revoked; get a new one with `katydid invite`");
+    if (join_sessions_find_revocation(ingest->net, invite))
+        (void)refuse(ingest, link, "this token was revoked; get a new one with `katydid invite`");
     else if (uses->next >= invite->uses)
-        (void)refuse_used(intake, link, uses);
-    else if (answer_is_leaving(intake->answers))
-        (void)refuse(intake, link,
+        (void)refuse_used(ingest, link, uses);
+    else if (answer_is_leaving(ingest->answers))
+        (void)refuse(ingest, link,
                      "%s is leaving the fleet; get a token from another node with `katydid invite`",
-                     fleet_node_name(intake->fleet, &intake->self->id));
-    else if (!clock_is_trusted(intake->self))
-        (void)refuse(intake, link,
+                     fleet_node_name(ingest->fleet, &ingest->self->id));
+    else if (!clock_is_trusted(ingest->self))
+        (void)refuse(ingest, link,
                      "%s does not trust its clock, so it cannot tell whether this token has expired",
-                     fleet_node_name(intake->fleet, &intake->self->id));
-    else if (intake->self->wall_ms > invite->expires_ms)
-        (void)refuse(intake, link, "this token has expired; get a new one with `katydid invite`");
-    else if (permission_term_is_postdated(invite->made_ms, invite->expires_ms, intake->self->wall_ms))
-        (void)refuse(intake, link,
+                     fleet_node_name(ingest->fleet, &ingest->self->id));
+    else if (ingest->self->wall_ms > invite->expires_ms)
+        (void)refuse(ingest, link, "this token has expired; get a new one with `katydid invite`");
+    else if (permission_term_is_postdated(invite->made_ms, invite->expires_ms, ingest->self->wall_ms))
+        (void)refuse(ingest, link,
                      "this token is dated too far in the future; get a new one with `katydid invite`");
     else
         return false;
     return true;
 }
 
-static bool handle_request(struct intake *intake, struct link *link, struct bytes body)
+static bool handle_request(struct ingest *ingest, struct link *link, struct bytes body)
 {
     struct join_request request;
-    struct intake_result note = {.text = ""};
-    const struct directory_record *invite = directory_find_record(&intake->self->directory, &link->invite);
+    struct ingest_result note = {.text = ""};
+    const struct directory_record *invite = directory_find_record(&ingest->self->directory, &link->invite);
     if (!invite || join_request_decode(body, &request) ||
         !join_request_verify(&request, stream_hash(&link->stream), &invite->body.invite.token_key))
-        return refuse(intake, link, "the request is not signed by the token's key");
-    struct invite_uses uses = door_guests_count_uses(intake->net, &invite->id, &request.node_key);
+        return refuse(ingest, link, "the request is not signed by the token's key");
+    struct invite_uses uses = join_sessions_count_uses(ingest->net, &invite->id, &request.node_key);
     struct join_session guest = {.link = link->id, .node = node_id_of(&request.node_key)};
     if (uses.own) {
         guest.admission = uses.own->id;
     } else {
-        if (is_token_refused(intake, link, &invite->body.invite, &uses))
+        if (is_token_refused(ingest, link, &invite->body.invite, &uses))
             return true;
-        apply_invite(intake, &invite->body.invite, &request);
-        if (is_name_refused(intake, link, &request))
+        apply_invite(ingest, &invite->body.invite, &request);
+        if (is_name_refused(ingest, link, &request))
             return true;
-        if (!admit(intake, invite, &request, uses.next, &note))
-            return refuse(intake, link, "this node was not admitted: %s", note.text);
+        if (!admit(ingest, invite, &request, uses.next, &note))
+            return refuse(ingest, link, "this node was not admitted: %s", note.text);
         guest.admission = note.id;
     }
-    guest.ticket = intake->self->outbox.ticket; // a recent admission may not be durable yet
-    door_guests_add(intake->net, &guest);
-    door_settled(intake);
+    guest.ticket = ingest->self->outbox.ticket; // a recent admission may not be durable yet
+    join_sessions_add(ingest->net, &guest);
+    join_server_settled(ingest);
     return true;
 }
 
 // Ingests the joining node's keys record, the last message of a join. Always returns false, to close the
 // link.
-static bool accept_keys(struct intake *intake, const struct link *link, struct bytes body)
+static bool accept_keys(struct ingest *ingest, const struct link *link, struct bytes body)
 {
-    const struct join_session *guest = door_guests_find(intake->net, link->id);
+    const struct join_session *guest = join_sessions_find(ingest->net, link->id);
     struct envelope envelope;
-    struct intake_result note;
+    struct ingest_result note;
     if (!guest || !guest->is_sent || envelope_parse(body, &envelope) || envelope.kind != ENVELOPE_KEYS ||
         !node_id_equal(&envelope.signer, &guest->node))
-        intake->self->rejected++;
-    else if (intake_record(intake, body, INTAKE_JOINING, &note) == 0)
-        fleet_spread(intake->fleet, &note.id, body, NULL);
-    intake_retry(intake);
+        ingest->self->rejected++;
+    else if (ingest_record(ingest, body, INGEST_JOINING, &note) == 0)
+        fleet_spread(ingest->fleet, &note.id, body, NULL);
+    ingest_retry(ingest);
     return false;
 }
 
-bool door_frame(struct intake *intake, struct link *link, uint8_t type, struct bytes body)
+bool join_server_frame(struct ingest *ingest, struct link *link, uint8_t type, struct bytes body)
 {
     if (type == JOIN_KEYS)
-        return accept_keys(intake, link, body);
-    if (type == JOIN_REQUEST && !door_guests_find(intake->net, link->id))
-        return handle_request(intake, link, body);
-    intake->self->rejected++;
+        return accept_keys(ingest, link, body);
+    if (type == JOIN_REQUEST && !join_sessions_find(ingest->net, link->id))
+        return handle_request(ingest, link, body);
+    ingest->self->rejected++;
     return false;
 }
 
@@ -239,31 +239,31 @@ static void batch_add(struct batch *batch, struct bytes record)
     batch->bytes += record.size;
 }
 
-static void add_proof(struct intake *intake, struct batch *batch, const struct node_id *node)
+static void add_proof(struct ingest *ingest, struct batch *batch, const struct node_id *node)
 {
     CLEANUP(record_queue_deinit) struct record_queue proof = {0};
     struct record_id id;
-    directory_prove(&intake->self->directory, node, &proof);
+    directory_prove(&ingest->self->directory, node, &proof);
     while (record_queue_pop(&proof, &id))
-        batch_add(batch, directory_record_bytes(directory_find_record(&intake->self->directory, &id)));
+        batch_add(batch, directory_record_bytes(directory_find_record(&ingest->self->directory, &id)));
 }
 
-static void add_member(struct intake *intake, struct batch *batch, const struct members_node *member)
+static void add_member(struct ingest *ingest, struct batch *batch, const struct members_node *member)
 {
     if (!member || !member->record.size || !members_is_live(member))
         return;
-    add_proof(intake, batch, &member->id);
+    add_proof(ingest, batch, &member->id);
     batch_add(batch, buffer_view(&member->record));
 }
 
 // Adds the directory, so that nodes that join one by one and then start together need not all fetch it.
-static void add_directory(struct intake *intake, struct batch *batch)
+static void add_directory(struct ingest *ingest, struct batch *batch)
 {
-    const struct reconcile_view live = directory_live(&intake->self->directory);
+    const struct reconcile_view live = directory_live(&ingest->self->directory);
     for (size_t i = 0, size = 0; i < live.count && size < DOOR_DIRECTORY_BYTES; i++) {
         const struct record_id id = {live.items[i].id};
         const struct bytes record =
-            directory_record_bytes(directory_find_record(&intake->self->directory, &id));
+            directory_record_bytes(directory_find_record(&ingest->self->directory, &id));
         batch_add(batch, record);
         size += record.size;
     }
@@ -271,36 +271,36 @@ static void add_directory(struct intake *intake, struct batch *batch)
 
 // Sends the joining node the genesis record, the authority log, the directory and the addresses of some live
 // members.
-static void send_bootstrap(struct intake *intake, struct link *link, const struct join_session *guest)
+static void send_bootstrap(struct ingest *ingest, struct link *link, const struct join_session *guest)
 {
     struct batch batch = {.link = link};
-    batch_add(&batch, buffer_view(&intake->self->authority.genesis_envelope));
-    for (size_t i = 0; i < intake->self->authority.entry_count; i++)
-        batch_add(&batch, buffer_view(&intake->self->authority.entries[i]->envelope));
-    add_proof(intake, &batch, &intake->self->id);
-    add_proof(intake, &batch, &guest->node);
-    add_directory(intake, &batch);
-    const struct members *members = gossip_members(intake->fleet->gossip);
-    add_member(intake, &batch, gossip_find(intake->fleet->gossip, &intake->self->id));
+    batch_add(&batch, buffer_view(&ingest->self->authority.genesis_envelope));
+    for (size_t i = 0; i < ingest->self->authority.entry_count; i++)
+        batch_add(&batch, buffer_view(&ingest->self->authority.entries[i]->envelope));
+    add_proof(ingest, &batch, &ingest->self->id);
+    add_proof(ingest, &batch, &guest->node);
+    add_directory(ingest, &batch);
+    const struct members *members = gossip_members(ingest->fleet->gossip);
+    add_member(ingest, &batch, gossip_find(ingest->fleet->gossip, &ingest->self->id));
     for (size_t i = 0, added = 0; i < members->count && added < DOOR_MEMBER_MAX; i++) {
         if (members_is_self(members, members->nodes[i]) || !members_is_counted(members->nodes[i]))
             continue;
-        add_member(intake, &batch, members->nodes[i]);
+        add_member(ingest, &batch, members->nodes[i]);
         added++;
     }
     batch_send(&batch);
     (void)!stream_send(&link->stream, JOIN_ADMITTED, bytes_of(guest->admission.hash.b, HASH_SIZE));
 }
 
-void door_settled(struct intake *intake)
+void join_server_settled(struct ingest *ingest)
 {
-    for (size_t i = 0; i < intake->net->joins.count; i++) {
-        struct join_session *guest = &intake->net->joins.sessions[i];
-        struct link *link = links_find(intake->net, guest->link);
-        if (guest->is_sent || guest->ticket > intake->self->settled_ticket || !link)
+    for (size_t i = 0; i < ingest->net->joins.count; i++) {
+        struct join_session *guest = &ingest->net->joins.sessions[i];
+        struct link *link = links_find(ingest->net, guest->link);
+        if (guest->is_sent || guest->ticket > ingest->self->settled_ticket || !link)
             continue;
         guest->is_sent = true;
-        send_bootstrap(intake, link, guest);
-        links_write(intake->net, link);
+        send_bootstrap(ingest, link, guest);
+        links_write(ingest->net, link);
     }
 }

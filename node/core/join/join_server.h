@@ -11,13 +11,13 @@
 #include "proto/base/bytes.h"
 #include "proto/transport/stream.h"
 
-struct intake;
+struct ingest;
 struct link;
 
 // Handle the handshake, which carries an invite's tag, and the frames after it. Both return false if the link
 // must be closed.
-bool door_accept(struct intake *intake, struct link *link, const uint8_t tag[STREAM_TAG_SIZE]);
-bool door_frame(struct intake *intake, struct link *link, uint8_t type, struct bytes body);
-void door_settled(struct intake *intake); // answers joins whose admission has become durable
+bool join_server_accept(struct ingest *ingest, struct link *link, const uint8_t tag[STREAM_TAG_SIZE]);
+bool join_server_frame(struct ingest *ingest, struct link *link, uint8_t type, struct bytes body);
+void join_server_settled(struct ingest *ingest); // answers joins whose admission has become durable
 
 #endif

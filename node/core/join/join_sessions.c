@@ -9,14 +9,14 @@
 #include <stdlib.h>
 #include <string.h>
 
-void door_guests_deinit(struct door *door)
+void join_sessions_deinit(struct door *door)
 {
     free(door->sessions);
     *door = (struct door){0};
 }
 
 const struct directory_record *
-door_guests_next_record(const struct net *net, const struct directory_record *last, enum envelope_kind kind)
+join_sessions_next_record(const struct net *net, const struct directory_record *last, enum envelope_kind kind)
 {
     const struct tree *records = &net->self->directory.records;
     do
@@ -26,28 +26,29 @@ door_guests_next_record(const struct net *net, const struct directory_record *la
 }
 
 // An invite with zero uses revokes all invites with the same token.
-const struct directory_record *door_guests_find_revocation(const struct net *net, const struct invite *invite)
+const struct directory_record *join_sessions_find_revocation(const struct net *net,
+                                                             const struct invite *invite)
 {
     const struct directory_record *record = NULL;
-    while ((record = door_guests_next_record(net, record, ENVELOPE_INVITE)))
+    while ((record = join_sessions_next_record(net, record, ENVELOPE_INVITE)))
         if (record->is_live && record->body.invite.uses == 0 &&
             memcmp(&record->body.invite.token_key, &invite->token_key, sizeof invite->token_key) == 0)
             break;
     return record;
 }
 
-void door_guests_add(struct net *net, const struct join_session *session)
+void join_sessions_add(struct net *net, const struct join_session *session)
 {
     struct door *door = &net->joins;
     *APPEND(door->sessions, door->count, door->capacity) = *session;
 }
 
-struct invite_uses door_guests_count_uses(const struct net *net, const struct record_id *invite,
-                                          const struct public_key *key)
+struct invite_uses join_sessions_count_uses(const struct net *net, const struct record_id *invite,
+                                            const struct public_key *key)
 {
     struct invite_uses uses = {0};
     for (const struct directory_record *record = NULL;
-         (record = door_guests_next_record(net, record, ENVELOPE_ADMISSION));) {
+         (record = join_sessions_next_record(net, record, ENVELOPE_ADMISSION));) {
         const struct admission *admission = &record->body.admission;
         if (!hash_equal(&admission->invite, &invite->hash))
             continue;
@@ -61,28 +62,28 @@ struct invite_uses door_guests_count_uses(const struct net *net, const struct re
     return uses;
 }
 
-const struct directory_record *door_guests_next_open(const struct net *net,
-                                                     const struct directory_record *last)
+const struct directory_record *join_sessions_next_open(const struct net *net,
+                                                       const struct directory_record *last)
 {
     static const struct public_key no_key;
-    while ((last = door_guests_next_record(net, last, ENVELOPE_INVITE))) {
+    while ((last = join_sessions_next_record(net, last, ENVELOPE_INVITE))) {
         const struct invite *invite = &last->body.invite;
         if (last->is_live && invite->expires_ms > net->self->wall_ms &&
-            !door_guests_find_revocation(net, invite) &&
-            door_guests_count_uses(net, &last->id, &no_key).next < invite->uses)
+            !join_sessions_find_revocation(net, invite) &&
+            join_sessions_count_uses(net, &last->id, &no_key).next < invite->uses)
             break;
     }
     return last;
 }
 
-struct join_session *door_guests_find(struct net *net, uint64_t link)
+struct join_session *join_sessions_find(struct net *net, uint64_t link)
 {
     return FIND_BY(net->joins.sessions, net->joins.count, link, &link);
 }
 
-void door_guests_remove(struct net *net, uint64_t link)
+void join_sessions_remove(struct net *net, uint64_t link)
 {
-    struct join_session *session = door_guests_find(net, link);
+    struct join_session *session = join_sessions_find(net, link);
     if (session)
         *session = net->joins.sessions[--net->joins.count];
 }

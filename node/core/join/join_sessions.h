@@ -5,8 +5,8 @@
 #ifndef NODE_CORE_JOIN_JOIN_SESSIONS_H
 #define NODE_CORE_JOIN_JOIN_SESSIONS_H
 
-#include "proto/record/envelope.h"
 #include "proto/base/ids.h"
+#include "proto/record/envelope.h"
 
 struct invite;
 struct net;
@@ -30,22 +30,23 @@ struct invite_uses {                     // how far an invite has been used
     const struct directory_record *last; // the admission with the highest use number, or NULL
 };
 
-void door_guests_deinit(struct door *door);
-void door_guests_add(struct net *net, const struct join_session *session);
-struct join_session *door_guests_find(struct net *net, uint64_t link); // NULL if the link has no session
-void door_guests_remove(struct net *net, uint64_t link);               // removes the link's session
+void join_sessions_deinit(struct door *door);
+void join_sessions_add(struct net *net, const struct join_session *session);
+struct join_session *join_sessions_find(struct net *net, uint64_t link); // NULL if the link has no session
+void join_sessions_remove(struct net *net, uint64_t link);               // removes the link's session
 
 // Iterates over the directory records of one kind in id order. Pass NULL to start; returns NULL at the end.
-const struct directory_record *
-door_guests_next_record(const struct net *net, const struct directory_record *last, enum envelope_kind kind);
+const struct directory_record *join_sessions_next_record(const struct net *net,
+                                                         const struct directory_record *last,
+                                                         enum envelope_kind kind);
 // Iterates likewise over all nodes' invites that have uses left and are neither expired nor revoked.
-const struct directory_record *door_guests_next_open(const struct net *net,
-                                                     const struct directory_record *last);
+const struct directory_record *join_sessions_next_open(const struct net *net,
+                                                       const struct directory_record *last);
 // Returns the record that revokes the invite's token, or NULL if there is none.
-const struct directory_record *door_guests_find_revocation(const struct net *net,
-                                                           const struct invite *invite);
+const struct directory_record *join_sessions_find_revocation(const struct net *net,
+                                                             const struct invite *invite);
 // Counts the uses of an invite. `key` is the public key of the joining node.
-struct invite_uses door_guests_count_uses(const struct net *net, const struct record_id *invite,
-                                          const struct public_key *key);
+struct invite_uses join_sessions_count_uses(const struct net *net, const struct record_id *invite,
+                                            const struct public_key *key);
 
 #endif

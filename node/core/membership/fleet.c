@@ -3,8 +3,8 @@
 #include "crdt/authority_log.h"
 #include "crdt/directory.h"
 #include "crdt/directory_node.h"
-#include "gossip/member_claims.h"
 #include "gossip/gossip.h"
+#include "gossip/member_claims.h"
 #include "gossip/members.h"
 #include "node/core/clock/clock_trust.h"
 #include "node/core/state/outbox.h"
@@ -33,9 +33,9 @@ struct member_alive fleet_describe_self(const struct fleet *fleet, uint64_t inca
                                  .authority_head = head.id.hash,
                                  .confined = fleet->self->confined,
                                  .storage = (enum member_storage)fleet->self->storage,
-                                 .active_ms = fleet->self->now_ms - fleet->twin.active_ms};
-    if (fleet->twin.heard_ms)
-        alive.clone = fleet->twin.address;
+                                 .active_ms = fleet->self->now_ms - fleet->clone.active_ms};
+    if (fleet->clone.heard_ms)
+        alive.clone = fleet->clone.address;
     memcpy(alive.instance, fleet->self->instance, sizeof alive.instance);
     snprintf(alive.version, sizeof alive.version, "%s", fleet->self->version);
     memcpy(alive.zone_data, fleet->self->zones.version, sizeof alive.zone_data);
@@ -66,7 +66,7 @@ void fleet_spread(struct fleet *fleet, const struct record_id *id, struct bytes 
 {
     struct rumor_input rumor = {
         .key = id->hash, .urgent = true, .is_vital = envelope.data[0] == ENVELOPE_AUTHORITY};
-    bool fits = envelope.size <= MIN_OF((size_t)LIMIT_RUMOUR_RECORD_SIZE_MAX, (size_t)RUMOR_SIZE_MAX);
+    bool fits = envelope.size <= MIN_OF((size_t)LIMIT_RUMOR_RECORD_SIZE_MAX, (size_t)RUMOR_SIZE_MAX);
     rumor.class = fits ? FLEET_CLASS_RECORD : FLEET_CLASS_ID;
     rumor.data = fits ? envelope : bytes_of(id->hash.b, sizeof id->hash.b);
     if (from)

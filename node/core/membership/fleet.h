@@ -2,18 +2,19 @@
 //
 // The gossip layer (gossip/gossip.h) detects failures and decides what to send. This module signs and
 // verifies its records (fleet.c) and presents its state to the rest of the core and to users (fleet_view.c).
-// handlers/membership_change.h reacts to membership changes; transport/peers.h encrypts and decrypts the packets.
+// handlers/membership_change.h reacts to membership changes; transport/peers.h encrypts and decrypts the
+// packets.
 #ifndef NODE_CORE_MEMBERSHIP_FLEET_H
 #define NODE_CORE_MEMBERSHIP_FLEET_H
 
 #include "gossip/rumor_queue.h"
-#include "node/core/effect.h"
 #include "node/core/clone/clone_state.h"
+#include "node/core/effect.h"
 #include "proto/base/address.h"
 #include "proto/base/base.h"
 #include "proto/base/bytes.h"
-#include "proto/record/envelope.h"
 #include "proto/base/limits.h"
+#include "proto/record/envelope.h"
 #include "proto/record/member.h"
 
 struct directory_node;
@@ -27,7 +28,7 @@ enum {
 
 struct fleet {
     struct self *self;
-    struct twin twin;
+    struct clone clone;
     struct gossip *gossip; // owned; NULL until the disk is loaded, because gossip starts from the known nodes
     struct buffer *stored; // owned; membership records from disk, held until gossip starts
     size_t stored_count, stored_capacity;
@@ -110,7 +111,7 @@ bool fleet_find_node(const struct fleet *fleet, const char *name, struct node_id
 bool fleet_is_obsolete(const struct fleet *fleet, const struct directory_node *node);
 // Fills in a row for the `members` command. The row points into `node` and `address`.
 void fleet_show_member(const struct fleet *fleet, const struct directory_node *node,
-                       struct control_member *ret_member, char address[ADDRESS_TEXT_ROOM]);
+                       struct control_member *ret_member, char address[ADDRESS_TEXT_SIZE]);
 // Adds to the counts of alive, suspect and dead members.
 void fleet_count_members(const struct fleet *fleet, struct control_status *status);
 

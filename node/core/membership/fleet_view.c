@@ -2,12 +2,12 @@
 
 #include "crdt/directory.h"
 #include "crdt/directory_node.h"
-#include "gossip/gossip.h"
 #include "gossip/bootstrap.h"
+#include "gossip/gossip.h"
 #include "gossip/members.h"
 #include "gossip/suspicion.h"
-#include "node/core/event.h"
 #include "node/core/clock/clock_trust.h"
+#include "node/core/event.h"
 #include "node/core/state/self.h"
 
 #include <string.h>
@@ -139,7 +139,7 @@ bool fleet_is_settled(const struct fleet *fleet)
 
 bool fleet_is_starting(const struct fleet *fleet)
 {
-    return fleet->gossip && introducer_is_startup(fleet->gossip);
+    return fleet->gossip && bootstrap_is_startup(fleet->gossip);
 }
 
 size_t fleet_list(const struct fleet *fleet, uint64_t within_ms, struct node_id *ids, size_t capacity)
@@ -157,7 +157,7 @@ size_t fleet_list(const struct fleet *fleet, uint64_t within_ms, struct node_id 
 
 bool fleet_is_out(const struct fleet *fleet)
 {
-    return fleet->self->is_expelled || fleet->twin.is_passive;
+    return fleet->self->is_expelled || fleet->clone.is_passive;
 }
 
 // A node with a full disk leaves jobs to its peers. If it is alone, it keeps running them on the space freed
@@ -238,7 +238,7 @@ static bool lacks_zones(const struct member_zones *zones)
 }
 
 static void show_self(const struct fleet *fleet, struct control_member *member,
-                      char address[ADDRESS_TEXT_ROOM])
+                      char address[ADDRESS_TEXT_SIZE])
 {
     if (fleet->self->address_count)
         address_print(&fleet->self->addresses[0], address);
@@ -255,7 +255,7 @@ static void show_self(const struct fleet *fleet, struct control_member *member,
 }
 
 static void show_other(const struct fleet *fleet, const struct members_node *node,
-                       struct control_member *member, char address[ADDRESS_TEXT_ROOM])
+                       struct control_member *member, char address[ADDRESS_TEXT_SIZE])
 {
     const unsigned loss_max = 2; // this many consecutive datagrams may be lost on a healthy link
     struct address reached;
@@ -274,7 +274,7 @@ static void show_other(const struct fleet *fleet, const struct members_node *nod
 }
 
 void fleet_show_member(const struct fleet *fleet, const struct directory_node *node,
-                       struct control_member *ret_member, char address[ADDRESS_TEXT_ROOM])
+                       struct control_member *ret_member, char address[ADDRESS_TEXT_SIZE])
 {
     address[0] = 0;
     *ret_member = (struct control_member){.node = node->id,

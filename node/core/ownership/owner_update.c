@@ -14,8 +14,8 @@
 #include "node/core/state/self.h"
 #include "node/core/triggers/triggers.h"
 #include "proto/base/ids.h"
-#include "proto/record/member.h"
 #include "proto/reason/reason.h"
+#include "proto/record/member.h"
 
 #include <string.h>
 
@@ -27,14 +27,14 @@ static void own_per_node(struct takeovers *takeovers, struct job *job)
         !owner_trusts_clock(takeovers->jobs, job, &takeovers->self->id) ||
         !owner_knows_zone(takeovers->jobs, job, &takeovers->self->id)) {
         coalesce_write_job(takeovers->runs, job->name);
-        tenure_end(&job->tenure);
+        owner_state_end(&job->ownership);
         return;
     }
-    if (job->tenure.role != TENURE_OWNER) {
+    if (job->ownership.role != OWNER_STATE_OWNER) {
         // The epoch exceeds all earlier ones, which marks claims from before a restart or suspend as
         // abandoned.
         uint64_t boots = takeovers->self->generation >> MEMBER_GENERATION_RANDOM_BITS;
-        tenure_own_each(&job->tenure, &takeovers->self->id, boots);
+        owner_state_own_each(&job->ownership, &takeovers->self->id, boots);
     }
     // Peers may have returned claims that this node made before its disk was restored.
     triggers_recover(takeovers->schedule, job);
@@ -55,7 +55,7 @@ static void update_eligibility(const struct takeovers *takeovers, struct job *jo
 // from pulling its jobs back and forth.
 static bool must_wait(struct takeovers *takeovers, const struct job *job)
 {
-    const struct node_id *current = &job->tenure.promised.node;
+    const struct node_id *current = &job->ownership.promised.node;
     uint64_t until_ms = takeovers->fleet->returned_ms + fleet_returning_ms(takeovers->fleet);
     if (node_id_is_zero(current) || node_id_equal(current, &takeovers->self->id) ||
         takeovers->self->now_ms >= until_ms || !fleet_is_counted(takeovers->fleet, current) ||
@@ -83,26 +83,27 @@ static void update_owner(struct takeovers *takeovers, struct job *job)
     if (job->spec.is_per_node) {
         own_per_node(takeovers, job);
         job->ranking.records_skips = jobs_runs_on(takeovers->jobs, job, &takeovers->self->id);
-        stall_update(takeovers->schedule, job);
+        suspension_update(takeovers->schedule, job);
         schedule_job(takeovers->schedule, job);
         return;
     }
     if (job->takeover.repeat_reason == TAKEOVER_REPEAT_RETURN || !owner_is_another(takeovers->jobs, job))
         owner_rank(takeovers->jobs, job, NULL, 0, &rank);
     update_eligibility(takeovers, job, &rank);
-    stall_update(takeovers->schedule, job); // while this node is still responsible for the skipped due times
+    suspension_update(takeovers->schedule,
+                      job); // while this node is still responsible for the skipped due times
     bool is_first = rank.count && node_id_equal(&rank.nodes[0], &takeovers->self->id);
     job->ranking.records_skips = is_first && rank.none_eligible && fleet_is_settled(takeovers->fleet);
     is_first = !rank.none_eligible && (is_first || stands_in(takeovers, job, &rank.nodes[0]));
-    if (is_first && job->tenure.role == TENURE_NOT_MINE && !job->takeover.retry_ms &&
+    if (is_first && job->ownership.role == OWNER_STATE_NOT_MINE && !job->takeover.retry_ms &&
         fleet_is_settled(takeovers->fleet) && !must_wait(takeovers, job))
         takeover_start(takeovers, job);
-    else if (!is_first && job->tenure.role == TENURE_TAKING)
+    else if (!is_first && job->ownership.role == OWNER_STATE_TAKING)
         takeover_drop(takeovers, job);
     takeover_check(takeovers, job);
-    if (job->tenure.role == TENURE_OWNER)
+    if (job->ownership.role == OWNER_STATE_OWNER)
         triggers_recover(takeovers->schedule, job); // an executor may have died
-    if (job->tenure.role == TENURE_NOT_MINE)
+    if (job->ownership.role == OWNER_STATE_NOT_MINE)
         takeover_cancel_repeat(job);
     schedule_job(takeovers->schedule, job);
 }

@@ -1,22 +1,22 @@
 #include "node/core/ownership/remote_executor.h"
 
 #include "crdt/table.h"
-#include "node/core/triggers/sources/run_cause.h"
-#include "node/core/triggers/sources/job_completions.h"
+#include "node/core/clock/clock_trust.h"
 #include "node/core/event.h"
 #include "node/core/job/jobs.h"
-#include "node/ledger/occurrence.h"
 #include "node/core/membership/fleet.h"
 #include "node/core/ownership/takeover.h"
 #include "node/core/run/local_runs.h"
 #include "node/core/scheduler/launch.h"
 #include "node/core/scheduler/schedule.h"
-#include "node/core/clock/clock_trust.h"
 #include "node/core/state/self.h"
 #include "node/core/transport/links.h"
-#include "proto/record/definition.h"
-#include "proto/reason/reason.h"
+#include "node/core/triggers/sources/job_completions.h"
+#include "node/core/triggers/sources/run_cause.h"
+#include "node/ledger/occurrence.h"
 #include "proto/base/sorted.h"
+#include "proto/reason/reason.h"
+#include "proto/record/definition.h"
 
 static void send_reply(struct takeovers *takeovers, const struct message_dispatch *message,
                        enum message_dispatch_kind word)
@@ -35,7 +35,7 @@ static bool is_valid_claim(const struct job *job, const struct ledger_claim *cla
     const struct run_id run =
         run_id_of(&occurrence, &claim->executor, claim->executor_generation, claim->attempt);
     bool is_for_executor =
-        node_id_is_zero(target) || parts_place_of(target).number || node_id_equal(target, &claim->executor);
+        node_id_is_zero(target) || spread_place_of(target).number || node_id_equal(target, &claim->executor);
     return run_id_equal(&run, &claim->run) && is_for_executor && !job->spec.is_per_node &&
            claim->epoch.number;
 }
@@ -54,20 +54,20 @@ static bool is_ranked(struct takeovers *takeovers, const struct job *job, const 
 static bool is_from_owner(struct takeovers *takeovers, const struct job *job,
                           const struct ledger_claim *claim)
 {
-    return job->tenure.role == TENURE_NOT_MINE &&
-           ledger_epoch_compare(&claim->epoch, &job->tenure.promised) == 0 &&
+    return job->ownership.role == OWNER_STATE_NOT_MINE &&
+           ledger_epoch_compare(&claim->epoch, &job->ownership.promised) == 0 &&
            is_ranked(takeovers, job, &claim->epoch.node);
 }
 
-static bool has_cause(struct takeovers *takeovers, const struct job *job, const struct known_key *key)
+static bool has_cause(struct takeovers *takeovers, const struct job *job, const struct attempts_key *key)
 {
-    struct causes *causes = takeovers->schedule->causes;
+    struct trigger_sources *causes = takeovers->schedule->causes;
     struct frame_start start;
-    if (!known_is_event(key))
+    if (!attempts_is_event(key))
         return hash_is_zero(&key->cause) ||
-               table_find_order(&takeovers->self->table, &(struct record_id){key->cause});
+               table_find_run_request(&takeovers->self->table, &(struct record_id){key->cause});
     return cause_trigger_kind(causes, job, key->trigger) == DEFINITION_AFTER
-               ? ends_send(causes, job, key, NULL)
+               ? completions_send(causes, job, key, NULL)
                : cause_describe(causes, job, key, &start);
 }
 
@@ -76,7 +76,7 @@ static const char *find_obstacle(struct takeovers *takeovers, const struct job *
                                  const struct message_dispatch *message)
 {
     const struct ledger_claim *claim = &message->claim;
-    const struct known_key key = known_key_of(&claim->occurrence, claim->occurrence.due_ms);
+    const struct attempts_key key = attempts_key_of(&claim->occurrence, claim->occurrence.due_ms);
     bool is_behind = !table_find_record(&takeovers->self->table, &(struct record_id){claim->definition});
     if (!schedule_can_run(takeovers->schedule, job))
         return REASON_CONST(EXECUTOR_UNABLE);
@@ -101,29 +101,30 @@ static void handle_offer(struct takeovers *takeovers, const struct job *job,
 static void close_unstarted(struct takeovers *takeovers, struct job *job, const struct ledger_claim *claim,
                             const struct ledger_result *shape)
 {
-    const struct known_key key = known_key_of(&claim->occurrence, claim->occurrence.due_ms);
+    const struct attempts_key key = attempts_key_of(&claim->occurrence, claim->occurrence.due_ms);
     for (size_t i = job->pending.count; i-- > 0;)
-        if (known_key_compare(&job->pending.items[i].key, &key) == 0)
+        if (attempts_key_compare(&job->pending.items[i].key, &key) == 0)
             (void)jobs_remove_pending(takeovers->jobs, job, i);
-    known_claim(&job->attempts, claim);
-    const struct known_due *due = known_find(&job->attempts, &key);
-    schedule_close_attempt(takeovers->schedule, job, due, known_find_attempt(due, &claim->run), shape);
+    attempts_claim(&job->attempts, claim);
+    const struct attempts_due *due = attempts_find(&job->attempts, &key);
+    schedule_close_attempt(takeovers->schedule, job, due, attempts_find_attempt(due, &claim->run), shape);
 }
 
 static void accept_attempt(struct takeovers *takeovers, struct job *job,
                            const struct message_dispatch *message)
 {
-    const struct known_key key = known_key_of(&message->claim.occurrence, message->claim.occurrence.due_ms);
+    const struct attempts_key key =
+        attempts_key_of(&message->claim.occurrence, message->claim.occurrence.due_ms);
     const struct jobs_pending pending = {
         .key = key,
         .attempt = message->claim.attempt,
         .cause = FRAME_QUEUED, // the owner has already checked for lateness
         .start_ms = MAX_OF(MIN_OF(message->since_ms, takeovers->self->wall_ms), key.due_ms)};
-    if (schedule_is_waiting(job, &key) || job->pending.count >= SCHEDULE_QUEUE_MAX + PARTS_COUNT_MAX)
+    if (schedule_is_waiting(job, &key) || job->pending.count >= SCHEDULE_QUEUE_MAX + SPREAD_COUNT_MAX)
         return;
-    tenure_dispatched(&job->tenure);
-    known_claim(&job->attempts, &message->claim);
-    const struct known_due *due = known_find(&job->attempts, &key);
+    owner_state_dispatched(&job->ownership);
+    attempts_claim(&job->attempts, &message->claim);
+    const struct attempts_due *due = attempts_find(&job->attempts, &key);
     for (size_t i = 0; i < due->attempt_count; i++)
         due->attempts[i].is_assigned = run_id_equal(&due->attempts[i].run, &message->claim.run);
     launch_send_definition(takeovers->schedule, job);
@@ -134,9 +135,9 @@ static void accept_attempt(struct takeovers *takeovers, struct job *job,
 static bool has_begun(const struct takeovers *takeovers, const struct job *job,
                       const struct ledger_claim *claim)
 {
-    const struct known_key key = known_key_of(&claim->occurrence, claim->occurrence.due_ms);
-    const struct known_due *due = known_find(&job->attempts, &key);
-    const struct known_attempt *attempt = due ? known_find_attempt(due, &claim->run) : NULL;
+    const struct attempts_key key = attempts_key_of(&claim->occurrence, claim->occurrence.due_ms);
+    const struct attempts_due *due = attempts_find(&job->attempts, &key);
+    const struct attempts_entry *attempt = due ? attempts_find_attempt(due, &claim->run) : NULL;
     return runs_has(takeovers->runs, &claim->run) || (attempt && attempt->status != LEDGER_OPEN);
 }
 
@@ -145,8 +146,8 @@ static size_t count_unstarted(const struct job *job, const struct node_id *self)
     size_t count = 0;
     for (size_t i = 0; i < job->attempts.count; i++)
         for (size_t k = 0; k < job->attempts.items[i].attempt_count; k++) {
-            const struct known_attempt *attempt = &job->attempts.items[i].attempts[k];
-            count += attempt->status != LEDGER_OPEN && !attempt->has_started && known_is_remote(attempt) &&
+            const struct attempts_entry *attempt = &job->attempts.items[i].attempts[k];
+            count += attempt->status != LEDGER_OPEN && !attempt->has_started && attempts_is_remote(attempt) &&
                      node_id_equal(&attempt->executor, self);
         }
     return count;
@@ -158,8 +159,8 @@ static bool has_to_wait(const struct takeovers *takeovers, const struct job *job
                         const struct ledger_claim *claim)
 {
     const struct self *self = takeovers->self;
-    const struct known_key key = known_key_of(&claim->occurrence, claim->occurrence.due_ms);
-    const struct known_due *due = known_find(&job->attempts, &key);
+    const struct attempts_key key = attempts_key_of(&claim->occurrence, claim->occurrence.due_ms);
+    const struct attempts_due *due = attempts_find(&job->attempts, &key);
     return (due && takeover_is_running_here(takeovers, due)) ||
            (clock_is_sure(self) && claim->occurrence.due_ms > clock_horizon_ms(self)) ||
            count_unstarted(job, &self->id) >= EXECUTOR_UNSTARTED_COUNT_MAX;
@@ -178,7 +179,7 @@ static void handle_dispatch(struct takeovers *takeovers, struct job *job,
         if (is_current && is_cancel)
             runs_cancel(takeovers->runs, job->name, &claim->run);
     } else if (!is_current || claim->executor_generation != takeovers->self->announced) {
-        if (message->is_overdue || ledger_epoch_compare(&claim->epoch, &job->tenure.promised) < 0)
+        if (message->is_overdue || ledger_epoch_compare(&claim->epoch, &job->ownership.promised) < 0)
             send_reply(takeovers, message, MESSAGE_DISPATCH_REFUSED);
     } else if (has_to_wait(takeovers, job, claim)) {
         return;
@@ -202,12 +203,13 @@ bool executor_receive(struct takeovers *takeovers, const struct node_id *from, s
     const struct ledger_claim *claim = &message.claim;
     const struct self *self = takeovers->self;
     struct job *job = jobs_find(takeovers->jobs, claim->occurrence.job);
-    if (!self->is_ready || !job || !job->row || job->life != claim->occurrence.life ||
+    if (!self->is_ready || !job || !job->row || job->incarnation != claim->occurrence.incarnation ||
         !is_valid_claim(job, claim))
         return true;
     if (message.kind != MESSAGE_DISPATCH_OFFER && message.kind != MESSAGE_DISPATCH_START &&
         message.kind != MESSAGE_DISPATCH_CANCEL) {
-        if (node_id_equal(from, &claim->executor) && handover_on_reply(takeovers->schedule, job, &message))
+        if (node_id_equal(from, &claim->executor) &&
+            remote_dispatch_on_reply(takeovers->schedule, job, &message))
             takeover_repeat(takeovers, job);
         return true;
     }

@@ -1,5 +1,5 @@
-// remote_executor.h - executor side of remote dispatch: runs an attempt of a job that another node owns (rule 8).
-// scheduler/remote_dispatch.h is the owner's side.
+// remote_executor.h - executor side of remote dispatch: runs an attempt of a job that another node owns (rule
+// 8). scheduler/remote_dispatch.h is the owner's side.
 //
 // A dispatch is accepted only from the node that this node knows as the owner and ranks among the replicas,
 // in exactly the promised epoch, and for this node's current generation. The attempt then queues and runs

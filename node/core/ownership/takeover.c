@@ -2,27 +2,27 @@
 
 #include "gossip/gossip.h"
 #include "gossip/random.h"
+#include "node/core/clock/clock_trust.h"
+#include "node/core/job/event_log.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/owner.h"
-#include "node/core/job/event_log.h"
-#include "node/ledger/attempts.h"
-#include "node/ledger/retry.h"
 #include "node/core/membership/fleet.h"
 #include "node/core/replication/provisional_results.h"
 #include "node/core/run/coalesce_results.h"
 #include "node/core/run/local_runs.h"
 #include "node/core/scheduler/schedule.h"
-#include "node/core/clock/clock_trust.h"
 #include "node/core/state/self.h"
 #include "node/core/transport/links.h"
 #include "node/core/triggers/triggers.h"
+#include "node/ledger/attempts.h"
+#include "node/ledger/retry.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 
 // --- open due times ---
 
-bool takeover_is_running_here(const struct takeovers *takeovers, const struct known_due *due)
+bool takeover_is_running_here(const struct takeovers *takeovers, const struct attempts_due *due)
 {
     for (size_t i = 0; i < due->attempt_count; i++)
         if (runs_has(takeovers->runs, &due->attempts[i].run))
@@ -31,7 +31,7 @@ bool takeover_is_running_here(const struct takeovers *takeovers, const struct kn
 }
 
 bool takeover_is_unsettled(const struct takeovers *takeovers, const struct job *job,
-                           const struct known_due *due)
+                           const struct attempts_due *due)
 {
     struct retry retry;
     return due->status == LEDGER_OPEN || takeover_is_running_here(takeovers, due) ||
@@ -39,16 +39,16 @@ bool takeover_is_unsettled(const struct takeovers *takeovers, const struct job *
 }
 
 size_t takeover_find_open(const struct takeovers *takeovers, const struct job *job,
-                          struct message_stretch out[MESSAGE_STRETCH_MAX])
+                          struct message_range out[MESSAGE_RANGE_MAX])
 {
     size_t count = 0;
     bool is_adjacent = false; // the previous due time was open, so its range continues
     for (size_t i = 0; i < job->attempts.count; i++) {
-        const struct known_due *due = &job->attempts.items[i];
+        const struct attempts_due *due = &job->attempts.items[i];
         if (!hash_is_zero(&due->key.cause))
             continue;
         bool is_open = takeover_is_unsettled(takeovers, job, due);
-        if (is_open && !is_adjacent && count < MESSAGE_STRETCH_MAX)
+        if (is_open && !is_adjacent && count < MESSAGE_RANGE_MAX)
             out[count++].first_ms = due->key.due_ms;
         if (is_open) {
             // The table is sorted by due time
@@ -64,9 +64,9 @@ size_t takeover_find_open(const struct takeovers *takeovers, const struct job *j
 static struct message_takeover_job build_request(const struct takeovers *takeovers, const struct job *job,
                                                  uint64_t epoch_number)
 {
-    assert(job->tenure.role == TENURE_TAKING);
+    assert(job->ownership.role == OWNER_STATE_TAKING);
     struct message_takeover_job asked = {
-        .life = job->life, .epoch_number = epoch_number, .decided_ms = INT64_MAX};
+        .incarnation = job->incarnation, .epoch_number = epoch_number, .decided_ms = INT64_MAX};
     snprintf(asked.job, sizeof asked.job, "%s", job->name);
     for (size_t i = 0; i < job->trigger_count; i++)
         asked.decided_ms = MIN_OF(asked.decided_ms, job->triggers[i].cursor.decided_ms);
@@ -100,7 +100,7 @@ static bool is_awaited(const struct takeovers *takeovers, const struct job_takeo
 
 static void note_unsent(struct takeovers *takeovers, struct job *job)
 {
-    takeovers->is_urgent |= job->tenure.epoch.number > 1;
+    takeovers->is_urgent |= job->ownership.epoch.number > 1;
     if (job->takeover.has_unsent)
         return;
     if (!takeovers->unsent_count)
@@ -131,12 +131,12 @@ static void add_executors(struct takeovers *takeovers, struct job *job)
 {
     size_t count = job->takeover.peer_count;
     for (size_t i = 0; i < job->attempts.count; i++) {
-        const struct known_due *due = &job->attempts.items[i];
+        const struct attempts_due *due = &job->attempts.items[i];
         for (size_t k = 0; k < due->attempt_count; k++) {
-            const struct known_attempt *attempt = &due->attempts[k];
-            if (attempt->status == LEDGER_OPEN && known_is_remote(attempt) &&
+            const struct attempts_entry *attempt = &due->attempts[k];
+            if (attempt->status == LEDGER_OPEN && attempts_is_remote(attempt) &&
                 takeover_is_unsettled(takeovers, job, due))
-                add_peer_up_to(takeovers, job, &attempt->executor, JOBS_ASKED_MAX + PARTS_COUNT_MAX);
+                add_peer_up_to(takeovers, job, &attempt->executor, JOBS_ASKED_MAX + SPREAD_COUNT_MAX);
         }
     }
     for (size_t i = count; i < job->takeover.peer_count; i++)
@@ -172,8 +172,8 @@ static void add_replicas(struct takeovers *takeovers, struct job *job)
 
 static void begin_epoch(struct takeovers *takeovers, struct job *job)
 {
-    tenure_take(&job->tenure, &takeovers->self->id);
-    known_begin_takeover(&job->attempts);
+    owner_state_take(&job->ownership, &takeovers->self->id);
+    attempts_begin_takeover(&job->attempts);
     takeover_write_promise(takeovers, job);
 }
 
@@ -185,10 +185,10 @@ static void note_previous(const struct takeovers *takeovers, struct job *job, co
 
 void takeover_start(struct takeovers *takeovers, struct job *job)
 {
-    assert(job->row && !job->spec.is_per_node && job->tenure.role != TENURE_OWNER);
-    struct node_id previous = job->tenure.promised.node;
+    assert(job->row && !job->spec.is_per_node && job->ownership.role != OWNER_STATE_OWNER);
+    struct node_id previous = job->ownership.promised.node;
     note_previous(takeovers, job, &previous);
-    if (job->tenure.is_executor)
+    if (job->ownership.is_executor)
         takeover_drop(takeovers, job);
     begin_epoch(takeovers, job);
     clear_peers(job);
@@ -202,19 +202,19 @@ static void log_takeover(struct takeovers *takeovers, const struct job *job)
     static const enum reason_code CODES[] = {[TAKEOVER_REPEAT_NONE] = REASON_LOG_TOOK_OVER,
                                              [TAKEOVER_REPEAT_RETURN] = REASON_LOG_REACQUIRED_AFTER_RETURN,
                                              [TAKEOVER_REPEAT_RECORDS] = REASON_LOG_REACQUIRED_AFTER_RECORDS};
-    const uint64_t epoch = job->tenure.epoch.number;
+    const uint64_t epoch = job->ownership.epoch.number;
     if (job->takeover.peer_count && epoch == 1 && !job->takeover.repeat_reason)
-        story_add(takeovers->self, job, NULL, REASON_LOG_FIRST_OWNER, job->takeover.peer_count);
+        event_log_add(takeovers->self, job, NULL, REASON_LOG_FIRST_OWNER, job->takeover.peer_count);
     else if (job->takeover.peer_count)
-        story_add(takeovers->self, job, NULL, CODES[job->takeover.repeat_reason], epoch,
-                  job->takeover.peer_count);
+        event_log_add(takeovers->self, job, NULL, CODES[job->takeover.repeat_reason], epoch,
+                      job->takeover.peer_count);
 }
 
 static void complete(struct takeovers *takeovers, struct job *job)
 {
-    takeovers->self->meter.takeovers += job->takeover.was_owned_elsewhere && !job->takeover.repeat_reason;
+    takeovers->self->metrics.takeovers += job->takeover.was_owned_elsewhere && !job->takeover.repeat_reason;
     job->takeover.was_owned_elsewhere = false;
-    tenure_complete(&job->tenure);
+    owner_state_complete(&job->ownership);
     provisional_write_job(takeovers->ledger, job->name);
     log_takeover(takeovers, job);
     job->takeover.round = job->takeover.repeat_reason = 0;
@@ -227,8 +227,8 @@ static void complete(struct takeovers *takeovers, struct job *job)
 static bool has_new_open(const struct takeovers *takeovers, const struct job *job)
 {
     for (size_t i = 0; i < job->attempts.count; i++) {
-        const struct known_due *due = &job->attempts.items[i];
-        if (known_is_unqueried(&job->attempts, due, &job->tenure.epoch) &&
+        const struct attempts_due *due = &job->attempts.items[i];
+        if (attempts_is_unqueried(&job->attempts, due, &job->ownership.epoch) &&
             takeover_is_unsettled(takeovers, job, due))
             return true;
     }
@@ -249,7 +249,7 @@ static void next_round(struct takeovers *takeovers, struct job *job)
 
 void takeover_check(struct takeovers *takeovers, struct job *job)
 {
-    if (job->tenure.role != TENURE_TAKING)
+    if (job->ownership.role != OWNER_STATE_TAKING)
         return;
     add_executors(takeovers, job);
     for (size_t i = 0; i < job->takeover.peer_count; i++)
@@ -264,8 +264,8 @@ void takeover_check(struct takeovers *takeovers, struct job *job)
 void takeover_drop(struct takeovers *takeovers, struct job *job)
 {
     coalesce_write_job(takeovers->runs, job->name);
-    tenure_end(&job->tenure);
-    known_clear_running(&job->attempts);
+    owner_state_end(&job->ownership);
+    attempts_clear_running(&job->attempts);
     job->takeover.round = job->takeover.repeat_reason = 0;
     clear_peers(job);
     jobs_clear_pending(takeovers->jobs, job); // attempts that have not started are abandoned for good
@@ -280,8 +280,8 @@ void takeover_cancel_repeat(struct job *job)
 void takeover_drop_all(struct takeovers *takeovers)
 {
     for (size_t i = 0; i < takeovers->jobs->count; i++)
-        if (takeovers->jobs->items[i]->tenure.role != TENURE_NOT_MINE ||
-            takeovers->jobs->items[i]->tenure.is_executor)
+        if (takeovers->jobs->items[i]->ownership.role != OWNER_STATE_NOT_MINE ||
+            takeovers->jobs->items[i]->ownership.is_executor)
             takeover_drop(takeovers, takeovers->jobs->items[i]);
 }
 
@@ -290,9 +290,9 @@ void takeover_repeat_all(struct takeovers *takeovers)
     for (size_t i = 0; i < takeovers->jobs->count; i++) {
         struct job *job = takeovers->jobs->items[i];
         bool is_per_node = job->row && job->spec.is_per_node;
-        if (job->tenure.role == TENURE_NOT_MINE || is_per_node)
+        if (job->ownership.role == OWNER_STATE_NOT_MINE || is_per_node)
             continue;
-        bool was_owner = job->tenure.role == TENURE_OWNER || job->takeover.repeat_reason;
+        bool was_owner = job->ownership.role == OWNER_STATE_OWNER || job->takeover.repeat_reason;
         takeover_drop(takeovers, job);
         job->takeover.repeat_reason = was_owner ? TAKEOVER_REPEAT_RETURN : TAKEOVER_REPEAT_NONE;
         owner_enqueue(takeovers->jobs, job);
@@ -303,7 +303,8 @@ void takeover_repeat_all(struct takeovers *takeovers)
 static struct job_takeover_peer *find_unsent(struct takeovers *takeovers, const struct job *job,
                                              const struct node_id *to)
 {
-    for (size_t i = 0; job && job->tenure.role == TENURE_TAKING && i < job->takeover.peer_count; i++) {
+    for (size_t i = 0; job && job->ownership.role == OWNER_STATE_TAKING && i < job->takeover.peer_count;
+         i++) {
         struct job_takeover_peer *asked = &job->takeover.peers[i];
         if (!asked->sent && (!to || node_id_equal(&asked->id, to)) && is_awaited(takeovers, asked))
             return asked;
@@ -326,7 +327,7 @@ static void send_takes(struct takeovers *takeovers, const struct node_id *to,
 // Returns the epoch number to request. A peer that knows only much lower epochs is raised in steps.
 static uint64_t number_for(const struct job *job, const struct job_takeover_peer *asked)
 {
-    return asked->step ? asked->step : job->tenure.epoch.number;
+    return asked->step ? asked->step : job->ownership.epoch.number;
 }
 
 // Returns how many more jobs may be requested from this peer. Requests unanswered for too long no longer
@@ -428,7 +429,7 @@ void takeover_repeat(struct takeovers *takeovers, struct job *job)
 
 static void recheck_job(struct takeovers *takeovers, struct job *job)
 {
-    if (job->tenure.role == TENURE_OWNER && job->row && !job->spec.is_per_node &&
+    if (job->ownership.role == OWNER_STATE_OWNER && job->row && !job->spec.is_per_node &&
         has_new_open(takeovers, job))
         takeover_repeat(takeovers, job);
     else
@@ -442,7 +443,7 @@ void takeover_tick(struct takeovers *takeovers)
 
 void takeover_tick_job(struct takeovers *takeovers, struct job *job)
 {
-    for (size_t k = 0; job->tenure.role == TENURE_TAKING && k < job->takeover.peer_count; k++)
+    for (size_t k = 0; job->ownership.role == OWNER_STATE_TAKING && k < job->takeover.peer_count; k++)
         if (is_awaited(takeovers, &job->takeover.peers[k]))
             resend(takeovers, job, &job->takeover.peers[k]);
     takeover_check(takeovers, job);
@@ -461,19 +462,19 @@ void takeover_tick_job(struct takeovers *takeovers, struct job *job)
 static void handle_refusal(struct takeovers *takeovers, struct job *job,
                            const struct message_promise_job *taken)
 {
-    assert(job->tenure.role == TENURE_TAKING);
+    assert(job->ownership.role == OWNER_STATE_TAKING);
     struct ledger_epoch higher = {.number = taken->epoch_number, .node = taken->epoch_node};
     // Limit the jump; the next refusal raises it further
-    if (higher.number - job->tenure.epoch.number > TAKEOVER_LEAP_MAX)
-        higher = (struct ledger_epoch){.number = job->tenure.epoch.number + TAKEOVER_LEAP_MAX};
-    tenure_observe(&job->tenure, &higher);
+    if (higher.number - job->ownership.epoch.number > TAKEOVER_LEAP_MAX)
+        higher = (struct ledger_epoch){.number = job->ownership.epoch.number + TAKEOVER_LEAP_MAX};
+    owner_state_observe(&job->ownership, &higher);
     takeover_drop(takeovers, job);
     job->takeover.retry_ms = takeovers->self->now_ms + 1000 + random_below(&takeovers->self->random, 1000);
 }
 
 static void merge_reply(struct takeovers *takeovers, struct job *job, const struct message_promise_job *taken)
 {
-    assert(job->tenure.role == TENURE_TAKING);
+    assert(job->ownership.role == OWNER_STATE_TAKING);
     for (size_t i = 0; i < taken->cursor_count; i++) {
         const struct message_cursor *cursor = &taken->cursors[i];
         if (cursor->trigger < job->trigger_count && cursor->schedule_version == job->spec.schedule_version &&
@@ -482,7 +483,7 @@ static void merge_reply(struct takeovers *takeovers, struct job *job, const stru
                          MIN_OF(cursor->decided_ms, takeovers->self->wall_ms));
     }
     for (size_t i = 0; i < taken->running_count; i++)
-        known_mark_running(&job->attempts, &taken->running[i], &job->tenure.epoch);
+        attempts_mark_running(&job->attempts, &taken->running[i], &job->ownership.epoch);
     note_previous(takeovers, job, &taken->previous_owner);
     // The limit is raised because executors may have filled the peer list.
     add_peer_up_to(takeovers, job, &taken->previous_owner, JOBS_ASKED_MAX + count_executors(job));
@@ -493,12 +494,13 @@ static void merge_reply(struct takeovers *takeovers, struct job *job, const stru
 static bool raise_epoch(struct takeovers *takeovers, struct job *job, struct job_takeover_peer *asked,
                         uint64_t promised)
 {
-    uint64_t number = job->tenure.epoch.number - promised > TAKEOVER_LEAP_MAX ? promised + TAKEOVER_LEAP_MAX
-                                                                              : job->tenure.epoch.number;
+    uint64_t number = job->ownership.epoch.number - promised > TAKEOVER_LEAP_MAX
+                          ? promised + TAKEOVER_LEAP_MAX
+                          : job->ownership.epoch.number;
     bool is_higher = number > asked->step;
-    if (promised >= job->tenure.epoch.number)
+    if (promised >= job->ownership.epoch.number)
         return false;
-    assert(number > promised && number <= job->tenure.epoch.number);
+    assert(number > promised && number <= job->ownership.epoch.number);
     asked->step = number;
     asked->sent &= !is_higher; // a peer that made no progress is asked again later
     note_unsent(takeovers, job);
@@ -509,8 +511,9 @@ static void handle_reply(struct takeovers *takeovers, const struct node_id *from
                          const struct message_promise_job *taken)
 {
     struct job *job = jobs_find(takeovers->jobs, taken->job);
-    struct job_takeover_peer *asked = job && job->tenure.role == TENURE_TAKING ? find_peer(job, from) : NULL;
-    if (!asked || job->life != taken->life || number_for(job, asked) != taken->asked_number)
+    struct job_takeover_peer *asked =
+        job && job->ownership.role == OWNER_STATE_TAKING ? find_peer(job, from) : NULL;
+    if (!asked || job->incarnation != taken->incarnation || number_for(job, asked) != taken->asked_number)
         return;
     bool is_promised =
         taken->epoch_number == taken->asked_number && node_id_equal(&taken->epoch_node, &takeovers->self->id);

@@ -48,13 +48,13 @@
 #include "crdt/tree.h"
 #include "proto/base/bytes.h"
 #include "proto/base/ids.h"
-#include "proto/record/ledger.h"
-#include "proto/peer/message.h"
 #include "proto/base/name.h"
+#include "proto/peer/message.h"
+#include "proto/record/ledger.h"
 
 struct event_row;
 struct job;
-struct known_due;
+struct attempts_due;
 
 enum {
     TAKEOVER_RESEND_MS = 1000,      // interval for resending an unanswered request
@@ -109,8 +109,8 @@ struct takeover_answer { // a reply to one TAKE message, waiting for the disk
 };
 
 struct takeover_promise { // a stored promise for an incarnation that is not in the table yet
-    char job[NAME_JOB_ROOM];
-    uint64_t life;
+    char job[NAME_JOB_SIZE];
+    uint64_t incarnation;
     struct ledger_epoch epoch;
 };
 
@@ -211,10 +211,10 @@ void takeover_recheck(struct takeovers *takeovers);
 // Writes the job's unsettled due times as ranges and returns their number. If there are too many, the last
 // range is extended.
 size_t takeover_find_open(const struct takeovers *takeovers, const struct job *job,
-                          struct message_stretch out[MESSAGE_STRETCH_MAX]);
+                          struct message_range out[MESSAGE_RANGE_MAX]);
 // Returns true if the due time is open, is running here, or may still be retried.
 bool takeover_is_unsettled(const struct takeovers *takeovers, const struct job *job,
-                           const struct known_due *due);
-bool takeover_is_running_here(const struct takeovers *takeovers, const struct known_due *due);
+                           const struct attempts_due *due);
+bool takeover_is_running_here(const struct takeovers *takeovers, const struct attempts_due *due);
 
 #endif

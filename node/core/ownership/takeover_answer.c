@@ -4,13 +4,11 @@
 #include "crdt/table_job.h"
 #include "gossip/gossip.h"
 #include "gossip/members.h"
+#include "node/core/clock/clock_trust.h"
 #include "node/core/effect.h"
 #include "node/core/event.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/owner.h"
-#include "node/ledger/attempts.h"
-#include "node/ledger/row.h"
-#include "node/ledger/circuit_breaker.h"
 #include "node/core/membership/fleet.h"
 #include "node/core/replication/provisional_results.h"
 #include "node/core/replication/replication.h"
@@ -18,11 +16,13 @@
 #include "node/core/run/ledger_flush.h"
 #include "node/core/run/local_runs.h"
 #include "node/core/scheduler/suspension.h"
-#include "node/core/clock/clock_trust.h"
 #include "node/core/state/outbox.h"
 #include "node/core/state/query_id.h"
 #include "node/core/state/self.h"
 #include "node/core/transport/links.h"
+#include "node/ledger/attempts.h"
+#include "node/ledger/circuit_breaker.h"
+#include "node/ledger/row.h"
 #include "proto/record/change.h"
 
 #include <stdlib.h>
@@ -68,8 +68,8 @@ static bool is_being_answered(const struct takeovers *takeovers, const struct no
             continue;
         for (size_t k = 0; k < answer->item_count; k++) {
             const struct takeover_item *item = &answer->items[k];
-            if (item->asked.life == asked->life && item->asked.epoch_number == asked->epoch_number &&
-                strcmp(item->asked.job, asked->job) == 0)
+            if (item->asked.incarnation == asked->incarnation &&
+                item->asked.epoch_number == asked->epoch_number && strcmp(item->asked.job, asked->job) == 0)
                 return true;
         }
     }
@@ -92,7 +92,7 @@ static void send_taken(struct takeovers *takeovers, const struct node_id *to,
 static struct message_promise_job reply_to(const struct message_takeover_job *asked,
                                            const struct ledger_epoch *promised)
 {
-    struct message_promise_job taken = {.life = asked->life,
+    struct message_promise_job taken = {.incarnation = asked->incarnation,
                                         .asked_number = asked->epoch_number,
                                         .epoch_number = promised->number,
                                         .epoch_node = promised->node};
@@ -105,7 +105,7 @@ enum promise { PROMISE_GIVEN, PROMISE_REFUSED, PROMISE_NOT_YET };
 static enum promise check_epoch(struct takeovers *takeovers, struct job *job,
                                 const struct ledger_epoch *epoch)
 {
-    const struct ledger_epoch *promised = &job->tenure.promised;
+    const struct ledger_epoch *promised = &job->ownership.promised;
     bool is_taken = promised->number == epoch->number && !node_id_equal(&promised->node, &epoch->node);
     int order = ledger_epoch_compare(promised, epoch);
     if (is_taken || order > 0 || epoch->number - promised->number > TAKEOVER_LEAP_MAX)
@@ -116,14 +116,14 @@ static enum promise check_epoch(struct takeovers *takeovers, struct job *job,
 static void promise(struct takeovers *takeovers, struct job *job, const struct ledger_epoch *epoch)
 {
     assert(job->row && !job->spec.is_per_node);
-    stall_flush(takeovers->schedule, job);
-    if (job->tenure.role != TENURE_NOT_MINE || job->tenure.is_executor)
+    suspension_flush(takeovers->schedule, job);
+    if (job->ownership.role != OWNER_STATE_NOT_MINE || job->ownership.is_executor)
         takeover_drop(takeovers, job);
     // Keep the recheck timer if the candidate is unchanged, or repeated requests could postpone the recheck
     // forever.
-    if (!node_id_equal(&job->tenure.promised.node, &epoch->node))
+    if (!node_id_equal(&job->ownership.promised.node, &epoch->node))
         owner_cancel_recheck(job);
-    tenure_promise(&job->tenure, epoch);
+    owner_state_promise(&job->ownership, epoch);
     owner_recheck_later(takeovers->jobs, job);
     takeover_write_promise(takeovers, job);
 }
@@ -148,14 +148,14 @@ static void start_query(struct takeovers *takeovers, struct takeover_answer *ans
 }
 
 static void query_range(struct takeovers *takeovers, struct takeover_answer *answer, size_t item,
-                        const struct message_stretch *stretch)
+                        const struct message_range *range)
 {
     struct effect_query query = {
-        .kind = EFFECT_QUERY_DUE, .since_ms = stretch->first_ms, .until_ms = stretch->last_ms};
+        .kind = EFFECT_QUERY_DUE, .since_ms = range->first_ms, .until_ms = range->last_ms};
     start_query(takeovers, answer, &query, &(struct takeover_query){.item = item});
 }
 
-static bool is_within(const struct message_stretch *inner, const struct message_stretch *outer, size_t count)
+static bool is_within(const struct message_range *inner, const struct message_range *outer, size_t count)
 {
     for (size_t i = 0; i < count; i++)
         if (inner->first_ms >= outer[i].first_ms && inner->last_ms <= outer[i].last_ms)
@@ -169,7 +169,7 @@ static void query_open(struct takeovers *takeovers, struct takeover_answer *answ
                        const struct job *job)
 {
     const struct message_takeover_job *asked = &answer->items[index].asked;
-    struct message_stretch open[MESSAGE_STRETCH_MAX];
+    struct message_range open[MESSAGE_RANGE_MAX];
     size_t count = takeover_find_open(takeovers, job, open), cause_count = 0;
     for (size_t i = 0; i < count; i++)
         query_range(takeovers, answer, index, &open[i]);
@@ -177,12 +177,12 @@ static void query_open(struct takeovers *takeovers, struct takeover_answer *answ
         if (!is_within(&asked->open[i], open, count))
             query_range(takeovers, answer, index, &asked->open[i]);
     for (size_t i = 0; i < job->attempts.count; i++) {
-        const struct known_due *due = &job->attempts.items[i];
+        const struct attempts_due *due = &job->attempts.items[i];
         struct effect_query query = {.kind = EFFECT_QUERY_CAUSE, .cause = due->key.cause};
         // Settled event occurrences are included too, so that the new owner does not run them again.
-        bool is_needed = takeover_is_unsettled(takeovers, job, due) || known_is_event(&due->key);
-        const struct known_key fanout = known_parent_of(&due->key);
-        if (jobs_is_task(job, &due->key.target) && known_find(&job->attempts, &fanout))
+        bool is_needed = takeover_is_unsettled(takeovers, job, due) || attempts_is_event(&due->key);
+        const struct attempts_key fanout = attempts_parent_of(&due->key);
+        if (jobs_is_task(job, &due->key.target) && attempts_find(&job->attempts, &fanout))
             continue; // a task is covered by the query for its fan-out run
         if (!hash_is_zero(&due->key.cause) && is_needed && cause_count++ < CAUSE_QUERIES_MAX)
             start_query(takeovers, answer, &query, &(struct takeover_query){.item = index});
@@ -214,18 +214,19 @@ static void query_history(struct takeovers *takeovers, struct takeover_answer *a
 // Queries the newest due times regardless of age, since they determine the circuit breaker's state.
 static void query_breaker(struct takeovers *takeovers, struct takeover_answer *answer, size_t index)
 {
-    struct effect_query query = {.kind = EFFECT_QUERY_RUNS, .limit = STREAK_COUNT_MAX};
+    struct effect_query query = {.kind = EFFECT_QUERY_RUNS, .limit = BREAKER_COUNT_MAX};
     start_query(takeovers, answer, &query, &(struct takeover_query){.item = index});
 }
 
 // Queries the outcomes of live run requests, so that the new owner does not execute a request twice.
 static void query_requests(struct takeovers *takeovers, struct takeover_answer *answer)
 {
-    for (const struct table_order *row = NULL; (row = table_next_order(&takeovers->self->table, row));) {
+    for (const struct table_run_request *row = NULL;
+         (row = table_next_run_request(&takeovers->self->table, row));) {
         struct effect_query query = {.kind = EFFECT_QUERY_CAUSE, .cause = row->record->id.hash};
-        char name[NAME_JOB_ROOM];
+        char name[NAME_JOB_SIZE];
         name_join_job(row->order.namespace_name, row->order.name, name);
-        for (size_t i = 0; row->order.action == ORDER_RUN && i < answer->item_count; i++)
+        for (size_t i = 0; row->order.action == RUN_REQUEST_RUN && i < answer->item_count; i++)
             if (strcmp(answer->items[i].asked.job, name) == 0)
                 start_query(takeovers, answer, &query, &(struct takeover_query){.item = i});
     }
@@ -241,10 +242,10 @@ static void gather(struct takeovers *takeovers, struct takeover_answer *answer)
     query_requests(takeovers, answer);
     for (size_t i = 0; i < answer->item_count; i++) {
         const struct job *job = jobs_find(takeovers->jobs, answer->items[i].asked.job);
-        if (!job || job->life != answer->items[i].asked.life)
+        if (!job || job->incarnation != answer->items[i].asked.incarnation)
             continue;
         query_open(takeovers, answer, i, job);
-        if (job->streak)
+        if (job->breaker)
             query_breaker(takeovers, answer, i);
         query_history(takeovers, answer, i, job);
     }
@@ -277,7 +278,7 @@ static void defer_request(struct takeovers *takeovers, const struct takeover_wai
 static bool is_ahead(const struct takeovers *takeovers, const struct message_takeover_job *asked)
 {
     const struct table_job *row = jobs_row(takeovers->jobs, asked->job);
-    return !row || row->life < asked->life;
+    return !row || row->incarnation < asked->incarnation;
 }
 
 // Returns the requested job if the incarnation matches and the candidate is eligible to own it, otherwise
@@ -285,7 +286,7 @@ static bool is_ahead(const struct takeovers *takeovers, const struct message_tak
 static struct job *find_asked(const struct takeovers *takeovers, const struct takeover_waiting *request)
 {
     struct job *job = jobs_find(takeovers->jobs, request->asked.job);
-    bool is_there = job && job->row && job->life == request->asked.life;
+    bool is_there = job && job->row && job->incarnation == request->asked.incarnation;
     return is_there && !job->spec.is_per_node && jobs_runs_on(takeovers->jobs, job, &request->from) ? job
                                                                                                     : NULL;
 }
@@ -305,18 +306,18 @@ static void answer_take(struct takeovers *takeovers, const struct node_id *from,
         const struct takeover_waiting request = {.from = *from, .asked = *asked, .until_ms = until_ms};
         bool is_unknown = is_ahead(takeovers, asked);
         struct job *job = is_unknown ? NULL : find_asked(takeovers, &request);
-        if (job && ledger_epoch_compare(&job->tenure.promised, &epoch) >= 0 &&
+        if (job && ledger_epoch_compare(&job->ownership.promised, &epoch) >= 0 &&
             is_being_answered(takeovers, from, asked))
             continue;
         enum promise outcome = job ? check_epoch(takeovers, job, &epoch) : PROMISE_NOT_YET;
         if (outcome == PROMISE_REFUSED)
-            refused[refused_count++] = reply_to(asked, &job->tenure.promised);
+            refused[refused_count++] = reply_to(asked, &job->ownership.promised);
         if (outcome == PROMISE_NOT_YET && (job || is_unknown))
             defer_request(takeovers, &request);
         if (outcome != PROMISE_GIVEN)
             continue;
         answer->items[answer->item_count++] =
-            (struct takeover_item){.asked = *asked, .previous_owner = job->tenure.promised.node};
+            (struct takeover_item){.asked = *asked, .previous_owner = job->ownership.promised.node};
         promise(takeovers, job, &epoch);
     }
     assert(answer->item_count + refused_count <= take->count);
@@ -428,8 +429,8 @@ static bool candidate_has(const struct takeovers *takeovers, const struct takeov
     if (row->kind != EVENT_ROW_CLAIM || !node_id_equal(&row->signer, &answer->to))
         return false;
     const struct members_node *taker = gossip_find(takeovers->fleet->gossip, &answer->to);
-    const struct message_stretch claimed = {.first_ms = row->is.claim.occurrence.due_ms,
-                                            .last_ms = row_last_due_ms(row)};
+    const struct message_range claimed = {.first_ms = row->is.claim.occurrence.due_ms,
+                                          .last_ms = row_last_due_ms(row)};
     return taker && taker->generation == row->is.claim.executor_generation &&
            hash_is_zero(&row->is.claim.occurrence.cause) &&
            is_within(&claimed, asked->open, asked->open_count);
@@ -484,7 +485,7 @@ static int64_t decided_ms(const struct takeovers *takeovers, const struct job *j
     int64_t decided_ms = slot->cursor.decided_ms;
     for (size_t i = job->attempts.count;
          takeovers->self->storage == EVENT_STORAGE_FAILED && i-- > 0;) { // newest due time first
-        const struct known_due *due = &job->attempts.items[i];
+        const struct attempts_due *due = &job->attempts.items[i];
         if (due->key.trigger != slot->trigger || due->key.schedule_version != job->spec.schedule_version)
             continue;
         if (due->status != LEDGER_OPEN || takeover_is_running_here(takeovers, due))
@@ -530,7 +531,7 @@ static void add_item(struct takeovers *takeovers, struct reply *reply, const str
     *taken = reply_to(&item->asked,
                       &(struct ledger_epoch){.number = item->asked.epoch_number, .node = answer->to});
     taken->previous_owner = item->previous_owner;
-    if (job && job->life == item->asked.life)
+    if (job && job->incarnation == item->asked.incarnation)
         add_cursors(takeovers, reply, taken, job, item->asked.decided_ms);
     add_running(takeovers, reply, taken);
 }

@@ -15,7 +15,7 @@
 
 static void write_meta(struct takeovers *takeovers, const char *name, struct bytes value)
 {
-    char key[8 + NAME_JOB_ROOM];
+    char key[8 + NAME_JOB_SIZE];
     snprintf(key, sizeof key, "epoch/%s", name);
     outbox_write_meta(&takeovers->self->outbox, key, value);
 }
@@ -23,15 +23,15 @@ static void write_meta(struct takeovers *takeovers, const char *name, struct byt
 void takeover_write_promise(struct takeovers *takeovers, const struct job *job)
 {
     CLEANUP(buffer_deinit) struct buffer value = {0};
-    buffer_add_u64(&value, job->life);
-    buffer_add_u64(&value, job->tenure.promised.number);
-    buffer_add(&value, job->tenure.promised.node.b, sizeof job->tenure.promised.node.b);
+    buffer_add_u64(&value, job->incarnation);
+    buffer_add_u64(&value, job->ownership.promised.number);
+    buffer_add(&value, job->ownership.promised.node.b, sizeof job->ownership.promised.node.b);
     write_meta(takeovers, job->name, buffer_view(&value));
 }
 
 void takeover_forget(struct takeovers *takeovers, const struct job *job)
 {
-    if (job->tenure.promised.number)
+    if (job->ownership.promised.number)
         write_meta(takeovers, job->name, (struct bytes){0});
 }
 
@@ -64,14 +64,14 @@ static void mark_arrived(struct takeovers *takeovers, const char *name)
 void takeover_remember(struct takeovers *takeovers, struct job *job)
 {
     size_t at;
-    tenure_begin(&job->tenure, &(struct ledger_epoch){0});
+    owner_state_begin(&job->ownership, &(struct ledger_epoch){0});
     job->takeover.was_owned_elsewhere = false;
     mark_arrived(takeovers, job->name);
     if (!sorted_find(SORTED(takeovers->promises, takeovers->promise_count, compare), job->name, &at))
         return;
-    if (takeovers->promises[at].life == job->life)
-        tenure_begin(&job->tenure, &takeovers->promises[at].epoch);
-    if (takeovers->promises[at].life <= job->life)
+    if (takeovers->promises[at].incarnation == job->incarnation)
+        owner_state_begin(&job->ownership, &takeovers->promises[at].epoch);
+    if (takeovers->promises[at].incarnation <= job->incarnation)
         SORTED_REMOVE(takeovers->promises, takeovers->promise_count, at);
 }
 
@@ -82,17 +82,17 @@ void takeover_load(struct takeovers *takeovers, const char *key, struct bytes va
     struct job *job = jobs_find(takeovers->jobs, name);
     struct takeover_promise promise = {0};
     struct reader reader = reader_of(value);
-    promise.life = reader_u64(&reader);
+    promise.incarnation = reader_u64(&reader);
     promise.epoch.number = reader_u64(&reader);
     reader_copy(&reader, promise.epoch.node.b, sizeof promise.epoch.node.b);
     if (!reader_is_done(&reader))
         return;
-    if (row && row->life > promise.life)
+    if (row && row->incarnation > promise.incarnation)
         write_meta(takeovers, name, (struct bytes){0});
-    else if (!job || job->life != promise.life)
+    else if (!job || job->incarnation != promise.incarnation)
         hold_promise(takeovers, name, &promise);
     else
-        tenure_observe(&job->tenure, &promise.epoch);
+        owner_state_observe(&job->ownership, &promise.epoch);
 }
 
 // --- deciding whether a candidate may take over ---
@@ -137,7 +137,7 @@ static struct job_early_takeover *find_early(const struct takeovers *takeovers, 
 
 bool takeover_is_turn(struct takeovers *takeovers, struct job *job, const struct node_id *taker)
 {
-    const struct node_id *owner = &job->tenure.promised.node;
+    const struct node_id *owner = &job->ownership.promised.node;
     enum fleet_state state = fleet_state_of(takeovers->fleet, taker);
     if (state == FLEET_SUSPECT || state == FLEET_DEAD) // wait until it refutes the suspicion or stays dead
         return false;
@@ -155,23 +155,23 @@ bool takeover_is_turn(struct takeovers *takeovers, struct job *job, const struct
 
 void takeover_note_epoch(struct takeovers *takeovers, struct job *job, const struct ledger_epoch *epoch)
 {
-    const struct node_id *owner = &job->tenure.promised.node;
+    const struct node_id *owner = &job->ownership.promised.node;
     bool is_same_owner = node_id_is_zero(owner) || node_id_equal(owner, &epoch->node);
-    if (ledger_epoch_compare(epoch, &job->tenure.promised) <= 0 ||
-        epoch->number - job->tenure.promised.number > TAKEOVER_CLAIM_LEAP_MAX ||
-        job->tenure.role == TENURE_OWNER)
+    if (ledger_epoch_compare(epoch, &job->ownership.promised) <= 0 ||
+        epoch->number - job->ownership.promised.number > TAKEOVER_CLAIM_LEAP_MAX ||
+        job->ownership.role == OWNER_STATE_OWNER)
         return;
     if (is_same_owner || (takeovers->self->is_ready &&
                           (!is_alive(takeovers, owner) || ranks_first(takeovers, job, &epoch->node))))
-        tenure_observe(&job->tenure, epoch);
+        owner_state_observe(&job->ownership, epoch);
 }
 
 // The epoch number is kept, so that lower epochs are never promised again.
 void takeover_recheck(struct takeovers *takeovers)
 {
     for (size_t i = 0; i < takeovers->jobs->count; i++) {
-        struct tenure *tenure = &takeovers->jobs->items[i]->tenure;
-        if (fleet_is_expelled(takeovers->fleet, &tenure->promised.node))
-            tenure_void(tenure);
+        struct owner_state *ownership = &takeovers->jobs->items[i]->ownership;
+        if (fleet_is_expelled(takeovers->fleet, &ownership->promised.node))
+            owner_state_void(ownership);
     }
 }

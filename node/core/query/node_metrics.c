@@ -1,5 +1,6 @@
 #include "node/core/query/node_metrics.h"
 
+#include "node/core/alerts/health_report.h"
 #include "node/core/alerts/job_health.h"
 #include "node/core/effect.h"
 #include "node/core/ingest/ingest.h"
@@ -8,18 +9,17 @@
 #include "node/core/membership/fleet.h"
 #include "node/core/state/query_id.h"
 #include "node/core/state/self.h"
-#include "node/core/alerts/health_report.h"
 
 #include <stdlib.h>
 #include <string.h>
 
 // --- disk usage ---
 
-static bool knows_space(struct intake *intake)
+static bool knows_space(struct ingest *ingest)
 {
-    struct readout *readout = &intake->report;
-    struct self *self = intake->self;
-    if (readout->received_ms && self->now_ms < readout->received_ms + READOUT_SPACE_MS)
+    struct node_metrics *readout = &ingest->report;
+    struct self *self = ingest->self;
+    if (readout->received_ms && self->now_ms < readout->received_ms + NODE_METRICS_SPACE_MS)
         return true;
     if (!readout->query) {
         readout->query = query_id_new(self, QUERY_METRICS);
@@ -27,12 +27,12 @@ static bool knows_space(struct intake *intake)
         outbox_query(&self->outbox,
                      &(struct effect_query){.query = readout->query, .kind = EFFECT_QUERY_SPACE});
     }
-    return self->now_ms >= readout->queried_ms + READOUT_SPACE_LATE_MS;
+    return self->now_ms >= readout->queried_ms + NODE_METRICS_SPACE_LATE_MS;
 }
 
-bool readout_row(struct intake *intake, uint64_t query, const struct event_row *row)
+bool node_metrics_row(struct ingest *ingest, uint64_t query, const struct event_row *row)
 {
-    struct readout *readout = &intake->report;
+    struct node_metrics *readout = &ingest->report;
     if (query != readout->query)
         return false;
     struct reader reader = {.rest = row->is.list};
@@ -42,63 +42,64 @@ bool readout_row(struct intake *intake, uint64_t query, const struct event_row *
     return true;
 }
 
-bool readout_rows_done(struct intake *intake, uint64_t query)
+bool node_metrics_rows_done(struct ingest *ingest, uint64_t query)
 {
-    if (query != intake->report.query)
+    if (query != ingest->report.query)
         return false;
-    intake->report.query = 0;
-    intake->report.received_ms = intake->self->now_ms;
+    ingest->report.query = 0;
+    ingest->report.received_ms = ingest->self->now_ms;
     return true;
 }
 
 // --- node metrics ---
 
-static struct control_meter node_metrics(const struct intake *intake)
+static struct control_metrics node_metrics(const struct ingest *ingest)
 {
-    const struct self *self = intake->self;
-    const struct queue *queue = &intake->jobs->queue;
+    const struct self *self = ingest->self;
+    const struct queue *queue = &ingest->jobs->queue;
     struct control_status status = {0};
     uint32_t owned_count = 0;
-    fleet_count_members(intake->fleet, &status);
-    for (size_t i = 0; i < intake->jobs->count; i++)
-        owned_count += intake->jobs->items[i]->tenure.role == TENURE_OWNER;
-    return (struct control_meter){.up_ms = self->now_ms - self->booted_ms,
-                                  .takes_work = fleet_takes_work(intake->fleet),
-                                  .clock_trusted = clock_is_trusted(self),
-                                  .clock_offset_ms = -self->clock.apart_ms,
-                                  .members_alive = status.members_alive,
-                                  .members_suspect = status.members_suspect,
-                                  .members_dead = status.members_dead,
-                                  .jobs_owned = owned_count,
-                                  .running = (uint32_t)(queue->running_count + queue->frozen_count),
-                                  .waiting = (uint32_t)(queue->waiting_count + queue->gated.count),
-                                  .storage = (enum member_storage)self->storage,
-                                  .storage_bytes = intake->report.size_bytes,
-                                  .storage_max_bytes = intake->report.size_max_bytes,
-                                  .disk_free_bytes = intake->report.free_bytes,
-                                  .takeovers = self->meter.takeovers,
-                                  .rejected = self->rejected,
-                                  .late_counts = self->meter.late_counts,
-                                  .late_bucket_count = METER_BUCKET_COUNT,
-                                  .late_sum_ms = self->meter.late_sum_ms};
+    fleet_count_members(ingest->fleet, &status);
+    for (size_t i = 0; i < ingest->jobs->count; i++)
+        owned_count += ingest->jobs->items[i]->ownership.role == OWNER_STATE_OWNER;
+    return (struct control_metrics){.up_ms = self->now_ms - self->booted_ms,
+                                    .takes_work = fleet_takes_work(ingest->fleet),
+                                    .clock_trusted = clock_is_trusted(self),
+                                    .clock_offset_ms = -self->clock.apart_ms,
+                                    .members_alive = status.members_alive,
+                                    .members_suspect = status.members_suspect,
+                                    .members_dead = status.members_dead,
+                                    .jobs_owned = owned_count,
+                                    .running = (uint32_t)(queue->running_count + queue->frozen_count),
+                                    .waiting = (uint32_t)(queue->waiting_count + queue->gated.count),
+                                    .storage = (enum member_storage)self->storage,
+                                    .storage_bytes = ingest->report.size_bytes,
+                                    .storage_max_bytes = ingest->report.size_max_bytes,
+                                    .disk_free_bytes = ingest->report.free_bytes,
+                                    .takeovers = self->metrics.takeovers,
+                                    .rejected = self->rejected,
+                                    .late_counts = self->metrics.late_counts,
+                                    .late_bucket_count = METRICS_BUCKET_COUNT,
+                                    .late_sum_ms = self->metrics.late_sum_ms};
 }
 
-static void write_meter(const struct intake *intake, struct buffer *out)
+static void write_metrics(const struct ingest *ingest, struct buffer *out)
 {
-    const struct meter *meter = &intake->self->meter;
-    struct control_count outcomes[METER_REASON_COUNT];
-    struct control_traffic traffic[METER_CLASS_COUNT];
-    struct control_reply reply = {.kind = CONTROL_REPLY_METER, .text = "", .is.meter = node_metrics(intake)};
-    reply.is.meter.outcomes = outcomes;
-    reply.is.meter.traffic = traffic;
-    reply.is.meter.traffic_count = METER_CLASS_COUNT;
-    for (size_t i = 0; i < METER_REASON_COUNT; i++)
-        if (meter->outcomes[i])
-            outcomes[reply.is.meter.outcome_count++] =
-                (struct control_count){meter_reasons[i].outcome, meter_reasons[i].name, meter->outcomes[i]};
-    for (size_t i = 0; i < METER_CLASS_COUNT; i++)
-        traffic[i] =
-            (struct control_traffic){meter_class_names[i], meter->sent_bytes[i], meter->received_bytes[i]};
+    const struct metrics *metrics = &ingest->self->metrics;
+    struct control_count outcomes[METRICS_REASON_COUNT];
+    struct control_traffic traffic[METRICS_CLASS_COUNT];
+    struct control_reply reply = {
+        .kind = CONTROL_REPLY_METRICS, .text = "", .is.metrics = node_metrics(ingest)};
+    reply.is.metrics.outcomes = outcomes;
+    reply.is.metrics.traffic = traffic;
+    reply.is.metrics.traffic_count = METRICS_CLASS_COUNT;
+    for (size_t i = 0; i < METRICS_REASON_COUNT; i++)
+        if (metrics->outcomes[i])
+            outcomes[reply.is.metrics.outcome_count++] = (struct control_count){
+                metrics_reasons[i].outcome, metrics_reasons[i].name, metrics->outcomes[i]};
+    for (size_t i = 0; i < METRICS_CLASS_COUNT; i++)
+        traffic[i] = (struct control_traffic){metrics_class_names[i], metrics->sent_bytes[i],
+                                              metrics->received_bytes[i]};
     control_reply_encode(&reply, out);
 }
 
@@ -106,26 +107,26 @@ static void write_meter(const struct intake *intake, struct buffer *out)
 
 // Returns true if this node reports on the job. Every replica has made a promise, so testing that first
 // avoids ranking most jobs in a large fleet.
-static bool reports_on(struct intake *intake, const struct job *job)
+static bool reports_on(struct ingest *ingest, const struct job *job)
 {
-    if (!job->row || (!job->ranking.records_skips && !job->tenure.promised.number))
+    if (!job->row || (!job->ranking.records_skips && !job->ownership.promised.number))
         return false;
-    intake->self->effort.scores += OWNER_JOB_SCORES;
-    return job->ranking.records_skips || job->tenure.role != TENURE_NOT_MINE ||
-           (!job->spec.is_per_node && owner_is_keeper(intake->jobs, job));
+    ingest->self->effort.scores += OWNER_JOB_SCORES;
+    return job->ranking.records_skips || job->ownership.role != OWNER_STATE_NOT_MINE ||
+           (!job->spec.is_per_node && owner_is_replica(ingest->jobs, job));
 }
 
 struct walk {
-    struct message_health *items; // owned, capacity READOUT_JOB_COUNT
+    struct message_health *items; // owned, capacity NODE_METRICS_JOB_COUNT
     size_t count;
     const struct job *passed; // last job completed, or NULL if none
     size_t held_count;        // jobs held back, counting from the first one that awaits a disk read
 };
 
-static void visit_job(struct intake *intake, struct walk *walk, struct job *job)
+static void visit_job(struct ingest *ingest, struct walk *walk, struct job *job)
 {
-    bool reports = reports_on(intake, job);
-    bool is_read = !reports || bulletin_load(intake->schedule, job);
+    bool reports = reports_on(ingest, job);
+    bool is_read = !reports || health_report_load(ingest->schedule, job);
     if (!is_read || walk->held_count) {
         walk->held_count += reports;
         return;
@@ -136,36 +137,36 @@ static void visit_job(struct intake *intake, struct walk *walk, struct job *job)
 }
 
 // Collects one page of jobs following `after`. Returns false if more remain.
-static bool walk_jobs(struct intake *intake, const char *after, struct walk *walk)
+static bool walk_jobs(struct ingest *ingest, const char *after, struct walk *walk)
 {
-    const uint64_t *scores = &intake->self->effort.scores, budget = *scores + OWNER_STEP_SCORES;
-    size_t at = jobs_count_up_to(intake->jobs, after);
-    const size_t end = MIN_OF(at + READOUT_SCAN_COUNT, intake->jobs->count);
-    while (at < end && walk->count < READOUT_JOB_COUNT && walk->held_count < HEALTH_QUERY_COUNT_MAX &&
+    const uint64_t *scores = &ingest->self->effort.scores, budget = *scores + OWNER_STEP_SCORES;
+    size_t at = jobs_count_up_to(ingest->jobs, after);
+    const size_t end = MIN_OF(at + NODE_METRICS_SCAN_COUNT, ingest->jobs->count);
+    while (at < end && walk->count < NODE_METRICS_JOB_COUNT && walk->held_count < HEALTH_QUERY_COUNT_MAX &&
            *scores < budget)
-        visit_job(intake, walk, intake->jobs->items[at++]);
+        visit_job(ingest, walk, ingest->jobs->items[at++]);
     if (walk->held_count &&
         // Discard a tiny page, or each disk read would cause another request
-        walk->count < READOUT_JOB_COUNT / 4)
+        walk->count < NODE_METRICS_JOB_COUNT / 4)
         *walk = (struct walk){.items = walk->items, .held_count = walk->held_count};
-    return at == intake->jobs->count && !walk->held_count;
+    return at == ingest->jobs->count && !walk->held_count;
 }
 
-void readout_page(struct intake *intake, const char *after, struct message_metrics *ret_page)
+void node_metrics_page(struct ingest *ingest, const char *after, struct message_metrics *ret_page)
 {
-    struct walk walk = {.items = base_alloc(READOUT_JOB_COUNT, sizeof *walk.items)};
-    struct buffer meter = {0};
-    bool is_last = knows_space(intake);
-    is_last = (!after || walk_jobs(intake, after, &walk)) && is_last;
+    struct walk walk = {.items = base_alloc(NODE_METRICS_JOB_COUNT, sizeof *walk.items)};
+    struct buffer metrics = {0};
+    bool is_last = knows_space(ingest);
+    is_last = (!after || walk_jobs(ingest, after, &walk)) && is_last;
     if (is_last)
-        write_meter(intake, &meter);
-    *ret_page = (struct message_metrics){.jobs = {walk.items, walk.count}, .meter = buffer_view(&meter)};
+        write_metrics(ingest, &metrics);
+    *ret_page = (struct message_metrics){.jobs = {walk.items, walk.count}, .metrics = buffer_view(&metrics)};
     if (!is_last && walk.passed)
         memcpy(ret_page->last_job, walk.passed->name, strlen(walk.passed->name) + 1);
 }
 
-void readout_page_deinit(struct message_metrics *page)
+void node_metrics_page_deinit(struct message_metrics *page)
 {
     free(page->jobs.items);
-    free((void *)(uintptr_t)page->meter.data);
+    free((void *)(uintptr_t)page->metrics.data);
 }

@@ -2,36 +2,36 @@
 // replicates.
 //
 // The report is paged, and no state is kept per requester. The owner and all replicas report on a job
-// (alerts/job_health.h), so its last success stays known during a takeover or restart. Data on disk is read on the
-// first request; a page ends at the first job whose data has not arrived yet.
+// (alerts/job_health.h), so its last success stays known during a takeover or restart. Data on disk is read
+// on the first request; a page ends at the first job whose data has not arrived yet.
 #ifndef NODE_CORE_QUERY_NODE_METRICS_H
 #define NODE_CORE_QUERY_NODE_METRICS_H
 
 #include "proto/peer/message.h"
 
 struct event_row;
-struct intake;
+struct ingest;
 
 enum {
-    READOUT_JOB_COUNT = 256,    // jobs per page; fits one message even with the longest names
-    READOUT_SCAN_COUNT = 4096,  // jobs examined per page
-    READOUT_SPACE_MS = 2000,    // how long disk usage figures are cached
-    READOUT_SPACE_LATE_MS = 500 // maximum wait for disk usage figures
+    NODE_METRICS_JOB_COUNT = 256,    // jobs per page; fits one message even with the longest names
+    NODE_METRICS_SCAN_COUNT = 4096,  // jobs examined per page
+    NODE_METRICS_SPACE_MS = 2000,    // how long disk usage figures are cached
+    NODE_METRICS_SPACE_LATE_MS = 500 // maximum wait for disk usage figures
 };
 
-struct readout {
+struct node_metrics {
     uint64_t query;                   // id of the disk usage query in progress, or 0 if none
     uint64_t queried_ms, received_ms; // monotonic times of the last query and result, or 0
     uint64_t size_bytes, size_max_bytes, free_bytes;
 };
 
 // Builds the page of jobs that follow `after` ("": the first page; NULL: no jobs, only the node's own
-// metrics). The caller releases the page with readout_page_deinit.
-void readout_page(struct intake *intake, const char *after, struct message_metrics *ret_page);
-void readout_page_deinit(struct message_metrics *page);
+// metrics). The caller releases the page with node_metrics_page_deinit.
+void node_metrics_page(struct ingest *ingest, const char *after, struct message_metrics *ret_page);
+void node_metrics_page_deinit(struct message_metrics *page);
 
 // Deliver results from the local disk. Both return false if the query does not belong to this module.
-bool readout_row(struct intake *intake, uint64_t query, const struct event_row *row);
-bool readout_rows_done(struct intake *intake, uint64_t query);
+bool node_metrics_row(struct ingest *ingest, uint64_t query, const struct event_row *row);
+bool node_metrics_rows_done(struct ingest *ingest, uint64_t query);
 
 #endif

@@ -6,13 +6,13 @@
 #include "crdt/table_job.h"
 #include "crdt/table_record.h"
 #include "gossip/gossip.h"
-#include "node/core/query/pending_answer.h"
 #include "node/core/effect.h"
 #include "node/core/event.h"
 #include "node/core/ingest/ingest.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/owner.h"
 #include "node/core/membership/fleet.h"
+#include "node/core/query/pending_answer.h"
 #include "node/core/run/coalesce_results.h"
 #include "node/core/run/ledger_flush.h"
 #include "node/core/run/local_runs.h"
@@ -23,16 +23,16 @@
 #include "node/core/state/self.h"
 #include "node/core/transport/links.h"
 #include "proto/local/control.h"
-#include "proto/record/definition.h"
 #include "proto/local/runner_frame.h"
 #include "proto/peer/message.h"
 #include "proto/reason/reason.h"
+#include "proto/record/definition.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-static void drop_held(struct ask_incoming *question)
+static void drop_held(struct peer_query_incoming *question)
 {
     for (size_t i = 0; i < question->held_count; i++)
         free((void *)(uintptr_t)question->held[i].data);
@@ -41,98 +41,101 @@ static void drop_held(struct ask_incoming *question)
     question->held_count = question->entry_count = question->held_size = 0;
 }
 
-static void question_deinit(struct ask_incoming *question)
+static void question_deinit(struct peer_query_incoming *question)
 {
     drop_held(question);
     free(question->held);
     free(question->entries);
 }
 
-void ask_deinit(struct intake *intake)
+void peer_query_deinit(struct ingest *ingest)
 {
-    for (size_t i = 0; i < intake->query_count; i++)
-        question_deinit(&intake->queries[i]);
-    free(intake->queries);
+    for (size_t i = 0; i < ingest->query_count; i++)
+        question_deinit(&ingest->queries[i]);
+    free(ingest->queries);
 }
 
 // Returns true if `member` can hold only replicas of the job: the job was already pinned to another node when
 // the member was last heard, and that node is online.
-static bool has_only_copies(const struct intake *intake, const struct job *job,
+static bool has_only_copies(const struct ingest *ingest, const struct job *job,
                             const struct members_node *member)
 {
-    const struct definition *definition = jobs_definition(intake->jobs, job);
-    const int64_t heard_ms = intake->self->wall_ms - (int64_t)(intake->self->now_ms - member->heard_ms);
+    const struct definition *definition = jobs_definition(ingest->jobs, job);
+    const int64_t heard_ms = ingest->self->wall_ms - (int64_t)(ingest->self->now_ms - member->heard_ms);
     bool was_pinned =
         definition->version == 1 || (member->heard_ms && stamp_wall_ms(definition->stamp) < heard_ms);
     struct owner_rank rank;
     if (!definition->node[0] || !was_pinned ||
-        strcmp(definition->node, fleet_node_name(intake->fleet, &member->id)) == 0)
+        strcmp(definition->node, fleet_node_name(ingest->fleet, &member->id)) == 0)
         return false;
-    owner_rank(intake->jobs, job, NULL, 0, &rank);
+    owner_rank(ingest->jobs, job, NULL, 0, &rank);
     return !rank.none_eligible;
 }
 
 // Returns true if an unreachable node may hold records that the query would miss; for one job, if it may have
 // been a replica. Nodes that gossip has forgotten do not count.
-static bool may_know_more(const struct intake *intake, const char *name, const struct node_id *id)
+static bool may_know_more(const struct ingest *ingest, const char *name, const struct node_id *id)
 {
-    const struct job *job = name[0] ? jobs_find(intake->jobs, name) : NULL;
-    const struct members_node *member = gossip_find(intake->fleet->gossip, id);
+    const struct job *job = name[0] ? jobs_find(ingest->jobs, name) : NULL;
+    const struct members_node *member = gossip_find(ingest->fleet->gossip, id);
     if (!member)
         return false;
     return !job || !job->row || job->spec.is_per_node ||
-           (owner_may_store(intake->jobs, job, id) && !has_only_copies(intake, job, member));
+           (owner_may_store(ingest->jobs, job, id) && !has_only_copies(ingest, job, member));
 }
 
 // Finds the single node to query for a job's latest result. Returns false if all nodes must be queried.
-static bool find_owner(struct intake *intake, const struct answer *answer, struct node_id *ret_owner)
+static bool find_owner(struct ingest *ingest, const struct answer *answer, struct node_id *ret_owner)
 {
     struct owner_rank rank;
-    const struct job *job = answer->kind == CONTROL_JOB ? jobs_find(intake->jobs, answer->job) : NULL;
+    const struct job *job = answer->kind == CONTROL_JOB ? jobs_find(ingest->jobs, answer->job) : NULL;
     if (!job || job->spec.is_per_node)
         return false;
-    owner_rank(intake->jobs, job, NULL, 0, &rank);
-    *ret_owner = rank.count ? rank.nodes[0] : intake->self->id;
+    owner_rank(ingest->jobs, job, NULL, 0, &rank);
+    *ret_owner = rank.count ? rank.nodes[0] : ingest->self->id;
     return true;
 }
 
 // The query type for each kind of database query that other nodes may run on this node.
 static const enum message_type HISTORY_TYPES[] = {
-    [EFFECT_QUERY_RUNS] = MESSAGE_QUERY_RUNS,       [EFFECT_QUERY_RUN] = MESSAGE_QUERY_RUN,
-    [EFFECT_QUERY_DUE] = MESSAGE_QUERY_DUE,         [EFFECT_QUERY_SEGMENTS] = MESSAGE_QUERY_OUTPUT,
-    [EFFECT_QUERY_STORY] = MESSAGE_QUERY_EVENT_LOG, [EFFECT_QUERY_CAUSE] = MESSAGE_QUERY_CAUSE,
+    [EFFECT_QUERY_RUNS] = MESSAGE_QUERY_RUNS,
+    [EFFECT_QUERY_RUN] = MESSAGE_QUERY_RUN,
+    [EFFECT_QUERY_DUE] = MESSAGE_QUERY_DUE,
+    [EFFECT_QUERY_SEGMENTS] = MESSAGE_QUERY_OUTPUT,
+    [EFFECT_QUERY_EVENT_LOG] = MESSAGE_QUERY_EVENT_LOG,
+    [EFFECT_QUERY_CAUSE] = MESSAGE_QUERY_CAUSE,
 };
 
 // Sends the query to all peers, or to those in `only` if it is not empty. Returns the number of replies to
 // expect.
-static size_t query_peers(struct intake *intake, struct answer *answer, const struct message_query *message,
+static size_t query_peers(struct ingest *ingest, struct answer *answer, const struct message_query *message,
                           const struct node_id *only, size_t only_count)
 {
-    struct answers *answers = intake->answers;
+    struct answers *answers = ingest->answers;
     CLEANUP(buffer_deinit) struct buffer body = {0};
     size_t asked = 0;
     message_query_encode(message, &body);
-    for (const struct directory_node *node = NULL; (node = directory_next(&intake->self->directory, node));) {
-        enum fleet_state state = fleet_state_of(intake->fleet, &node->id);
-        if (node_id_equal(&node->id, &intake->self->id) || node->is_revoked || state == FLEET_LEFT ||
+    for (const struct directory_node *node = NULL; (node = directory_next(&ingest->self->directory, node));) {
+        enum fleet_state state = fleet_state_of(ingest->fleet, &node->id);
+        if (node_id_equal(&node->id, &ingest->self->id) || node->is_revoked || state == FLEET_LEFT ||
             (only_count && !node_id_is_among(&node->id, only, only_count)))
             continue;
         if (state == FLEET_DEAD || state == FLEET_UNHEARD) {
             if ((only_count && message->type == MESSAGE_QUERY_QUEUE) ||
-                may_know_more(intake, answer->job, &node->id))
+                may_know_more(ingest, answer->job, &node->id))
                 answer_unreachable(answer, node->name);
             continue;
         }
         *APPEND(answers->peers, answers->peer_count, answers->peer_capacity) =
             (struct ask_peer){message->number, node->id, (uint8_t)message->type};
-        links_send(intake->net, &node->id, message->type, buffer_view(&body));
+        links_send(ingest->net, &node->id, message->type, buffer_view(&body));
         asked++;
     }
     return asked;
 }
 
 // Sends a disk query to the peers as well. Returns the number of replies to expect.
-static size_t forward_query(struct intake *intake, struct answer *answer, const struct effect_query *query)
+static size_t forward_query(struct ingest *ingest, struct answer *answer, const struct effect_query *query)
 {
     assert(query->kind < COUNT_OF(HISTORY_TYPES));
     struct message_query message = {.type = HISTORY_TYPES[query->kind],
@@ -146,47 +149,48 @@ static size_t forward_query(struct intake *intake, struct answer *answer, const 
                                     .failed = query->failed};
     snprintf(message.job, sizeof message.job, "%s", query->job);
     memcpy(message.run_prefix, query->run_prefix, sizeof message.run_prefix);
-    const struct job *job = answer->keepers ? jobs_find(intake->jobs, answer->job) : NULL;
-    struct owner_rank keepers = {0};
+    const struct job *job = answer->replicas ? jobs_find(ingest->jobs, answer->job) : NULL;
+    struct owner_rank replicas = {0};
     if (job && job->row && !job->spec.is_per_node)
-        owner_rank(intake->jobs, job, NULL, 0, &keepers);
-    return query_peers(intake, answer, &message, keepers.nodes, keepers.count);
+        owner_rank(ingest->jobs, job, NULL, 0, &replicas);
+    return query_peers(ingest, answer, &message, replicas.nodes, replicas.count);
 }
 
-void ask_fleet(struct intake *intake, struct answer *answer, struct effect_query *query)
+void peer_query_fleet(struct ingest *ingest, struct answer *answer, struct effect_query *query)
 {
-    answer->query = query->query = query_id_new(intake->self, QUERY_API);
+    answer->query = query->query = query_id_new(ingest->self, QUERY_API);
     answer->waiting = 1;
-    answer->deadline_ms = intake->self->now_ms + ASK_TIMEOUT_MS;
+    answer->deadline_ms = ingest->self->now_ms + ASK_TIMEOUT_MS;
     answer->unreachable_count = 0;
     answer->live_count = 0;
-    coalesce_write_all(intake->runs); // flush, so that the query sees every finished run
-    ledger_flush(intake->runs);
-    outbox_query(&intake->self->outbox, query);
+    coalesce_write_all(ingest->runs); // flush, so that the query sees every finished run
+    ledger_flush(ingest->runs);
+    outbox_query(&ingest->self->outbox, query);
     if (!answer->local)
-        answer->waiting += forward_query(intake, answer, query);
+        answer->waiting += forward_query(ingest, answer, query);
 }
 
-size_t ask_latest(struct intake *intake, struct answer *answer)
+size_t peer_query_latest(struct ingest *ingest, struct answer *answer)
 {
     struct message_query message = {
         .number = answer->query, .type = MESSAGE_QUERY_STATUS, .failed = answer->failed};
     struct node_id owner;
     memcpy(message.job, answer->job, sizeof message.job);
     return answer->local ? 0
-                         : query_peers(intake, answer, &message, &owner, find_owner(intake, answer, &owner));
+                         : query_peers(ingest, answer, &message, &owner, find_owner(ingest, answer, &owner));
 }
 
-size_t ask_queues(struct intake *intake, struct answer *answer, const struct node_id *nodes, size_t count)
+size_t peer_query_queues(struct ingest *ingest, struct answer *answer, const struct node_id *nodes,
+                         size_t count)
 {
     struct message_query message = {
         .number = answer->query, .type = MESSAGE_QUERY_QUEUE, .limit = answer->limit};
     memcpy(message.job, answer->job, sizeof message.job);
-    return answer->local ? 0 : query_peers(intake, answer, &message, nodes, count);
+    return answer->local ? 0 : query_peers(ingest, answer, &message, nodes, count);
 }
 
-size_t ask_preflight(struct intake *intake, struct answer *answer, const struct job *job,
-                     const struct node_id *nodes, size_t count)
+size_t peer_query_preflight(struct ingest *ingest, struct answer *answer, const struct job *job,
+                            const struct node_id *nodes, size_t count)
 {
     struct message_query message = {
         .number = answer->query, .type = MESSAGE_QUERY_PREFLIGHT, .definition = job->spec.definition_id};
@@ -196,20 +200,20 @@ size_t ask_preflight(struct intake *intake, struct answer *answer, const struct 
     memcpy(message.job, answer->job, sizeof message.job);
     message_list_encode(&definition, 1, &body);
     for (size_t i = 0; i < count; i++) // send the definition first, as gossip may be slower than the query
-        (void)links_send(intake->net, &nodes[i], MESSAGE_RECORDS, buffer_view(&body));
-    return query_peers(intake, answer, &message, nodes, count);
+        (void)links_send(ingest->net, &nodes[i], MESSAGE_RECORDS, buffer_view(&body));
+    return query_peers(ingest, answer, &message, nodes, count);
 }
 
-bool ask_metrics(struct intake *intake, const struct answer *answer, const struct node_id *node,
-                 const char *after)
+bool peer_query_metrics(struct ingest *ingest, const struct answer *answer, const struct node_id *node,
+                        const char *after)
 {
-    struct answers *answers = intake->answers;
+    struct answers *answers = ingest->answers;
     struct message_query message = {
         .number = answer->query, .type = MESSAGE_QUERY_METRICS, .wants_jobs = after != NULL};
     CLEANUP(buffer_deinit) struct buffer body = {0};
     snprintf(message.after_job, sizeof message.after_job, "%s", after ? after : "");
     message_query_encode(&message, &body);
-    bool is_sent = links_send(intake->net, node, message.type, buffer_view(&body));
+    bool is_sent = links_send(ingest->net, node, message.type, buffer_view(&body));
     if (is_sent)
         *APPEND(answers->peers, answers->peer_count, answers->peer_capacity) =
             (struct ask_peer){message.number, *node, (uint8_t)message.type};
@@ -218,41 +222,41 @@ bool ask_metrics(struct intake *intake, const struct answer *answer, const struc
 
 // --- answering peers ---
 
-static void send_reply(struct intake *intake, const struct ask_incoming *question,
+static void send_reply(struct ingest *ingest, const struct peer_query_incoming *question,
                        struct message_reply *reply)
 {
     CLEANUP(buffer_deinit) struct buffer body = {0};
     reply->number = question->number;
     message_reply_encode(reply, &body);
-    links_send(intake->net, &question->from, MESSAGE_REPLY, buffer_view(&body));
+    links_send(ingest->net, &question->from, MESSAGE_REPLY, buffer_view(&body));
 }
 
 // Returns the job's problem, or NULL. Reports a feature that this node lacks, which a requester on a newer
 // version cannot detect itself.
-static const char *problem_of(const struct intake *intake, const struct job *job, struct reason *buffer)
+static const char *problem_of(const struct ingest *ingest, const struct job *job, struct reason *buffer)
 {
-    const struct definition *definition = job->spec.is_denied ? jobs_definition(intake->jobs, job) : NULL;
+    const struct definition *definition = job->spec.is_denied ? jobs_definition(ingest->jobs, job) : NULL;
     const char *need = definition ? definition_find_unmet_need(definition) : NULL;
     if (!need)
         return jobs_warning(job);
-    const char *node = fleet_node_name(intake->fleet, &intake->self->id);
+    const char *node = fleet_node_name(ingest->fleet, &ingest->self->id);
     *buffer = reason_make(REASON_JOB_DENIED, reason_make(REASON_OWNER_TOO_OLD, need, node).packed);
     return buffer->packed;
 }
 
 // Replies with the latest results of owned jobs, from memory, in as few messages as possible.
-static void reply_latest(struct intake *intake, const struct node_id *to, const struct message_query *message)
+static void reply_latest(struct ingest *ingest, const struct node_id *to, const struct message_query *message)
 {
-    struct message_latest latest[ASK_LATEST_COUNT];
+    struct message_latest latest[PEER_QUERY_LATEST_COUNT];
     struct message_reply reply = {.latest = latest};
-    const struct ask_incoming question = {.from = *to, .number = message->number};
-    for (size_t i = 0; i < intake->jobs->count; i++) {
-        const struct job *job = intake->jobs->items[i];
+    const struct peer_query_incoming question = {.from = *to, .number = message->number};
+    for (size_t i = 0; i < ingest->jobs->count; i++) {
+        const struct job *job = ingest->jobs->items[i];
         struct reason buffer;
-        const char *problem = problem_of(intake, job, &buffer);
+        const char *problem = problem_of(ingest, job, &buffer);
         bool is_wanted = problem || (message->failed ? jobs_is_failure(&job->outcomes.last)
                                                      : job->outcomes.last.due_ms != 0);
-        if (job->tenure.role != TENURE_OWNER || !is_wanted ||
+        if (job->ownership.role != OWNER_STATE_OWNER || !is_wanted ||
             (message->job[0] && strcmp(message->job, job->name) != 0))
             continue;
         struct message_latest *one = &latest[reply.latest_count++];
@@ -260,82 +264,84 @@ static void reply_latest(struct intake *intake, const struct node_id *to, const 
                                        .status = job->outcomes.last.status,
                                        .problem = problem ? problem : ""};
         snprintf(one->job, sizeof one->job, "%s", job->name);
-        if (reply.latest_count < ASK_LATEST_COUNT && !problem) // only one problem text fits in a message
+        if (reply.latest_count < PEER_QUERY_LATEST_COUNT &&
+            !problem) // only one problem text fits in a message
             continue;
-        send_reply(intake, &question, &reply);
+        send_reply(ingest, &question, &reply);
         reply.latest_count = 0;
     }
     reply.done = true;
-    send_reply(intake, &question, &reply);
+    send_reply(ingest, &question, &reply);
 }
 
 // Passes a preflight request to the runner, which alone can see files and users and checks only signed
 // definitions. The frame carries the requester's id, so no state is kept here.
-static void reply_preflight(struct intake *intake, const struct node_id *to,
+static void reply_preflight(struct ingest *ingest, const struct node_id *to,
                             const struct message_query *message)
 {
-    const struct job *job = jobs_find(intake->jobs, message->job);
+    const struct job *job = jobs_find(ingest->jobs, message->job);
     const struct frame frame = {.kind = FRAME_PREFLIGHT,
                                 .preflight = {message->definition, *to, message->number}};
-    if (!intake->self->is_ready || !job || !job->row || job->spec.is_paused ||
+    if (!ingest->self->is_ready || !job || !job->row || job->spec.is_paused ||
         !hash_equal(&job->spec.definition_id, &message->definition) ||
-        !jobs_runs_on(intake->jobs, job, &intake->self->id)) {
-        ask_preflight_done(intake, &frame);
+        !jobs_runs_on(ingest->jobs, job, &ingest->self->id)) {
+        peer_query_preflight_done(ingest, &frame);
         return;
     }
-    runner_feed_record(intake->self, &job->spec.definition_id);
-    outbox_frame(&intake->self->outbox, &frame);
+    runner_feed_record(ingest->self, &job->spec.definition_id);
+    outbox_frame(&ingest->self->outbox, &frame);
 }
 
-void ask_preflight_done(struct intake *intake, const struct frame *frame)
+void peer_query_preflight_done(struct ingest *ingest, const struct frame *frame)
 {
-    const struct ask_incoming question = {.from = frame->preflight.requester,
-                                          .number = frame->preflight.number};
-    send_reply(intake, &question, &(struct message_reply){.done = true, .preflight_problem = frame->reason});
+    const struct peer_query_incoming question = {.from = frame->preflight.requester,
+                                                 .number = frame->preflight.number};
+    send_reply(ingest, &question, &(struct message_reply){.done = true, .preflight_problem = frame->reason});
 }
 
 // Buffers an encoded reply, or drops it if the message is full.
 static void hold_reply(void *context, struct control_reply *reply)
 {
-    struct ask_incoming *question = context;
+    struct peer_query_incoming *question = context;
     struct buffer encoded = {0};
     control_reply_encode(reply, &encoded);
     question->held_size += encoded.size;
-    if (question->held_size <= ASK_HELD_SIZE && question->held_count < MESSAGE_LIST_MAX)
+    if (question->held_size <= PEER_QUERY_HELD_SIZE && question->held_count < MESSAGE_LIST_MAX)
         *APPEND(question->held, question->held_count, question->held_capacity) = buffer_view(&encoded);
     else
         buffer_deinit(&encoded);
 }
 
-static void reply_queue(struct intake *intake, const struct node_id *to, const struct message_query *message)
+static void reply_queue(struct ingest *ingest, const struct node_id *to, const struct message_query *message)
 {
-    CLEANUP(question_deinit) struct ask_incoming question = {.from = *to, .number = message->number};
-    queue_view_list(intake->schedule,
+    CLEANUP(question_deinit) struct peer_query_incoming question = {.from = *to, .number = message->number};
+    queue_view_list(ingest->schedule,
                     &(struct queue_view){message->job, message->limit, hold_reply, &question});
-    send_reply(intake, &question,
+    send_reply(ingest, &question,
                &(struct message_reply){.done = true, .queue = {question.held, question.held_count}});
 }
 
-static void reply_metrics(struct intake *intake, const struct node_id *to,
+static void reply_metrics(struct ingest *ingest, const struct node_id *to,
                           const struct message_query *message)
 {
-    const struct ask_incoming question = {.from = *to, .number = message->number};
+    const struct peer_query_incoming question = {.from = *to, .number = message->number};
     struct message_reply reply = {.done = true};
-    readout_page(intake, message->wants_jobs ? message->after_job : NULL, &reply.metrics);
-    send_reply(intake, &question, &reply);
-    readout_page_deinit(&reply.metrics);
+    node_metrics_page(ingest, message->wants_jobs ? message->after_job : NULL, &reply.metrics);
+    send_reply(ingest, &question, &reply);
+    node_metrics_page_deinit(&reply.metrics);
 }
 
-// Starts the database query. ask_row and ask_rows_done send the replies.
-static void query_history(struct intake *intake, const struct node_id *from,
+// Starts the database query. peer_query_row and peer_query_rows_done send the replies.
+static void query_history(struct ingest *ingest, const struct node_id *from,
                           const struct message_query *message)
 {
     enum effect_query_kind kind = 0;
     while (HISTORY_TYPES[kind] != message->type)
         kind++;
-    struct ask_incoming *question = APPEND(intake->queries, intake->query_count, intake->query_capacity);
-    *question = (struct ask_incoming){
-        .from = *from, .number = message->number, .query = query_id_new(intake->self, QUERY_PEER)};
+    struct peer_query_incoming *question =
+        APPEND(ingest->queries, ingest->query_count, ingest->query_capacity);
+    *question = (struct peer_query_incoming){
+        .from = *from, .number = message->number, .query = query_id_new(ingest->self, QUERY_PEER)};
     memcpy(question->job, message->job, sizeof question->job);
     struct effect_query query = {.query = question->query,
                                  .kind = kind,
@@ -348,136 +354,138 @@ static void query_history(struct intake *intake, const struct node_id *from,
                                  .limit = message->limit,
                                  .failed = message->failed};
     memcpy(query.run_prefix, message->run_prefix, sizeof query.run_prefix);
-    coalesce_write_all(intake->runs); // flush, so that the query sees every finished run
-    ledger_flush(intake->runs);
-    outbox_query(&intake->self->outbox, &query);
+    coalesce_write_all(ingest->runs); // flush, so that the query sees every finished run
+    ledger_flush(ingest->runs);
+    outbox_query(&ingest->self->outbox, &query);
 }
 
-bool ask_received(struct intake *intake, const struct node_id *from, enum message_type type,
-                  struct bytes body)
+bool peer_query_received(struct ingest *ingest, const struct node_id *from, enum message_type type,
+                         struct bytes body)
 {
     struct message_query query;
     if (message_query_decode(type, body, &query))
         return false;
     if (type == MESSAGE_QUERY_STATUS)
-        reply_latest(intake, from, &query);
+        reply_latest(ingest, from, &query);
     else if (type == MESSAGE_QUERY_QUEUE)
-        reply_queue(intake, from, &query);
+        reply_queue(ingest, from, &query);
     else if (type == MESSAGE_QUERY_PREFLIGHT)
-        reply_preflight(intake, from, &query);
+        reply_preflight(ingest, from, &query);
     else if (type == MESSAGE_QUERY_METRICS)
-        reply_metrics(intake, from, &query);
+        reply_metrics(ingest, from, &query);
     else
-        query_history(intake, from, &query);
+        query_history(ingest, from, &query);
     return true;
 }
 
-bool ask_is_busy(const struct intake *intake, const struct node_id *from)
+bool peer_query_is_busy(const struct ingest *ingest, const struct node_id *from)
 {
     size_t count = 0;
-    for (size_t i = 0; i < intake->query_count; i++)
-        count += node_id_equal(&intake->queries[i].from, from);
-    return count >= ASK_OF_NODE_MAX;
+    for (size_t i = 0; i < ingest->query_count; i++)
+        count += node_id_equal(&ingest->queries[i].from, from);
+    return count >= PEER_QUERY_OF_NODE_MAX;
 }
 
-static struct ask_incoming *find_question(struct intake *intake, uint64_t query)
+static struct peer_query_incoming *find_question(struct ingest *ingest, uint64_t query)
 {
-    return FIND_BY(intake->queries, intake->query_count, query, &query);
+    return FIND_BY(ingest->queries, ingest->query_count, query, &query);
 }
 
-static void flush_held(struct intake *intake, struct ask_incoming *question)
+static void flush_held(struct ingest *ingest, struct peer_query_incoming *question)
 {
     struct message_reply reply = {.envelopes = {question->held, question->held_count},
                                   .log_entries = question->entries,
                                   .log_entry_count = question->entry_count};
     if (question->held_count || question->entry_count)
-        send_reply(intake, question, &reply);
+        send_reply(ingest, question, &reply);
     drop_held(question);
 }
 
-static void reserve_space(struct intake *intake, struct ask_incoming *question, size_t size)
+static void reserve_space(struct ingest *ingest, struct peer_query_incoming *question, size_t size)
 {
     size_t count = question->held_count + question->entry_count;
-    if (count == MESSAGE_LIST_MAX || (count && question->held_size + size > ASK_HELD_SIZE))
-        flush_held(intake, question);
+    if (count == MESSAGE_LIST_MAX || (count && question->held_size + size > PEER_QUERY_HELD_SIZE))
+        flush_held(ingest, question);
     question->held_size += size;
 }
 
 // Buffers the row's record unless it is the same as the last. Rows of one record arrive consecutively.
-static void hold_record(struct intake *intake, struct ask_incoming *question, const struct event_row *row)
+static void hold_record(struct ingest *ingest, struct peer_query_incoming *question,
+                        const struct event_row *row)
 {
     if (hash_equal(&question->last, &row->record))
         return;
-    reserve_space(intake, question, row->envelope.size);
+    reserve_space(ingest, question, row->envelope.size);
     *APPEND(question->held, question->held_count, question->held_capacity) =
         bytes_of(base_copy(row->envelope.data, row->envelope.size), row->envelope.size);
     question->last = row->record;
 }
 
 // Buffers an event-log entry if this node wrote it.
-static void hold_log_entry(struct intake *intake, struct ask_incoming *question,
-                           const struct event_story *story)
+static void hold_log_entry(struct ingest *ingest, struct peer_query_incoming *question,
+                           const struct event_log_entry *story)
 {
-    if (!node_id_equal(&story->node, &intake->self->id))
+    if (!node_id_equal(&story->node, &ingest->self->id))
         return;
-    reserve_space(intake, question, sizeof(struct message_story) + strlen(story->what));
-    struct message_story *kept = APPEND(question->entries, question->entry_count, question->entry_capacity);
-    *kept = (struct message_story){.occurrence = story->occurrence,
-                                   .stamp = story->stamp,
-                                   .node = story->node,
-                                   .what = base_copy_text(story->what)};
+    reserve_space(ingest, question, sizeof(struct message_log_entry) + strlen(story->what));
+    struct message_log_entry *kept =
+        APPEND(question->entries, question->entry_count, question->entry_capacity);
+    *kept = (struct message_log_entry){.occurrence = story->occurrence,
+                                       .stamp = story->stamp,
+                                       .node = story->node,
+                                       .what = base_copy_text(story->what)};
     memcpy(kept->job, story->job, sizeof kept->job);
 }
 
-bool ask_row(struct intake *intake, uint64_t query, const struct event_row *row)
+bool peer_query_row(struct ingest *ingest, uint64_t query, const struct event_row *row)
 {
-    struct ask_incoming *question = find_question(intake, query);
+    struct peer_query_incoming *question = find_question(ingest, query);
     if (!question)
         return false;
-    if (row->kind == EVENT_ROW_STORY)
-        hold_log_entry(intake, question, &row->is.story);
+    if (row->kind == EVENT_ROW_LOG_ENTRY)
+        hold_log_entry(ingest, question, &row->is.story);
     else
-        hold_record(intake, question, row);
+        hold_record(ingest, question, row);
     return true;
 }
 
 // Lists unreachable members that may hold records of the job. A requester that joined later does not know
 // them and would report a complete result.
-static size_t find_offline(const struct intake *intake, const char *job,
+static size_t find_offline(const struct ingest *ingest, const char *job,
                            struct node_id out[MESSAGE_OFFLINE_MAX])
 {
-    const struct members *members = gossip_members(intake->fleet->gossip);
+    const struct members *members = gossip_members(ingest->fleet->gossip);
     size_t count = 0;
     for (size_t i = 0; i < members->count && count < MESSAGE_OFFLINE_MAX; i++) {
         const struct members_node *member = members->nodes[i];
         if (member->state != MEMBERS_LEFT && !members_is_trusted(member) &&
-            may_know_more(intake, job, &member->id))
+            may_know_more(ingest, job, &member->id))
             out[count++] = member->id;
     }
     return count;
 }
 
-bool ask_rows_done(struct intake *intake, uint64_t query, bool failed)
+bool peer_query_rows_done(struct ingest *ingest, uint64_t query, bool failed)
 {
-    struct ask_incoming *question = find_question(intake, query);
+    struct peer_query_incoming *question = find_question(ingest, query);
     if (!question)
         return false;
-    flush_held(intake, question);
+    flush_held(ingest, question);
     struct run_id live[LIMIT_RUNNING_COUNT_MAX];
     int64_t started_ms[LIMIT_RUNNING_COUNT_MAX];
     struct node_id away[MESSAGE_OFFLINE_MAX];
     struct message_reply reply = {.done = true, .live = live, .live_started_ms = started_ms, .offline = away};
-    reply.offline_count = find_offline(intake, question->job, away);
-    for (size_t i = 0; i < intake->runs->count && reply.live_count < COUNT_OF(live); i++) {
-        const struct run *run = intake->runs->items[i];
+    reply.offline_count = find_offline(ingest, question->job, away);
+    for (size_t i = 0; i < ingest->runs->count && reply.live_count < COUNT_OF(live); i++) {
+        const struct run *run = ingest->runs->items[i];
         if (run->state != RUN_RUNNING || (question->job[0] && strcmp(question->job, run->job) != 0))
             continue;
         live[reply.live_count] = run->id;
         started_ms[reply.live_count++] = run->started_ms;
     }
     if (!failed) // without a reply, the requester times out and marks its result incomplete
-        send_reply(intake, question, &reply);
+        send_reply(ingest, question, &reply);
     question_deinit(question);
-    *question = intake->queries[--intake->query_count];
+    *question = ingest->queries[--ingest->query_count];
     return true;
 }

@@ -8,63 +8,66 @@
 
 #include "proto/base/bytes.h"
 #include "proto/base/ids.h"
-#include "proto/peer/message.h"
 #include "proto/base/name.h"
+#include "proto/peer/message.h"
 
 struct answer;
 struct effect_query;
 struct event_row;
 struct frame;
-struct intake;
+struct ingest;
 struct job;
 
 enum {
-    ASK_LATEST_COUNT = 256,    // maximum jobs per reply message
-    ASK_HELD_SIZE = 48 * 1024, // bytes of records buffered per reply message
-    ASK_OF_NODE_MAX = 2,       // concurrent queries served per peer; further ones are queued
+    PEER_QUERY_LATEST_COUNT = 256,    // maximum jobs per reply message
+    PEER_QUERY_HELD_SIZE = 48 * 1024, // bytes of records buffered per reply message
+    PEER_QUERY_OF_NODE_MAX = 2,       // concurrent queries served per peer; further ones are queued
 };
 
-struct ask_incoming { // a peer's query that is being answered from the local disk
+struct peer_query_incoming { // a peer's query that is being answered from the local disk
     struct node_id from;
     uint64_t number; // the requester's query id
     uint64_t query;
-    char job[NAME_JOB_ROOM];
+    char job[NAME_JOB_SIZE];
     struct bytes *held; // owned, including contents; records buffered for the next reply
     size_t held_count, held_capacity;
-    struct message_story *entries; // owned, including texts; event-log entries buffered for the next reply
+    struct message_log_entry
+        *entries; // owned, including texts; event-log entries buffered for the next reply
     size_t entry_count, entry_capacity;
     size_t held_size; // total bytes in `held` and `entries`
     struct hash last; // id of the last buffered record, which may yield several rows
 };
 
-void ask_deinit(struct intake *intake);
+void peer_query_deinit(struct ingest *ingest);
 
 // Assigns a query id and sends the query to the local disk and, unless the request is local, to all other
 // nodes.
-void ask_fleet(struct intake *intake, struct answer *answer, struct effect_query *query);
+void peer_query_fleet(struct ingest *ingest, struct answer *answer, struct effect_query *query);
 // Queries job owners for the latest result of answer->job, or of all jobs; with answer->failed, only
 // failures. Returns the number of replies to expect.
-size_t ask_latest(struct intake *intake, struct answer *answer);
+size_t peer_query_latest(struct ingest *ingest, struct answer *answer);
 // Queries the queues of `nodes`, or of all peers if `count` is 0. Returns the number of replies to expect.
-size_t ask_queues(struct intake *intake, struct answer *answer, const struct node_id *nodes, size_t count);
+size_t peer_query_queues(struct ingest *ingest, struct answer *answer, const struct node_id *nodes,
+                         size_t count);
 // Sends the job's definition to `nodes` and requests a preflight check. Returns the number of replies to
 // expect.
-size_t ask_preflight(struct intake *intake, struct answer *answer, const struct job *job,
-                     const struct node_id *nodes, size_t count);
+size_t peer_query_preflight(struct ingest *ingest, struct answer *answer, const struct job *job,
+                            const struct node_id *nodes, size_t count);
 
-// Requests one page of metrics (see readout_page) from a node. Returns false if the node cannot be reached.
-bool ask_metrics(struct intake *intake, const struct answer *answer, const struct node_id *node,
-                 const char *after);
+// Requests one page of metrics (see node_metrics_page) from a node. Returns false if the node cannot be
+// reached.
+bool peer_query_metrics(struct ingest *ingest, const struct answer *answer, const struct node_id *node,
+                        const char *after);
 
 // Handles a query (`type` is MESSAGE_QUERY_*) from another node. Returns false if it is malformed.
-bool ask_received(struct intake *intake, const struct node_id *from, enum message_type type,
-                  struct bytes body);
-// True if that peer has reached ASK_OF_NODE_MAX
-bool ask_is_busy(const struct intake *intake, const struct node_id *from);
+bool peer_query_received(struct ingest *ingest, const struct node_id *from, enum message_type type,
+                         struct bytes body);
+// True if that peer has reached PEER_QUERY_OF_NODE_MAX
+bool peer_query_is_busy(const struct ingest *ingest, const struct node_id *from);
 // Forwards the runner's preflight result (FRAME_PREFLIGHT)
-void ask_preflight_done(struct intake *intake, const struct frame *frame);
+void peer_query_preflight_done(struct ingest *ingest, const struct frame *frame);
 // Deliver results from the local disk. Both return false if the query does not belong to this module.
-bool ask_row(struct intake *intake, uint64_t query, const struct event_row *row);
-bool ask_rows_done(struct intake *intake, uint64_t query, bool failed);
+bool peer_query_row(struct ingest *ingest, uint64_t query, const struct event_row *row);
+bool peer_query_rows_done(struct ingest *ingest, uint64_t query, bool failed);
 
 #endif

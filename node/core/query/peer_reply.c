@@ -2,10 +2,10 @@
 
 #include "gossip/gossip.h"
 #include "node/core/api/api.h"
-#include "node/core/query/pending_answer.h"
 #include "node/core/event.h"
 #include "node/core/ingest/ledger_receive.h"
 #include "node/core/membership/fleet.h"
+#include "node/core/query/pending_answer.h"
 #include "node/core/state/self.h"
 #include "proto/base/arena.h"
 #include "proto/base/ids.h"
@@ -22,14 +22,14 @@ static void finish_peer(struct api *api, size_t at, bool has_failed)
     api_peer_done(api, peer.query, has_failed ? fleet_node_name(api->fleet, &peer.node) : NULL);
 }
 
-void told_tick(struct api *api)
+void peer_reply_tick(struct api *api)
 {
     for (size_t i = api->answers->peer_count; i-- > 0;)
         if (i < api->answers->peer_count && answer_is_late(api->answers, api->answers->peers[i].query))
             finish_peer(api, i, true);
 }
 
-void told_disconnected(struct api *api, const struct node_id *node)
+void peer_reply_disconnected(struct api *api, const struct node_id *node)
 {
     for (size_t i = api->answers->peer_count; i-- > 0;)
         if (i < api->answers->peer_count && node_id_equal(&api->answers->peers[i].node, node))
@@ -59,16 +59,16 @@ static size_t find_peer(const struct api *api, uint64_t query, const struct node
 }
 
 // Accepts an event-log entry from a peer. A peer may report only its own entries.
-static void accept_log_entry(const struct source *source, const struct message_story *story)
+static void accept_log_entry(const struct source *source, const struct message_log_entry *story)
 {
-    char namespace_name[NAME_ROOM], name[NAME_ROOM];
+    char namespace_name[NAME_SIZE], name[NAME_SIZE];
     if (!node_id_equal(&story->node, source->from) ||
         (story->job[0] && !(strchr(story->job, '/') && name_split_job(story->job, namespace_name, name)))) {
         source->api->self->rejected++;
         return;
     }
-    struct event_row row = {.kind = EVENT_ROW_STORY};
-    row.is.story = (struct event_story){
+    struct event_row row = {.kind = EVENT_ROW_LOG_ENTRY};
+    row.is.story = (struct event_log_entry){
         .occurrence = story->occurrence, .stamp = story->stamp, .node = story->node, .what = story->what};
     memcpy(row.is.story.job, story->job, sizeof row.is.story.job);
     api_row(source->api, source->query, &row, source->from);
@@ -132,7 +132,7 @@ static bool apply_reply(struct api *api, uint8_t type, const struct message_repl
     }
 }
 
-bool told_received(struct api *api, const struct node_id *from, struct bytes body)
+bool peer_reply_received(struct api *api, const struct node_id *from, struct bytes body)
 {
     CLEANUP(arena_deinit) struct arena arena = {0};
     struct message_reply reply;
@@ -144,7 +144,7 @@ bool told_received(struct api *api, const struct node_id *from, struct bytes bod
     return is_well_formed;
 }
 
-bool told_unsupported(struct api *api, const struct node_id *from, struct bytes body)
+bool peer_reply_unsupported(struct api *api, const struct node_id *from, struct bytes body)
 {
     struct message_unsupported rejected;
     if (message_unsupported_decode(body, &rejected))

@@ -1,9 +1,9 @@
 #include "node/core/query/pending_answer.h"
 
 #include "node/core/event.h"
-#include "node/ledger/history_page.h"
 #include "node/core/state/outbox.h"
 #include "node/core/state/self.h"
+#include "node/ledger/history_page.h"
 #include "proto/base/sorted.h"
 
 #include <stdio.h>
@@ -43,7 +43,7 @@ void answers_deinit(struct answers *answers)
         answer_free(answers->items[i]);
     free(answers->items);
     free(answers->peers);
-    watch_deinit(&answers->watch);
+    subscriptions_deinit(&answers->watch);
     *answers = (struct answers){0};
 }
 
@@ -60,7 +60,7 @@ struct answer *answer_new(struct answers *answers, uint64_t client, const struct
     answer->duplicates = request->duplicates;
     answer->follow = request->follow;
     answer->local = request->local;
-    answer->keepers = request->keepers;
+    answer->replicas = request->replicas;
     *APPEND(answers->items, answers->count, answers->capacity) = answer;
     return answer;
 }
@@ -147,7 +147,7 @@ void answer_unreachable(struct answer *answer, const char *name)
             return;
     answer->unreachable =
         base_resize(answer->unreachable, answer->unreachable_count + 1, sizeof *answer->unreachable);
-    snprintf(answer->unreachable[answer->unreachable_count++], NAME_ROOM, "%s", name);
+    snprintf(answer->unreachable[answer->unreachable_count++], NAME_SIZE, "%s", name);
 }
 
 bool answer_is_late(const struct answers *answers, uint64_t query)

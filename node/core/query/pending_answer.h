@@ -2,8 +2,8 @@
 //
 // A request that cannot be answered from memory (api/api.h) is kept here until its rows arrive, the awaited
 // event happens, or the client disconnects. Lower modules call in when a run ends, a log grows or an
-// occurrence is decided. The node's own queries about retired schedules (ingest/retired_schedules.h) use the same
-// mechanism.
+// occurrence is decided. The node's own queries about retired schedules (ingest/retired_schedules.h) use the
+// same mechanism.
 #ifndef NODE_CORE_QUERY_PENDING_ANSWER_H
 #define NODE_CORE_QUERY_PENDING_ANSWER_H
 
@@ -11,10 +11,10 @@
 #include "node/ledger/history.h"
 #include "proto/base/base.h"
 #include "proto/base/bytes.h"
-#include "proto/local/control.h"
 #include "proto/base/heap.h"
 #include "proto/base/ids.h"
 #include "proto/base/name.h"
+#include "proto/local/control.h"
 
 struct event_row;
 struct history_page;
@@ -40,9 +40,9 @@ enum answer_stage {
 };
 
 struct answer_list {            // filter and progress of a job listing (api/api_list.c)
-    char search[NAME_JOB_ROOM]; // search text, in upper case
-    char after[NAME_JOB_ROOM];
-    char last[NAME_JOB_ROOM]; // name of the last job examined
+    char search[NAME_JOB_SIZE]; // search text, in upper case
+    char after[NAME_JOB_SIZE];
+    char last[NAME_JOB_SIZE]; // name of the last job examined
     bool failed, conflicts, paused;
     struct node_id *owners; // owned; owners to filter by, or empty for any owner
     size_t owner_count;
@@ -54,7 +54,7 @@ struct answer_list {            // filter and progress of a job listing (api/api
 struct answer_source { // a node that is queried for metrics
     struct node_id node;
     uint64_t query_ms;         // monotonic time of the next query, or UINT64_MAX if none is planned
-    char after[NAME_JOB_ROOM]; // name of the last job that the node has reported
+    char after[NAME_JOB_SIZE]; // name of the last job that the node has reported
     bool has_answered;         // the node's reply is complete
 };
 
@@ -80,13 +80,13 @@ struct answer {
     uint64_t query; // id of the query in progress, or 0 if none
     enum control_request_kind kind;
     enum answer_stage stage;
-    char job[NAME_JOB_ROOM];
+    char job[NAME_JOB_SIZE];
     char run_prefix[2 * RUN_ID_SIZE + 1];
     struct run_id run;
     struct hash cause; // WAIT: the run request; WHY: the occurrence; BACKUP: the last record sent
     int64_t at_ms;
     uint32_t limit, next_segment;
-    bool failed, duplicates, follow, local, keepers;
+    bool failed, duplicates, follow, local, replicas;
     bool run_is_known;              // LOGS: the run id has been resolved
     uint64_t output_bytes;          // LOGS: total output size, if the run's result is known
     size_t unread_bytes;            // output bytes sent since the client last caught up
@@ -94,7 +94,7 @@ struct answer {
     size_t waiting;                 // number of sources (local disk, peers) that have not finished replying
     uint64_t deadline_ms;           // monotonic time after which silent peers are listed as unreachable
     uint64_t poll_ms;               // monotonic time of the next poll, or 0 if none is planned
-    char (*unreachable)[NAME_ROOM]; // owned
+    char (*unreachable)[NAME_SIZE]; // owned
     size_t unreachable_count;
     struct answer_live_run *live; // owned; runs in progress on other nodes
     size_t live_count;
@@ -154,7 +154,7 @@ struct answers {
     size_t count, capacity;
     struct ask_peer *peers; // owned
     size_t peer_count, peer_capacity;
-    struct watch watch;
+    struct subscriptions watch;
 };
 
 void answers_deinit(struct answers *answers);

@@ -7,41 +7,41 @@
 
 #define SENDER "." // placeholder that the receiver replaces with the sender's node name
 
-void watch_clear(struct watch *watch)
+void subscriptions_clear(struct subscriptions *watch)
 {
     while (watch->update_count)
         free((void *)(uintptr_t)watch->updates[--watch->update_count].data);
     watch->update_size = 0;
 }
 
-void watch_deinit(struct watch *watch)
+void subscriptions_deinit(struct subscriptions *watch)
 {
-    watch_clear(watch);
+    subscriptions_clear(watch);
     free(watch->updates);
     free(watch->peers);
     free(watch->jobs);
     free(watch->members);
-    *watch = (struct watch){0};
+    *watch = (struct subscriptions){0};
 }
 
-bool watch_is_within(uint32_t count, uint32_t per_s, enum ledger_status status)
+bool subscriptions_is_within(uint32_t count, uint32_t per_s, enum ledger_status status)
 {
     bool is_routine = status == LEDGER_OPEN || status == LEDGER_OK || status == LEDGER_SKIPPED;
     return count < (is_routine ? per_s : 2 * per_s);
 }
 
-static bool admit_update(struct watch *watch, enum ledger_status status)
+static bool admit_update(struct subscriptions *watch, enum ledger_status status)
 {
     if (!watch->is_watched && !watch->peer_count)
         return false;
-    bool fits = watch->update_size < WATCH_SIZE_MAX &&
-                watch_is_within(watch->queued_count, WATCH_UPDATES_PER_S, status);
+    bool fits = watch->update_size < SUBSCRIPTIONS_SIZE_MAX &&
+                subscriptions_is_within(watch->queued_count, SUBSCRIPTIONS_UPDATES_PER_S, status);
     watch->queued_count += fits;
     watch->local_drops += !fits;
     return fits;
 }
 
-static void add_update(struct watch *watch, const struct control_reply *reply)
+static void add_update(struct subscriptions *watch, const struct control_reply *reply)
 {
     struct buffer encoded = {0};
     control_reply_encode(reply, &encoded);
@@ -50,8 +50,8 @@ static void add_update(struct watch *watch, const struct control_reply *reply)
 }
 
 // Queues a run update. `at_ms` is used as the due time if the occurrence has none.
-static void add_run(struct watch *watch, const struct job *job, const struct ledger_occurrence *occurrence,
-                    int64_t at_ms, struct control_run run)
+static void add_run(struct subscriptions *watch, const struct job *job,
+                    const struct ledger_occurrence *occurrence, int64_t at_ms, struct control_run run)
 {
     run.job = occurrence->job;
     run.due_ms = occurrence->due_ms ? occurrence->due_ms : at_ms;
@@ -62,7 +62,8 @@ static void add_run(struct watch *watch, const struct job *job, const struct led
     add_update(watch, &(struct control_reply){.kind = CONTROL_REPLY_RUN, .is.run = run});
 }
 
-void watch_result(struct watch *watch, const struct job *job, const struct ledger_result *result)
+void subscriptions_result(struct subscriptions *watch, const struct job *job,
+                          const struct ledger_result *result)
 {
     if (!admit_update(watch, result->status))
         return;
@@ -83,31 +84,32 @@ void watch_result(struct watch *watch, const struct job *job, const struct ledge
                                  .usage = result->usage});
 }
 
-void watch_verdict(struct watch *watch, const struct job *job, const struct ledger_verdict *verdict)
+void subscriptions_skip(struct subscriptions *watch, const struct job *job, const struct ledger_skip *skip)
 {
-    if (admit_update(watch, verdict->status))
-        add_run(watch, job, &verdict->occurrence, verdict->at_ms,
-                (struct control_run){.last_due_ms = verdict->last_due_ms,
-                                     .count = verdict->count,
+    if (admit_update(watch, skip->status))
+        add_run(watch, job, &skip->occurrence, skip->at_ms,
+                (struct control_run){.last_due_ms = skip->last_due_ms,
+                                     .count = skip->count,
                                      .owner = SENDER,
-                                     .status = verdict->status,
-                                     .reason = verdict->reason,
+                                     .status = skip->status,
+                                     .reason = skip->reason,
                                      .exit_code = -1});
 }
 
-void watch_job(struct watch *watch, const char *name)
+void subscriptions_job(struct subscriptions *watch, const char *name)
 {
     if (!watch->is_watched)
         return;
-    if (watch->job_count < WATCH_UPDATES_PER_S && watch->received_count < 2 * WATCH_RECEIVED_PER_S) {
+    if (watch->job_count < SUBSCRIPTIONS_UPDATES_PER_S &&
+        watch->received_count < 2 * SUBSCRIPTIONS_RECEIVED_PER_S) {
         watch->received_count++;
-        snprintf(*APPEND(watch->jobs, watch->job_count, watch->job_capacity), NAME_JOB_ROOM, "%s", name);
+        snprintf(*APPEND(watch->jobs, watch->job_count, watch->job_capacity), NAME_JOB_SIZE, "%s", name);
     } else {
         watch->fleet_drops++;
     }
 }
 
-void watch_report_drops(struct watch *watch)
+void subscriptions_report_drops(struct subscriptions *watch)
 {
     if (watch->local_drops)
         add_update(watch, &(struct control_reply){.kind = CONTROL_REPLY_WATCH,
@@ -115,7 +117,7 @@ void watch_report_drops(struct watch *watch)
     watch->local_drops = 0;
 }
 
-void watch_lease(struct watch *watch, const struct node_id *peer, uint64_t until_ms)
+void subscriptions_lease(struct subscriptions *watch, const struct node_id *peer, uint64_t until_ms)
 {
     for (size_t i = 0; i < watch->peer_count; i++) {
         if (node_id_equal(&watch->peers[i].id, peer)) {
@@ -123,6 +125,7 @@ void watch_lease(struct watch *watch, const struct node_id *peer, uint64_t until
             return;
         }
     }
-    if (watch->peer_count < WATCH_PEER_COUNT_MAX)
-        *APPEND(watch->peers, watch->peer_count, watch->peer_capacity) = (struct watch_peer){*peer, until_ms};
+    if (watch->peer_count < SUBSCRIPTIONS_PEER_COUNT_MAX)
+        *APPEND(watch->peers, watch->peer_count, watch->peer_capacity) =
+            (struct subscriptions_peer){*peer, until_ms};
 }

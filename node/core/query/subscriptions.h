@@ -11,29 +11,30 @@
 struct job;
 
 enum {
-    WATCH_UPDATES_PER_S = 200,  // rate limit for updates from this node
-    WATCH_RECEIVED_PER_S = 500, // rate limit for updates that a subscriber receives from the whole fleet
-    WATCH_SIZE_MAX = 32 * 1024, // maximum bytes of queued updates; must fit in one message
-    WATCH_RECORDS_PER_S = 8,    // rate limit for records sent directly instead of waiting for gossip
-    WATCH_PEER_COUNT_MAX = 64,
-    WATCH_FLUSH_MS = 20,  // minimum interval between two flushes
-    WATCH_DROPS_MS = 250, // minimum interval between flushes that only report dropped updates
-    WATCH_LEASE_MS = 30 * 1000,
-    WATCH_RENEW_MS = 10 * 1000,
+    SUBSCRIPTIONS_UPDATES_PER_S = 200, // rate limit for updates from this node
+    SUBSCRIPTIONS_RECEIVED_PER_S =
+        500, // rate limit for updates that a subscriber receives from the whole fleet
+    SUBSCRIPTIONS_SIZE_MAX = 32 * 1024, // maximum bytes of queued updates; must fit in one message
+    SUBSCRIPTIONS_RECORDS_PER_S = 8,    // rate limit for records sent directly instead of waiting for gossip
+    SUBSCRIPTIONS_PEER_COUNT_MAX = 64,
+    SUBSCRIPTIONS_FLUSH_MS = 20,  // minimum interval between two flushes
+    SUBSCRIPTIONS_DROPS_MS = 250, // minimum interval between flushes that only report dropped updates
+    SUBSCRIPTIONS_LEASE_MS = 30 * 1000,
+    SUBSCRIPTIONS_RENEW_MS = 10 * 1000,
 };
 
-struct watch_peer { // another node that has subscribed
+struct subscriptions_peer { // another node that has subscribed
     struct node_id id;
     uint64_t until_ms; // monotonic expiry time of the subscription
 };
 
-struct watch_member { // a node's state as last sent to subscribers
+struct subscriptions_member { // a node's state as last sent to subscribers
     struct node_id id;
     uint64_t fingerprint;
 };
 
-struct watch {
-    struct watch_peer *peers; // owned
+struct subscriptions {
+    struct subscriptions_peer *peers; // owned
     size_t peer_count, peer_capacity;
     struct bytes *updates; // encoded replies; the array and its contents are owned
     size_t update_count, update_capacity, update_size;
@@ -43,26 +44,29 @@ struct watch {
 
     // The remaining fields are used while a local client is subscribed.
     bool is_watched;
-    char (*jobs)[NAME_JOB_ROOM]; // owned; names of the jobs that changed
+    char (*jobs)[NAME_JOB_SIZE]; // owned; names of the jobs that changed
     size_t job_count, job_capacity;
-    struct watch_member *members; // owned, sorted by id
+    struct subscriptions_member *members; // owned, sorted by id
     size_t member_count, member_capacity;
     uint64_t member_changes;          // membership change count at the last check
     uint64_t fleet_drops;             // updates dropped on any node and not reported yet
     uint64_t renew_ms, drops_sent_ms; // monotonic times: next subscription renewal; last report of drops
 };
 
-void watch_deinit(struct watch *watch);
-void watch_clear(struct watch *watch); // frees the queued updates after a flush
+void subscriptions_deinit(struct subscriptions *watch);
+void subscriptions_clear(struct subscriptions *watch); // frees the queued updates after a flush
 
 // Queues an update for a local result. `job` may be NULL. Status LEDGER_OPEN announces the start of a run.
-void watch_result(struct watch *watch, const struct job *job, const struct ledger_result *result);
-void watch_verdict(struct watch *watch, const struct job *job, const struct ledger_verdict *verdict);
-void watch_job(struct watch *watch, const char *name); // reports a change to the job's signed records
-void watch_report_drops(struct watch *watch);          // queues the drop count, bypassing the rate limit
-bool watch_is_within(uint32_t count, uint32_t per_s, enum ledger_status status);
+void subscriptions_result(struct subscriptions *watch, const struct job *job,
+                          const struct ledger_result *result);
+void subscriptions_skip(struct subscriptions *watch, const struct job *job, const struct ledger_skip *skip);
+void subscriptions_job(struct subscriptions *watch,
+                       const char *name); // reports a change to the job's signed records
+void subscriptions_report_drops(
+    struct subscriptions *watch); // queues the drop count, bypassing the rate limit
+bool subscriptions_is_within(uint32_t count, uint32_t per_s, enum ledger_status status);
 
 // Subscribes a peer until `until_ms`. A time in the past cancels the subscription.
-void watch_lease(struct watch *watch, const struct node_id *peer, uint64_t until_ms);
+void subscriptions_lease(struct subscriptions *watch, const struct node_id *peer, uint64_t until_ms);
 
 #endif

@@ -39,10 +39,10 @@ const char *discipline_parse(const char *text, struct discipline_choice *ret_cho
     return NULL;
 }
 
-void discipline_print(const struct discipline_choice *choice, char out[DISCIPLINE_TEXT_ROOM])
+void discipline_print(const struct discipline_choice *choice, char out[DISCIPLINE_TEXT_SIZE])
 {
     char span[DURATION_TEXT_SIZE] = "";
     if (choice->span_ms)
         duration_print(choice->span_ms, span);
-    snprintf(out, DISCIPLINE_TEXT_ROOM, "%.20s%s%s", choice->discipline->name, span[0] ? ":" : "", span);
+    snprintf(out, DISCIPLINE_TEXT_SIZE, "%.20s%s%s", choice->discipline->name, span[0] ? ":" : "", span);
 }

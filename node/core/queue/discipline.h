@@ -19,7 +19,7 @@
 #define DISCIPLINE_SETTING "queue" // key of the fleet's default discipline in the authority log
 
 enum {
-    DISCIPLINE_TEXT_ROOM = 64,
+    DISCIPLINE_TEXT_SIZE = 64,
     DISCIPLINE_SPAN_MS_MIN = 10,
     DISCIPLINE_SPAN_MS_MAX = 3600 * 1000,
 };
@@ -56,6 +56,6 @@ struct discipline_choice {
 struct discipline_choice discipline_default(void);
 // Parses a discipline such as "round-robin:500ms". Returns NULL on success, else an error message.
 const char *discipline_parse(const char *text, struct discipline_choice *ret_choice);
-void discipline_print(const struct discipline_choice *choice, char out[DISCIPLINE_TEXT_ROOM]);
+void discipline_print(const struct discipline_choice *choice, char out[DISCIPLINE_TEXT_SIZE]);
 
 #endif

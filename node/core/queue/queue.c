@@ -198,7 +198,7 @@ void queue_init(struct queue *queue, const struct resources *capacity)
     for (size_t i = 0; i < capacity->count; i++) {
         const char *name = capacity->items[i].name;
         if (strcmp(name, RESOURCES_SLOTS) != 0 && strcmp(name, RESOURCES_CPU) != 0)
-            memcpy(queue->names[named++], name, RESOURCES_NAME_ROOM);
+            memcpy(queue->names[named++], name, RESOURCES_NAME_SIZE);
     }
     for (int i = 0; i < named; i++)
         queue->capacity.of[i] = (int64_t)resources_capacity(capacity, queue->names[i]);
@@ -358,7 +358,7 @@ size_t queue_list_used(const struct queue *queue, struct resources_item out[QUEU
     for (int i = 0; i < QUEUE_KIND_COUNT; i++) {
         if (!queue->names[i][0] || queue->free.of[i] == queue->capacity.of[i])
             continue;
-        memcpy(out[count].name, queue->names[i], RESOURCES_NAME_ROOM);
+        memcpy(out[count].name, queue->names[i], RESOURCES_NAME_SIZE);
         out[count++].amount =
             (uint64_t)MIN_OF(queue->capacity.of[i] - queue->free.of[i], queue->capacity.of[i]);
     }

@@ -44,7 +44,7 @@ struct queue_lane {
 struct queue {
     struct discipline_choice choice;
     // Resource names; "" for QUEUE_PROCESSES and unused kinds
-    char names[QUEUE_KIND_COUNT][RESOURCES_NAME_ROOM];
+    char names[QUEUE_KIND_COUNT][RESOURCES_NAME_SIZE];
     struct queue_amounts capacity, free; // `free` can be negative after runs were adopted
     struct queue_lane **lanes;           // owned; every lane has at least one entry
     size_t lane_count, lane_capacity;

@@ -36,22 +36,23 @@ static void add_job(struct ledger *ledger, const char *name)
     struct anti_entropy_page *page = &ledger->anti_entropy.page;
     struct anti_entropy_job job = {0};
     struct owner_rank rank;
-    if (!replication_find_keepers(ledger, name, &rank))
+    if (!replication_find_replicas(ledger, name, &rank))
         return;
     memcpy(job.name, name, strlen(name) + 1);
-    for (size_t i = 0; i < rank.count && !ledger->fleet->twin.is_passive; i++)
+    for (size_t i = 0; i < rank.count && !ledger->fleet->clone.is_passive; i++)
         if (!node_id_equal(&rank.nodes[i], &ledger->self->id) &&
             fleet_can_store(ledger->fleet, &rank.nodes[i]))
-            job.keepers[job.keeper_count++] = rank.nodes[i];
-    if (ledger->fleet->twin.is_passive) // a passive clone syncs only with its original, which has the same id
-        job.keepers[job.keeper_count++] = ledger->self->id;
-    job.keys = anti_entropy_settled_keepers_of(&rank, anti_entropy_is_per_node(ledger, name));
-    if (!job.keeper_count || anti_entropy_settled_has(&ledger->anti_entropy.settled, name, &job.keys))
+            job.replicas[job.replica_count++] = rank.nodes[i];
+    if (ledger->fleet->clone
+            .is_passive) // a passive clone syncs only with its original, which has the same id
+        job.replicas[job.replica_count++] = ledger->self->id;
+    job.keys = anti_entropy_settled_replicas_of(&rank, anti_entropy_is_per_node(ledger, name));
+    if (!job.replica_count || anti_entropy_settled_has(&ledger->anti_entropy.settled, name, &job.keys))
         return;
-    for (size_t i = 0; i < job.keeper_count; i++)
-        if (!find_peer(page, &job.keepers[i]))
+    for (size_t i = 0; i < job.replica_count; i++)
+        if (!find_peer(page, &job.replicas[i]))
             *APPEND(page->peers, page->peer_count, page->peer_capacity) =
-                (struct anti_entropy_peer){.id = job.keepers[i]};
+                (struct anti_entropy_peer){.id = job.replicas[i]};
     page->jobs[page->job_count++] = job;
 }
 
@@ -91,8 +92,8 @@ static bool is_answered(const struct anti_entropy_peer *peer)
 static bool is_in_sync(struct anti_entropy_page *page, const struct anti_entropy_job *job)
 {
     bool is_complete = true;
-    for (size_t i = 0; i < job->keeper_count; i++) {
-        const struct anti_entropy_peer *peer = find_peer(page, &job->keepers[i]);
+    for (size_t i = 0; i < job->replica_count; i++) {
+        const struct anti_entropy_peer *peer = find_peer(page, &job->replicas[i]);
         is_complete &= peer->has_compared;
         is_complete &= !job->differs[i] || (is_answered(peer) && !peer->has_lacked);
     }
@@ -162,7 +163,7 @@ static void send_compare(struct ledger *ledger, const struct anti_entropy_peer *
     compare.jobs = base_alloc(page->job_count, sizeof *compare.jobs);
     for (size_t i = 0; i < page->job_count; i++) {
         const struct anti_entropy_job *job = &page->jobs[i];
-        if (!node_id_is_among(&peer->id, job->keepers, job->keeper_count))
+        if (!node_id_is_among(&peer->id, job->replicas, job->replica_count))
             continue;
         struct message_compare_job *item = &compare.jobs[compare.count++];
         item->index = (uint16_t)i;
@@ -231,7 +232,7 @@ static void read_differing(struct ledger *ledger, struct anti_entropy_peer *peer
 {
     struct anti_entropy_page *page = &ledger->anti_entropy.page;
     struct anti_entropy_job *job = compared->index < page->job_count ? &page->jobs[compared->index] : NULL;
-    uint8_t windows = job && node_id_is_among(&peer->id, job->keepers, job->keeper_count)
+    uint8_t windows = job && node_id_is_among(&peer->id, job->replicas, job->replica_count)
                           ? count_differing(&job->windows, &compared->windows)
                           : 0;
     if (!windows)
@@ -241,8 +242,8 @@ static void read_differing(struct ledger *ledger, struct anti_entropy_peer *peer
     struct effect_query query =
         anti_entropy_query(ledger, EFFECT_QUERY_IDS, job->name, compared->windows.from_ms, page->moment_ms);
     query.windows = windows;
-    for (size_t k = 0; k < job->keeper_count; k++)
-        job->differs[k] |= node_id_equal(&job->keepers[k], &peer->id);
+    for (size_t k = 0; k < job->replica_count; k++)
+        job->differs[k] |= node_id_equal(&job->replicas[k], &peer->id);
     peer->reading++;
     anti_entropy_begin(ledger, &scan, &query);
 }

@@ -27,8 +27,8 @@
 #include "node/core/replication/anti_entropy_settled.h"
 #include "proto/base/bytes.h"
 #include "proto/base/ids.h"
-#include "proto/peer/message.h"
 #include "proto/base/name.h"
+#include "proto/peer/message.h"
 
 struct ledger;
 
@@ -44,11 +44,11 @@ enum {
 };
 
 struct anti_entropy_job { // one job of the current page
-    char name[NAME_JOB_ROOM];
-    struct node_id keepers[OWNER_KEEPER_COUNT]; // the job's replicas, excluding this node
-    bool differs[OWNER_KEEPER_COUNT];
-    size_t keeper_count;
-    struct anti_entropy_settled_keepers keys;
+    char name[NAME_JOB_SIZE];
+    struct node_id replicas[OWNER_REPLICA_COUNT]; // the job's replicas, excluding this node
+    bool differs[OWNER_REPLICA_COUNT];
+    size_t replica_count;
+    struct anti_entropy_settled_replicas keys;
     struct message_windows windows;
 };
 
@@ -70,7 +70,7 @@ struct anti_entropy_page {         // a batch of jobs that are compared together
     uint64_t serial;      // value of the change counter when the page started
     uint64_t deadline_ms; // monotonic timeout, or 0 if no page is in progress
     int64_t moment_ms;    // reference wall time for the age windows
-    char last[NAME_JOB_ROOM];
+    char last[NAME_JOB_SIZE];
     bool has_more;
 };
 

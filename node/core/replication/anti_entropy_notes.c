@@ -117,12 +117,12 @@ static const struct anti_entropy_job *find_job(const struct anti_entropy_page *p
 void anti_entropy_written(struct ledger *ledger, const char *name, const struct owner_rank *rank)
 {
     struct anti_entropy *state = &ledger->anti_entropy;
-    const struct anti_entropy_settled_keepers keepers =
-        anti_entropy_settled_keepers_of(rank, anti_entropy_is_per_node(ledger, name));
+    const struct anti_entropy_settled_replicas replicas =
+        anti_entropy_settled_replicas_of(rank, anti_entropy_is_per_node(ledger, name));
     const struct anti_entropy_job *job = find_job(&state->page, name);
-    bool is_compared = job && !anti_entropy_settled_equal(&job->keys, &keepers);
+    bool is_compared = job && !anti_entropy_settled_equal(&job->keys, &replicas);
     state->serial += is_compared; // stops the current page from marking jobs as synced
-    if (anti_entropy_settled_forget_others(&state->settled, name, &keepers) || is_compared)
+    if (anti_entropy_settled_forget_others(&state->settled, name, &replicas) || is_compared)
         anti_entropy_recheck(ledger);
 }
 
@@ -135,7 +135,7 @@ void anti_entropy_received(struct ledger *ledger, const char *name, const struct
     }
     struct anti_entropy *state = &ledger->anti_entropy;
     const struct anti_entropy_job *job = find_job(&state->page, name);
-    bool is_compared = job && !anti_entropy_settled_is_keeper(&job->keys, signer);
+    bool is_compared = job && !anti_entropy_settled_is_replica(&job->keys, signer);
     state->serial += is_compared;
     if (anti_entropy_settled_forget_of_other(&state->settled, name, signer) || is_compared)
         anti_entropy_recheck(ledger);

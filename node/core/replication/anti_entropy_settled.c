@@ -33,34 +33,34 @@ static int compare_keys(const void *a, const void *b)
     return (left > right) - (left < right);
 }
 
-struct anti_entropy_settled_keepers anti_entropy_settled_keepers_of(const struct owner_rank *rank,
-                                                                    bool is_per_node)
+struct anti_entropy_settled_replicas anti_entropy_settled_replicas_of(const struct owner_rank *rank,
+                                                                      bool is_per_node)
 {
-    struct anti_entropy_settled_keepers keepers = {.is_per_node = is_per_node};
+    struct anti_entropy_settled_replicas replicas = {.is_per_node = is_per_node};
     for (size_t i = 0; i < rank->count; i++)
-        keepers.keys[i] = node_key(&rank->nodes[i]);
-    qsort(keepers.keys, COUNT_OF(keepers.keys), sizeof keepers.keys[0], compare_keys);
-    return keepers;
+        replicas.keys[i] = node_key(&rank->nodes[i]);
+    qsort(replicas.keys, COUNT_OF(replicas.keys), sizeof replicas.keys[0], compare_keys);
+    return replicas;
 }
 
-bool anti_entropy_settled_equal(const struct anti_entropy_settled_keepers *a,
-                                const struct anti_entropy_settled_keepers *b)
+bool anti_entropy_settled_equal(const struct anti_entropy_settled_replicas *a,
+                                const struct anti_entropy_settled_replicas *b)
 {
     return memcmp(a->keys, b->keys, sizeof a->keys) == 0 && a->is_per_node == b->is_per_node;
 }
 
-static bool has_key(const struct anti_entropy_settled_keepers *keepers, uint32_t key)
+static bool has_key(const struct anti_entropy_settled_replicas *replicas, uint32_t key)
 {
-    for (size_t i = 0; i < COUNT_OF(keepers->keys); i++)
-        if (keepers->keys[i] == key)
+    for (size_t i = 0; i < COUNT_OF(replicas->keys); i++)
+        if (replicas->keys[i] == key)
             return true;
     return false;
 }
 
-bool anti_entropy_settled_is_keeper(const struct anti_entropy_settled_keepers *keepers,
-                                    const struct node_id *node)
+bool anti_entropy_settled_is_replica(const struct anti_entropy_settled_replicas *replicas,
+                                     const struct node_id *node)
 {
-    return keepers->is_per_node || has_key(keepers, node_key(node));
+    return replicas->is_per_node || has_key(replicas, node_key(node));
 }
 
 static int compare_names(const void *element, const void *key)
@@ -76,29 +76,29 @@ static bool find(const struct anti_entropy_settled *settled, uint64_t name, size
 }
 
 bool anti_entropy_settled_has(const struct anti_entropy_settled *settled, const char *job,
-                              const struct anti_entropy_settled_keepers *keepers)
+                              const struct anti_entropy_settled_replicas *replicas)
 {
     size_t at;
     return find(settled, name_key(job), &at) &&
-           anti_entropy_settled_equal(&settled->items[at].keepers, keepers);
+           anti_entropy_settled_equal(&settled->items[at].replicas, replicas);
 }
 
 void anti_entropy_settled_add(struct anti_entropy_settled *settled, const char *job,
-                              const struct anti_entropy_settled_keepers *keepers)
+                              const struct anti_entropy_settled_replicas *replicas)
 {
     uint64_t name = name_key(job);
     size_t at;
     if (!find(settled, name, &at))
         (void)SORTED_INSERT(settled->items, settled->count, settled->capacity, at);
-    settled->items[at] = (struct anti_entropy_settled_job){name, *keepers};
+    settled->items[at] = (struct anti_entropy_settled_job){name, *replicas};
 }
 
 bool anti_entropy_settled_forget_others(struct anti_entropy_settled *settled, const char *job,
-                                        const struct anti_entropy_settled_keepers *keepers)
+                                        const struct anti_entropy_settled_replicas *replicas)
 {
     size_t at;
     if (!find(settled, name_key(job), &at) ||
-        anti_entropy_settled_equal(&settled->items[at].keepers, keepers))
+        anti_entropy_settled_equal(&settled->items[at].replicas, replicas))
         return false;
     SORTED_REMOVE(settled->items, settled->count, at);
     return true;
@@ -109,7 +109,7 @@ bool anti_entropy_settled_forget_of_other(struct anti_entropy_settled *settled, 
 {
     size_t at;
     if (!find(settled, name_key(job), &at) ||
-        anti_entropy_settled_is_keeper(&settled->items[at].keepers, node))
+        anti_entropy_settled_is_replica(&settled->items[at].replicas, node))
         return false;
     SORTED_REMOVE(settled->items, settled->count, at);
     return true;
@@ -123,7 +123,7 @@ void anti_entropy_settled_forget_node(struct anti_entropy_settled *settled, cons
     for (size_t i = 0; i < settled->count; i++) {
         const struct anti_entropy_settled_job job = settled->items[i];
         bool is_affected =
-            has_key(&job.keepers, other) || (job.keepers.is_per_node && has_key(&job.keepers, own));
+            has_key(&job.replicas, other) || (job.replicas.is_per_node && has_key(&job.replicas, own));
         if (!is_affected)
             settled->items[kept++] = job;
     }

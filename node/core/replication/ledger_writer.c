@@ -1,13 +1,13 @@
 #include "node/core/replication/ledger_writer.h"
 
+#include "node/core/clock/clock_trust.h"
 #include "node/core/job/jobs.h"
+#include "node/core/replication/ledger.h"
+#include "node/core/state/self.h"
 #include "node/ledger/attempts.h"
 #include "node/ledger/circuit_breaker.h"
-#include "node/core/replication/ledger.h"
-#include "node/core/clock/clock_trust.h"
-#include "node/core/state/self.h"
-#include "proto/record/ledger.h"
 #include "proto/base/limits.h"
+#include "proto/record/ledger.h"
 
 #include <stdlib.h>
 
@@ -22,9 +22,9 @@ static void reset_items(struct ledger_writer *writer)
 {
     for (size_t i = 0; i < writer->result_count; i++)
         result_free(&writer->results[i]);
-    for (size_t i = 0; i < writer->verdict_count; i++)
-        free((char *)(uintptr_t)writer->verdicts[i].reason);
-    writer->claim_count = writer->result_count = writer->verdict_count = writer->cursor_count = 0;
+    for (size_t i = 0; i < writer->skip_count; i++)
+        free((char *)(uintptr_t)writer->skips[i].reason);
+    writer->claim_count = writer->result_count = writer->skip_count = writer->cursor_count = 0;
 }
 
 void ledger_writer_deinit(struct ledger_writer *writer)
@@ -32,7 +32,7 @@ void ledger_writer_deinit(struct ledger_writer *writer)
     reset_items(writer);
     free(writer->claims);
     free(writer->results);
-    free(writer->verdicts);
+    free(writer->skips);
     free(writer->cursors);
     *writer = (struct ledger_writer){0};
 }
@@ -40,7 +40,7 @@ void ledger_writer_deinit(struct ledger_writer *writer)
 // Frees the arrays after a burst, when they can reach half a megabyte; otherwise keeps them for reuse.
 void ledger_writer_clear(struct ledger_writer *writer)
 {
-    size_t count = writer->claim_count + writer->result_count + writer->verdict_count + writer->cursor_count;
+    size_t count = writer->claim_count + writer->result_count + writer->skip_count + writer->cursor_count;
     if (count > LIMIT_LEDGER_ITEM_COUNT_MAX)
         ledger_writer_deinit(writer);
     else
@@ -52,17 +52,17 @@ void ledger_writer_claim(struct ledger *ledger, struct job *job, const struct le
     assert(claim->count > 0 && claim->attempt > 0 && claim->epoch.number > 0);
     assert(node_id_equal(&claim->epoch.node, &ledger->self->id)); // a node claims only under its own epoch
     *APPEND(ledger->writer.claims, ledger->writer.claim_count, ledger->writer.claim_capacity) = *claim;
-    known_claim(&job->attempts, claim);
+    attempts_claim(&job->attempts, claim);
 }
 
 void ledger_writer_apply_result(struct job *job, const struct ledger_result *result,
                                 const struct node_id *signer)
 {
-    known_result(&job->attempts, result, signer);
+    attempts_result(&job->attempts, result, signer);
     bool is_task = jobs_is_task(job, &result->occurrence.target);
     bool has_duration = result->status == LEDGER_OK && !jobs_is_fanout(job, &result->occurrence.target);
-    if (job->streak && !is_task)
-        streak_result(job->streak, result);
+    if (job->breaker && !is_task)
+        breaker_result(job->breaker, result);
     int64_t at_ms = result->status == LEDGER_DENIED ? result->ended_ms : result->started_ms;
     if (!is_task)
         jobs_update_last(&job->outcomes.last, result->status,
@@ -80,7 +80,7 @@ void ledger_writer_apply_result(struct job *job, const struct ledger_result *res
 static void count_result(struct ledger *ledger, const struct ledger_result *result)
 {
     if (!jobs_is_fanout(jobs_find(ledger->jobs, result->occurrence.job), &result->occurrence.target))
-        *meter_outcome(&ledger->self->meter, result->status, result->reason) += result->count;
+        *metrics_outcome(&ledger->self->metrics, result->status, result->reason) += result->count;
 }
 
 void ledger_writer_write_result(struct ledger *ledger, const struct ledger_result *result)
@@ -100,30 +100,30 @@ void ledger_writer_write_result(struct ledger *ledger, const struct ledger_resul
     kept->took_ms = base_copy(result->took_ms, (result->count - 1) * sizeof *result->took_ms);
 }
 
-void ledger_writer_write_verdict(struct ledger *ledger, const struct ledger_verdict *verdict)
+void ledger_writer_write_skip(struct ledger *ledger, const struct ledger_skip *skip)
 {
-    assert(verdict->count > 0 && verdict->status != LEDGER_OPEN && verdict->status != LEDGER_OK);
-    *meter_outcome(&ledger->self->meter, verdict->status, verdict->reason) += verdict->count;
-    struct ledger_verdict *kept =
-        APPEND(ledger->writer.verdicts, ledger->writer.verdict_count, ledger->writer.verdict_capacity);
-    *kept = *verdict;
-    kept->reason = base_copy_text(verdict->reason);
+    assert(skip->count > 0 && skip->status != LEDGER_OPEN && skip->status != LEDGER_OK);
+    *metrics_outcome(&ledger->self->metrics, skip->status, skip->reason) += skip->count;
+    struct ledger_skip *kept =
+        APPEND(ledger->writer.skips, ledger->writer.skip_count, ledger->writer.skip_capacity);
+    *kept = *skip;
+    kept->reason = base_copy_text(skip->reason);
 }
 
-void ledger_writer_apply_skip(struct job *job, const struct ledger_verdict *verdict)
+void ledger_writer_apply_skip(struct job *job, const struct ledger_skip *skip)
 {
-    known_verdict(&job->attempts, verdict);
-    if (jobs_is_task(job, &verdict->occurrence.target))
+    attempts_skip(&job->attempts, skip);
+    if (jobs_is_task(job, &skip->occurrence.target))
         return;
-    if (job->streak)
-        streak_verdict(job->streak, verdict);
-    jobs_update_last(&job->outcomes.last, verdict->status,
-                     verdict->last_due_ms ? verdict->last_due_ms : verdict->at_ms);
+    if (job->breaker)
+        breaker_skip(job->breaker, skip);
+    jobs_update_last(&job->outcomes.last, skip->status, skip->last_due_ms ? skip->last_due_ms : skip->at_ms);
 }
 
 void ledger_writer_cursor(struct ledger *ledger, const struct ledger_cursor *cursor)
 {
-    assert(cursor->life % 2 == 1); // an even incarnation is a deleted job; peers would reject the cursor
+    assert(cursor->incarnation % 2 ==
+           1); // an even incarnation is a deleted job; peers would reject the cursor
     *APPEND(ledger->writer.cursors, ledger->writer.cursor_count, ledger->writer.cursor_capacity) = *cursor;
 }
 

@@ -2,7 +2,8 @@
 //
 // Items are collected during one step and signed as one record per kind at its end (run/ledger_flush.h), so
 // the cost of a signature and a disk row is per step, not per item. A claim is applied to the attempt table
-// when it is written. Results and skip records are applied at once but may be written later (run/coalesce_results.h).
+// when it is written. Results and skip records are applied at once but may be written later
+// (run/coalesce_results.h).
 #ifndef NODE_CORE_REPLICATION_LEDGER_WRITER_H
 #define NODE_CORE_REPLICATION_LEDGER_WRITER_H
 
@@ -17,8 +18,8 @@ struct ledger_writer {
     size_t claim_count, claim_capacity;
     struct ledger_result *results; // owned, including each item's reason and time arrays
     size_t result_count, result_capacity;
-    struct ledger_verdict *verdicts; // owned, including each item's reason
-    size_t verdict_count, verdict_capacity;
+    struct ledger_skip *skips; // owned, including each item's reason
+    size_t skip_count, skip_capacity;
     struct ledger_cursor *cursors; // owned
     size_t cursor_count, cursor_capacity;
 };
@@ -32,8 +33,8 @@ void ledger_writer_claim(struct ledger *ledger, struct job *job, const struct le
 void ledger_writer_apply_result(struct job *job, const struct ledger_result *result,
                                 const struct node_id *signer);
 void ledger_writer_write_result(struct ledger *ledger, const struct ledger_result *result);
-void ledger_writer_apply_skip(struct job *job, const struct ledger_verdict *verdict);
-void ledger_writer_write_verdict(struct ledger *ledger, const struct ledger_verdict *verdict);
+void ledger_writer_apply_skip(struct job *job, const struct ledger_skip *skip);
+void ledger_writer_write_skip(struct ledger *ledger, const struct ledger_skip *skip);
 void ledger_writer_cursor(struct ledger *ledger, const struct ledger_cursor *cursor);
 
 void ledger_writer_reset_job(struct job *job); // for a new incarnation: forgets the duration estimate

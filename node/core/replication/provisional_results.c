@@ -1,17 +1,17 @@
 #include "node/core/replication/provisional_results.h"
 
+#include "node/core/clock/clock_trust.h"
 #include "node/core/effect.h"
-#include "node/ledger/attempts.h"
-#include "node/ledger/row.h"
 #include "node/core/membership/fleet.h"
 #include "node/core/replication/ledger.h"
 #include "node/core/replication/replication.h"
-#include "node/core/clock/clock_trust.h"
 #include "node/core/state/outbox.h"
 #include "node/core/state/self.h"
 #include "node/core/transport/links.h"
-#include "proto/peer/message.h"
+#include "node/ledger/attempts.h"
+#include "node/ledger/row.h"
 #include "proto/base/sorted.h"
+#include "proto/peer/message.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -90,8 +90,8 @@ static bool covers(const struct event_row *row, const struct provisional_item *i
     if (row->kind != item->kind || !node_id_equal(&row->signer, &item->signer) ||
         (row->kind == EVENT_ROW_RESULT && row_status(row) < item->status))
         return false;
-    return known_series_overlap(row_occurrence(row), row_last_due_ms(row), &item->occurrence,
-                                item->occurrence.due_ms);
+    return attempts_series_overlap(row_occurrence(row), row_last_due_ms(row), &item->occurrence,
+                                   item->occurrence.due_ms);
 }
 
 void provisional_forget(struct ledger *ledger, const struct event_row *row)

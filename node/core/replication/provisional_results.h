@@ -1,16 +1,16 @@
 // provisional_results.h - replicas' in-memory copies of results that their executor is still coalescing.
 //
-// A coalesced result (run/coalesce_results.h) is not on any disk yet. If its node died, the next owner would consider
-// the run lost and repeat it. So each result is also signed individually and sent to the replicas, which keep
-// it in memory until the coalesced range arrives. They write it to disk only if the range may never arrive:
-// the node is gone, the job is taken over, or PROVISIONAL_MS has passed.
+// A coalesced result (run/coalesce_results.h) is not on any disk yet. If its node died, the next owner would
+// consider the run lost and repeat it. So each result is also signed individually and sent to the replicas,
+// which keep it in memory until the coalesced range arrives. They write it to disk only if the range may
+// never arrive: the node is gone, the job is taken over, or PROVISIONAL_MS has passed.
 #ifndef NODE_CORE_REPLICATION_PROVISIONAL_RESULTS_H
 #define NODE_CORE_REPLICATION_PROVISIONAL_RESULTS_H
 
 #include "node/core/event.h"
 #include "proto/base/bytes.h"
-#include "proto/record/envelope.h"
 #include "proto/base/ids.h"
+#include "proto/record/envelope.h"
 #include "proto/record/ledger.h"
 
 struct ledger;

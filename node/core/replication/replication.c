@@ -7,9 +7,9 @@
 #include "node/core/replication/ledger.h"
 #include "node/core/state/self.h"
 #include "node/core/transport/links.h"
-#include "proto/record/envelope.h"
-#include "proto/peer/message.h"
 #include "proto/base/sorted.h"
+#include "proto/peer/message.h"
+#include "proto/record/envelope.h"
 
 #include <stdlib.h>
 
@@ -47,7 +47,7 @@ bool replication_add_holder(const struct ledger *ledger, const struct node_id *i
 
 // A deleted job is ranked without placement constraints. All nodes must pick the same replicas, and some know
 // only that the job was deleted.
-bool replication_find_keepers(struct ledger *ledger, const char *name, struct owner_rank *ret_rank)
+bool replication_find_replicas(struct ledger *ledger, const char *name, struct owner_rank *ret_rank)
 {
     const struct job *job = jobs_find(ledger->jobs, name);
     if (job && job->row) {
@@ -57,7 +57,8 @@ bool replication_find_keepers(struct ledger *ledger, const char *name, struct ow
     struct table_job *row = jobs_row(ledger->jobs, name);
     if (!row)
         return false;
-    const struct job deleted = {.name = name, .row = row, .life = row->life - (row->life % 2 == 0)};
+    const struct job deleted = {
+        .name = name, .row = row, .incarnation = row->incarnation - (row->incarnation % 2 == 0)};
     owner_rank(ledger->jobs, &deleted, NULL, 0, ret_rank);
     return true;
 }
@@ -70,9 +71,9 @@ static size_t find_holders(struct ledger *ledger, const char *const *jobs, size_
     for (size_t i = 0; i < job_count; i++) {
         const struct job *job = jobs_find(ledger->jobs, jobs[i]);
         struct owner_rank rank = {0};
-        if (job && job->row && !node_id_is_zero(&job->tenure.promised.node))
-            (void)replication_add_holder(ledger, &job->tenure.promised.node, holders, &count);
-        if (replication_find_keepers(ledger, jobs[i], &rank) && is_written)
+        if (job && job->row && !node_id_is_zero(&job->ownership.promised.node))
+            (void)replication_add_holder(ledger, &job->ownership.promised.node, holders, &count);
+        if (replication_find_replicas(ledger, jobs[i], &rank) && is_written)
             anti_entropy_written(ledger, jobs[i], &rank);
         for (size_t k = 0; k < rank.count; k++)
             (void)replication_add_holder(ledger, &rank.nodes[k], holders, &count);

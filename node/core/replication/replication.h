@@ -72,7 +72,7 @@ bool replication_is_pending(const struct ledger *ledger);
 void replication_hand_over(struct ledger *ledger, const struct node_id *to);
 
 // Finds the current replicas of a job, even a deleted one. Returns false if the job table has no such name.
-bool replication_find_keepers(struct ledger *ledger, const char *name, struct owner_rank *ret_rank);
+bool replication_find_replicas(struct ledger *ledger, const char *name, struct owner_rank *ret_rank);
 // Lists the peers that must receive a record about `jobs`, and returns their number. These are the replicas
 // plus each job's current or incoming owner, which must see a result before our reply to its takeover.
 size_t replication_find_holders(struct ledger *ledger, const char *const *jobs, size_t job_count,

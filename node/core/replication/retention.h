@@ -16,7 +16,7 @@ enum {
 };
 
 struct retention {
-    char next[NAME_JOB_ROOM]; // name of the next job to prune, or "" to start a new cycle
+    char next[NAME_JOB_SIZE]; // name of the next job to prune, or "" to start a new cycle
 };
 
 void retention_tick(struct ledger *ledger); // call once per minute

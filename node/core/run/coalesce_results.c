@@ -1,32 +1,32 @@
 #include "node/core/run/coalesce_results.h"
 
 #include "node/core/job/jobs.h"
-#include "node/ledger/attempts.h"
 #include "node/core/replication/ledger_writer.h"
 #include "node/core/replication/provisional_results.h"
 #include "node/core/run/local_runs.h"
 #include "node/core/state/self.h"
-#include "proto/record/envelope.h"
+#include "node/ledger/attempts.h"
 #include "proto/base/sorted.h"
+#include "proto/record/envelope.h"
 
 #include <stdlib.h>
 #include <string.h>
 
-static void verdict_free(struct coalesce_verdict *held)
+static void skip_free(struct coalesce_skip *held)
 {
-    free((char *)(uintptr_t)held->verdict.reason);
+    free((char *)(uintptr_t)held->skip.reason);
 }
 
 void coalesce_deinit(struct coalesce *held)
 {
-    for (size_t i = 0; i < held->verdict_count; i++)
-        verdict_free(&held->verdicts[i]);
-    free(held->verdicts);
+    for (size_t i = 0; i < held->skip_count; i++)
+        skip_free(&held->skips[i]);
+    free(held->skips);
     free(held->results);
     *held = (struct coalesce){0};
 }
 
-uint64_t coalesce_step_ms(const struct job *job, const struct known_key *key)
+uint64_t coalesce_step_ms(const struct job *job, const struct attempts_key *key)
 {
     bool is_of_schedule = key->schedule_version == job->spec.schedule_version &&
                           key->trigger < job->trigger_count && hash_is_zero(&key->cause) &&
@@ -36,7 +36,7 @@ uint64_t coalesce_step_ms(const struct job *job, const struct known_key *key)
 
 static void start_timer(struct runs *runs)
 {
-    if (!runs->held.result_count && !runs->held.verdict_count)
+    if (!runs->held.result_count && !runs->held.skip_count)
         runs->held.since_ms = runs->self->now_ms;
 }
 
@@ -59,7 +59,7 @@ static int by_due_time(const void *a, const void *b)
 {
     const struct ledger_result *left = &((const struct coalesce_result *)a)->result;
     const struct ledger_result *right = &((const struct coalesce_result *)b)->result;
-    int order = known_series_compare(&left->occurrence, &right->occurrence);
+    int order = attempts_series_compare(&left->occurrence, &right->occurrence);
     if (!order)
         order = (left->generation > right->generation) - (left->generation < right->generation);
     if (!order)
@@ -71,7 +71,7 @@ static int by_due_time(const void *a, const void *b)
 static bool follows(const struct coalesce_result *end, const struct coalesce_result *first, uint32_t count)
 {
     return count < LIMIT_CLAIM_COUNT_MAX &&
-           known_series_compare(&end->result.occurrence, &first->result.occurrence) == 0 &&
+           attempts_series_compare(&end->result.occurrence, &first->result.occurrence) == 0 &&
            end->result.generation == first->result.generation && end->step_ms == first->step_ms &&
            hash_equal(&end->result.definition, &first->result.definition) &&
            end->result.occurrence.due_ms ==
@@ -139,13 +139,13 @@ static void send_result(struct runs *runs, const struct ledger_result *result)
 bool coalesce_result(struct runs *runs, struct job *job, const struct ledger_result *result)
 {
     struct coalesce *held = &runs->held;
-    struct known_key key = known_key_of(&result->occurrence, result->occurrence.due_ms);
-    uint64_t step_ms = job->tenure.role == TENURE_OWNER ? coalesce_step_ms(job, &key) : 0;
-    if (job->tenure.role != TENURE_OWNER)
+    struct attempts_key key = attempts_key_of(&result->occurrence, result->occurrence.due_ms);
+    uint64_t step_ms = job->ownership.role == OWNER_STATE_OWNER ? coalesce_step_ms(job, &key) : 0;
+    if (job->ownership.role != OWNER_STATE_OWNER)
         runs->batch_ms = 0; // a new owner must get this result before our reply that the run is over
     if (!step_ms || !is_uneventful(result)) {
         write_results(runs, job->name);
-        coalesce_write_verdicts(runs, job->name);
+        coalesce_write_skips(runs, job->name);
         return false;
     }
     start_timer(runs);
@@ -160,61 +160,60 @@ bool coalesce_result(struct runs *runs, struct job *job, const struct ledger_res
 
 // --- skip records ---
 
-static bool extends_range(const struct coalesce_verdict *held, const struct ledger_verdict *verdict,
-                          uint64_t step_ms)
+static bool extends_range(const struct coalesce_skip *held, const struct ledger_skip *skip, uint64_t step_ms)
 {
-    return held->step_ms == step_ms && held->verdict.status == verdict->status &&
-           known_series_compare(&held->verdict.occurrence, &verdict->occurrence) == 0 &&
-           verdict->occurrence.due_ms == held->verdict.last_due_ms + (int64_t)step_ms &&
-           strcmp(held->verdict.reason, verdict->reason) == 0;
+    return held->step_ms == step_ms && held->skip.status == skip->status &&
+           attempts_series_compare(&held->skip.occurrence, &skip->occurrence) == 0 &&
+           skip->occurrence.due_ms == held->skip.last_due_ms + (int64_t)step_ms &&
+           strcmp(held->skip.reason, skip->reason) == 0;
 }
 
-static void write_verdict(struct runs *runs, size_t at)
+static void write_skip(struct runs *runs, size_t at)
 {
     struct coalesce *held = &runs->held;
-    ledger_writer_write_verdict(runs->ledger, &held->verdicts[at].verdict);
-    verdict_free(&held->verdicts[at]);
-    SORTED_REMOVE(held->verdicts, held->verdict_count, at);
+    ledger_writer_write_skip(runs->ledger, &held->skips[at].skip);
+    skip_free(&held->skips[at]);
+    SORTED_REMOVE(held->skips, held->skip_count, at);
 }
 
-static void send_skip(struct runs *runs, const struct ledger_verdict *verdict)
+static void send_skip(struct runs *runs, const struct ledger_skip *skip)
 {
     CLEANUP(buffer_deinit) struct buffer body = {0};
-    ledger_verdicts_encode(verdict, 1, &body);
-    provisional_send(runs->ledger, ENVELOPE_VERDICT, buffer_view(&body), verdict->occurrence.job);
+    ledger_skips_encode(skip, 1, &body);
+    provisional_send(runs->ledger, ENVELOPE_SKIP, buffer_view(&body), skip->occurrence.job);
 }
 
-void coalesce_verdict(struct runs *runs, const struct ledger_verdict *verdict, uint64_t step_ms)
+void coalesce_skip(struct runs *runs, const struct ledger_skip *skip, uint64_t step_ms)
 {
     struct coalesce *held = &runs->held;
-    assert(verdict->count == 1);
+    assert(skip->count == 1);
     if (!step_ms) {
-        ledger_writer_write_verdict(runs->ledger, verdict);
+        ledger_writer_write_skip(runs->ledger, skip);
         return;
     }
-    send_skip(runs, verdict);
-    for (size_t i = 0; i < held->verdict_count; i++) {
-        struct ledger_verdict *stretch = &held->verdicts[i].verdict;
-        if (!extends_range(&held->verdicts[i], verdict, step_ms))
+    send_skip(runs, skip);
+    for (size_t i = 0; i < held->skip_count; i++) {
+        struct ledger_skip *range = &held->skips[i].skip;
+        if (!extends_range(&held->skips[i], skip, step_ms))
             continue;
-        stretch->last_due_ms = verdict->last_due_ms;
-        stretch->at_ms = verdict->at_ms;
-        stretch->count++;
+        range->last_due_ms = skip->last_due_ms;
+        range->at_ms = skip->at_ms;
+        range->count++;
         return;
     }
-    if (held->verdict_count >= COALESCE_VERDICT_COUNT_MAX)
+    if (held->skip_count >= COALESCE_SKIP_COUNT_MAX)
         coalesce_write_all(runs);
     start_timer(runs);
-    struct coalesce_verdict *added = APPEND(held->verdicts, held->verdict_count, held->verdict_capacity);
-    *added = (struct coalesce_verdict){.verdict = *verdict, .step_ms = step_ms};
-    added->verdict.reason = base_copy_text(verdict->reason);
+    struct coalesce_skip *added = APPEND(held->skips, held->skip_count, held->skip_capacity);
+    *added = (struct coalesce_skip){.skip = *skip, .step_ms = step_ms};
+    added->skip.reason = base_copy_text(skip->reason);
 }
 
-void coalesce_write_verdicts(struct runs *runs, const char *job)
+void coalesce_write_skips(struct runs *runs, const char *job)
 {
-    for (size_t i = runs->held.verdict_count; i-- > 0;)
-        if (!job[0] || strcmp(runs->held.verdicts[i].verdict.occurrence.job, job) == 0)
-            write_verdict(runs, i);
+    for (size_t i = runs->held.skip_count; i-- > 0;)
+        if (!job[0] || strcmp(runs->held.skips[i].skip.occurrence.job, job) == 0)
+            write_skip(runs, i);
 }
 
 // --- flushing ---
@@ -222,7 +221,7 @@ void coalesce_write_verdicts(struct runs *runs, const char *job)
 void coalesce_write_job(struct runs *runs, const char *job)
 {
     write_results(runs, job);
-    coalesce_write_verdicts(runs, job);
+    coalesce_write_skips(runs, job);
     runs->batch_ms = 0;
 }
 
@@ -240,5 +239,5 @@ void coalesce_tick(struct runs *runs)
 uint64_t coalesce_deadline_ms(const struct runs *runs)
 {
     const struct coalesce *held = &runs->held;
-    return held->result_count || held->verdict_count ? held->since_ms + COALESCE_MS : UINT64_MAX;
+    return held->result_count || held->skip_count ? held->since_ms + COALESCE_MS : UINT64_MAX;
 }

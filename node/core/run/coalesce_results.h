@@ -1,4 +1,5 @@
-// coalesce_results.h - coalesces the results of high-frequency jobs, buffering them briefly to write them as ranges.
+// coalesce_results.h - coalesces the results of high-frequency jobs, buffering them briefly to write them as
+// ranges.
 //
 //                                              after 10 s, when full, or on demand
 //   result or ---------> buffered with others ------------------------------------> one ledger item
@@ -18,7 +19,7 @@
 #include "proto/record/ledger.h"
 
 struct job;
-struct known_key;
+struct attempts_key;
 struct runs;
 
 enum {
@@ -26,7 +27,7 @@ enum {
     COALESCE_PERIOD_MS = 10 * 1000, // triggers with shorter periods are claimed in blocks
     COALESCE_BLOCK_MS = 10 * 1000,  // duration of one such block
     COALESCE_END_COUNT_MAX = 4096,  // buffer limit across all jobs; reaching it flushes everything
-    COALESCE_VERDICT_COUNT_MAX = 512,
+    COALESCE_SKIP_COUNT_MAX = 512,
 };
 
 struct coalesce_result {
@@ -34,8 +35,8 @@ struct coalesce_result {
     uint64_t step_ms;
 };
 
-struct coalesce_verdict {
-    struct ledger_verdict verdict; // its reason is an owned copy
+struct coalesce_skip {
+    struct ledger_skip skip; // its reason is an owned copy
     uint64_t step_ms;
 };
 
@@ -43,23 +44,23 @@ struct coalesce {
     uint64_t since_ms;               // monotonic time at which the oldest item was buffered
     struct coalesce_result *results; // owned
     size_t result_count, result_capacity;
-    struct coalesce_verdict *verdicts; // owned; one entry per range
-    size_t verdict_count, verdict_capacity;
+    struct coalesce_skip *skips; // owned; one entry per range
+    size_t skip_count, skip_capacity;
 };
 
 void coalesce_deinit(struct coalesce *held);
 
 // Returns the interval between the trigger's due times if its results are coalesced, otherwise 0.
-uint64_t coalesce_step_ms(const struct job *job, const struct known_key *key);
+uint64_t coalesce_step_ms(const struct job *job, const struct attempts_key *key);
 // Buffers the result of a run that this node both owns and executed. Returns false, after flushing the job's
 // buffer, if the result cannot be coalesced and the caller must write it.
 bool coalesce_result(struct runs *runs, struct job *job, const struct ledger_result *result);
 // Buffers a skip record for one due time, or writes it at once if `step_ms` is 0.
-void coalesce_verdict(struct runs *runs, const struct ledger_verdict *verdict, uint64_t step_ms);
+void coalesce_skip(struct runs *runs, const struct ledger_skip *skip, uint64_t step_ms);
 
 // Flush one job, only its skip records, or all jobs. The items are signed at the end of the step.
 void coalesce_write_job(struct runs *runs, const char *job);
-void coalesce_write_verdicts(struct runs *runs, const char *job);
+void coalesce_write_skips(struct runs *runs, const char *job);
 void coalesce_write_all(struct runs *runs);
 void coalesce_tick(struct runs *runs);                  // flushes if due; call after every event
 uint64_t coalesce_deadline_ms(const struct runs *runs); // UINT64_MAX if nothing is buffered

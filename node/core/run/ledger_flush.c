@@ -1,23 +1,23 @@
 #include "node/core/run/ledger_flush.h"
 
-#include "node/core/triggers/sources/job_completions.h"
 #include "node/core/alerts/job_health.h"
-#include "node/core/query/pending_answer.h"
 #include "node/core/effect.h"
 #include "node/core/event.h"
 #include "node/core/job/jobs.h"
-#include "node/ledger/row.h"
+#include "node/core/query/pending_answer.h"
 #include "node/core/replication/ledger.h"
 #include "node/core/replication/ledger_writer.h"
 #include "node/core/replication/replication.h"
 #include "node/core/run/local_runs.h"
 #include "node/core/state/outbox.h"
 #include "node/core/state/self.h"
+#include "node/core/triggers/sources/job_completions.h"
+#include "node/ledger/row.h"
 #include "proto/base/bytes.h"
-#include "proto/record/envelope.h"
 #include "proto/base/ids.h"
-#include "proto/record/ledger.h"
 #include "proto/base/limits.h"
+#include "proto/record/envelope.h"
+#include "proto/record/ledger.h"
 
 #include <string.h>
 
@@ -32,7 +32,7 @@ struct batch { // items signed together
 // job_at() relies on every item starting with its job name.
 _Static_assert(offsetof(struct ledger_claim, occurrence.job) == 0, "the job name must be first");
 _Static_assert(offsetof(struct ledger_result, occurrence.job) == 0, "the job name must be first");
-_Static_assert(offsetof(struct ledger_verdict, occurrence.job) == 0, "the job name must be first");
+_Static_assert(offsetof(struct ledger_skip, occurrence.job) == 0, "the job name must be first");
 _Static_assert(offsetof(struct ledger_cursor, job) == 0, "the job name must be first");
 
 static const char *job_at(const struct batch *batch, size_t index)
@@ -59,8 +59,8 @@ static size_t count_fitting(struct runs *runs, const struct batch *batch)
     return count;
 }
 
-static void offer_to_keepers(struct runs *runs, const struct batch *batch, const struct hash *id,
-                             struct bytes envelope)
+static void offer_to_replicas(struct runs *runs, const struct batch *batch, const struct hash *id,
+                              struct bytes envelope)
 {
     const char *jobs[LIMIT_LEDGER_ITEM_COUNT_MAX];
     for (size_t i = 0; i < batch->items.count; i++)
@@ -79,22 +79,22 @@ static void notify_downstream(struct runs *runs, const struct batch *batch, cons
                               struct bytes envelope)
 {
     struct event_row row = {.envelope = envelope, .record = *id, .signer = runs->self->id};
-    if (batch->kind != ENVELOPE_RESULT && batch->kind != ENVELOPE_VERDICT)
+    if (batch->kind != ENVELOPE_RESULT && batch->kind != ENVELOPE_SKIP)
         return;
     for (size_t i = 0; i < batch->items.count; i++) {
         row_list_get(&batch->items, i, &row);
-        ends_add(runs->causes, &row);
+        completions_add(runs->causes, &row);
         health_apply(runs->causes, &row);
     }
-    ends_offer(runs->causes, id, envelope);
+    completions_offer(runs->causes, id, envelope);
 }
 
 static void encode(const struct row_list *items, struct buffer *out)
 {
     if (items->kind == EVENT_ROW_CLAIM)
         ledger_claims_encode(items->claims, items->count, out);
-    else if (items->kind == EVENT_ROW_VERDICT)
-        ledger_verdicts_encode(items->verdicts, items->count, out);
+    else if (items->kind == EVENT_ROW_SKIP)
+        ledger_skips_encode(items->skips, items->count, out);
     else if (items->kind == EVENT_ROW_CURSOR)
         ledger_cursors_encode(items->cursors, items->count, out);
     else
@@ -115,7 +115,7 @@ static uint64_t write_record(struct runs *runs, const struct batch *batch)
                                        .signer = runs->self->id,
                                        .envelope = buffer_view(&envelope)};
     uint64_t ticket = outbox_write(&runs->self->outbox, &write);
-    offer_to_keepers(runs, batch, &id.hash, buffer_view(&envelope));
+    offer_to_replicas(runs, batch, &id.hash, buffer_view(&envelope));
     notify_downstream(runs, batch, &id.hash, buffer_view(&envelope));
     return ticket;
 }
@@ -138,8 +138,7 @@ void ledger_flush(struct runs *runs)
     struct ledger_writer *writer = &runs->ledger->writer;
     uint64_t ticket = 0;
     write_all(runs, ENVELOPE_CLAIM, ROW_LIST(EVENT_ROW_CLAIM, writer->claims, writer->claim_count), &ticket);
-    write_all(runs, ENVELOPE_VERDICT, ROW_LIST(EVENT_ROW_VERDICT, writer->verdicts, writer->verdict_count),
-              &ticket);
+    write_all(runs, ENVELOPE_SKIP, ROW_LIST(EVENT_ROW_SKIP, writer->skips, writer->skip_count), &ticket);
     write_all(runs, ENVELOPE_CURSOR, ROW_LIST(EVENT_ROW_CURSOR, writer->cursors, writer->cursor_count),
               &ticket);
     write_all(runs, ENVELOPE_RESULT, ROW_LIST(EVENT_ROW_RESULT, writer->results, writer->result_count),
@@ -150,15 +149,15 @@ void ledger_flush(struct runs *runs)
     }
     for (size_t i = 0; i < writer->result_count; i++)
         answer_cause_settled(runs->answers, &writer->results[i].occurrence.cause);
-    for (size_t i = 0; i < writer->verdict_count; i++)
-        answer_cause_settled(runs->answers, &writer->verdicts[i].occurrence.cause);
+    for (size_t i = 0; i < writer->skip_count; i++)
+        answer_cause_settled(runs->answers, &writer->skips[i].occurrence.cause);
     ledger_writer_clear(writer);
 }
 
 void ledger_flush_step(struct runs *runs)
 {
     const struct ledger_writer *writer = &runs->ledger->writer;
-    bool has_others = writer->claim_count || writer->verdict_count || writer->cursor_count;
+    bool has_others = writer->claim_count || writer->skip_count || writer->cursor_count;
     bool expects_more = runs->jobs->queue.waiting_count && runs->self->now_ms < runs->batch_ms;
     if (has_others || !expects_more || writer->result_count >= LIMIT_LEDGER_ITEM_COUNT_MAX)
         ledger_flush(runs);

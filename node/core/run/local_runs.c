@@ -1,11 +1,11 @@
 #include "node/core/run/local_runs.h"
 
-#include "node/core/job/jobs.h"
 #include "node/core/clock/clock_trust.h"
+#include "node/core/job/jobs.h"
 #include "node/core/state/outbox.h"
 #include "node/core/state/self.h"
-#include "proto/record/definition.h"
 #include "proto/base/sorted.h"
+#include "proto/record/definition.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -71,7 +71,7 @@ struct run *runs_add(struct runs *runs, const struct run_id *id, struct job *job
     struct run *run = base_alloc(1, sizeof *run);
     run->id = *id;
     snprintf(run->job, sizeof run->job, "%s", job->name);
-    run->life = job->life;
+    run->incarnation = job->incarnation;
     const struct definition *definition = jobs_definition(runs->jobs, job);
     log_init(&run->log, id, job->name, definition ? definition->output_limit_bytes : 0);
     *place = run;
@@ -89,7 +89,8 @@ void runs_recount(const struct runs *runs, struct job *job)
 {
     job->run_count = 0;
     for (size_t i = 0; i < runs->count; i++)
-        job->run_count += runs->items[i]->life == job->life && strcmp(runs->items[i]->job, job->name) == 0;
+        job->run_count +=
+            runs->items[i]->incarnation == job->incarnation && strcmp(runs->items[i]->job, job->name) == 0;
 }
 
 void runs_remove(struct runs *runs, struct run *run)
@@ -118,7 +119,7 @@ void runs_signal(struct runs *runs, const struct run *run, enum frame_signal act
     outbox_frame(&runs->self->outbox, &frame);
 }
 
-bool runs_is_future(const struct runs *runs, const struct known_key *key)
+bool runs_is_future(const struct runs *runs, const struct attempts_key *key)
 {
     return key->due_ms > runs->self->wall_ms + CLOCK_BACK_MS && hash_is_zero(&key->cause);
 }

@@ -7,17 +7,18 @@
 //                                          RUNNING: the runner reports live runs to a new network process
 //
 // The runner repeats ENDED until it is acknowledged, which happens once the result is on disk. Until then
-// only a small run_end remains of the run, since thousands may be waiting (see coalesce_results.h). This module only
-// holds state: scheduler/schedule.h decides what runs, and scheduler/run_events.h drives the transitions above.
+// only a small run_end remains of the run, since thousands may be waiting (see coalesce_results.h). This
+// module only holds state: scheduler/schedule.h decides what runs, and scheduler/run_events.h drives the
+// transitions above.
 #ifndef NODE_CORE_RUN_LOCAL_RUNS_H
 #define NODE_CORE_RUN_LOCAL_RUNS_H
 
-#include "node/ledger/attempts.h"
 #include "node/core/run/coalesce_results.h"
 #include "node/core/run/output_log.h"
-#include "proto/local/runner_frame.h"
+#include "node/ledger/attempts.h"
 #include "proto/base/ids.h"
 #include "proto/base/name.h"
+#include "proto/local/runner_frame.h"
 
 struct job;
 
@@ -28,15 +29,15 @@ enum {
 enum run_state { RUN_STARTING, RUN_RUNNING, RUN_ENDED };
 
 struct run_name { // identifies a run in messages about waiting in the queue
-    char job[NAME_JOB_ROOM];
+    char job[NAME_JOB_SIZE];
     uint8_t priority;
 };
 
 struct run {
     struct run_id id;
-    char job[NAME_JOB_ROOM];
-    uint64_t life;
-    struct known_key key;
+    char job[NAME_JOB_SIZE];
+    uint64_t incarnation;
+    struct attempts_key key;
     uint32_t attempt;
     struct frame_start start;
     enum run_state state;
@@ -69,7 +70,7 @@ struct runs {
     struct jobs *jobs;
     struct ledger *ledger;
     struct answers *answers;
-    struct causes *causes;
+    struct trigger_sources *causes;
     struct run **items; // owned, sorted by id
     size_t count, capacity;
     struct run_end **ends; // owned, sorted by id
@@ -96,7 +97,7 @@ struct run_name runs_name_of(const struct run *run);
 void runs_signal(struct runs *runs, const struct run *run, enum frame_signal action);
 
 // Returns true if the due time is far in the future, meaning that it was triggered by a clock that was ahead.
-bool runs_is_future(const struct runs *runs, const struct known_key *key);
+bool runs_is_future(const struct runs *runs, const struct attempts_key *key);
 // Asks the runner to stop `run`, or all runs of `job` if `run` is NULL. Returns the number of runs signaled.
 size_t runs_cancel(struct runs *runs, const char *job, const struct run_id *run);
 

@@ -1,16 +1,16 @@
 #include "node/core/run/output_log.h"
 
-#include "node/core/query/pending_answer.h"
 #include "node/core/effect.h"
 #include "node/core/event.h"
+#include "node/core/query/pending_answer.h"
 #include "node/core/replication/replication.h"
-#include "node/core/run/output_pattern.h"
 #include "node/core/run/local_runs.h"
+#include "node/core/run/output_pattern.h"
 #include "node/core/state/outbox.h"
 #include "node/core/state/query_id.h"
 #include "node/core/state/self.h"
-#include "proto/record/envelope.h"
 #include "proto/local/runner_frame.h"
+#include "proto/record/envelope.h"
 #include "proto/record/ledger.h"
 
 #include <stdio.h>

@@ -34,7 +34,7 @@ enum log_marker { LOG_SUCCESS, LOG_FAILURE, LOG_MARKER_COUNT };
 
 struct log {
     struct run_id run;
-    char job[NAME_JOB_ROOM];
+    char job[NAME_JOB_SIZE];
     uint64_t limit_bytes;
     uint64_t offset;                 // total bytes of output so far
     uint64_t written_bytes;          // bytes written to disk

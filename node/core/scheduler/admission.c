@@ -2,14 +2,14 @@
 
 #include "node/core/groups/permits.h"
 #include "node/core/job/jobs.h"
-#include "node/ledger/occurrence.h"
 #include "node/core/run/coalesce_results.h"
 #include "node/core/run/local_runs.h"
 #include "node/core/scheduler/condition.h"
 #include "node/core/scheduler/schedule.h"
 #include "node/core/state/self.h"
-#include "proto/record/definition.h"
+#include "node/ledger/occurrence.h"
 #include "proto/reason/reason.h"
+#include "proto/record/definition.h"
 
 // Adds a queue entry for the job. For an adopted run, the job may have been deleted.
 static struct queue_entry *add_entry(struct schedule *schedule, const struct job *job, int64_t due_ms)
@@ -29,7 +29,7 @@ static struct queue_entry *add_entry(struct schedule *schedule, const struct job
 
 void admission_enter(struct schedule *schedule, struct job *job, struct jobs_pending *pending)
 {
-    assert(!pending->entry && tenure_may_start(&job->tenure));
+    assert(!pending->entry && owner_state_may_start(&job->ownership));
     jobs_enter_queue(job, pending, add_entry(schedule, job, pending->start_ms));
     permits_add(schedule->permits, job, pending->entry, pending->start_ms);
     schedule->dispatch.needs_forecast = true;
@@ -49,10 +49,12 @@ void admission_adopt(struct schedule *schedule, struct job *job, struct run *run
 // Returns the expiry time of a queued manual run, or INT64_MAX for any other attempt.
 static int64_t request_expiry_ms(const struct schedule *schedule, const struct jobs_pending *pending)
 {
-    bool is_manual = pending->entry && pending->key.trigger == OCCURRENCE_ORDER && pending->attempt == 1 &&
-                     !pending->is_held && !jobs_is_task(pending->entry->owner, &pending->key.target);
-    const struct table_order *row =
-        is_manual ? table_find_order(&schedule->self->table, &(struct record_id){pending->key.cause}) : NULL;
+    bool is_manual = pending->entry && pending->key.trigger == OCCURRENCE_RUN_REQUEST &&
+                     pending->attempt == 1 && !pending->is_held &&
+                     !jobs_is_task(pending->entry->owner, &pending->key.target);
+    const struct table_run_request *row =
+        is_manual ? table_find_run_request(&schedule->self->table, &(struct record_id){pending->key.cause})
+                  : NULL;
     // An attempt always gets at least JOBS_QUEUED_MS in the queue, even if it spent its time waiting for a
     // previous run.
     return row ? MAX_OF(
@@ -73,7 +75,7 @@ int64_t admission_limit_ms(const struct schedule *schedule, const struct job *jo
         limit_ms = DEFINITION_WAIT_LIMIT_MS_MAX;
     if (pending->is_held)
         return MAX_OF(pending->ready_ms + limit_ms, pending->start_ms + CONDITION_LATE_MS);
-    if (!known_is_backfill(&pending->key))
+    if (!attempts_is_backfill(&pending->key))
         return MIN_OF(pending->start_ms + limit_ms, request_expiry_ms(schedule, pending));
     if (!pending->entry)
         return INT64_MAX;

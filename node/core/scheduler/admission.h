@@ -1,8 +1,8 @@
 // admission.h - admits due attempts to the run queue, limits their wait and reports it.
 //
 // An admitted attempt stays in job.pending, claimed but not started, so a pause, takeover or node failure
-// treats it like any other claim. It holds its queue entry until it starts (queue_dispatch.h), when the run takes
-// over the entry. For a job in a concurrency group, the entry is not eligible until it has a permit
+// treats it like any other claim. It holds its queue entry until it starts (queue_dispatch.h), when the run
+// takes over the entry. For a job in a concurrency group, the entry is not eligible until it has a permit
 // (groups/permits.h).
 #ifndef NODE_CORE_SCHEDULER_ADMISSION_H
 #define NODE_CORE_SCHEDULER_ADMISSION_H

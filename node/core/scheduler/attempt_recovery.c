@@ -4,41 +4,41 @@
 #include "crdt/table.h"
 #include "gossip/gossip.h"
 #include "node/calendar/due.h"
-#include "node/core/triggers/sources/run_cause.h"
+#include "node/core/job/event_log.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/owner.h"
 #include "node/core/job/start_time.h"
-#include "node/core/job/event_log.h"
+#include "node/core/membership/fleet.h"
+#include "node/core/run/local_runs.h"
+#include "node/core/scheduler/fanout.h"
+#include "node/core/scheduler/misfire.h"
+#include "node/core/scheduler/schedule.h"
+#include "node/core/state/self.h"
+#include "node/core/triggers/sources/run_cause.h"
 #include "node/ledger/attempts.h"
 #include "node/ledger/occurrence.h"
 #include "node/ledger/retry.h"
-#include "node/core/membership/fleet.h"
-#include "node/core/run/local_runs.h"
-#include "node/core/scheduler/misfire.h"
-#include "node/core/scheduler/schedule.h"
-#include "node/core/scheduler/fanout.h"
-#include "node/core/state/self.h"
+#include "proto/base/ids.h"
+#include "proto/local/runner_frame.h"
+#include "proto/reason/reason.h"
 #include "proto/record/change.h"
 #include "proto/record/definition.h"
-#include "proto/local/runner_frame.h"
-#include "proto/base/ids.h"
 #include "proto/record/ledger.h"
-#include "proto/reason/reason.h"
 
 #include <stdio.h>
 #include <string.h>
 
-void recovery_order_job(const struct order *order, char name[NAME_JOB_ROOM])
+void recovery_run_request_job(const struct run_request *order, char name[NAME_JOB_SIZE])
 {
     name_join_job(order->namespace_name, order->name, name);
 }
 
-bool recovery_order_is_for_me(const struct schedule *schedule, const struct order *order)
+bool recovery_run_request_is_for_me(const struct schedule *schedule, const struct run_request *order)
 {
     return !order->target_count || node_id_is_among(&schedule->self->id, order->targets, order->target_count);
 }
 
-static bool targets_due(const struct order *order, const struct known_due *due)
+static bool targets_due(const struct run_request *order, const struct attempts_due *due)
 {
     bool is_of_all = memcmp(&order->run, &(struct run_id){{0}}, sizeof order->run) == 0;
     for (size_t i = 0; !is_of_all && i < due->attempt_count; i++)
@@ -48,14 +48,15 @@ static bool targets_due(const struct order *order, const struct known_due *due)
 }
 
 bool recovery_is_cancelled(const struct schedule *schedule, const struct job *job,
-                           const struct known_due *due, int64_t since_ms)
+                           const struct attempts_due *due, int64_t since_ms)
 {
-    for (const struct table_order *row = NULL; (row = table_next_order(&schedule->self->table, row));) {
-        const struct order *order = &row->order;
-        char name[NAME_JOB_ROOM];
-        recovery_order_job(order, name);
-        if (order->action == ORDER_CANCEL && !table_order_is_denied(row) &&
-            recovery_order_is_for_me(schedule, order) && order->life == job->life &&
+    for (const struct table_run_request *row = NULL;
+         (row = table_next_run_request(&schedule->self->table, row));) {
+        const struct run_request *order = &row->order;
+        char name[NAME_JOB_SIZE];
+        recovery_run_request_job(order, name);
+        if (order->action == RUN_REQUEST_CANCEL && !table_run_request_is_denied(row) &&
+            recovery_run_request_is_for_me(schedule, order) && order->incarnation == job->incarnation &&
             strcmp(name, job->name) == 0 && targets_due(order, due) &&
             stamp_wall_ms(order->stamp) >= since_ms)
             return true;
@@ -66,8 +67,8 @@ bool recovery_is_cancelled(const struct schedule *schedule, const struct job *jo
 enum fate { FATE_RUNNING, FATE_ABANDONED, FATE_LOST };
 
 struct plan { // how to recover one due time
-    struct known_key key;
-    const struct known_attempt *open; // the open attempt, or NULL if the next one is not claimed yet
+    struct attempts_key key;
+    const struct attempts_entry *open; // the open attempt, or NULL if the next one is not claimed yet
     uint32_t attempt;
     int64_t since_ms, start_ms; // when the wait began, and the earliest start
     int64_t first_ms;           // earliest start on any node; lateness is measured from here
@@ -81,30 +82,30 @@ struct plan { // how to recover one due time
 };
 
 static bool is_reported(const struct schedule *schedule, const struct job *job,
-                        const struct known_attempt *attempt)
+                        const struct attempts_entry *attempt)
 {
-    return ledger_epoch_compare(&attempt->running, &job->tenure.epoch) == 0 &&
+    return ledger_epoch_compare(&attempt->running, &job->ownership.epoch) == 0 &&
            !fleet_is_gone(schedule->fleet, &attempt->executor);
 }
 
 // Returns true if the due time is in progress: pending or running here, running on a live remote executor, or
 // fanned out.
 static bool is_in_progress(const struct schedule *schedule, const struct job *job,
-                           const struct known_due *due)
+                           const struct attempts_due *due)
 {
     for (size_t i = 0; i < due->attempt_count; i++) {
-        const struct known_attempt *attempt = &due->attempts[i];
+        const struct attempts_entry *attempt = &due->attempts[i];
         bool is_local = node_id_equal(&attempt->executor, &schedule->self->id);
         if (attempt->status == LEDGER_OPEN &&
             (is_local ? runs_has(schedule->runs, &attempt->run) : is_reported(schedule, job, attempt)))
             return true;
     }
-    return known_find_fanout(due) || schedule_is_waiting(job, &due->key);
+    return attempts_find_fanout(due) || schedule_is_waiting(job, &due->key);
 }
 
 // Classifies an attempt without a result. If its executor is dead, it may have run and is lost. Otherwise the
 // executor abandoned it in a takeover, suspend or restart.
-static enum fate classify_attempt(const struct schedule *schedule, const struct known_attempt *attempt)
+static enum fate classify_attempt(const struct schedule *schedule, const struct attempts_entry *attempt)
 {
     bool is_local = node_id_equal(&attempt->executor, &schedule->self->id);
     assert(attempt->status == LEDGER_OPEN);
@@ -113,13 +114,13 @@ static enum fate classify_attempt(const struct schedule *schedule, const struct 
 
 static int64_t window_ms(const struct schedule *schedule, const struct job *job, const struct plan *plan)
 {
-    const struct known_key *key = &plan->key;
+    const struct attempts_key *key = &plan->key;
     bool may_be_missed = (plan->open || plan->is_after_loss) && key->trigger < job->trigger_count &&
                          job->triggers[key->trigger].compiled;
-    if (known_is_event(key)) // boot triggers get longer, as the agent may start long after the boot
+    if (attempts_is_event(key)) // boot triggers get longer, as the agent may start long after the boot
         return cause_kind(schedule->causes, job, key->trigger) == FRAME_BOOT ? CAUSE_BOOT_MS : CAUSE_LATE_MS;
-    if (known_is_backfill(key))
-        return LIMIT_ORDER_MS_MAX;
+    if (attempts_is_backfill(key))
+        return LIMIT_RUN_REQUEST_MS_MAX;
     return misfire_late_ms(jobs_definition(schedule->jobs, job),
                            may_be_missed ? &job->triggers[key->trigger] : NULL, key->due_ms);
 }
@@ -146,7 +147,7 @@ static bool is_superseded(const struct schedule *schedule, const struct job *job
         plan->attempt > 1)
         return false;
     for (size_t i = 0; i < job->attempts.count; i++) {
-        const struct known_key *other = &job->attempts.items[i].key;
+        const struct attempts_key *other = &job->attempts.items[i].key;
         if (other->trigger == plan->key.trigger && other->schedule_version == plan->key.schedule_version &&
             other->due_ms > plan->key.due_ms && other->due_ms <= schedule->self->wall_ms &&
             hash_is_zero(&other->cause) && hash_is_zero(&plan->key.cause))
@@ -157,10 +158,10 @@ static bool is_superseded(const struct schedule *schedule, const struct job *job
 
 // Returns the status with which to close the due time, or LEDGER_OPEN if it should be claimed again.
 static enum ledger_status closing_status(const struct schedule *schedule, const struct job *job,
-                                         const struct known_due *due, const struct plan *plan)
+                                         const struct attempts_due *due, const struct plan *plan)
 {
-    bool is_current =
-        plan->key.schedule_version == job->spec.schedule_version || plan->key.trigger == OCCURRENCE_ORDER;
+    bool is_current = plan->key.schedule_version == job->spec.schedule_version ||
+                      plan->key.trigger == OCCURRENCE_RUN_REQUEST;
     const struct definition *definition = jobs_definition(schedule->jobs, job);
     bool is_too_late =
         plan->is_beyond_limit ||
@@ -172,9 +173,9 @@ static enum ledger_status closing_status(const struct schedule *schedule, const 
     if (plan->is_quarantined)
         return LEDGER_LOST;
     if (plan->may_have_run && (is_too_late || definition->on_lost == DEFINITION_ON_LOST_REPORT ||
-                               known_last_attempt(due) >= retry_attempts_max(definition)))
+                               attempts_last_attempt(due) >= retry_attempts_max(definition)))
         return LEDGER_LOST;
-    if (!is_current || is_too_late || known_last_attempt(due) >= LIMIT_ATTEMPT_MAX)
+    if (!is_current || is_too_late || attempts_last_attempt(due) >= LIMIT_ATTEMPT_MAX)
         return LEDGER_MISSED;
     return !plan->queued_ms && is_superseded(schedule, job, plan) ? given_up : LEDGER_OPEN;
 }
@@ -208,8 +209,8 @@ static void close_due(struct schedule *schedule, struct job *job, const struct p
 static void claim_again(struct schedule *schedule, struct job *job, const struct plan *plan)
 {
     uint32_t attempt = plan->attempt + plan->may_have_run;
-    enum frame_cause cause = plan->key.trigger == OCCURRENCE_ORDER ? FRAME_MANUAL
-                             : known_is_event(&plan->key)
+    enum frame_cause cause = plan->key.trigger == OCCURRENCE_RUN_REQUEST ? FRAME_MANUAL
+                             : attempts_is_event(&plan->key)
                                  ? cause_kind(schedule->causes, job, plan->key.trigger)
                              : attempt > 1                              ? FRAME_RETRY
                              : plan->start_ms < schedule->self->wall_ms ? FRAME_CATCH_UP
@@ -226,14 +227,14 @@ static void claim_again(struct schedule *schedule, struct job *job, const struct
     schedule_attempt(schedule, job, &pending);
 }
 
-static void execute_plan(struct schedule *schedule, struct job *job, const struct known_due *due,
+static void execute_plan(struct schedule *schedule, struct job *job, const struct attempts_due *due,
                          const struct plan *plan)
 {
     enum ledger_status status = closing_status(schedule, job, due, plan);
-    const struct known_attempt *ended = known_last_ended(due);
+    const struct attempts_entry *ended = attempts_last_ended(due);
     if (plan->fate == FATE_LOST)
-        story_add(schedule->self, job, &plan->key, REASON_LOG_EXECUTOR_DIED,
-                  fleet_node_name(schedule->fleet, &plan->open->executor), plan->attempt);
+        event_log_add(schedule->self, job, &plan->key, REASON_LOG_EXECUTOR_DIED,
+                      fleet_node_name(schedule->fleet, &plan->open->executor), plan->attempt);
     if (status != LEDGER_OPEN) {
         // Otherwise the due time already has an outcome and nothing waits on it. The record tells dependent
         // jobs, or a task's fan-out run, that no retry will follow.
@@ -244,14 +245,14 @@ static void execute_plan(struct schedule *schedule, struct job *job, const struc
     }
     assert(plan->open || ended);
     if (!plan->open)
-        story_add(schedule->self, job, &plan->key, REASON_LOG_RETRY, plan->attempt, ended->number,
-                  ledger_status_text(ended->status));
+        event_log_add(schedule->self, job, &plan->key, REASON_LOG_RETRY, plan->attempt, ended->number,
+                      ledger_status_text(ended->status));
     if (due->queued_ms) // the saved queue time applies to one claim only
-        known_find(&job->attempts, &plan->key)->queued_ms = 0;
+        attempts_find(&job->attempts, &plan->key)->queued_ms = 0;
     claim_again(schedule, job, plan);
 }
 
-static int64_t first_claim_ms(const struct known_due *due)
+static int64_t first_claim_ms(const struct attempts_due *due)
 {
     int64_t first_ms = INT64_MAX;
     for (size_t i = 0; i < due->attempt_count; i++)
@@ -261,7 +262,7 @@ static int64_t first_claim_ms(const struct known_due *due)
 
 // Returns true if the due time is beyond the cursor. Its claim arrived after this node's promise and reserves
 // nothing, so it will be claimed in the normal sequence.
-static bool is_undecided(const struct job *job, const struct known_key *key)
+static bool is_undecided(const struct job *job, const struct attempts_key *key)
 {
     for (size_t i = 0; i < job->trigger_count; i++)
         if (job->triggers[i].trigger == key->trigger && job->spec.schedule_version == key->schedule_version)
@@ -269,7 +270,7 @@ static bool is_undecided(const struct job *job, const struct known_key *key)
     return false;
 }
 
-static bool is_refuted(const void *context, const struct known_attempt *attempt)
+static bool is_refuted(const void *context, const struct attempts_entry *attempt)
 {
     const struct fleet *fleet = context;
     const struct members_node *member = gossip_find(fleet->gossip, &attempt->executor);
@@ -287,19 +288,19 @@ struct retry_crashes recovery_crash_context(const struct schedule *schedule)
 static bool plan_task(const struct schedule *schedule, const struct job *job, bool is_retry,
                       struct plan *plan)
 {
-    const struct known_key key = known_parent_of(&plan->key);
-    const struct known_due *fanout = known_find(&job->attempts, &key);
+    const struct attempts_key key = attempts_parent_of(&plan->key);
+    const struct attempts_due *fanout = attempts_find(&job->attempts, &key);
     if (!is_retry)
         plan->start_ms = plan->first_ms = schedule->self->wall_ms;
     plan->queued_ms = MAX_OF(plan->start_ms, schedule->self->wall_ms);
-    return fanout && known_find_fanout(fanout);
+    return fanout && attempts_find_fanout(fanout);
 }
 
-void recovery_of_due(struct schedule *schedule, struct job *job, const struct known_due *due)
+void recovery_of_due(struct schedule *schedule, struct job *job, const struct attempts_due *due)
 {
-    const struct known_attempt *open = known_open_attempt(due), *ended = known_last_ended(due);
+    const struct attempts_entry *open = attempts_open_attempt(due), *ended = attempts_last_ended(due);
     struct plan plan = {.key = due->key, .fate = FATE_ABANDONED};
-    bool has_time = due->key.due_ms && !known_is_backfill(&due->key);
+    bool has_time = due->key.due_ms && !attempts_is_backfill(&due->key);
     struct retry retry;
     if (retry_find(jobs_definition(schedule->jobs, job), due, &retry)) {
         plan.open = retry.open;
@@ -327,11 +328,11 @@ void recovery_of_due(struct schedule *schedule, struct job *job, const struct kn
     bool is_suspended = !plan.open && (job->spec.is_paused || job->spec.is_denied);
     if (is_suspended || is_undecided(job, &due->key) || is_in_progress(schedule, job, due))
         return;
-    if (!job->spec.is_per_node && known_is_unqueried(&job->attempts, due, &job->tenure.epoch)) {
+    if (!job->spec.is_per_node && attempts_is_unqueried(&job->attempts, due, &job->ownership.epoch)) {
         owner_recheck_later(schedule->jobs, job);
         return;
     }
-    if (plan.open && whole_resume(schedule, job, due, plan.attempt))
+    if (plan.open && fanout_resume(schedule, job, due, plan.attempt))
         return;
     if (plan.open)
         plan.fate = classify_attempt(schedule, plan.open);
@@ -345,17 +346,17 @@ void recovery_of_due(struct schedule *schedule, struct job *job, const struct kn
     execute_plan(schedule, job, due, &plan);
 }
 
-bool recovery_known(struct schedule *schedule, struct job *job, const struct known_key *key)
+bool recovery_known(struct schedule *schedule, struct job *job, const struct attempts_key *key)
 {
-    const struct known_due *due = known_find(&job->attempts, key);
+    const struct attempts_due *due = attempts_find(&job->attempts, key);
     if (due && !schedule_is_waiting(job, key))
         recovery_of_due(schedule, job, due);
     return due != NULL;
 }
 
-void recovery_after_end(struct schedule *schedule, struct job *job, const struct known_key *key)
+void recovery_after_end(struct schedule *schedule, struct job *job, const struct attempts_key *key)
 {
-    const struct known_due *due = known_find(&job->attempts, key);
+    const struct attempts_due *due = attempts_find(&job->attempts, key);
     struct retry retry;
     if (due && due->status != LEDGER_OK && retry_find(jobs_definition(schedule->jobs, job), due, &retry))
         recovery_of_due(schedule, job, due);

@@ -1,45 +1,45 @@
 #include "node/core/scheduler/blackout_skip.h"
 
 #include "node/calendar/due.h"
-#include "node/core/query/pending_answer.h"
 #include "node/core/job/blackout.h"
 #include "node/core/job/jobs.h"
-#include "node/ledger/attempts.h"
+#include "node/core/query/pending_answer.h"
 #include "node/core/replication/ledger_writer.h"
 #include "node/core/scheduler/schedule.h"
 #include "node/core/scheduler/suspension.h"
 #include "node/core/state/self.h"
+#include "node/ledger/attempts.h"
 #include "proto/record/ledger.h"
 
-static void write_stretch(struct schedule *schedule, struct job *job, struct trigger_state *slot)
+static void write_range(struct schedule *schedule, struct job *job, struct trigger_state *slot)
 {
     struct blackout *blackout = slot->blackout;
     assert(blackout->written < blackout->count && blackout->first_ms <= blackout->last_ms);
-    const struct known_key key = schedule_key(schedule, job, slot, blackout->first_ms);
-    struct ledger_verdict verdict = {
+    const struct attempts_key key = schedule_key(schedule, job, slot, blackout->first_ms);
+    struct ledger_skip skip = {
         .occurrence = jobs_occurrence(job, &key),
         .last_due_ms = MAX_OF(blackout->last_ms, blackout->first_ms + (int64_t)blackout->count - 1),
         .count = blackout->count,
         .status = LEDGER_SKIPPED,
         .reason = blackout->reason,
         .at_ms = schedule->self->wall_ms};
-    ledger_writer_write_verdict(schedule->ledger, &verdict);
+    ledger_writer_write_skip(schedule->ledger, &skip);
     // Subtract the part of the range that the metrics counted on an earlier write.
-    *meter_outcome(&schedule->self->meter, verdict.status, verdict.reason) -= blackout->written;
-    watch_verdict(&schedule->answers->watch, job, &verdict);
+    *metrics_outcome(&schedule->self->metrics, skip.status, skip.reason) -= blackout->written;
+    subscriptions_skip(&schedule->answers->watch, job, &skip);
     blackout->written = blackout->count;
     cursor_merge(&slot->cursor, blackout->last_ms);
 }
 
-static void end_stretch(struct schedule *schedule, struct job *job, struct trigger_state *slot)
+static void end_range(struct schedule *schedule, struct job *job, struct trigger_state *slot)
 {
     struct blackout *blackout = slot->blackout;
-    if (blackout->written < blackout->count && job->tenure.role == TENURE_OWNER)
-        write_stretch(schedule, job, slot);
+    if (blackout->written < blackout->count && job->ownership.role == OWNER_STATE_OWNER)
+        write_range(schedule, job, slot);
     blackout->count = blackout->written = 0;
 }
 
-bool barred_check(struct schedule *schedule, struct job *job, uint16_t trigger, int64_t at_ms)
+bool blackout_skip_check(struct schedule *schedule, struct job *job, uint16_t trigger, int64_t at_ms)
 {
     const char *reason = blackout_reason(job, trigger, at_ms);
     if (!reason)
@@ -49,10 +49,10 @@ bool barred_check(struct schedule *schedule, struct job *job, uint16_t trigger, 
     if (at_ms <= slot->cursor.decided_ms || (blackout->count && at_ms <= blackout->last_ms))
         return true;
     if (blackout->count && blackout->reason != reason)
-        end_stretch(schedule, job, slot);
+        end_range(schedule, job, slot);
     if (!blackout->count) {
         blackout->first_ms = at_ms;
-        blackout->write_ms = schedule->self->wall_ms + STALL_FIRST_MS;
+        blackout->write_ms = schedule->self->wall_ms + SUSPENSION_FIRST_MS;
     }
     blackout->reason = reason;
     blackout->last_ms = at_ms;
@@ -65,16 +65,16 @@ static void update_range(struct schedule *schedule, struct job *job, struct trig
     struct blackout *blackout = slot->blackout;
     if (!blackout->count)
         return;
-    if (job->tenure.role != TENURE_OWNER ||
+    if (job->ownership.role != OWNER_STATE_OWNER ||
         due_limit(blackout->limits, schedule->self->wall_ms) != blackout->reason) {
-        end_stretch(schedule, job, slot);
+        end_range(schedule, job, slot);
     } else if (schedule->self->wall_ms >= blackout->write_ms && blackout->written < blackout->count) {
-        blackout->write_ms = stall_next_write_ms(blackout->first_ms, schedule->self->wall_ms);
-        write_stretch(schedule, job, slot);
+        blackout->write_ms = suspension_next_write_ms(blackout->first_ms, schedule->self->wall_ms);
+        write_range(schedule, job, slot);
     }
 }
 
-void barred_tick(struct schedule *schedule, struct job *job)
+void blackout_skip_tick(struct schedule *schedule, struct job *job)
 {
     for (size_t i = 0; job->row && i < job->trigger_count; i++)
         if (job->triggers[i].blackout)

@@ -21,7 +21,7 @@ struct schedule;
 
 // Returns true if an event at `at_ms` must be skipped, and counts it once. Times must be passed in increasing
 // order.
-bool barred_check(struct schedule *schedule, struct job *job, uint16_t trigger, int64_t at_ms);
-void barred_tick(struct schedule *schedule, struct job *job); // called once per second
+bool blackout_skip_check(struct schedule *schedule, struct job *job, uint16_t trigger, int64_t at_ms);
+void blackout_skip_tick(struct schedule *schedule, struct job *job); // called once per second
 
 #endif

@@ -1,12 +1,12 @@
 #include "node/core/scheduler/concurrency_policy.h"
 
 #include "node/core/job/jobs.h"
-#include "node/ledger/attempts.h"
 #include "node/core/run/local_runs.h"
 #include "node/core/scheduler/schedule.h"
 #include "node/core/state/self.h"
-#include "proto/local/runner_frame.h"
+#include "node/ledger/attempts.h"
 #include "proto/base/limits.h"
+#include "proto/local/runner_frame.h"
 #include "proto/reason/reason.h"
 
 #include <string.h>
@@ -27,10 +27,11 @@ static bool runs_backfill_only(const struct schedule *schedule, const struct job
     size_t count = 0;
     for (size_t i = 0; i < schedule->runs->count; i++) {
         const struct run *run = schedule->runs->items[i];
-        count += run->life == job->life && known_is_backfill(&run->key) && strcmp(run->job, job->name) == 0;
+        count += run->incarnation == job->incarnation && attempts_is_backfill(&run->key) &&
+                 strcmp(run->job, job->name) == 0;
     }
     for (size_t i = 0; job->pending.queued_count && i < job->pending.count; i++)
-        count += job->pending.items[i].entry && known_is_backfill(&job->pending.items[i].key);
+        count += job->pending.items[i].entry && attempts_is_backfill(&job->pending.items[i].key);
     return count > 0 && count >= job->run_count + job->pending.queued_count;
 }
 
@@ -40,13 +41,13 @@ static enum definition_busy policy_of(const struct schedule *schedule, const str
                                       const struct jobs_pending *pending)
 {
     enum definition_busy busy = jobs_definition(schedule->jobs, job)->busy;
-    if (known_is_backfill(&pending->key) || schedule_is_admitted(job, pending))
+    if (attempts_is_backfill(&pending->key) || schedule_is_admitted(job, pending))
         return DEFINITION_BUSY_QUEUE;
     if (count_before(job, pending) > SCHEDULE_QUEUE_MAX)
         return DEFINITION_BUSY_SKIP;
     bool waits = pending->cause == FRAME_CATCH_UP || pending->cause == FRAME_QUEUED ||
                  runs_backfill_only(schedule, job);
-    bool is_event = busy == DEFINITION_BUSY_DEFAULT && known_is_event(&pending->key);
+    bool is_event = busy == DEFINITION_BUSY_DEFAULT && attempts_is_event(&pending->key);
     bool skips = busy == DEFINITION_BUSY_DEFAULT || busy == DEFINITION_BUSY_SKIP;
     return skips && (waits || is_event) ? DEFINITION_BUSY_QUEUE : busy;
 }
@@ -58,7 +59,7 @@ bool concurrency_is_replaced(const struct schedule *schedule, const struct job *
     for (size_t i = 0; pending->entry && i < job->pending.count; i++) {
         const struct jobs_pending *other = &job->pending.items[i];
         due_count += other->start_ms <= schedule->self->wall_ms && !other->entry &&
-                     other->start_ms > pending->start_ms && !known_is_backfill(&other->key);
+                     other->start_ms > pending->start_ms && !attempts_is_backfill(&other->key);
     }
     return due_count &&
            job->run_count + job->pending.queued_count >=
@@ -82,7 +83,7 @@ enum start_decision concurrency_decide(struct schedule *schedule, struct job *jo
         break;
     case DEFINITION_BUSY_REPLACE:
         runs_cancel(schedule->runs, job->name, NULL);
-        handover_cancel(schedule, job, NULL);
+        remote_dispatch_cancel(schedule, job, NULL);
         break;
     case DEFINITION_BUSY_DEFAULT:
     case DEFINITION_BUSY_SKIP:

@@ -1,5 +1,5 @@
-// concurrency_policy.h - the concurrency policy: what happens to a run that is due while an earlier one is still
-// active.
+// concurrency_policy.h - the concurrency policy: what happens to a run that is due while an earlier one is
+// still active.
 //
 //     skip     the new run is recorded as skipped
 //     queue    the new run waits; at most SCHEDULE_QUEUE_MAX can wait

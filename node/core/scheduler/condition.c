@@ -1,15 +1,15 @@
 #include "node/core/scheduler/condition.h"
 
 #include "node/calendar/due.h"
+#include "node/core/job/event_log.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/start_time.h"
-#include "node/core/job/event_log.h"
 #include "node/core/run/coalesce_results.h"
 #include "node/core/run/local_runs.h"
 #include "node/core/scheduler/schedule.h"
 #include "node/core/state/self.h"
-#include "proto/record/definition.h"
 #include "proto/reason/reason.h"
+#include "proto/record/definition.h"
 
 #include <stdio.h>
 
@@ -18,14 +18,14 @@ int64_t condition_ready_ms(const struct schedule *schedule, const struct jobs_pe
 {
     if (pending->is_held)
         return pending->ready_ms;
-    return known_is_backfill(&pending->key) ? schedule->self->wall_ms : pending->start_ms;
+    return attempts_is_backfill(&pending->key) ? schedule->self->wall_ms : pending->start_ms;
 }
 
 // Returns when the trigger's next due time supersedes this attempt, or INT64_MAX if it never does.
 static int64_t replaced_ms(const struct schedule *schedule, const struct job *job, const struct run *run)
 {
     enum definition_busy busy = jobs_definition(schedule->jobs, job)->busy;
-    struct known_key next = run->key;
+    struct attempts_key next = run->key;
     bool is_of_calendar = hash_is_zero(&next.cause) && next.schedule_version == job->spec.schedule_version &&
                           next.trigger < job->trigger_count && job->triggers[next.trigger].compiled;
     if (!is_of_calendar || busy == DEFINITION_BUSY_QUEUE || busy == DEFINITION_BUSY_ALLOW ||
@@ -80,7 +80,7 @@ static void schedule_recheck(const struct schedule *schedule, struct job *job, c
 
 void condition_hold(struct schedule *schedule, struct job *job, const struct run *run, const char *reading)
 {
-    assert(job->row && tenure_may_start(&job->tenure));
+    assert(job->row && owner_state_may_start(&job->ownership));
     int64_t wall_ms = schedule->self->wall_ms;
     int64_t limit_ms = run->ready_ms + (int64_t)jobs_definition(schedule->jobs, job)->wait_limit_ms;
     int64_t until_ms = MIN_OF(limit_ms, replaced_ms(schedule, job, run) - CONDITION_POLL_MS_MIN);
@@ -90,8 +90,8 @@ void condition_hold(struct schedule *schedule, struct job *job, const struct run
         skip(schedule, job, run, reading, REASON_CONST(TOO_MANY_WAITING));
     } else {
         if (!run->was_held)
-            story_add(schedule->self, job, &run->key, REASON_LOG_CONDITION_WAIT,
-                      round_to_seconds(until_ms - wall_ms), reading);
+            event_log_add(schedule->self, job, &run->key, REASON_LOG_CONDITION_WAIT,
+                          round_to_seconds(until_ms - wall_ms), reading);
         schedule_recheck(schedule, job, run, until_ms);
     }
 }

@@ -1,5 +1,5 @@
-// condition.h - retries an attempt that the runner held back because a start condition (proto/record/conditions.h)
-// is false.
+// condition.h - retries an attempt that the runner held back because a start condition
+// (proto/record/conditions.h) is false.
 //
 //     pending --> START --> "not now" --> pending again, briefly --> START ...
 //                               |

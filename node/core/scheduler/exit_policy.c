@@ -8,9 +8,9 @@
 #include "node/core/scheduler/schedule.h"
 #include "node/core/state/self.h"
 #include "proto/base/arena.h"
-#include "proto/record/definition.h"
 #include "proto/local/runner_frame.h"
 #include "proto/reason/reason.h"
+#include "proto/record/definition.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -38,10 +38,10 @@ static void load_patterns(const struct schedule *schedule, const struct job *job
     set_patterns(run, &definition);
 }
 
-void ending_prepare(struct schedule *schedule, struct run *run)
+void exit_policy_prepare(struct schedule *schedule, struct run *run)
 {
     const struct job *job = jobs_find(schedule->jobs, run->job);
-    if (!job || job->life != run->life)
+    if (!job || job->incarnation != run->incarnation)
         return;
     int64_t limit_ms = start_time_limit_ms(schedule->jobs, job, &run->key);
     run->limit_ms = limit_ms == INT64_MAX ? 0 : limit_ms;
@@ -49,7 +49,7 @@ void ending_prepare(struct schedule *schedule, struct run *run)
         load_patterns(schedule, job, run);
 }
 
-void ending_tick(struct schedule *schedule, struct run *run)
+void exit_policy_tick(struct schedule *schedule, struct run *run)
 {
     if (run->state != RUN_RUNNING || !run->limit_ms || run->is_overdue ||
         schedule->self->wall_ms < run->limit_ms)
@@ -75,7 +75,7 @@ static void check_output(struct run *run)
         set_result(run, LEDGER_FAILED, REASON_CONST(SUCCESS_PATTERN_MISSING));
 }
 
-void ending_apply(struct run *run)
+void exit_policy_apply(struct run *run)
 {
     const struct frame *ended = &run->ended;
     if (ended->kind != FRAME_ENDED || !run->started_ms || ended->status < LEDGER_CANCELLED ||

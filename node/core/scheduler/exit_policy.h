@@ -4,8 +4,8 @@
 // (job/start_time.h). A run that reaches it is terminated and counts as a timeout however it exits. This is
 // derived from the end time, so a restarted network process reaches the same result.
 //
-// A run that exits by itself is checked against its output (run/output_log.h). If the failure pattern matched, it
-// has failed. Otherwise the success pattern, if set, decides instead of the exit code.
+// A run that exits by itself is checked against its output (run/output_log.h). If the failure pattern
+// matched, it has failed. Otherwise the success pattern, if set, decides instead of the exit code.
 #ifndef NODE_CORE_SCHEDULER_EXIT_POLICY_H
 #define NODE_CORE_SCHEDULER_EXIT_POLICY_H
 
@@ -15,10 +15,10 @@ struct run;
 struct schedule;
 
 // Records the run's time limit and output patterns. Call before sending START, and when adopting a run.
-void ending_prepare(struct schedule *schedule, struct run *run);
+void exit_policy_prepare(struct schedule *schedule, struct run *run);
 // Terminates the run once its total time limit is reached.
-void ending_tick(struct schedule *schedule, struct run *run);
+void exit_policy_tick(struct schedule *schedule, struct run *run);
 // Adjusts the status and reason in run->ended. Call after the run has ended and all its output has been read.
-void ending_apply(struct run *run);
+void exit_policy_apply(struct run *run);
 
 #endif

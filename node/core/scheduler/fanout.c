@@ -2,55 +2,57 @@
 
 #include "crdt/directory.h"
 #include "crdt/directory_node.h"
+#include "node/core/job/event_log.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/placement.h"
-#include "node/core/job/event_log.h"
-#include "node/ledger/occurrence.h"
-#include "node/ledger/rollout.h"
 #include "node/core/membership/fleet.h"
 #include "node/core/run/local_runs.h"
 #include "node/core/scheduler/attempt_recovery.h"
 #include "node/core/scheduler/schedule.h"
 #include "node/core/state/self.h"
-#include "proto/record/definition.h"
+#include "node/ledger/occurrence.h"
+#include "node/ledger/rollout.h"
 #include "proto/reason/reason.h"
+#include "proto/record/definition.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-static struct known_attempt *open_of(const struct job *job, const struct known_key *key)
+static struct attempts_entry *open_of(const struct job *job, const struct attempts_key *key)
 {
-    const struct known_due *due = known_find(&job->attempts, key);
-    return due ? known_find_fanout(due) : NULL;
+    const struct attempts_due *due = attempts_find(&job->attempts, key);
+    return due ? attempts_find_fanout(due) : NULL;
 }
 
-void whole_begin(struct job *job, const struct known_key *key)
+void fanout_begin(struct job *job, const struct attempts_key *key)
 {
-    const struct known_due *due = known_find(&job->attempts, key);
+    const struct attempts_due *due = attempts_find(&job->attempts, key);
     for (size_t i = due ? due->attempt_count : 0; i-- > 0;) {
-        struct known_attempt *attempt = &due->attempts[i];
-        if (attempt->status == LEDGER_OPEN && node_id_equal(&attempt->executor, &job->tenure.epoch.node) &&
-            ledger_epoch_compare(&attempt->epoch, &job->tenure.epoch) >= 0) {
-            attempt->running = job->tenure.epoch;
+        struct attempts_entry *attempt = &due->attempts[i];
+        if (attempt->status == LEDGER_OPEN && node_id_equal(&attempt->executor, &job->ownership.epoch.node) &&
+            ledger_epoch_compare(&attempt->epoch, &job->ownership.epoch) >= 0) {
+            attempt->running = job->ownership.epoch;
             job->has_open_fanout = true;
             return;
         }
     }
 }
 
-static void claim_fanout(struct schedule *schedule, struct job *job, struct known_key key, uint32_t attempt)
+static void claim_fanout(struct schedule *schedule, struct job *job, struct attempts_key key,
+                         uint32_t attempt)
 {
     const struct ledger_claim claim = schedule_claim_of(schedule, job, &key, attempt);
     schedule_write_claim(schedule, job, &claim);
-    whole_begin(job, &key);
+    fanout_begin(job, &key);
 }
 
-bool whole_resume(struct schedule *schedule, struct job *job, const struct known_due *due, uint32_t attempt)
+bool fanout_resume(struct schedule *schedule, struct job *job, const struct attempts_due *due,
+                   uint32_t attempt)
 {
     bool has_begun = node_id_is_zero(&due->key.target) && !job->spec.is_per_node &&
-                     (known_next_task(&job->attempts, &due->key, NULL) ||
-                      (job->spec.fanout_kind && known_last_ended(due)));
+                     (attempts_next_task(&job->attempts, &due->key, NULL) ||
+                      (job->spec.fanout_kind && attempts_last_ended(due)));
     if (has_begun)
         claim_fanout(schedule, job, due->key, attempt);
     return has_begun;
@@ -68,8 +70,8 @@ struct rest_item {
 struct fanout {
     struct schedule *schedule;
     struct job *job;
-    struct known_key key;
-    struct parts parts;
+    struct attempts_key key;
+    struct spread parts;
     struct rollout rollout;
     struct rest_item *rest; // owned
     size_t rest_count, rest_capacity;
@@ -78,13 +80,13 @@ struct fanout {
 
 static void add_if_new(struct fanout *fanout, struct rest_item item)
 {
-    struct known_key key = fanout->key;
+    struct attempts_key key = fanout->key;
     key.target = item.target;
-    const struct known_due *task = known_find(&fanout->job->attempts, &key);
+    const struct attempts_due *task = attempts_find(&fanout->job->attempts, &key);
     if (task && !rollout_must_repeat(jobs_definition(fanout->schedule->jobs, fanout->job),
-                                     known_find(&fanout->job->attempts, &fanout->key), task))
+                                     attempts_find(&fanout->job->attempts, &fanout->key), task))
         return;
-    item.attempt = task ? known_last_attempt(task) + 1 : 1;
+    item.attempt = task ? attempts_last_attempt(task) + 1 : 1;
     fanout->count += !task;
     *APPEND(fanout->rest, fanout->rest_count, fanout->rest_capacity) = item;
 }
@@ -125,11 +127,11 @@ static void list_remaining(struct fanout *fanout)
 {
     const struct rollout *rollout = &fanout->rollout;
     fanout->count = rollout->open_count + rollout->ok_count + rollout->failed_count + rollout->unrun_count;
-    if (fanout->parts.kind == PARTS_ROLLING)
+    if (fanout->parts.kind == SPREAD_ROLLING)
         list_nodes(fanout);
     for (uint32_t i = 1; i <= fanout->parts.count; i++) {
-        const struct parts_place place = {.number = (uint16_t)i, .count = (uint16_t)fanout->parts.count};
-        add_if_new(fanout, (struct rest_item){.target = parts_target(place), .name = ""});
+        const struct spread_place place = {.number = (uint16_t)i, .count = (uint16_t)fanout->parts.count};
+        add_if_new(fanout, (struct rest_item){.target = spread_target(place), .name = ""});
     }
 }
 
@@ -144,7 +146,7 @@ static void claim_tasks(struct fanout *fanout, size_t count)
         pending.key.target = fanout->rest[i].target;
         if (fanout->rest[i].is_offline && !fanout->rest[0].is_offline)
             return;
-        if (handover_place(schedule, fanout->job, &pending))
+        if (remote_dispatch_place(schedule, fanout->job, &pending))
             continue;
         pending.is_placed = true;
         schedule_attempt(schedule, fanout->job, &pending);
@@ -156,7 +158,9 @@ static void claim_tasks(struct fanout *fanout, size_t count)
 static struct reason explain_counts(const struct fanout *fanout)
 {
     const struct rollout *rollout = &fanout->rollout;
-    const char *unit = fanout->parts.kind == PARTS_SHARDS ? "shards" : fanout->parts.kind ? "nodes" : "tasks";
+    const char *unit = fanout->parts.kind == SPREAD_SHARDS ? "shards"
+                       : fanout->parts.kind                ? "nodes"
+                                                           : "tasks";
     uint32_t unrun_count = fanout->count - rollout->ok_count - rollout->failed_count;
     if (rollout->failed_count)
         return reason_make(REASON_TASKS_FAILED, rollout->failed_count, fanout->count, unit, unrun_count);
@@ -173,7 +177,7 @@ static void end_fanout(struct fanout *fanout, enum ledger_status status, const c
                                         .reason = reason.packed,
                                         .started_ms = fanout->rollout.begun_ms,
                                         .ended_ms = fanout->rollout.claimed_ms};
-    schedule_close_attempt(fanout->schedule, fanout->job, known_find(&fanout->job->attempts, &fanout->key),
+    schedule_close_attempt(fanout->schedule, fanout->job, attempts_find(&fanout->job->attempts, &fanout->key),
                            open_of(fanout->job, &fanout->key), &shape);
 }
 
@@ -182,7 +186,8 @@ static enum ledger_status status_of(const struct fanout *fanout, enum ledger_sta
 {
     if (fanout->count && fanout->rollout.ok_count == fanout->count)
         return LEDGER_OK;
-    if (fanout->rollout.failed_count || known_last_ended(known_find(&fanout->job->attempts, &fanout->key)))
+    if (fanout->rollout.failed_count ||
+        attempts_last_ended(attempts_find(&fanout->job->attempts, &fanout->key)))
         return LEDGER_FAILED; // a rollout that stopped has already failed, and a status never decreases
     return fanout->rest_count || !fanout->rollout.unrun ? unrun : fanout->rollout.unrun;
 }
@@ -202,10 +207,11 @@ static void stop_rollout(struct fanout *fanout)
 static void cancel_tasks(struct fanout *fanout)
 {
     struct job *job = fanout->job;
-    for (const struct known_due *task = NULL; (task = known_next_task(&job->attempts, &fanout->key, task));) {
-        const struct known_attempt *ended = known_last_ended(task);
-        const struct known_attempt *open = known_open_above(task, ended ? ended->number : 0);
-        if (!open || task->verdict != LEDGER_OPEN)
+    for (const struct attempts_due *task = NULL;
+         (task = attempts_next_task(&job->attempts, &fanout->key, task));) {
+        const struct attempts_entry *ended = attempts_last_ended(task);
+        const struct attempts_entry *open = attempts_open_above(task, ended ? ended->number : 0);
+        if (!open || task->skip != LEDGER_OPEN)
             continue;
         const struct run_id run = open->run;
         runs_cancel(fanout->schedule->runs, job->name, &run);
@@ -217,8 +223,8 @@ static bool is_other_begun(const struct fanout *fanout)
 {
     const struct job *job = fanout->job;
     for (size_t i = 0; i < job->attempts.count; i++) {
-        const struct known_due *due = &job->attempts.items[i];
-        if (known_find_fanout(due) && !rollout_is_stopped(due, jobs_resumed_ms(job)))
+        const struct attempts_due *due = &job->attempts.items[i];
+        if (attempts_find_fanout(due) && !rollout_is_stopped(due, jobs_resumed_ms(job)))
             return true;
     }
     return false;
@@ -233,13 +239,13 @@ static const char *find_stop_reason(const struct fanout *fanout, bool is_stopped
     bool has_time = fanout->key.due_ms && hash_is_zero(&fanout->key.cause);
     int64_t since_ms = has_time ? fanout->key.due_ms : fanout->rollout.begun_ms;
     *ret_status = LEDGER_SKIPPED;
-    if (!job->spec.fanout_kind || (fanout->key.trigger != OCCURRENCE_ORDER &&
+    if (!job->spec.fanout_kind || (fanout->key.trigger != OCCURRENCE_RUN_REQUEST &&
                                    fanout->key.schedule_version != job->spec.schedule_version))
         return REASON_CONST(FANOUT_SCHEDULE_CHANGED);
     if (is_stopped && is_other_begun(fanout))
         return REASON_CONST(FANOUT_SUPERSEDED);
     *ret_status = LEDGER_MISSED;
-    if (fanout->count - fanout->rest_count >= PARTS_COUNT_MAX)
+    if (fanout->count - fanout->rest_count >= SPREAD_COUNT_MAX)
         return REASON_CONST(FANOUT_TOO_MANY_NODES);
     if (schedule->self->wall_ms > start_time_limit_ms(schedule->jobs, job, &fanout->key))
         return REASON_CONST(FANOUT_TOTAL_LIMIT);
@@ -248,10 +254,10 @@ static const char *find_stop_reason(const struct fanout *fanout, bool is_stopped
     return NULL;
 }
 
-static void advance_rollout(struct fanout *fanout, const struct known_due *due)
+static void advance_rollout(struct fanout *fanout, const struct attempts_due *due)
 {
     const struct rollout *rollout = &fanout->rollout;
-    const struct known_attempt *stopped = known_last_ended(due);
+    const struct attempts_entry *stopped = attempts_last_ended(due);
     int64_t wall_ms = fanout->schedule->self->wall_ms;
     int64_t next_ms = rollout->ended_ms ? rollout->ended_ms + (int64_t)fanout->parts.wait_ms : 0;
     if (rollout_must_stop(rollout, &fanout->parts, fanout->count))
@@ -260,13 +266,13 @@ static void advance_rollout(struct fanout *fanout, const struct known_due *due)
         claim_tasks(fanout, rollout_batch_count(rollout, &fanout->parts, fanout->count));
 }
 
-static void step_fanout(struct fanout *fanout, const struct known_due *due, bool is_cancelled)
+static void step_fanout(struct fanout *fanout, const struct attempts_due *due, bool is_cancelled)
 {
     bool is_stopped = rollout_is_stopped(due, jobs_resumed_ms(fanout->job));
     enum ledger_status unrun;
     const char *why = find_stop_reason(fanout, is_stopped, &unrun);
     bool has_more = fanout->rest_count && !why && !is_cancelled;
-    if (has_more && fanout->parts.kind != PARTS_ROLLING)
+    if (has_more && fanout->parts.kind != SPREAD_ROLLING)
         claim_tasks(fanout, fanout->rest_count);
     else if (fanout->rollout.open_count)
         return;
@@ -281,10 +287,10 @@ static void step_fanout(struct fanout *fanout, const struct known_due *due, bool
 // Returns true if the run has tasks but none matches the job's current fan-out settings.
 static bool is_reshaped(const struct fanout *fanout)
 {
-    const struct known_due *task = NULL;
+    const struct attempts_due *task = NULL;
     bool has_tasks = false;
-    while ((task = known_next_task(&fanout->job->attempts, &fanout->key, task))) {
-        if (fanout->parts.kind && parts_place_of(&task->key.target).count == fanout->parts.count)
+    while ((task = attempts_next_task(&fanout->job->attempts, &fanout->key, task))) {
+        if (fanout->parts.kind && spread_place_of(&task->key.target).count == fanout->parts.count)
             return false;
         has_tasks = true;
     }
@@ -295,14 +301,14 @@ static bool is_reshaped(const struct fanout *fanout)
 // those tasks' results.
 static bool was_rolling(const struct fanout *fanout)
 {
-    const struct known_due *task = known_next_task(&fanout->job->attempts, &fanout->key, NULL);
+    const struct attempts_due *task = attempts_next_task(&fanout->job->attempts, &fanout->key, NULL);
     return task && !jobs_is_task(fanout->job, &task->key.target);
 }
 
-static void advance(struct schedule *schedule, struct job *job, struct known_key key)
+static void advance(struct schedule *schedule, struct job *job, struct attempts_key key)
 {
     const struct definition *definition = jobs_definition(schedule->jobs, job);
-    const struct known_due *due = known_find(&job->attempts, &key);
+    const struct attempts_due *due = attempts_find(&job->attempts, &key);
     struct fanout fanout = {.schedule = schedule,
                             .job = job,
                             .key = key,
@@ -314,27 +320,27 @@ static void advance(struct schedule *schedule, struct job *job, struct known_key
     if (is_cancelled)
         cancel_tasks(&fanout);
     if (is_reshaped(&fanout)) // start no further tasks
-        fanout.parts = (struct parts){0};
-    if (fanout.rollout.open_count && fanout.parts.kind == PARTS_ROLLING)
+        fanout.parts = (struct spread){0};
+    if (fanout.rollout.open_count && fanout.parts.kind == SPREAD_ROLLING)
         return;
     list_remaining(&fanout);
     if (was_rolling(&fanout))
         end_fanout(&fanout, fanout.rollout.failed_count ? LEDGER_FAILED : LEDGER_SKIPPED,
                    REASON_CONST(ROLLOUT_REMOVED));
     else
-        step_fanout(&fanout, known_find(&job->attempts, &key), is_cancelled);
+        step_fanout(&fanout, attempts_find(&job->attempts, &key), is_cancelled);
     free(fanout.rest);
 }
 
 // Tasks sort after their fan-out run, so adding them does not disturb the iteration.
-void whole_advance(struct schedule *schedule, struct job *job)
+void fanout_advance(struct schedule *schedule, struct job *job)
 {
     if (!job->has_open_fanout || !schedule_can_claim(schedule, job))
         return;
     bool has_fanouts = false;
     for (size_t i = 0; i < job->attempts.count; i++) {
-        const struct known_due *due = &job->attempts.items[i];
-        if (!known_find_fanout(due))
+        const struct attempts_due *due = &job->attempts.items[i];
+        if (!attempts_find_fanout(due))
             continue;
         has_fanouts = true;
         advance(schedule, job, due->key);
@@ -343,12 +349,12 @@ void whole_advance(struct schedule *schedule, struct job *job)
     schedule_job(schedule, job);
 }
 
-void whole_abandon(struct schedule *schedule, struct job *job, const char *reason)
+void fanout_abandon(struct schedule *schedule, struct job *job, const char *reason)
 {
     const struct ledger_result shape = {.status = LEDGER_SKIPPED, .reason = reason};
     for (size_t i = 0; i < job->attempts.count; i++) {
-        const struct known_due *due = &job->attempts.items[i];
-        if (known_find_fanout(due))
-            schedule_close_attempt(schedule, job, due, known_find_fanout(due), &shape);
+        const struct attempts_due *due = &job->attempts.items[i];
+        if (attempts_find_fanout(due))
+            schedule_close_attempt(schedule, job, due, attempts_find_fanout(due), &shape);
     }
 }

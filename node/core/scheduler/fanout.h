@@ -1,11 +1,11 @@
-// fanout.h - fan-out: runs one due time as several tasks (proto/record/spread.h), whether sharded, on N nodes or
-// rolling.
+// fanout.h - fan-out: runs one due time as several tasks (proto/record/spread.h), whether sharded, on N nodes
+// or rolling.
 //
 // A fan-out run is claimed, delayed and checked like any due time. Instead of entering the run queue, it
 // claims its tasks, all at once or in batches (ledger/rollout.h), each for the node where it belongs
-// (remote_dispatch.h). Tasks are retried and recovered like any attempt. When none is left, the owner writes the
-// result of the fan-out run, which is ok only if all tasks are. Alerts, `after` and `pause_after` use that
-// result.
+// (remote_dispatch.h). Tasks are retried and recovered like any attempt. When none is left, the owner writes
+// the result of the fan-out run, which is ok only if all tasks are. Alerts, `after` and `pause_after` use
+// that result.
 //
 // A new owner that finds tasks claims the fan-out run again and continues it, however late.
 #ifndef NODE_CORE_SCHEDULER_FANOUT_H
@@ -15,18 +15,20 @@
 #include <stdint.h>
 
 struct job;
-struct known_due;
-struct known_key;
+struct attempts_due;
+struct attempts_key;
 struct schedule;
 
-void whole_begin(struct job *job, const struct known_key *key); // starts a claimed and admitted fan-out run
+void fanout_begin(struct job *job,
+                  const struct attempts_key *key); // starts a claimed and admitted fan-out run
 // Resumes a fan-out run that lost its owner. Returns false if the due time is not a fan-out run or has not
 // started.
-bool whole_resume(struct schedule *schedule, struct job *job, const struct known_due *due, uint32_t attempt);
+bool fanout_resume(struct schedule *schedule, struct job *job, const struct attempts_due *due,
+                   uint32_t attempt);
 // Claims the next tasks and ends the fan-out runs that have none left. Called when a task ends, and once per
 // second.
-void whole_advance(struct schedule *schedule, struct job *job);
+void fanout_advance(struct schedule *schedule, struct job *job);
 // Skips all started fan-out runs
-void whole_abandon(struct schedule *schedule, struct job *job, const char *reason);
+void fanout_abandon(struct schedule *schedule, struct job *job, const char *reason);
 
 #endif

@@ -1,10 +1,6 @@
 #include "node/core/scheduler/launch.h"
 
-#include "node/core/triggers/sources/run_cause.h"
-#include "node/core/triggers/sources/member_events.h"
 #include "node/core/job/jobs.h"
-#include "node/ledger/attempts.h"
-#include "node/ledger/occurrence.h"
 #include "node/core/run/local_runs.h"
 #include "node/core/scheduler/condition.h"
 #include "node/core/scheduler/exit_policy.h"
@@ -12,8 +8,12 @@
 #include "node/core/state/outbox.h"
 #include "node/core/state/runner_feed.h"
 #include "node/core/state/self.h"
-#include "proto/local/runner_frame.h"
+#include "node/core/triggers/sources/member_events.h"
+#include "node/core/triggers/sources/run_cause.h"
+#include "node/ledger/attempts.h"
+#include "node/ledger/occurrence.h"
 #include "proto/base/ids.h"
+#include "proto/local/runner_frame.h"
 
 void launch_send_definition(struct schedule *schedule, struct job *job)
 {
@@ -29,16 +29,16 @@ void launch_resend(struct schedule *schedule, struct run *run)
     const struct job *job = jobs_find(schedule->jobs, run->job);
     if (job && !job->spec.needs_clock)
         frame.start.clock_offset_ms = schedule->self->clock.correction_ms;
-    ending_prepare(schedule, run);
+    exit_policy_prepare(schedule, run);
     run->sent_ms = schedule->self->now_ms;
     if (run->start.member.change) // the runner needs the member's records to check its labels
-        (void)comings_feed(schedule->causes, &run->start.cause_record);
+        (void)member_events_feed(schedule->causes, &run->start.cause_record);
     outbox_frame(&schedule->self->outbox, &frame);
 }
 
 struct run *launch_run(struct schedule *schedule, struct job *job, const struct jobs_pending *pending)
 {
-    assert(job->row && tenure_may_start(&job->tenure) && !job->spec.is_denied);
+    assert(job->row && owner_state_may_start(&job->ownership) && !job->spec.is_denied);
     assert(pending->start_ms <= schedule->self->wall_ms);
     struct occurrence_id occurrence = jobs_occurrence_id(job, &pending->key);
     uint64_t generation = schedule_generation(schedule, job, &pending->key);
@@ -54,15 +54,15 @@ struct run *launch_run(struct schedule *schedule, struct job *job, const struct 
     run->start = (struct frame_start){.definition = job->spec.definition_id,
                                       .trigger = pending->key.trigger,
                                       .targeted = node_id_equal(&pending->key.target, &schedule->self->id),
-                                      .part = parts_place_of(&pending->key.target),
+                                      .part = spread_place_of(&pending->key.target),
                                       .due_ms = pending->key.due_ms,
                                       .cause = (enum frame_cause)pending->cause,
                                       .cause_record = pending->key.cause,
                                       .attempt = (uint16_t)pending->attempt,
                                       .generation = generation};
-    if (known_is_backfill(&run->key))
+    if (attempts_is_backfill(&run->key))
         run->start.cause = FRAME_BACKFILL;
-    if (known_is_event(&run->key))
+    if (attempts_is_event(&run->key))
         (void)cause_describe(schedule->causes, job, &run->key, &run->start);
     launch_send_definition(schedule, job);
     launch_resend(schedule, run);

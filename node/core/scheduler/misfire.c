@@ -2,16 +2,16 @@
 
 #include "node/calendar/due.h"
 #include "node/core/job/blackout.h"
+#include "node/core/job/event_log.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/start_time.h"
-#include "node/core/job/event_log.h"
-#include "node/ledger/attempts.h"
 #include "node/core/scheduler/schedule.h"
 #include "node/core/state/self.h"
-#include "proto/record/definition.h"
+#include "node/ledger/attempts.h"
 #include "proto/base/ids.h"
-#include "proto/record/ledger.h"
 #include "proto/reason/reason.h"
+#include "proto/record/definition.h"
+#include "proto/record/ledger.h"
 
 #define MINUTE_MS (60 * 1000LL)
 #define HOUR_MS   (60 * MINUTE_MS)
@@ -40,7 +40,8 @@ int64_t misfire_late_ms(const struct definition *definition, const struct trigge
     return MAX_OF(window_ms, MINUTE_MS) + (catches_up ? (int64_t)definition->catch_up_spread_ms : 0);
 }
 
-int64_t misfire_latest_ms(const struct schedule *schedule, const struct job *job, const struct known_key *key)
+int64_t misfire_latest_ms(const struct schedule *schedule, const struct job *job,
+                          const struct attempts_key *key)
 {
     const struct definition *definition = jobs_definition(schedule->jobs, job);
     bool is_of_calendar = key->due_ms && hash_is_zero(&key->cause) && key->trigger < job->trigger_count &&
@@ -53,7 +54,7 @@ int64_t misfire_latest_ms(const struct schedule *schedule, const struct job *job
 
 bool misfire_blackout(struct schedule *schedule, struct job *job, struct trigger_state *slot)
 {
-    const struct ledger_verdict shape = {.status = LEDGER_SKIPPED, .reason = REASON_CONST(BLACKOUT)};
+    const struct ledger_skip shape = {.status = LEDGER_SKIPPED, .reason = REASON_CONST(BLACKOUT)};
     int64_t first_ms, end_ms;
     if (!due_next(slot->compiled, slot->cursor.decided_ms, &first_ms))
         return false;
@@ -69,9 +70,9 @@ uint64_t misfire_miss(struct schedule *schedule, struct job *job, struct trigger
     const struct definition *definition = jobs_definition(schedule->jobs, job);
     bool has_deadline = definition && slot->trigger < definition->trigger_count &&
                         definition->triggers[slot->trigger].expires_ms;
-    const struct ledger_verdict shape = {.status = LEDGER_MISSED,
-                                         .reason = has_deadline ? REASON_CONST(NO_NODE_BEFORE_DEADLINE)
-                                                                : REASON_CONST(NO_NODE)};
+    const struct ledger_skip shape = {.status = LEDGER_MISSED,
+                                      .reason = has_deadline ? REASON_CONST(NO_NODE_BEFORE_DEADLINE)
+                                                             : REASON_CONST(NO_NODE)};
     uint64_t missed = 0;
     int64_t first_ms, start_ms;
     while (due_next(slot->compiled, slot->cursor.decided_ms, &first_ms) && first_ms <= until_ms) {
@@ -136,5 +137,5 @@ void misfire_slot(struct schedule *schedule, struct job *job, struct trigger_sta
     assert(after_ms >= slot->cursor.decided_ms); // no due time is decided twice
     uint64_t passed = misfire_miss(schedule, job, slot, MIN_OF(after_ms, late_ms));
     passed += due_count_between(slot->compiled, slot->cursor.decided_ms, late_ms, UINT32_MAX, &last_ms);
-    story_add(schedule->self, job, NULL, REASON_LOG_CAUGHT_UP, passed);
+    event_log_add(schedule->self, job, NULL, REASON_LOG_CAUGHT_UP, passed);
 }

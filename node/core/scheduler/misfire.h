@@ -15,7 +15,7 @@
 struct definition;
 struct job;
 struct trigger_state;
-struct known_key;
+struct attempts_key;
 struct schedule;
 
 // Returns the job's catch-up window: its own setting, else `usual_ms`. Returns 0 if the job never catches up.
@@ -29,7 +29,7 @@ int64_t misfire_late_ms(const struct definition *definition, const struct trigge
 // Returns the wall time after which the runner rejects a first attempt as too late, or INT64_MAX for a
 // non-calendar occurrence.
 int64_t misfire_latest_ms(const struct schedule *schedule, const struct job *job,
-                          const struct known_key *key);
+                          const struct attempts_key *key);
 // Records the trigger's past due times that will not be caught up as missed or skipped.
 void misfire_slot(struct schedule *schedule, struct job *job, struct trigger_state *slot);
 // Records unclaimed due times up to `until_ms` as missed, except those in a blackout. Returns the number

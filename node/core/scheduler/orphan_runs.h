@@ -20,30 +20,30 @@ struct run;
 struct schedule;
 
 enum {
-    STRAYS_COUNT_MAX = 2 * LIMIT_RUNNING_COUNT_MAX, // one RUNNING and one ENDED frame per run
-    STRAYS_WAIT_MS = 60000,                         // how long after startup unknown runs are held
+    ORPHANS_COUNT_MAX = 2 * LIMIT_RUNNING_COUNT_MAX, // one RUNNING and one ENDED frame per run
+    ORPHANS_WAIT_MS = 60000,                         // how long after startup unknown runs are held
 };
 
-struct strays {
+struct orphans {
     struct frame *items; // owned; held frames in order of arrival, without their data
     size_t count, capacity;
-    struct strays_output *outputs; // owned
+    struct orphans_output *outputs; // owned
     size_t output_count, output_capacity;
 };
 
-void strays_deinit(struct strays *strays);
+void orphans_deinit(struct orphans *orphans);
 // Adopts the run reported by a RUNNING or ENDED frame. Returns NULL if its result is already written or its
 // job is unknown.
-struct run *strays_adopt(struct schedule *schedule, const struct frame *frame);
+struct run *orphans_adopt(struct schedule *schedule, const struct frame *frame);
 // Holds a RUNNING or ENDED frame of an unknown run. Returns true if the frame is held and must not be
 // acknowledged yet.
-bool strays_hold(struct schedule *schedule, const struct frame *frame);
+bool orphans_hold(struct schedule *schedule, const struct frame *frame);
 // Adopts the held runs of a job whose definition has arrived.
-void strays_on_job(struct schedule *schedule, const struct job *job);
+void orphans_on_job(struct schedule *schedule, const struct job *job);
 
 // Buffers output that arrives before this node is ready to adopt runs. It is delivered only once; the pipes
 // are not drained meanwhile, which bounds its size.
-void strays_hold_output(struct strays *strays, const struct event_output *output);
-void strays_replay_output(struct schedule *schedule); // replays that output after adoption
+void orphans_hold_output(struct orphans *orphans, const struct event_output *output);
+void orphans_replay_output(struct schedule *schedule); // replays that output after adoption
 
 #endif

@@ -1,7 +1,7 @@
 #include "node/core/scheduler/queue_dispatch.h"
 
-#include "node/core/job/jobs.h"
 #include "node/core/job/event_log.h"
+#include "node/core/job/jobs.h"
 #include "node/core/membership/fleet.h"
 #include "node/core/queue/forecast.h"
 #include "node/core/run/local_runs.h"
@@ -36,7 +36,7 @@ static void apply_setting(struct schedule *schedule)
 {
     const struct authority_log *log = &schedule->self->authority;
     struct queue *queue = &schedule->jobs->queue;
-    char text[DISCIPLINE_TEXT_ROOM];
+    char text[DISCIPLINE_TEXT_SIZE];
     if (schedule->dispatch.has_own_discipline || schedule->dispatch.entry_count == log->entry_count)
         return;
     schedule->dispatch.entry_count = log->entry_count;
@@ -45,7 +45,7 @@ static void apply_setting(struct schedule *schedule)
         return;
     queue_set_discipline(queue, &choice, schedule->self->now_ms);
     discipline_print(&choice, text);
-    story_add(schedule->self, NULL, NULL, REASON_LOG_DISCIPLINE_CHANGED, text);
+    event_log_add(schedule->self, NULL, NULL, REASON_LOG_DISCIPLINE_CHANGED, text);
 }
 
 static void start_entry(struct schedule *schedule, struct queue_entry *entry)

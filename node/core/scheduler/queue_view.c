@@ -2,12 +2,12 @@
 
 #include "node/core/groups/permits.h"
 #include "node/core/job/jobs.h"
-#include "node/ledger/occurrence.h"
 #include "node/core/membership/fleet.h"
 #include "node/core/queue/forecast.h"
 #include "node/core/run/local_runs.h"
 #include "node/core/scheduler/schedule.h"
 #include "node/core/state/self.h"
+#include "node/ledger/occurrence.h"
 #include "proto/record/definition.h"
 
 #include <string.h>
@@ -16,7 +16,7 @@ static void emit_summary(const struct schedule *schedule, const struct queue_vie
 {
     const struct queue *queue = &schedule->jobs->queue;
     struct resources_item used[QUEUE_KIND_COUNT];
-    char discipline[DISCIPLINE_TEXT_ROOM];
+    char discipline[DISCIPLINE_TEXT_SIZE];
     discipline_print(&queue->choice, discipline);
     struct control_reply reply = {
         .kind = CONTROL_REPLY_QUEUE,
@@ -29,7 +29,7 @@ static void emit_summary(const struct schedule *schedule, const struct queue_vie
                      .frozen = (uint32_t)queue->frozen_count,
                      .waiting = (uint32_t)(queue->waiting_count + queue->gated.count)}};
     for (size_t i = 0; i < schedule->jobs->count; i++)
-        reply.is.queue.jobs_owned += schedule->jobs->items[i]->tenure.role == TENURE_OWNER;
+        reply.is.queue.jobs_owned += schedule->jobs->items[i]->ownership.role == OWNER_STATE_OWNER;
     view->emit(view->context, &reply);
 }
 

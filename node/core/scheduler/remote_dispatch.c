@@ -1,46 +1,46 @@
 #include "node/core/scheduler/remote_dispatch.h"
 
 #include "gossip/gossip.h"
-#include "node/core/triggers/sources/job_completions.h"
+#include "node/core/job/event_log.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/placement.h"
-#include "node/core/job/event_log.h"
-#include "node/ledger/occurrence.h"
 #include "node/core/membership/fleet.h"
 #include "node/core/replication/ledger_writer.h"
 #include "node/core/replication/replication.h"
 #include "node/core/scheduler/schedule.h"
 #include "node/core/state/self.h"
 #include "node/core/transport/links.h"
-#include "proto/record/definition.h"
-#include "proto/reason/reason.h"
+#include "node/core/triggers/sources/job_completions.h"
+#include "node/ledger/occurrence.h"
 #include "proto/base/sorted.h"
+#include "proto/reason/reason.h"
+#include "proto/record/definition.h"
 
 #include <stdlib.h>
 #include <string.h>
 
-void handover_deinit(struct handover *handover)
+void remote_dispatch_deinit(struct remote_dispatch *handover)
 {
     free(handover->items);
-    *handover = (struct handover){0};
+    *handover = (struct remote_dispatch){0};
 }
 
-static struct known_key key_of(const struct handover_item *item)
+static struct attempts_key key_of(const struct remote_dispatch_item *item)
 {
-    return known_key_of(&item->claim.occurrence, item->claim.occurrence.due_ms);
+    return attempts_key_of(&item->claim.occurrence, item->claim.occurrence.due_ms);
 }
 
-static struct handover_item *add_item(struct schedule *schedule, enum handover_state state,
-                                      const struct ledger_claim *claim, int64_t since_ms)
+static struct remote_dispatch_item *add_item(struct schedule *schedule, enum remote_dispatch_state state,
+                                             const struct ledger_claim *claim, int64_t since_ms)
 {
-    struct handover *handover = &schedule->handover;
-    struct handover_item *item = APPEND(handover->items, handover->count, handover->capacity);
-    *item = (struct handover_item){.state = state, .claim = *claim, .since_ms = MAX_OF(since_ms, 0)};
+    struct remote_dispatch *handover = &schedule->handover;
+    struct remote_dispatch_item *item = APPEND(handover->items, handover->count, handover->capacity);
+    *item = (struct remote_dispatch_item){.state = state, .claim = *claim, .since_ms = MAX_OF(since_ms, 0)};
     return item;
 }
 
-static struct handover_item *find_item(const struct handover *handover, const struct run_id *run,
-                                       const struct ledger_epoch *epoch)
+static struct remote_dispatch_item *find_item(const struct remote_dispatch *handover,
+                                              const struct run_id *run, const struct ledger_epoch *epoch)
 {
     for (size_t i = handover->count; i-- > 0;)
         if (run_id_equal(&handover->items[i].claim.run, run) &&
@@ -50,7 +50,7 @@ static struct handover_item *find_item(const struct handover *handover, const st
 }
 
 static struct ledger_claim claim_for(struct schedule *schedule, const struct job *job,
-                                     const struct known_key *key, const struct known_attempt *attempt)
+                                     const struct attempts_key *key, const struct attempts_entry *attempt)
 {
     const struct occurrence_id occurrence = jobs_occurrence_id(job, key);
     struct ledger_claim claim = schedule_claim_of(schedule, job, key, attempt->number);
@@ -63,23 +63,23 @@ static struct ledger_claim claim_for(struct schedule *schedule, const struct job
 static struct ledger_claim new_claim(struct schedule *schedule, const struct job *job,
                                      const struct jobs_pending *pending, const struct node_id *executor)
 {
-    const struct known_attempt attempt = {.number = pending->attempt,
-                                          .executor = *executor,
-                                          .generation = fleet_generation(schedule->fleet, executor)};
+    const struct attempts_entry attempt = {.number = pending->attempt,
+                                           .executor = *executor,
+                                           .generation = fleet_generation(schedule->fleet, executor)};
     return claim_for(schedule, job, &pending->key, &attempt);
 }
 
 // Sends MESSAGE_DISPATCH to the executor. For a dependent job, first sends the upstream results that
 // authorize its start.
-static void send_message(struct schedule *schedule, const struct job *job, struct handover_item *item,
+static void send_message(struct schedule *schedule, const struct job *job, struct remote_dispatch_item *item,
                          enum message_dispatch_kind word)
 {
-    const struct known_key key = key_of(item);
-    const struct message_dispatch message = {word, item->tries >= HANDOVER_PATIENCE_TRIES, item->since_ms,
-                                             item->claim};
+    const struct attempts_key key = key_of(item);
+    const struct message_dispatch message = {word, item->tries >= REMOTE_DISPATCH_PATIENCE_TRIES,
+                                             item->since_ms, item->claim};
     CLEANUP(buffer_deinit) struct buffer body = {0};
-    if (job->spec.has_dependencies && item->tries <= HANDOVER_PATIENCE_TRIES)
-        (void)ends_send(schedule->causes, job, &key, &item->claim.executor);
+    if (job->spec.has_dependencies && item->tries <= REMOTE_DISPATCH_PATIENCE_TRIES)
+        (void)completions_send(schedule->causes, job, &key, &item->claim.executor);
     message_dispatch_encode(&message, &body);
     (void)links_send(schedule->net, &item->claim.executor, MESSAGE_DISPATCH, buffer_view(&body));
 }
@@ -97,15 +97,16 @@ static void reserve_slot(struct schedule *schedule, const struct node_id *node)
 static void dispatch_to(struct schedule *schedule, struct job *job, const struct jobs_pending *pending,
                         const struct node_id *executor)
 {
-    assert(job->tenure.role == TENURE_OWNER && !job->spec.is_per_node && !pending->entry);
+    assert(job->ownership.role == OWNER_STATE_OWNER && !job->spec.is_per_node && !pending->entry);
     assert(!node_id_equal(executor, &schedule->self->id));
     const struct ledger_claim claim = new_claim(schedule, job, pending, executor);
-    struct handover_item *item = add_item(schedule, HANDOVER_CLAIMED, &claim, pending->start_ms);
+    struct remote_dispatch_item *item =
+        add_item(schedule, REMOTE_DISPATCH_CLAIMED, &claim, pending->start_ms);
     item->first_ticket = schedule->self->outbox.ticket + 1;
-    item->next_ms = schedule->self->now_ms + HANDOVER_PATIENCE_TRIES * HANDOVER_RESEND_MS;
+    item->next_ms = schedule->self->now_ms + REMOTE_DISPATCH_PATIENCE_TRIES * REMOTE_DISPATCH_RESEND_MS;
     ledger_writer_claim(schedule->ledger, job, &claim);
-    struct known_due *due = known_find(&job->attempts, &pending->key);
-    known_find_attempt(due, &claim.run)->running = job->tenure.epoch;
+    struct attempts_due *due = attempts_find(&job->attempts, &pending->key);
+    attempts_find_attempt(due, &claim.run)->running = job->ownership.epoch;
     // So that the attempt is not considered late if it returns to this node
     due->queued_ms = pending->start_ms;
 }
@@ -113,11 +114,11 @@ static void dispatch_to(struct schedule *schedule, struct job *job, const struct
 static bool choose_executor(struct schedule *schedule, const struct job *job, struct placement_request wish,
                             struct node_id *ret_node)
 {
-    struct node_id declined[HANDOVER_OFFER_COUNT];
+    struct node_id declined[REMOTE_DISPATCH_OFFER_COUNT];
     for (size_t i = 0; i < schedule->handover.count && wish.declined_count < COUNT_OF(declined); i++) {
-        const struct handover_item *item = &schedule->handover.items[i];
-        bool has_not_agreed =
-            item->state == HANDOVER_DECLINED || (item->state == HANDOVER_OFFERED && item->tries);
+        const struct remote_dispatch_item *item = &schedule->handover.items[i];
+        bool has_not_agreed = item->state == REMOTE_DISPATCH_DECLINED ||
+                              (item->state == REMOTE_DISPATCH_OFFERED && item->tries);
         if (has_not_agreed && strcmp(item->claim.occurrence.job, job->name) == 0)
             declined[wish.declined_count++] = item->claim.executor;
     }
@@ -134,14 +135,14 @@ static void close_unplaced(struct schedule *schedule, struct job *job, const str
 {
 
     const struct ledger_claim claim = schedule_claim_of(schedule, job, &pending->key, pending->attempt);
-    if (!known_find(&job->attempts, &pending->key))
+    if (!attempts_find(&job->attempts, &pending->key))
         ledger_writer_claim(schedule->ledger, job, &claim);
     const struct reason reason = placement_explain(schedule->jobs, job, &pending->key);
     schedule_close(schedule, job, &pending->key, pending->attempt > 1 ? LEDGER_LOST : LEDGER_MISSED,
                    reason.packed);
 }
 
-bool handover_place(struct schedule *schedule, struct job *job, const struct jobs_pending *pending)
+bool remote_dispatch_place(struct schedule *schedule, struct job *job, const struct jobs_pending *pending)
 {
     struct node_id node;
     if (pending->is_placed || !placement_is_needed(schedule->jobs, job, &pending->key, pending->attempt))
@@ -157,13 +158,14 @@ bool handover_place(struct schedule *schedule, struct job *job, const struct job
 
 // --- offloading from a busy owner ---
 
-static bool is_offered(const struct handover *handover, const struct job *job, const struct known_key *key)
+static bool is_offered(const struct remote_dispatch *handover, const struct job *job,
+                       const struct attempts_key *key)
 {
     for (size_t i = 0; i < handover->count; i++) {
-        const struct handover_item *item = &handover->items[i];
-        const struct known_key item_key = key_of(item);
-        if (item->state == HANDOVER_OFFERED && !item->tries && known_key_compare(&item_key, key) == 0 &&
-            strcmp(item->claim.occurrence.job, job->name) == 0)
+        const struct remote_dispatch_item *item = &handover->items[i];
+        const struct attempts_key item_key = key_of(item);
+        if (item->state == REMOTE_DISPATCH_OFFERED && !item->tries &&
+            attempts_key_compare(&item_key, key) == 0 && strcmp(item->claim.occurrence.job, job->name) == 0)
             return true;
     }
     return false;
@@ -180,20 +182,21 @@ static void offer_attempt(struct schedule *schedule, struct job *job, const stru
         is_offered(&schedule->handover, job, &pending->key) || !choose_executor(schedule, job, wish, &node))
         return;
     const struct ledger_claim claim = new_claim(schedule, job, pending, &node);
-    struct handover_item *item = add_item(schedule, HANDOVER_OFFERED, &claim, pending->start_ms);
-    item->next_ms = schedule->self->now_ms + HANDOVER_RESEND_MS;
+    struct remote_dispatch_item *item =
+        add_item(schedule, REMOTE_DISPATCH_OFFERED, &claim, pending->start_ms);
+    item->next_ms = schedule->self->now_ms + REMOTE_DISPATCH_RESEND_MS;
     send_message(schedule, job, item, MESSAGE_DISPATCH_OFFER);
 }
 
-void handover_offer(struct schedule *schedule)
+void remote_dispatch_offer(struct schedule *schedule)
 {
     const struct queue *queue = &schedule->jobs->queue;
     const struct queue_entry *entry = NULL;
     if (!queue->waiting_count || fleet_is_alone(schedule->fleet))
         return;
-    for (int i = 0; i < HANDOVER_OFFER_COUNT && (entry = queue_find_after(queue, entry)); i++) {
+    for (int i = 0; i < REMOTE_DISPATCH_OFFER_COUNT && (entry = queue_find_after(queue, entry)); i++) {
         if (entry->state != QUEUE_WAITING ||
-            queue_entry_spent_ms(entry, QUEUE_WAITING, schedule->self->now_ms) < HANDOVER_WAITED_MS)
+            queue_entry_spent_ms(entry, QUEUE_WAITING, schedule->self->now_ms) < REMOTE_DISPATCH_WAITED_MS)
             continue;
         struct job *job = entry->owner;
         for (size_t k = 0; k < job->pending.count; k++)
@@ -203,17 +206,17 @@ void handover_offer(struct schedule *schedule)
 }
 
 // Dispatches an attempt whose offer was accepted, unless it has started here in the meantime.
-static void handle_welcome(struct schedule *schedule, struct job *job, struct handover_item offered)
+static void handle_welcome(struct schedule *schedule, struct job *job, struct remote_dispatch_item offered)
 {
-    const struct known_key key = key_of(&offered);
+    const struct attempts_key key = key_of(&offered);
     for (size_t i = 0; i < job->pending.count; i++) {
         struct jobs_pending pending = job->pending.items[i];
         if (!pending.entry || pending.attempt != offered.claim.attempt ||
-            known_key_compare(&pending.key, &key))
+            attempts_key_compare(&pending.key, &key))
             continue;
         pending = jobs_remove_pending(schedule->jobs, job, i);
-        story_add(schedule->self, job, &key, REASON_LOG_OFFLOADED,
-                  fleet_node_name(schedule->fleet, &offered.claim.executor));
+        event_log_add(schedule->self, job, &key, REASON_LOG_OFFLOADED,
+                      fleet_node_name(schedule->fleet, &offered.claim.executor));
         dispatch_to(schedule, job, &pending, &offered.claim.executor);
         schedule_job(schedule, job);
         return;
@@ -222,11 +225,12 @@ static void handle_welcome(struct schedule *schedule, struct job *job, struct ha
 
 // Returns true if the executor recently refused this job. Early repeat refusals are ignored, or a task's only
 // possible executor could force takeovers in a tight loop.
-static bool is_repeat_refusal(const struct handover *handover, const struct handover_item *refused)
+static bool is_repeat_refusal(const struct remote_dispatch *handover,
+                              const struct remote_dispatch_item *refused)
 {
-    for (size_t i = 0; refused->tries < HANDOVER_PATIENCE_TRIES && i < handover->count; i++) {
-        const struct handover_item *item = &handover->items[i];
-        if (item->state == HANDOVER_DECLINED &&
+    for (size_t i = 0; refused->tries < REMOTE_DISPATCH_PATIENCE_TRIES && i < handover->count; i++) {
+        const struct remote_dispatch_item *item = &handover->items[i];
+        if (item->state == REMOTE_DISPATCH_DECLINED &&
             node_id_equal(&item->claim.executor, &refused->claim.executor) &&
             strcmp(item->claim.occurrence.job, refused->claim.occurrence.job) == 0)
             return true;
@@ -234,25 +238,26 @@ static bool is_repeat_refusal(const struct handover *handover, const struct hand
     return false;
 }
 
-bool handover_on_reply(struct schedule *schedule, struct job *job, const struct message_dispatch *message)
+bool remote_dispatch_on_reply(struct schedule *schedule, struct job *job,
+                              const struct message_dispatch *message)
 {
-    struct handover *handover = &schedule->handover;
-    struct handover_item *item = find_item(handover, &message->claim.run, &job->tenure.epoch);
+    struct remote_dispatch *handover = &schedule->handover;
+    struct remote_dispatch_item *item = find_item(handover, &message->claim.run, &job->ownership.epoch);
     bool is_refusal = message->kind == MESSAGE_DISPATCH_REFUSED;
-    if (!item || job->tenure.role != TENURE_OWNER ||
-        item->state != (is_refusal ? HANDOVER_SENT : HANDOVER_OFFERED) ||
+    if (!item || job->ownership.role != OWNER_STATE_OWNER ||
+        item->state != (is_refusal ? REMOTE_DISPATCH_SENT : REMOTE_DISPATCH_OFFERED) ||
         !node_id_equal(&item->claim.executor, &message->claim.executor) ||
         strcmp(item->claim.occurrence.job, job->name) != 0 ||
         (is_refusal && is_repeat_refusal(handover, item)))
         return false;
     if (message->kind == MESSAGE_DISPATCH_ACCEPT) {
-        const struct handover_item offered = *item;
+        const struct remote_dispatch_item offered = *item;
         SORTED_REMOVE(handover->items, handover->count, (size_t)(item - handover->items));
         handle_welcome(schedule, job, offered);
         return false;
     }
-    item->state = HANDOVER_DECLINED;
-    item->next_ms = schedule->self->now_ms + HANDOVER_DECLINED_MS;
+    item->state = REMOTE_DISPATCH_DECLINED;
+    item->next_ms = schedule->self->now_ms + REMOTE_DISPATCH_DECLINED_MS;
     return is_refusal;
 }
 
@@ -260,39 +265,39 @@ bool handover_on_reply(struct schedule *schedule, struct job *job, const struct 
 
 // Returns the item's attempt, or NULL if it has ended, its executor is dead, or this node no longer owns the
 // job in that epoch.
-static const struct known_attempt *find_open(const struct schedule *schedule, const struct job *job,
-                                             const struct handover_item *item)
+static const struct attempts_entry *find_open(const struct schedule *schedule, const struct job *job,
+                                              const struct remote_dispatch_item *item)
 {
-    const struct known_key key = key_of(item);
-    bool is_owned = job && job->row && job->life == item->claim.occurrence.life &&
-                    job->tenure.role == TENURE_OWNER &&
-                    ledger_epoch_compare(&job->tenure.epoch, &item->claim.epoch) == 0;
-    const struct known_due *due = is_owned ? known_find(&job->attempts, &key) : NULL;
-    const struct known_attempt *attempt = due ? known_find_attempt(due, &item->claim.run) : NULL;
+    const struct attempts_key key = key_of(item);
+    bool is_owned = job && job->row && job->incarnation == item->claim.occurrence.incarnation &&
+                    job->ownership.role == OWNER_STATE_OWNER &&
+                    ledger_epoch_compare(&job->ownership.epoch, &item->claim.epoch) == 0;
+    const struct attempts_due *due = is_owned ? attempts_find(&job->attempts, &key) : NULL;
+    const struct attempts_entry *attempt = due ? attempts_find_attempt(due, &item->claim.run) : NULL;
     return attempt && attempt->status == LEDGER_OPEN && !fleet_is_gone(schedule->fleet, &attempt->executor)
                ? attempt
                : NULL;
 }
 
 // Sends START or CANCEL and schedules the next resend. Returns false if the item is finished.
-static bool send_dispatch(struct schedule *schedule, struct handover_item *item)
+static bool send_dispatch(struct schedule *schedule, struct remote_dispatch_item *item)
 {
     const struct job *job = jobs_find(schedule->jobs, item->claim.occurrence.job);
-    const struct known_attempt *attempt = find_open(schedule, job, item);
+    const struct attempts_entry *attempt = find_open(schedule, job, item);
     if (!attempt)
         return false;
-    if (item->tries >= HANDOVER_PATIENCE_TRIES && !links_is_open(schedule->net, &item->claim.executor))
+    if (item->tries >= REMOTE_DISPATCH_PATIENCE_TRIES && !links_is_open(schedule->net, &item->claim.executor))
         links_try_detour(schedule->net, &item->claim.executor);
     send_message(schedule, job, item,
                  attempt->is_cancelled ? MESSAGE_DISPATCH_CANCEL : MESSAGE_DISPATCH_START);
-    uint64_t resend_ms = (uint64_t)HANDOVER_RESEND_MS << MIN_OF(item->tries, 16U);
-    item->state = HANDOVER_SENT;
-    item->next_ms = schedule->self->now_ms + MIN_OF(resend_ms, (uint64_t)HANDOVER_RESEND_MS_MAX);
+    uint64_t resend_ms = (uint64_t)REMOTE_DISPATCH_RESEND_MS << MIN_OF(item->tries, 16U);
+    item->state = REMOTE_DISPATCH_SENT;
+    item->next_ms = schedule->self->now_ms + MIN_OF(resend_ms, (uint64_t)REMOTE_DISPATCH_RESEND_MS_MAX);
     item->tries++;
     return true;
 }
 
-static bool await_replicas(struct schedule *schedule, struct handover_item *item)
+static bool await_replicas(struct schedule *schedule, struct remote_dispatch_item *item)
 {
     struct node_id awaited;
     if (!item->last_ticket)
@@ -302,28 +307,28 @@ static bool await_replicas(struct schedule *schedule, struct handover_item *item
         return send_dispatch(schedule, item);
     if (schedule->self->now_ms < item->next_ms)
         return true;
-    item->next_ms = schedule->self->now_ms + HANDOVER_RESEND_MS;
+    item->next_ms = schedule->self->now_ms + REMOTE_DISPATCH_RESEND_MS;
     if (!node_id_equal(&awaited, &schedule->self->id)) // the direct route may be down
         links_try_detour(schedule->net, &awaited);
     return find_open(schedule, jobs_find(schedule->jobs, item->claim.occurrence.job), item) != NULL;
 }
 
-static bool advance_item(struct schedule *schedule, struct handover_item *item)
+static bool advance_item(struct schedule *schedule, struct remote_dispatch_item *item)
 {
-    if (item->state == HANDOVER_CLAIMED)
+    if (item->state == REMOTE_DISPATCH_CLAIMED)
         return await_replicas(schedule, item);
     if (schedule->self->now_ms < item->next_ms)
         return true;
-    if (item->state == HANDOVER_SENT)
+    if (item->state == REMOTE_DISPATCH_SENT)
         return send_dispatch(schedule, item);
-    item->next_ms = schedule->self->now_ms + HANDOVER_DECLINED_MS;
+    item->next_ms = schedule->self->now_ms + REMOTE_DISPATCH_DECLINED_MS;
     // Keep an unanswered offer for a while, to accept a late reply
-    return item->state == HANDOVER_OFFERED && !item->tries++;
+    return item->state == REMOTE_DISPATCH_OFFERED && !item->tries++;
 }
 
-void handover_send(struct schedule *schedule)
+void remote_dispatch_send(struct schedule *schedule)
 {
-    struct handover *handover = &schedule->handover;
+    struct remote_dispatch *handover = &schedule->handover;
     size_t kept = 0;
     for (size_t i = 0; i < handover->count; i++)
         if (advance_item(schedule, &handover->items[i]) && kept++ != i)
@@ -333,28 +338,28 @@ void handover_send(struct schedule *schedule)
 
 // Marks the attempt as cancelled and schedules CANCEL. An attempt inherited in a takeover has no item yet, so
 // one is added.
-static void cancel_attempt(struct schedule *schedule, struct job *job, const struct known_key *key,
-                           struct known_attempt *attempt)
+static void cancel_attempt(struct schedule *schedule, struct job *job, const struct attempts_key *key,
+                           struct attempts_entry *attempt)
 {
     attempt->is_cancelled = true;
     if (node_id_equal(&attempt->executor, &schedule->self->id) ||
         !fleet_capacity(schedule->fleet, &attempt->executor))
         return;
     const struct ledger_claim claim = claim_for(schedule, job, key, attempt);
-    struct handover_item *item = find_item(&schedule->handover, &attempt->run, &job->tenure.epoch);
+    struct remote_dispatch_item *item = find_item(&schedule->handover, &attempt->run, &job->ownership.epoch);
     if (!item)
-        item = add_item(schedule, HANDOVER_SENT, &claim, attempt->claimed_ms);
+        item = add_item(schedule, REMOTE_DISPATCH_SENT, &claim, attempt->claimed_ms);
     item->next_ms = 0;
 }
 
-void handover_cancel(struct schedule *schedule, struct job *job, const struct run_id *run)
+void remote_dispatch_cancel(struct schedule *schedule, struct job *job, const struct run_id *run)
 {
-    for (size_t i = 0; job->row && job->tenure.role == TENURE_OWNER && i < job->attempts.count; i++) {
-        const struct known_due *due = &job->attempts.items[i];
-        for (size_t k = 0; (!run || known_find_attempt(due, run)) && k < due->attempt_count; k++) {
-            struct known_attempt *attempt = &due->attempts[k];
+    for (size_t i = 0; job->row && job->ownership.role == OWNER_STATE_OWNER && i < job->attempts.count; i++) {
+        const struct attempts_due *due = &job->attempts.items[i];
+        for (size_t k = 0; (!run || attempts_find_attempt(due, run)) && k < due->attempt_count; k++) {
+            struct attempts_entry *attempt = &due->attempts[k];
             if (attempt->status == LEDGER_OPEN && !attempt->is_cancelled &&
-                ledger_epoch_compare(&attempt->running, &job->tenure.epoch) == 0)
+                ledger_epoch_compare(&attempt->running, &job->ownership.epoch) == 0)
                 cancel_attempt(schedule, job, &due->key, attempt);
         }
     }

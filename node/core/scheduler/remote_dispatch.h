@@ -22,19 +22,24 @@ struct jobs_pending;
 struct schedule;
 
 enum {
-    HANDOVER_WAITED_MS = 500,  // an attempt queued this long may be offered to another node
-    HANDOVER_OFFER_COUNT = 64, // queue entries considered per second, from the head
+    REMOTE_DISPATCH_WAITED_MS = 500,  // an attempt queued this long may be offered to another node
+    REMOTE_DISPATCH_OFFER_COUNT = 64, // queue entries considered per second, from the head
     // A node that declined or did not reply gets no offer for that job for this long
-    HANDOVER_DECLINED_MS = 10000,
-    HANDOVER_RESEND_MS = 1000, // initial resend interval; doubles each time
-    HANDOVER_RESEND_MS_MAX = 16000,
-    HANDOVER_PATIENCE_TRIES = 3,
+    REMOTE_DISPATCH_DECLINED_MS = 10000,
+    REMOTE_DISPATCH_RESEND_MS = 1000, // initial resend interval; doubles each time
+    REMOTE_DISPATCH_RESEND_MS_MAX = 16000,
+    REMOTE_DISPATCH_PATIENCE_TRIES = 3,
 };
 
-enum handover_state { HANDOVER_OFFERED, HANDOVER_DECLINED, HANDOVER_CLAIMED, HANDOVER_SENT };
+enum remote_dispatch_state {
+    REMOTE_DISPATCH_OFFERED,
+    REMOTE_DISPATCH_DECLINED,
+    REMOTE_DISPATCH_CLAIMED,
+    REMOTE_DISPATCH_SENT
+};
 
-struct handover_item {
-    enum handover_state state;
+struct remote_dispatch_item {
+    enum remote_dispatch_state state;
     struct ledger_claim claim;
     int64_t since_ms; // wall time since which the attempt has been ready to start
     // Range of write tickets that includes the claim; 0 until the step ends
@@ -43,22 +48,24 @@ struct handover_item {
     uint32_t tries;
 };
 
-struct handover {
-    struct handover_item *items; // owned
+struct remote_dispatch {
+    struct remote_dispatch_item *items; // owned
     size_t count, capacity;
 };
 
-void handover_deinit(struct handover *handover);
+void remote_dispatch_deinit(struct remote_dispatch *handover);
 
 // Chooses the node for a ready attempt, claimed or not. Returns true if it was dispatched, or closed because
 // no node is eligible; false if it should run here.
-bool handover_place(struct schedule *schedule, struct job *job, const struct jobs_pending *pending);
+bool remote_dispatch_place(struct schedule *schedule, struct job *job, const struct jobs_pending *pending);
 // Offers queued attempts to idle nodes; called once per second
-void handover_offer(struct schedule *schedule);
-void handover_send(struct schedule *schedule); // sends dispatches; called after a step's claims are written
+void remote_dispatch_offer(struct schedule *schedule);
+void remote_dispatch_send(
+    struct schedule *schedule); // sends dispatches; called after a step's claims are written
 // Cancels the job's remote attempts and tasks: all of them, or those of the due time with this `run`.
-void handover_cancel(struct schedule *schedule, struct job *job, const struct run_id *run);
+void remote_dispatch_cancel(struct schedule *schedule, struct job *job, const struct run_id *run);
 // Handles the executor's reply. Returns true if it refused, in which case the takeover must be repeated.
-bool handover_on_reply(struct schedule *schedule, struct job *job, const struct message_dispatch *tell);
+bool remote_dispatch_on_reply(struct schedule *schedule, struct job *job,
+                              const struct message_dispatch *tell);
 
 #endif

@@ -1,32 +1,32 @@
 #include "node/core/scheduler/run_events.h"
 
-#include "node/core/triggers/sources/run_cause.h"
-#include "node/core/triggers/sources/job_completions.h"
-#include "node/core/query/pending_answer.h"
 #include "node/core/event.h"
+#include "node/core/job/event_log.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/start_time.h"
-#include "node/core/job/event_log.h"
-#include "node/ledger/attempts.h"
-#include "node/ledger/occurrence.h"
 #include "node/core/membership/fleet.h"
+#include "node/core/query/pending_answer.h"
 #include "node/core/replication/ledger_writer.h"
 #include "node/core/run/coalesce_results.h"
-#include "node/core/run/output_log.h"
 #include "node/core/run/local_runs.h"
+#include "node/core/run/output_log.h"
 #include "node/core/scheduler/admission.h"
 #include "node/core/scheduler/condition.h"
 #include "node/core/scheduler/exit_policy.h"
 #include "node/core/scheduler/launch.h"
-#include "node/core/scheduler/schedule.h"
 #include "node/core/scheduler/orphan_runs.h"
+#include "node/core/scheduler/schedule.h"
 #include "node/core/state/outbox.h"
 #include "node/core/state/self.h"
+#include "node/core/triggers/sources/job_completions.h"
+#include "node/core/triggers/sources/run_cause.h"
+#include "node/ledger/attempts.h"
+#include "node/ledger/occurrence.h"
 #include "proto/base/bytes.h"
-#include "proto/local/runner_frame.h"
 #include "proto/base/ids.h"
-#include "proto/record/ledger.h"
+#include "proto/local/runner_frame.h"
 #include "proto/reason/reason.h"
+#include "proto/record/ledger.h"
 
 #include <stdio.h>
 
@@ -42,8 +42,8 @@ bool run_events_send_upstream(struct schedule *schedule, const struct hash *caus
     for (size_t i = 0; i < schedule->runs->count; i++) {
         const struct run *run = schedule->runs->items[i];
         const struct job *job = jobs_find(schedule->jobs, run->job);
-        if (job && known_is_event(&run->key) && hash_equal(&run->key.cause, cause))
-            return ends_prove(schedule->causes, job, &run->key);
+        if (job && attempts_is_event(&run->key) && hash_equal(&run->key.cause, cause))
+            return completions_prove(schedule->causes, job, &run->key);
     }
     return false;
 }
@@ -54,9 +54,9 @@ static struct reason explain_result(const struct schedule *schedule, const struc
 {
     struct reason reason = {0};
     reason_append(&reason, run->ended.reason);
-    if (known_is_backfill(&run->key))
+    if (attempts_is_backfill(&run->key))
         reason_append(&reason, REASON_CONST(BACKFILL));
-    else if (job && known_is_event(&run->key))
+    else if (job && attempts_is_event(&run->key))
         reason_append(&reason, cause_explain(schedule->causes, job, &run->key).packed);
     reason_append(&reason, admission_explain(job, run).packed);
     return reason;
@@ -66,13 +66,13 @@ static struct reason explain_result(const struct schedule *schedule, const struc
 static struct job *job_of(const struct schedule *schedule, const struct run *run)
 {
     struct job *job = jobs_find(schedule->jobs, run->job);
-    return job && job->life == run->life ? job : NULL;
+    return job && job->incarnation == run->incarnation ? job : NULL;
 }
 
 // Removes a run without writing a result, and wakes the job so that waiting runs can start.
 static void discard_run(struct schedule *schedule, struct run *run, struct job *job)
 {
-    assert(!job || (job->run_count > 0 && run->life == job->life));
+    assert(!job || (job->run_count > 0 && run->incarnation == job->incarnation));
     runs_remove(schedule->runs, run);
     if (!job)
         return;
@@ -85,15 +85,15 @@ static void discard_run(struct schedule *schedule, struct run *run, struct job *
 // mistaken for that of the real run.
 static bool discard_if_premature(struct schedule *schedule, struct run *run, struct job *job)
 {
-    const struct known_key key = run->key;
+    const struct attempts_key key = run->key;
     if (!runs_is_future(schedule->runs, &key))
         return false;
-    story_add(schedule->self, job, &key, REASON_LOG_WRONG_CLOCK_RUN_ENDED,
-              ledger_status_text(run->ended.status));
+    event_log_add(schedule->self, job, &key, REASON_LOG_WRONG_CLOCK_RUN_ENDED,
+                  ledger_status_text(run->ended.status));
     answer_run_ended(schedule->answers, &run->id);
     runs_acknowledge(schedule->runs, &run->id, 1);
     if (job)
-        known_remove(&job->attempts, &key); // or a later owner would act on its claim
+        attempts_remove(&job->attempts, &key); // or a later owner would act on its claim
     discard_run(schedule, run, job);
     return true;
 }
@@ -102,9 +102,9 @@ static bool discard_if_premature(struct schedule *schedule, struct run *run, str
 static void finish_run(struct schedule *schedule, struct run *run)
 {
     const struct frame *ended = &run->ended;
-    const struct known_key key = run->key;
+    const struct attempts_key key = run->key;
     assert(run->state == RUN_ENDED);
-    ending_apply(run);
+    exit_policy_apply(run);
     enum ledger_status status = ended->kind == FRAME_DENIED ? LEDGER_DENIED : ended->status;
     if (run->is_cancelled && status != LEDGER_OK && status != LEDGER_DENIED)
         status = LEDGER_CANCELLED;
@@ -113,7 +113,7 @@ static void finish_run(struct schedule *schedule, struct run *run)
     if (discard_if_premature(schedule, run, job))
         return;
     const struct reason reason = explain_result(schedule, job, run);
-    struct ledger_result result = {.occurrence = known_occurrence(run->job, run->life, &key),
+    struct ledger_result result = {.occurrence = attempts_occurrence(run->job, run->incarnation, &key),
                                    .run = run->id,
                                    .attempt = run->attempt,
                                    .status = status,
@@ -136,7 +136,7 @@ static void finish_run(struct schedule *schedule, struct run *run)
         ledger_writer_write_result(schedule->ledger, &result);
     }
     answer_run_ended(schedule->answers, &result.run);
-    watch_result(&schedule->answers->watch, job, &result);
+    subscriptions_result(&schedule->answers->watch, job, &result);
     if (!job)
         return;
     runs_uncount(job);
@@ -163,7 +163,8 @@ static bool is_too_late(const struct schedule *schedule, const struct job *job, 
 static void withdraw(struct schedule *schedule, struct run *run)
 {
     struct job *job = job_of(schedule, run);
-    bool may_close = job && tenure_may_start(&job->tenure); // otherwise the next owner claims it again
+    bool may_close =
+        job && owner_state_may_start(&job->ownership); // otherwise the next owner claims it again
     if (may_close && start_time_is_expired(schedule->jobs, job, &run->key))
         schedule_close_expired(schedule, job, &run->key);
     else if (may_close && is_too_late(schedule, job, run))
@@ -180,8 +181,8 @@ static void withdraw(struct schedule *schedule, struct run *run)
 static bool renew_start(const struct schedule *schedule, struct run *run)
 {
     const struct job *job = job_of(schedule, run);
-    bool is_manual = run->key.trigger == OCCURRENCE_ORDER;
-    if (!job || !job->row || job->suspension || !tenure_may_start(&job->tenure) ||
+    bool is_manual = run->key.trigger == OCCURRENCE_RUN_REQUEST;
+    if (!job || !job->row || job->suspension || !owner_state_may_start(&job->ownership) ||
         (!is_manual && job->spec.schedule_version != run->key.schedule_version) ||
         is_too_late(schedule, job, run))
         return false;
@@ -205,7 +206,7 @@ static void handle_held(struct schedule *schedule, struct run *run, const struct
     struct job *job = job_of(schedule, run);
     run->sent_ms = 0;
     if (frame->rule == FRAME_RULE_PENDING || run->is_cancelled || !job || !job->row ||
-        !tenure_may_start(&job->tenure))
+        !owner_state_may_start(&job->ownership))
         return;
     condition_hold(schedule, job, run, frame->reason);
     discard_run(schedule, run, job);
@@ -230,7 +231,7 @@ static void handle_denied(struct schedule *schedule, struct run *run, const stru
         return;
     }
     if (job)
-        story_add(schedule->self, job, &run->key, REASON_LOG_RUNNER_DENIED, frame->rule, frame->reason);
+        event_log_add(schedule->self, job, &run->key, REASON_LOG_RUNNER_DENIED, frame->rule, frame->reason);
     note_end(schedule, run, frame);
     finish_if_over(schedule, run);
 }
@@ -243,10 +244,10 @@ static void note_start(struct schedule *schedule, struct run *run, int64_t start
     bool is_first = job && job->row && run->attempt == 1;
     run->started_ms = started_ms;
     if (started_ms && run->ready_ms) // otherwise a previous process started the run
-        meter_count_start(&schedule->self->meter,
-                          run->started_ms -
-                              (is_first ? start_time_first_ms(schedule->jobs, job, &run->key, run->ready_ms)
-                                        : run->ready_ms));
+        metrics_count_start(&schedule->self->metrics,
+                            run->started_ms -
+                                (is_first ? start_time_first_ms(schedule->jobs, job, &run->key, run->ready_ms)
+                                          : run->ready_ms));
 }
 
 static void handle_started(struct schedule *schedule, struct run *run, const struct frame *frame)
@@ -255,13 +256,14 @@ static void handle_started(struct schedule *schedule, struct run *run, const str
         return;
     run->state = RUN_RUNNING;
     note_start(schedule, run, frame->started_ms);
-    watch_result(&schedule->answers->watch, job_of(schedule, run),
-                 &(struct ledger_result){.occurrence = known_occurrence(run->job, run->life, &run->key),
-                                         .run = run->id,
-                                         .attempt = run->attempt,
-                                         .reason = REASON_CONST(RUNNING),
-                                         .started_ms = run->started_ms,
-                                         .exit_code = -1});
+    subscriptions_result(
+        &schedule->answers->watch, job_of(schedule, run),
+        &(struct ledger_result){.occurrence = attempts_occurrence(run->job, run->incarnation, &run->key),
+                                .run = run->id,
+                                .attempt = run->attempt,
+                                .reason = REASON_CONST(RUNNING),
+                                .started_ms = run->started_ms,
+                                .exit_code = -1});
     if (run->is_frozen) // an earlier STOP may have arrived before the runner knew the run
         runs_signal(schedule->runs, run, FRAME_STOP);
 }
@@ -284,8 +286,8 @@ void run_events_frame(struct schedule *schedule, const struct frame *frame)
     if (!run && runs_has(schedule->runs, &frame->run))
         return; // a repeated frame for a run whose result is not durable yet
     if (!run && (frame->kind == FRAME_RUNNING || frame->kind == FRAME_ENDED)) {
-        run = strays_adopt(schedule, frame);
-        if (!run && strays_hold(schedule, frame))
+        run = orphans_adopt(schedule, frame);
+        if (!run && orphans_hold(schedule, frame))
             return;
         if (!run && frame->kind == FRAME_ENDED)
             runs_acknowledge(schedule->runs, &frame->run, 1);
@@ -352,9 +354,9 @@ bool run_events_rows_done(struct schedule *schedule, uint64_t query, bool more)
 // Skips the run if the job no longer has this due time.
 static void resend_start(struct schedule *schedule, struct run *run, const struct job *job)
 {
-    bool is_manual = run->key.trigger == OCCURRENCE_ORDER;
+    bool is_manual = run->key.trigger == OCCURRENCE_RUN_REQUEST;
     const char *reason = NULL;
-    if (!job || !job->row || job->life != run->life)
+    if (!job || !job->row || job->incarnation != run->incarnation)
         reason = REASON_CONST(DELETED_BEFORE_START);
     else if (!is_manual && job->spec.schedule_version != run->key.schedule_version)
         reason = REASON_CONST(SCHEDULE_CHANGED_BEFORE_START);
@@ -393,13 +395,14 @@ static void report_abandoned(struct schedule *schedule, const struct run *run, s
                                          .definition = run->start.definition};
     ledger_writer_apply_result(job, &result, &schedule->self->id);
     ledger_writer_write_result(schedule->ledger, &result);
-    watch_result(&schedule->answers->watch, job, &result);
+    subscriptions_result(&schedule->answers->watch, job, &result);
 }
 
 static void check_start(struct schedule *schedule, struct run *run)
 {
     struct job *job = jobs_find(schedule->jobs, run->job);
-    bool is_ours = !job || !job->row || job->life != run->life || tenure_may_start(&job->tenure);
+    bool is_ours =
+        !job || !job->row || job->incarnation != run->incarnation || owner_state_may_start(&job->ownership);
     // After a pause of this process, allow time to read the runner's pending replies.
     uint64_t since_ms = MAX_OF(run->sent_ms, schedule->fleet->returned_ms);
     // The clock may have been set back. For calendar jobs the runner uses the uncorrected clock.
@@ -434,7 +437,7 @@ void run_events_tick(struct schedule *schedule)
             if (i >= schedule->runs->count || schedule->runs->items[i] != run)
                 continue;
         }
-        ending_tick(schedule, run);
+        exit_policy_tick(schedule, run);
         log_tick(schedule->runs, &run->log);
         if (!run->output_ended)
             log_release(schedule->runs, &run->log, 1);

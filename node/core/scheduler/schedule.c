@@ -2,28 +2,28 @@
 
 #include "crdt/hlc_stamp.h"
 #include "node/calendar/due.h"
-#include "node/core/triggers/sources/run_cause.h"
 #include "node/core/event.h"
 #include "node/core/job/blackout.h"
+#include "node/core/job/event_log.h"
 #include "node/core/job/fixed_delay.h"
 #include "node/core/job/jobs.h"
-#include "node/core/job/event_log.h"
-#include "node/ledger/occurrence.h"
-#include "node/ledger/retry.h"
 #include "node/core/membership/fleet.h"
 #include "node/core/run/coalesce_results.h"
 #include "node/core/run/local_runs.h"
 #include "node/core/scheduler/admission.h"
+#include "node/core/scheduler/attempt_recovery.h"
 #include "node/core/scheduler/concurrency_policy.h"
+#include "node/core/scheduler/fanout.h"
 #include "node/core/scheduler/launch.h"
 #include "node/core/scheduler/misfire.h"
-#include "node/core/scheduler/attempt_recovery.h"
 #include "node/core/scheduler/suspension.h"
-#include "node/core/scheduler/fanout.h"
 #include "node/core/state/self.h"
+#include "node/core/triggers/sources/run_cause.h"
+#include "node/ledger/occurrence.h"
+#include "node/ledger/retry.h"
 #include "proto/base/heap.h"
-#include "proto/reason/reason.h"
 #include "proto/base/sorted.h"
+#include "proto/reason/reason.h"
 
 #include <stdio.h>
 
@@ -45,9 +45,9 @@ bool schedule_run_due(struct schedule *schedule)
 static void claim_block(struct schedule *schedule, struct job *job, struct trigger_state *slot,
                         const struct ledger_claim *shape)
 {
-    assert(job->tenure.role == TENURE_OWNER && job->tenure.epoch.number > 0);
+    assert(job->ownership.role == OWNER_STATE_OWNER && job->ownership.epoch.number > 0);
     assert(shape->count > 0 && (shape->count == 1 || shape->step_ms > 0));
-    struct known_key key = schedule_key(schedule, job, slot, shape->occurrence.due_ms);
+    struct attempts_key key = schedule_key(schedule, job, slot, shape->occurrence.due_ms);
     struct ledger_claim block = schedule_claim_of(schedule, job, &key, 1);
     block.count = shape->count;
     block.step_ms = shape->step_ms;
@@ -86,9 +86,9 @@ static uint32_t block_count(const struct trigger_state *slot, int64_t first_ms)
 static uint32_t count_unknown(const struct schedule *schedule, const struct job *job,
                               const struct trigger_state *slot, int64_t due_ms, uint32_t count)
 {
-    struct known_key key = schedule_key(schedule, job, slot, due_ms);
+    struct attempts_key key = schedule_key(schedule, job, slot, due_ms);
     for (uint32_t i = 0; i < count; i++, key.due_ms += slot->block_step_ms)
-        if (known_find(&job->attempts, &key))
+        if (attempts_find(&job->attempts, &key))
             return i;
     return count;
 }
@@ -98,12 +98,12 @@ static void skip_interval(struct schedule *schedule, struct job *job, struct tri
                           int64_t due_ms, int64_t over_ms)
 {
     assert(slot->end_period_ms > 0 && over_ms > due_ms);
-    struct known_key key = schedule_key(schedule, job, slot, due_ms);
+    struct attempts_key key = schedule_key(schedule, job, slot, due_ms);
     int64_t more = (over_ms - 1 - due_ms) / slot->end_period_ms;
-    const struct ledger_verdict shape = {
+    const struct ledger_skip shape = {
         .status = LEDGER_SKIPPED, .reason = REASON_CONST(BLACKOUT), .count = (uint64_t)more + 1};
     cursor_advance(&slot->cursor, due_ms + more * slot->end_period_ms);
-    schedule_verdict(schedule, job, &key, slot->cursor.decided_ms, &shape);
+    schedule_write_skip(schedule, job, &key, slot->cursor.decided_ms, &shape);
 }
 
 static void claim_interval(struct schedule *schedule, struct job *job, struct trigger_state *slot)
@@ -138,7 +138,7 @@ static void claim_slot(struct schedule *schedule, struct job *job, struct trigge
             return;
         uint32_t count = count_unknown(schedule, job, slot, due_ms, block_count(slot, due_ms));
         if (!count) { // already claimed
-            const struct known_key key = schedule_key(schedule, job, slot, due_ms);
+            const struct attempts_key key = schedule_key(schedule, job, slot, due_ms);
             cursor_advance(&slot->cursor, due_ms);
             (void)recovery_known(schedule, job, &key);
             continue;
@@ -154,7 +154,7 @@ void schedule_abandon(struct schedule *schedule, struct job *job, const char *re
     for (size_t i = 0; i < job->pending.count; i++)
         schedule_skip(schedule, job, &job->pending.items[i], reason);
     jobs_clear_pending(schedule->jobs, job);
-    whole_abandon(schedule, job, reason);
+    fanout_abandon(schedule, job, reason);
     coalesce_write_job(schedule->runs, job->name);
 }
 
@@ -167,16 +167,17 @@ static bool is_too_late(const struct schedule *schedule, const struct job *job,
 
 static void close_late(struct schedule *schedule, struct job *job, const struct jobs_pending *pending)
 {
-    const struct ledger_verdict shape = {.status = job->suspension ? job->suspension->status : LEDGER_MISSED,
-                                         .reason = job->suspension ? job->suspension->reason
-                                                                   : REASON_CONST(SUSPENDED_TOO_LONG)};
+    const struct ledger_skip shape = {.status = job->suspension ? job->suspension->status : LEDGER_MISSED,
+                                      .reason = job->suspension ? job->suspension->reason
+                                                                : REASON_CONST(SUSPENDED_TOO_LONG)};
     schedule_close_due(schedule, job, &pending->key, pending->step_ms, &shape);
 }
 
 void schedule_expire(struct schedule *schedule, struct job *job)
 {
     size_t kept = 0;
-    if (!job->row || !tenure_may_start(&job->tenure) || schedule->self->storage == EVENT_STORAGE_FAILED)
+    if (!job->row || !owner_state_may_start(&job->ownership) ||
+        schedule->self->storage == EVENT_STORAGE_FAILED)
         return;
     for (size_t i = 0; i < job->pending.count; i++) {
         struct jobs_pending pending = job->pending.items[i];
@@ -204,7 +205,8 @@ static bool is_quarantined(struct schedule *schedule, struct job *job, const str
         MAX_OF(schedule->self->wall_ms - RETRY_PAUSE_MS, stamp_wall_ms(job->row->active->stamp));
     if (schedule_is_admitted(job, pending))
         return false;
-    bool is_blocked = pending->key.trigger != OCCURRENCE_ORDER && !known_is_backfill(&pending->key) &&
+    bool is_blocked = pending->key.trigger != OCCURRENCE_RUN_REQUEST &&
+                      !attempts_is_backfill(&pending->key) &&
                       retry_is_poison_job(&job->attempts, since_ms, &ended);
     if (is_blocked) {
         reason = reason_make(REASON_QUARANTINED, fleet_node_name(schedule->fleet, &ended.ids[0]),
@@ -219,15 +221,15 @@ static bool is_quarantined(struct schedule *schedule, struct job *job, const str
 // Closes the pending attempt and returns true if it must not start any more.
 static bool close_if_obsolete(struct schedule *schedule, struct job *job, const struct jobs_pending *pending)
 {
-    const struct known_key *key = &pending->key;
+    const struct attempts_key *key = &pending->key;
     const char *blackout = cause_blackout_reason(schedule->causes, job, key);
-    const struct known_due *due = known_find(&job->attempts, key);
+    const struct attempts_due *due = attempts_find(&job->attempts, key);
     struct frame_start start;
     if (due && due->status == LEDGER_OK) // another node's run succeeded while this attempt waited
         return true;
-    if (key->trigger != OCCURRENCE_ORDER && key->schedule_version != job->spec.schedule_version)
+    if (key->trigger != OCCURRENCE_RUN_REQUEST && key->schedule_version != job->spec.schedule_version)
         schedule_skip(schedule, job, pending, REASON_CONST(SCHEDULE_CHANGED_AFTER_CLAIM));
-    else if (known_is_event(key) && !cause_describe(schedule->causes, job, key, &start))
+    else if (attempts_is_event(key) && !cause_describe(schedule->causes, job, key, &start))
         schedule_close(schedule, job, key, LEDGER_MISSED, REASON_CONST(CAUSE_EXPIRED));
     else if (job->suspension && job->suspension->status == LEDGER_SKIPPED)
         schedule_skip(schedule, job, pending, job->suspension->reason);
@@ -252,11 +254,11 @@ static bool close_if_obsolete(struct schedule *schedule, struct job *job, const 
 // pending here.
 static bool admit(struct schedule *schedule, struct job *job, struct jobs_pending *pending)
 {
-    if (!job->tenure.is_executor && jobs_is_fanout(job, &pending->key.target)) {
-        whole_begin(job, &pending->key);
+    if (!job->ownership.is_executor && jobs_is_fanout(job, &pending->key.target)) {
+        fanout_begin(job, &pending->key);
         return false;
     }
-    if (!job->tenure.is_executor && handover_place(schedule, job, pending))
+    if (!job->ownership.is_executor && remote_dispatch_place(schedule, job, pending))
         return false;
     admission_enter(schedule, job, pending);
     return true;
@@ -324,28 +326,28 @@ struct run *schedule_start(struct schedule *schedule, struct job *job, struct qu
 
 void schedule_wake(struct schedule *schedule, struct job *job)
 {
-    if (job->streak && job->row) // the run that just ended may have tripped the circuit breaker
-        stall_update(schedule, job);
+    if (job->breaker && job->row) // the run that just ended may have tripped the circuit breaker
+        suspension_update(schedule, job);
     if (schedule_may_start(schedule, job)) {
-        for (size_t i = 0; !job->suspension && !job->tenure.is_executor && i < job->trigger_count; i++)
+        for (size_t i = 0; !job->suspension && !job->ownership.is_executor && i < job->trigger_count; i++)
             claim_slot(schedule, job, &job->triggers[i]);
         admit_pending(schedule, job);
-        whole_advance(schedule, job);
+        fanout_advance(schedule, job);
     }
     schedule_job(schedule, job);
 }
 
-void schedule_run_ended(struct schedule *schedule, struct job *job, const struct known_key *key)
+void schedule_run_ended(struct schedule *schedule, struct job *job, const struct attempts_key *key)
 {
-    if (job->row && job->tenure.role == TENURE_OWNER)
+    if (job->row && job->ownership.role == OWNER_STATE_OWNER)
         recovery_after_end(schedule, job, key);
     schedule_wake(schedule, job);
 }
 
-void schedule_order(struct schedule *schedule, struct job *job, const struct hash *id, int64_t at_ms)
+void schedule_run_request(struct schedule *schedule, struct job *job, const struct hash *id, int64_t at_ms)
 {
-    const struct known_key key = {
-        .trigger = OCCURRENCE_ORDER, .target = jobs_target(schedule->jobs, job), .cause = *id};
+    const struct attempts_key key = {
+        .trigger = OCCURRENCE_RUN_REQUEST, .target = jobs_target(schedule->jobs, job), .cause = *id};
     if (recovery_known(schedule, job, &key))
         return;
     const struct jobs_pending pending = {
@@ -356,15 +358,15 @@ void schedule_order(struct schedule *schedule, struct job *job, const struct has
 
 bool schedule_fire(struct schedule *schedule, struct job *job, uint16_t trigger, const struct hash *cause)
 {
-    const struct known_key key = cause_key(schedule->causes, job, trigger, cause);
-    if (!schedule_can_claim(schedule, job) || known_find(&job->attempts, &key))
+    const struct attempts_key key = cause_key(schedule->causes, job, trigger, cause);
+    if (!schedule_can_claim(schedule, job) || attempts_find(&job->attempts, &key))
         return false;
     const struct jobs_pending pending = {.key = key,
                                          .attempt = 1,
                                          .start_ms = schedule->self->wall_ms,
                                          .cause = (uint8_t)cause_kind(schedule->causes, job, trigger)};
-    story_add(schedule->self, job, &key, REASON_LOG_TRIGGERED,
-              cause_explain(schedule->causes, job, &key).packed);
+    event_log_add(schedule->self, job, &key, REASON_LOG_TRIGGERED,
+                  cause_explain(schedule->causes, job, &key).packed);
     schedule_attempt(schedule, job, &pending);
     schedule_job(schedule, job);
     return true;
@@ -374,7 +376,7 @@ bool schedule_fire(struct schedule *schedule, struct job *job, uint16_t trigger,
 // cancel its retry.
 static bool matches_run(const struct job *job, const struct jobs_pending *pending, const struct run_id *run)
 {
-    const struct known_due *due = known_find(&job->attempts, &pending->key);
+    const struct attempts_due *due = attempts_find(&job->attempts, &pending->key);
     for (size_t i = 0; due && i < due->attempt_count; i++)
         if (run_id_equal(&due->attempts[i].run, run))
             return true;
@@ -395,7 +397,7 @@ void schedule_cancel(struct schedule *schedule, struct job *job, const struct ru
         jobs_leave_queue(schedule->jobs, job, &pending);
     }
     job->pending.count = kept;
-    handover_cancel(schedule, job, run);
+    remote_dispatch_cancel(schedule, job, run);
     coalesce_write_job(schedule->runs, job->name);
     schedule_job(schedule, job);
 }

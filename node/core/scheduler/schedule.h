@@ -6,17 +6,18 @@
 // run starts early, or on a node that is neither the owner nor its chosen executor.
 //
 // The policies live in neighbouring modules: misfire.h (the due time has passed), suspension.h (the job is
-// suspended), concurrency_policy.h (another run is active) and attempt_recovery.h (a claim was abandoned). A due time that
-// passes them all enters the run queue (admission.h) and is launched from there (queue_dispatch.h). Alternatively
-// it is dispatched to another node (remote_dispatch.h) or fanned out into tasks (fanout.h).
+// suspended), concurrency_policy.h (another run is active) and attempt_recovery.h (a claim was abandoned). A
+// due time that passes them all enters the run queue (admission.h) and is launched from there
+// (queue_dispatch.h). Alternatively it is dispatched to another node (remote_dispatch.h) or fanned out into
+// tasks (fanout.h).
 #ifndef NODE_CORE_SCHEDULER_SCHEDULE_H
 #define NODE_CORE_SCHEDULER_SCHEDULE_H
 
 #include "node/core/job/start_time.h"
-#include "node/ledger/attempts.h"
+#include "node/core/scheduler/orphan_runs.h"
 #include "node/core/scheduler/queue_dispatch.h"
 #include "node/core/scheduler/remote_dispatch.h"
-#include "node/core/scheduler/orphan_runs.h"
+#include "node/ledger/attempts.h"
 #include "proto/local/runner_frame.h"
 #include "proto/record/ledger.h"
 
@@ -41,12 +42,12 @@ struct schedule {
     struct jobs *jobs;
     struct ledger *ledger;
     struct answers *answers;
-    struct causes *causes;
+    struct trigger_sources *causes;
     struct runs *runs;
     struct permits *permits;
-    struct strays strays;
+    struct orphans orphans;
     struct dispatch dispatch;
-    struct handover handover;
+    struct remote_dispatch handover;
     struct self_pause_reading *breaker_reads; // owned; circuit breaker queries in progress, sorted by id
     size_t breaker_read_count, breaker_read_capacity;
     uint64_t sent_until_ms; // monotonic end of the current one-second rate-limit window
@@ -74,8 +75,8 @@ bool schedule_is_unblocked(const struct schedule *schedule, const struct job *jo
                            const struct jobs_pending *pending);
 // Returns true if a first attempt, delayed only by this machine, is now so late that the runner would reject
 // it.
-bool schedule_is_too_late(const struct schedule *schedule, const struct job *job, const struct known_key *key,
-                          enum frame_cause cause, uint32_t attempt);
+bool schedule_is_too_late(const struct schedule *schedule, const struct job *job,
+                          const struct attempts_key *key, enum frame_cause cause, uint32_t attempt);
 
 // Wakes the jobs that are due. Returns true if it stopped at SCHEDULE_STEP_JOBS, so that more may be due.
 bool schedule_run_due(struct schedule *schedule);
@@ -89,16 +90,16 @@ void schedule_wake(struct schedule *schedule, struct job *job);
 // Returns NULL, and frees the entry, if nothing is started.
 struct run *schedule_start(struct schedule *schedule, struct job *job, struct queue_entry *entry);
 // Handles the result of a local or remote run: schedules a retry, or admits the next pending run.
-void schedule_run_ended(struct schedule *schedule, struct job *job, const struct known_key *key);
+void schedule_run_ended(struct schedule *schedule, struct job *job, const struct attempts_key *key);
 // Claims a manual run that starts no earlier than `at_ms`. `id` is the record id of the run request.
-void schedule_order(struct schedule *schedule, struct job *job, const struct hash *id, int64_t at_ms);
+void schedule_run_request(struct schedule *schedule, struct job *job, const struct hash *id, int64_t at_ms);
 // Claims and starts one occurrence of an event trigger (triggers/triggers.h). Returns false if it is already
 // known, or if the job cannot start now, in which case a later scan finds it again.
 bool schedule_fire(struct schedule *schedule, struct job *job, uint16_t trigger, const struct hash *cause);
 
 // --- pending attempts ---
 
-bool schedule_is_waiting(const struct job *job, const struct known_key *key);
+bool schedule_is_waiting(const struct job *job, const struct attempts_key *key);
 // Claims an attempt for this node and adds it to the job's pending list.
 void schedule_attempt(struct schedule *schedule, struct job *job, const struct jobs_pending *pending);
 // Closes pending attempts that can no longer start in time, for example because the job is suspended.
@@ -110,15 +111,15 @@ void schedule_cancel(struct schedule *schedule, struct job *job, const struct ru
 
 // --- writing claims and skip records ---
 
-struct known_key schedule_key(const struct schedule *schedule, const struct job *job,
-                              const struct trigger_state *slot, int64_t due_ms);
+struct attempts_key schedule_key(const struct schedule *schedule, const struct job *job,
+                                 const struct trigger_state *slot, int64_t due_ms);
 // Builds this node's claim for one due time, without writing it.
 struct ledger_claim schedule_claim_of(struct schedule *schedule, const struct job *job,
-                                      const struct known_key *key, uint32_t attempt);
+                                      const struct attempts_key *key, uint32_t attempt);
 // Returns the generation used in a pending run's id: the one in the owner's claim for a dispatched attempt,
 // otherwise this node's own.
 uint64_t schedule_generation(const struct schedule *schedule, const struct job *job,
-                             const struct known_key *key);
+                             const struct attempts_key *key);
 // Sends the runner the definition of a job with pending attempts, if not yet sent. Rate-limited, because the
 // runner would have to read a whole flood of definitions before the first START.
 void schedule_send_definition(struct schedule *schedule, struct job *job);
@@ -127,23 +128,23 @@ void schedule_write_claim(struct schedule *schedule, struct job *job, const stru
 // Writes a skip record, with the status and reason of `shape`, for the trigger's due times from its cursor to
 // `until_ms`, and advances the cursor. Returns their number.
 uint64_t schedule_settle_slot(struct schedule *schedule, struct job *job, struct trigger_state *slot,
-                              int64_t until_ms, const struct ledger_verdict *shape);
+                              int64_t until_ms, const struct ledger_skip *shape);
 // Writes a skip record for the `shape->count` due times from `first` to `last_ms`. Does not move the cursor.
-void schedule_verdict(struct schedule *schedule, struct job *job, const struct known_key *first,
-                      int64_t last_ms, const struct ledger_verdict *shape);
+void schedule_write_skip(struct schedule *schedule, struct job *job, const struct attempts_key *first,
+                         int64_t last_ms, const struct ledger_skip *shape);
 // Closes one due time without a run. The record may be delayed briefly and merged with its neighbours
 // (run/coalesce_results.h).
-void schedule_close(struct schedule *schedule, struct job *job, const struct known_key *key,
+void schedule_close(struct schedule *schedule, struct job *job, const struct attempts_key *key,
                     enum ledger_status status, const char *reason);
 // Like schedule_close, for due times that are `step_ms` apart. With 0 the record is written immediately.
-void schedule_close_due(struct schedule *schedule, struct job *job, const struct known_key *key,
-                        uint64_t step_ms, const struct ledger_verdict *shape);
+void schedule_close_due(struct schedule *schedule, struct job *job, const struct attempts_key *key,
+                        uint64_t step_ms, const struct ledger_skip *shape);
 // Writes the result of a local attempt that ran no command. `shape` gives the status, reason and optional
 // started_ms.
-void schedule_close_attempt(struct schedule *schedule, struct job *job, const struct known_due *due,
-                            const struct known_attempt *attempt, const struct ledger_result *shape);
+void schedule_close_attempt(struct schedule *schedule, struct job *job, const struct attempts_due *due,
+                            const struct attempts_entry *attempt, const struct ledger_result *shape);
 // Closes a due time whose deadline has passed (job/start_time.h).
-void schedule_close_expired(struct schedule *schedule, struct job *job, const struct known_key *key);
+void schedule_close_expired(struct schedule *schedule, struct job *job, const struct attempts_key *key);
 // Closes a pending attempt as `skipped`.
 void schedule_skip(struct schedule *schedule, struct job *job, const struct jobs_pending *pending,
                    const char *reason);

@@ -1,17 +1,17 @@
 #include "node/core/scheduler/schedule.h"
 
 #include "node/calendar/due.h"
-#include "node/core/triggers/sources/run_cause.h"
-#include "node/core/query/pending_answer.h"
 #include "node/core/job/jobs.h"
-#include "node/ledger/occurrence.h"
+#include "node/core/query/pending_answer.h"
 #include "node/core/replication/ledger_writer.h"
 #include "node/core/run/coalesce_results.h"
 #include "node/core/scheduler/launch.h"
 #include "node/core/state/self.h"
+#include "node/core/triggers/sources/run_cause.h"
+#include "node/ledger/occurrence.h"
 
 struct ledger_claim schedule_claim_of(struct schedule *schedule, const struct job *job,
-                                      const struct known_key *key, uint32_t attempt)
+                                      const struct attempts_key *key, uint32_t attempt)
 {
     assert(attempt > 0);
     struct occurrence_id occurrence = jobs_occurrence_id(job, key);
@@ -21,23 +21,23 @@ struct ledger_claim schedule_claim_of(struct schedule *schedule, const struct jo
         .executor = schedule->self->id,
         .executor_generation = schedule->self->generation,
         .attempt = attempt,
-        .epoch = job->tenure.epoch,
+        .epoch = job->ownership.epoch,
         .definition = job->spec.definition_id,
         .count = 1,
-        .at_ms = known_is_event(key) ? cause_due_ms(schedule->causes, job, key) : schedule->self->wall_ms,
+        .at_ms = attempts_is_event(key) ? cause_due_ms(schedule->causes, job, key) : schedule->self->wall_ms,
     };
 }
 
-static const struct known_attempt *find_dispatched(const struct job *job, const struct known_key *key)
+static const struct attempts_entry *find_dispatched(const struct job *job, const struct attempts_key *key)
 {
-    const struct known_due *due = job->tenure.is_executor ? known_find(&job->attempts, key) : NULL;
-    return due ? known_find_assigned(due) : NULL;
+    const struct attempts_due *due = job->ownership.is_executor ? attempts_find(&job->attempts, key) : NULL;
+    return due ? attempts_find_assigned(due) : NULL;
 }
 
 uint64_t schedule_generation(const struct schedule *schedule, const struct job *job,
-                             const struct known_key *key)
+                             const struct attempts_key *key)
 {
-    const struct known_attempt *dispatched = find_dispatched(job, key);
+    const struct attempts_entry *dispatched = find_dispatched(job, key);
     return dispatched ? dispatched->generation : schedule->self->generation;
 }
 
@@ -65,13 +65,13 @@ void schedule_write_claim(struct schedule *schedule, struct job *job, const stru
     send_definition(schedule, job);
 }
 
-struct known_key schedule_key(const struct schedule *schedule, const struct job *job,
-                              const struct trigger_state *slot, int64_t due_ms)
+struct attempts_key schedule_key(const struct schedule *schedule, const struct job *job,
+                                 const struct trigger_state *slot, int64_t due_ms)
 {
-    return (struct known_key){.schedule_version = job->spec.schedule_version,
-                              .trigger = slot->trigger,
-                              .target = jobs_target(schedule->jobs, job),
-                              .due_ms = due_ms};
+    return (struct attempts_key){.schedule_version = job->spec.schedule_version,
+                                 .trigger = slot->trigger,
+                                 .target = jobs_target(schedule->jobs, job),
+                                 .due_ms = due_ms};
 }
 
 // Returns true for the statuses that peers accept in a skip record (proto/record/ledger.h).
@@ -80,21 +80,21 @@ static bool is_skip_status(enum ledger_status status)
     return status > LEDGER_OPEN && status <= LEDGER_CANCELLED;
 }
 
-void schedule_verdict(struct schedule *schedule, struct job *job, const struct known_key *first,
-                      int64_t last_ms, const struct ledger_verdict *shape)
+void schedule_write_skip(struct schedule *schedule, struct job *job, const struct attempts_key *first,
+                         int64_t last_ms, const struct ledger_skip *shape)
 {
     assert(is_skip_status(shape->status) && last_ms >= first->due_ms);
-    struct ledger_verdict record = *shape;
+    struct ledger_skip record = *shape;
     record.occurrence = jobs_occurrence(job, first);
     record.last_due_ms = last_ms;
     record.at_ms = schedule->self->wall_ms;
     ledger_writer_apply_skip(job, &record);
-    watch_verdict(&schedule->answers->watch, job, &record);
-    ledger_writer_write_verdict(schedule->ledger, &record);
+    subscriptions_skip(&schedule->answers->watch, job, &record);
+    ledger_writer_write_skip(schedule->ledger, &record);
 }
 
-void schedule_close_attempt(struct schedule *schedule, struct job *job, const struct known_due *due,
-                            const struct known_attempt *attempt, const struct ledger_result *shape)
+void schedule_close_attempt(struct schedule *schedule, struct job *job, const struct attempts_due *due,
+                            const struct attempts_entry *attempt, const struct ledger_result *shape)
 {
     assert(attempt->status == LEDGER_OPEN && node_id_equal(&attempt->executor, &schedule->self->id));
     struct ledger_result result = *shape;
@@ -108,62 +108,62 @@ void schedule_close_attempt(struct schedule *schedule, struct job *job, const st
     result.definition = job->spec.definition_id;
     ledger_writer_apply_result(job, &result, &schedule->self->id);
     ledger_writer_write_result(schedule->ledger, &result);
-    watch_result(&schedule->answers->watch, job, &result);
+    subscriptions_result(&schedule->answers->watch, job, &result);
     answer_run_ended(schedule->answers, &result.run);
 }
 
 // Closes a dispatched attempt with a result rather than a skip record, because the owner waits for the
 // executor's result (rule 8).
-static void close_dispatched(struct schedule *schedule, struct job *job, const struct known_key *key,
-                             const struct ledger_verdict *shape)
+static void close_dispatched(struct schedule *schedule, struct job *job, const struct attempts_key *key,
+                             const struct ledger_skip *shape)
 {
-    const struct known_attempt *dispatched = find_dispatched(job, key);
+    const struct attempts_entry *dispatched = find_dispatched(job, key);
     const struct ledger_result result = {.status = shape->status, .reason = shape->reason};
     if (dispatched)
-        schedule_close_attempt(schedule, job, known_find(&job->attempts, key), dispatched, &result);
+        schedule_close_attempt(schedule, job, attempts_find(&job->attempts, key), dispatched, &result);
 }
 
-void schedule_close_due(struct schedule *schedule, struct job *job, const struct known_key *key,
-                        uint64_t step_ms, const struct ledger_verdict *shape)
+void schedule_close_due(struct schedule *schedule, struct job *job, const struct attempts_key *key,
+                        uint64_t step_ms, const struct ledger_skip *shape)
 {
     assert(is_skip_status(shape->status));
-    if (job->tenure.is_executor && !job->ranking.records_skips) {
+    if (job->ownership.is_executor && !job->ranking.records_skips) {
         close_dispatched(schedule, job, key, shape);
         return;
     }
-    struct ledger_verdict record = *shape;
+    struct ledger_skip record = *shape;
     record.occurrence = jobs_occurrence(job, key);
     record.last_due_ms = key->due_ms;
     record.at_ms = schedule->self->wall_ms;
     record.count = 1;
     ledger_writer_apply_skip(job, &record);
-    watch_verdict(&schedule->answers->watch, job, &record);
-    coalesce_verdict(schedule->runs, &record, step_ms);
+    subscriptions_skip(&schedule->answers->watch, job, &record);
+    coalesce_skip(schedule->runs, &record, step_ms);
 }
 
-void schedule_close(struct schedule *schedule, struct job *job, const struct known_key *key,
+void schedule_close(struct schedule *schedule, struct job *job, const struct attempts_key *key,
                     enum ledger_status status, const char *reason)
 {
-    const struct ledger_verdict shape = {.status = status, .reason = reason};
+    const struct ledger_skip shape = {.status = status, .reason = reason};
     schedule_close_due(schedule, job, key, coalesce_step_ms(job, key), &shape);
 }
 
-void schedule_close_expired(struct schedule *schedule, struct job *job, const struct known_key *key)
+void schedule_close_expired(struct schedule *schedule, struct job *job, const struct attempts_key *key)
 {
     schedule_close(schedule, job, key, LEDGER_MISSED, start_time_why_expired(schedule->jobs, job, key));
 }
 
 uint64_t schedule_settle_slot(struct schedule *schedule, struct job *job, struct trigger_state *slot,
-                              int64_t until_ms, const struct ledger_verdict *shape)
+                              int64_t until_ms, const struct ledger_skip *shape)
 {
     int64_t first_ms, last_ms;
     if (!slot->compiled || !due_next(slot->compiled, slot->cursor.decided_ms, &first_ms) ||
         first_ms > until_ms)
         return 0;
-    struct ledger_verdict record = *shape;
+    struct ledger_skip record = *shape;
     record.count = due_count_between(slot->compiled, slot->cursor.decided_ms, until_ms, UINT32_MAX, &last_ms);
-    struct known_key key = schedule_key(schedule, job, slot, first_ms);
-    schedule_verdict(schedule, job, &key, last_ms, &record);
+    struct attempts_key key = schedule_key(schedule, job, slot, first_ms);
+    schedule_write_skip(schedule, job, &key, last_ms, &record);
     assert(last_ms > slot->cursor.decided_ms && last_ms <= until_ms);
     cursor_advance(&slot->cursor, last_ms);
     return record.count;
@@ -172,7 +172,7 @@ uint64_t schedule_settle_slot(struct schedule *schedule, struct job *job, struct
 void schedule_skip(struct schedule *schedule, struct job *job, const struct jobs_pending *pending,
                    const char *reason)
 {
-    const struct ledger_verdict shape = {.status = LEDGER_SKIPPED, .reason = reason};
+    const struct ledger_skip shape = {.status = LEDGER_SKIPPED, .reason = reason};
     schedule_close_due(schedule, job, &pending->key, pending->step_ms, &shape);
 }
 
@@ -183,7 +183,7 @@ static int64_t unique_claim_ms(const struct schedule *schedule, const struct job
 {
     int64_t unique_ms = at_ms;
     for (size_t i = 0; i < job->attempts.count && !job->attempts.items[i].key.due_ms; i++) {
-        const struct known_due *due = &job->attempts.items[i];
+        const struct attempts_due *due = &job->attempts.items[i];
         if (due->attempt_count && node_id_equal(&due->attempts[0].executor, &schedule->self->id) &&
             due->attempts[0].claimed_ms < at_ms + 1000)
             unique_ms = MAX_OF(unique_ms, due->attempts[0].claimed_ms + 1);
@@ -193,12 +193,12 @@ static int64_t unique_claim_ms(const struct schedule *schedule, const struct job
 
 void schedule_attempt(struct schedule *schedule, struct job *job, const struct jobs_pending *pending)
 {
-    assert(job->tenure.role == TENURE_OWNER && job->tenure.epoch.number > 0);
+    assert(job->ownership.role == OWNER_STATE_OWNER && job->ownership.epoch.number > 0);
     assert(pending->attempt <= LIMIT_ATTEMPT_MAX); // peers would reject the claim otherwise
     struct jobs_pending added = *pending;
     struct ledger_claim record = schedule_claim_of(schedule, job, &pending->key, pending->attempt);
     if (!pending->key.due_ms && record.at_ms == schedule->self->wall_ms &&
-        !jobs_is_task(job, &pending->key.target) && !known_find(&job->attempts, &pending->key)) {
+        !jobs_is_task(job, &pending->key.target) && !attempts_find(&job->attempts, &pending->key)) {
         record.at_ms = unique_claim_ms(schedule, job, record.at_ms);
         added.start_ms = MAX_OF(added.start_ms, record.at_ms);
     }

@@ -1,20 +1,20 @@
 #include "node/core/scheduler/schedule.h"
 
 #include "node/calendar/due.h"
+#include "node/core/clock/clock_trust.h"
 #include "node/core/event.h"
 #include "node/core/job/blackout.h"
 #include "node/core/job/fixed_delay.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/owner.h"
-#include "node/ledger/rollout.h"
-#include "node/ledger/circuit_breaker.h"
 #include "node/core/membership/fleet.h"
 #include "node/core/scheduler/admission.h"
 #include "node/core/scheduler/misfire.h"
-#include "node/core/clock/clock_trust.h"
 #include "node/core/state/self.h"
-#include "proto/record/definition.h"
+#include "node/ledger/circuit_breaker.h"
+#include "node/ledger/rollout.h"
 #include "proto/base/heap.h"
+#include "proto/record/definition.h"
 
 bool schedule_can_run(const struct schedule *schedule, const struct job *job)
 {
@@ -27,13 +27,13 @@ bool schedule_can_run(const struct schedule *schedule, const struct job *job)
 
 bool schedule_can_claim(const struct schedule *schedule, const struct job *job)
 {
-    return job->tenure.role == TENURE_OWNER && (!job->streak || job->streak->is_read) &&
+    return job->ownership.role == OWNER_STATE_OWNER && (!job->breaker || job->breaker->is_read) &&
            schedule_can_run(schedule, job);
 }
 
 bool schedule_may_start(const struct schedule *schedule, const struct job *job)
 {
-    return job->tenure.is_executor ? schedule_can_run(schedule, job) : schedule_can_claim(schedule, job);
+    return job->ownership.is_executor ? schedule_can_run(schedule, job) : schedule_can_claim(schedule, job);
 }
 
 int64_t schedule_claim_time_ms(const struct schedule *schedule, const struct job *job,
@@ -54,12 +54,13 @@ int64_t schedule_claim_time_ms(const struct schedule *schedule, const struct job
 
 // Returns true if the due time is running on another node or as tasks. A stopped rollout does not count.
 static bool is_active_elsewhere(const struct schedule *schedule, const struct job *job,
-                                const struct known_due *due)
+                                const struct attempts_due *due)
 {
-    const struct known_attempt *open = known_open_attempt(due);
-    if (known_find_fanout(due))
+    const struct attempts_entry *open = attempts_open_attempt(due);
+    if (attempts_find_fanout(due))
         return !rollout_is_stopped(due, jobs_resumed_ms(job));
-    if (!open || !job->tenure.epoch.number || ledger_epoch_compare(&open->running, &job->tenure.epoch) != 0 ||
+    if (!open || !job->ownership.epoch.number ||
+        ledger_epoch_compare(&open->running, &job->ownership.epoch) != 0 ||
         jobs_is_task(job, &due->key.target))
         return false;
     return !fleet_is_gone(schedule->fleet, &open->executor);
@@ -73,10 +74,10 @@ uint32_t schedule_count_active(const struct schedule *schedule, const struct job
     return count;
 }
 
-bool schedule_is_waiting(const struct job *job, const struct known_key *key)
+bool schedule_is_waiting(const struct job *job, const struct attempts_key *key)
 {
     for (size_t i = 0; i < job->pending.count; i++)
-        if (known_key_compare(&job->pending.items[i].key, key) == 0)
+        if (attempts_key_compare(&job->pending.items[i].key, key) == 0)
             return true;
     return false;
 }
@@ -87,14 +88,14 @@ static bool is_preceded(const struct schedule *schedule, const struct job *job,
 {
     for (size_t i = 0; i < job->pending.count && job->pending.items[i].start_ms <= schedule->self->wall_ms;
          i++)
-        if (!known_is_backfill(&job->pending.items[i].key))
-            return known_is_backfill(&pending->key);
+        if (!attempts_is_backfill(&job->pending.items[i].key))
+            return attempts_is_backfill(&pending->key);
     return false;
 }
 
 bool schedule_is_admitted(const struct job *job, const struct jobs_pending *pending)
 {
-    return job->tenure.is_executor || jobs_is_task(job, &pending->key.target);
+    return job->ownership.is_executor || jobs_is_task(job, &pending->key.target);
 }
 
 // Returns the most runs of the job that the runner allows on one node. After a takeover, more due times than
@@ -102,7 +103,7 @@ bool schedule_is_admitted(const struct job *job, const struct jobs_pending *pend
 static uint32_t local_run_limit(const struct definition *definition)
 {
     return definition_parallel_count(definition) *
-           (definition->parts.kind == PARTS_SHARDS ? definition->parts.count : 1);
+           (definition->parts.kind == SPREAD_SHARDS ? definition->parts.count : 1);
 }
 
 bool schedule_is_unblocked(const struct schedule *schedule, const struct job *job,
@@ -135,7 +136,7 @@ void schedule_job(struct schedule *schedule, struct job *job)
 {
     int64_t wake_ms = INT64_MAX;
     if (schedule_may_start(schedule, job)) {
-        for (size_t i = 0; !job->suspension && !job->tenure.is_executor && i < job->trigger_count; i++)
+        for (size_t i = 0; !job->suspension && !job->ownership.is_executor && i < job->trigger_count; i++)
             wake_ms = MIN_OF(wake_ms, schedule_claim_time_ms(schedule, job, &job->triggers[i]));
         for (size_t i = 0; i < job->pending.count; i++)
             wake_ms = MIN_OF(wake_ms, next_check_ms(schedule, job, &job->pending.items[i]));
@@ -148,8 +149,8 @@ void schedule_job(struct schedule *schedule, struct job *job)
         heap_set(&schedule->jobs->due, job->index, wake_ms);
 }
 
-bool schedule_is_too_late(const struct schedule *schedule, const struct job *job, const struct known_key *key,
-                          enum frame_cause cause, uint32_t attempt)
+bool schedule_is_too_late(const struct schedule *schedule, const struct job *job,
+                          const struct attempts_key *key, enum frame_cause cause, uint32_t attempt)
 {
     bool is_on_time = cause == FRAME_SCHEDULED || cause == FRAME_CATCH_UP;
     bool is_late =

@@ -8,20 +8,20 @@
 #include "node/calendar/instant.h"
 #include "node/calendar/text/phrase.h"
 #include "node/core/event.h"
+#include "node/core/job/event_log.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/owner.h"
-#include "node/core/job/event_log.h"
-#include "node/ledger/circuit_breaker.h"
 #include "node/core/membership/fleet.h"
 #include "node/core/scheduler/misfire.h"
 #include "node/core/scheduler/schedule.h"
 #include "node/core/scheduler/self_pause.h"
 #include "node/core/state/self.h"
+#include "node/ledger/circuit_breaker.h"
 #include "proto/base/arena.h"
-#include "proto/record/change.h"
 #include "proto/base/ids.h"
-#include "proto/record/ledger.h"
 #include "proto/reason/reason.h"
+#include "proto/record/change.h"
+#include "proto/record/ledger.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -108,29 +108,29 @@ static void find_cause(const struct schedule *schedule, const struct job *job, s
     }
 }
 
-bool stall_may_settle(const struct schedule *schedule, const struct job *job)
+bool suspension_may_settle(const struct schedule *schedule, const struct job *job)
 {
     return job->suspension && schedule->self->is_ready && schedule->self->storage != EVENT_STORAGE_FAILED &&
            schedule_clock_is_settled(schedule, job) &&
            (!job->spec.needs_clock || fleet_trusts_clock(schedule->fleet, &schedule->self->id, 0)) &&
-           (job->tenure.role == TENURE_OWNER || job->ranking.records_skips);
+           (job->ownership.role == OWNER_STATE_OWNER || job->ranking.records_skips);
 }
 
 static void settle(struct schedule *schedule, struct job *job, struct trigger_state *slot, int64_t until_ms)
 {
-    const struct ledger_verdict shape = {.status = job->suspension->status,
-                                         .reason = job->suspension->reason};
-    int64_t *stretch_ms = &job->suspension->stretch_ms[slot->trigger], first_ms;
+    const struct ledger_skip shape = {.status = job->suspension->status, .reason = job->suspension->reason};
+    int64_t *range_ms = &job->suspension->range_ms[slot->trigger], first_ms;
     if (!slot->compiled)
         return;
-    if (!*stretch_ms) // due times from before the suspension count as missed
+    if (!*range_ms) // due times from before the suspension count as missed
         (void)misfire_miss(schedule, job, slot, MIN_OF(job->suspension->from_ms, until_ms));
     if (!due_next(slot->compiled, slot->cursor.decided_ms, &first_ms) || first_ms > until_ms)
         return;
-    if (!*stretch_ms)
-        *stretch_ms = first_ms;
-    cursor_reset(&slot->cursor, *stretch_ms - 1); // the new skip record covers the whole range again
-    uint64_t *counter = meter_outcome(&schedule->self->meter, shape.status, shape.reason), before = *counter;
+    if (!*range_ms)
+        *range_ms = first_ms;
+    cursor_reset(&slot->cursor, *range_ms - 1); // the new skip record covers the whole range again
+    uint64_t *counter = metrics_outcome(&schedule->self->metrics, shape.status, shape.reason),
+             before = *counter;
     (void)schedule_settle_slot(schedule, job, slot, until_ms, &shape);
     uint64_t *counted = &job->suspension->counted[slot->trigger];
     *counter -= MIN_OF(*counter - before, *counted);
@@ -160,13 +160,13 @@ static void clear_suspension(struct job *job)
 // A clock's estimated error drifts all the time, which is not a new cause.
 static bool is_same_cause(const char *old, const char *new)
 {
-    char stored[sizeof((struct jobs_stall *)0)->reason];
+    char stored[sizeof((struct jobs_suspension *)0)->reason];
     reason_copy(stored, sizeof stored, new);
     return strcmp(old, stored) == 0 ||
            (reason_find(old, REASON_NODE_CLOCK_IMPRECISE) && reason_find(new, REASON_NODE_CLOCK_IMPRECISE));
 }
 
-void stall_update(struct schedule *schedule, struct job *job)
+void suspension_update(struct schedule *schedule, struct job *job)
 {
     struct cause cause;
     self_pause_update(schedule, job);
@@ -181,30 +181,30 @@ void stall_update(struct schedule *schedule, struct job *job)
     if (is_same_status) // the job has been suspended without a break
         cause.from_ms = job->suspension->from_ms;
     // Record the due times so far under the old reason.
-    if (stall_may_settle(schedule, job))
+    if (suspension_may_settle(schedule, job))
         settle_now(schedule, job);
     clear_suspension(job);
     if (cause.status == LEDGER_OPEN)
         return;
     job->suspension = base_alloc(1, sizeof *job->suspension);
-    *job->suspension = (struct jobs_stall){.status = cause.status,
-                                           .from_ms = cause.from_ms,
-                                           .since_ms = schedule->self->wall_ms,
-                                           .write_ms = schedule->self->wall_ms + STALL_FIRST_MS};
+    *job->suspension = (struct jobs_suspension){.status = cause.status,
+                                                .from_ms = cause.from_ms,
+                                                .since_ms = schedule->self->wall_ms,
+                                                .write_ms = schedule->self->wall_ms + SUSPENSION_FIRST_MS};
     reason_copy(job->suspension->reason, sizeof job->suspension->reason, cause.reason.packed);
     if (reason_code(cause.reason.packed) == REASON_SELF_PAUSED)
-        story_write(schedule->self, job, NULL, cause.reason.packed);
+        event_log_write(schedule->self, job, NULL, cause.reason.packed);
 }
 
-void stall_flush(struct schedule *schedule, struct job *job)
+void suspension_flush(struct schedule *schedule, struct job *job)
 {
-    if (stall_may_settle(schedule, job))
+    if (suspension_may_settle(schedule, job))
         settle_now(schedule, job);
 }
 
-void stall_end(struct schedule *schedule, struct job *job, int64_t end_ms)
+void suspension_end(struct schedule *schedule, struct job *job, int64_t end_ms)
 {
-    bool may_settle = stall_may_settle(schedule, job);
+    bool may_settle = suspension_may_settle(schedule, job);
     for (size_t i = 0; may_settle && i < job->trigger_count; i++)
         settle(schedule, job, &job->triggers[i], MIN_OF(end_ms, schedule->self->wall_ms));
     clear_suspension(job);
@@ -214,7 +214,7 @@ void stall_end(struct schedule *schedule, struct job *job, int64_t end_ms)
 static void close_pending(struct schedule *schedule, struct job *job)
 {
     size_t kept = 0;
-    assert(job->suspension && job->tenure.role == TENURE_OWNER);
+    assert(job->suspension && job->ownership.role == OWNER_STATE_OWNER);
     for (size_t i = 0; i < job->pending.count; i++) {
         struct jobs_pending pending = job->pending.items[i];
         bool is_over =
@@ -229,20 +229,20 @@ static void close_pending(struct schedule *schedule, struct job *job)
     job->pending.count = kept;
 }
 
-int64_t stall_next_write_ms(int64_t since_ms, int64_t wall_ms)
+int64_t suspension_next_write_ms(int64_t since_ms, int64_t wall_ms)
 {
-    int64_t length_ms = MAX_OF(wall_ms - since_ms, (int64_t)STALL_FIRST_MS);
-    return wall_ms + MIN_OF((STALL_GROWTH - 1) * length_ms, (int64_t)STALL_LONGEST_MS);
+    int64_t length_ms = MAX_OF(wall_ms - since_ms, (int64_t)SUSPENSION_FIRST_MS);
+    return wall_ms + MIN_OF((SUSPENSION_GROWTH - 1) * length_ms, (int64_t)SUSPENSION_LONGEST_MS);
 }
 
-void stall_tick(struct schedule *schedule, struct job *job)
+void suspension_tick(struct schedule *schedule, struct job *job)
 {
-    if (!job->row || !stall_may_settle(schedule, job))
+    if (!job->row || !suspension_may_settle(schedule, job))
         return;
-    if (job->tenure.role == TENURE_OWNER)
+    if (job->ownership.role == OWNER_STATE_OWNER)
         close_pending(schedule, job);
     if (schedule->self->wall_ms < job->suspension->write_ms)
         return;
-    job->suspension->write_ms = stall_next_write_ms(job->suspension->since_ms, schedule->self->wall_ms);
+    job->suspension->write_ms = suspension_next_write_ms(job->suspension->since_ms, schedule->self->wall_ms);
     settle_now(schedule, job);
 }

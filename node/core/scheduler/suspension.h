@@ -26,22 +26,22 @@ struct job;
 struct schedule;
 
 enum {
-    STALL_FIRST_MS = 60000,
-    STALL_GROWTH = 8,
-    STALL_LONGEST_MS = 24 * 3600 * 1000,
+    SUSPENSION_FIRST_MS = 60000,
+    SUSPENSION_GROWTH = 8,
+    SUSPENSION_LONGEST_MS = 24 * 3600 * 1000,
 };
 
 // Recomputes whether the job is suspended, and why. Call after any change to the job, before claiming.
-void stall_update(struct schedule *schedule, struct job *job);
+void suspension_update(struct schedule *schedule, struct job *job);
 // Returns true if the job is suspended and this node is responsible for recording that.
-bool stall_may_settle(const struct schedule *schedule, const struct job *job);
+bool suspension_may_settle(const struct schedule *schedule, const struct job *job);
 // Records the due times skipped so far. Called before answering another node's takeover.
-void stall_flush(struct schedule *schedule, struct job *job);
+void suspension_flush(struct schedule *schedule, struct job *job);
 // Ends the suspension because the job's schedule ended at `end_ms`. The definition may already be gone.
-void stall_end(struct schedule *schedule, struct job *job, int64_t end_ms);
+void suspension_end(struct schedule *schedule, struct job *job, int64_t end_ms);
 // Returns when to rewrite a range that began at `since_ms` and is being written at `wall_ms`.
-int64_t stall_next_write_ms(int64_t since_ms, int64_t wall_ms);
+int64_t suspension_next_write_ms(int64_t since_ms, int64_t wall_ms);
 // Writes any skip records that are due. Called once per second.
-void stall_tick(struct schedule *schedule, struct job *job);
+void suspension_tick(struct schedule *schedule, struct job *job);
 
 #endif

@@ -7,20 +7,20 @@
 
 #include "proto/base/ids.h"
 
-enum intake_origin {
-    INTAKE_DISK,   // from the local disk; verified before it was stored
-    INTAKE_CLIENT, // from the control socket; may be rejected where a peer's record must be merged
-    INTAKE_PEER,
-    INTAKE_JOINING, // from a joining node; like a peer's record, but the reply waits for the disk
+enum ingest_origin {
+    INGEST_DISK,   // from the local disk; verified before it was stored
+    INGEST_CLIENT, // from the control socket; may be rejected where a peer's record must be merged
+    INGEST_PEER,
+    INGEST_JOINING, // from a joining node; like a peer's record, but the reply waits for the disk
 };
 
-enum intake_outcome { // 0 means that the record is new and was accepted
-    INTAKE_KNOWN = 1,
-    INTAKE_REFUSED,
-    INTAKE_SIGNER_UNKNOWN, // fetch the sender's authority log first
+enum ingest_outcome { // 0 means that the record is new and was accepted
+    INGEST_KNOWN = 1,
+    INGEST_REFUSED,
+    INGEST_SIGNER_UNKNOWN, // fetch the sender's authority log first
 };
 
-struct intake_result {
+struct ingest_result {
     struct record_id id;
     uint64_t stamp;   // the record's stamp, for job table records
     const char *text; // why the record was rejected

@@ -83,7 +83,7 @@ uint64_t outbox_write(struct outbox *outbox, const struct effect_write *write)
     kept->envelope = copy_bytes(entry, write->envelope);
     kept->value = copy_bytes(entry, write->value);
     kept->key = copy_text(entry, write->key);
-    if (write->kind == EFFECT_WRITE_STORY)
+    if (write->kind == EFFECT_WRITE_EVENT_LOG)
         kept->story.what = copy_text(entry, write->story.what);
     else
         kept->job = copy_text(entry, write->job);

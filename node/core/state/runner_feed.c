@@ -9,8 +9,8 @@
 #include "crdt/table_record.h"
 #include "node/core/state/outbox.h"
 #include "node/core/state/self.h"
-#include "proto/local/runner_frame.h"
 #include "proto/base/ids.h"
+#include "proto/local/runner_frame.h"
 
 void runner_feed_bytes(struct self *self, struct bytes envelope)
 {

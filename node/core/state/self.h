@@ -10,17 +10,17 @@
 #include "crdt/hlc_stamp.h"
 #include "crdt/table.h"
 #include "gossip/random.h"
-#include "node/core/event.h"
 #include "node/core/clock/clock_trust.h"
+#include "node/core/event.h"
 #include "node/core/state/outbox.h"
 #include "node/core/state/time_zones.h"
 #include "proto/base/address.h"
-#include "proto/record/envelope.h"
 #include "proto/base/ids.h"
 #include "proto/base/limits.h"
-#include "proto/record/member.h"
-#include "proto/local/metrics.h"
 #include "proto/base/name.h"
+#include "proto/local/metrics.h"
+#include "proto/record/envelope.h"
+#include "proto/record/member.h"
 
 struct self {
     struct node_id id;
@@ -29,13 +29,13 @@ struct self {
     struct fleet_id fleet;
     uint8_t instance[16];
     uint64_t generation; // boot counter of this process; part of its run ids
-    uint64_t announced;  // generation announced to peers; raised to override a clone (clone/clone_detection.h)
-    uint64_t booted_ms;  // monotonic time at which this process started
+    uint64_t announced; // generation announced to peers; raised to override a clone (clone/clone_detection.h)
+    uint64_t booted_ms; // monotonic time at which this process started
     struct address addresses[LIMIT_ADDRESS_COUNT_MAX];
     size_t address_count;
     enum member_confined confined;
     char confined_text[LIMIT_TEXT_SIZE_MAX];
-    char version[NAME_ROOM];
+    char version[NAME_SIZE];
     bool drained;
     bool is_expelled;          // this node has learned that it was expelled
     uint16_t slots;            // number of processes that the runner can run at once; may be 0
@@ -62,7 +62,7 @@ struct self {
     struct event_set events; // unexpired custom events (sources/custom_events.h)
     struct zones zones;
 
-    struct meter meter;
+    struct metrics metrics;
     struct outbox outbox;
     uint64_t last_query;     // counter for query ids
     uint64_t rejected;       // number of records and packets rejected since startup

@@ -6,13 +6,13 @@
 #ifndef NODE_CORE_STATE_TIME_ZONES_H
 #define NODE_CORE_STATE_TIME_ZONES_H
 
-#include "proto/record/member.h"
 #include "proto/base/name.h"
+#include "proto/record/member.h"
 
 struct self;
 
 struct zones_item {
-    char name[NAME_ROOM * 2];
+    char name[NAME_SIZE * 2];
     struct zone *zone; // owned; NULL if the zone is missing or not loaded yet
     char problem[160]; // why the zone is missing, or "" if it is loaded or still loading
 };
@@ -20,12 +20,13 @@ struct zones_item {
 struct zones {
     struct zones_item *items; // owned
     size_t count, capacity;
-    char version[MEMBER_ZONE_DATA_ROOM]; // version of this machine's tzdata, or "" if unknown
+    char version[MEMBER_ZONE_DATA_SIZE]; // version of this machine's tzdata, or "" if unknown
     struct member_zones known;           // zone availability as announced to peers
 };
 
 void zones_deinit(struct zones *zones);
-// Subscribes to the tzdata version from the runner. The version is announced to peers (proto/record/member.h).
+// Subscribes to the tzdata version from the runner. The version is announced to peers
+// (proto/record/member.h).
 void zones_want_version(struct self *self);
 // Returns the zone, requesting it from the runner on first use. Otherwise returns NULL and sets *ret_problem,
 // which is "" while the zone is still loading.

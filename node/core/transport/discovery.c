@@ -1,7 +1,7 @@
 #include "node/core/transport/discovery.h"
 
-#include "gossip/gossip.h"
 #include "gossip/bootstrap.h"
+#include "gossip/gossip.h"
 #include "gossip/members.h"
 #include "gossip/random.h"
 #include "node/core/membership/fleet.h"
@@ -39,7 +39,7 @@ void discovery_start(struct net *net)
     discovery_reset(net);
     // Wait longer while the fleet bootstraps: hundreds of starting nodes reply slowly, and all answer each
     // beacon.
-    net->discovery.due_ms += introducer_left_ms(net->fleet->gossip) / 2;
+    net->discovery.due_ms += bootstrap_left_ms(net->fleet->gossip) / 2;
 }
 
 void discovery_lost(struct net *net)
@@ -62,7 +62,7 @@ static void send_beacon(struct net *net, const struct address *address, bool is_
     const struct beacon beacon = {net->self->id, is_lonely};
     random_fill(&net->self->random, &nonce, sizeof nonce);
     beacon_seal(&beacon, net->discovery.key, &nonce, &packet);
-    net->self->meter.sent_bytes[METER_MEMBERSHIP] += packet.size;
+    net->self->metrics.sent_bytes[METRICS_MEMBERSHIP] += packet.size;
     outbox_datagram(&net->self->outbox, address, buffer_view(&packet));
 }
 
@@ -150,7 +150,8 @@ void discovery_tick(struct net *net)
     bool is_lonely = is_alone(net);
     discovery->alone_ms = !is_lonely ? 0 : discovery->alone_ms ? discovery->alone_ms : net->self->now_ms;
     size_t live_count = members_live_count(members);
-    if (is_lonely || live_count <= 1) { // even a lone node may be an old backup or a clone (clone/clone_detection.h)
+    if (is_lonely ||
+        live_count <= 1) { // even a lone node may be an old backup or a clone (clone/clone_detection.h)
         broadcast(net, is_lonely);
         if (is_lonely)
             try_old_addresses(net);

@@ -5,10 +5,10 @@
 // answered at the source address of its datagrams (gossip/probe.h).
 //
 // If all nodes moved at once, or while one was offline, that node gets no replies. It then sends beacons
-// (proto/transport/beacon.h) to its local networks and to the peers' former addresses, backing off to one per minute.
-// Receivers reply, subject to a rate limit. A healthy fleet sends no beacons. If only some nodes are missing,
-// the fleet as a whole sends one about every 15 s, and after ten minutes one per minute. A single-node fleet
-// also sends one per minute.
+// (proto/transport/beacon.h) to its local networks and to the peers' former addresses, backing off to one per
+// minute. Receivers reply, subject to a rate limit. A healthy fleet sends no beacons. If only some nodes are
+// missing, the fleet as a whole sends one about every 15 s, and after ten minutes one per minute. A
+// single-node fleet also sends one per minute.
 //
 // A node restored from an old backup may know none of the current nodes. It cannot reply to them, so they
 // introduce themselves over a stream (peers.c). Incoming beacons are handled by handlers/address_change.h.
@@ -16,8 +16,8 @@
 #define NODE_CORE_TRANSPORT_DISCOVERY_H
 
 #include "proto/base/address.h"
-#include "proto/transport/beacon.h"
 #include "proto/base/limits.h"
+#include "proto/transport/beacon.h"
 
 struct net;
 

@@ -5,10 +5,10 @@
 #include "gossip/members.h"
 #include "gossip/random.h"
 #include "node/core/effect.h"
+#include "node/core/join/join_sessions.h"
 #include "node/core/membership/fleet.h"
 #include "node/core/state/outbox.h"
 #include "node/core/state/self.h"
-#include "node/core/join/join_sessions.h"
 #include "node/core/transport/net.h"
 
 #include <stdlib.h>
@@ -84,7 +84,7 @@ void links_forget(struct net *net, struct link *link)
         break;
     }
     if (link->is_joining)
-        door_guests_remove(net, link->id);
+        join_sessions_remove(net, link->id);
     link->next_closed = links->closed;
     links->closed = link;
 }
@@ -184,7 +184,7 @@ static struct link *open_link(struct net *net, const struct node_id *node)
 {
     struct address address;
     if (node_id_equal(node, &net->self->id))
-        return open_at(net, node, &net->fleet->twin.address);
+        return open_at(net, node, &net->fleet->clone.address);
     if (fleet_is_out(net->fleet) || !fleet_address(net->fleet, node, &address) ||
         !directory_find(&net->self->directory, node))
         return NULL;
@@ -212,7 +212,7 @@ static bool send(struct net *net, struct link *link, const struct node_id *node,
         link = open_link(net, node);
     if (!link || body.size > LIMIT_STREAM_FRAME_SIZE_MAX)
         return false;
-    net->self->meter.sent_bytes[meter_class_of((uint8_t)type)] += body.size;
+    net->self->metrics.sent_bytes[metrics_class_of((uint8_t)type)] += body.size;
     if (link->is_open) {
         int outcome = stream_send(&link->stream, (uint8_t)type, body);
         assert(outcome == 0 || outcome == STREAM_EXHAUSTED);

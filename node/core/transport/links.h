@@ -10,9 +10,10 @@
 //   A ---- direct link ----> C ---- direct link ----> B       no route between A and B
 //   A ======= DETOUR {to B, from A, channel, bytes} ====> B   a separate link with its own handshake
 //
-// The link's byte stream (proto/transport/stream.h) is tunneled in messages through the relay. It is encrypted and
-// authenticated end to end, so the relay cannot read or forge anything. A relay forwards for one hop only,
-// from the original sender to a counted node. Any loss breaks the link, like a closed connection.
+// The link's byte stream (proto/transport/stream.h) is tunneled in messages through the relay. It is
+// encrypted and authenticated end to end, so the relay cannot read or forge anything. A relay forwards for
+// one hop only, from the original sender to a counted node. Any loss breaks the link, like a closed
+// connection.
 //
 // A detour is tried, through a random relay, when a reply that blocks progress is overdue
 // (ownership/takeover.h). Of several links to a node, the one that last received data is used, so the direct

@@ -5,8 +5,8 @@
 #ifndef NODE_CORE_TRANSPORT_NET_H
 #define NODE_CORE_TRANSPORT_NET_H
 
-#include "node/core/transport/discovery.h"
 #include "node/core/join/join_sessions.h"
+#include "node/core/transport/discovery.h"
 #include "node/core/transport/links.h"
 #include "node/core/transport/peers.h"
 #include "node/core/transport/table_sync.h"

@@ -106,7 +106,7 @@ void peers_send_packet(struct net *net, const struct address *to, const struct b
 {
     if (packet->size) {
         outbox_datagram(&net->self->outbox, to, buffer_view(packet));
-        net->self->meter.sent_bytes[METER_MEMBERSHIP] += packet->size;
+        net->self->metrics.sent_bytes[METRICS_MEMBERSHIP] += packet->size;
     }
 }
 

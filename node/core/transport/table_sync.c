@@ -13,9 +13,9 @@
 #include "node/core/state/self.h"
 #include "node/core/transport/links.h"
 #include "node/core/transport/net.h"
-#include "proto/record/envelope.h"
-#include "proto/peer/message.h"
 #include "proto/base/sorted.h"
+#include "proto/peer/message.h"
+#include "proto/record/envelope.h"
 
 #include <stdlib.h>
 

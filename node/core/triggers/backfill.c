@@ -3,24 +3,24 @@
 #include "node/calendar/due.h"
 #include "node/calendar/trigger.h"
 #include "node/core/job/jobs.h"
-#include "node/ledger/attempts.h"
 #include "node/core/scheduler/schedule.h"
 #include "node/core/state/self.h"
-#include "proto/record/change.h"
-#include "proto/local/runner_frame.h"
+#include "node/ledger/attempts.h"
 #include "proto/base/ids.h"
+#include "proto/local/runner_frame.h"
+#include "proto/record/change.h"
 
 static void claim_range(struct schedule *schedule, struct job *job, const struct jobs_pending *shape,
                         const struct trigger *trigger, int64_t until_ms)
 {
     struct jobs_pending pending = *shape;
     while (trigger_next(trigger, pending.key.due_ms, &pending.key.due_ms) && pending.key.due_ms <= until_ms)
-        if (!known_find(&job->attempts, &pending.key))
+        if (!attempts_find(&job->attempts, &pending.key))
             schedule_attempt(schedule, job, &pending);
 }
 
-void backfill_order(struct schedule *schedule, struct job *job, const struct hash *id,
-                    const struct order *order)
+void backfill_run_request(struct schedule *schedule, struct job *job, const struct hash *id,
+                          const struct run_request *order)
 {
     struct jobs_pending shape = {.key = {.schedule_version = job->spec.schedule_version,
                                          .target = jobs_target(schedule->jobs, job),

@@ -13,7 +13,7 @@
 
 struct hash;
 struct job;
-struct order;
+struct run_request;
 struct schedule;
 
 enum {
@@ -22,7 +22,7 @@ enum {
 
 // Claims all due times of the request that are not known yet. This node must own the job. `id` is the
 // request's record id.
-void backfill_order(struct schedule *schedule, struct job *job, const struct hash *id,
-                    const struct order *order);
+void backfill_run_request(struct schedule *schedule, struct job *job, const struct hash *id,
+                          const struct run_request *order);
 
 #endif

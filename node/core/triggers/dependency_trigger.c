@@ -1,23 +1,23 @@
 #include "node/core/triggers/dependency_trigger.h"
 
 #include "crdt/hlc_stamp.h"
-#include "node/core/triggers/sources/run_cause.h"
-#include "node/core/triggers/sources/trigger_sources.h"
-#include "node/core/triggers/sources/job_completions.h"
-#include "node/core/triggers/sources/upstream_match.h"
 #include "node/core/effect.h"
 #include "node/core/job/jobs.h"
-#include "node/ledger/attempts.h"
 #include "node/core/scheduler/blackout_skip.h"
 #include "node/core/scheduler/misfire.h"
 #include "node/core/scheduler/schedule.h"
 #include "node/core/state/outbox.h"
 #include "node/core/state/self.h"
-#include "proto/record/definition.h"
-#include "proto/record/ledger.h"
+#include "node/core/triggers/sources/job_completions.h"
+#include "node/core/triggers/sources/run_cause.h"
+#include "node/core/triggers/sources/trigger_sources.h"
+#include "node/core/triggers/sources/upstream_match.h"
+#include "node/ledger/attempts.h"
 #include "proto/base/limits.h"
 #include "proto/base/name.h"
 #include "proto/reason/reason.h"
+#include "proto/record/definition.h"
+#include "proto/record/ledger.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -29,7 +29,7 @@ struct budget { // the last hour's starts for one upstream job, or for a whole f
     bool is_reported; // a skip for exceeding the limit was already recorded
 };
 
-static void count_due(const struct schedule *schedule, const struct known_due *due, struct budget *budget)
+static void count_due(const struct schedule *schedule, const struct attempts_due *due, struct budget *budget)
 {
     int64_t since_ms = schedule->self->wall_ms - HOUR_MS;
     if (due && due->attempt_count)
@@ -39,16 +39,16 @@ static void count_due(const struct schedule *schedule, const struct known_due *d
 }
 
 static struct budget budget_of(const struct schedule *schedule, const struct job *job,
-                               const struct known_key *key, const char *upstream)
+                               const struct attempts_key *key, const char *upstream)
 {
     struct budget budget = {0};
-    struct known_key other = *key;
+    struct attempts_key other = *key;
     for (size_t i = 0; upstream && i < schedule->causes->completions.count; i++) {
-        const struct ends_item *item = schedule->causes->completions.items[i];
+        const struct completions_item *item = schedule->causes->completions.items[i];
         if (strcmp(item->occurrence.job, upstream) != 0)
             continue;
         other.cause = item->end.occurrence.hash;
-        count_due(schedule, known_find(&job->attempts, &other), &budget);
+        count_due(schedule, attempts_find(&job->attempts, &other), &budget);
     }
     for (size_t i = 0; !upstream && i < job->attempts.count; i++)
         if (job->attempts.items[i].key.trigger == key->trigger &&
@@ -73,17 +73,17 @@ void dependency_trigger_forget_drops(const struct schedule *schedule, struct tri
 }
 
 // Starts the run unless it is rate-limited. `upstream` is the job that triggered it, or NULL for a fan-in.
-static void fire(struct schedule *schedule, struct job *job, const struct known_key *key,
+static void fire(struct schedule *schedule, struct job *job, const struct attempts_key *key,
                  const char *upstream)
 {
-    if (known_find(&job->attempts, key))
+    if (attempts_find(&job->attempts, key))
         return;
     struct budget budget = budget_of(schedule, job, key, upstream);
-    if (budget.started < ENDS_PER_HOUR) {
+    if (budget.started < COMPLETIONS_PER_HOUR) {
         (void)schedule_fire(schedule, job, key->trigger, &key->cause);
         return;
     }
-    const struct reason reason = reason_make(REASON_UPSTREAM_TOO_FREQUENT, upstream, ENDS_PER_HOUR);
+    const struct reason reason = reason_make(REASON_UPSTREAM_TOO_FREQUENT, upstream, COMPLETIONS_PER_HOUR);
     note_drop(schedule, job, key->trigger, reason);
     if (budget.is_reported)
         return;
@@ -95,13 +95,13 @@ static void fire(struct schedule *schedule, struct job *job, const struct known_
 static int64_t window_start_ms(const struct schedule *schedule, const struct job *job)
 {
     const struct definition *definition = jobs_definition(schedule->jobs, job);
-    int64_t window_ms = misfire_catch_up_ms(definition, ENDS_WINDOW_MS);
+    int64_t window_ms = misfire_catch_up_ms(definition, COMPLETIONS_WINDOW_MS);
     if (!window_ms)
         window_ms = 60 * 1000;
     return MAX_OF(schedule->self->wall_ms - window_ms, stamp_wall_ms(job->spec.since));
 }
 
-static int64_t last_end_ms(const struct ends_view *view, const struct ends_found *found)
+static int64_t last_end_ms(const struct completions_view *view, const struct completions_found *found)
 {
     int64_t last_ms = 0;
     for (size_t i = 0; i < found->count; i++)
@@ -111,44 +111,44 @@ static int64_t last_end_ms(const struct ends_view *view, const struct ends_found
 
 // Checks one upstream result against all triggers. The definition is fetched each time, because starting a
 // run may evict it from the cache.
-static void match_result(struct schedule *schedule, struct job *job, const struct ends_view *view,
+static void match_result(struct schedule *schedule, struct job *job, const struct completions_view *view,
                          size_t newest)
 {
     for (uint16_t i = 0; i < job->trigger_count; i++) {
         const struct definition *definition = jobs_definition(schedule->jobs, job);
         const struct upstream_trigger candidate = {job->name, &definition->triggers[i], i};
-        struct ends_found found;
+        struct completions_found found;
         if (candidate.trigger->kind != DEFINITION_AFTER ||
             view->ends[newest].ended_ms <= window_start_ms(schedule, job) ||
-            !ends_find(&candidate, view, newest, &found) ||
-            barred_check(schedule, job, i, last_end_ms(view, &found)))
+            !completions_find(&candidate, view, newest, &found) ||
+            blackout_skip_check(schedule, job, i, last_end_ms(view, &found)))
             continue;
-        const struct known_key key = cause_key(schedule->causes, job, i, &found.cause);
+        const struct attempts_key key = cause_key(schedule->causes, job, i, &found.cause);
         fire(schedule, job, &key, candidate.trigger->all ? NULL : view->items[newest]->occurrence.job);
     }
 }
 
 void dependency_trigger_scan(struct schedule *schedule, struct job *job)
 {
-    struct ends_view view;
+    struct completions_view view;
     uint64_t serial = schedule->causes->completions.serial;
     if (!schedule->self->is_ready || !job->spec.has_dependencies || job->events.upstream_serial == serial ||
         !schedule_can_claim(schedule, job))
         return;
-    ends_view_init(&view, schedule->causes, job);
+    completions_view_init(&view, schedule->causes, job);
     for (size_t i = 0; i < view.count; i++)
         if (view.items[i]->serial > job->events.upstream_serial)
             match_result(schedule, job, &view, i);
-    ends_view_deinit(&view);
+    completions_view_deinit(&view);
     job->events.upstream_serial = serial;
 }
 
 void dependency_trigger_tick(struct schedule *schedule)
 {
-    if (!ends_has_pending(schedule->causes))
+    if (!completions_has_pending(schedule->causes))
         return;
     schedule->causes->completions.processed = schedule->causes->completions.serial;
-    ends_refresh(schedule->causes);
+    completions_refresh(schedule->causes);
     for (size_t i = 0; i < schedule->causes->completions.downstream_count; i++)
         dependency_trigger_scan(schedule, schedule->causes->completions.downstreams[i].job);
 }

@@ -5,25 +5,25 @@
 #include "crdt/event_set.h"
 #include "crdt/hlc_stamp.h"
 #include "node/calendar/duration.h"
-#include "node/core/triggers/sources/run_cause.h"
-#include "node/core/triggers/sources/trigger_sources.h"
-#include "node/core/triggers/sources/custom_events.h"
-#include "node/core/triggers/sources/event_throttle.h"
 #include "node/core/effect.h"
-#include "node/core/job/jobs.h"
 #include "node/core/job/event_log.h"
-#include "node/ledger/attempts.h"
+#include "node/core/job/jobs.h"
 #include "node/core/scheduler/blackout_skip.h"
 #include "node/core/scheduler/schedule.h"
 #include "node/core/scheduler/suspension.h"
 #include "node/core/state/outbox.h"
 #include "node/core/state/self.h"
-#include "proto/record/authority.h"
-#include "proto/record/definition.h"
+#include "node/core/triggers/sources/custom_events.h"
+#include "node/core/triggers/sources/event_throttle.h"
+#include "node/core/triggers/sources/run_cause.h"
+#include "node/core/triggers/sources/trigger_sources.h"
+#include "node/ledger/attempts.h"
 #include "proto/base/ids.h"
-#include "proto/record/ledger.h"
 #include "proto/base/name.h"
 #include "proto/reason/reason.h"
+#include "proto/record/authority.h"
+#include "proto/record/definition.h"
+#include "proto/record/ledger.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -51,15 +51,15 @@ static bool matches_event(const struct schedule *schedule, const struct job *job
 }
 
 // Builds the throttling rules from the trigger's settings, its last start and its number of recent starts.
-static struct event_fate_rules rules_of(const struct schedule *schedule, const struct job *job,
-                                        uint16_t index)
+static struct event_throttle_rules rules_of(const struct schedule *schedule, const struct job *job,
+                                            uint16_t index)
 {
     const struct definition_trigger *trigger = &jobs_definition(schedule->jobs, job)->triggers[index];
-    struct event_fate_rules rules = {
+    struct event_throttle_rules rules = {
         .quiet_ms = trigger->quiet_ms, .throttle_ms = trigger->throttle_ms, .last_ms = INT64_MIN};
-    size_t max = event_fate_per_hour(trigger->throttle_ms);
+    size_t max = event_throttle_per_hour(trigger->throttle_ms);
     for (size_t i = 0; i < job->attempts.count; i++) {
-        const struct known_due *due = &job->attempts.items[i];
+        const struct attempts_due *due = &job->attempts.items[i];
         if (!cause_is_of(job, due, index))
             continue;
         const struct event_set_item *item = event_set_find(&schedule->self->events, &due->key.cause);
@@ -72,7 +72,7 @@ static struct event_fate_rules rules_of(const struct schedule *schedule, const s
 
 struct matches {                          // the events that match one trigger in one scan
     const struct event_set_item **events; // owned
-    struct event_fate_item *items;        // owned
+    struct event_throttle_item *items;    // owned
     size_t count;
     int64_t next_ms; // wall time at which a waiting event may start, or INT64_MAX if none waits
 };
@@ -93,30 +93,30 @@ static void collect_matches(struct schedule *schedule, struct job *job, uint16_t
     for (size_t i = 0; i < set->count; i++) {
         const struct event_set_item *item = set->items[i];
         if (!matches_event(schedule, job, trigger, item) ||
-            barred_check(schedule, job, trigger, stamp_wall_ms(item->stamp)))
+            blackout_skip_check(schedule, job, trigger, stamp_wall_ms(item->stamp)))
             continue;
         ret->events[ret->count] = item;
-        ret->items[ret->count++] = (struct event_fate_item){
+        ret->items[ret->count++] = (struct event_throttle_item){
             .at_ms = stamp_wall_ms(item->stamp),
             .is_started = cause_is_known(schedule->causes, job, trigger, &item->id.hash)};
     }
-    const struct event_fate_rules rules = rules_of(schedule, job, trigger);
-    ret->next_ms = event_fate_decide(ret->items, ret->count, &rules, schedule->self->wall_ms);
+    const struct event_throttle_rules rules = rules_of(schedule, job, trigger);
+    ret->next_ms = event_throttle_decide(ret->items, ret->count, &rules, schedule->self->wall_ms);
 }
 
-static void write_stretch(struct schedule *schedule, struct job *job, uint16_t trigger)
+static void write_range(struct schedule *schedule, struct job *job, uint16_t trigger)
 {
     struct trigger_state *slot = &job->triggers[trigger];
     uint64_t throttle_ms = jobs_definition(schedule->jobs, job)->triggers[trigger].throttle_ms;
     int64_t length_ms = slot->drops.last_ms - slot->drops.first_ms;
     const struct reason reason = throttle_ms ? reason_make(REASON_EVENT_THROTTLED, throttle_ms)
-                                             : reason_make(REASON_EVENT_RATE_LIMIT, EVENT_FATE_PER_HOUR);
-    const struct known_key key = schedule_key(schedule, job, slot, slot->drops.first_ms);
-    const struct ledger_verdict shape = {
+                                             : reason_make(REASON_EVENT_RATE_LIMIT, EVENT_THROTTLE_PER_HOUR);
+    const struct attempts_key key = schedule_key(schedule, job, slot, slot->drops.first_ms);
+    const struct ledger_skip shape = {
         .count = MIN_OF(slot->drops.count, (uint64_t)length_ms + 1), // at most one per millisecond
         .status = throttle_ms ? LEDGER_SKIPPED : LEDGER_MISSED,
         .reason = reason.packed};
-    schedule_verdict(schedule, job, &key, slot->drops.last_ms, &shape);
+    schedule_write_skip(schedule, job, &key, slot->drops.last_ms, &shape);
     cursor_merge(&slot->cursor, slot->drops.last_ms);
     slot->drops.reported_ms = schedule->self->now_ms;
 }
@@ -128,22 +128,22 @@ static bool is_unwritten(const struct trigger_state *slot)
 
 static bool is_expiring(const struct schedule *schedule, const struct event_set_item *event)
 {
-    return event->expires_ms <= schedule->self->wall_ms + (int64_t)EMISSIONS_LAST_MS;
+    return event->expires_ms <= schedule->self->wall_ms + (int64_t)CUSTOM_EVENTS_LAST_MS;
 }
 
 // Returns true if the event will never start a run: it was throttled, or is expiring while rate-limited.
 static bool is_dropped(const struct schedule *schedule, const struct matches *found, size_t index)
 {
-    enum event_fate fate = found->items[index].decision;
-    return fate == EVENT_FATE_THROTTLED ||
-           (fate == EVENT_FATE_CAPPED && is_expiring(schedule, found->events[index]));
+    enum event_throttle fate = found->items[index].decision;
+    return fate == EVENT_THROTTLE_THROTTLED ||
+           (fate == EVENT_THROTTLE_CAPPED && is_expiring(schedule, found->events[index]));
 }
 
-static void begin_stretch(struct schedule *schedule, struct job *job, uint16_t trigger, int64_t at_ms)
+static void begin_range(struct schedule *schedule, struct job *job, uint16_t trigger, int64_t at_ms)
 {
     struct trigger_state *slot = &job->triggers[trigger];
     if (is_unwritten(slot))
-        write_stretch(schedule, job, trigger);
+        write_range(schedule, job, trigger);
     slot->drops.first_ms = at_ms;
     slot->drops.count = 0;
     slot->drops.reported_ms = 0; // forces an immediate write
@@ -156,21 +156,21 @@ static void record_dropped(struct schedule *schedule, struct job *job, uint16_t 
 {
     struct trigger_state *slot = &job->triggers[trigger];
     uint64_t throttle_ms = jobs_definition(schedule->jobs, job)->triggers[trigger].throttle_ms;
-    int64_t gap_ms = (int64_t)MAX_OF(throttle_ms, (uint64_t)EMISSIONS_REPORT_MS);
+    int64_t gap_ms = (int64_t)MAX_OF(throttle_ms, (uint64_t)CUSTOM_EVENTS_REPORT_MS);
     slot->drops.last_ms = MAX_OF(slot->drops.last_ms, slot->cursor.decided_ms);
     for (size_t i = 0; i < found->count; i++) {
         int64_t at_ms = found->items[i].at_ms;
         if (at_ms <= slot->drops.last_ms || !is_dropped(schedule, found, i))
             continue;
         if (!slot->drops.count || at_ms - slot->drops.last_ms > gap_ms ||
-            at_ms - slot->drops.first_ms > (int64_t)EMISSIONS_STRETCH_MS)
-            begin_stretch(schedule, job, trigger, at_ms);
+            at_ms - slot->drops.first_ms > (int64_t)CUSTOM_EVENTS_RANGE_MS)
+            begin_range(schedule, job, trigger, at_ms);
         slot->drops.count++;
         slot->drops.last_ms = at_ms;
     }
-    if (is_unwritten(slot) &&
-        (!slot->drops.reported_ms || schedule->self->now_ms - slot->drops.reported_ms >= EMISSIONS_REPORT_MS))
-        write_stretch(schedule, job, trigger);
+    if (is_unwritten(slot) && (!slot->drops.reported_ms ||
+                               schedule->self->now_ms - slot->drops.reported_ms >= CUSTOM_EVENTS_REPORT_MS))
+        write_range(schedule, job, trigger);
 }
 
 // Sets or clears the job's problem for events that wait for the hourly limit, and logs each change once.
@@ -181,13 +181,13 @@ static void report_capped(struct schedule *schedule, struct job *job, uint16_t t
     struct reason reason = {0};
     bool is_capped = false;
     for (size_t i = 0; i < found->count; i++)
-        is_capped |= found->items[i].decision == EVENT_FATE_CAPPED;
+        is_capped |= found->items[i].decision == EVENT_THROTTLE_CAPPED;
     if (is_capped)
         reason =
-            reason_make(REASON_EVENTS_QUEUED, event_fate_per_hour(settings->throttle_ms), settings->name);
+            reason_make(REASON_EVENTS_QUEUED, event_throttle_per_hour(settings->throttle_ms), settings->name);
     if (!jobs_set_warning(&job->triggers[trigger], reason.packed))
         return;
-    story_write(schedule->self, job, NULL, is_capped ? reason.packed : REASON_CONST(LOG_EVENTS_RESUMED));
+    event_log_write(schedule->self, job, NULL, is_capped ? reason.packed : REASON_CONST(LOG_EVENTS_RESUMED));
     if (is_capped)
         outbox_notice(&schedule->self->outbox, EFFECT_WARNING, "job %s: %s", job->name,
                       reason_text(reason.packed).text);
@@ -204,14 +204,15 @@ static void clear_drops(struct trigger_state *slot)
 static void close_blocked(struct schedule *schedule, struct job *job, uint16_t trigger)
 {
     struct matches found;
-    if (!schedule->self->events.count || !stall_may_settle(schedule, job) ||
+    if (!schedule->self->events.count || !suspension_may_settle(schedule, job) ||
         schedule_can_claim(schedule, job))
         return;
     collect_matches(schedule, job, trigger, &found);
     for (size_t i = 0; i < found.count; i++) {
-        const struct known_key key = cause_key(schedule->causes, job, trigger, &found.events[i]->id.hash);
-        enum event_fate fate = found.items[i].decision;
-        if ((fate == EVENT_FATE_STARTS || fate == EVENT_FATE_WAITS) && is_expiring(schedule, found.events[i]))
+        const struct attempts_key key = cause_key(schedule->causes, job, trigger, &found.events[i]->id.hash);
+        enum event_throttle fate = found.items[i].decision;
+        if ((fate == EVENT_THROTTLE_STARTS || fate == EVENT_THROTTLE_WAITS) &&
+            is_expiring(schedule, found.events[i]))
             schedule_close(schedule, job, &key, job->suspension->status, job->suspension->reason);
     }
     matches_deinit(&found);
@@ -223,8 +224,8 @@ void event_trigger_scan(struct schedule *schedule, struct job *job, uint16_t tri
     struct trigger_state *slot = &job->triggers[trigger];
     schedule->causes->custom_events.checked_ms = schedule->self->now_ms;
     close_blocked(schedule, job, trigger);
-    if (job->tenure.role != TENURE_OWNER) {
-        if (!node_id_equal(&job->tenure.promised.node, &schedule->self->id))
+    if (job->ownership.role != OWNER_STATE_OWNER) {
+        if (!node_id_equal(&job->ownership.promised.node, &schedule->self->id))
             clear_drops(slot); // the next owner will report the drops
         return;
     }
@@ -232,12 +233,12 @@ void event_trigger_scan(struct schedule *schedule, struct job *job, uint16_t tri
         return;
     collect_matches(schedule, job, trigger, &found);
     if (found.next_ms != INT64_MAX)
-        causes_check_at(schedule->causes,
-                        schedule->self->now_ms + (uint64_t)(found.next_ms - schedule->self->wall_ms) + 1);
+        sources_check_at(schedule->causes,
+                         schedule->self->now_ms + (uint64_t)(found.next_ms - schedule->self->wall_ms) + 1);
     record_dropped(schedule, job, trigger, &found);
     report_capped(schedule, job, trigger, &found);
     for (size_t i = 0; i < found.count; i++)
-        if (found.items[i].decision == EVENT_FATE_STARTS)
+        if (found.items[i].decision == EVENT_THROTTLE_STARTS)
             (void)schedule_fire(schedule, job, trigger, &found.events[i]->id.hash);
     matches_deinit(&found);
 }

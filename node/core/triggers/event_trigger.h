@@ -1,8 +1,8 @@
 // event_trigger.h - triggers jobs on custom events.
 //
-// sources/event_throttle.h applies debouncing (`quiet`), throttling and the hourly limit. This module acts on the
-// outcome: it starts runs, records dropped events as one range in the ledger, and reports a job problem while
-// events wait for the hourly limit.
+// sources/event_throttle.h applies debouncing (`quiet`), throttling and the hourly limit. This module acts on
+// the outcome: it starts runs, records dropped events as one range in the ledger, and reports a job problem
+// while events wait for the hourly limit.
 #ifndef NODE_CORE_TRIGGERS_EVENT_TRIGGER_H
 #define NODE_CORE_TRIGGERS_EVENT_TRIGGER_H
 

@@ -6,20 +6,20 @@
 #include "crdt/table.h"
 #include "node/calendar/text/phrase.h"
 #include "node/core/event.h"
-#include "node/core/job/jobs.h"
 #include "node/core/job/event_log.h"
-#include "node/ledger/attempts.h"
-#include "node/ledger/occurrence.h"
+#include "node/core/job/jobs.h"
 #include "node/core/run/local_runs.h"
 #include "node/core/scheduler/attempt_recovery.h"
 #include "node/core/scheduler/schedule.h"
 #include "node/core/state/self.h"
 #include "node/core/triggers/backfill.h"
-#include "proto/record/change.h"
+#include "node/ledger/attempts.h"
+#include "node/ledger/occurrence.h"
 #include "proto/base/ids.h"
-#include "proto/record/ledger.h"
 #include "proto/base/name.h"
 #include "proto/reason/reason.h"
+#include "proto/record/change.h"
+#include "proto/record/ledger.h"
 
 #include <string.h>
 
@@ -30,7 +30,8 @@ enum {
 };
 
 // Returns false for a per-node job if this node joined after the request was made.
-static bool was_in_fleet(const struct schedule *schedule, const struct job *job, const struct order *order)
+static bool was_in_fleet(const struct schedule *schedule, const struct job *job,
+                         const struct run_request *order)
 {
     const struct directory_node *self = directory_find(&schedule->self->directory, &schedule->self->id);
     return !job->spec.is_per_node || (self && directory_node_joined_ms(self) <= stamp_wall_ms(order->stamp));
@@ -38,16 +39,17 @@ static bool was_in_fleet(const struct schedule *schedule, const struct job *job,
 
 // Returns true if this node must handle the request. A run of a single-owner job goes through the owner,
 // whichever node will execute it (job/placement.h).
-static bool concerns(const struct schedule *schedule, const struct job *job, const struct order *order)
+static bool concerns(const struct schedule *schedule, const struct job *job, const struct run_request *order)
 {
-    return (order->action == ORDER_RUN && job && !job->spec.is_per_node) ||
-           recovery_order_is_for_me(schedule, order);
+    return (order->action == RUN_REQUEST_RUN && job && !job->spec.is_per_node) ||
+           recovery_run_request_is_for_me(schedule, order);
 }
 
 // Returns true if this is a run request for the job's current incarnation that applies to this node.
-static bool is_runnable(const struct schedule *schedule, const struct job *job, const struct order *order)
+static bool is_runnable(const struct schedule *schedule, const struct job *job,
+                        const struct run_request *order)
 {
-    return order->action == ORDER_RUN && job && job->row && job->life == order->life &&
+    return order->action == RUN_REQUEST_RUN && job && job->row && job->incarnation == order->incarnation &&
            was_in_fleet(schedule, job, order);
 }
 
@@ -62,9 +64,9 @@ static void mark_truncation(char *text, size_t size)
     memcpy(text + strlen(text), "...", sizeof "...");
 }
 
-struct reason orders_describe(const struct self *self, const struct table_order *row)
+struct reason manual_runs_describe(const struct self *self, const struct table_run_request *row)
 {
-    const struct order *order = &row->order;
+    const struct run_request *order = &row->order;
     const struct node_id signer = table_record_signer(row->record);
     const struct authority_log_operator *by = authority_log_find_operator(&self->authority, &signer);
     char variables[160], arguments[200];
@@ -88,46 +90,47 @@ struct reason orders_describe(const struct self *self, const struct table_order 
 }
 
 // Starts a manual run. Its details go to the event log, because the request itself is deleted after a day.
-static void run_now(struct schedule *schedule, struct job *job, const struct table_order *row)
+static void run_now(struct schedule *schedule, struct job *job, const struct table_run_request *row)
 {
-    const struct known_key key = {.trigger = OCCURRENCE_ORDER,
-                                  .target = jobs_target(schedule->jobs, job),
-                                  .cause = row->record->id.hash};
-    if (!known_find(&job->attempts, &key) && !schedule_is_waiting(job, &key))
-        story_write(schedule->self, job, &key, orders_describe(schedule->self, row).packed);
-    schedule_order(schedule, job, &key.cause, row->order.not_before_ms);
+    const struct attempts_key key = {.trigger = OCCURRENCE_RUN_REQUEST,
+                                     .target = jobs_target(schedule->jobs, job),
+                                     .cause = row->record->id.hash};
+    if (!attempts_find(&job->attempts, &key) && !schedule_is_waiting(job, &key))
+        event_log_write(schedule->self, job, &key, manual_runs_describe(schedule->self, row).packed);
+    schedule_run_request(schedule, job, &key.cause, row->order.not_before_ms);
 }
 
-void orders_execute(struct schedule *schedule, const struct table_order *row)
+void manual_runs_execute(struct schedule *schedule, const struct table_run_request *row)
 {
-    const struct order *order = &row->order;
-    char name[NAME_JOB_ROOM];
-    recovery_order_job(order, name);
+    const struct run_request *order = &row->order;
+    char name[NAME_JOB_SIZE];
+    recovery_run_request_job(order, name);
     struct job *job = jobs_find(schedule->jobs, name);
-    if (!schedule->self->is_ready || table_order_is_denied(row) || !concerns(schedule, job, order) ||
+    if (!schedule->self->is_ready || table_run_request_is_denied(row) || !concerns(schedule, job, order) ||
         order->not_after_ms < schedule->self->wall_ms ||
         stamp_wall_ms(order->stamp) + ORDERS_AGE_MS < schedule->self->wall_ms)
         return;
-    if (order->action == ORDER_CANCEL) {
+    if (order->action == RUN_REQUEST_CANCEL) {
         bool is_single = memcmp(&order->run, &(struct run_id){{0}}, sizeof order->run) != 0;
         runs_cancel(schedule->runs, name, is_single ? &order->run : NULL);
         if (job)
             schedule_cancel(schedule, job, is_single ? &order->run : NULL);
-    } else if (is_runnable(schedule, job, order) && job->tenure.role == TENURE_OWNER) {
+    } else if (is_runnable(schedule, job, order) && job->ownership.role == OWNER_STATE_OWNER) {
         if (order->from_ms)
-            backfill_order(schedule, job, &row->record->id.hash, order);
+            backfill_run_request(schedule, job, &row->record->id.hash, order);
         else
             run_now(schedule, job, row);
     }
 }
 
-void orders_resume(struct schedule *schedule, const char *job)
+void manual_runs_resume(struct schedule *schedule, const char *job)
 {
-    for (const struct table_order *row = NULL; (row = table_next_order(&schedule->self->table, row));) {
-        char name[NAME_JOB_ROOM];
-        recovery_order_job(&row->order, name);
-        if (row->order.action == ORDER_RUN && strcmp(name, job) == 0)
-            orders_execute(schedule, row);
+    for (const struct table_run_request *row = NULL;
+         (row = table_next_run_request(&schedule->self->table, row));) {
+        char name[NAME_JOB_SIZE];
+        recovery_run_request_job(&row->order, name);
+        if (row->order.action == RUN_REQUEST_RUN && strcmp(name, job) == 0)
+            manual_runs_execute(schedule, row);
     }
 }
 
@@ -139,8 +142,8 @@ static bool is_claimed(const struct job *job, const struct hash *id)
 
 static void close_order(struct schedule *schedule, struct job *job, const struct hash *id)
 {
-    const struct known_key key = {
-        .trigger = OCCURRENCE_ORDER, .target = jobs_target(schedule->jobs, job), .cause = *id};
+    const struct attempts_key key = {
+        .trigger = OCCURRENCE_RUN_REQUEST, .target = jobs_target(schedule->jobs, job), .cause = *id};
     if (job->suspension)
         schedule_close(schedule, job, &key, job->suspension->status, job->suspension->reason);
     else if (job->problem)
@@ -149,18 +152,19 @@ static void close_order(struct schedule *schedule, struct job *job, const struct
         schedule_close(schedule, job, &key, LEDGER_MISSED, REASON_CONST(NO_NODE_FOR_REQUEST));
 }
 
-void orders_tick(struct schedule *schedule)
+void manual_runs_tick(struct schedule *schedule)
 {
-    for (const struct table_order *row = NULL; (row = table_next_order(&schedule->self->table, row));) {
-        const struct order *order = &row->order;
+    for (const struct table_run_request *row = NULL;
+         (row = table_next_run_request(&schedule->self->table, row));) {
+        const struct run_request *order = &row->order;
         int64_t over_ms = schedule->self->wall_ms - order->not_after_ms;
-        char name[NAME_JOB_ROOM];
-        if (over_ms < ORDERS_GRACE_MS || over_ms > ORDERS_CLOSE_MS || table_order_is_denied(row))
+        char name[NAME_JOB_SIZE];
+        if (over_ms < ORDERS_GRACE_MS || over_ms > ORDERS_CLOSE_MS || table_run_request_is_denied(row))
             continue;
-        recovery_order_job(order, name);
+        recovery_run_request_job(order, name);
         struct job *job = jobs_find(schedule->jobs, name);
         if (concerns(schedule, job, order) && is_runnable(schedule, job, order) &&
-            (job->tenure.role == TENURE_OWNER || job->ranking.records_skips) &&
+            (job->ownership.role == OWNER_STATE_OWNER || job->ranking.records_skips) &&
             schedule->self->storage != EVENT_STORAGE_FAILED && !is_claimed(job, &row->record->id.hash))
             close_order(schedule, job, &row->record->id.hash);
     }

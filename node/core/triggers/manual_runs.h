@@ -11,16 +11,16 @@
 
 struct schedule;
 struct self;
-struct table_order;
+struct table_run_request;
 
 // Executes the request if it applies to this node and has not expired.
-void orders_execute(struct schedule *schedule, const struct table_order *order);
+void manual_runs_execute(struct schedule *schedule, const struct table_run_request *order);
 // Executes the job's run requests that were waiting for an owner.
-void orders_resume(struct schedule *schedule, const char *job);
+void manual_runs_resume(struct schedule *schedule, const char *job);
 // Records an outcome for requests that expired without being executed. Called once per second.
-void orders_tick(struct schedule *schedule);
+void manual_runs_tick(struct schedule *schedule);
 
 // Returns the event-log entry for a manual run: who requested it, the names of its variables, its arguments.
-struct reason orders_describe(const struct self *self, const struct table_order *row);
+struct reason manual_runs_describe(const struct self *self, const struct table_run_request *row);
 
 #endif

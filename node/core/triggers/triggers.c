@@ -3,18 +3,13 @@
 #include "crdt/directory.h"
 #include "crdt/directory_node.h"
 #include "crdt/hlc_stamp.h"
-#include "node/core/triggers/sources/boot.h"
-#include "node/core/triggers/sources/run_cause.h"
-#include "node/core/triggers/sources/trigger_sources.h"
-#include "node/core/triggers/sources/member_events.h"
-#include "node/core/triggers/sources/job_completions.h"
-#include "node/core/triggers/sources/event_throttle.h"
+#include "node/core/alerts/alert_trigger.h"
 #include "node/core/effect.h"
-#include "node/core/job/jobs.h"
 #include "node/core/job/event_log.h"
+#include "node/core/job/jobs.h"
 #include "node/core/run/coalesce_results.h"
-#include "node/core/scheduler/blackout_skip.h"
 #include "node/core/scheduler/attempt_recovery.h"
+#include "node/core/scheduler/blackout_skip.h"
 #include "node/core/scheduler/schedule.h"
 #include "node/core/scheduler/suspension.h"
 #include "node/core/state/outbox.h"
@@ -22,14 +17,19 @@
 #include "node/core/state/self.h"
 #include "node/core/triggers/dependency_trigger.h"
 #include "node/core/triggers/event_trigger.h"
-#include "node/core/alerts/alert_trigger.h"
 #include "node/core/triggers/manual_runs.h"
-#include "proto/record/authority.h"
+#include "node/core/triggers/sources/boot.h"
+#include "node/core/triggers/sources/event_throttle.h"
+#include "node/core/triggers/sources/job_completions.h"
+#include "node/core/triggers/sources/member_events.h"
+#include "node/core/triggers/sources/run_cause.h"
+#include "node/core/triggers/sources/trigger_sources.h"
 #include "proto/base/bytes.h"
-#include "proto/record/definition.h"
-#include "proto/local/runner_frame.h"
 #include "proto/base/ids.h"
+#include "proto/local/runner_frame.h"
 #include "proto/reason/reason.h"
+#include "proto/record/authority.h"
+#include "proto/record/definition.h"
 
 #include <string.h>
 
@@ -109,13 +109,13 @@ void triggers_finish_boot(struct schedule *schedule)
 enum { CAP_LOG_INTERVAL_MS = 60000 };
 
 static bool matches_change(const struct schedule *schedule, const struct job *job, uint16_t index,
-                           const struct comings_change *change)
+                           const struct member_events_change *change)
 {
     const struct definition_trigger *trigger = &jobs_definition(schedule->jobs, job)->triggers[index];
     const struct directory_node *node = directory_find(&schedule->self->directory, &change->member.node);
     return node && (trigger->changes & change->member.change) &&
            change->at_ms > stamp_wall_ms(job->spec.since) &&
-           schedule->self->now_ms - change->at_now_ms <= COMINGS_NEW_MS &&
+           schedule->self->now_ms - change->at_now_ms <= MEMBER_EVENTS_NEW_MS &&
            labels_cover(&node->labels, &trigger->where) &&
            (!trigger->node[0] || strcmp(trigger->node, node->name) == 0);
 }
@@ -126,24 +126,24 @@ static void log_capped(struct schedule *schedule, struct job *job, uint16_t trig
     if (slot->drops.reported_ms && schedule->self->now_ms - slot->drops.reported_ms < CAP_LOG_INTERVAL_MS)
         return;
     slot->drops.reported_ms = schedule->self->now_ms;
-    story_add(schedule->self, job, NULL, REASON_LOG_MEMBER_RATE_LIMIT, EVENT_FATE_PER_HOUR);
+    event_log_add(schedule->self, job, NULL, REASON_LOG_MEMBER_RATE_LIMIT, EVENT_THROTTLE_PER_HOUR);
 }
 
 // Starts one run for each recent member change (sources/member_events.h) that matches the trigger, up to
-// EVENT_FATE_PER_HOUR per hour.
+// EVENT_THROTTLE_PER_HOUR per hour.
 static void scan_members(struct schedule *schedule, struct job *job, uint16_t trigger)
 {
-    const struct comings *comings = &schedule->causes->member_events;
-    if (!comings->change_count || job->tenure.role != TENURE_OWNER)
+    const struct member_events *comings = &schedule->causes->member_events;
+    if (!comings->change_count || job->ownership.role != OWNER_STATE_OWNER)
         return;
     size_t recent_count = cause_count_recent(schedule->causes, job, trigger);
     for (size_t i = 0; i < comings->change_count; i++) {
-        const struct comings_change *change = &comings->changes[i];
+        const struct member_events_change *change = &comings->changes[i];
         if (!matches_change(schedule, job, trigger, change) ||
             cause_is_known(schedule->causes, job, trigger, &change->cause) ||
-            barred_check(schedule, job, trigger, change->at_ms))
+            blackout_skip_check(schedule, job, trigger, change->at_ms))
             continue;
-        if (recent_count >= EVENT_FATE_PER_HOUR) {
+        if (recent_count >= EVENT_THROTTLE_PER_HOUR) {
             log_capped(schedule, job, trigger);
             return;
         }
@@ -169,7 +169,7 @@ void triggers_on_file(struct schedule *schedule, const struct frame *frame)
                         hash_equal(&job->spec.definition_id, &frame->start.definition) &&
                         cause_trigger_kind(schedule->causes, job, trigger) == DEFINITION_FILE;
         if (is_match && schedule_fire(schedule, job, trigger, &frame->start.cause_record))
-            story_add(schedule->self, job, NULL, REASON_LOG_FILE_CHANGED, frame->file_change);
+            event_log_add(schedule->self, job, NULL, REASON_LOG_FILE_CHANGED, frame->file_change);
     }
 }
 
@@ -183,7 +183,7 @@ void triggers_on_watch(struct schedule *schedule, const struct frame *frame)
         if (!is_match || !jobs_set_warning(&job->triggers[trigger], frame->reason))
             continue;
         const char *what = frame->reason[0] ? frame->reason : REASON_CONST(LOG_WATCH_RECOVERED);
-        story_write(schedule->self, job, NULL, what);
+        event_log_write(schedule->self, job, NULL, what);
         outbox_notice(&schedule->self->outbox, frame->reason[0] ? EFFECT_WARNING : EFFECT_INFO, "job %s: %s",
                       job->name, reason_text(what).text);
     }
@@ -201,7 +201,7 @@ static void scan_trigger(struct schedule *schedule, struct job *job, uint16_t tr
         scan_members(schedule, job, trigger);
         return;
     case DEFINITION_NEWS:
-        news_trigger_scan(schedule, job, trigger);
+        alert_trigger_scan(schedule, job, trigger);
         return;
     case DEFINITION_AFTER:
         dependency_trigger_forget_drops(schedule, &job->triggers[trigger]);
@@ -234,12 +234,12 @@ void triggers_tick(struct schedule *schedule)
 
 void triggers_recover(struct schedule *schedule, struct job *job)
 {
-    if (job->streak && job->row) // only the owner evaluates the circuit breaker
-        stall_update(schedule, job);
+    if (job->breaker && job->row) // only the owner evaluates the circuit breaker
+        suspension_update(schedule, job);
     for (size_t i = 0; job->row && i < job->attempts.count; i++)
         recovery_of_due(schedule, job, &job->attempts.items[i]);
-    coalesce_write_verdicts(schedule->runs, job->name);
-    orders_resume(schedule, job->name);
+    coalesce_write_skips(schedule->runs, job->name);
+    manual_runs_resume(schedule, job->name);
     triggers_scan(schedule, job);
-    ends_offer_again(schedule->causes, job);
+    completions_offer_again(schedule->causes, job);
 }

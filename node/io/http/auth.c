@@ -10,9 +10,9 @@
 #include "node/os/clock.h"
 #include "proto/base/text.h"
 
-enum { TOKEN_SIZE = GATE_TOKEN_ROOM - 1 };
+enum { TOKEN_SIZE = AUTH_TOKEN_SIZE - 1 };
 
-void gate_make_token(char ret_token[GATE_TOKEN_ROOM])
+void auth_make_token(char ret_token[AUTH_TOKEN_SIZE])
 {
     uint8_t secret[TOKEN_SIZE / 2];
     clock_entropy(secret, sizeof secret);
@@ -21,10 +21,10 @@ void gate_make_token(char ret_token[GATE_TOKEN_ROOM])
 
 // Root also reads this file, in a directory that the network process controls. The open therefore neither
 // follows symlinks nor blocks.
-int gate_load_token(int net_directory, char ret_token[GATE_TOKEN_ROOM])
+int auth_load_token(int net_directory, char ret_token[AUTH_TOKEN_SIZE])
 {
     char text[TOKEN_SIZE + 3] = "";
-    int file = openat(net_directory, GATE_TOKEN_FILE, O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK);
+    int file = openat(net_directory, AUTH_TOKEN_FILE, O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK);
     if (file < 0)
         return -errno;
     ssize_t size = read(file, text, sizeof text - 1);
@@ -32,19 +32,19 @@ int gate_load_token(int net_directory, char ret_token[GATE_TOKEN_ROOM])
     if (size < 0 || strspn(text, "0123456789abcdef") != TOKEN_SIZE ||
         strspn(text + TOKEN_SIZE, "\n") + TOKEN_SIZE != (size_t)size)
         return -EBADMSG;
-    snprintf(ret_token, GATE_TOKEN_ROOM, "%.*s", TOKEN_SIZE, text);
+    snprintf(ret_token, AUTH_TOKEN_SIZE, "%.*s", TOKEN_SIZE, text);
     return 0;
 }
 
 // An invalid token file, such as one left empty by a power failure, is replaced.
-int gate_ensure_token(int net_directory, char ret_token[GATE_TOKEN_ROOM])
+int auth_ensure_token(int net_directory, char ret_token[AUTH_TOKEN_SIZE])
 {
-    int result = gate_load_token(net_directory, ret_token);
+    int result = auth_load_token(net_directory, ret_token);
     if (result != -ENOENT && result != -EBADMSG)
         return result;
-    gate_make_token(ret_token);
+    auth_make_token(ret_token);
     int file =
-        openat(net_directory, GATE_TOKEN_FILE, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, 0600);
+        openat(net_directory, AUTH_TOKEN_FILE, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, 0600);
     if (file < 0)
         return -errno;
     result = dprintf(file, "%s\n", ret_token) == TOKEN_SIZE + 1 && fsync(file) == 0 ? 0 : -errno;
@@ -52,13 +52,13 @@ int gate_ensure_token(int net_directory, char ret_token[GATE_TOKEN_ROOM])
     return result;
 }
 
-bool gate_parse_address(const char *text, struct address *ret)
+bool auth_parse_address(const char *text, struct address *ret)
 {
-    char loopback[ADDRESS_TEXT_ROOM];
+    char loopback[ADDRESS_TEXT_SIZE];
     const char *port = text + (text[0] == ':');
     bool is_port = port[0] && !port[strspn(port, "0123456789")] && strlen(port) <= 5;
     snprintf(loopback, sizeof loopback, "127.0.0.1:%.5s", port);
-    return address_parse(is_port ? loopback : text, GATE_PORT_DEFAULT, ret);
+    return address_parse(is_port ? loopback : text, AUTH_PORT_DEFAULT, ret);
 }
 
 static bool host_matches(const char *host, const char *name)
@@ -69,10 +69,10 @@ static bool host_matches(const char *host, const char *name)
     return !host[size] || (host[size] == ':' && !host[size + 1 + strspn(host + size + 1, "0123456789")]);
 }
 
-static bool is_allowed_host(const struct gate *gate, const char *host)
+static bool is_allowed_host(const struct auth *gate, const char *host)
 {
     struct address address;
-    bool is_named = host_matches(host, "localhost") || address_parse(host, GATE_PORT_DEFAULT, &address);
+    bool is_named = host_matches(host, "localhost") || address_parse(host, AUTH_PORT_DEFAULT, &address);
     for (size_t i = 0; i < gate->name_count; i++)
         is_named |= host_matches(host, gate->names[i]);
     return is_named;
@@ -87,7 +87,7 @@ static bool is_same_origin(const struct http_request *request)
     return !request->origin[0] || strcasecmp(host, request->host) == 0;
 }
 
-static bool has_token(const struct gate *gate, const char *authorization)
+static bool has_token(const struct auth *gate, const char *authorization)
 {
     static const char SCHEME[] = "Bearer ";
     const size_t size = sizeof SCHEME - 1;
@@ -95,7 +95,7 @@ static bool has_token(const struct gate *gate, const char *authorization)
            sodium_memcmp(authorization + size, gate->token, TOKEN_SIZE) == 0;
 }
 
-bool gate_admit(const struct gate *gate, struct http_client *client, const struct http_request *request,
+bool auth_admit(const struct auth *gate, struct http_client *client, const struct http_request *request,
                 bool needs_token)
 {
     if (!is_allowed_host(gate, request->host)) {

@@ -8,31 +8,31 @@
 
 #include "node/io/http/http.h"
 
-#define GATE_TOKEN_FILE "http.token" // in DIR/net
+#define AUTH_TOKEN_FILE "http.token" // in DIR/net
 
 enum {
-    GATE_TOKEN_ROOM = 2 * 24 + 1, // hex digits plus NUL
-    GATE_NAME_COUNT_MAX = 4,
-    GATE_PORT_DEFAULT = 5280,
+    AUTH_TOKEN_SIZE = 2 * 24 + 1, // hex digits plus NUL
+    AUTH_NAME_COUNT_MAX = 4,
+    AUTH_PORT_DEFAULT = 5280,
 };
 
-struct gate {
-    char token[GATE_TOKEN_ROOM];
-    const char *names[GATE_NAME_COUNT_MAX]; // borrowed
+struct auth {
+    char token[AUTH_TOKEN_SIZE];
+    const char *names[AUTH_NAME_COUNT_MAX]; // borrowed
     size_t name_count;
 };
 
-void gate_make_token(char ret_token[GATE_TOKEN_ROOM]);
+void auth_make_token(char ret_token[AUTH_TOKEN_SIZE]);
 // Reads the token file. Returns 0, -EBADMSG if the file holds no valid token, or another -errno.
-int gate_load_token(int net_directory, char ret_token[GATE_TOKEN_ROOM]) WARN_UNUSED;
-// Like gate_load_token, but generates and saves a new token if the file is missing or invalid.
-int gate_ensure_token(int net_directory, char ret_token[GATE_TOKEN_ROOM]) WARN_UNUSED;
+int auth_load_token(int net_directory, char ret_token[AUTH_TOKEN_SIZE]) WARN_UNUSED;
+// Like auth_load_token, but generates and saves a new token if the file is missing or invalid.
+int auth_ensure_token(int net_directory, char ret_token[AUTH_TOKEN_SIZE]) WARN_UNUSED;
 
 // Parses a listen address like address_parse. A bare port ("5280" or ":5280") means loopback.
-bool gate_parse_address(const char *text, struct address *ret) WARN_UNUSED;
+bool auth_parse_address(const char *text, struct address *ret) WARN_UNUSED;
 
 // Checks Host, Origin and the token. On failure, sends an error response and returns false.
-bool gate_admit(const struct gate *gate, struct http_client *client, const struct http_request *request,
+bool auth_admit(const struct auth *gate, struct http_client *client, const struct http_request *request,
                 bool needs_token) WARN_UNUSED;
 
 #endif

@@ -396,9 +396,10 @@ static void on_tick(uv_timer_t *timer)
 
 static struct gateway_exchange *find_to_share(const struct gateway *gateway, const struct route_call *call)
 {
-    enum route_mode life = call->route->mode;
-    for (struct gateway_exchange *one = gateway->exchanges; one && life != ROUTE_FOLLOWS; one = one->next)
-        if ((life == ROUTE_BROADCAST || (!one->is_sent && !one->is_private)) &&
+    enum route_mode incarnation = call->route->mode;
+    for (struct gateway_exchange *one = gateway->exchanges; one && incarnation != ROUTE_FOLLOWS;
+         one = one->next)
+        if ((incarnation == ROUTE_BROADCAST || (!one->is_sent && !one->is_private)) &&
             route_call_equal(&one->call, call))
             return one;
     return NULL;

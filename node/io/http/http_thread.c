@@ -10,8 +10,8 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "node/os/clock.h"
 #include "node/io/http/router.h"
+#include "node/os/clock.h"
 #include "node/os/process_log.h"
 #include "node/os/socket.h"
 
@@ -20,8 +20,8 @@ enum { NICE = 10 }; // at nice 19, a machine busy with jobs would barely answer 
 // Pause window around a due time. A disk query and starting a command each take a few milliseconds.
 enum { PAUSE_BEFORE_MS = 8, PAUSE_AFTER_MS = 2 };
 
-struct annex {
-    struct site site; // `site`, `loop` and `stop` belong to the HTTP thread while it runs
+struct http_thread {
+    struct router site; // `site`, `loop` and `stop` belong to the HTTP thread while it runs
     uv_loop_t loop;
     uv_async_t stop;
     uv_prepare_t turn;
@@ -35,7 +35,7 @@ struct annex {
 
 static int connect_to_server(void *context)
 {
-    struct annex *annex = context;
+    struct http_thread *annex = context;
     int ends[2];
     if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) != 0)
         return -errno;
@@ -46,7 +46,7 @@ static int connect_to_server(void *context)
 
 static void handed(uv_poll_t *poll, int status, int events)
 {
-    struct annex *annex = poll->data;
+    struct http_thread *annex = poll->data;
     int socket;
     (void)status, (void)events;
     if (read(annex->handover[0], &socket, sizeof socket) == sizeof socket)
@@ -55,8 +55,8 @@ static void handed(uv_poll_t *poll, int status, int events)
 
 static void close_site(uv_async_t *stop)
 {
-    struct annex *annex = stop->data;
-    site_close(&annex->site);
+    struct http_thread *annex = stop->data;
+    router_close(&annex->site);
     uv_close((uv_handle_t *)stop, NULL);
     uv_close((uv_handle_t *)&annex->turn, NULL);
 }
@@ -66,13 +66,13 @@ static void close_site(uv_async_t *stop)
 // node still answers.
 static void pause_before_due(uv_prepare_t *turn)
 {
-    struct annex *annex = turn->data;
+    struct http_thread *annex = turn->data;
     unsigned left_ms = atomic_load(&annex->due_ms) + PAUSE_AFTER_MS - (unsigned)clock_wall_ms();
     if (left_ms <= PAUSE_BEFORE_MS + PAUSE_AFTER_MS)
         uv_sleep(left_ms);
 }
 
-void annex_set_next_due(struct annex *annex, int64_t wall_ms)
+void http_thread_set_next_due(struct http_thread *annex, int64_t wall_ms)
 {
     if (annex)
         atomic_store(&annex->due_ms, (unsigned)wall_ms);
@@ -80,35 +80,36 @@ void annex_set_next_due(struct annex *annex, int64_t wall_ms)
 
 static void serve(void *context)
 {
-    struct annex *annex = context;
+    struct http_thread *annex = context;
     (void)setpriority(PRIO_PROCESS, 0, NICE); // on Linux this affects only the calling thread
     uv_run(&annex->loop, UV_RUN_DEFAULT);
 }
 
 static void log_address(const struct address *address)
 {
-    char text[ADDRESS_TEXT_ROOM];
+    char text[ADDRESS_TEXT_SIZE];
     address_print(address, text);
-    notice_log(EFFECT_INFO, "serving http://%s; `katydid web --token` prints its token", text);
+    process_log_log(EFFECT_INFO, "serving http://%s; `katydid web --token` prints its token", text);
     if (!socket_is_local(address))
-        notice_log(EFFECT_WARNING,
-                   "HTTP is not encrypted: anyone who can intercept traffic to %s can steal the token and "
-                   "read all jobs and their output",
-                   text);
+        process_log_log(
+            EFFECT_WARNING,
+            "HTTP is not encrypted: anyone who can intercept traffic to %s can steal the token and "
+            "read all jobs and their output",
+            text);
 }
 
-struct annex *annex_open(struct control_server *server, const struct address *address,
-                         const struct gate *gate, int net_directory)
+struct http_thread *http_thread_open(struct control_server *server, const struct address *address,
+                                     const struct auth *gate, int net_directory)
 {
-    struct annex *annex = base_alloc(1, sizeof *annex);
-    char text[ADDRESS_TEXT_ROOM];
-    *annex =
-        (struct annex){.site = {.gate = *gate, .gateway = {.connect = connect_to_server, .context = annex}},
-                       .server = server};
-    int result = gate_ensure_token(net_directory, annex->site.gate.token);
+    struct http_thread *annex = base_alloc(1, sizeof *annex);
+    char text[ADDRESS_TEXT_SIZE];
+    *annex = (struct http_thread){
+        .site = {.gate = *gate, .gateway = {.connect = connect_to_server, .context = annex}},
+        .server = server};
+    int result = auth_ensure_token(net_directory, annex->site.gate.token);
     if (result || pipe2(annex->handover, O_CLOEXEC | O_NONBLOCK) || uv_loop_init(&annex->loop)) {
-        notice_log(EFFECT_ERROR, "cannot serve HTTP: DIR/net/" GATE_TOKEN_FILE ": %s",
-                   strerror(result ? -result : errno));
+        process_log_log(EFFECT_ERROR, "cannot serve HTTP: DIR/net/" AUTH_TOKEN_FILE ": %s",
+                        strerror(result ? -result : errno));
         free(annex);
         return NULL;
     }
@@ -117,20 +118,20 @@ struct annex *annex_open(struct control_server *server, const struct address *ad
     uv_prepare_init(&annex->loop, &annex->turn);
     annex->stop.data = annex->handed.data = annex->turn.data = annex;
     uv_prepare_start(&annex->turn, pause_before_due);
-    result = site_open(&annex->site, &annex->loop, address);
+    result = router_open(&annex->site, &annex->loop, address);
     if (!result) {
         log_address(&annex->site.http.address);
         return annex;
     }
     address_print(address, text);
-    notice_log(EFFECT_ERROR, "cannot serve HTTP on %s: %s; choose another address with --http", text,
-               uv_strerror(result));
-    annex_close(annex);
+    process_log_log(EFFECT_ERROR, "cannot serve HTTP on %s: %s; choose another address with --http", text,
+                    uv_strerror(result));
+    http_thread_close(annex);
     return NULL;
 }
 
 // Starts the HTTP thread with all signals blocked.
-void annex_start(struct annex *annex)
+void http_thread_start(struct http_thread *annex)
 {
     sigset_t all, before;
     if (!annex)
@@ -141,12 +142,12 @@ void annex_start(struct annex *annex)
     annex->is_started = uv_thread_create(&annex->thread, serve, annex) == 0;
     pthread_sigmask(SIG_SETMASK, &before, NULL);
     if (!annex->is_started)
-        notice_log(EFFECT_ERROR, "cannot serve HTTP: failed to create a thread");
+        process_log_log(EFFECT_ERROR, "cannot serve HTTP: failed to create a thread");
 }
 
 static void annex_free(uv_handle_t *handle)
 {
-    struct annex *annex = handle->data;
+    struct http_thread *annex = handle->data;
     for (int socket; read(annex->handover[0], &socket, sizeof socket) == sizeof socket;)
         close(socket);
     close(annex->handover[0]);
@@ -154,7 +155,7 @@ static void annex_free(uv_handle_t *handle)
     free(annex);
 }
 
-void annex_close(struct annex *annex)
+void http_thread_close(struct http_thread *annex)
 {
     if (!annex)
         return;

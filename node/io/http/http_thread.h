@@ -9,16 +9,17 @@
 #include "node/io/control_server.h"
 #include "node/io/http/auth.h"
 
-struct annex;
+struct http_thread;
 
-// Starts listening and logs the address; connections wait until annex_start. The token is loaded from
+// Starts listening and logs the address; connections wait until http_thread_start. The token is loaded from
 // `net_directory`, not from `gate`. Logs the error and returns NULL on failure.
-struct annex *annex_open(struct control_server *server, const struct address *address,
-                         const struct gate *gate, int net_directory);
+struct http_thread *http_thread_open(struct control_server *server, const struct address *address,
+                                     const struct auth *gate, int net_directory);
 // The following functions do nothing if `annex` is NULL.
-void annex_start(struct annex *annex);
+void http_thread_start(struct http_thread *annex);
 // Sets the next due time, around which the thread pauses
-void annex_set_next_due(struct annex *annex, int64_t wall_ms);
-void annex_close(struct annex *annex); // memory is freed once the server's loop has closed the handles
+void http_thread_set_next_due(struct http_thread *annex, int64_t wall_ms);
+void http_thread_close(
+    struct http_thread *annex); // memory is freed once the server's loop has closed the handles
 
 #endif

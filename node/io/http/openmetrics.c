@@ -16,9 +16,9 @@
 #include "proto/local/metrics.h"
 
 struct node {
-    struct control_meter report; // shallow copy whose pointers are invalid; the fields below hold that data
-    char name[NAME_ROOM], version[NAME_ROOM];
-    struct meter meter;
+    struct control_metrics report; // shallow copy whose pointers are invalid; the fields below hold that data
+    char name[NAME_SIZE], version[NAME_SIZE];
+    struct metrics metrics;
 };
 
 struct job {
@@ -54,20 +54,21 @@ static void exposition_free(void *state)
     free(exposition);
 }
 
-static void collect_node(struct node *node, const struct control_meter *report)
+static void collect_node(struct node *node, const struct control_metrics *report)
 {
-    *node = (struct node){.report = *report, .meter.late_sum_ms = report->late_sum_ms};
+    *node = (struct node){.report = *report, .metrics.late_sum_ms = report->late_sum_ms};
     snprintf(node->name, sizeof node->name, "%s", report->node);
     snprintf(node->version, sizeof node->version, "%s", report->version);
     for (size_t i = 0; i < report->outcome_count; i++)
-        node->meter.outcomes[meter_reason_index(report->outcomes[i].outcome, report->outcomes[i].reason)] +=
+        node->metrics
+            .outcomes[metrics_reason_index(report->outcomes[i].outcome, report->outcomes[i].reason)] +=
             report->outcomes[i].count;
     for (size_t i = 0; i < report->late_bucket_count; i++)
-        node->meter.late_counts[i] = report->late_counts[i];
+        node->metrics.late_counts[i] = report->late_counts[i];
     for (size_t i = 0; i < report->traffic_count; i++) {
-        enum meter_class class = meter_class_named(report->traffic[i].name);
-        node->meter.sent_bytes[class] += report->traffic[i].sent_bytes;
-        node->meter.received_bytes[class] += report->traffic[i].received_bytes;
+        enum metrics_class class = metrics_class_named(report->traffic[i].name);
+        node->metrics.sent_bytes[class] += report->traffic[i].sent_bytes;
+        node->metrics.received_bytes[class] += report->traffic[i].received_bytes;
     }
 }
 
@@ -77,8 +78,8 @@ static void collect_reply(struct format_body *body, const struct control_reply *
 {
     struct exposition *all = exposition_of(body);
     const struct control_job_health *report = &reply->is.standing;
-    if (reply->kind == CONTROL_REPLY_METER && all->node_count < LIMIT_MEMBER_COUNT_MAX)
-        collect_node(APPEND(all->nodes, all->node_count, all->node_capacity), &reply->is.meter);
+    if (reply->kind == CONTROL_REPLY_METRICS && all->node_count < LIMIT_MEMBER_COUNT_MAX)
+        collect_node(APPEND(all->nodes, all->node_count, all->node_capacity), &reply->is.metrics);
     if (reply->kind != CONTROL_REPLY_STANDING || all->job_count == LIMIT_JOB_COUNT_MAX)
         return;
     *APPEND(all->jobs, all->job_count, all->job_capacity) = (struct job){
@@ -93,7 +94,7 @@ struct writer { // context for writing the samples of one node or job in one fam
     struct buffer *out;
     const char *family;
     const char *label, *name;
-    const struct control_meter *report;
+    const struct control_metrics *report;
     const struct node *node;
     const struct job *job;
 };
@@ -149,18 +150,18 @@ static void labelled(const struct writer *writer, const char *name, const char *
 
 static void write_outcomes(const struct writer *writer)
 {
-    for (size_t i = 0; i < METER_REASON_COUNT; i++) {
+    for (size_t i = 0; i < METRICS_REASON_COUNT; i++) {
         begin(writer, "_total");
-        label(writer, "outcome", ledger_status_text(meter_reasons[i].outcome));
-        label(writer, "reason", meter_reasons[i].name);
-        end_with(writer, writer->node->meter.outcomes[i]);
+        label(writer, "outcome", ledger_status_text(metrics_reasons[i].outcome));
+        label(writer, "reason", metrics_reasons[i].name);
+        end_with(writer, writer->node->metrics.outcomes[i]);
     }
 }
 
 // Formats a histogram bucket bound in canonical OpenMetrics form, such as 0.25 or 1.0.
-static void print_bound(uint32_t bound_ms, char out[NAME_ROOM])
+static void print_bound(uint32_t bound_ms, char out[NAME_SIZE])
 {
-    int size = snprintf(out, NAME_ROOM, "%u.%03u", bound_ms / 1000, bound_ms % 1000);
+    int size = snprintf(out, NAME_SIZE, "%u.%03u", bound_ms / 1000, bound_ms % 1000);
     while (out[size - 1] == '0' && out[size - 2] != '.')
         out[--size] = 0;
 }
@@ -168,24 +169,24 @@ static void print_bound(uint32_t bound_ms, char out[NAME_ROOM])
 static void write_lateness(const struct writer *writer)
 {
     uint64_t count = 0;
-    for (size_t i = 0; i < METER_BUCKET_COUNT; i++) {
-        char bound[NAME_ROOM] = "+Inf";
-        if (i < COUNT_OF(meter_bounds_ms))
-            print_bound(meter_bounds_ms[i], bound);
-        count += writer->node->meter.late_counts[i];
+    for (size_t i = 0; i < METRICS_BUCKET_COUNT; i++) {
+        char bound[NAME_SIZE] = "+Inf";
+        if (i < COUNT_OF(metrics_bounds_ms))
+            print_bound(metrics_bounds_ms[i], bound);
+        count += writer->node->metrics.late_counts[i];
         begin(writer, "_bucket");
         label(writer, "le", bound);
         end_with(writer, count);
     }
     number(writer, "_count", count);
-    seconds(writer, "_sum", false, writer->node->meter.late_sum_ms);
+    seconds(writer, "_sum", false, writer->node->metrics.late_sum_ms);
 }
 
-static void write_traffic(const struct writer *writer, const uint64_t bytes[METER_CLASS_COUNT])
+static void write_traffic(const struct writer *writer, const uint64_t bytes[METRICS_CLASS_COUNT])
 {
-    for (size_t i = 0; i < METER_CLASS_COUNT; i++) {
+    for (size_t i = 0; i < METRICS_CLASS_COUNT; i++) {
         begin(writer, "_total");
-        label(writer, "class", meter_class_names[i]);
+        label(writer, "class", metrics_class_names[i]);
         end_with(writer, bytes[i]);
     }
 }
@@ -263,7 +264,7 @@ static const struct {
 };
 // clang-format on
 
-static uint64_t gauge_of(enum family family, const struct control_meter *report)
+static uint64_t gauge_of(enum family family, const struct control_metrics *report)
 {
     const uint64_t values[FAMILY_COUNT] = {
         [NODE_UP] = report->state == CONTROL_ALIVE || report->state == CONTROL_SUSPECT,
@@ -283,7 +284,7 @@ static uint64_t gauge_of(enum family family, const struct control_meter *report)
 
 static void write_node(const struct writer *writer, enum family family)
 {
-    const struct control_meter *report = writer->report;
+    const struct control_metrics *report = writer->report;
     bool is_of_disk = family >= STORAGE_SIZE && family <= DISK_FREE;
     if ((family >= UPTIME && !report->answered) || (is_of_disk && !report->storage_max_bytes))
         return;
@@ -302,8 +303,8 @@ static void write_node(const struct writer *writer, enum family family)
     else if (family == LATENESS)
         write_lateness(writer);
     else if (family == SENT || family == RECEIVED)
-        write_traffic(writer,
-                      family == SENT ? writer->node->meter.sent_bytes : writer->node->meter.received_bytes);
+        write_traffic(writer, family == SENT ? writer->node->metrics.sent_bytes
+                                             : writer->node->metrics.received_bytes);
     else if (family == TAKEOVERS || family == REJECTED)
         number(writer, "_total", family == TAKEOVERS ? report->takeovers : report->rejected);
     else

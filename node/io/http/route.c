@@ -13,12 +13,12 @@
 #define MEMBER(name)          offsetof(struct control_request, name), sizeof (struct control_request){0}.name
 #define TAKES(name, type, meaning) {#name, meaning, MEMBER(name), type, false}
 #define NEEDS(name, type, meaning) {#name, meaning, MEMBER(name), type, true}
-#define BOOL                  ROUTE_BOOL, 0, NAME_ROOM
+#define BOOL                  ROUTE_BOOL, 0, NAME_SIZE
 #define RANGE(min, max)       ROUTE_INTEGER, min, max
 #define TIME                  RANGE(-LIMIT_WALL_MS_MAX, LIMIT_WALL_MS_MAX)
 #define TEXT                  ROUTE_TEXT, 0, LIMIT_TEXT_SIZE_MAX
-#define SUBSTRING             ROUTE_TEXT, 0, NAME_JOB_ROOM - 1
-#define JOB_NAME              ROUTE_JOB, 0, NAME_JOB_ROOM - 1
+#define SUBSTRING             ROUTE_TEXT, 0, NAME_JOB_SIZE - 1
+#define JOB_NAME              ROUTE_JOB, 0, NAME_JOB_SIZE - 1
 #define NAMES                 ROUTE_NAMES, 0, LIMIT_TEXT_SIZE_MAX
 #define LOCAL                 TAKES(local, BOOL, "Do not query other nodes")
 #define LIMIT                 TAKES(limit, RANGE(0, UINT32_MAX), "Maximum number of results")
@@ -71,12 +71,12 @@ static const struct route ROUTES[] = {
                         "pass end.next_ms for the next page"),
       TAKES(failed, BOOL, "Only runs whose outcome is not ok"),
       TAKES(duplicates, BOOL, "Only due times that ran more than once"),
-      TAKES(keepers, BOOL, "With `job`: query only its current replicas. "
+      TAKES(replicas, BOOL, "With `job`: query only its current replicas. "
                        "Cheaper in a large fleet, but may miss the latest runs"),
       OF_RUN, LIMIT, LOCAL}},
 
     {"/v1/story", "The event log, oldest first: takeovers, agent starts, nodes going offline",
-     JSON(STORY, PART(STORY)),
+     JSON(EVENT_LOG, PART(EVENT_LOG)),
      {TAKES(job, JOB_NAME, "Only entries about this job or about nodes"),
       TAKES(since_ms, TIME, "At or after this time; pass end.next_ms for the next page"),
       TAKES(until_ms, TIME, "At or before this time"),
@@ -104,7 +104,7 @@ static const struct route ROUTES[] = {
      {{0}}},
 
     {"/v1/metrics", "The counters of each node and the status of each job",
-     JSON(METRICS, PART(METER) | PART(STANDING)), {WITHOUT_JOBS, LOCAL}},
+     JSON(METRICS, PART(METRICS) | PART(STANDING)), {WITHOUT_JOBS, LOCAL}},
 
     {"/metrics", "The metrics in the Prometheus or OpenMetrics text format",
      CONTROL_METRICS, 0, &format_prometheus, ROUTE_ENDS, {WITHOUT_JOBS, LOCAL}},
@@ -194,8 +194,8 @@ static bool set_parameter(struct parser *parser, const struct route_parameter *p
     struct control_request *request = &parser->request;
     void *member = (uint8_t *)request + parameter->offset;
     const char *text = (const char *)value.data;
-    char namespace_name[NAME_ROOM], name[NAME_ROOM];
-    if (!name_is_text(value, parameter->type == ROUTE_INTEGER ? NAME_ROOM : (size_t)parameter->max))
+    char namespace_name[NAME_SIZE], name[NAME_SIZE];
+    if (!name_is_text(value, parameter->type == ROUTE_INTEGER ? NAME_SIZE : (size_t)parameter->max))
         return false;
     if (parameter->type == ROUTE_BOOL || parameter->type == ROUTE_INTEGER)
         return parse_number(parameter, text, member);
@@ -205,7 +205,7 @@ static bool set_parameter(struct parser *parser, const struct route_parameter *p
         member = &parser->names[request->name_count++];
         request->names = parser->names;
     } else if (parameter->type == ROUTE_JOB) {
-        char *job = arena_alloc(&parser->arena, NAME_JOB_ROOM, 1);
+        char *job = arena_alloc(&parser->arena, NAME_JOB_SIZE, 1);
         if (!name_split_job(text, namespace_name, name))
             return false;
         name_join_job(namespace_name, name, job);

@@ -6,8 +6,8 @@
 #ifndef NODE_IO_HTTP_ROUTE_H
 #define NODE_IO_HTTP_ROUTE_H
 
-#include "node/io/http/response_format.h"
 #include "node/io/http/http.h"
+#include "node/io/http/response_format.h"
 
 enum { ROUTE_PARAMETER_COUNT_MAX = 10 };
 

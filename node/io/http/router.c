@@ -10,21 +10,21 @@
 
 static bool is_signing_path(const struct http_request *request)
 {
-    return text_starts_with(request->path, SITE_SIGNING_PATH);
+    return text_starts_with(request->path, ROUTER_SIGNING_PATH);
 }
 
 static bool admit(struct http *http, struct http_client *client, const struct http_request *request)
 {
-    struct site *site = CONTAINER_OF(http, struct site, http);
+    struct router *site = CONTAINER_OF(http, struct router, http);
     bool needs_token = is_signing_path(request) || route_find(request->path);
-    if (!gate_admit(&site->gate, client, request, needs_token))
+    if (!auth_admit(&site->gate, client, request, needs_token))
         return false;
     if (needs_token)
         site->used_ms = uv_now(http->listener.loop);
     return true;
 }
 
-static void serve_openapi(struct site *site, struct http_client *client)
+static void serve_openapi(struct router *site, struct http_client *client)
 {
     if (!site->openapi.size)
         openapi_write(&site->openapi);
@@ -34,7 +34,7 @@ static void serve_openapi(struct site *site, struct http_client *client)
 // Handles signing requests on a site without a key. "me" still returns 200, with the reason in the body.
 static void serve_no_key(struct http_client *client, const struct http_request *request)
 {
-    if (strcmp(request->path, SITE_SIGNING_PATH "me") == 0)
+    if (strcmp(request->path, ROUTER_SIGNING_PATH "me") == 0)
         http_respond(client, &(struct http_head){200, "application/json", NULL},
                      bytes_of_text("{\"is_agent\":true,\"problem\":\"" NO_KEY "\"}\n"));
     else
@@ -43,7 +43,7 @@ static void serve_no_key(struct http_client *client, const struct http_request *
 
 static void serve(struct http *http, struct http_client *client, const struct http_request *request)
 {
-    struct site *site = CONTAINER_OF(http, struct site, http);
+    struct router *site = CONTAINER_OF(http, struct router, http);
     const struct route *route = route_find(request->path);
     const char *method = route ? route_method(route) : "GET";
     struct route_call call;
@@ -61,7 +61,7 @@ static void serve(struct http *http, struct http_client *client, const struct ht
         http_refuse(client, 404, "no such path; see /openapi.json for the available paths");
 }
 
-int site_open(struct site *site, uv_loop_t *loop, const struct address *address)
+int router_open(struct router *site, uv_loop_t *loop, const struct address *address)
 {
     site->http.admit = admit;
     site->http.serve = serve;
@@ -70,7 +70,7 @@ int site_open(struct site *site, uv_loop_t *loop, const struct address *address)
     return http_open(&site->http, loop, address);
 }
 
-void site_close(struct site *site)
+void router_close(struct router *site)
 {
     gateway_close(&site->gateway);
     http_close(&site->http);

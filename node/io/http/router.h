@@ -11,21 +11,22 @@
 #include "node/io/http/auth.h"
 #include "node/io/http/gateway.h"
 
-#define SITE_SIGNING_PATH "/person/"
+#define ROUTER_SIGNING_PATH "/person/"
 
-struct site {
+struct router {
     struct http http;
-    struct gate gate;       // set by the caller
+    struct auth gate;       // set by the caller
     struct gateway gateway; // the caller sets its `connect` and `context`
-    // Handles authenticated requests under SITE_SIGNING_PATH, which sign with an operator key. NULL if
+    // Handles authenticated requests under ROUTER_SIGNING_PATH, which sign with an operator key. NULL if
     // signing is unavailable.
-    void (*serve_signing)(struct site *site, struct http_client *client, const struct http_request *request);
+    void (*serve_signing)(struct router *site, struct http_client *client,
+                          const struct http_request *request);
     struct buffer openapi; // cached on first use, because unauthenticated clients can request it repeatedly
     uint64_t used_ms;      // loop time of the last authenticated request
 };
 
-// Starts listening. Returns 0 or a libuv error; call site_close in both cases.
-int site_open(struct site *site, uv_loop_t *loop, const struct address *address) WARN_UNUSED;
-void site_close(struct site *site); // memory is freed once the loop has closed the handles
+// Starts listening. Returns 0 or a libuv error; call router_close in both cases.
+int router_open(struct router *site, uv_loop_t *loop, const struct address *address) WARN_UNUSED;
+void router_close(struct router *site); // memory is freed once the loop has closed the handles
 
 #endif

@@ -62,7 +62,7 @@ static void describe_trigger(struct object out, const void *item)
 
 static void describe_definition(struct object out, const struct definition *definition)
 {
-    const struct parts *parts = &definition->parts;
+    const struct spread *parts = &definition->parts;
     object_text(out, "namespace", definition->namespace_name);
     object_list(out, "triggers", OBJECT_ARRAY(definition->triggers, definition->trigger_count),
                 describe_trigger);
@@ -72,7 +72,7 @@ static void describe_definition(struct object out, const struct definition *defi
     object_texts(out, "not_node", definition->not_nodes, definition->not_node_count);
     object_text_or_null(out, "prefer", definition->prefer);
     object_text(out, "spread", job_text_spread(definition).text);
-    const struct object rolling = object_child_if(out, "rolling", parts->kind == PARTS_ROLLING);
+    const struct object rolling = object_child_if(out, "rolling", parts->kind == SPREAD_ROLLING);
     object_count(rolling, "canary", parts->canary_count);
     object_count_if(rolling, "batch", !parts->batch_percent, MAX_OF(parts->batch_count, 1U));
     object_count_if(rolling, "batch_percent", parts->batch_percent, parts->batch_percent);
@@ -86,7 +86,7 @@ static void describe_state(struct object out, const struct control_job *job)
     object_text(out, "where_text", job->where);
     object_bool(out, "running", job->running);
     object_text_or_null(out, "owner", job->owner);
-    object_texts(out, "keepers", job->keepers, job->keeper_count);
+    object_texts(out, "keepers", job->replicas, job->replica_count);
     object_time(out, "next", job->paused ? 0 : job->next_ms);
     if (object_has(out, job->next_time_count))
         object_times(out, "next_times", job->next_times_ms, job->next_time_count);
@@ -113,7 +113,7 @@ void job_json_describe(struct object out, const void *item)
     bool is_defined = job->definition.size && envelope_parse(job->definition, &envelope) == 0 &&
                       definition_decode(envelope.body, &arena, &definition) == 0;
     object_job(out, "name", job->job);
-    object_count(out, "life", is_defined ? definition.life : job->life);
+    object_count(out, "life", is_defined ? definition.incarnation : job->incarnation);
     object_count(out, "version", is_defined ? definition.version : job->version);
     object_bool(out, "paused", job->paused);
     if (object_has(out, is_defined)) {

@@ -170,7 +170,7 @@ static void describe_log(struct object out, const void *item)
 
 static void describe_story(struct object out, const void *item)
 {
-    const struct control_story *entry = item;
+    const struct control_log_entry *entry = item;
     object_time(out, "at", entry->at_ms);
     object_text(out, "node", entry->node);
     object_reason(out, "what", entry->what);
@@ -205,7 +205,7 @@ static void describe_owner(struct object out, const void *item)
     const struct control_owner *owner = item;
     object_job(out, "job", owner->job);
     object_text_or_null(out, "owner", owner->owner);
-    object_texts(out, "keepers", owner->keepers, owner->keeper_count);
+    object_texts(out, "keepers", owner->replicas, owner->replica_count);
     object_bool(out, "per_node", owner->is_per_node);
 }
 
@@ -279,33 +279,34 @@ static void describe_traffic(struct object out, const void *item)
     object_count(out, "received_bytes", traffic->received_bytes);
 }
 
-static void describe_meter(struct object out, const void *item)
+static void describe_metrics(struct object out, const void *item)
 {
-    const struct control_meter *meter = item;
-    object_text(out, "node", meter->node);
-    object_enum(out, "state", OBJECT_WORDS(reply_json_member_states), meter->state);
-    object_text(out, "version", meter->version);
-    object_bool(out, "answered", meter->answered);
-    object_count(out, "up_ms", meter->up_ms);
-    object_bool(out, "takes_work", meter->takes_work);
-    object_bool(out, "clock_trusted", meter->clock_trusted);
-    object_integer_if(out, "clock_offset_ms", meter->answered, meter->clock_offset_ms);
-    object_count(out, "members_alive", meter->members_alive);
-    object_count(out, "members_suspect", meter->members_suspect);
-    object_count(out, "members_dead", meter->members_dead);
-    object_count(out, "jobs_owned", meter->jobs_owned);
-    object_count(out, "running", meter->running);
-    object_count(out, "waiting", meter->waiting);
-    object_enum(out, "storage", OBJECT_WORDS(STORAGE_STATES), meter->storage);
-    object_count(out, "storage_bytes", meter->storage_bytes);
-    object_count(out, "storage_max_bytes", meter->storage_max_bytes);
-    object_count(out, "disk_free_bytes", meter->disk_free_bytes);
-    object_count(out, "takeovers", meter->takeovers);
-    object_count(out, "rejected", meter->rejected);
-    object_list(out, "outcomes", OBJECT_ARRAY(meter->outcomes, meter->outcome_count), describe_outcome_count);
-    object_counts(out, "late_counts", meter->late_counts, meter->late_bucket_count);
-    object_count(out, "late_sum_ms", meter->late_sum_ms);
-    object_list(out, "traffic", OBJECT_ARRAY(meter->traffic, meter->traffic_count), describe_traffic);
+    const struct control_metrics *metrics = item;
+    object_text(out, "node", metrics->node);
+    object_enum(out, "state", OBJECT_WORDS(reply_json_member_states), metrics->state);
+    object_text(out, "version", metrics->version);
+    object_bool(out, "answered", metrics->answered);
+    object_count(out, "up_ms", metrics->up_ms);
+    object_bool(out, "takes_work", metrics->takes_work);
+    object_bool(out, "clock_trusted", metrics->clock_trusted);
+    object_integer_if(out, "clock_offset_ms", metrics->answered, metrics->clock_offset_ms);
+    object_count(out, "members_alive", metrics->members_alive);
+    object_count(out, "members_suspect", metrics->members_suspect);
+    object_count(out, "members_dead", metrics->members_dead);
+    object_count(out, "jobs_owned", metrics->jobs_owned);
+    object_count(out, "running", metrics->running);
+    object_count(out, "waiting", metrics->waiting);
+    object_enum(out, "storage", OBJECT_WORDS(STORAGE_STATES), metrics->storage);
+    object_count(out, "storage_bytes", metrics->storage_bytes);
+    object_count(out, "storage_max_bytes", metrics->storage_max_bytes);
+    object_count(out, "disk_free_bytes", metrics->disk_free_bytes);
+    object_count(out, "takeovers", metrics->takeovers);
+    object_count(out, "rejected", metrics->rejected);
+    object_list(out, "outcomes", OBJECT_ARRAY(metrics->outcomes, metrics->outcome_count),
+                describe_outcome_count);
+    object_counts(out, "late_counts", metrics->late_counts, metrics->late_bucket_count);
+    object_count(out, "late_sum_ms", metrics->late_sum_ms);
+    object_list(out, "traffic", OBJECT_ARRAY(metrics->traffic, metrics->traffic_count), describe_traffic);
 }
 
 static void describe_standing(struct object out, const void *item)
@@ -365,13 +366,13 @@ static const struct {
     [CONTROL_REPLY_RUN] = {"run", describe_run},
     [CONTROL_REPLY_LOG] = {"log", describe_log},
     [CONTROL_REPLY_WHY] = {"why", describe_why},
-    [CONTROL_REPLY_STORY] = {"story", describe_story},
+    [CONTROL_REPLY_EVENT_LOG] = {"story", describe_story},
     [CONTROL_REPLY_OWNER] = {"owner", describe_owner},
     [CONTROL_REPLY_QUEUE] = {"queue", describe_queue},
     [CONTROL_REPLY_TURN] = {"turn", describe_turn},
     [CONTROL_REPLY_TALLY] = {"tally", describe_tally},
     [CONTROL_REPLY_WATCH] = {"watch", describe_watch},
-    [CONTROL_REPLY_METER] = {"meter", describe_meter},
+    [CONTROL_REPLY_METRICS] = {"meter", describe_metrics},
     [CONTROL_REPLY_STANDING] = {"standing", describe_standing},
 };
 
@@ -407,7 +408,7 @@ static const char *find_array(enum control_reply_kind parent, const struct contr
     if (child->kind == CONTROL_REPLY_RUN &&
         (parent == CONTROL_REPLY_WHY || (parent == CONTROL_REPLY_RUN && child->is.run.is_part)))
         return "parts";
-    if (child->kind == CONTROL_REPLY_STORY && parent == CONTROL_REPLY_WHY)
+    if (child->kind == CONTROL_REPLY_EVENT_LOG && parent == CONTROL_REPLY_WHY)
         return "story";
     return child->kind == CONTROL_REPLY_TURN && parent == CONTROL_REPLY_QUEUE ? "runs" : NULL;
 }

@@ -3,8 +3,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "node/os/reserve_file.h"
 #include "node/io/store/writer.h"
+#include "node/os/reserve_file.h"
 
 static void set_state(struct commit *commit, enum event_storage state)
 {
@@ -12,13 +12,13 @@ static void set_state(struct commit *commit, enum event_storage state)
         return;
     commit->state = state;
     struct event event = {.kind = EVENT_STORAGE, .is.storage = state};
-    delivery_add(commit->answers, &event);
+    reply_queue_add(commit->answers, &event);
 }
 
 static void emit_stored(struct commit *commit, uint64_t ticket, bool refused)
 {
     struct event event = {.kind = EVENT_STORED, .is.stored = {.ticket = ticket, .refused = refused}};
-    delivery_add(commit->answers, &event);
+    reply_queue_add(commit->answers, &event);
 }
 
 // Subtracts a request from the count of uncommitted bytes.
@@ -49,7 +49,7 @@ static int plan_retention(struct commit *commit, const struct effect_write *writ
         index++;
     GROW(commit->tasks, index + 1, commit->task_capacity);
     int outcome =
-        retain_plan(commit->database, write->job, write->before_ms, write->keep_runs, &commit->tasks[index]);
+        prune_plan(commit->database, write->job, write->before_ms, write->keep_runs, &commit->tasks[index]);
     if (!outcome)
         commit->task_count = MAX_OF(commit->task_count, index + 1);
     return outcome;
@@ -146,7 +146,7 @@ static int commit_writes(struct commit *commit, struct request_list *writes)
 static void enter_full(struct commit *commit)
 {
     bool is_new = commit->state != EVENT_STORAGE_FULL;
-    ballast_remove(commit->directory);
+    reserve_file_remove(commit->directory);
     set_state(commit, EVENT_STORAGE_FULL);
     int outcome = is_new ? database_checkpoint(commit->database, true) : 0;
     if (outcome && outcome != STORE_FULL)
@@ -202,13 +202,13 @@ void commit_retry(struct commit *commit)
     int outcome = commit_waiting(commit);
     if (outcome && outcome != STORE_FULL)
         commit_fail(commit);
-    else if (!outcome && ballast_make(commit->directory))
+    else if (!outcome && reserve_file_make(commit->directory))
         set_state(commit, EVENT_STORAGE_OK);
 }
 
 void commit_start(struct commit *commit)
 {
-    if (!ballast_make(commit->directory))
+    if (!reserve_file_make(commit->directory))
         enter_full(commit);
 }
 
@@ -221,7 +221,7 @@ void commit_sweep(struct commit *commit)
     uint64_t dropped = 0;
     commit->unswept = 0;
     commit->unswept_bytes = 0;
-    check(commit, retain_sweep(commit->database, commit->size_max_bytes, &dropped));
+    check(commit, prune_sweep(commit->database, commit->size_max_bytes, &dropped));
     atomic_fetch_add(&commit->dropped, dropped);
 }
 
@@ -235,11 +235,11 @@ void commit_retain(struct commit *commit)
 {
     if (!commit->task_count || commit->state == EVENT_STORAGE_FAILED)
         return;
-    struct retain_task *last = &commit->tasks[commit->task_count - 1];
-    if (retain_is_done(last))
+    struct prune_task *last = &commit->tasks[commit->task_count - 1];
+    if (prune_is_done(last))
         commit->task_count--;
     else
-        check(commit, retain_step(commit->database, last));
+        check(commit, prune_step(commit->database, last));
 }
 
 void commit_deinit(struct commit *commit)

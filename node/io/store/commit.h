@@ -6,9 +6,9 @@
 #ifndef NODE_IO_STORE_COMMIT_H
 #define NODE_IO_STORE_COMMIT_H
 
+#include "node/io/store/prune.h"
 #include "node/io/store/reply_queue.h"
 #include "node/io/store/request.h"
-#include "node/io/store/prune.h"
 
 enum {
     // Size limit of a transaction, which keeps the WAL short; `is_sequel` writes may exceed it
@@ -20,11 +20,11 @@ enum {
 
 struct commit {
     struct database *database; // borrowed, like `answers`
-    struct delivery_queue *answers;
+    struct reply_queue_queue *answers;
     int directory; // borrowed; directory of the reserve file
     enum event_storage state;
     struct request_list waiting; // owned; EFFECT_WRITE_MUST writes that wait for disk space
-    struct retain_task *tasks;   // owned; pending history pruning, done incrementally
+    struct prune_task *tasks;    // owned; pending history pruning, done incrementally
     size_t task_count, task_capacity;
     uint32_t unswept;       // writes since the last sweep
     uint64_t unswept_bytes; // total size of those writes
@@ -40,7 +40,7 @@ void commit_batch(struct commit *commit, struct request_list *writes);
 // Retries the waiting writes and checks for free space. Call once per second while the disk is full.
 void commit_retry(struct commit *commit);
 void commit_fail(struct commit *commit); // enters FAILED because the database is unusable
-// Runs retain_sweep if enough has been written since the last sweep.
+// Runs prune_sweep if enough has been written since the last sweep.
 void commit_sweep(struct commit *commit);
 // Performs one step of history pruning.
 void commit_retain(struct commit *commit);

@@ -9,7 +9,7 @@
 #include "node/ledger/row.h"
 #include "proto/record/envelope.h"
 
-struct packet {
+struct decoded_record {
     atomic_uint ref_count;
     struct arena arena;
     struct buffer memory; // the encoded envelope
@@ -20,11 +20,11 @@ struct packet {
 
 // Decodes a record and returns it with one reference, or NULL if it is not a valid ledger record. Always
 // takes ownership of `envelope`.
-struct packet *packet_new(struct buffer *envelope, const struct hash *record) WARN_UNUSED;
-struct packet *packet_hold(struct packet *packet);
-void packet_release(struct packet *packet); // accepts NULL
+struct decoded_record *decoded_record_new(struct buffer *envelope, const struct hash *record) WARN_UNUSED;
+struct decoded_record *decoded_record_hold(struct decoded_record *packet);
+void decoded_record_release(struct decoded_record *packet); // accepts NULL
 
 // Fills in the row for item `index`. The row is valid as long as the packet.
-void packet_row(const struct packet *packet, size_t index, struct event_row *ret_row);
+void decoded_record_row(const struct decoded_record *packet, size_t index, struct event_row *ret_row);
 
 #endif

@@ -4,16 +4,16 @@
 #include <stdlib.h>
 #include <string.h>
 
-static void emit_list(struct reading *reading, struct bytes list)
+static void emit_list(struct result_set *reading, struct bytes list)
 {
-    reading_emit(reading, &(struct event_row){.kind = EVENT_ROW_LIST, .is.list = list}, NULL);
+    result_set_emit(reading, &(struct event_row){.kind = EVENT_ROW_LIST, .is.list = list}, NULL);
 }
 
-int job_records_names(struct reading *reading, const struct effect_query *query, bool *ret_more)
+int job_records_names(struct result_set *reading, const struct effect_query *query, bool *ret_more)
 {
     static const char next[] = "SELECT MIN(job) FROM (SELECT MIN(job) AS job FROM item WHERE job > ?1 UNION "
                                "ALL SELECT MIN(job) FROM cursor WHERE job > ?1)";
-    char last[NAME_JOB_ROOM] = {0};
+    char last[NAME_JOB_SIZE] = {0};
     CLEANUP(buffer_deinit) struct buffer names = {0};
     uint32_t count = 0;
     int outcome = 0;
@@ -191,7 +191,7 @@ static void add_ids(const struct records *records, unsigned first_window, unsign
             buffer_add(ids, records->items[i].id.b, sizeof records->items[i].id.b);
 }
 
-int job_records_ids(struct reading *reading, const struct effect_query *query)
+int job_records_ids(struct result_set *reading, const struct effect_query *query)
 {
     CLEANUP(buffer_deinit) struct buffer ids = {0};
     struct records records = {0};
@@ -223,7 +223,7 @@ static int compute_digests(struct database *database, const struct effect_query 
     return outcome;
 }
 
-int job_records_digests(struct reading *reading, const struct effect_query *query)
+int job_records_digests(struct result_set *reading, const struct effect_query *query)
 {
     struct database *database = reading->database;
     struct digests_item item = {.moment_ms = query->until_ms};
@@ -247,12 +247,12 @@ int job_records_row(struct database *database, const uint8_t *id, int64_t *ret_l
                            SQL_VALUES(SQL_BYTES(bytes_of(id, HASH_SIZE))), ret_ledger);
 }
 
-int job_records_find(struct reading *reading, const struct effect_query *query)
+int job_records_find(struct result_set *reading, const struct effect_query *query)
 {
     int outcome = 0;
     reading->is_ordered = true;
     for (size_t at = 0; at + HASH_SIZE <= query->ids.size && !outcome; at += HASH_SIZE) {
-        struct reading_reference reference = {0};
+        struct result_set_reference reference = {0};
         outcome = job_records_row(reading->database, query->ids.data + at, &reference.ledger);
         if (!outcome && reference.ledger)
             *APPEND(reading->references, reading->count, reading->capacity) = reference;
@@ -260,7 +260,7 @@ int job_records_find(struct reading *reading, const struct effect_query *query)
     return outcome;
 }
 
-int job_records_missing(struct reading *reading, const struct effect_query *query)
+int job_records_missing(struct result_set *reading, const struct effect_query *query)
 {
     CLEANUP(buffer_deinit) struct buffer missing = {0};
     int outcome = 0;

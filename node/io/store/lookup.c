@@ -3,17 +3,17 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "node/ledger/row.h"
 #include "node/io/store/job_records.h"
 #include "node/io/store/series.h"
+#include "node/ledger/row.h"
 #include "proto/record/spread.h"
 
-static int gather(struct reading *reading, const char *sql, const struct sql_value *values)
+static int gather(struct result_set *reading, const char *sql, const struct sql_value *values)
 {
-    return reading_gather(reading, database_prepare(reading->database, sql, values));
+    return result_set_gather(reading, database_prepare(reading->database, sql, values));
 }
 
-static int load_kinds(struct reading *reading, enum envelope_kind first, enum envelope_kind last)
+static int load_kinds(struct result_set *reading, enum envelope_kind first, enum envelope_kind last)
 {
     static const char sql[] =
         "SELECT id, envelope FROM record WHERE kind BETWEEN ?1 AND ?2 ORDER BY kind, number, row";
@@ -27,7 +27,7 @@ static int load_kinds(struct reading *reading, enum envelope_kind first, enum en
             envelope_parse(row.envelope, &envelope))
             continue;
         row.signer = envelope.signer;
-        reading_emit(reading, &row, NULL);
+        result_set_emit(reading, &row, NULL);
     }
     sqlite3_reset(statement);
     return outcome;
@@ -35,7 +35,7 @@ static int load_kinds(struct reading *reading, enum envelope_kind first, enum en
 
 // Loads records in dependency order. For example, node records precede the admissions and keys that those
 // nodes sign.
-static int load_records(struct reading *reading)
+static int load_records(struct result_set *reading)
 {
     static const struct {
         enum envelope_kind first, last;
@@ -49,7 +49,7 @@ static int load_records(struct reading *reading)
     return outcome;
 }
 
-static int load_meta(struct reading *reading)
+static int load_meta(struct result_set *reading)
 {
     sqlite3_stmt *statement = database_prepare(reading->database, "SELECT key, value FROM meta", NULL);
     int outcome = 0;
@@ -57,7 +57,7 @@ static int load_meta(struct reading *reading)
         struct event_row row = {.kind = EVENT_ROW_META};
         row.is.meta.key = (const char *)sqlite3_column_text(statement, 0);
         row.is.meta.value = database_column_bytes(statement, 1);
-        reading_emit(reading, &row, NULL);
+        result_set_emit(reading, &row, NULL);
     }
     sqlite3_reset(statement);
     return outcome;
@@ -84,7 +84,7 @@ static const char RECENT_OR_UNSETTLED[] =
 // Loads recent items and open claims. "Recent" counts back from the earlier of now and the last stored due
 // time, so a node that was off for a week still loads its last runs. The newest 512 items are always loaded,
 // in case both times are wrong.
-static int load_items(struct reading *reading, int64_t wall_ms)
+static int load_items(struct result_set *reading, int64_t wall_ms)
 {
     static const char few[] = "SELECT MIN(last) FROM (SELECT last FROM item ORDER BY last DESC LIMIT 512)";
     int64_t newest_ms = 0, few_ms = 0;
@@ -95,9 +95,9 @@ static int load_items(struct reading *reading, int64_t wall_ms)
     return outcome ? outcome : gather(reading, RECENT_OR_UNSETTLED, SQL_VALUES(SQL_NUMBER(from_ms)));
 }
 
-int lookup_load(struct database *database, int64_t wall_ms, const struct reading_sink *sink)
+int lookup_load(struct database *database, int64_t wall_ms, const struct result_set_sink *sink)
 {
-    struct reading reading = {.database = database, .sink = sink};
+    struct result_set reading = {.database = database, .sink = sink};
     int outcome = load_records(&reading);
     if (!outcome)
         outcome = load_meta(&reading);
@@ -105,12 +105,12 @@ int lookup_load(struct database *database, int64_t wall_ms, const struct reading
         outcome = gather(&reading, "SELECT ledger, position FROM cursor", NULL);
     if (!outcome)
         outcome = load_items(&reading, wall_ms);
-    return reading_finish(&reading, outcome);
+    return result_set_finish(&reading, outcome);
 }
 
 // Enforces the work limit of a query. A malicious node could otherwise store many overlapping ranges and then
 // query them.
-static int count_work(struct reading *reading, sqlite3_stmt *statement, int outcome)
+static int count_work(struct result_set *reading, sqlite3_stmt *statement, int outcome)
 {
     if (outcome)
         return outcome;
@@ -120,7 +120,7 @@ static int count_work(struct reading *reading, sqlite3_stmt *statement, int outc
                : 0;
 }
 
-static sqlite3_stmt *prepare_series(struct reading *reading, const char *sql, const struct series *series)
+static sqlite3_stmt *prepare_series(struct result_set *reading, const char *sql, const struct series *series)
 {
     sqlite3_stmt *statement = database_prepare(reading->database, sql, SQL_VALUES(SERIES_VALUES(series)));
     if (statement)
@@ -129,7 +129,7 @@ static sqlite3_stmt *prepare_series(struct reading *reading, const char *sql, co
     return statement;
 }
 
-static int gather_series(struct reading *reading, const struct series *series)
+static int gather_series(struct result_set *reading, const struct series *series)
 {
     static const char with_tasks[] =
         "SELECT ledger, position, run FROM item WHERE" SERIES_ANY_TARGET "AND" SERIES_NEAR
@@ -137,10 +137,10 @@ static int gather_series(struct reading *reading, const struct series *series)
         "AND" SERIES_FAR;
     sqlite3_stmt *statement =
         prepare_series(reading, node_id_is_zero(&series->first.target) ? with_tasks : SERIES_ITEMS, series);
-    return count_work(reading, statement, reading_gather(reading, statement));
+    return count_work(reading, statement, result_set_gather(reading, statement));
 }
 
-static int is_ok(struct reading *reading, const struct series *series, bool *ret_ok)
+static int is_ok(struct result_set *reading, const struct series *series, bool *ret_ok)
 {
     static const char sql[] =
         "SELECT 1 FROM item WHERE" SERIES_IS "AND" SERIES_NEAR
@@ -167,11 +167,11 @@ struct walk {
 
 // Replaces a task's series with that of its fan-out run. An item that targets a node is a task if such a run
 // exists; otherwise its job runs on every node.
-static int resolve_fanout(struct reading *reading, struct walk *walk, struct series *series)
+static int resolve_fanout(struct result_set *reading, struct walk *walk, struct series *series)
 {
     static const char sql[] = "SELECT 1 FROM item WHERE" SERIES_IS "AND last = ?8 AND kind <> 67 LIMIT 1";
     struct series parent = *series;
-    bool is_task = parts_place_of(&series->first.target).number;
+    bool is_task = spread_place_of(&series->first.target).number;
     parent.first.target = (struct node_id){{0}};
     if (!is_task && !node_id_is_zero(&series->first.target)) {
         if (walk->looked.last_ms != parent.last_ms || !series_overlap(&walk->looked, &parent)) {
@@ -210,7 +210,7 @@ static int64_t until_of(const struct effect_query *query)
     return query->until_ms ? query->until_ms : INT64_MAX;
 }
 
-static int list(struct reading *reading, struct walk *walk, const struct series *series)
+static int list(struct result_set *reading, struct walk *walk, const struct series *series)
 {
     bool ok = false;
     int outcome = walk->query->failed ? is_ok(reading, series, &ok) : 0;
@@ -222,7 +222,7 @@ static int list(struct reading *reading, struct walk *walk, const struct series 
     return walk->sees_all && is_inside ? 0 : gather_series(reading, series);
 }
 
-static int walk_items(struct reading *reading, struct walk *walk, sqlite3_stmt *statement, bool *ret_more)
+static int walk_items(struct result_set *reading, struct walk *walk, sqlite3_stmt *statement, bool *ret_more)
 {
     int outcome = 0;
     while (!outcome && !*ret_more && database_next(reading->database, statement, &outcome)) {
@@ -235,7 +235,7 @@ static int walk_items(struct reading *reading, struct walk *walk, sqlite3_stmt *
         outcome = count_work(reading, statement, outcome);
         *ret_more = walk->listed_count > walk->query->limit;
         if (walk->sees_all && !*ret_more)
-            *APPEND(reading->references, reading->count, reading->capacity) = (struct reading_reference){
+            *APPEND(reading->references, reading->count, reading->capacity) = (struct result_set_reference){
                 sqlite3_column_int64(statement, 8), sqlite3_column_int64(statement, 9)};
     }
     sqlite3_reset(statement);
@@ -266,7 +266,7 @@ static const char *newest_statement(const struct effect_query *query)
     return query->failed ? failed : query->job[0] ? NEWEST_OF("job = ?1 AND ") : NEWEST_OF("");
 }
 
-static int answer_runs(struct reading *reading, const struct effect_query *query, bool *ret_more)
+static int answer_runs(struct result_set *reading, const struct effect_query *query, bool *ret_more)
 {
     sqlite3_stmt *statement = database_prepare(
         reading->database, newest_statement(query),
@@ -276,7 +276,7 @@ static int answer_runs(struct reading *reading, const struct effect_query *query
 }
 
 // Collects the last success and the latest failures of a job. Tasks have their own targets and are excluded.
-static int answer_ends(struct reading *reading, const struct effect_query *query)
+static int answer_ends(struct result_set *reading, const struct effect_query *query)
 {
 #define ENDS                                                                                                 \
     "SELECT ledger, position FROM item INDEXED BY item_job WHERE job = ?1 AND last <= ?2 AND target IN "     \
@@ -308,7 +308,7 @@ static void match_run(struct search *search, struct ledger_occurrence due, int64
         search->found[search->count++] = series;
 }
 
-static bool search_row(void *context, const struct event_row *row, struct packet *packet)
+static bool search_row(void *context, const struct event_row *row, struct decoded_record *packet)
 {
     struct search *search = context;
     struct row_run run;
@@ -324,9 +324,9 @@ static int search_ranges(struct database *database, struct search *search)
 {
     static const char sql[] = "SELECT ledger, position FROM item INDEXED BY item_range WHERE count > 1 AND "
                               "kind IN (64, 66) ORDER BY last DESC LIMIT ?1";
-    struct reading reading = {.database = database, .sink = &(struct reading_sink){search_row, search}};
+    struct result_set reading = {.database = database, .sink = &(struct result_set_sink){search_row, search}};
     int outcome = gather(&reading, sql, SQL_VALUES(SQL_NUMBER(LOOKUP_RANGE_COUNT_MAX)));
-    return reading_finish(&reading, outcome);
+    return result_set_finish(&reading, outcome);
 }
 
 // Converts a hex prefix to an id range by padding it with 0 and with f. Returns false if the prefix is
@@ -345,7 +345,7 @@ static bool prefix_bounds(const char *prefix, struct run_id *ret_low, struct run
     return hex_decode(low, ret_low->b, RUN_ID_SIZE) && hex_decode(high, ret_high->b, RUN_ID_SIZE);
 }
 
-static int answer_run(struct reading *reading, const struct effect_query *query, bool *ret_more)
+static int answer_run(struct result_set *reading, const struct effect_query *query, bool *ret_more)
 {
     static const char sql[] = "SELECT" SERIES_COLUMNS "FROM item WHERE run >= ?1 AND run <= ?2" NEWEST_FIRST;
     struct search search = {.limit = query->limit + 1};
@@ -366,13 +366,13 @@ static int answer_run(struct reading *reading, const struct effect_query *query,
     return outcome;
 }
 
-static int answer_due(struct reading *reading, const struct effect_query *query)
+static int answer_due(struct result_set *reading, const struct effect_query *query)
 {
     return gather(reading, "SELECT ledger, position FROM item WHERE job = ?1 AND " OVERLAPPING,
                   SQL_VALUES(SQL_TEXT(query->job), SQL_NUMBER(since_of(query)), SQL_NUMBER(until_of(query))));
 }
 
-static int answer_segments(struct reading *reading, const struct effect_query *query, bool *ret_more)
+static int answer_segments(struct result_set *reading, const struct effect_query *query, bool *ret_more)
 {
     static const char sql[] = "SELECT ledger, position FROM segment WHERE run = ?1 AND number >= ?2 ORDER BY "
                               "number, ledger LIMIT ?3";
@@ -386,8 +386,8 @@ static int answer_segments(struct reading *reading, const struct effect_query *q
 
 static void read_log_entry(sqlite3_stmt *statement, struct event_row *ret_row)
 {
-    *ret_row = (struct event_row){.kind = EVENT_ROW_STORY};
-    struct event_story *story = &ret_row->is.story;
+    *ret_row = (struct event_row){.kind = EVENT_ROW_LOG_ENTRY};
+    struct event_log_entry *story = &ret_row->is.story;
     const char *job = (const char *)sqlite3_column_text(statement, 1);
     story->stamp = (uint64_t)sqlite3_column_int64(statement, 0);
     memcpy(story->job, job, MIN_OF(strlen(job), sizeof story->job - 1));
@@ -403,7 +403,7 @@ static int64_t stamp_bound(int64_t wall_ms, int64_t none, int64_t counter)
     return wall_ms ? MAX_OF(MIN_OF(wall_ms, INT64_MAX >> 16), 0) << 16 | counter : none;
 }
 
-static int answer_event_log(struct reading *reading, const struct effect_query *query, bool *ret_more)
+static int answer_event_log(struct result_set *reading, const struct effect_query *query, bool *ret_more)
 {
     static const char of_all[] = "SELECT stamp, job, occurrence, node, what FROM story WHERE stamp >= ?2 AND "
                                  "stamp <= ?3 ORDER BY stamp, row LIMIT ?4";
@@ -421,13 +421,13 @@ static int answer_event_log(struct reading *reading, const struct effect_query *
         *ret_more = count++ == query->limit;
         read_log_entry(statement, &row);
         if (!*ret_more)
-            reading_emit(reading, &row, NULL);
+            result_set_emit(reading, &row, NULL);
     }
     sqlite3_reset(statement);
     return outcome;
 }
 
-static int answer_by_kind(struct reading *reading, const struct effect_query *query, bool *ret_more)
+static int answer_by_kind(struct result_set *reading, const struct effect_query *query, bool *ret_more)
 {
     switch (query->kind) {
     case EFFECT_QUERY_RUNS:
@@ -438,7 +438,7 @@ static int answer_by_kind(struct reading *reading, const struct effect_query *qu
         return answer_due(reading, query);
     case EFFECT_QUERY_SEGMENTS:
         return answer_segments(reading, query, ret_more);
-    case EFFECT_QUERY_STORY:
+    case EFFECT_QUERY_EVENT_LOG:
         return answer_event_log(reading, query, ret_more);
     case EFFECT_QUERY_CAUSE:
         return gather(reading, "SELECT ledger, position FROM item WHERE cause = ?1",
@@ -462,13 +462,13 @@ static int answer_by_kind(struct reading *reading, const struct effect_query *qu
     return 0;
 }
 
-int lookup_query(struct database *database, const struct effect_query *query, const struct reading_sink *sink,
-                 bool *ret_more)
+int lookup_query(struct database *database, const struct effect_query *query,
+                 const struct result_set_sink *sink, bool *ret_more)
 {
-    struct reading reading = {.database = database, .sink = sink};
+    struct result_set reading = {.database = database, .sink = sink};
     struct effect_query bounded = *query;
     bounded.limit = MIN_OF(query->limit ? query->limit : LOOKUP_LIMIT_MAX, (uint32_t)LOOKUP_LIMIT_MAX);
     *ret_more = false;
     int outcome = answer_by_kind(&reading, &bounded, ret_more);
-    return reading_finish(&reading, outcome);
+    return result_set_finish(&reading, outcome);
 }

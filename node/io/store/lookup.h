@@ -14,12 +14,12 @@ enum {
 };
 
 // Emits everything that a node loads at startup (see store_start). Returns 0 or an error of database_run.
-int lookup_load(struct database *database, int64_t wall_ms, const struct reading_sink *sink) WARN_UNUSED;
+int lookup_load(struct database *database, int64_t wall_ms, const struct result_set_sink *sink) WARN_UNUSED;
 
 // Runs a query. Each item comes with all other items of the same due times and of their tasks
-// (proto/record/spread.h); these do not count towards the limit. Sets `*ret_more` if the limit truncated the result.
-// Returns STORE_TOO_COSTLY, without rows, if the query is too expensive.
-int lookup_query(struct database *database, const struct effect_query *query, const struct reading_sink *sink,
-                 bool *ret_more) WARN_UNUSED;
+// (proto/record/spread.h); these do not count towards the limit. Sets `*ret_more` if the limit truncated the
+// result. Returns STORE_TOO_COSTLY, without rows, if the query is too expensive.
+int lookup_query(struct database *database, const struct effect_query *query,
+                 const struct result_set_sink *sink, bool *ret_more) WARN_UNUSED;
 
 #endif

@@ -95,12 +95,12 @@ static int drop_items(struct database *database, const char *sql, const struct s
     return outcome;
 }
 
-int retain_plan(struct database *database, const char *job, int64_t before_ms, uint32_t keep_runs,
-                struct retain_task *ret_task)
+int prune_plan(struct database *database, const char *job, int64_t before_ms, uint32_t keep_runs,
+               struct prune_task *ret_task)
 {
     static const char nth[] =
         "SELECT DISTINCT last FROM item WHERE job = ?1 ORDER BY last DESC LIMIT 1 OFFSET ?2";
-    struct retain_task task = {.cut_ms = before_ms};
+    struct prune_task task = {.cut_ms = before_ms};
     int64_t oldest_kept_ms = INT64_MIN;
     snprintf(task.job, sizeof task.job, "%s", job);
     int outcome = 0;
@@ -116,13 +116,13 @@ int retain_plan(struct database *database, const char *job, int64_t before_ms, u
     return outcome;
 }
 
-bool retain_is_done(const struct retain_task *task)
+bool prune_is_done(const struct prune_task *task)
 {
     return task->from_ms >= task->cut_ms;
 }
 
 // Finds the end time of the next batch of about `count` items, such that no range crosses it.
-static int find_batch_end(struct database *database, const struct retain_task *task, int64_t count,
+static int find_batch_end(struct database *database, const struct prune_task *task, int64_t count,
                           int64_t *ret_end_ms)
 {
     static const char nth[] =
@@ -146,7 +146,7 @@ static int find_batch_end(struct database *database, const struct retain_task *t
 }
 
 // Deletes one batch. Enlarges the batch as needed if a long range crosses its end.
-static int step(struct database *database, struct retain_task *task)
+static int step(struct database *database, struct prune_task *task)
 {
     static const char part[] =
         "SELECT ledger, position, run FROM item i WHERE job = ?1 AND last >= ?2 AND last < ?3 AND " ENDED;
@@ -170,9 +170,9 @@ static int step(struct database *database, struct retain_task *task)
     return outcome;
 }
 
-int retain_step(struct database *database, struct retain_task *task)
+int prune_step(struct database *database, struct prune_task *task)
 {
-    struct retain_task after = *task;
+    struct prune_task after = *task;
     int outcome = database_begin(database);
     if (outcome)
         return outcome;
@@ -191,7 +191,7 @@ static int drop_oldest_output(struct database *database, size_t *ret_count)
         "GROUP BY speaker ORDER BY SUM(l.size) DESC LIMIT 1";
     static const char oldest[] = "SELECT ledger, position FROM segment s WHERE " JOB_OF_SEGMENT
                                  " IS ?1 ORDER BY ledger, position LIMIT ?2";
-    char job[NAME_JOB_ROOM];
+    char job[NAME_JOB_SIZE];
     int outcome;
     sqlite3_stmt *statement = database_prepare(database, largest, NULL);
     if (!database_next(database, statement, &outcome))
@@ -278,14 +278,15 @@ static int drop_obsolete(struct database *database)
     static const char event_log[] =
         "DELETE FROM story WHERE row <= (SELECT MAX(row) FROM story) - ?1 OR stamp < (SELECT MIN(stamp) FROM "
         "(SELECT stamp FROM story ORDER BY row DESC LIMIT 100)) - ?2";
-    const int64_t age = (int64_t)RETAIN_STORY_DAYS * 24 * 3600 * 1000 << 16; // in stamp units
+    const int64_t age = (int64_t)PRUNE_EVENT_LOG_DAYS * 24 * 3600 * 1000 << 16; // in stamp units
     int outcome = database_run(database, cursors, NULL);
     if (outcome)
         return outcome;
-    return database_run(database, event_log, SQL_VALUES(SQL_NUMBER(RETAIN_STORY_COUNT_MAX), SQL_NUMBER(age)));
+    return database_run(database, event_log,
+                        SQL_VALUES(SQL_NUMBER(PRUNE_EVENT_LOG_COUNT_MAX), SQL_NUMBER(age)));
 }
 
-int retain_sweep(struct database *database, uint64_t size_max_bytes, uint64_t *dropped)
+int prune_sweep(struct database *database, uint64_t size_max_bytes, uint64_t *dropped)
 {
     uint64_t count = 0;
     int outcome = database_begin(database);
@@ -302,7 +303,7 @@ int retain_sweep(struct database *database, uint64_t size_max_bytes, uint64_t *d
     return outcome;
 }
 
-uint64_t retain_size_default(int directory)
+uint64_t prune_size_default(int directory)
 {
     // OTHERS_MIB covers the WAL, two reserve files, and the runner's journal and rollback guard.
     enum { SIZE_MAX_MIB = 256, SIZE_MIN_MIB = 2, OTHERS_MIB = 6 };

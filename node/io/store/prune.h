@@ -9,32 +9,32 @@
 #include "node/io/store/database.h"
 
 enum {
-    RETAIN_STORY_COUNT_MAX = 10000,
-    RETAIN_STORY_DAYS = 30,
+    PRUNE_EVENT_LOG_COUNT_MAX = 10000,
+    PRUNE_EVENT_LOG_DAYS = 30,
 };
 
 // Pruning progress of one job: due times in [from_ms, cut_ms) remain to be deleted.
-struct retain_task {
-    char job[NAME_JOB_ROOM];
+struct prune_task {
+    char job[NAME_JOB_SIZE];
     int64_t from_ms, cut_ms;
 };
 
 // Plans the deletion, with output, of the finished due times of `job` that are before `before_ms` or beyond
 // the newest `keep_runs` (0 for no count limit).
-int retain_plan(struct database *database, const char *job, int64_t before_ms, uint32_t keep_runs,
-                struct retain_task *ret_task) WARN_UNUSED;
+int prune_plan(struct database *database, const char *job, int64_t before_ms, uint32_t keep_runs,
+               struct prune_task *ret_task) WARN_UNUSED;
 // Deletes the task's oldest batch in its own transaction, so that a long backlog neither delays other writes
 // nor grows the WAL.
-int retain_step(struct database *database, struct retain_task *task) WARN_UNUSED;
-bool retain_is_done(const struct retain_task *task);
+int prune_step(struct database *database, struct prune_task *task) WARN_UNUSED;
+bool prune_is_done(const struct prune_task *task);
 
 // Deletes superseded cursor records and old event-log entries, in its own transaction. If the database is
 // near `size_max_bytes`, also deletes the oldest output of the job with the most output, then the oldest
 // finished due times, and adds their number to `*dropped`.
-int retain_sweep(struct database *database, uint64_t size_max_bytes, uint64_t *dropped) WARN_UNUSED;
+int prune_sweep(struct database *database, uint64_t size_max_bytes, uint64_t *dropped) WARN_UNUSED;
 
 // Returns the default database size limit: min(256 MiB, a tenth of the disk) minus space for the agent's
 // other files, but at least 2 MiB.
-uint64_t retain_size_default(int directory);
+uint64_t prune_size_default(int directory);
 
 #endif

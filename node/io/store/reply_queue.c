@@ -5,34 +5,34 @@
 #include <sys/eventfd.h>
 #include <unistd.h>
 
-struct delivery {
-    struct delivery *next;
+struct reply_queue {
+    struct reply_queue *next;
     struct event event;
-    struct packet *packet; // counted reference, or NULL
-    struct buffer memory;  // copied data of a row that has no packet
+    struct decoded_record *packet; // counted reference, or NULL
+    struct buffer memory;          // copied data of a row that has no packet
     size_t size_bytes;
 };
 
-static void delivery_free(struct delivery *delivery)
+static void delivery_free(struct reply_queue *delivery)
 {
     if (!delivery)
         return;
-    packet_release(delivery->packet);
+    decoded_record_release(delivery->packet);
     buffer_deinit(&delivery->memory);
     free(delivery);
 }
 
-void delivery_init(struct delivery_queue *queue)
+void reply_queue_init(struct reply_queue_queue *queue)
 {
-    *queue = (struct delivery_queue){.descriptor = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)};
+    *queue = (struct reply_queue_queue){.descriptor = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)};
     if (queue->descriptor < 0 || uv_mutex_init(&queue->lock) || uv_cond_init(&queue->taken))
         abort();
 }
 
-void delivery_deinit(struct delivery_queue *queue)
+void reply_queue_deinit(struct reply_queue_queue *queue)
 {
     while (queue->first) {
-        struct delivery *next = queue->first->next;
+        struct reply_queue *next = queue->first->next;
         delivery_free(queue->first);
         queue->first = next;
     }
@@ -43,7 +43,7 @@ void delivery_deinit(struct delivery_queue *queue)
 }
 
 // Appends an entry. The eventfd counter is nonzero exactly while the queue is not empty.
-static void append(struct delivery_queue *queue, struct delivery *delivery)
+static void append(struct reply_queue_queue *queue, struct reply_queue *delivery)
 {
     const uint64_t one = 1;
     if (queue->last)
@@ -57,9 +57,9 @@ static void append(struct delivery_queue *queue, struct delivery *delivery)
         abort();
 }
 
-void delivery_add(struct delivery_queue *queue, const struct event *event)
+void reply_queue_add(struct reply_queue_queue *queue, const struct event *event)
 {
-    struct delivery *delivery = base_alloc(1, sizeof *delivery);
+    struct reply_queue *delivery = base_alloc(1, sizeof *delivery);
     delivery->event = *event;
     uv_mutex_lock(&queue->lock);
     append(queue, delivery);
@@ -72,7 +72,7 @@ static void copy_text(struct buffer *memory, const char *text)
 }
 
 // Copies the row's data into the entry. Pointers are taken last, because the buffer may move as it grows.
-static void copy_row(struct delivery *delivery)
+static void copy_row(struct reply_queue *delivery)
 {
     struct event_row *row = &delivery->event.is.row.row;
     struct buffer *memory = &delivery->memory;
@@ -88,7 +88,7 @@ static void copy_row(struct delivery *delivery)
         row->is.meta.key = (const char *)memory->data;
         row->is.meta.value = bytes_of(memory->data + key_size, memory->size - key_size);
         break;
-    case EVENT_ROW_STORY:
+    case EVENT_ROW_LOG_ENTRY:
         copy_text(memory, row->is.story.what);
         row->is.story.what = (const char *)memory->data;
         break;
@@ -98,27 +98,28 @@ static void copy_row(struct delivery *delivery)
         break;
     case EVENT_ROW_CLAIM:
     case EVENT_ROW_RESULT:
-    case EVENT_ROW_VERDICT:
+    case EVENT_ROW_SKIP:
     case EVENT_ROW_CURSOR:
     case EVENT_ROW_SEGMENT:
         assert(false && "ledger rows must have a packet");
     }
 }
 
-bool delivery_add_row(struct delivery_queue *queue, uint64_t query, const struct event_row *row,
-                      struct packet *packet)
+bool reply_queue_add_row(struct reply_queue_queue *queue, uint64_t query, const struct event_row *row,
+                         struct decoded_record *packet)
 {
-    struct delivery *delivery = base_alloc(1, sizeof *delivery);
+    struct reply_queue *delivery = base_alloc(1, sizeof *delivery);
     delivery->event.kind = EVENT_ROW;
     delivery->event.is.row.query = query;
     delivery->event.is.row.row = *row;
     if (packet)
-        delivery->packet = packet_hold(packet);
+        delivery->packet = decoded_record_hold(packet);
     else
         copy_row(delivery);
     delivery->size_bytes = sizeof *delivery + (packet ? row->envelope.size : delivery->memory.size);
     uv_mutex_lock(&queue->lock);
-    while (!queue->closing && (queue->count >= DELIVERY_COUNT_MAX || queue->bytes >= DELIVERY_BYTES_MAX))
+    while (!queue->closing &&
+           (queue->count >= REPLY_QUEUE_COUNT_MAX || queue->bytes >= REPLY_QUEUE_BYTES_MAX))
         uv_cond_wait(&queue->taken, &queue->lock);
     bool is_open = !queue->closing;
     if (is_open)
@@ -129,12 +130,12 @@ bool delivery_add_row(struct delivery_queue *queue, uint64_t query, const struct
     return is_open;
 }
 
-bool delivery_next(struct delivery_queue *queue, struct event *ret_event)
+bool reply_queue_next(struct reply_queue_queue *queue, struct event *ret_event)
 {
     uint64_t counted;
     delivery_free(queue->out);
     uv_mutex_lock(&queue->lock);
-    struct delivery *delivery = queue->out = queue->first;
+    struct reply_queue *delivery = queue->out = queue->first;
     if (delivery) {
         queue->first = delivery->next;
         queue->count--;
@@ -145,7 +146,7 @@ bool delivery_next(struct delivery_queue *queue, struct event *ret_event)
                 abort();
         }
         // Wake the producer only when the queue is half empty, to avoid a wake-up per row.
-        if (queue->count <= DELIVERY_COUNT_MAX / 2 && queue->bytes <= DELIVERY_BYTES_MAX / 2)
+        if (queue->count <= REPLY_QUEUE_COUNT_MAX / 2 && queue->bytes <= REPLY_QUEUE_BYTES_MAX / 2)
             uv_cond_signal(&queue->taken);
     }
     uv_mutex_unlock(&queue->lock);
@@ -154,7 +155,7 @@ bool delivery_next(struct delivery_queue *queue, struct event *ret_event)
     return delivery;
 }
 
-void delivery_close(struct delivery_queue *queue)
+void reply_queue_close(struct reply_queue_queue *queue)
 {
     uv_mutex_lock(&queue->lock);
     queue->closing = true;

@@ -10,35 +10,35 @@
 #include "node/io/store/decoded_record.h"
 
 enum {
-    DELIVERY_COUNT_MAX = 128, // queue length at which adding a row blocks
-    DELIVERY_BYTES_MAX = 1024 * 1024,
+    REPLY_QUEUE_COUNT_MAX = 128, // queue length at which adding a row blocks
+    REPLY_QUEUE_BYTES_MAX = 1024 * 1024,
 };
 
-struct delivery;
+struct reply_queue;
 
-struct delivery_queue {
+struct reply_queue_queue {
     uv_mutex_t lock;
     uv_cond_t taken;
-    struct delivery *first, *last; // owned
-    struct delivery *out;          // owned; the entry last returned by delivery_next
+    struct reply_queue *first, *last; // owned
+    struct reply_queue *out;          // owned; the entry last returned by reply_queue_next
     size_t count;
     size_t bytes;
     int descriptor;
     bool closing;
 };
 
-void delivery_init(struct delivery_queue *queue);
-void delivery_deinit(struct delivery_queue *queue);
+void reply_queue_init(struct reply_queue_queue *queue);
+void reply_queue_deinit(struct reply_queue_queue *queue);
 
 // Queues an event, which must not contain pointers.
-void delivery_add(struct delivery_queue *queue, const struct event *event);
+void reply_queue_add(struct reply_queue_queue *queue, const struct event *event);
 // Queues a row, blocking while the queue is full. Returns false if the queue is closing. Takes a reference to
 // `packet`, which the row points into; if `packet` is NULL, copies the row's data.
-bool delivery_add_row(struct delivery_queue *queue, uint64_t query, const struct event_row *row,
-                      struct packet *packet);
+bool reply_queue_add_row(struct reply_queue_queue *queue, uint64_t query, const struct event_row *row,
+                         struct decoded_record *packet);
 // Pops the next event, or returns false. The event's data is valid until the next call.
-bool delivery_next(struct delivery_queue *queue, struct event *ret_event);
+bool reply_queue_next(struct reply_queue_queue *queue, struct event *ret_event);
 // Rejects further rows and wakes a blocked producer.
-void delivery_close(struct delivery_queue *queue);
+void reply_queue_close(struct reply_queue_queue *queue);
 
 #endif

@@ -5,18 +5,18 @@
 
 static int compare_references(const void *a, const void *b)
 {
-    const struct reading_reference *left = a;
-    const struct reading_reference *right = b;
+    const struct result_set_reference *left = a;
+    const struct result_set_reference *right = b;
     if (left->ledger != right->ledger)
         return left->ledger < right->ledger ? -1 : 1;
     return left->position < right->position ? -1 : left->position > right->position;
 }
 
-int reading_gather(struct reading *reading, sqlite3_stmt *statement)
+int result_set_gather(struct result_set *reading, sqlite3_stmt *statement)
 {
     int outcome;
     while (database_next(reading->database, statement, &outcome)) {
-        *APPEND(reading->references, reading->count, reading->capacity) = (struct reading_reference){
+        *APPEND(reading->references, reading->count, reading->capacity) = (struct result_set_reference){
             .ledger = sqlite3_column_int64(statement, 0),
             .position = sqlite3_column_int64(statement, 1),
         };
@@ -24,7 +24,7 @@ int reading_gather(struct reading *reading, sqlite3_stmt *statement)
     return outcome;
 }
 
-bool reading_unpack(struct bytes packed, size_t size, struct buffer *out)
+bool result_set_unpack(struct bytes packed, size_t size, struct buffer *out)
 {
     if (size > LIMIT_RECORD_SIZE_MAX)
         return false;
@@ -34,7 +34,7 @@ bool reading_unpack(struct bytes packed, size_t size, struct buffer *out)
 }
 
 // Loads and decodes a ledger record. Leaves `*ret_packet` NULL if the record has been deleted.
-static int fetch(struct reading *reading, int64_t ledger, struct packet **ret_packet)
+static int fetch(struct result_set *reading, int64_t ledger, struct decoded_record **ret_packet)
 {
     int outcome;
     sqlite3_stmt *statement =
@@ -48,32 +48,32 @@ static int fetch(struct reading *reading, int64_t ledger, struct packet **ret_pa
     struct bytes stored = database_column_bytes(statement, 2);
     bool ok = database_column_id(statement, 0, record.b, sizeof record.b);
     if (ok && size)
-        ok = reading_unpack(stored, size, &envelope);
+        ok = result_set_unpack(stored, size, &envelope);
     else if (ok)
         buffer_add(&envelope, stored.data, stored.size);
     sqlite3_reset(statement);
-    *ret_packet = ok ? packet_new(&envelope, &record) : NULL;
+    *ret_packet = ok ? decoded_record_new(&envelope, &record) : NULL;
     return *ret_packet ? 0 : STORE_CORRUPT;
 }
 
-void reading_emit(struct reading *reading, const struct event_row *row, struct packet *packet)
+void result_set_emit(struct result_set *reading, const struct event_row *row, struct decoded_record *packet)
 {
     if (!reading->stopped)
         reading->stopped = !reading->sink->on_row(reading->sink->context, row, packet);
 }
 
-int reading_finish(struct reading *reading, int outcome)
+int result_set_finish(struct result_set *reading, int outcome)
 {
-    struct packet *packet = NULL;
+    struct decoded_record *packet = NULL;
     int64_t ledger = -1;
     if (!outcome && reading->count && !reading->is_ordered)
         qsort(reading->references, reading->count, sizeof *reading->references, compare_references);
     for (size_t i = 0; i < reading->count && !outcome && !reading->stopped; i++) {
-        const struct reading_reference *reference = &reading->references[i];
+        const struct result_set_reference *reference = &reading->references[i];
         if (i && compare_references(reference, reference - 1) == 0)
             continue;
         if (reference->ledger != ledger) {
-            packet_release(packet);
+            decoded_record_release(packet);
             packet = NULL;
             ledger = reference->ledger;
             outcome = fetch(reading, ledger, &packet);
@@ -81,10 +81,10 @@ int reading_finish(struct reading *reading, int outcome)
         if (outcome || !packet || (size_t)reference->position >= packet->items.count)
             continue;
         struct event_row row;
-        packet_row(packet, (size_t)reference->position, &row);
-        reading_emit(reading, &row, packet);
+        decoded_record_row(packet, (size_t)reference->position, &row);
+        result_set_emit(reading, &row, packet);
     }
-    packet_release(packet);
+    decoded_record_release(packet);
     free(reading->references);
     return outcome;
 }

@@ -5,22 +5,22 @@
 #include "node/io/store/database.h"
 #include "node/io/store/decoded_record.h"
 
-struct reading_sink {
+struct result_set_sink {
     // Receives one row. The row points into `packet`, or into temporary memory if `packet` is NULL. Returns
     // false to stop the query.
-    bool (*on_row)(void *context, const struct event_row *row, struct packet *packet);
+    bool (*on_row)(void *context, const struct event_row *row, struct decoded_record *packet);
     void *context;
 };
 
-struct reading_reference { // location of one item
+struct result_set_reference { // location of one item
     int64_t ledger;
     int64_t position;
 };
 
-struct reading {
+struct result_set {
     struct database *database;
-    const struct reading_sink *sink;
-    struct reading_reference *references; // owned
+    const struct result_set_sink *sink;
+    struct result_set_reference *references; // owned
     size_t count;
     size_t capacity;
     uint64_t step_count; // SQLite steps used; see LOOKUP_STEP_COUNT_MAX
@@ -29,13 +29,13 @@ struct reading {
 };
 
 // Decompresses a stored envelope of `size` bytes into `out`. Returns false if it is corrupt.
-bool reading_unpack(struct bytes packed, size_t size, struct buffer *out);
+bool result_set_unpack(struct bytes packed, size_t size, struct buffer *out);
 
 // Runs a statement and collects the references in its first two columns (ledger, position).
-int reading_gather(struct reading *reading, sqlite3_stmt *statement) WARN_UNUSED;
-void reading_emit(struct reading *reading, const struct event_row *row, struct packet *packet);
+int result_set_gather(struct result_set *reading, sqlite3_stmt *statement) WARN_UNUSED;
+void result_set_emit(struct result_set *reading, const struct event_row *row, struct decoded_record *packet);
 // If `outcome` is 0, emits each collected item once, decoding each record once. Always frees the references.
 // Returns the final outcome.
-int reading_finish(struct reading *reading, int outcome) WARN_UNUSED;
+int result_set_finish(struct result_set *reading, int outcome) WARN_UNUSED;
 
 #endif

@@ -12,7 +12,7 @@ struct series series_of(const struct ledger_occurrence *occurrence, int64_t last
 void series_read(sqlite3_stmt *statement, struct series *ret_series)
 {
     *ret_series = (struct series){
-        .first.life = (uint64_t)sqlite3_column_int64(statement, 1),
+        .first.incarnation = (uint64_t)sqlite3_column_int64(statement, 1),
         .first.schedule_version = (uint64_t)sqlite3_column_int64(statement, 2),
         .first.trigger = (uint16_t)sqlite3_column_int(statement, 3),
         .first.due_ms = sqlite3_column_int64(statement, 6),
@@ -26,5 +26,5 @@ void series_read(sqlite3_stmt *statement, struct series *ret_series)
 
 bool series_overlap(const struct series *a, const struct series *b)
 {
-    return known_series_overlap(&a->first, a->last_ms, &b->first, b->last_ms);
+    return attempts_series_overlap(&a->first, a->last_ms, &b->first, b->last_ms);
 }

@@ -14,7 +14,7 @@ struct series {
 
 // Binds a series as parameters ?1 to ?8. The series must stay valid while the statement runs.
 #define SERIES_VALUES(series)                                                                                \
-    SQL_TEXT((series)->first.job), SQL_NUMBER((series)->first.life),                                         \
+    SQL_TEXT((series)->first.job), SQL_NUMBER((series)->first.incarnation),                                  \
         SQL_NUMBER((series)->first.schedule_version), SQL_NUMBER((series)->first.trigger),                   \
         SQL_NODE((series)->first.target), SQL_HASH((series)->first.cause),                                   \
         SQL_NUMBER((series)->first.due_ms), SQL_NUMBER((series)->last_ms)

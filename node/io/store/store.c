@@ -8,13 +8,13 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
-#include "node/os/clock.h"
-#include "node/os/memory.h"
-#include "node/os/reserve_file.h"
 #include "node/io/store/commit.h"
 #include "node/io/store/generation.h"
 #include "node/io/store/lookup.h"
 #include "node/io/store/writer.h"
+#include "node/os/clock.h"
+#include "node/os/memory.h"
+#include "node/os/reserve_file.h"
 
 // Idle delays before releasing memory. The second release catches gossip, which continues for some seconds.
 static const uint64_t trim_after_ms[] = {5000, 15000};
@@ -25,7 +25,7 @@ struct store {
     int directory;            // directory of the database file
     uv_thread_t thread;
     bool has_thread;
-    struct delivery_queue answers;
+    struct reply_queue_queue answers;
     struct request_list new_writes, new_queries; // owned; requests held by the caller until store_flush
     uint64_t flush_ms;                           // deadline for passing them to the thread
 
@@ -55,7 +55,7 @@ int store_open(const char *path, const struct store_options *options, struct sto
         free(store);
         return outcome;
     }
-    delivery_init(&store->answers);
+    reply_queue_init(&store->answers);
     if (uv_mutex_init(&store->lock) || uv_cond_init(&store->has_work))
         abort();
     store->directory = store->commit.directory = directory;
@@ -63,7 +63,7 @@ int store_open(const char *path, const struct store_options *options, struct sto
     store->commit.answers = &store->answers;
     store->commit.unswept = COMMIT_SWEEP_COUNT;
     store->commit.size_max_bytes =
-        options->size_max_bytes ? options->size_max_bytes : retain_size_default(directory);
+        options->size_max_bytes ? options->size_max_bytes : prune_size_default(directory);
     *ret_store = store;
     return 0;
 }
@@ -114,7 +114,7 @@ int store_write_now(struct store *store, const struct effect_write *writes, size
     int outcome = write_once(store, writes, count);
     if (outcome != STORE_FULL)
         return outcome;
-    ballast_remove(store->directory);
+    reserve_file_remove(store->directory);
     outcome = write_once(store, writes, count);
     if (outcome == STORE_FULL && database_checkpoint(&store->database, true) == 0)
         outcome = write_once(store, writes, count);
@@ -178,13 +178,13 @@ struct listener { // destination of a query's rows
     uint64_t query;
 };
 
-static bool deliver_row(void *context, const struct event_row *row, struct packet *packet)
+static bool deliver_row(void *context, const struct event_row *row, struct decoded_record *packet)
 {
     const struct listener *listener = context;
-    return delivery_add_row(&listener->store->answers, listener->query, row, packet);
+    return reply_queue_add_row(&listener->store->answers, listener->query, row, packet);
 }
 
-static void report_space(struct store *store, const struct reading_sink *sink)
+static void report_space(struct store *store, const struct result_set_sink *sink)
 {
     CLEANUP(buffer_deinit) struct buffer list = {0};
     struct statvfs disk;
@@ -203,14 +203,14 @@ static void report_space(struct store *store, const struct reading_sink *sink)
 static void answer(struct store *store, const struct effect_query *query)
 {
     struct listener listener = {.store = store, .query = query ? query->query : 0};
-    struct reading_sink sink = {.on_row = deliver_row, .context = &listener};
+    struct result_set_sink sink = {.on_row = deliver_row, .context = &listener};
     struct event done = {.kind = EVENT_ROWS_DONE, .is.rows_done.query = listener.query};
     if (query && query->kind == EFFECT_QUERY_SPACE)
         report_space(store, &sink);
     int outcome = query ? lookup_query(&store->database, query, &sink, &done.is.rows_done.more)
                         : lookup_load(&store->database, clock_wall_ms(), &sink);
     done.is.rows_done.failed = outcome != 0;
-    delivery_add(&store->answers, &done);
+    reply_queue_add(&store->answers, &done);
     if (outcome == STORE_CORRUPT)
         commit_fail(&store->commit);
 }
@@ -334,7 +334,7 @@ int store_descriptor(const struct store *store)
 
 bool store_next(struct store *store, struct event *ret_event)
 {
-    return delivery_next(&store->answers, ret_event);
+    return reply_queue_next(&store->answers, ret_event);
 }
 
 void store_close(struct store *store)
@@ -343,7 +343,7 @@ void store_close(struct store *store)
         return;
     store->flush_ms = 0;
     store_flush(store);
-    delivery_close(&store->answers);
+    reply_queue_close(&store->answers);
     uv_mutex_lock(&store->lock);
     store->closing = true;
     uv_cond_signal(&store->has_work);
@@ -353,7 +353,7 @@ void store_close(struct store *store)
     request_drop_all(&store->writes);
     request_drop_all(&store->queries);
     commit_deinit(&store->commit);
-    delivery_deinit(&store->answers);
+    reply_queue_deinit(&store->answers);
     uv_cond_destroy(&store->has_work);
     uv_mutex_destroy(&store->lock);
     database_deinit(&store->database);

@@ -28,7 +28,7 @@ enum { STORE_GATHER_MS = 3000 };
 
 struct store_options {
     const char *vfs;           // SQLite VFS name, or NULL for the default; tests use a recording VFS
-    uint64_t size_max_bytes;   // database size limit, or 0 for retain_size_default()
+    uint64_t size_max_bytes;   // database size limit, or 0 for prune_size_default()
     uint32_t checkpoint_pages; // WAL length that triggers a checkpoint, or 0 for the default
 };
 

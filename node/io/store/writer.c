@@ -3,11 +3,11 @@
 #include <stdlib.h>
 #include <zstd.h>
 
-#include "node/ledger/row.h"
-#include "node/io/store/job_records.h"
 #include "node/io/store/decoded_record.h"
+#include "node/io/store/job_records.h"
 #include "node/io/store/result_set.h"
 #include "node/io/store/series.h"
+#include "node/ledger/row.h"
 #include "proto/record/spread.h"
 
 enum { PACK_LEVEL = 1 };
@@ -23,12 +23,12 @@ struct item {
     int64_t at_ms;
 };
 
-static void item_of(const struct packet *packet, size_t index, struct item *ret_item)
+static void item_of(const struct decoded_record *packet, size_t index, struct item *ret_item)
 {
     struct event_row row;
-    packet_row(packet, index, &row);
+    decoded_record_row(packet, index, &row);
     *ret_item = (struct item){.series = series_of(row_occurrence(&row), row_last_due_ms(&row)),
-                              .has_run = row.kind != EVENT_ROW_VERDICT,
+                              .has_run = row.kind != EVENT_ROW_SKIP,
                               .status = row_status(&row),
                               .at_ms = row_written_ms(&row)};
     if (row.kind == EVENT_ROW_CLAIM) {
@@ -40,7 +40,7 @@ static void item_of(const struct packet *packet, size_t index, struct item *ret_
         ret_item->count = row.is.result.count;
         ret_item->step_ms = row.is.result.step_ms;
     } else {
-        ret_item->count = (uint32_t)MIN_OF(row.is.verdict.count, UINT32_MAX);
+        ret_item->count = (uint32_t)MIN_OF(row.is.skip.count, UINT32_MAX);
     }
 }
 
@@ -55,7 +55,7 @@ static int assign_due_time(struct database *database, struct item *item)
     const struct node_id *target = &item->series.first.target;
     bool is_fanout =
         // An item that targets a node shares the time only of a fan-out run
-        node_id_is_zero(target) || parts_place_of(target).number;
+        node_id_is_zero(target) || spread_place_of(target).number;
     int64_t moment_ms = INT64_MIN;
     int outcome = database_number(database, "SELECT first FROM item WHERE cause = ?6 AND" SERIES_IS "LIMIT 1",
                                   SQL_VALUES(SERIES_VALUES(&item->series)), &moment_ms);
@@ -68,7 +68,8 @@ static int assign_due_time(struct database *database, struct item *item)
     return outcome;
 }
 
-static int add_item(struct database *database, const struct packet *packet, size_t index, int64_t ledger)
+static int add_item(struct database *database, const struct decoded_record *packet, size_t index,
+                    int64_t ledger)
 {
     static const char sql[] =
         "INSERT OR IGNORE INTO item (ledger, position, kind, run, count, step, status, at," SERIES_COLUMNS
@@ -93,7 +94,8 @@ static int add_item(struct database *database, const struct packet *packet, size
 
 // Adds a cursor and removes those that it supersedes: same signer, and neither a later decided time nor a
 // higher epoch. A later sweep deletes their records.
-static int add_cursor(struct database *database, const struct packet *packet, size_t index, int64_t ledger)
+static int add_cursor(struct database *database, const struct decoded_record *packet, size_t index,
+                      int64_t ledger)
 {
     static const char covered[] = "SELECT 1 FROM cursor WHERE " SAME_CURSOR
                                   " AND decided >= ?7 AND (epoch, epoch_node) >= (?8, ?9) LIMIT 1";
@@ -104,7 +106,7 @@ static int add_cursor(struct database *database, const struct packet *packet, si
         "epoch_node, ledger, position) VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11)";
     const struct ledger_cursor *cursor = &packet->items.cursors[index];
     const struct sql_value *values = SQL_VALUES(
-        SQL_TEXT(cursor->job), SQL_NUMBER(cursor->life), SQL_NUMBER(cursor->schedule_version),
+        SQL_TEXT(cursor->job), SQL_NUMBER(cursor->incarnation), SQL_NUMBER(cursor->schedule_version),
         SQL_NUMBER(cursor->trigger), SQL_NODE(cursor->target), SQL_ID(packet->envelope.signer),
         SQL_NUMBER(cursor->decided_ms), SQL_NUMBER(MIN_OF(cursor->epoch.number, (uint64_t)INT64_MAX)),
         SQL_ID(cursor->epoch.node), SQL_NUMBER(ledger), SQL_NUMBER(index));
@@ -117,7 +119,8 @@ static int add_cursor(struct database *database, const struct packet *packet, si
     return outcome ? outcome : database_run(database, add, values);
 }
 
-static int add_segment(struct database *database, const struct packet *packet, size_t index, int64_t ledger)
+static int add_segment(struct database *database, const struct decoded_record *packet, size_t index,
+                       int64_t ledger)
 {
     const struct ledger_segment *segment = &packet->items.segments[index];
     digests_forget_all(&database->digests); // a segment does not name its job
@@ -126,7 +129,8 @@ static int add_segment(struct database *database, const struct packet *packet, s
         SQL_VALUES(SQL_NUMBER(ledger), SQL_NUMBER(index), SQL_ID(segment->run), SQL_NUMBER(segment->index)));
 }
 
-static int add_entry(struct database *database, const struct packet *packet, size_t index, int64_t ledger)
+static int add_entry(struct database *database, const struct decoded_record *packet, size_t index,
+                     int64_t ledger)
 {
     if (packet->envelope.kind == ENVELOPE_CURSOR)
         return add_cursor(database, packet, index, ledger);
@@ -136,7 +140,7 @@ static int add_entry(struct database *database, const struct packet *packet, siz
 }
 
 // Inserts the record. Sets `*ret_ledger` to the new row, or to 0 if the record already exists.
-static int insert_record(struct database *database, const struct packet *packet, int64_t *ret_ledger)
+static int insert_record(struct database *database, const struct decoded_record *packet, int64_t *ret_ledger)
 {
     struct bytes envelope = packet->envelope.whole;
     size_t bound = ZSTD_compressBound(envelope.size);
@@ -158,14 +162,14 @@ static int insert_record(struct database *database, const struct packet *packet,
     return outcome;
 }
 
-static bool has_items(const struct packet *packet)
+static bool has_items(const struct decoded_record *packet)
 {
     return packet->envelope.kind != ENVELOPE_CURSOR && packet->envelope.kind != ENVELOPE_SEGMENT;
 }
 
 // Returns true if at least one item is within its signer's quota. An item without a due time counts by the
 // time it was written.
-static bool within_quota(struct database *database, const struct packet *packet)
+static bool within_quota(struct database *database, const struct decoded_record *packet)
 {
     bool within_quota = !has_items(packet);
     for (size_t i = 0; !within_quota && i < packet->items.count; i++) {
@@ -186,7 +190,7 @@ int writer_drop_empty(struct database *database, int64_t ledger)
 }
 
 // Finds an existing record and clears its `torn` mark, so that items removed by an undo are inserted again.
-static int find_to_repair(struct database *database, const struct packet *packet, int64_t *ret_ledger)
+static int find_to_repair(struct database *database, const struct decoded_record *packet, int64_t *ret_ledger)
 {
     int outcome =
         database_run(database, "DELETE FROM torn WHERE id = ?1", SQL_VALUES(SQL_HASH(packet->record)));
@@ -198,7 +202,7 @@ static int add_ledger(struct database *database, const struct effect_write *writ
 {
     struct buffer copy = {0};
     buffer_add(&copy, write->envelope.data, write->envelope.size);
-    struct packet *packet = packet_new(&copy, &write->record);
+    struct decoded_record *packet = decoded_record_new(&copy, &write->record);
     if (!packet)
         return 0;
     int64_t ledger = 0;
@@ -211,7 +215,7 @@ static int add_ledger(struct database *database, const struct effect_write *writ
     }
     for (size_t i = 0; ledger && i < packet->items.count && !outcome; i++)
         outcome = add_entry(database, packet, i, ledger);
-    packet_release(packet);
+    decoded_record_release(packet);
     return outcome;
 }
 
@@ -236,7 +240,7 @@ static int add_record(struct database *database, const struct effect_write *writ
                    SQL_NUMBER(number), SQL_BYTES(write->envelope)));
 }
 
-static int add_log_entry(struct database *database, const struct event_story *story)
+static int add_log_entry(struct database *database, const struct event_log_entry *story)
 {
     return database_run(
         database, "INSERT INTO story (stamp, job, occurrence, node, what) VALUES (?1, ?2, ?3, ?4, ?5)",
@@ -302,7 +306,7 @@ static void signer_of(sqlite3_context *context, int count, sqlite3_value **value
     struct bytes record = bytes_of(data, (size_t)sqlite3_value_bytes(values[0]));
     size_t size = (size_t)sqlite3_value_int64(values[1]);
     (void)count;
-    if (size && reading_unpack(record, size, &unpacked))
+    if (size && result_set_unpack(record, size, &unpacked))
         record = buffer_view(&unpacked);
     if (envelope_parse(record, &envelope) == 0)
         sqlite3_result_blob(context, &envelope.signer, sizeof envelope.signer, SQLITE_TRANSIENT);
@@ -334,7 +338,7 @@ int writer_perform(struct database *database, const struct effect_write *write)
     case EFFECT_WRITE_LEDGER:
     case EFFECT_WRITE_SEGMENT:
         return add_ledger(database, write);
-    case EFFECT_WRITE_STORY:
+    case EFFECT_WRITE_EVENT_LOG:
         return add_log_entry(database, &write->story);
     case EFFECT_WRITE_META:
         return put_meta(database, write->key, write->value);

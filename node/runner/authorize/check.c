@@ -16,32 +16,33 @@ static void identify_occurrence(struct check *check)
     const struct frame_start *start = check->start;
     struct hasher hasher;
     check->occurrence = (struct ledger_occurrence){
-        .life = check->definition.life,
+        .incarnation = check->definition.incarnation,
         .schedule_version = check_is_manual(check) ? 0 : check->definition.schedule_version,
         .trigger = start->trigger,
-        .target = start->targeted ? check->context->verified->self : parts_target(start->part),
+        .target = start->targeted ? check->context->verified->self : spread_target(start->part),
         .due_ms = start->due_ms,
         .cause = start->cause_record};
     name_join_job(check->definition.namespace_name, check->definition.name, check->occurrence.job);
     hasher_start(&hasher, "katydid-runner-job");
     hasher_add_text(&hasher, check->occurrence.job);
-    hasher_add_u64(&hasher,
-                   check->definition.life); // runs of a deleted job must not block a new job of the same name
+    hasher_add_u64(
+        &hasher,
+        check->definition.incarnation); // runs of a deleted job must not block a new job of the same name
     check->job_hash = hasher_finish(&hasher);
     struct occurrence_id id = occurrence_id_of(&check->occurrence);
     check->run = run_id_of(&id, &check->context->verified->self, start->generation, start->attempt);
-    check->key = seen_key_of(&check->occurrence);
+    check->key = replay_guard_key_of(&check->occurrence);
 }
 
 static void init_check(struct check *check, const struct check_context *context,
                        const struct frame_start *start)
 {
     *check = (struct check){.context = context, .start = start};
-    check->self = evidence_self(context->verified);
+    check->self = verified_self(context->verified);
     check->entry = definition_cache_decode(&context->verified->definitions, &start->definition, &check->arena,
                                            &check->definition);
     if (check_is_manual(check) || check_is_backfill(check))
-        check->request = shown_find_request(&context->verified->proofs, &start->cause_record);
+        check->request = proofs_find_request(&context->verified->proofs, &start->cause_record);
     if (check->entry)
         identify_occurrence(check);
 }
@@ -69,16 +70,16 @@ static int rule_definition(struct check *check)
     const struct definition *definition = &check->definition;
     if (!check->entry)
         return check_need(check, &check->start->definition);
-    const struct floor *floor =
-        floors_find(&check->context->verified->rollback, definition->namespace_name, definition->name);
-    uint64_t life = floor ? floors_incarnation(floor) : 0;
-    if (life == 0)
+    const struct rollback_entry *floor =
+        rollback_find(&check->context->verified->rollback, definition->namespace_name, definition->name);
+    uint64_t incarnation = floor ? rollback_incarnation(floor) : 0;
+    if (incarnation == 0)
         return check_deny(check, REASON_DEFINITION_MISSING, check->occurrence.job);
-    if (life % 2 == 0)
+    if (incarnation % 2 == 0)
         return check_deny(check, REASON_DEFINITION_DELETED, check->occurrence.job);
     if (!hash_equal(&floor->definition.by.id, &check->start->definition))
         return check_deny(check, REASON_DEFINITION_DIFFERS, check->occurrence.job);
-    if (floors_is_paused(floor, check->context->wall_ms))
+    if (rollback_is_paused(floor, check->context->wall_ms))
         return check_deny(check, REASON_DEFINITION_PAUSED, check->occurrence.job);
     if (definition_find_unmet_need(definition))
         return check_deny(check, REASON_FEATURE_MISSING, definition_find_unmet_need(definition));
@@ -150,11 +151,11 @@ static int verify_placement(struct check *check)
 // Checks that the start names a valid task. A fan-out run has no command of its own; only its tasks do.
 static int verify_task(struct check *check)
 {
-    const struct parts *parts = &check->definition.parts;
+    const struct spread *parts = &check->definition.parts;
     unsigned count = check->start->part.count;
     if (count != parts->count)
         return check_deny(check, REASON_SHARD_COUNT_MISMATCH, parts->count, count);
-    if (parts->kind == PARTS_ROLLING && !check->start->targeted)
+    if (parts->kind == SPREAD_ROLLING && !check->start->targeted)
         return check_deny(check, REASON_ROLLOUT_TARGET_MISSING);
     return 0;
 }
@@ -180,17 +181,18 @@ static int verify_attempt(struct check *check)
 {
     unsigned attempt = check->start->attempt;
     // Each resume of a rollout retries the failed tasks
-    bool is_rolling = check->definition.parts.kind == PARTS_ROLLING;
+    bool is_rolling = check->definition.parts.kind == SPREAD_ROLLING;
     unsigned max = is_rolling ? LIMIT_ATTEMPT_MAX : 1 + check->definition.retry_times + RERUN_COUNT_MAX;
     // An occurrence that started early under a wrong clock may start again. The interval rate limit keeps
     // this from being abused to run a job more often.
-    bool was_early = seen_was_early(check->context->replay_guard, &check->key, check->start->clock_offset_ms);
-    unsigned last = was_early ? 0 : seen_attempt(check->context->replay_guard, &check->key);
+    bool was_early =
+        replay_guard_was_early(check->context->replay_guard, &check->key, check->start->clock_offset_ms);
+    unsigned last = was_early ? 0 : replay_guard_attempt(check->context->replay_guard, &check->key);
     if (attempt > max || attempt > LIMIT_ATTEMPT_MAX)
         return check_deny(check, REASON_ATTEMPT_LIMIT, attempt, MIN_OF(max, (unsigned)LIMIT_ATTEMPT_MAX));
     if (last >= attempt)
         return check_deny(check, REASON_ATTEMPT_REPEATED, last);
-    if (seen_is_forgotten(check->context->replay_guard, &check->key))
+    if (replay_guard_is_forgotten(check->context->replay_guard, &check->key))
         return check_deny(check, REASON_OLDER_THAN_JOURNAL);
     return 0;
 }
@@ -225,8 +227,8 @@ static int rule_capacity(struct check *check)
     if (outcome != 0)
         return outcome;
     if (check->starts_per_hour &&
-        seen_count_since(check->context->replay_guard, check->key.series,
-                         check->context->wall_ms - CHECK_HOUR_MS) >= check->starts_per_hour)
+        replay_guard_count_since(check->context->replay_guard, check->key.series,
+                                 check->context->wall_ms - CHECK_HOUR_MS) >= check->starts_per_hour)
         return check_deny(check, REASON_TRIGGER_RATE_LIMIT, check->starts_per_hour);
     outcome = verify_concurrency(check);
     if (outcome != 0)

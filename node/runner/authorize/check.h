@@ -19,8 +19,8 @@
 #define NODE_RUNNER_AUTHORIZE_CHECK_H
 
 #include "node/ledger/occurrence.h"
-#include "node/runner/authorize/rate_limit.h"
 #include "node/runner/authorize/policy.h"
+#include "node/runner/authorize/rate_limit.h"
 #include "node/runner/exec/account.h"
 #include "node/runner/exec/processes.h"
 #include "node/runner/exec/replay_guard.h"
@@ -43,12 +43,12 @@ enum {
 
 // The runner state that the rules read. All pointers are borrowed.
 struct check_context {
-    struct evidence *verified;
+    struct verified_records *verified;
     struct zone_files *zones;
-    const struct seen *replay_guard;
-    const struct pace *rate_limit;
+    const struct replay_guard *replay_guard;
+    const struct rate_limit *rate_limit;
     const struct processes *processes;
-    const struct watches *watchers;
+    const struct watchers *watchers;
     struct policy *policies[2];
     struct account_cache *accounts;
     const uint8_t *boot; // boot id of this machine, 16 bytes
@@ -68,25 +68,25 @@ struct check {
     const struct frame_start *start;
     const struct definition_cache_entry *entry; // cached definition, or NULL if unknown
     const struct directory_node *self;
-    const struct shown_request *request; // run request, or NULL if not a manual run
+    const struct proofs_request *request; // run request, or NULL if not a manual run
     struct arena arena;
     struct definition definition;
     struct hash job_hash; // hash of job name and incarnation; key for counting live runs
     struct ledger_occurrence occurrence;
     struct run_id run; // run id, or zero if the definition is unknown
-    struct seen_key key;
-    const struct shown_cause *upstream;       // upstream results that trigger the run, or NULL
-    struct pace_after after;                  // rate limit entry of a dependency-triggered run
-    const struct shown_event *event;          // event that triggers the run, or NULL
-    const struct directory_node *member;      // node whose membership change triggers the run, or NULL
-    size_t starts_per_hour;                   // limit for this trigger and task, or 0 for no limit
-    int64_t event_ms;                         // time of the trigger event, or 0 for scheduled and manual runs
-    struct account user;                      // account to run as; only the name is set if the lookup failed
-    enum reason_code user_error;              // why the account lookup failed (takes the user name), or 0
-    bool is_user_pending;                     // the account lookup is still in progress
-    const struct watches_change *file_change; // file change that triggers the run, or NULL
-    struct hash needed;                       // hash of the missing record, after CHECK_NEED
-    uint8_t rule;                             // number of the rule that failed, after CHECK_DENIED
+    struct replay_guard_key key;
+    const struct proofs_cause *upstream; // upstream results that trigger the run, or NULL
+    struct rate_limit_after after;       // rate limit entry of a dependency-triggered run
+    const struct proofs_event *event;    // event that triggers the run, or NULL
+    const struct directory_node *member; // node whose membership change triggers the run, or NULL
+    size_t starts_per_hour;              // limit for this trigger and task, or 0 for no limit
+    int64_t event_ms;                    // time of the trigger event, or 0 for scheduled and manual runs
+    struct account user;                 // account to run as; only the name is set if the lookup failed
+    enum reason_code user_error;         // why the account lookup failed (takes the user name), or 0
+    bool is_user_pending;                // the account lookup is still in progress
+    const struct watchers_change *file_change; // file change that triggers the run, or NULL
+    struct hash needed;                        // hash of the missing record, after CHECK_NEED
+    uint8_t rule;                              // number of the rule that failed, after CHECK_DENIED
     struct reason reason;
 };
 
@@ -120,8 +120,8 @@ void check_use_own_series(struct check *check);
 const struct zone *check_zone(struct check *check);
 // Returns the longest delay that queueing and earlier attempts can have added to this start.
 int64_t check_waiting_ms(const struct check *check);
-// Rate limit for interval starts under a corrected clock (rate_limit.h). These return the cost of one start, and
-// the time since boot up to which earlier starts have used the budget.
+// Rate limit for interval starts under a corrected clock (rate_limit.h). These return the cost of one start,
+// and the time since boot up to which earlier starts have used the budget.
 uint64_t check_period_ns(const struct definition_trigger *trigger);
 uint64_t check_paid_ns(const struct check *check, const struct definition_trigger *trigger);
 // Returns the wall time, corrected by the clock offset in the START frame. Only interval triggers may rely on

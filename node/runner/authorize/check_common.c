@@ -56,7 +56,7 @@ static int64_t earlier_attempts_ms(const struct check *check)
         definition->time_limit_ms ? (int64_t)definition->time_limit_ms : DEFINITION_TIME_LIMIT_MS_DEFAULT;
     int64_t grace_ms = definition->grace_ms ? (int64_t)definition->grace_ms : DEFINITION_GRACE_MS_DEFAULT;
     int64_t delay_ms = (int64_t)definition->retry_delay_ms, sum_ms = 0;
-    for (unsigned attempt = 1; attempt < check->start->attempt && sum_ms < SEEN_AGE_MS; attempt++) {
+    for (unsigned attempt = 1; attempt < check->start->attempt && sum_ms < REPLAY_GUARD_AGE_MS; attempt++) {
         sum_ms += MIN_OF(limit_ms, CHECK_DAY_MS * 8) + MIN_OF(grace_ms, CHECK_DAY_MS) +
                   MIN_OF(delay_ms, CHECK_DAY_MS * 8) +
                   MIN_OF((int64_t)definition->retry_jitter_ms, CHECK_DAY_MS);
@@ -65,7 +65,7 @@ static int64_t earlier_attempts_ms(const struct check *check)
         if (definition->retry_growth_milli > GROWTH_ONE && delay_ms < CHECK_DAY_MS * 8)
             delay_ms = delay_ms * (int64_t)definition->retry_growth_milli / GROWTH_ONE;
     }
-    return MIN_OF(sum_ms, SEEN_AGE_MS);
+    return MIN_OF(sum_ms, REPLAY_GUARD_AGE_MS);
 }
 
 // Allows one day for waiting on a busy job, a slot or earlier tasks, plus the duration of the earlier

@@ -39,8 +39,8 @@ uint64_t check_period_ns(const struct definition_trigger *trigger)
 
 uint64_t check_paid_ns(const struct check *check, const struct definition_trigger *trigger)
 {
-    return pace_paid_ns(check->context->rate_limit, &check->job_hash, check->start->trigger,
-                        check_period_ns(trigger), check->context->boottime_ns);
+    return rate_limit_paid_ns(check->context->rate_limit, &check->job_hash, check->start->trigger,
+                              check_period_ns(trigger), check->context->boottime_ns);
 }
 
 // Checks a start for which the network process reports that our clock is wrong. Only interval jobs that do
@@ -81,13 +81,13 @@ static int verify_due_time(struct check *check, const struct due *due)
 // Checks that the run request is for this job and is within its validity period.
 static int verify_request(struct check *check, int64_t extra_ms)
 {
-    const struct order *request = &check->request->request;
+    const struct run_request *request = &check->request->request;
     const struct definition *definition = &check->definition;
     int64_t wall_ms = check->context->wall_ms;
     if (strcmp(request->namespace_name, definition->namespace_name) != 0 ||
         strcmp(request->name, definition->name) != 0)
         return check_deny(check, REASON_REQUEST_OTHER_JOB);
-    if (request->life != definition->life)
+    if (request->incarnation != definition->incarnation)
         return check_deny(check, REASON_REQUEST_OTHER_INCARNATION);
     if (wall_ms < request->not_before_ms)
         return check_deny(check, REASON_REQUEST_TOO_EARLY);
@@ -98,7 +98,7 @@ static int verify_request(struct check *check, int64_t extra_ms)
 
 static int verify_backfill(struct check *check, const struct due *due)
 {
-    const struct order *request = &check->request->request;
+    const struct run_request *request = &check->request->request;
     int64_t due_ms = check->start->due_ms;
     if (due_ms < request->from_ms || due_ms > request->until_ms || !request->from_ms)
         return check_deny(check, REASON_REQUEST_OTHER_DUE_TIMES);
@@ -106,7 +106,7 @@ static int verify_backfill(struct check *check, const struct due *due)
         return check_deny(check, REASON_NOT_YET_DUE, (due_ms - check->context->wall_ms));
     if (!trigger_is_due(due_trigger(due), due_ms))
         return check_deny(check, REASON_NOT_A_DUE_TIME);
-    return verify_request(check, LIMIT_ORDER_MS_MAX);
+    return verify_request(check, LIMIT_RUN_REQUEST_MS_MAX);
 }
 
 static int verify_trigger(struct check *check)
@@ -132,7 +132,7 @@ static int verify_trigger(struct check *check)
 
 static int verify_manual_run(struct check *check)
 {
-    const struct order *request = &check->request->request;
+    const struct run_request *request = &check->request->request;
     if (check->start->due_ms != 0)
         return check_deny(check, REASON_REQUEST_WITH_DUE_TIME);
     if (request->from_ms)

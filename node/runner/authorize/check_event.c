@@ -6,14 +6,14 @@
 // expires.
 #include <string.h>
 
-#include "crdt/scope.h"
 #include "crdt/hlc_stamp.h"
+#include "crdt/scope.h"
 #include "node/calendar/due.h"
 #include "node/calendar/trigger_error.h"
+#include "node/core/alerts/alert_policy.h"
 #include "node/core/triggers/sources/boot.h"
 #include "node/core/triggers/sources/event_throttle.h"
 #include "node/core/triggers/sources/member_change.h"
-#include "node/core/alerts/alert_policy.h"
 #include "node/runner/authorize/check.h"
 #include "node/runner/watch/file_watchers.h"
 #include "proto/reason/reason.h"
@@ -40,7 +40,7 @@ static int verify_boot(struct check *check, const struct definition_trigger *tri
 static int verify_file(struct check *check)
 {
     const struct frame_start *start = check->start;
-    const struct watches_change *change = watches_find(check->context->watchers, &start->cause_record);
+    const struct watchers_change *change = watchers_find(check->context->watchers, &start->cause_record);
     if (!change || !hash_equal(&change->definition, &start->definition) || change->trigger != start->trigger)
         return check_deny(check, REASON_FILE_CHANGE_UNSEEN);
     check->event_ms = change->wall_ms;
@@ -55,8 +55,8 @@ static int verify_interval(struct check *check, const struct definition_trigger 
 {
     const struct frame_start *start = check->start;
     const struct definition *definition = &check->definition;
-    const struct pace_interval *last =
-        pace_find_interval(check->context->rate_limit, &check->job_hash, start->trigger);
+    const struct rate_limit_interval *last =
+        rate_limit_find_interval(check->context->rate_limit, &check->job_hash, start->trigger);
     int64_t first_ms =
         MAX_OF(stamp_wall_ms(definition->since) + (int64_t)trigger->period_ms, definition->not_before_ms);
     if (check_has_other_cause(check))
@@ -82,7 +82,7 @@ static bool matches_node(const struct definition_trigger *trigger, const struct 
 
 static int verify_node(struct check *check, const struct definition_trigger *trigger)
 {
-    const struct directory_node *node = evidence_node(check->context->verified, &check->event->signer);
+    const struct directory_node *node = verified_node(check->context->verified, &check->event->signer);
     if (trigger->from == DEFINITION_FROM_OPERATORS)
         return check_deny(check, REASON_EVENT_NOT_FROM_OPERATOR);
     if (!node)
@@ -128,13 +128,13 @@ static int verify_event_time(struct check *check)
 // hours.
 static size_t starts_per_hour(const struct definition_trigger *trigger)
 {
-    return event_fate_per_hour(trigger->throttle_ms) * 3 / 2 + 1;
+    return event_throttle_per_hour(trigger->throttle_ms) * 3 / 2 + 1;
 }
 
 static int verify_event(struct check *check, const struct definition_trigger *trigger)
 {
-    char name[NAME_JOB_ROOM];
-    check->event = shown_find_event(&check->context->verified->proofs, &check->start->cause_record);
+    char name[NAME_JOB_SIZE];
+    check->event = proofs_find_event(&check->context->verified->proofs, &check->start->cause_record);
     if (!check->event)
         return check_need(check, &check->start->cause_record);
     name_join_job(check->event->event.namespace_name, check->event->event.name, name);
@@ -150,7 +150,7 @@ static int verify_event(struct check *check, const struct definition_trigger *tr
 static int verify_member(struct check *check, const struct definition_trigger *trigger)
 {
     const struct frame_member *change = &check->start->member;
-    const struct directory_node *node = evidence_node(check->context->verified, &change->node);
+    const struct directory_node *node = verified_node(check->context->verified, &change->node);
     const struct hash cause = member_change_cause(change);
     if (!hash_equal(&cause, &check->start->cause_record))
         return check_deny(check, REASON_MEMBER_EVENT_MISMATCH);
@@ -171,10 +171,10 @@ static int verify_member(struct check *check, const struct definition_trigger *t
 // few numbers and queries the rest.
 static int verify_alert(struct check *check)
 {
-    struct news news;
-    if (!news_decode(&check->start->cause_record, &news))
+    struct alert news;
+    if (!alert_decode(&check->start->cause_record, &news))
         return check_deny(check, REASON_ALERT_INVALID);
-    check->starts_per_hour = NEWS_STARTS_PER_HOUR;
+    check->starts_per_hour = ALERT_STARTS_PER_HOUR;
     check->event_ms = check->context->wall_ms;
     check->key.due_ms = check->context->wall_ms;
     return 0;
@@ -207,12 +207,12 @@ static int verify_upstream_time(struct check *check, int64_t ended_ms)
 // upstream jobs.
 //
 // A compromised network process holds this node's key and can forge a result. All it gains is to start an
-// operator-signed downstream job PACE_AFTER_PER_HOUR times an hour.
+// operator-signed downstream job RATE_LIMIT_AFTER_PER_HOUR times an hour.
 static int verify_upstream(struct check *check, const struct definition_trigger *trigger)
 {
-    const struct evidence *evidence = check->context->verified;
+    const struct verified_records *evidence = check->context->verified;
     const struct upstream_trigger of = {check->occurrence.job, trigger, check->start->trigger};
-    const struct shown_cause *proof = shown_find_cause(&evidence->proofs, &check->start->cause_record);
+    const struct proofs_cause *proof = proofs_find_cause(&evidence->proofs, &check->start->cause_record);
     struct upstream_result ends[LIMIT_UPSTREAM_COUNT_MAX] = {0};
     struct hash cause;
     int64_t ended_ms = 0;
@@ -220,7 +220,7 @@ static int verify_upstream(struct check *check, const struct definition_trigger 
     for (size_t i = 0; i < count; i++) {
         if (!proof || !proof->results[i])
             return check_need(check, &check->start->cause_record);
-        if (!evidence_find_node(evidence, &proof->results[i]->signer))
+        if (!verified_find_node(evidence, &proof->results[i]->signer))
             return check_deny(check, REASON_UPSTREAM_SIGNER_GONE);
         ends[i] = proof->results[i]->end;
         ends[i].job = proof->results[i]->job;
@@ -230,12 +230,12 @@ static int verify_upstream(struct check *check, const struct definition_trigger 
         return check_deny(check, REASON_UPSTREAM_MISMATCH);
     if (!hash_equal(&cause, &check->start->cause_record))
         return check_deny(check, REASON_UPSTREAM_OTHER_CAUSE);
-    check->after = (struct pace_after){check->job_hash, {{0}}, cause, check->context->now_ms};
+    check->after = (struct rate_limit_after){check->job_hash, {{0}}, cause, check->context->now_ms};
     if (!trigger->all)
         check->after.upstream = job_hash_of(ends[0].job, 0);
-    if (!pace_allows_after(check->context->rate_limit, &check->after))
+    if (!rate_limit_allows_after(check->context->rate_limit, &check->after))
         return check_deny(check, REASON_UPSTREAM_RATE_LIMIT, trigger->all ? "" : ends[0].job,
-                          PACE_AFTER_PER_HOUR);
+                          RATE_LIMIT_AFTER_PER_HOUR);
     check->upstream = proof;
     check_use_own_series(check);
     return verify_upstream_time(check, ended_ms);

@@ -8,7 +8,8 @@
 #include "node/runner/authorize/check.h"
 #include "proto/reason/reason.h"
 
-static bool change_arguments(struct definition *definition, const struct order *order, struct arena *arena)
+static bool change_arguments(struct definition *definition, const struct run_request *order,
+                             struct arena *arena)
 {
     // The last argument becomes $0
     const char *const shell[] = {"/bin/sh", "-c", definition->shell, "/bin/sh"};
@@ -27,7 +28,7 @@ static bool change_arguments(struct definition *definition, const struct order *
 
 // Appends the request's environment variables, which override those of the same name in the definition.
 // Returns false if the arena is full.
-static bool add_variables(struct definition *definition, const struct order *order, struct arena *arena)
+static bool add_variables(struct definition *definition, const struct run_request *order, struct arena *arena)
 {
     size_t count = definition->environment_count;
     struct definition_pair *pairs = arena_alloc(arena, count + order->variable_count, sizeof *pairs);
@@ -48,12 +49,12 @@ static bool add_variables(struct definition *definition, const struct order *ord
     return true;
 }
 
-static int change_command(struct check *check, const struct order *order)
+static int change_command(struct check *check, const struct run_request *order)
 {
     struct definition *definition = &check->definition;
     if (strcmp(order->user, definition->user) != 0)
         return check_deny(check, REASON_REQUEST_OTHER_USER, order->user, definition->user);
-    arena_allow(&check->arena, order_override_size(order));
+    arena_allow(&check->arena, run_request_override_size(order));
     if ((order->has_arguments && !change_arguments(definition, order, &check->arena)) ||
         (order->variable_count && !add_variables(definition, order, &check->arena)))
         return check_deny(check, REASON_REQUEST_TOO_LARGE);
@@ -66,11 +67,11 @@ int check_run_request(struct check *check)
         return 0;
     if (!check->request)
         return check_need(check, &check->start->cause_record);
-    const struct order *order = &check->request->request;
-    struct permission_request request =
-        permission_order_request(order->namespace_name, order->user, order->stamp, order->authority_number);
+    const struct run_request *order = &check->request->request;
+    struct permission_request request = permission_run_request_request(order->namespace_name, order->user,
+                                                                       order->stamp, order->authority_number);
     request.record = &check->request->id;
     request.labels = &check->self->labels;
     int outcome = check_permission(check, REASON_REQUEST_NOT_PERMITTED, &check->request->signer, &request);
-    return outcome || !order_changes_command(order) ? outcome : change_command(check, order);
+    return outcome || !run_request_changes_command(order) ? outcome : change_command(check, order);
 }

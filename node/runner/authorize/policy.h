@@ -14,9 +14,9 @@
 
 #include <sys/stat.h>
 
-#include "proto/record/definition.h"
 #include "proto/local/runner_frame.h"
 #include "proto/reason/reason.h"
+#include "proto/record/definition.h"
 
 #define POLICY_SYSTEM_FILE "/etc/katydid/policy"
 enum {

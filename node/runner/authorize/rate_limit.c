@@ -4,14 +4,15 @@
 
 enum { HOUR_MS = 3600 * 1000 };
 
-void pace_deinit(struct pace *pace)
+void rate_limit_deinit(struct rate_limit *pace)
 {
     free(pace->intervals);
     free(pace->afters);
-    *pace = (struct pace){0};
+    *pace = (struct rate_limit){0};
 }
 
-struct pace_interval *pace_find_interval(const struct pace *pace, const struct hash *job, uint16_t trigger)
+struct rate_limit_interval *rate_limit_find_interval(const struct rate_limit *pace, const struct hash *job,
+                                                     uint16_t trigger)
 {
     for (size_t i = 0; i < pace->interval_count; i++)
         if (pace->intervals[i].trigger == trigger && hash_equal(&pace->intervals[i].job, job))
@@ -19,28 +20,28 @@ struct pace_interval *pace_find_interval(const struct pace *pace, const struct h
     return NULL;
 }
 
-void pace_record_interval(struct pace *pace, const struct pace_interval *started)
+void rate_limit_record_interval(struct rate_limit *pace, const struct rate_limit_interval *started)
 {
-    struct pace_interval *item = pace_find_interval(pace, &started->job, started->trigger);
+    struct rate_limit_interval *item = rate_limit_find_interval(pace, &started->job, started->trigger);
     if (!item)
         item = APPEND(pace->intervals, pace->interval_count, pace->interval_capacity);
     *item = *started;
 }
 
-uint64_t pace_paid_ns(const struct pace *pace, const struct hash *job, uint16_t trigger, uint64_t period_ns,
-                      uint64_t now_ns)
+uint64_t rate_limit_paid_ns(const struct rate_limit *pace, const struct hash *job, uint16_t trigger,
+                            uint64_t period_ns, uint64_t now_ns)
 {
-    const struct pace_interval *item = pace_find_interval(pace, job, trigger);
-    uint64_t saved_ns = period_ns * (item && item->paid_ns ? PACE_SAVED_MAX : 1);
+    const struct rate_limit_interval *item = rate_limit_find_interval(pace, job, trigger);
+    uint64_t saved_ns = period_ns * (item && item->paid_ns ? RATE_LIMIT_SAVED_MAX : 1);
     uint64_t from_ns = now_ns > saved_ns ? now_ns - saved_ns : 0;
     return item ? MAX_OF(item->paid_ns, from_ns) : from_ns;
 }
 
-bool pace_allows_after(const struct pace *pace, const struct pace_after *start)
+bool rate_limit_allows_after(const struct rate_limit *pace, const struct rate_limit_after *start)
 {
     size_t started = 0;
     for (size_t i = 0; i < pace->after_count; i++) {
-        const struct pace_after *before = &pace->afters[i];
+        const struct rate_limit_after *before = &pace->afters[i];
         if (before->at_ms + HOUR_MS <= start->at_ms || !hash_equal(&before->job, &start->job) ||
             !hash_equal(&before->upstream, &start->upstream))
             continue;
@@ -48,18 +49,18 @@ bool pace_allows_after(const struct pace *pace, const struct pace_after *start)
             return true;
         started++;
     }
-    return started < PACE_AFTER_PER_HOUR;
+    return started < RATE_LIMIT_AFTER_PER_HOUR;
 }
 
-void pace_add_after(struct pace *pace, const struct pace_after *start)
+void rate_limit_add_after(struct rate_limit *pace, const struct rate_limit_after *start)
 {
     if (!pace->afters)
-        pace->afters = base_alloc(PACE_AFTER_COUNT_MAX, sizeof *pace->afters);
+        pace->afters = base_alloc(RATE_LIMIT_AFTER_COUNT_MAX, sizeof *pace->afters);
     for (size_t i = 0; i < pace->after_count; i++)
         if (hash_equal(&pace->afters[i].cause, &start->cause) &&
             hash_equal(&pace->afters[i].job, &start->job))
             return;
     pace->afters[pace->next_after] = *start;
-    pace->next_after = (pace->next_after + 1) % PACE_AFTER_COUNT_MAX;
-    pace->after_count += pace->after_count < PACE_AFTER_COUNT_MAX;
+    pace->next_after = (pace->next_after + 1) % RATE_LIMIT_AFTER_COUNT_MAX;
+    pace->after_count += pace->after_count < RATE_LIMIT_AFTER_COUNT_MAX;
 }

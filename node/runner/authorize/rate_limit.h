@@ -7,7 +7,8 @@
 //
 // An anchored interval may start on a machine whose clock is wrong, using the offset that the network process
 // reports. That offset may be forged, so a token bucket applies: each start costs one period of time since
-// boot. The bucket holds up to PACE_SAVED_MAX starts (the most that can queue up) and initially allows two.
+// boot. The bucket holds up to RATE_LIMIT_SAVED_MAX starts (the most that can queue up) and initially allows
+// two.
 //
 // Dependency-triggered starts of the last hour are counted in a ring buffer, once per occurrence regardless
 // of retries. When the ring is full the oldest entry is overwritten; the global start rate limit in check.h
@@ -18,45 +19,46 @@
 #include "node/runner/exec/replay_guard.h"
 
 enum {
-    PACE_SAVED_MAX = 256,
-    PACE_AFTER_PER_HOUR = 60,
-    PACE_AFTER_COUNT_MAX = 1024,
+    RATE_LIMIT_SAVED_MAX = 256,
+    RATE_LIMIT_AFTER_PER_HOUR = 60,
+    RATE_LIMIT_AFTER_COUNT_MAX = 1024,
 };
 
-struct pace_interval { // the last start of an interval trigger
-    struct hash job;   // job_hash of struct check
+struct rate_limit_interval { // the last start of an interval trigger
+    struct hash job;         // job_hash of struct check
     uint16_t trigger;
-    struct seen_key last;
+    struct replay_guard_key last;
     uint64_t started_ns; // time of the start, since boot
     uint64_t paid_ns; // time since boot up to which clock-corrected starts have used the budget, or 0 if none
 };
 
-struct pace_after {
+struct rate_limit_after {
     struct hash job, upstream; // the started job and its upstream job (zero if it waits for several)
     struct hash cause;
     uint64_t at_ms; // monotonic
 };
 
-struct pace {
+struct rate_limit {
     // Owned, unordered. There is one entry per operator-signed trigger, which bounds the size.
-    struct pace_interval *intervals;
+    struct rate_limit_interval *intervals;
     size_t interval_count, interval_capacity;
-    struct pace_after *afters; // owned ring buffer; NULL until first used
+    struct rate_limit_after *afters; // owned ring buffer; NULL until first used
     size_t after_count, next_after;
 };
 
-void pace_deinit(struct pace *pace); // safe on a zeroed struct
+void rate_limit_deinit(struct rate_limit *pace); // safe on a zeroed struct
 
 // Returns the last start of an interval trigger, or NULL if it has never started.
-struct pace_interval *pace_find_interval(const struct pace *pace, const struct hash *job, uint16_t trigger);
+struct rate_limit_interval *rate_limit_find_interval(const struct rate_limit *pace, const struct hash *job,
+                                                     uint16_t trigger);
 // Returns the time since boot up to which earlier starts have used the budget. The next start is allowed
 // after that time.
-uint64_t pace_paid_ns(const struct pace *pace, const struct hash *job, uint16_t trigger, uint64_t period_ns,
-                      uint64_t now_ns);
-void pace_record_interval(struct pace *pace, const struct pace_interval *started);
+uint64_t rate_limit_paid_ns(const struct rate_limit *pace, const struct hash *job, uint16_t trigger,
+                            uint64_t period_ns, uint64_t now_ns);
+void rate_limit_record_interval(struct rate_limit *pace, const struct rate_limit_interval *started);
 
 // Returns false if this upstream job has triggered the job too often in the hour before start->at_ms.
-bool pace_allows_after(const struct pace *pace, const struct pace_after *start);
-void pace_add_after(struct pace *pace, const struct pace_after *start);
+bool rate_limit_allows_after(const struct rate_limit *pace, const struct rate_limit_after *start);
+void rate_limit_add_after(struct rate_limit *pace, const struct rate_limit_after *start);
 
 #endif

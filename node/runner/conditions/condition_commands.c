@@ -12,11 +12,11 @@
 
 struct trials_item {
     struct run_id id;
-    struct starters_item *starting; // borrowed; the pending spawn, or NULL once it is done
-    pid_t pid;                      // 0 before the command starts and after it ends
-    bool has_timed_out;             // the command exceeded its time limit
-    uint64_t until_ms;              // monotonic time to kill the command or discard its result
-    struct reason failure;          // why the condition failed, or empty
+    struct spawn_pool_item *starting; // borrowed; the pending spawn, or NULL once it is done
+    pid_t pid;                        // 0 before the command starts and after it ends
+    bool has_timed_out;               // the command exceeded its time limit
+    uint64_t until_ms;                // monotonic time to kill the command or discard its result
+    struct reason failure;            // why the condition failed, or empty
     bool is_reported;
 };
 
@@ -28,20 +28,20 @@ static bool has_finished(const struct trials_item *item)
 static void stop(const struct trials_item *item)
 {
     if (item->starting)
-        starters_cancel(item->starting);
+        spawn_pool_cancel(item->starting);
     else if (item->pid)
         kill(-item->pid, SIGKILL);
 }
 
-void trials_deinit(struct trials *trials)
+void condition_commands_deinit(struct condition_commands *trials)
 {
     for (size_t i = 0; i < trials->count; i++)
         stop(&trials->items[i]);
     free(trials->items);
-    *trials = (struct trials){0};
+    *trials = (struct condition_commands){0};
 }
 
-struct run_id trials_id(const struct run_id *run, const struct hash *definition)
+struct run_id condition_commands_id(const struct run_id *run, const struct hash *definition)
 {
     struct run_id id = *run;
     for (size_t i = 0; i < MIN_OF(sizeof id.b, sizeof definition->b); i++)
@@ -49,17 +49,17 @@ struct run_id trials_id(const struct run_id *run, const struct hash *definition)
     return id;
 }
 
-static struct trials_item *find(const struct trials *trials, const struct run_id *id)
+static struct trials_item *find(const struct condition_commands *trials, const struct run_id *id)
 {
     return FIND_BY(trials->items, trials->count, id, id);
 }
 
-static struct trials_item *find_pid(const struct trials *trials, pid_t pid)
+static struct trials_item *find_pid(const struct condition_commands *trials, pid_t pid)
 {
     return FIND_BY(trials->items, trials->count, pid, &pid);
 }
 
-void trials_tick(struct trials *trials, uint64_t now_ms)
+void condition_commands_tick(struct condition_commands *trials, uint64_t now_ms)
 {
     for (size_t i = trials->count; i-- > 0;) {
         struct trials_item *item = &trials->items[i];
@@ -70,35 +70,38 @@ void trials_tick(struct trials *trials, uint64_t now_ms)
             continue;
         }
         item->has_timed_out = true;
-        item->failure = reason_make(REASON_CONDITION_TIMEOUT, TRIALS_LIMIT_MS);
+        item->failure = reason_make(REASON_CONDITION_TIMEOUT, CONDITION_COMMANDS_LIMIT_MS);
         stop(item);
     }
 }
 
-int trials_poll(struct trials *trials, const struct run_id *id, uint64_t now_ms, struct reason *ret_reason)
+int condition_commands_poll(struct condition_commands *trials, const struct run_id *id, uint64_t now_ms,
+                            struct reason *ret_reason)
 {
-    trials_tick(trials, now_ms);
+    condition_commands_tick(trials, now_ms);
     struct trials_item *item = find(trials, id);
     if (!item)
-        return trials->count < TRIALS_COUNT_MAX ? TRIALS_UNKNOWN : TRIALS_PENDING;
+        return trials->count < CONDITION_COMMANDS_COUNT_MAX ? CONDITION_COMMANDS_UNKNOWN
+                                                            : CONDITION_COMMANDS_PENDING;
     // A timed-out command fails at once, since it may be stuck in the kernel despite SIGKILL
     if (!has_finished(item) && !item->has_timed_out)
-        return TRIALS_PENDING;
+        return CONDITION_COMMANDS_PENDING;
     if (!item->failure.packed[0]) {
         *item = trials->items[--trials->count];
         return 0;
     }
     if (!item->is_reported)
-        item->until_ms = now_ms + TRIALS_RETRY_MS;
+        item->until_ms = now_ms + CONDITION_COMMANDS_RETRY_MS;
     item->is_reported = true;
     *ret_reason = item->failure;
-    return TRIALS_FAILED;
+    return CONDITION_COMMANDS_FAILED;
 }
 
 static void finish(struct trials_item *item)
 {
     item->pid = 0;
-    item->until_ms = clock_now_ms() + (item->is_reported ? TRIALS_RETRY_MS : TRIALS_KEEP_MS);
+    item->until_ms =
+        clock_now_ms() + (item->is_reported ? CONDITION_COMMANDS_RETRY_MS : CONDITION_COMMANDS_KEEP_MS);
 }
 
 static void fail_start(struct trials_item *item, const char *why)
@@ -107,19 +110,19 @@ static void fail_start(struct trials_item *item, const char *why)
     finish(item);
 }
 
-void trials_start(struct trials *trials, struct starters *starters, const struct run_id *id,
-                  const struct spawn_request *request)
+void condition_commands_start(struct condition_commands *trials, struct spawn_pool *starters,
+                              const struct run_id *id, const struct spawn_request *request)
 {
     struct trials_item *item = APPEND(trials->items, trials->count, trials->capacity);
-    *item = (struct trials_item){.id = *id, .until_ms = clock_now_ms() + TRIALS_LIMIT_MS};
+    *item = (struct trials_item){.id = *id, .until_ms = clock_now_ms() + CONDITION_COMMANDS_LIMIT_MS};
     struct spawn_pipes pipes;
     if (spawn_open_null(&pipes))
-        item->starting = starters_add(starters, id, request, &pipes);
+        item->starting = spawn_pool_add(starters, id, request, &pipes);
     else
         fail_start(item, reason_make(REASON_START_ERROR, strerror(errno)).packed);
 }
 
-bool trials_spawned(struct trials *trials, const struct starters_result *done)
+bool condition_commands_spawned(struct condition_commands *trials, const struct spawn_pool_result *done)
 {
     struct trials_item *item = find(trials, &done->run);
     if (!item)
@@ -132,12 +135,12 @@ bool trials_spawned(struct trials *trials, const struct starters_result *done)
     return true;
 }
 
-bool trials_has(const struct trials *trials, pid_t pid)
+bool condition_commands_has(const struct condition_commands *trials, pid_t pid)
 {
     return find_pid(trials, pid) != NULL;
 }
 
-bool trials_reap(struct trials *trials, pid_t pid)
+bool condition_commands_reap(struct condition_commands *trials, pid_t pid)
 {
     struct trials_item *item = find_pid(trials, pid);
     int status = 0;

@@ -14,29 +14,29 @@ enum {
 };
 
 struct entry {
-    struct readings *readings;
+    struct sensor_cache *readings;
     enum conditions_kind kind; // 0 if the entry is unused
-    char link[CONDITIONS_LINK_ROOM];
+    char link[CONDITIONS_LINK_SIZE];
     bool is_pending; // a thread is reading the sensor
     uint64_t at_ms;  // monotonic time when the read started or, once done, finished
     struct sensors_reading reading;
 };
 
-struct readings {
+struct sensor_cache {
     struct sensors_machine machine;
     struct worker worker; // its mutex guards the members below
     struct entry entries[ENTRY_COUNT];
 };
 
-struct readings *readings_new(const struct sensors_machine *machine)
+struct sensor_cache *sensor_cache_new(const struct sensors_machine *machine)
 {
-    struct readings *cache = base_alloc(1, sizeof *cache);
+    struct sensor_cache *cache = base_alloc(1, sizeof *cache);
     cache->machine = *machine;
     worker_init(&cache->worker);
     return cache;
 }
 
-void readings_free(struct readings *cache)
+void sensor_cache_free(struct sensor_cache *cache)
 {
     if (!cache)
         return;
@@ -48,7 +48,7 @@ void readings_free(struct readings *cache)
 static void *read_thread(void *argument)
 {
     struct entry *entry = argument;
-    struct readings *cache = entry->readings;
+    struct sensor_cache *cache = entry->readings;
     const struct sensors_reading reading = sensors_read(&cache->machine, entry->kind, entry->link);
     pthread_mutex_lock(&cache->worker.mutex);
     entry->reading = reading;
@@ -62,7 +62,7 @@ static void *read_thread(void *argument)
 
 // Returns the sensor's entry, or else clears and returns the oldest idle entry. Returns NULL if all entries
 // are busy.
-static struct entry *find(struct readings *cache, enum conditions_kind kind, const char *link)
+static struct entry *find(struct sensor_cache *cache, enum conditions_kind kind, const char *link)
 {
     struct entry *oldest = NULL;
     for (struct entry *entry = cache->entries; entry < cache->entries + ENTRY_COUNT; entry++) {
@@ -78,12 +78,12 @@ static struct entry *find(struct readings *cache, enum conditions_kind kind, con
 
 // Returns the sensor's entry, starting a new read if the last one is stale. Returns NULL if no entry or
 // thread is available.
-static const struct entry *refresh(struct readings *cache, const struct conditions_item *item,
+static const struct entry *refresh(struct sensor_cache *cache, const struct conditions_item *item,
                                    uint64_t now_ms)
 {
     const char *link = item->text ? item->text : "";
     struct entry *entry = find(cache, item->kind, link);
-    if (!entry || entry->is_pending || (entry->kind && now_ms < entry->at_ms + READINGS_FRESH_MS))
+    if (!entry || entry->is_pending || (entry->kind && now_ms < entry->at_ms + SENSOR_CACHE_FRESH_MS))
         return entry;
     *entry = (struct entry){.readings = cache, .kind = item->kind, .at_ms = now_ms};
     snprintf(entry->link, sizeof entry->link, "%s", link);
@@ -92,26 +92,26 @@ static const struct entry *refresh(struct readings *cache, const struct conditio
         entry->kind = 0;
         return NULL;
     }
-    uint64_t until_ms = clock_now_ms() + READINGS_WAIT_MS;
+    uint64_t until_ms = clock_now_ms() + SENSOR_CACHE_WAIT_MS;
     while (entry->is_pending && worker_wait(&cache->worker, until_ms))
         continue;
     return entry;
 }
 
-static int evaluate(struct readings *cache, const struct conditions_item *item, uint64_t now_ms,
+static int evaluate(struct sensor_cache *cache, const struct conditions_item *item, uint64_t now_ms,
                     struct reason *ret_reason)
 {
     const struct entry *entry = refresh(cache, item, now_ms);
     if (entry && !entry->is_pending)
         return sensors_evaluate(item, &entry->reading, ret_reason);
     *ret_reason = reason_make(REASON_SENSOR_TIMEOUT, conditions_keys[item->kind - 1]);
-    return entry && now_ms < entry->at_ms + READINGS_TIMEOUT_MS ? READINGS_PENDING : SENSORS_NOT_NOW;
+    return entry && now_ms < entry->at_ms + SENSOR_CACHE_TIMEOUT_MS ? SENSOR_CACHE_PENDING : SENSORS_NOT_NOW;
 }
 
-int readings_evaluate(struct readings *cache, const struct conditions *conditions, uint64_t now_ms,
-                      struct reason *ret_reason)
+int sensor_cache_evaluate(struct sensor_cache *cache, const struct conditions *conditions, uint64_t now_ms,
+                          struct reason *ret_reason)
 {
-    static const int WEIGHTS[] = {[READINGS_PENDING] = 1, [SENSORS_NOT_NOW] = 2, [SENSORS_MISSING] = 3};
+    static const int WEIGHTS[] = {[SENSOR_CACHE_PENDING] = 1, [SENSORS_NOT_NOW] = 2, [SENSORS_MISSING] = 3};
     int worst = 0;
     pthread_mutex_lock(&cache->worker.mutex);
     for (size_t i = 0; i < conditions->count; i++) {

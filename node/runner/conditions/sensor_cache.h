@@ -1,31 +1,31 @@
 // sensor_cache.h - cache of sensor readings that keeps slow sensors from blocking the runner.
 //
 // A battery's firmware may take seconds to answer, or never answer. Each reading therefore runs on its own
-// thread, for which the runner waits once, for READINGS_WAIT_MS. A sensor never has more than one thread. A
-// reading is shared by all jobs for READINGS_FRESH_MS.
+// thread, for which the runner waits once, for SENSOR_CACHE_WAIT_MS. A sensor never has more than one thread.
+// A reading is shared by all jobs for SENSOR_CACHE_FRESH_MS.
 #ifndef NODE_RUNNER_CONDITIONS_SENSOR_CACHE_H
 #define NODE_RUNNER_CONDITIONS_SENSOR_CACHE_H
 
 #include "node/runner/conditions/sensors.h"
 
 enum {
-    READINGS_PENDING = SENSORS_MISSING + 1, // the reading is pending; ask again soon
+    SENSOR_CACHE_PENDING = SENSORS_MISSING + 1, // the reading is pending; ask again soon
 };
 enum {
-    READINGS_WAIT_MS = 20,
-    READINGS_FRESH_MS = 1000,
-    READINGS_TIMEOUT_MS = 5000, // a sensor that takes longer yields SENSORS_NOT_NOW
+    SENSOR_CACHE_WAIT_MS = 20,
+    SENSOR_CACHE_FRESH_MS = 1000,
+    SENSOR_CACHE_TIMEOUT_MS = 5000, // a sensor that takes longer yields SENSORS_NOT_NOW
 };
 
-struct readings; // opaque; stays allocated while any of its threads runs
+struct sensor_cache; // opaque; stays allocated while any of its threads runs
 
 // Creates the cache. The strings in `machine` must stay valid until the process exits.
-struct readings *readings_new(const struct sensors_machine *machine);
-void readings_free(struct readings *readings); // accepts NULL
+struct sensor_cache *sensor_cache_new(const struct sensors_machine *machine);
+void sensor_cache_free(struct sensor_cache *readings); // accepts NULL
 
 // Evaluates all conditions except commands. Returns 0 if all hold; otherwise the worst result, in the order
-// SENSORS_MISSING, SENSORS_NOT_NOW, READINGS_PENDING.
-int readings_evaluate(struct readings *readings, const struct conditions *conditions, uint64_t now_ms,
-                      struct reason *ret_reason) WARN_UNUSED;
+// SENSORS_MISSING, SENSORS_NOT_NOW, SENSOR_CACHE_PENDING.
+int sensor_cache_evaluate(struct sensor_cache *readings, const struct conditions *conditions, uint64_t now_ms,
+                          struct reason *ret_reason) WARN_UNUSED;
 
 #endif

@@ -14,7 +14,7 @@
 #include "proto/reason/reason.h"
 
 enum {
-    TEXT_ROOM = 256,
+    TEXT_SIZE = 256,
     COLDEST_MILLI = -100000, // unconnected inputs report values outside this range
     HOTTEST_MILLI = 200000,
 };
@@ -27,22 +27,22 @@ static int open_folder(int above, const char *name)
 }
 
 // Reads the start of a file without its trailing newline. Returns "" if the file cannot be read.
-static const char *read_text(int folder, const char *name, char out[TEXT_ROOM])
+static const char *read_text(int folder, const char *name, char out[TEXT_SIZE])
 {
-    size_t size = strlen(file_read_text(folder, name, 0, out, TEXT_ROOM));
+    size_t size = strlen(file_read_text(folder, name, 0, out, TEXT_SIZE));
     out[size - (size && out[size - 1] == '\n')] = '\0';
     return out;
 }
 
 static bool file_equals(int folder, const char *name, const char *word)
 {
-    char text[TEXT_ROOM];
+    char text[TEXT_SIZE];
     return strcmp(read_text(folder, name, text), word) == 0;
 }
 
 static int64_t read_number(int folder, const char *name, int64_t fallback)
 {
-    char text[TEXT_ROOM], *end;
+    char text[TEXT_SIZE], *end;
     long long number = strtoll(read_text(folder, name, text), &end, 10);
     return end == text || *end || number < INT32_MIN || number > INT32_MAX ? fallback : number;
 }
@@ -88,7 +88,7 @@ static int64_t battery_percent(int supply)
 
 static void add_battery(struct power *power, int supply)
 {
-    char status[TEXT_ROOM];
+    char status[TEXT_SIZE];
     read_text(supply, "status", status);
     power->battery_count++;
     power->has_power |= strcmp(status, "Charging") == 0;
@@ -175,7 +175,7 @@ static void read_temperature(int root, struct sensors_reading *reading)
 // Reads the number that follows the prefix `lead` at the start of a file.
 static void read_mean(int root, const char *path, const char *lead, struct sensors_reading *reading)
 {
-    char text[TEXT_ROOM];
+    char text[TEXT_SIZE];
     if (strncmp(read_text(root, path + 1, text), lead, strlen(lead)) != 0 ||
         !conditions_parse_centi(text + strlen(lead), &reading->centi))
         reading->missing = path;
@@ -185,7 +185,7 @@ static void read_mean(int root, const char *path, const char *lead, struct senso
 
 static int open_link(int root, const char *name)
 {
-    char path[sizeof "sys/class/net/" + CONDITIONS_LINK_ROOM];
+    char path[sizeof "sys/class/net/" + CONDITIONS_LINK_SIZE];
     snprintf(path, sizeof path, "sys/class/net/%.15s", name);
     return open_folder(root, path);
 }
@@ -207,7 +207,7 @@ static bool is_up(int root, const char *name, struct reason *ret_why)
 
 static bool is_metered(int root, const struct sensors_machine *machine, const char *name)
 {
-    char text[TEXT_ROOM];
+    char text[TEXT_SIZE];
     for (size_t i = 0; i < machine->metered_count; i++)
         if (strcmp(machine->metered[i], name) == 0)
             return true;
@@ -220,7 +220,7 @@ static bool is_metered(int root, const struct sensors_machine *machine, const ch
 }
 
 struct route {
-    char link[CONDITIONS_LINK_ROOM]; // interface name, or "" if there is no route
+    char link[CONDITIONS_LINK_SIZE]; // interface name, or "" if there is no route
     unsigned flags, metric;
 };
 
@@ -249,7 +249,7 @@ static const struct family {
 static struct route best_route(int root, const struct family *family)
 {
     struct route best = {0}, route;
-    char line[TEXT_ROOM];
+    char line[TEXT_SIZE];
     int file = openat(root, family->path, O_RDONLY | O_CLOEXEC);
     FILE *lines = file < 0 ? NULL : fdopen(file, "r");
     while (lines && fgets(line, sizeof line, lines)) {
@@ -332,7 +332,7 @@ static int check_limit(const struct conditions_item *item, int64_t centi, struct
                  [CONDITIONS_TEMPERATURE] = {"temperature", " C"},
                  [CONDITIONS_MEMORY_PRESSURE] = {"memory pressure", " %"},
                  [CONDITIONS_IO_PRESSURE] = {"I/O pressure", " %"}};
-    char is[CONDITIONS_NUMBER_ROOM], needed[CONDITIONS_NUMBER_ROOM];
+    char is[CONDITIONS_NUMBER_SIZE], needed[CONDITIONS_NUMBER_SIZE];
     bool wants_less = item->kind != CONDITIONS_BATTERY;
     if ((centi < item->limit_centi) == wants_less)
         return 0;

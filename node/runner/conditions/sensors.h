@@ -16,9 +16,9 @@
 #ifndef NODE_RUNNER_CONDITIONS_SENSORS_H
 #define NODE_RUNNER_CONDITIONS_SENSORS_H
 
-#include "proto/record/conditions.h"
 #include "proto/local/runner_frame.h"
 #include "proto/reason/reason.h"
+#include "proto/record/conditions.h"
 
 enum {
     SENSORS_NOT_NOW = 1,

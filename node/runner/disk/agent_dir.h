@@ -25,7 +25,7 @@ enum {
     AGENT_DIR_LOCKED,     // another process holds the lock
     AGENT_DIR_REFUSED,    // wrong owner or mode, or a system call failed
 };
-enum { AGENT_DIR_TEXT_ROOM = 512 };
+enum { AGENT_DIR_TEXT_SIZE = 512 };
 
 struct agent_dir {
     char *path;    // owned; the path as given by the caller
@@ -35,7 +35,7 @@ struct agent_dir {
     int lock;
     uid_t network_user; // owner of net/, and the user that the network process runs as
     gid_t network_group;
-    char why[AGENT_DIR_TEXT_ROOM]; // error message of the last failed call
+    char why[AGENT_DIR_TEXT_SIZE]; // error message of the last failed call
 };
 
 // Creates DIR with its parents and subdirectories, and takes the lock. Returns 0, AGENT_DIR_TAKEN,

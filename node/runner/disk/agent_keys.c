@@ -48,16 +48,16 @@ struct envelope_signer agent_keys_signer(const struct agent_keys *keys)
 
 int agent_keys_save(int net_directory, uid_t user, gid_t group, const struct agent_keys *keys)
 {
-    struct checked_file file = {
+    struct checksummed_file file = {
         .directory = net_directory, .name = "keys", .tag = TAG, .user = user, .group = group};
-    return checked_file_write(&file, bytes_of(keys, sizeof *keys));
+    return checksummed_file_write(&file, bytes_of(keys, sizeof *keys));
 }
 
 int agent_keys_load(int net_directory, struct agent_keys *ret_keys)
 {
-    struct checked_file file = {.directory = net_directory, .name = "keys", .tag = TAG};
+    struct checksummed_file file = {.directory = net_directory, .name = "keys", .tag = TAG};
     CLEANUP(buffer_deinit) struct buffer payload = {0};
-    int r = checked_file_read(&file, &payload);
+    int r = checksummed_file_read(&file, &payload);
     if (r == 0 && payload.size != sizeof *ret_keys)
         r = -EBADMSG;
     if (r == 0)

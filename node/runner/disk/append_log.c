@@ -54,7 +54,7 @@ static int read_all(int fd, struct buffer *out)
     struct stat status;
     if (fstat(fd, &status) != 0)
         return -errno;
-    if (status.st_size > APPLOG_FILE_SIZE_MAX)
+    if (status.st_size > APPEND_LOG_FILE_SIZE_MAX)
         return -EFBIG;
     size_t size = (size_t)status.st_size;
     GROW(out->data, size, out->capacity);
@@ -74,7 +74,7 @@ static bool entry_at(struct bytes file, size_t offset, struct bytes *ret_payload
     struct reader reader = reader_of(bytes_of(file.data + offset, file.size - offset));
     size_t size = reader_u32(&reader);
     reader_copy(&reader, check, sizeof check);
-    if (size == 0 || size > APPLOG_ENTRY_SIZE_MAX || reader.failed || size > reader.rest.size)
+    if (size == 0 || size > APPEND_LOG_ENTRY_SIZE_MAX || reader.failed || size > reader.rest.size)
         return false;
     struct bytes payload = reader_bytes(&reader, size);
     compute_checksum(payload, expected);
@@ -92,7 +92,7 @@ static size_t end_of_data(struct bytes file)
     return end;
 }
 
-static void read_entries(struct applog *log, struct bytes file, applog_entry *entry, void *context)
+static void read_entries(struct append_log *log, struct bytes file, append_log_entry *entry, void *context)
 {
     size_t offset = MAGIC_SIZE, end = end_of_data(file); // no entry can start in the trailing zeroes
     for (size_t at = offset; at < end;) {
@@ -115,13 +115,13 @@ static int sync_file(int fd)
     return fsync(fd) == 0 ? 0 : -errno;
 }
 
-static int start_file(struct applog *log)
+static int start_file(struct append_log *log)
 {
     log->size_bytes = log->reserved_bytes = MAGIC_SIZE;
     return write_at(log->fd, MAGIC, sizeof MAGIC, 0);
 }
 
-static int load(struct applog *log, applog_entry *entry, void *context)
+static int load(struct append_log *log, append_log_entry *entry, void *context)
 {
     CLEANUP(buffer_deinit) struct buffer file = {0};
     int r = read_all(log->fd, &file);
@@ -141,9 +141,10 @@ static int load(struct applog *log, applog_entry *entry, void *context)
     return r;
 }
 
-int applog_open(struct applog *log, int directory, const char *name, applog_entry *entry, void *context)
+int append_log_open(struct append_log *log, int directory, const char *name, append_log_entry *entry,
+                    void *context)
 {
-    *log = (struct applog){.directory = directory};
+    *log = (struct append_log){.directory = directory};
     snprintf(log->name, sizeof log->name, "%s", name);
     log->fd = openat(directory, name, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
     int r = log->fd < 0 ? -errno : load(log, entry, context);
@@ -152,11 +153,11 @@ int applog_open(struct applog *log, int directory, const char *name, applog_entr
     if (r == 0)
         r = sync_file(directory);
     if (r != 0)
-        applog_close(log);
+        append_log_close(log);
     return r;
 }
 
-void applog_close(struct applog *log)
+void append_log_close(struct append_log *log)
 {
     if (log->fd >= 0)
         close(log->fd);
@@ -166,7 +167,7 @@ void applog_close(struct applog *log)
 }
 
 // Preallocates disk space. Failure is ignored, because appends still work while the disk has space.
-static void reserve(struct applog *log, uint64_t wanted)
+static void reserve(struct append_log *log, uint64_t wanted)
 {
     if (wanted <= log->reserved_bytes)
         return;
@@ -177,21 +178,21 @@ static void reserve(struct applog *log, uint64_t wanted)
 
 // Deletes the reserve file, so that entries which stop a job can be written on a full disk. Returns false if
 // there is none.
-static bool free_reserve(const struct applog *log)
+static bool free_reserve(const struct append_log *log)
 {
-    if (!ballast_exists(log->directory))
+    if (!reserve_file_exists(log->directory))
         return false;
-    ballast_remove(log->directory);
-    notice_log(EFFECT_WARNING, "the disk is full; the runner deleted its reserve file to write %s",
-               log->name);
+    reserve_file_remove(log->directory);
+    process_log_log(EFFECT_WARNING, "the disk is full; the runner deleted its reserve file to write %s",
+                    log->name);
     return true;
 }
 
-static int write_out(struct applog *log)
+static int write_out(struct append_log *log)
 {
     const struct buffer *entries = &log->unwritten;
     uint64_t end = log->size_bytes + entries->size;
-    if (end > APPLOG_FILE_SIZE_MAX)
+    if (end > APPEND_LOG_FILE_SIZE_MAX)
         return -EFBIG;
     reserve(log, end);
     int r = write_at(log->fd, entries->data, entries->size, log->size_bytes);
@@ -207,10 +208,10 @@ static int write_out(struct applog *log)
     return r;
 }
 
-void applog_append_buffered(struct applog *log, struct bytes payload)
+void append_log_append_buffered(struct append_log *log, struct bytes payload)
 {
     uint8_t check[CHECK_SIZE];
-    assert(payload.size > 0 && payload.size <= APPLOG_ENTRY_SIZE_MAX);
+    assert(payload.size > 0 && payload.size <= APPEND_LOG_ENTRY_SIZE_MAX);
     compute_checksum(payload, check);
     buffer_add_u32(&log->unwritten, (uint32_t)payload.size);
     buffer_add(&log->unwritten, check, sizeof check);
@@ -218,19 +219,19 @@ void applog_append_buffered(struct applog *log, struct bytes payload)
     log->unsynced = true;
 }
 
-int applog_append(struct applog *log, struct bytes payload)
+int append_log_append(struct append_log *log, struct bytes payload)
 {
     if (log->failed)
         return -EIO;
     size_t late_size = log->unwritten.size;
-    applog_append_buffered(log, payload);
+    append_log_append_buffered(log, payload);
     int r = write_out(log);
     if (r != 0)
         log->unwritten.size = late_size;
     return r;
 }
 
-int applog_sync(struct applog *log)
+int append_log_sync(struct append_log *log)
 {
     if (log->failed)
         return -EIO;
@@ -245,13 +246,13 @@ int applog_sync(struct applog *log)
     return r;
 }
 
-int applog_replace(struct applog *log, applog_write *write, void *context)
+int append_log_replace(struct append_log *log, append_log_write *write, void *context)
 {
     struct file_update update = {.directory = log->directory, .path = log->name, .is_sole_writer = true};
     if (log->failed)
         return -EIO;
     int r = file_update_begin(&update);
-    struct applog fresh = {.directory = log->directory, .fd = update.fd};
+    struct append_log fresh = {.directory = log->directory, .fd = update.fd};
     memcpy(fresh.name, log->name, sizeof fresh.name);
     if (r == 0)
         r = start_file(&fresh);
@@ -261,7 +262,7 @@ int applog_replace(struct applog *log, applog_write *write, void *context)
         r = write_out(&fresh);
     r = file_update_finish(&update, r);
     if (update.is_in_place) {
-        fresh.fd = log->fd; // applog_close below closes the old file
+        fresh.fd = log->fd; // append_log_close below closes the old file
         log->fd = update.fd;
         log->size_bytes = fresh.size_bytes;
         log->reserved_bytes = fresh.reserved_bytes;
@@ -269,6 +270,6 @@ int applog_replace(struct applog *log, applog_write *write, void *context)
         log->failed = r != 0; // the rename may not be durable
         buffer_clear(&log->unwritten);
     }
-    applog_close(&fresh);
+    append_log_close(&fresh);
     return r;
 }

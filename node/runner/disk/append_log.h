@@ -2,8 +2,8 @@
 //
 // Format: 16 bytes "katydid-log-1\n\0\0", then entries {length u32, checksum 8 bytes, payload}, optionally
 // followed by zeroes. The checksum is a truncated BLAKE2b of length and payload. Space is preallocated past
-// the end, so that a full disk does not fail the next append. An append is one write; applog_sync makes it
-// durable.
+// the end, so that a full disk does not fail the next append. An append is one write; append_log_sync makes
+// it durable.
 //
 // Opening reads every entry and truncates a torn write at the end. Corruption in the middle loses only the
 // affected entries, because the reader scans for the next valid checksum. Both are counted for the caller to
@@ -18,14 +18,14 @@
 #include "proto/base/bytes.h"
 
 enum {
-    APPLOG_ENTRY_SIZE_MAX = 96 * 1024,
-    APPLOG_FILE_SIZE_MAX = 64 * 1024 * 1024,
-    APPLOG_NAME_ROOM = 32,
+    APPEND_LOG_ENTRY_SIZE_MAX = 96 * 1024,
+    APPEND_LOG_FILE_SIZE_MAX = 64 * 1024 * 1024,
+    APPEND_LOG_NAME_SIZE = 32,
 };
 
-struct applog {
+struct append_log {
     int directory; // borrowed
-    char name[APPLOG_NAME_ROOM];
+    char name[APPEND_LOG_NAME_SIZE];
     int fd;
     uint64_t size_bytes;     // offset of the end of the last entry
     uint64_t reserved_bytes; // disk space allocated, from the start of the file
@@ -37,24 +37,24 @@ struct applog {
 };
 
 // Called once per entry, in order.
-typedef void applog_entry(void *context, struct bytes payload);
+typedef void append_log_entry(void *context, struct bytes payload);
 
 // Opens or creates `name` in `directory` and calls `entry` (if not NULL) for each entry. Leaves nothing open
 // on failure.
-int applog_open(struct applog *log, int directory, const char *name, applog_entry *entry,
-                void *context) WARN_UNUSED;
-void applog_close(struct applog *log); // safe after a failed open
+int append_log_open(struct append_log *log, int directory, const char *name, append_log_entry *entry,
+                    void *context) WARN_UNUSED;
+void append_log_close(struct append_log *log); // safe after a failed open
 
-// Writes one entry of 1..APPLOG_ENTRY_SIZE_MAX bytes. On failure the log is unchanged.
-int applog_append(struct applog *log, struct bytes payload) WARN_UNUSED;
+// Writes one entry of 1..APPEND_LOG_ENTRY_SIZE_MAX bytes. On failure the log is unchanged.
+int append_log_append(struct append_log *log, struct bytes payload) WARN_UNUSED;
 // Buffers an entry in memory until the next append or sync. Use it for entries that may be lost in a crash.
-void applog_append_buffered(struct applog *log, struct bytes payload);
+void append_log_append_buffered(struct append_log *log, struct bytes payload);
 // Makes all entries durable. Does no I/O if they already are.
-int applog_sync(struct applog *log) WARN_UNUSED;
+int append_log_sync(struct append_log *log) WARN_UNUSED;
 
-// applog_replace atomically replaces the log with the entries that this callback adds to `fresh` by
-// applog_append_buffered. On failure the old file remains and stays open.
-typedef void applog_write(void *context, struct applog *fresh);
-int applog_replace(struct applog *log, applog_write *write, void *context) WARN_UNUSED;
+// append_log_replace atomically replaces the log with the entries that this callback adds to `fresh` by
+// append_log_append_buffered. On failure the old file remains and stays open.
+typedef void append_log_write(void *context, struct append_log *fresh);
+int append_log_replace(struct append_log *log, append_log_write *write, void *context) WARN_UNUSED;
 
 #endif

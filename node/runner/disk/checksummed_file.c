@@ -11,9 +11,9 @@
 
 enum { CHECK_SIZE = 16 };
 
-static void encode(const struct checked_file *file, struct bytes payload, struct buffer *out)
+static void encode(const struct checksummed_file *file, struct bytes payload, struct buffer *out)
 {
-    char tag[CHECKED_FILE_TAG_SIZE] = {0};
+    char tag[CHECKSUMMED_FILE_TAG_SIZE] = {0};
     uint8_t check[CHECK_SIZE];
     assert(strlen(file->tag) < sizeof tag);
     memcpy(tag, file->tag, strlen(file->tag));
@@ -23,10 +23,10 @@ static void encode(const struct checked_file *file, struct bytes payload, struct
     buffer_add(out, check, sizeof check);
 }
 
-int checked_file_write(const struct checked_file *file, struct bytes payload)
+int checksummed_file_write(const struct checksummed_file *file, struct bytes payload)
 {
     CLEANUP(buffer_deinit) struct buffer content = {0};
-    assert(payload.size <= CHECKED_FILE_SIZE_MAX);
+    assert(payload.size <= CHECKSUMMED_FILE_SIZE_MAX);
     encode(file, payload, &content);
     struct file_update update = {.directory = file->directory, .path = file->name, .is_sole_writer = true};
     int r = file_update_write(&update, buffer_view(&content), 0600, file->user, file->group);
@@ -34,13 +34,14 @@ int checked_file_write(const struct checked_file *file, struct bytes payload)
     return r;
 }
 
-static int check_content(const struct checked_file *file, struct bytes content, struct buffer *ret_payload)
+static int check_content(const struct checksummed_file *file, struct bytes content,
+                         struct buffer *ret_payload)
 {
     CLEANUP(buffer_deinit) struct buffer expected = {0};
-    if (content.size < CHECKED_FILE_TAG_SIZE + CHECK_SIZE)
+    if (content.size < CHECKSUMMED_FILE_TAG_SIZE + CHECK_SIZE)
         return -EBADMSG;
-    struct bytes payload =
-        bytes_of(content.data + CHECKED_FILE_TAG_SIZE, content.size - CHECKED_FILE_TAG_SIZE - CHECK_SIZE);
+    struct bytes payload = bytes_of(content.data + CHECKSUMMED_FILE_TAG_SIZE,
+                                    content.size - CHECKSUMMED_FILE_TAG_SIZE - CHECK_SIZE);
     encode(file, payload, &expected);
     bool is_valid = bytes_equal(buffer_view(&expected), content);
     if (is_valid)
@@ -49,9 +50,9 @@ static int check_content(const struct checked_file *file, struct bytes content, 
     return is_valid ? 0 : -EBADMSG;
 }
 
-int checked_file_read(const struct checked_file *file, struct buffer *ret_payload)
+int checksummed_file_read(const struct checksummed_file *file, struct buffer *ret_payload)
 {
-    uint8_t content[CHECKED_FILE_TAG_SIZE + CHECKED_FILE_SIZE_MAX + CHECK_SIZE + 1];
+    uint8_t content[CHECKSUMMED_FILE_TAG_SIZE + CHECKSUMMED_FILE_SIZE_MAX + CHECK_SIZE + 1];
     struct stat status;
     int fd = openat(file->directory, file->name, O_RDONLY | O_NONBLOCK | O_NOFOLLOW | O_CLOEXEC);
     if (fd < 0)

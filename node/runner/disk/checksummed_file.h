@@ -10,22 +10,22 @@
 #include "proto/base/bytes.h"
 
 enum {
-    CHECKED_FILE_TAG_SIZE = 16,
-    CHECKED_FILE_SIZE_MAX = 4096,
+    CHECKSUMMED_FILE_TAG_SIZE = 16,
+    CHECKSUMMED_FILE_SIZE_MAX = 4096,
 };
 
 // Describes the file `name` in `directory`. It is written durably with mode 0600 and owned by `user` and
 // `group`; (uid_t)-1 means the current user.
-struct checked_file {
+struct checksummed_file {
     int directory;
     const char *name;
-    const char *tag; // shorter than CHECKED_FILE_TAG_SIZE
+    const char *tag; // shorter than CHECKSUMMED_FILE_TAG_SIZE
     uid_t user;
     gid_t group;
 };
-int checked_file_write(const struct checked_file *file, struct bytes payload) WARN_UNUSED;
+int checksummed_file_write(const struct checksummed_file *file, struct bytes payload) WARN_UNUSED;
 // Appends the payload to `ret_payload`. Does not check the file's owner; the directory's owner is checked
 // elsewhere.
-int checked_file_read(const struct checked_file *file, struct buffer *ret_payload) WARN_UNUSED;
+int checksummed_file_read(const struct checksummed_file *file, struct buffer *ret_payload) WARN_UNUSED;
 
 #endif

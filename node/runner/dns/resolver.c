@@ -20,14 +20,14 @@ static const struct {
     uint16_t port;
 } KINDS[KIND_COUNT] = {[ADVERTISE] = {"--advertise", 0}, [SEED] = {"--seed", SOCKET_PORT_DEFAULT}};
 
-struct places {
-    struct places_config wish;
+struct resolver {
+    struct resolver_config wish;
     // Last resolved addresses and current error of each name. Used only by the resolver thread.
     struct socket_lookup last[KIND_COUNT][LIMIT_ADDRESS_COUNT_MAX];
     struct worker worker; // its mutex guards the members below
     struct found found[KIND_COUNT], written[KIND_COUNT];
     bool is_first_over, is_closing;
-    char texts[KIND_COUNT * LIMIT_ADDRESS_COUNT_MAX][ADDRESS_TEXT_ROOM];
+    char texts[KIND_COUNT * LIMIT_ADDRESS_COUNT_MAX][ADDRESS_TEXT_SIZE];
 };
 
 // --- resolver thread ---
@@ -46,7 +46,7 @@ static void add_all(struct found *found, const struct socket_lookup *lookup)
 }
 
 // Resolves all names of one kind. Returns false if any lookup fails.
-static bool look_up(struct places *places, size_t kind, struct found *ret)
+static bool look_up(struct resolver *places, size_t kind, struct found *ret)
 {
     const char *const *texts = kind == SEED ? places->wish.seeds : places->wish.advertise;
     size_t count = kind == SEED ? places->wish.seed_count : places->wish.advertise_count;
@@ -57,8 +57,8 @@ static bool look_up(struct places *places, size_t kind, struct found *ret)
         struct socket_lookup *last = &places->last[kind][i];
         bool is_known = socket_look_up(texts[i], KINDS[kind].port, &lookup);
         if (!is_known && !last->why)
-            notice_log(EFFECT_WARNING, "%s %s: %s; retrying every few seconds", KINDS[kind].option, texts[i],
-                       lookup.why);
+            process_log_log(EFFECT_WARNING, "%s %s: %s; retrying every few seconds", KINDS[kind].option,
+                            texts[i], lookup.why);
         if (is_known)
             *last = lookup;
         last->why = lookup.why;
@@ -70,7 +70,7 @@ static bool look_up(struct places *places, size_t kind, struct found *ret)
 }
 
 // Resolves all names and publishes the result. Returns the time of the next refresh.
-static uint64_t look_up_all(struct places *places)
+static uint64_t look_up_all(struct resolver *places)
 {
     struct found found[KIND_COUNT];
     bool all_resolved = true;
@@ -81,12 +81,12 @@ static uint64_t look_up_all(struct places *places)
     places->is_first_over = true;
     pthread_cond_broadcast(&places->worker.change);
     pthread_mutex_unlock(&places->worker.mutex);
-    return clock_now_ms() + (all_resolved ? PLACES_REFRESH_MS : PLACES_RETRY_MS);
+    return clock_now_ms() + (all_resolved ? RESOLVER_REFRESH_MS : RESOLVER_RETRY_MS);
 }
 
 static void *serve(void *argument)
 {
-    struct places *places = argument;
+    struct resolver *places = argument;
     for (;;) {
         uint64_t until_ms = look_up_all(places);
         pthread_mutex_lock(&places->worker.mutex);
@@ -103,7 +103,7 @@ static void *serve(void *argument)
 
 // --- runner thread ---
 
-static bool has_names(const struct places_config *wish)
+static bool has_names(const struct resolver_config *wish)
 {
     struct address address;
     bool has_name = false;
@@ -114,9 +114,9 @@ static bool has_names(const struct places_config *wish)
     return has_name;
 }
 
-struct places *places_open(const struct places_config *wish)
+struct resolver *resolver_open(const struct resolver_config *wish)
 {
-    struct places *places = base_alloc(1, sizeof *places);
+    struct resolver *places = base_alloc(1, sizeof *places);
     places->wish = *wish;
     worker_init(&places->worker);
     if (!has_names(wish) || worker_start(&places->worker, serve, places, 0) != 0)
@@ -124,9 +124,9 @@ struct places *places_open(const struct places_config *wish)
     return places;
 }
 
-size_t places_write(struct places *places, const char **words)
+size_t resolver_write(struct resolver *places, const char **words)
 {
-    uint64_t until_ms = clock_now_ms() + PLACES_WAIT_MS;
+    uint64_t until_ms = clock_now_ms() + RESOLVER_WAIT_MS;
     size_t count = 0;
     pthread_mutex_lock(&places->worker.mutex);
     while (!places->is_first_over && worker_wait(&places->worker, until_ms))
@@ -151,7 +151,7 @@ static bool is_equal(const struct found *a, const struct found *b)
     return is_equal;
 }
 
-bool places_have_changed(struct places *places)
+bool resolver_have_changed(struct resolver *places)
 {
     bool has_moved = false;
     pthread_mutex_lock(&places->worker.mutex);
@@ -161,7 +161,7 @@ bool places_have_changed(struct places *places)
     return has_moved;
 }
 
-void places_close(struct places *places)
+void resolver_close(struct resolver *places)
 {
     pthread_mutex_lock(&places->worker.mutex);
     places->is_closing = true;

@@ -1,34 +1,34 @@
 // resolver.h - DNS resolution of the host names given to `agent --advertise` and `--seed`.
 //
 // The sandboxed network process cannot use the resolver and accepts only numeric addresses. A runner thread
-// resolves the names at startup and every PLACES_REFRESH_MS, to follow dynamic DNS. When an address changes,
-// the network process is restarted with the new addresses. A name that fails to resolve keeps its previous
-// addresses.
+// resolves the names at startup and every RESOLVER_REFRESH_MS, to follow dynamic DNS. When an address
+// changes, the network process is restarted with the new addresses. A name that fails to resolve keeps its
+// previous addresses.
 #ifndef NODE_RUNNER_DNS_RESOLVER_H
 #define NODE_RUNNER_DNS_RESOLVER_H
 
 #include "proto/record/member.h"
 
 enum {
-    PLACES_REFRESH_MS = 30 * 1000,
-    PLACES_RETRY_MS = 5000, // retry interval while a name fails to resolve
-    PLACES_WAIT_MS = 1000,  // how long the first start waits for resolution
-    PLACES_TEXT_COUNT = 4 * LIMIT_ADDRESS_COUNT_MAX,
+    RESOLVER_REFRESH_MS = 30 * 1000,
+    RESOLVER_RETRY_MS = 5000, // retry interval while a name fails to resolve
+    RESOLVER_WAIT_MS = 1000,  // how long the first start waits for resolution
+    RESOLVER_TEXT_COUNT = 4 * LIMIT_ADDRESS_COUNT_MAX,
 };
 
-struct places_config { // host names or addresses as given on the command line
+struct resolver_config { // host names or addresses as given on the command line
     const char *advertise[LIMIT_ADDRESS_COUNT_MAX];
     const char *seeds[LIMIT_ADDRESS_COUNT_MAX];
     size_t advertise_count, seed_count;
 };
 
-struct places; // freed when it is closed and its thread has exited
+struct resolver; // freed when it is closed and its thread has exited
 
-struct places *places_open(const struct places_config *wish); // borrows the strings in `wish`
+struct resolver *resolver_open(const struct resolver_config *wish); // borrows the strings in `wish`
 // Appends an option and a numeric address to `words` for each resolved address, and returns the number of
-// words added. `words` needs PLACES_TEXT_COUNT free entries. The strings are valid until the next call.
-size_t places_write(struct places *places, const char **words);
-bool places_have_changed(struct places *places); // true if an address changed since places_write
-void places_close(struct places *places);
+// words added. `words` needs RESOLVER_TEXT_COUNT free entries. The strings are valid until the next call.
+size_t resolver_write(struct resolver *places, const char **words);
+bool resolver_have_changed(struct resolver *places); // true if an address changed since resolver_write
+void resolver_close(struct resolver *places);
 
 #endif

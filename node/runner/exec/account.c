@@ -46,7 +46,7 @@ static bool read_groups(struct account *account)
 static bool read_nameless_self(struct account *account)
 {
     struct passwd entry, *found = NULL;
-    char memory[4096], own[NAME_ROOM] = "root";
+    char memory[4096], own[NAME_SIZE] = "root";
     if (geteuid() != 0)
         snprintf(own, sizeof own, "%lu", (unsigned long)geteuid());
     if (strcmp(account->name, own) != 0)

@@ -19,7 +19,7 @@
 
 enum {
     ACCOUNT_GROUP_COUNT_MAX = 1024,
-    ACCOUNT_HOME_ROOM = 512,
+    ACCOUNT_HOME_SIZE = 512,
     ACCOUNT_CACHE_COUNT = 32,
     ACCOUNT_AGE_MS = 10000,
     ACCOUNT_WAIT_MS = 250,
@@ -27,12 +27,12 @@ enum {
 };
 
 struct account {
-    char name[NAME_ROOM];
+    char name[NAME_SIZE];
     uid_t user;
     gid_t group;
     gid_t *groups; // owned by the cache
     size_t group_count;
-    char home[ACCOUNT_HOME_ROOM]; // "/" when the user has none
+    char home[ACCOUNT_HOME_SIZE]; // "/" when the user has none
 };
 
 struct account_query;

@@ -15,11 +15,11 @@
 
 #include "proto/base/base.h"
 
-enum { CGROUP_PATH_ROOM = 1024 };
+enum { CGROUP_PATH_SIZE = 1024 };
 
 struct cgroup_tree {                    // a zeroed struct creates no cgroups
     const char *kind;                   // "v2", "hybrid", "v1" or "none"
-    char own[CGROUP_PATH_ROOM - 256];   // path of OWN, or "" if cgroups cannot be created
+    char own[CGROUP_PATH_SIZE - 256];   // path of OWN, or "" if cgroups cannot be created
     char prefix[64];                    // name prefix of this runner's cgroups
     bool has_memory, has_cpu, has_pids; // controllers that a new cgroup gets
     bool is_in_leaf;
@@ -45,7 +45,7 @@ void cgroup_remove(struct cgroup_tree *tree, uint64_t number);
 void cgroup_tidy(struct cgroup_tree *tree);
 
 struct cgroup {
-    char path[CGROUP_PATH_ROOM];
+    char path[CGROUP_PATH_SIZE];
 };
 
 struct cgroup cgroup_get(const struct cgroup_tree *tree, uint64_t number);

@@ -53,7 +53,7 @@ static _Noreturn void cleanup_main(int input, const struct cgroup_tree *tree)
     _exit(0);
 }
 
-void warden_open(struct warden *warden, const struct cgroup_tree *tree)
+void cleanup_process_open(struct cleanup_process *warden, const struct cgroup_tree *tree)
 {
     int ends[2];
     if (warden->pid || pipe2(ends, O_CLOEXEC) != 0)
@@ -68,18 +68,18 @@ void warden_open(struct warden *warden, const struct cgroup_tree *tree)
     }
     fcntl(ends[1], F_SETFL, O_NONBLOCK);
     fcntl(ends[1], F_SETPIPE_SZ, PIPE_SIZE);
-    *warden = (struct warden){.pid = pid, .pipe = ends[1]};
+    *warden = (struct cleanup_process){.pid = pid, .pipe = ends[1]};
 }
 
-void warden_ended(struct warden *warden, pid_t pid)
+void cleanup_process_ended(struct cleanup_process *warden, pid_t pid)
 {
     if (!warden->pid || pid != warden->pid)
         return;
     close(warden->pipe);
-    *warden = (struct warden){0};
+    *warden = (struct cleanup_process){0};
 }
 
-void warden_renew(struct warden *warden, const struct cgroup_tree *tree)
+void cleanup_process_renew(struct cleanup_process *warden, const struct cgroup_tree *tree)
 {
     pid_t pid = warden->pid;
     if (!pid)
@@ -87,23 +87,24 @@ void warden_renew(struct warden *warden, const struct cgroup_tree *tree)
     kill(pid, SIGKILL);
     while (waitpid(pid, NULL, 0) < 0 && errno == EINTR)
         continue;
-    warden_ended(warden, pid);
-    warden_open(warden, tree);
+    cleanup_process_ended(warden, pid);
+    cleanup_process_open(warden, tree);
 }
 
-void warden_close(struct warden *warden)
+void cleanup_process_close(struct cleanup_process *warden)
 {
     pid_t pid = warden->pid;
     if (!pid)
         return;
     (void)!write(warden->pipe, "", 1); // a short message means EOF; a hung start may still hold the pipe open
-    warden_ended(warden, pid);
+    cleanup_process_ended(warden, pid);
     kill(pid, SIGCONT);
     while (waitpid(pid, NULL, 0) < 0 && errno == EINTR)
         continue;
 }
 
-void warden_track(const struct warden *warden, const struct descendants_process *process, bool is_stopped)
+void cleanup_process_track(const struct cleanup_process *warden, const struct descendants_process *process,
+                           bool is_stopped)
 {
     const struct report report = {process->start_ticks, process->pid, is_stopped};
     if (warden->pid)

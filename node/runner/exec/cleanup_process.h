@@ -10,18 +10,19 @@
 #include "node/runner/exec/cgroup.h"
 #include "node/runner/exec/descendants.h"
 
-struct warden {
+struct cleanup_process {
     pid_t pid; // 0 if not running
     int pipe;
 };
 
 // Starts the cleanup process unless it is running. If that fails, the next runner cleans up instead.
-void warden_open(struct warden *warden, const struct cgroup_tree *tree);
+void cleanup_process_open(struct cleanup_process *warden, const struct cgroup_tree *tree);
 // After a hot upgrade, replaces the old executable's cleanup process without letting it clean up.
-void warden_renew(struct warden *warden, const struct cgroup_tree *tree);
-void warden_close(struct warden *warden);            // triggers the cleanup and waits for it to finish
-void warden_ended(struct warden *warden, pid_t pid); // call for every reaped child
+void cleanup_process_renew(struct cleanup_process *warden, const struct cgroup_tree *tree);
+void cleanup_process_close(struct cleanup_process *warden); // triggers the cleanup and waits for it to finish
+void cleanup_process_ended(struct cleanup_process *warden, pid_t pid); // call for every reaped child
 // Reports a process to the cleanup process. Call before stopping it and after resuming it.
-void warden_track(const struct warden *warden, const struct descendants_process *process, bool is_stopped);
+void cleanup_process_track(const struct cleanup_process *warden, const struct descendants_process *process,
+                           bool is_stopped);
 
 #endif

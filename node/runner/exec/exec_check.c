@@ -8,8 +8,8 @@
 #include <unistd.h>
 
 #include "node/runner/exec/environment.h"
-#include "proto/record/definition.h"
 #include "proto/reason/reason.h"
+#include "proto/record/definition.h"
 
 // Disables the sanitizers, which do not know the stack that a cloned child runs on.
 #define IN_CHILD __attribute__((no_sanitize("address", "undefined")))
@@ -21,9 +21,9 @@ static size_t first_path_size(const char *line)
     return line[0] == '/' && strchr(" \t\n;|&<>", line[size]) ? size : 0;
 }
 
-struct flaw_subject flaw_subject_of(const struct definition *definition, const char *node)
+struct exec_check_subject exec_check_subject_of(const struct definition *definition, const char *node)
 {
-    struct flaw_subject subject = {.is_for_shell = definition->shell != NULL};
+    struct exec_check_subject subject = {.is_for_shell = definition->shell != NULL};
     const char *text = definition->shell ? definition->shell : definition->argv[0];
     size_t size = definition->shell ? first_path_size(text) : strlen(text);
     if (size < sizeof subject.program)
@@ -32,7 +32,7 @@ struct flaw_subject flaw_subject_of(const struct definition *definition, const c
     return subject;
 }
 
-const char *flaw_search_path(const struct definition *definition)
+const char *exec_check_search_path(const struct definition *definition)
 {
     for (size_t i = 0; i < definition->environment_count; i++)
         if (strcmp(definition->environment[i].key, "PATH") == 0)
@@ -50,7 +50,7 @@ IN_CHILD static bool may_exist(const char *path)
 
 // Searches for a program as the runner does. Returns false if it is certainly missing. Sets `path` to "" if
 // the location cannot be determined.
-IN_CHILD static bool find_program(const char *name, const char *search_path, char path[FLAW_ROOM])
+IN_CHILD static bool find_program(const char *name, const char *search_path, char path[EXEC_CHECK_SIZE])
 {
     size_t name_size = strlen(name) + 1;
     bool is_hidden = false;
@@ -61,7 +61,7 @@ IN_CHILD static bool find_program(const char *name, const char *search_path, cha
         return true;
     for (const char *folder = search_path; *folder; folder += *folder == ':') {
         size_t size = strcspn(folder, ":");
-        if (size && (folder[0] != '/' || size + 1 + name_size > FLAW_ROOM))
+        if (size && (folder[0] != '/' || size + 1 + name_size > EXEC_CHECK_SIZE))
             return true;
         memcpy(path, folder, size);
         path[size] = '/';
@@ -76,7 +76,7 @@ IN_CHILD static bool find_program(const char *name, const char *search_path, cha
 }
 
 // Copies the next word into `word` and returns the text after it.
-IN_CHILD static const char *next_word(const char *text, char word[FLAW_ROOM])
+IN_CHILD static const char *next_word(const char *text, char word[EXEC_CHECK_SIZE])
 {
     text += strspn(text, " \t");
     size_t size = strcspn(text, " \t");
@@ -86,9 +86,10 @@ IN_CHILD static const char *next_word(const char *text, char word[FLAW_ROOM])
 }
 
 // Returns false if the script's interpreter is missing. `line` is the text after #!.
-IN_CHILD static bool find_interpreter(const char *line, const char *search_path, char interpreter[FLAW_ROOM])
+IN_CHILD static bool find_interpreter(const char *line, const char *search_path,
+                                      char interpreter[EXEC_CHECK_SIZE])
 {
-    char word[FLAW_ROOM];
+    char word[EXEC_CHECK_SIZE];
     next_word(next_word(line, interpreter), word);
     const char *slash = strrchr(interpreter, '/');
     if (slash && strcmp(slash, "/env") == 0 && word[0] && word[0] != '-' && !strchr(word, '='))
@@ -96,81 +97,84 @@ IN_CHILD static bool find_interpreter(const char *line, const char *search_path,
     return !interpreter[0] || find_program(interpreter, search_path, word);
 }
 
-IN_CHILD static enum flaw_kind inspect_script(const char *search_path, struct flaw *flaw)
+IN_CHILD static enum exec_check_kind inspect_script(const char *search_path, struct exec_check *flaw)
 {
-    char line[FLAW_ROOM];
+    char line[EXEC_CHECK_SIZE];
     int file = open(flaw->path, O_RDONLY | O_NONBLOCK | O_NOCTTY | O_CLOEXEC);
     ssize_t size = file < 0 ? -1 : read(file, line, sizeof line - 1);
     if (file >= 0)
         close(file);
     if (size < 0)
-        return FLAW_NONE;
+        return EXEC_CHECK_NONE;
     line[size] = '\0';
     bool has_shebang = strncmp(line, "#!", 2) == 0, is_text = strlen(line) == (size_t)size;
     line[strcspn(line, "\n")] = '\0';
     if (!has_shebang && !is_text)
-        return FLAW_NONE;
+        return EXEC_CHECK_NONE;
     if (strchr(line, '\r'))
-        return FLAW_CRLF;
+        return EXEC_CHECK_CRLF;
     if (!has_shebang)
-        return FLAW_NO_SHEBANG;
-    return find_interpreter(line + 2, search_path, flaw->interpreter) ? FLAW_NONE : FLAW_INTERPRETER;
+        return EXEC_CHECK_NO_SHEBANG;
+    return find_interpreter(line + 2, search_path, flaw->interpreter) ? EXEC_CHECK_NONE
+                                                                      : EXEC_CHECK_INTERPRETER;
 }
 
-IN_CHILD static enum flaw_kind inspect_program(const struct flaw_subject *subject, const char *search_path,
-                                               struct flaw *flaw)
+IN_CHILD static enum exec_check_kind inspect_program(const struct exec_check_subject *subject,
+                                                     const char *search_path, struct exec_check *flaw)
 {
     struct stat status;
     if (!find_program(subject->program, search_path, flaw->path))
-        return FLAW_MISSING;
+        return EXEC_CHECK_MISSING;
     if (stat(flaw->path, &status) != 0)
-        return errno == EACCES && subject->is_as_user ? FLAW_FORBIDDEN : FLAW_NONE;
+        return errno == EACCES && subject->is_as_user ? EXEC_CHECK_FORBIDDEN : EXEC_CHECK_NONE;
     if (!S_ISREG(status.st_mode))
-        return FLAW_NOT_A_FILE;
+        return EXEC_CHECK_NOT_A_FILE;
     if (!(status.st_mode & 0111))
-        return FLAW_MODE;
+        return EXEC_CHECK_MODE;
     if (subject->is_as_user && access(flaw->path, X_OK) != 0)
-        return FLAW_FORBIDDEN;
+        return EXEC_CHECK_FORBIDDEN;
     return inspect_script(search_path, flaw);
 }
 
-IN_CHILD void flaw_find(const struct flaw_subject *subject, const char *search_path, struct flaw *ret_flaw)
+IN_CHILD void exec_check_find(const struct exec_check_subject *subject, const char *search_path,
+                              struct exec_check *ret_flaw)
 {
-    ret_flaw->kind = subject->program[0] ? inspect_program(subject, search_path, ret_flaw) : FLAW_NONE;
+    ret_flaw->kind = subject->program[0] ? inspect_program(subject, search_path, ret_flaw) : EXEC_CHECK_NONE;
 }
 
 // ---- reporting ----
 
-bool flaw_is_fatal(const struct flaw_subject *subject, const struct flaw *flaw)
+bool exec_check_is_fatal(const struct exec_check_subject *subject, const struct exec_check *flaw)
 {
-    return flaw->kind != FLAW_NONE && !(flaw->kind == FLAW_NO_SHEBANG && subject->is_for_shell);
+    return flaw->kind != EXEC_CHECK_NONE && !(flaw->kind == EXEC_CHECK_NO_SHEBANG && subject->is_for_shell);
 }
 
-bool flaw_is_script_error(const struct flaw *flaw)
+bool exec_check_is_script_error(const struct exec_check *flaw)
 {
-    return flaw->kind == FLAW_CRLF || flaw->kind == FLAW_INTERPRETER || flaw->kind == FLAW_NO_SHEBANG;
+    return flaw->kind == EXEC_CHECK_CRLF || flaw->kind == EXEC_CHECK_INTERPRETER ||
+           flaw->kind == EXEC_CHECK_NO_SHEBANG;
 }
 
-struct reason flaw_explain(const struct flaw_subject *subject, const struct flaw *flaw)
+struct reason exec_check_explain(const struct exec_check_subject *subject, const struct exec_check *flaw)
 {
     const char *path = flaw->path, *node = subject->node;
     switch (flaw->kind) {
-    case FLAW_NONE:
+    case EXEC_CHECK_NONE:
         break;
-    case FLAW_MISSING:
+    case EXEC_CHECK_MISSING:
         return reason_make(subject->program[0] == '/' ? REASON_PROGRAM_MISSING : REASON_PROGRAM_NOT_IN_PATH,
                            subject->program, node);
-    case FLAW_FORBIDDEN:
+    case EXEC_CHECK_FORBIDDEN:
         return reason_make(REASON_PROGRAM_FORBIDDEN, path, node);
-    case FLAW_NOT_A_FILE:
+    case EXEC_CHECK_NOT_A_FILE:
         return reason_make(REASON_PROGRAM_NOT_A_FILE, path, node);
-    case FLAW_MODE:
+    case EXEC_CHECK_MODE:
         return reason_make(REASON_PROGRAM_NOT_EXECUTABLE, path, node);
-    case FLAW_CRLF:
+    case EXEC_CHECK_CRLF:
         return reason_make(REASON_PROGRAM_CRLF, path, node);
-    case FLAW_INTERPRETER:
+    case EXEC_CHECK_INTERPRETER:
         return reason_make(REASON_PROGRAM_INTERPRETER_MISSING, path, flaw->interpreter, node);
-    case FLAW_NO_SHEBANG:
+    case EXEC_CHECK_NO_SHEBANG:
         return reason_make(subject->is_for_shell ? REASON_PROGRAM_READ_BY_SHELL : REASON_PROGRAM_NO_SHEBANG,
                            path, node);
     }

@@ -21,16 +21,16 @@ struct journal_open_run {
     struct buffer mark; // owned; MARK_STARTED, then MARK_ENDED
 };
 
-static void add_key(struct buffer *out, const struct seen_key *key)
+static void add_key(struct buffer *out, const struct replay_guard_key *key)
 {
     buffer_add(out, key->occurrence, sizeof key->occurrence);
     buffer_add_u64(out, key->series);
     buffer_add_u64(out, (uint64_t)key->due_ms);
 }
 
-static struct seen_key read_key(struct reader *reader)
+static struct replay_guard_key read_key(struct reader *reader)
 {
-    struct seen_key key;
+    struct replay_guard_key key;
     reader_copy(reader, key.occurrence, sizeof key.occurrence);
     key.series = reader_u64(reader);
     key.due_ms = (int64_t)reader_u64(reader);
@@ -74,7 +74,7 @@ static void remove_open(struct journal *journal, struct journal_open_run *open)
 }
 
 struct started {
-    struct seen_key key;
+    struct replay_guard_key key;
     struct journal_leftover leftover;
 };
 
@@ -98,7 +98,7 @@ static void load_started(struct journal *journal, struct bytes payload)
     if (!read_started(payload, &started))
         return;
     const struct frame *frame = &started.leftover.frame;
-    bool is_added = seen_add(&journal->seen, &started.key, frame->start.attempt, frame->started_ms);
+    bool is_added = replay_guard_add(&journal->seen, &started.key, frame->start.attempt, frame->started_ms);
     if (is_added && !find_open(journal, &frame->run))
         buffer_add(&get_open(journal, &frame->run)->mark, payload.data, payload.size);
 }
@@ -130,21 +130,21 @@ static void load_mark(void *context, struct bytes payload)
         if (open)
             remove_open(journal, open);
     } else if (entry == MARK_SEEN) {
-        struct seen_key key = read_key(reader);
+        struct replay_guard_key key = read_key(reader);
         uint16_t attempt = reader_u16(reader);
         int64_t at_ms = (int64_t)reader_u64(reader);
         if (reader_is_done(reader) && attempt > 0)
             // Cannot fail: the entry fitted when it was written
-            (void)!seen_add(&journal->seen, &key, attempt, at_ms);
+            (void)!replay_guard_add(&journal->seen, &key, attempt, at_ms);
     } else if (entry == MARK_WATERMARK) {
         uint64_t series = reader_u64(reader);
         int64_t due_ms = (int64_t)reader_u64(reader);
         if (reader_is_done(reader))
-            seen_add_watermark(&journal->seen, series, due_ms);
+            replay_guard_add_watermark(&journal->seen, series, due_ms);
     }
 }
 
-static void write_seen(struct applog *fresh, const struct seen *seen)
+static void write_seen(struct append_log *fresh, const struct replay_guard *seen)
 {
     CLEANUP(buffer_deinit) struct buffer out = {0};
     for (size_t i = 0; i < seen->watermark_count; i++) {
@@ -152,10 +152,10 @@ static void write_seen(struct applog *fresh, const struct seen *seen)
         buffer_add_u8(&out, MARK_WATERMARK);
         buffer_add_u64(&out, seen->watermarks[i].series);
         buffer_add_u64(&out, (uint64_t)seen->watermarks[i].due_ms);
-        applog_append_buffered(fresh, buffer_view(&out));
+        append_log_append_buffered(fresh, buffer_view(&out));
     }
     for (size_t i = 0; i < seen->slot_count; i++) {
-        const struct seen_entry *entry = &seen->slots[i];
+        const struct replay_guard_entry *entry = &seen->slots[i];
         if (entry->attempt == 0)
             continue;
         buffer_clear(&out);
@@ -163,29 +163,29 @@ static void write_seen(struct applog *fresh, const struct seen *seen)
         add_key(&out, &entry->key);
         buffer_add_u16(&out, entry->attempt);
         buffer_add_u64(&out, (uint64_t)entry->at_ms);
-        applog_append_buffered(fresh, buffer_view(&out));
+        append_log_append_buffered(fresh, buffer_view(&out));
     }
 }
 
-static void write_compacted(void *context, struct applog *fresh)
+static void write_compacted(void *context, struct append_log *fresh)
 {
     const struct journal *journal = context;
     write_seen(fresh, &journal->seen);
     for (size_t i = 0; i < journal->open_count; i++)
-        applog_append_buffered(fresh, buffer_view(&journal->open[i]->mark));
+        append_log_append_buffered(fresh, buffer_view(&journal->open[i]->mark));
 }
 
 static int compact(struct journal *journal, int64_t wall_ms)
 {
-    seen_expire(&journal->seen, wall_ms);
-    int r = applog_replace(&journal->log, write_compacted, journal);
+    replay_guard_expire(&journal->seen, wall_ms);
+    int r = append_log_replace(&journal->log, write_compacted, journal);
     journal->compact_at_bytes = MAX_OF(journal->log.size_bytes * 3, (uint64_t)COMPACT_SIZE_MIN);
     return r;
 }
 
 int journal_forget_ahead(struct journal *journal, int64_t wall_ms)
 {
-    seen_forget_ahead(&journal->seen, wall_ms);
+    replay_guard_forget_ahead(&journal->seen, wall_ms);
     return compact(journal, wall_ms);
 }
 
@@ -205,7 +205,7 @@ int journal_open(struct journal *journal, int directory, int64_t wall_ms, journa
                  void *context)
 {
     *journal = (struct journal){.log.fd = -1, .compact_at_bytes = COMPACT_SIZE_MIN};
-    int r = applog_open(&journal->log, directory, "journal", load_mark, journal);
+    int r = append_log_open(&journal->log, directory, "journal", load_mark, journal);
     // If the disk is too full to compact, keep using the old file, which is still valid.
     if (r == 0 && journal->log.size_bytes > COMPACT_SIZE_MIN)
         r = compact(journal, wall_ms);
@@ -223,16 +223,17 @@ void journal_close(struct journal *journal)
     while (journal->open_count)
         remove_open(journal, journal->open[journal->open_count - 1]);
     free(journal->open);
-    seen_deinit(&journal->seen);
-    applog_close(&journal->log);
+    replay_guard_deinit(&journal->seen);
+    append_log_close(&journal->log);
     *journal = (struct journal){.log = {.fd = -1, .failed = true}};
 }
 
-int journal_start(struct journal *journal, const struct journal_leftover *start, const struct seen_key *key)
+int journal_start(struct journal *journal, const struct journal_leftover *start,
+                  const struct replay_guard_key *key)
 {
     const struct frame *frame = &start->frame;
     assert(frame->kind == FRAME_STARTED);
-    if (!seen_add(&journal->seen, key, frame->start.attempt, frame->started_ms))
+    if (!replay_guard_add(&journal->seen, key, frame->start.attempt, frame->started_ms))
         return JOURNAL_FULL;
     struct journal_open_run *open = get_open(journal, &frame->run);
     buffer_clear(&open->mark);
@@ -240,9 +241,9 @@ int journal_start(struct journal *journal, const struct journal_leftover *start,
     add_key(&open->mark, key);
     buffer_add(&open->mark, start->boot, sizeof start->boot);
     frame_encode(frame, &open->mark);
-    int r = applog_append(&journal->log, buffer_view(&open->mark));
+    int r = append_log_append(&journal->log, buffer_view(&open->mark));
     if (r == 0 && key->series == 0)
-        r = applog_sync(&journal->log);
+        r = append_log_sync(&journal->log);
     if (r != 0)
         remove_open(journal, open);
     return r;
@@ -256,7 +257,7 @@ int journal_end(struct journal *journal, const struct frame *ended)
     buffer_clear(&open->mark);
     buffer_add_u8(&open->mark, MARK_ENDED);
     frame_encode(ended, &open->mark);
-    return applog_append(&journal->log, buffer_view(&open->mark));
+    return append_log_append(&journal->log, buffer_view(&open->mark));
 }
 
 void journal_acknowledge(struct journal *journal, const struct run_id *run)
@@ -268,7 +269,7 @@ void journal_acknowledge(struct journal *journal, const struct run_id *run)
     remove_open(journal, open);
     buffer_add_u8(&out, MARK_ACKNOWLEDGED);
     buffer_add(&out, run->b, sizeof run->b);
-    applog_append_buffered(&journal->log, buffer_view(&out));
+    append_log_append_buffered(&journal->log, buffer_view(&out));
 }
 
 int journal_sync(struct journal *journal, int64_t wall_ms)
@@ -276,5 +277,5 @@ int journal_sync(struct journal *journal, int64_t wall_ms)
     // If compaction fails, the old file is still valid and is synced instead.
     if (journal->log.size_bytes > journal->compact_at_bytes && compact(journal, wall_ms) == 0)
         return 0;
-    return applog_sync(&journal->log);
+    return append_log_sync(&journal->log);
 }

@@ -2,10 +2,10 @@
 //
 // A run has up to three entries: STARTED (written before exec), ENDED (with the result) and ACKNOWLEDGED (the
 // network process has stored the result). At startup, a run without ENDED was lost with the previous runner,
-// and a run without ACKNOWLEDGED is reported again. The journal also persists the replay guard (replay_guard.h).
-// journal_sync makes entries durable within a second; the start of a manual run is synced at once, because a
-// run request must execute only once.
-// Functions return 0 or -errno. After an error no run may start (append_log.h).
+// and a run without ACKNOWLEDGED is reported again. The journal also persists the replay guard
+// (replay_guard.h). journal_sync makes entries durable within a second; the start of a manual run is synced
+// at once, because a run request must execute only once. Functions return 0 or -errno. After an error no run
+// may start (append_log.h).
 #ifndef NODE_RUNNER_EXEC_JOURNAL_H
 #define NODE_RUNNER_EXEC_JOURNAL_H
 
@@ -18,8 +18,8 @@ enum {
 };
 
 struct journal {
-    struct applog log;
-    struct seen seen;
+    struct append_log log;
+    struct replay_guard seen;
     struct journal_open_run **open; // owned; unacknowledged runs, sorted by id
     size_t open_count, open_capacity;
     uint64_t compact_at_bytes;
@@ -39,7 +39,7 @@ void journal_close(struct journal *journal); // safe after a failed open
 
 // Records the start of a run; call it before exec. Returns 0, JOURNAL_FULL or -errno.
 int journal_start(struct journal *journal, const struct journal_leftover *start,
-                  const struct seen_key *key) WARN_UNUSED;
+                  const struct replay_guard_key *key) WARN_UNUSED;
 // Records a result. `ended` is the FRAME_ENDED that is sent to the network process.
 int journal_end(struct journal *journal, const struct frame *ended) WARN_UNUSED;
 // Records that the result was stored. The write is deferred to the next entry, because reporting a result

@@ -9,22 +9,22 @@ static bool arm(int end)
     return fcntl(end, F_SETSIG, SIGKILL) == 0 && fcntl(end, F_SETFL, O_ASYNC) == 0;
 }
 
-bool lifeline_open(struct lifeline *ret_lifeline)
+bool parent_death_open(struct parent_death *ret_lifeline)
 {
-    struct lifeline lifeline;
+    struct parent_death lifeline;
     if (pipe2(lifeline.ends, O_CLOEXEC) != 0)
         return false;
     // Otherwise the pipe counts 64 KiB against the user's limit
     (void)fcntl(lifeline.ends[0], F_SETPIPE_SZ, 1);
     if (!arm(lifeline.ends[0]) || !arm(lifeline.ends[1]))
-        lifeline_close(&lifeline);
+        parent_death_close(&lifeline);
     *ret_lifeline = lifeline;
     return true;
 }
 
-void lifeline_close(struct lifeline *lifeline)
+void parent_death_close(struct parent_death *lifeline)
 {
     for (size_t i = 0; lifeline->ends[0] && i < COUNT_OF(lifeline->ends); i++)
         close(lifeline->ends[i]);
-    *lifeline = (struct lifeline){0};
+    *lifeline = (struct parent_death){0};
 }

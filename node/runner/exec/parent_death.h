@@ -1,5 +1,5 @@
-// parent_death.h - parent-death signal that kills a command when the runner dies, but not when the runner calls
-// exec.
+// parent_death.h - parent-death signal that kills a command when the runner dies, but not when the runner
+// calls exec.
 //
 // PR_SET_PDEATHSIG cannot distinguish the two: it fires when the thread that started the command exits, and
 // exec ends all threads but one. Instead the runner holds both ends of an unused pipe, each set to send
@@ -10,13 +10,13 @@
 
 #include "proto/base/base.h"
 
-struct lifeline { // a zeroed struct means no pipe
-    int ends[2];  // close-on-exec; the command makes itself their signal owner (spawn.c)
+struct parent_death { // a zeroed struct means no pipe
+    int ends[2];      // close-on-exec; the command makes itself their signal owner (spawn.c)
 };
 
 // Creates the pipe, or leaves it zeroed if the system lacks support. Returns false and sets errno if no
 // descriptors are left.
-bool lifeline_open(struct lifeline *ret_lifeline) WARN_UNUSED;
-void lifeline_close(struct lifeline *lifeline); // kills the command if it is still running
+bool parent_death_open(struct parent_death *ret_lifeline) WARN_UNUSED;
+void parent_death_close(struct parent_death *lifeline); // kills the command if it is still running
 
 #endif

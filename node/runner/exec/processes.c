@@ -54,12 +54,12 @@ void processes_deinit(struct processes *processes)
 {
     for (size_t i = 0; i < processes->count; i++) {
         close_pipes(processes->items[i]);
-        lifeline_close(&processes->items[i]->parent_death);
-        cage_deinit(&processes->items[i]->limits, &processes->shared);
+        parent_death_close(&processes->items[i]->parent_death);
+        run_limits_deinit(&processes->items[i]->limits, &processes->shared);
         free(processes->items[i]);
     }
     free(processes->items);
-    cage_close_shared(&processes->shared);
+    run_limits_close_shared(&processes->shared);
     *processes = (struct processes){0};
 }
 
@@ -123,7 +123,7 @@ static void remove_live(struct processes *processes, struct processes_run *run)
         link = &(*link)->next_by_job;
     *link = run->next_by_job;
     processes->live_count--;
-    lifeline_close(&run->parent_death);
+    parent_death_close(&run->parent_death);
 }
 
 struct processes_run *processes_add(struct processes *processes, const struct processes_run *run)
@@ -180,7 +180,7 @@ static void kill_group(const struct processes_run *run, int signal)
     if (run->pid)
         kill(-run->pid, signal);
     else if (signal == SIGKILL)
-        starters_cancel(run->starting);
+        spawn_pool_cancel(run->starting);
 }
 
 static bool is_leader(const void *processes, pid_t pid)
@@ -193,7 +193,7 @@ static void freeze_now(struct processes *processes, struct processes_run *run, u
     const struct descendants_filter filter = {.is_known = is_leader, .context = processes};
     const struct descendants_family family = {.leader = run->pid, .run = &run->id, .filter = &filter};
     run->frozen_at_ms = now_ms;
-    cage_freeze(&run->limits, &processes->shared, &family);
+    run_limits_freeze(&run->limits, &processes->shared, &family);
 }
 
 static void freeze(struct processes *processes, struct processes_run *run, uint64_t now_ms)
@@ -204,7 +204,7 @@ static void freeze(struct processes *processes, struct processes_run *run, uint6
     if (run->pid)
         freeze_now(processes, run, now_ms);
     else
-        starters_await(run->starting);
+        spawn_pool_await(run->starting);
 }
 
 static bool is_frozen_now(const struct processes_run *run)
@@ -223,7 +223,7 @@ static void end_frozen_time(struct processes_run *run, uint64_t now_ms)
 static void thaw(struct processes *processes, struct processes_run *run, uint64_t now_ms)
 {
     if (is_frozen_now(run))
-        cage_thaw(&run->limits, &processes->shared);
+        run_limits_thaw(&run->limits, &processes->shared);
     end_frozen_time(run, now_ms);
 }
 
@@ -249,7 +249,7 @@ static void kill_now(struct processes *processes, struct processes_run *run, enu
         run->cause = cause;
     set_state(run, PROCESSES_KILLED);
     kill_group(run, SIGKILL);
-    cage_kill(&run->limits, &processes->shared);
+    run_limits_kill(&run->limits, &processes->shared);
     thaw(processes, run, now_ms);
 }
 
@@ -310,7 +310,7 @@ uint64_t processes_deadline_ms(const struct processes *processes)
 }
 
 void processes_started(struct processes *processes, struct processes_run *run,
-                       const struct starters_result *done, uint64_t now_ms)
+                       const struct spawn_pool_result *done, uint64_t now_ms)
 {
     run->starting = NULL;
     run->pid = run->frame.pid = done->pid;
@@ -390,10 +390,10 @@ void processes_end(struct processes *processes, struct processes_run *run, const
     end_frozen_time(run, end->now_ms);
     processes_add_usage(run, &end->usage);
     set_outcome(run, end->status, &run->frame);
-    cage_report(&run->limits, &processes->shared, &run->frame);
+    run_limits_report(&run->limits, &processes->shared, &run->frame);
     if (processes_keeps_background(run))
-        cage_release(&run->limits, &processes->shared);
-    cage_deinit(&run->limits, &processes->shared);
+        run_limits_release(&run->limits, &processes->shared);
+    run_limits_deinit(&run->limits, &processes->shared);
     set_state(run, PROCESSES_ENDED);
     remove_live(processes, run);
     remove_pid(processes, run);
@@ -401,14 +401,14 @@ void processes_end(struct processes *processes, struct processes_run *run, const
 }
 
 void processes_not_started(struct processes *processes, struct processes_run *run,
-                           const struct starters_result *done, int64_t wall_ms)
+                           const struct spawn_pool_result *done, int64_t wall_ms)
 {
     run->starting = NULL;
     run->frame.kind = FRAME_ENDED;
     run->frame.ended_ms = wall_ms;
     run->frame.status = STATUS_OF[run->cause];
     reason_copy(run->frame.reason, sizeof run->frame.reason, done->reason.packed);
-    cage_deinit(&run->limits, &processes->shared);
+    run_limits_deinit(&run->limits, &processes->shared);
     set_state(run, PROCESSES_ENDED);
     remove_live(processes, run);
 }

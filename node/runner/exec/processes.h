@@ -10,8 +10,8 @@
 // A run is RUNNING as soon as it is queued for a spawn thread (spawn_pool.h). Until its command has started,
 // TERM is not delivered and KILL aborts the spawn.
 //
-// Only a RUNNING run can be frozen (run_limits.h): from STOP, or from when it has a process, until CONTINUE, TERM
-// or KILL. Its time limit is paused meanwhile.
+// Only a RUNNING run can be frozen (run_limits.h): from STOP, or from when it has a process, until CONTINUE,
+// TERM or KILL. Its time limit is paused meanwhile.
 //
 // The read ends of the output pipes stay open until the result is acknowledged, so that a restarted network
 // process can read the output that is not yet on disk. Pipes of a command without output are closed when it
@@ -25,8 +25,8 @@
 
 #include "node/runner/exec/run_limits.h"
 #include "node/runner/exec/spawn_pool.h"
-#include "proto/local/runner_frame.h"
 #include "proto/base/number_list.h"
+#include "proto/local/runner_frame.h"
 
 enum {
     PROCESSES_RESEND_MS = 10000,
@@ -53,18 +53,18 @@ struct processes_run {
     struct hash job; // job_hash of struct check; key for counting a job's runs
     enum processes_state state;
     enum processes_cause cause;
-    struct starters_item *starting; // borrowed; the pending spawn, or NULL once the command runs
-    bool is_reported;               // the network process was notified that the run is starting
-    pid_t pid;                      // 0 before the command starts and after it ends
-    int output, errors;             // owned pipe ends; -1 for a run of an earlier runner
-    struct lifeline parent_death;   // owned; closed once the run has ended
-    uint64_t consumed[2];           // bytes consumed from the stdout and stderr pipes
+    struct spawn_pool_item *starting; // borrowed; the pending spawn, or NULL once the command runs
+    bool is_reported;                 // the network process was notified that the run is starting
+    pid_t pid;                        // 0 before the command starts and after it ends
+    int output, errors;               // owned pipe ends; -1 for a run of an earlier runner
+    struct parent_death parent_death; // owned; closed once the run has ended
+    uint64_t consumed[2];             // bytes consumed from the stdout and stderr pipes
     uint64_t grace_ms;
-    uint64_t deadline_ms;   // monotonic end of the time limit (RUNNING) or grace period (STOPPING)
-    uint64_t reported_ms;   // monotonic time of the last report (ENDED), or else of queueing the spawn
-    struct frame frame;     // STARTED, then ENDED
-    struct cage limits;     // owned
-    bool has_success_codes; // if false, only exit code 0 is a success
+    uint64_t deadline_ms;     // monotonic end of the time limit (RUNNING) or grace period (STOPPING)
+    uint64_t reported_ms;     // monotonic time of the last report (ENDED), or else of queueing the spawn
+    struct frame frame;       // STARTED, then ENDED
+    struct run_limits limits; // owned
+    bool has_success_codes;   // if false, only exit code 0 is a success
     struct number_list success_codes;
     bool keeps_background;      // the job has `background: keep` (background.h)
     struct reason script_error; // defect of the script that the shell command starts with, or empty
@@ -78,9 +78,9 @@ struct processes_run {
 struct processes {
     struct processes_run **items; // owned
     size_t count, capacity;
-    size_t live_count;         // number of runs that have not ended
-    uint64_t next_check_ms;    // monotonic time before which no time limit or grace period expires
-    struct cage_shared shared; // cgroup state; the caller opens it to enable cgroups
+    size_t live_count;               // number of runs that have not ended
+    uint64_t next_check_ms;          // monotonic time before which no time limit or grace period expires
+    struct run_limits_shared shared; // cgroup state; the caller opens it to enable cgroups
     // Hash tables with chaining, keyed by the first byte of the run id, the low bits of the pid, and the
     // first byte of the job hash. The last two hold only live runs.
     struct processes_run *by_id[PROCESSES_SLOT_COUNT], *by_pid[PROCESSES_SLOT_COUNT],
@@ -119,9 +119,9 @@ uint64_t processes_deadline_ms(const struct processes *processes);
 // Record the outcome of a spawn (spawn_pool.h). processes_started is for a command that is running or was
 // killed before exec; processes_not_started ends the run as failed.
 void processes_started(struct processes *processes, struct processes_run *run,
-                       const struct starters_result *done, uint64_t now_ms);
+                       const struct spawn_pool_result *done, uint64_t now_ms);
 void processes_not_started(struct processes *processes, struct processes_run *run,
-                           const struct starters_result *done, int64_t wall_ms);
+                           const struct spawn_pool_result *done, int64_t wall_ms);
 
 // Wait status and resource usage of a reaped command. processes_end moves the run to ENDED and fills in its
 // frame.

@@ -3,22 +3,22 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "proto/base/sorted.h"
 #include "proto/record/ledger.h"
 #include "proto/record/spread.h"
-#include "proto/base/sorted.h"
 
 enum { SLOT_COUNT_MIN = 256 };
 
-struct seen_key seen_key_of(const struct ledger_occurrence *occurrence)
+struct replay_guard_key replay_guard_key_of(const struct ledger_occurrence *occurrence)
 {
-    struct seen_key key = {.due_ms = occurrence->due_ms};
+    struct replay_guard_key key = {.due_ms = occurrence->due_ms};
     struct hasher hasher;
     struct hash hash;
-    if (occurrence->trigger == OCCURRENCE_ORDER) {
+    if (occurrence->trigger == OCCURRENCE_RUN_REQUEST) {
         hash = hash_tagged("katydid-seen-order", bytes_of(occurrence->cause.b, sizeof occurrence->cause.b));
         memcpy(key.occurrence, hash.b, sizeof key.occurrence);
-        uint16_t number = parts_place_of(&occurrence->target).number;
-        static_assert(PARTS_COUNT_MAX <= UINT8_MAX + 1, "a task number must fit in one byte");
+        uint16_t number = spread_place_of(&occurrence->target).number;
+        static_assert(SPREAD_COUNT_MAX <= UINT8_MAX + 1, "a task number must fit in one byte");
         if (number) // task 1 keeps the plain key, so that adding shards to a job cannot replay a request
             key.occurrence[0] ^= (uint8_t)(number - 1);
         key.due_ms = 0;
@@ -28,7 +28,7 @@ struct seen_key seen_key_of(const struct ledger_occurrence *occurrence)
     memcpy(key.occurrence, hash.b, sizeof key.occurrence);
     hasher_start(&hasher, "katydid-seen-series");
     hasher_add_text(&hasher, occurrence->job);
-    hasher_add_u64(&hasher, occurrence->life);
+    hasher_add_u64(&hasher, occurrence->incarnation);
     hasher_add_u64(&hasher, occurrence->schedule_version);
     hasher_add_u64(&hasher, occurrence->trigger);
     hasher_add(&hasher, occurrence->target.b, sizeof occurrence->target.b);
@@ -38,72 +38,74 @@ struct seen_key seen_key_of(const struct ledger_occurrence *occurrence)
     return key;
 }
 
-void seen_deinit(struct seen *seen)
+void replay_guard_deinit(struct replay_guard *seen)
 {
     free(seen->slots);
     free(seen->watermarks);
-    *seen = (struct seen){0};
+    *seen = (struct replay_guard){0};
 }
 
 // Returns the slot that holds `key`, or the empty slot where it would be inserted.
-static struct seen_entry *find_slot(const struct seen *seen, const struct seen_key *key)
+static struct replay_guard_entry *find_slot(const struct replay_guard *seen,
+                                            const struct replay_guard_key *key)
 {
     uint64_t start = bytes_load(key->occurrence, sizeof start); // the key is already a hash
     for (size_t i = (size_t)start & (seen->slot_count - 1);; i = (i + 1) & (seen->slot_count - 1)) {
-        struct seen_entry *entry = &seen->slots[i];
+        struct replay_guard_entry *entry = &seen->slots[i];
         if (entry->attempt == 0 ||
             memcmp(entry->key.occurrence, key->occurrence, sizeof key->occurrence) == 0)
             return entry;
     }
 }
 
-uint16_t seen_attempt(const struct seen *seen, const struct seen_key *key)
+uint16_t replay_guard_attempt(const struct replay_guard *seen, const struct replay_guard_key *key)
 {
     return seen->slot_count ? find_slot(seen, key)->attempt : 0;
 }
 
-bool seen_was_early(const struct seen *seen, const struct seen_key *key, int64_t offset_ms)
+bool replay_guard_was_early(const struct replay_guard *seen, const struct replay_guard_key *key,
+                            int64_t offset_ms)
 {
-    const struct seen_entry *entry = seen->slot_count ? find_slot(seen, key) : NULL;
+    const struct replay_guard_entry *entry = seen->slot_count ? find_slot(seen, key) : NULL;
     return entry && entry->attempt && entry->key.series &&
-           entry->at_ms + offset_ms + SEEN_EARLY_MS < entry->key.due_ms;
+           entry->at_ms + offset_ms + REPLAY_GUARD_EARLY_MS < entry->key.due_ms;
 }
 
 static int compare_watermarks(const void *element, const void *key)
 {
-    const struct seen_watermark *watermark = element;
+    const struct replay_guard_watermark *watermark = element;
     const uint64_t *series = key;
     return (watermark->series > *series) - (watermark->series < *series);
 }
 
-static bool find_watermark(const struct seen *seen, uint64_t series, size_t *ret_at)
+static bool find_watermark(const struct replay_guard *seen, uint64_t series, size_t *ret_at)
 {
     return sorted_find(SORTED(seen->watermarks, seen->watermark_count, compare_watermarks), &series, ret_at);
 }
 
-bool seen_is_forgotten(const struct seen *seen, const struct seen_key *key)
+bool replay_guard_is_forgotten(const struct replay_guard *seen, const struct replay_guard_key *key)
 {
     size_t at;
     return find_watermark(seen, key->series, &at) && key->due_ms <= seen->watermarks[at].due_ms;
 }
 
-void seen_add_watermark(struct seen *seen, uint64_t series, int64_t due_ms)
+void replay_guard_add_watermark(struct replay_guard *seen, uint64_t series, int64_t due_ms)
 {
     size_t at;
     if (find_watermark(seen, series, &at)) {
         seen->watermarks[at].due_ms = MAX_OF(seen->watermarks[at].due_ms, due_ms);
         return;
     }
-    struct seen_watermark *added =
+    struct replay_guard_watermark *added =
         SORTED_INSERT(seen->watermarks, seen->watermark_count, seen->watermark_capacity, at);
-    *added = (struct seen_watermark){series, due_ms};
+    *added = (struct replay_guard_watermark){series, due_ms};
 }
 
 // Rehashes all entries into `slot_count` slots. Must be called after emptying a slot and before the next
 // lookup.
-static void rebuild(struct seen *seen, size_t slot_count)
+static void rebuild(struct replay_guard *seen, size_t slot_count)
 {
-    struct seen old = *seen;
+    struct replay_guard old = *seen;
     seen->slots = base_alloc(slot_count, sizeof *seen->slots);
     seen->slot_count = slot_count;
     seen->count = 0;
@@ -117,16 +119,16 @@ static void rebuild(struct seen *seen, size_t slot_count)
 }
 
 // Empties an entry's slot and raises the watermark of its series.
-static void evict(struct seen *seen, struct seen_entry *entry)
+static void evict(struct replay_guard *seen, struct replay_guard_entry *entry)
 {
     if (entry->attempt && entry->key.series)
-        seen_add_watermark(seen, entry->key.series, entry->key.due_ms);
+        replay_guard_add_watermark(seen, entry->key.series, entry->key.due_ms);
     entry->attempt = 0;
 }
 
 static int compare_series(const void *a, const void *b)
 {
-    const struct seen_watermark *left = a, *right = b;
+    const struct replay_guard_watermark *left = a, *right = b;
     if (left->series != right->series)
         return left->series < right->series ? -1 : 1;
     return left->due_ms < right->due_ms ? -1 : left->due_ms > right->due_ms;
@@ -134,13 +136,14 @@ static int compare_series(const void *a, const void *b)
 
 // Finds the series with the most entries and stores its median due time. Returns false if the table holds
 // only manual runs.
-static bool find_largest_series(const struct seen *seen, struct seen_watermark *ret_median)
+static bool find_largest_series(const struct replay_guard *seen, struct replay_guard_watermark *ret_median)
 {
-    AUTO_FREE struct seen_watermark *dues = base_alloc(seen->count + 1, sizeof *dues);
+    AUTO_FREE struct replay_guard_watermark *dues = base_alloc(seen->count + 1, sizeof *dues);
     size_t count = 0, best = 0, first = 0;
     for (size_t i = 0; i < seen->slot_count; i++)
         if (seen->slots[i].attempt && seen->slots[i].key.series)
-            dues[count++] = (struct seen_watermark){seen->slots[i].key.series, seen->slots[i].key.due_ms};
+            dues[count++] =
+                (struct replay_guard_watermark){seen->slots[i].key.series, seen->slots[i].key.due_ms};
     qsort(dues, count, sizeof *dues, compare_series);
     for (size_t i = 0; i < count; i++) {
         if (dues[i].series != dues[first].series)
@@ -153,21 +156,22 @@ static bool find_largest_series(const struct seen *seen, struct seen_watermark *
     return count > 0;
 }
 
-size_t seen_count_since(const struct seen *seen, uint64_t series, int64_t after_ms)
+size_t replay_guard_count_since(const struct replay_guard *seen, uint64_t series, int64_t after_ms)
 {
     size_t count = 0;
     for (size_t i = 0; i < seen->slot_count; i++) {
-        const struct seen_entry *entry = &seen->slots[i];
+        const struct replay_guard_entry *entry = &seen->slots[i];
         count += entry->attempt && entry->key.series == series && entry->at_ms > after_ms;
     }
     return count;
 }
 
-bool seen_add(struct seen *seen, const struct seen_key *key, uint16_t attempt, int64_t at_ms)
+bool replay_guard_add(struct replay_guard *seen, const struct replay_guard_key *key, uint16_t attempt,
+                      int64_t at_ms)
 {
-    struct seen_watermark median;
+    struct replay_guard_watermark median;
     assert(attempt > 0);
-    if (seen->count >= SEEN_COUNT_MAX && seen_attempt(seen, key) == 0) {
+    if (seen->count >= REPLAY_GUARD_COUNT_MAX && replay_guard_attempt(seen, key) == 0) {
         if (!find_largest_series(seen, &median))
             return false;
         for (size_t i = 0; i < seen->slot_count; i++)
@@ -177,15 +181,16 @@ bool seen_add(struct seen *seen, const struct seen_key *key, uint16_t attempt, i
     }
     if (seen->count * 4 >= seen->slot_count * 3)
         rebuild(seen, MAX_OF(seen->slot_count * 2, (size_t)SLOT_COUNT_MIN));
-    struct seen_entry *entry = find_slot(seen, key);
+    struct replay_guard_entry *entry = find_slot(seen, key);
     if (entry->attempt == 0)
         seen->count++;
-    *entry = (struct seen_entry){.key = *key, .at_ms = at_ms, .attempt = MAX_OF(attempt, entry->attempt)};
+    *entry =
+        (struct replay_guard_entry){.key = *key, .at_ms = at_ms, .attempt = MAX_OF(attempt, entry->attempt)};
     return true;
 }
 
-// Returns the start time of the oldest of the newest SEEN_COUNT_KEPT entries.
-static int64_t kept_since(const struct seen *seen)
+// Returns the start time of the oldest of the newest REPLAY_GUARD_COUNT_KEPT entries.
+static int64_t kept_since(const struct replay_guard *seen)
 {
     AUTO_FREE int64_t *times = base_alloc(seen->count + 1, sizeof *times);
     size_t count = 0;
@@ -193,10 +198,10 @@ static int64_t kept_since(const struct seen *seen)
         if (seen->slots[i].attempt)
             times[count++] = seen->slots[i].at_ms;
     qsort(times, count, sizeof *times, sorted_by_int64);
-    return times[count - SEEN_COUNT_KEPT];
+    return times[count - REPLAY_GUARD_COUNT_KEPT];
 }
 
-void seen_forget_ahead(struct seen *seen, int64_t now_ms)
+void replay_guard_forget_ahead(struct replay_guard *seen, int64_t now_ms)
 {
     for (size_t i = 0; i < seen->watermark_count; i++)
         seen->watermarks[i].due_ms = MIN_OF(seen->watermarks[i].due_ms, now_ms);
@@ -207,16 +212,16 @@ void seen_forget_ahead(struct seen *seen, int64_t now_ms)
         rebuild(seen, seen->slot_count);
 }
 
-void seen_expire(struct seen *seen, int64_t now_ms)
+void replay_guard_expire(struct replay_guard *seen, int64_t now_ms)
 {
     size_t kept = 0;
     for (size_t i = 0; i < seen->watermark_count; i++)
-        if (seen->watermarks[i].due_ms > now_ms - SEEN_WATERMARK_AGE_MS)
+        if (seen->watermarks[i].due_ms > now_ms - REPLAY_GUARD_WATERMARK_AGE_MS)
             seen->watermarks[kept++] = seen->watermarks[i];
     seen->watermark_count = kept;
-    if (seen->count <= SEEN_COUNT_KEPT)
+    if (seen->count <= REPLAY_GUARD_COUNT_KEPT)
         return;
-    int64_t since = MIN_OF(now_ms - SEEN_AGE_MS, kept_since(seen));
+    int64_t since = MIN_OF(now_ms - REPLAY_GUARD_AGE_MS, kept_since(seen));
     for (size_t i = 0; i < seen->slot_count; i++)
         if (seen->slots[i].at_ms < since)
             evict(seen, &seen->slots[i]);

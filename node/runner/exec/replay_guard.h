@@ -1,5 +1,5 @@
-// replay_guard.h - replay guard: remembers which attempts of which occurrences have started, so that none starts
-// twice.
+// replay_guard.h - replay guard: remembers which attempts of which occurrences have started, so that none
+// starts twice.
 //
 // The table is bounded. When it is full, the trigger with the most entries loses its older half, and a
 // watermark for that trigger makes everything due at or before the newest evicted entry count as started. A
@@ -11,60 +11,62 @@
 #include "node/ledger/occurrence.h"
 
 enum {
-    SEEN_COUNT_MAX = 65536,
-    SEEN_COUNT_KEPT = 4096, // this many newest entries never expire, in case the clock jumped ahead
+    REPLAY_GUARD_COUNT_MAX = 65536,
+    REPLAY_GUARD_COUNT_KEPT = 4096, // this many newest entries never expire, in case the clock jumped ahead
 };
-#define SEEN_EARLY_MS         60000LL
-#define SEEN_AGE_MS           (8LL * 24 * 3600 * 1000)
-#define SEEN_WATERMARK_AGE_MS (400LL * 24 * 3600 * 1000)
+#define REPLAY_GUARD_EARLY_MS         60000LL
+#define REPLAY_GUARD_AGE_MS           (8LL * 24 * 3600 * 1000)
+#define REPLAY_GUARD_WATERMARK_AGE_MS (400LL * 24 * 3600 * 1000)
 
-struct seen_key {
+struct replay_guard_key {
     uint8_t occurrence[16];
     uint64_t series; // hash of (job, incarnation, schedule version, trigger, target), or 0 for a manual run
     int64_t due_ms;
 };
 
-struct seen_entry {
-    struct seen_key key;
+struct replay_guard_entry {
+    struct replay_guard_key key;
     int64_t at_ms; // wall time of the last attempt
     uint16_t attempt;
 };
 
-struct seen_watermark {
+struct replay_guard_watermark {
     uint64_t series;
     int64_t due_ms;
 };
 
-struct seen {
-    struct seen_entry *slots; // owned hash table with open addressing; attempt 0 marks an empty slot
+struct replay_guard {
+    struct replay_guard_entry *slots; // owned hash table with open addressing; attempt 0 marks an empty slot
     size_t slot_count, count;
-    struct seen_watermark *watermarks; // owned; sorted by series
+    struct replay_guard_watermark *watermarks; // owned; sorted by series
     size_t watermark_count, watermark_capacity;
 };
 
 // Returns the replay-guard key of an occurrence. A manual run is keyed only by its request's record id and
 // task number, so it runs once per node and task.
-struct seen_key seen_key_of(const struct ledger_occurrence *occurrence);
+struct replay_guard_key replay_guard_key_of(const struct ledger_occurrence *occurrence);
 
-void seen_deinit(struct seen *seen); // safe on a zeroed struct
+void replay_guard_deinit(struct replay_guard *seen); // safe on a zeroed struct
 
 // Returns the number of the last attempt that started, or 0 if none.
-uint16_t seen_attempt(const struct seen *seen, const struct seen_key *key);
-// Returns true if the recorded start time, corrected by `offset_ms`, is more than SEEN_EARLY_MS before the
-// due time. The clock was wrong then, and the real due time is still to come.
-bool seen_was_early(const struct seen *seen, const struct seen_key *key, int64_t offset_ms);
+uint16_t replay_guard_attempt(const struct replay_guard *seen, const struct replay_guard_key *key);
+// Returns true if the recorded start time, corrected by `offset_ms`, is more than REPLAY_GUARD_EARLY_MS
+// before the due time. The clock was wrong then, and the real due time is still to come.
+bool replay_guard_was_early(const struct replay_guard *seen, const struct replay_guard_key *key,
+                            int64_t offset_ms);
 // Returns true if the due time is at or below its trigger's watermark, so that it may already have started.
-bool seen_is_forgotten(const struct seen *seen, const struct seen_key *key);
+bool replay_guard_is_forgotten(const struct replay_guard *seen, const struct replay_guard_key *key);
 
 // Counts the occurrences of a series whose last attempt started after wall time `after_ms`.
-size_t seen_count_since(const struct seen *seen, uint64_t series, int64_t after_ms);
+size_t replay_guard_count_since(const struct replay_guard *seen, uint64_t series, int64_t after_ms);
 // Records an attempt. Returns false if the table is full of run requests, which cannot be evicted.
-bool seen_add(struct seen *seen, const struct seen_key *key, uint16_t attempt, int64_t at_ms) WARN_UNUSED;
-void seen_add_watermark(struct seen *seen, uint64_t series, int64_t due_ms);
+bool replay_guard_add(struct replay_guard *seen, const struct replay_guard_key *key, uint16_t attempt,
+                      int64_t at_ms) WARN_UNUSED;
+void replay_guard_add_watermark(struct replay_guard *seen, uint64_t series, int64_t due_ms);
 // Forgets starts with due times after `now_ms`. They were made while the clock was ahead, and must run again
 // when their time comes.
-void seen_forget_ahead(struct seen *seen, int64_t now_ms);
-// Evicts entries older than SEEN_AGE_MS, except the newest SEEN_COUNT_KEPT.
-void seen_expire(struct seen *seen, int64_t now_ms);
+void replay_guard_forget_ahead(struct replay_guard *seen, int64_t now_ms);
+// Evicts entries older than REPLAY_GUARD_AGE_MS, except the newest REPLAY_GUARD_COUNT_KEPT.
+void replay_guard_expire(struct replay_guard *seen, int64_t now_ms);
 
 #endif

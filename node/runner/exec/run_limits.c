@@ -11,81 +11,82 @@
 enum {
     CPU_PERIOD_US = 100000,
     ROUND_COUNT_MAX = 8, // maximum scans for processes forked while others were being stopped
-    SIZE_TEXT_ROOM = 32,
+    SIZE_TEXT_SIZE = 32,
 };
 
-void cage_open_shared(struct cage_shared *shared, int directory)
+void run_limits_open_shared(struct run_limits_shared *shared, int directory)
 {
     const struct cgroup_tree *tree = &shared->tree;
     cgroup_open(&shared->tree, directory);
     if (tree->is_in_leaf)
-        warden_open(&shared->cleanup, tree);
-    notice_log(
+        cleanup_process_open(&shared->cleanup, tree);
+    process_log_log(
         EFFECT_INFO, "cgroups: %s; runs are frozen by %s; limits: memory by %s, processes by %s, cpu %s",
         tree->kind, tree->own[0] ? "cgroup" : "SIGSTOP", tree->has_memory ? "cgroup" : "rlimit",
         tree->has_pids ? "cgroup" : "rlimit (not for root)", tree->has_cpu ? "by cgroup" : "not enforced");
 }
 
-void cage_close_shared(struct cage_shared *shared)
+void run_limits_close_shared(struct run_limits_shared *shared)
 {
-    warden_close(&shared->cleanup);
+    cleanup_process_close(&shared->cleanup);
     cgroup_close(&shared->tree);
 }
 
 // --- limits ------------------------------------------------------------------
 
 // Returns the run's cgroup. If it has none, the path is empty: writes fail and reads return 0.
-static struct cgroup find_cgroup(const struct cage *cage, const struct cage_shared *shared)
+static struct cgroup find_cgroup(const struct run_limits *cage, const struct run_limits_shared *shared)
 {
     return cage->cgroup ? cgroup_get(&shared->tree, cage->cgroup) : (struct cgroup){""};
 }
 
-static void add_cgroup(struct cage *cage, struct cage_shared *shared)
+static void add_cgroup(struct run_limits *cage, struct run_limits_shared *shared)
 {
     if (shared->tree.own[0])
-        warden_open(&shared->cleanup, &shared->tree);
+        cleanup_process_open(&shared->cleanup, &shared->tree);
     cage->cgroup = cgroup_add(&shared->tree);
 }
 
-static enum cage_method limit_memory(const struct cgroup *cgroup, struct spawn_limits *limits, uint64_t bytes)
+static enum run_limits_method limit_memory(const struct cgroup *cgroup, struct spawn_limits *limits,
+                                           uint64_t bytes)
 {
     if (!cgroup_write(cgroup, "memory.max", "%llu", (unsigned long long)bytes)) {
         limits->data_bytes = bytes;
-        return CAGE_RLIMIT;
+        return RUN_LIMITS_RLIMIT;
     }
     (void)cgroup_write(cgroup, "memory.swap.max", "0");
     (void)cgroup_write(cgroup, "memory.oom.group", "1"); // an OOM kill must end all processes of the run
-    return CAGE_CGROUP;
+    return RUN_LIMITS_CGROUP;
 }
 
-static enum cage_method limit_cpu(const struct cgroup *cgroup, uint32_t milli)
+static enum run_limits_method limit_cpu(const struct cgroup *cgroup, uint32_t milli)
 {
     unsigned long long quota_us = (unsigned long long)milli * CPU_PERIOD_US / 1000;
-    return cgroup_write(cgroup, "cpu.max", "%llu %d", quota_us, CPU_PERIOD_US) ? CAGE_CGROUP
-                                                                               : CAGE_NOT_ENFORCED;
+    return cgroup_write(cgroup, "cpu.max", "%llu %d", quota_us, CPU_PERIOD_US) ? RUN_LIMITS_CGROUP
+                                                                               : RUN_LIMITS_NOT_ENFORCED;
 }
 
-static enum cage_method limit_processes(const struct cgroup *cgroup, struct spawn_limits *limits,
-                                        uint32_t count, uid_t user)
+static enum run_limits_method limit_processes(const struct cgroup *cgroup, struct spawn_limits *limits,
+                                              uint32_t count, uid_t user)
 {
     if (cgroup_write(cgroup, "pids.max", "%u", (unsigned)count))
-        return CAGE_CGROUP;
+        return RUN_LIMITS_CGROUP;
     if (user == 0)
-        return CAGE_NOT_ENFORCED;
+        return RUN_LIMITS_NOT_ENFORCED;
     limits->task_count = descendants_count_tasks(user) + count; // RLIMIT_NPROC counts all tasks of the user
-    return CAGE_RLIMIT;
+    return RUN_LIMITS_RLIMIT;
 }
 
 // Sets the cgroup's CPU weight from the job's nice value, because process niceness has no effect between
 // cgroups.
-static void set_cpu_weight(const struct cage *cage, const struct cgroup *cgroup)
+static void set_cpu_weight(const struct run_limits *cage, const struct cgroup *cgroup)
 {
     if (cage->nice)
         (void)cgroup_write(cgroup, "cpu.weight.nice", "%u", (unsigned)cage->nice);
 }
 
-void cage_init(struct cage *cage, struct cage_shared *shared, const struct definition *definition, uid_t user,
-               struct spawn_limits *ret_limits)
+void run_limits_init(struct run_limits *cage, struct run_limits_shared *shared,
+                     const struct definition *definition, uid_t user, struct spawn_limits *ret_limits)
 {
     *ret_limits =
         (struct spawn_limits){.nice = definition->nice,
@@ -93,9 +94,9 @@ void cage_init(struct cage *cage, struct cage_shared *shared, const struct defin
                               .cpus = definition->cpus,
                               .may_gain = definition->privileges == DEFINITION_PRIVILEGES_GAIN,
                               .keeps_background = definition->background == DEFINITION_BACKGROUND_KEEP};
-    *cage = (struct cage){.memory_limit_bytes = definition->memory_limit_bytes,
-                          .process_limit = definition->process_limit,
-                          .nice = definition->nice};
+    *cage = (struct run_limits){.memory_limit_bytes = definition->memory_limit_bytes,
+                                .process_limit = definition->process_limit,
+                                .nice = definition->nice};
     if (!definition->memory_limit_bytes && !definition->cpu_limit_milli && !definition->process_limit)
         return;
     add_cgroup(cage, shared);
@@ -112,12 +113,12 @@ void cage_init(struct cage *cage, struct cage_shared *shared, const struct defin
 
 // --- freezing ----------------------------------------------------------------
 
-static void signal_stopped(struct cage *cage, const struct cage_shared *shared, int signal)
+static void signal_stopped(struct run_limits *cage, const struct run_limits_shared *shared, int signal)
 {
     // Signal children first, so that a resumed parent never sees a stopped child.
     for (size_t i = cage->stopped.count; i-- > 0;) {
         descendants_signal(&cage->stopped.items[i], signal);
-        warden_track(&shared->cleanup, &cage->stopped.items[i], false);
+        cleanup_process_track(&shared->cleanup, &cage->stopped.items[i], false);
     }
     free(cage->stopped.items);
     cage->stopped = (struct descendants_list){0};
@@ -125,7 +126,7 @@ static void signal_stopped(struct cage *cage, const struct cage_shared *shared, 
 
 // Moves the run's processes into the frozen cgroup, and sends SIGSTOP to those that cannot be moved. Frozen
 // processes cannot fork, so the scan repeats until it finds no new one.
-static void freeze_processes(struct cage *cage, struct cage_shared *shared,
+static void freeze_processes(struct run_limits *cage, struct run_limits_shared *shared,
                              const struct descendants_family *family, const struct cgroup *cgroup)
 {
     struct descendants_list found = {0};
@@ -135,22 +136,23 @@ static void freeze_processes(struct cage *cage, struct cage_shared *shared,
             const struct descendants_process *process = &found.items[done];
             if (cgroup_write(cgroup, "cgroup.procs", "%d", (int)process->pid))
                 continue;
-            warden_track(&shared->cleanup, process, true);
+            cleanup_process_track(&shared->cleanup, process, true);
             descendants_signal(process, SIGSTOP);
             *APPEND(cage->stopped.items, cage->stopped.count, cage->stopped.capacity) = *process;
         }
     free(found.items);
 }
 
-static bool set_frozen(const struct cage *cage, const struct cage_shared *shared, bool is_frozen)
+static bool set_frozen(const struct run_limits *cage, const struct run_limits_shared *shared, bool is_frozen)
 {
     const struct cgroup cgroup = find_cgroup(cage, shared);
     return cgroup_write(&cgroup, "cgroup.freeze", "%d", is_frozen);
 }
 
-void cage_freeze(struct cage *cage, struct cage_shared *shared, const struct descendants_family *family)
+void run_limits_freeze(struct run_limits *cage, struct run_limits_shared *shared,
+                       const struct descendants_family *family)
 {
-    warden_open(&shared->cleanup, &shared->tree);
+    cleanup_process_open(&shared->cleanup, &shared->tree);
     bool holds_all = cage->cgroup && !cage->has_outsiders;
     if (!cage->cgroup)
         add_cgroup(cage, shared);
@@ -163,13 +165,13 @@ void cage_freeze(struct cage *cage, struct cage_shared *shared, const struct des
     cage->has_outsiders = cage->stopped.count > 0;
 }
 
-void cage_thaw(struct cage *cage, struct cage_shared *shared)
+void run_limits_thaw(struct run_limits *cage, struct run_limits_shared *shared)
 {
     (void)set_frozen(cage, shared, false);
     signal_stopped(cage, shared, SIGCONT);
 }
 
-void cage_kill(struct cage *cage, struct cage_shared *shared)
+void run_limits_kill(struct run_limits *cage, struct run_limits_shared *shared)
 {
     signal_stopped(cage, shared, SIGKILL);
     if (cage->cgroup) {
@@ -178,29 +180,29 @@ void cage_kill(struct cage *cage, struct cage_shared *shared)
     }
 }
 
-void cage_release(const struct cage *cage, const struct cage_shared *shared)
+void run_limits_release(const struct run_limits *cage, const struct run_limits_shared *shared)
 {
     if (cage->cgroup)
         cgroup_release(&shared->tree, cage->cgroup);
 }
 
-void cage_deinit(struct cage *cage, struct cage_shared *shared)
+void run_limits_deinit(struct run_limits *cage, struct run_limits_shared *shared)
 {
     signal_stopped(cage, shared, SIGKILL);
     if (cage->cgroup)
         cgroup_remove(&shared->tree, cage->cgroup);
-    *cage = (struct cage){0};
+    *cage = (struct run_limits){0};
 }
 
 // --- reporting ---
 
-static void print_size(uint64_t size_bytes, char out[SIZE_TEXT_ROOM])
+static void print_size(uint64_t size_bytes, char out[SIZE_TEXT_SIZE])
 {
     static const char *const UNITS[] = {"bytes", "kB", "MB", "GB"};
     size_t unit = 0;
     for (; unit + 1 < COUNT_OF(UNITS) && size_bytes % 1024 == 0; unit++)
         size_bytes /= 1024;
-    snprintf(out, SIZE_TEXT_ROOM, "%llu %s", (unsigned long long)size_bytes, UNITS[unit]);
+    snprintf(out, SIZE_TEXT_SIZE, "%llu %s", (unsigned long long)size_bytes, UNITS[unit]);
 }
 
 static void add_reason(struct frame *ended, const char *reason)
@@ -225,23 +227,24 @@ static void merge_usage(const struct cgroup *cgroup, struct frame *ended)
     ended->written_bytes = MAX_OF(ended->written_bytes, written_bytes);
 }
 
-static void explain_failure(const struct cage *cage, const struct cgroup *cgroup, struct frame *ended)
+static void explain_failure(const struct run_limits *cage, const struct cgroup *cgroup, struct frame *ended)
 {
-    char size[SIZE_TEXT_ROOM];
+    char size[SIZE_TEXT_SIZE];
     print_size(cage->memory_limit_bytes, size);
     // Only the `oom` counter distinguishes the run's own limit from a system-wide memory shortage.
-    if (cage->memory == CAGE_CGROUP && cgroup_read(cgroup, "memory.events", "oom ") &&
+    if (cage->memory == RUN_LIMITS_CGROUP && cgroup_read(cgroup, "memory.events", "oom ") &&
         cgroup_read(cgroup, "memory.events", "oom_kill "))
         reason_copy(ended->reason, sizeof ended->reason, reason_make(REASON_MEMORY_LIMIT, size).packed);
-    if (cage->memory == CAGE_RLIMIT)
+    if (cage->memory == RUN_LIMITS_RLIMIT)
         add_reason(ended, reason_make(REASON_MEMORY_RLIMIT, size).packed);
-    if (cage->processes == CAGE_CGROUP && cgroup_read(cgroup, "pids.events", "max "))
+    if (cage->processes == RUN_LIMITS_CGROUP && cgroup_read(cgroup, "pids.events", "max "))
         add_reason(ended, reason_make(REASON_PROCESS_LIMIT, cage->process_limit).packed);
-    if (cage->processes == CAGE_RLIMIT)
+    if (cage->processes == RUN_LIMITS_RLIMIT)
         add_reason(ended, reason_make(REASON_PROCESS_RLIMIT, cage->process_limit).packed);
 }
 
-void cage_report(const struct cage *cage, const struct cage_shared *shared, struct frame *ended)
+void run_limits_report(const struct run_limits *cage, const struct run_limits_shared *shared,
+                       struct frame *ended)
 {
     if (!cage->cgroup && !cage->memory && !cage->cpu && !cage->processes)
         return;
@@ -249,8 +252,8 @@ void cage_report(const struct cage *cage, const struct cage_shared *shared, stru
     merge_usage(&cgroup, ended);
     if (ended->status == LEDGER_FAILED)
         explain_failure(cage, &cgroup, ended);
-    if (cage->cpu == CAGE_NOT_ENFORCED)
+    if (cage->cpu == RUN_LIMITS_NOT_ENFORCED)
         add_reason(ended, REASON_CONST(CPU_LIMIT_NOT_ENFORCED));
-    if (cage->processes == CAGE_NOT_ENFORCED)
+    if (cage->processes == RUN_LIMITS_NOT_ENFORCED)
         add_reason(ended, REASON_CONST(PROCESS_LIMIT_NOT_ENFORCED));
 }

@@ -14,20 +14,20 @@
 #ifndef NODE_RUNNER_EXEC_RUN_LIMITS_H
 #define NODE_RUNNER_EXEC_RUN_LIMITS_H
 
-#include "node/runner/exec/spawn.h"
 #include "node/runner/exec/cleanup_process.h"
+#include "node/runner/exec/spawn.h"
 #include "proto/record/definition.h"
 
-struct cage_shared { // state shared by all runs; a zeroed struct uses no cgroups
+struct run_limits_shared { // state shared by all runs; a zeroed struct uses no cgroups
     struct cgroup_tree tree;
-    struct warden cleanup;
+    struct cleanup_process cleanup;
 };
 
-enum cage_method { CAGE_NO_LIMIT, CAGE_CGROUP, CAGE_RLIMIT, CAGE_NOT_ENFORCED };
+enum run_limits_method { RUN_LIMITS_NO_LIMIT, RUN_LIMITS_CGROUP, RUN_LIMITS_RLIMIT, RUN_LIMITS_NOT_ENFORCED };
 
-struct cage {
+struct run_limits {
     uint64_t cgroup; // cgroup number, or 0 if none
-    enum cage_method memory, cpu, processes;
+    enum run_limits_method memory, cpu, processes;
     uint64_t memory_limit_bytes;
     uint32_t process_limit, nice;
     bool has_outsiders;              // some processes could not be moved into the cgroup
@@ -35,23 +35,27 @@ struct cage {
 };
 
 // Sets up cgroups and logs which mechanisms are available. `directory` is the agent's locked state directory.
-void cage_open_shared(struct cage_shared *shared, int directory);
-void cage_close_shared(struct cage_shared *shared); // kills all processes in run cgroups
+void run_limits_open_shared(struct run_limits_shared *shared, int directory);
+void run_limits_close_shared(struct run_limits_shared *shared); // kills all processes in run cgroups
 
 // Prepares the limits of a run that will start as `user`. `ret_limits` receives the limits that the child
 // must apply to itself.
-void cage_init(struct cage *cage, struct cage_shared *shared, const struct definition *definition, uid_t user,
-               struct spawn_limits *ret_limits);
-void cage_deinit(struct cage *cage, struct cage_shared *shared); // kills the run's known processes
+void run_limits_init(struct run_limits *cage, struct run_limits_shared *shared,
+                     const struct definition *definition, uid_t user, struct spawn_limits *ret_limits);
+void run_limits_deinit(struct run_limits *cage,
+                       struct run_limits_shared *shared); // kills the run's known processes
 
 // Moves the run's processes out of its cgroup, so that they keep running without limits.
-void cage_release(const struct cage *cage, const struct cage_shared *shared);
-void cage_freeze(struct cage *cage, struct cage_shared *shared, const struct descendants_family *family);
-void cage_thaw(struct cage *cage, struct cage_shared *shared);
-void cage_kill(struct cage *cage, struct cage_shared *shared); // kills the run's known processes
+void run_limits_release(const struct run_limits *cage, const struct run_limits_shared *shared);
+void run_limits_freeze(struct run_limits *cage, struct run_limits_shared *shared,
+                       const struct descendants_family *family);
+void run_limits_thaw(struct run_limits *cage, struct run_limits_shared *shared);
+void run_limits_kill(struct run_limits *cage,
+                     struct run_limits_shared *shared); // kills the run's known processes
 
 // Adds the cgroup's resource usage and any limit-related reasons to an ENDED frame whose status is already
 // set.
-void cage_report(const struct cage *cage, const struct cage_shared *shared, struct frame *ended);
+void run_limits_report(const struct run_limits *cage, const struct run_limits_shared *shared,
+                       struct frame *ended);
 
 #endif

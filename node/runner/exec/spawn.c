@@ -49,7 +49,7 @@ struct child_state {
     int input, output, errors; // the child's descriptors; input is -1 for /dev/null
     int cgroup;                // descriptor of cgroup.procs, or -1 if none
     const char *home;
-    struct lifeline parent_death;
+    struct parent_death parent_death;
     cpu_set_t cpus;
     pid_t parent;
     bool is_root;
@@ -57,7 +57,7 @@ struct child_state {
     bool has_failed;
     int error;
     char first_line[64]; // first line of a program whose interpreter is missing
-    struct flaw exec_problem;
+    struct exec_check exec_problem;
 };
 
 // Disables the sanitizers, which do not know the stack that the child runs on.
@@ -258,7 +258,7 @@ IN_CHILD static bool check_program(struct child_state *child)
 {
     const struct spawn_request *request = child->request;
     child->stage = STAGE_EXEC;
-    flaw_find(&request->subject, request->path, &child->exec_problem);
+    exec_check_find(&request->subject, request->path, &child->exec_problem);
     return !request->is_dry_run || fail(child, STAGE_DRY_RUN_DONE);
 }
 
@@ -355,17 +355,17 @@ static void explain(const struct child_state *child, struct reason *ret_reason)
 
 static struct reason explain_program(const struct child_state *child)
 {
-    const struct flaw_subject *subject = &child->request->subject;
-    bool is_relevant = child->request->is_dry_run ? flaw_is_fatal(subject, &child->exec_problem)
-                                                  : flaw_is_script_error(&child->exec_problem);
-    return is_relevant ? flaw_explain(subject, &child->exec_problem) : (struct reason){0};
+    const struct exec_check_subject *subject = &child->request->subject;
+    bool is_relevant = child->request->is_dry_run ? exec_check_is_fatal(subject, &child->exec_problem)
+                                                  : exec_check_is_script_error(&child->exec_problem);
+    return is_relevant ? exec_check_explain(subject, &child->exec_problem) : (struct reason){0};
 }
 
 // Prepares the CPU set and opens the cgroup in the parent, because the child may only make system calls.
 static bool prepare_limits(struct child_state *child)
 {
     const struct spawn_limits *limits = &child->request->limits;
-    char path[CGROUP_PATH_ROOM + 16];
+    char path[CGROUP_PATH_SIZE + 16];
     struct number_list cpus;
     if (limits->cpus && number_list_parse(limits->cpus, NUMBER_LIST_MAX, &cpus))
         for (unsigned cpu = 0; cpu <= NUMBER_LIST_MAX; cpu++)

@@ -11,8 +11,9 @@
 // The calling thread blocks until exec, which can hang on a slow file system. Commands on arbitrary paths are
 // therefore started by spawn threads (spawn_pool.h).
 //
-// The command leads its own session and process group, dies with the runner (parent_death.h), gains no privileges
-// from setuid programs unless the job allows it, dumps no core, and has a soft limit of 1,024 descriptors.
+// The command leads its own session and process group, dies with the runner (parent_death.h), gains no
+// privileges from setuid programs unless the job allows it, dumps no core, and has a soft limit of 1,024
+// descriptors.
 #ifndef NODE_RUNNER_EXEC_SPAWN_H
 #define NODE_RUNNER_EXEC_SPAWN_H
 
@@ -20,9 +21,9 @@
 #include "node/runner/exec/cgroup.h"
 #include "node/runner/exec/exec_check.h"
 #include "node/runner/exec/parent_death.h"
-#include "proto/record/definition_options.h"
 #include "proto/local/runner_frame.h"
 #include "proto/reason/reason.h"
+#include "proto/record/definition_options.h"
 
 #define SPAWN_OWN_PROGRAM "/proc/self/fd/3"
 
@@ -47,8 +48,8 @@ struct spawn_request {
     int input;                     // spawn_start only: borrowed descriptor to use as stdin, or 0
     bool gets_own_program;         // pass our own executable to the command as SPAWN_OWN_PROGRAM
     struct spawn_limits limits;
-    struct flaw_subject subject; // program that the child checks just before exec; zeroed for none
-    bool is_dry_run;             // dry run: exit after that check instead of calling exec
+    struct exec_check_subject subject; // program that the child checks just before exec; zeroed for none
+    bool is_dry_run;                   // dry run: exit after that check instead of calling exec
 };
 
 struct spawn_diagnosis {
@@ -61,7 +62,7 @@ struct spawn_diagnosis {
 struct spawn_pipes { // each pipe is {non-blocking read end, write end}, close-on-exec
     int output[2];
     int errors[2];
-    struct lifeline parent_death; // borrowed; if zeroed, the command dies with the spawning thread
+    struct parent_death parent_death; // borrowed; if zeroed, the command dies with the spawning thread
 };
 
 struct spawn_process {

@@ -14,9 +14,9 @@
 
 enum { STACK_SIZE = 512 * 1024 }; // mostly untouched; the sanitizers need this much
 
-struct starters_item {
-    struct starters *pool;
-    struct starters_item *next;
+struct spawn_pool_item {
+    struct spawn_pool *pool;
+    struct spawn_pool_item *next;
     struct arena arena;           // holds the copied request
     struct spawn_request request; // deep copy of the caller's request
     struct account account;
@@ -24,21 +24,21 @@ struct starters_item {
     bool is_cancelled;
     bool is_awaited; // signal `ready` when this start finishes
     pid_t pid;       // 0 until the process exists; the kernel writes it while other threads read it
-    struct starters_result done;
+    struct spawn_pool_result done;
 };
 
 struct starters_list {
-    struct starters_item *first, **end;
+    struct spawn_pool_item *first, **end;
 };
 
-struct starters {
+struct spawn_pool {
     struct worker worker; // its mutex guards the members below
     struct starters_list waiting, busy, done;
     size_t waiting_count, idle_count;
-    uint64_t progress_ms;       // when a thread last picked up a request or was created
-    int null;                   // /dev/null; also duplicated onto unused `low` descriptors to reserve them
-    int low[STARTERS_COUNT][2]; // owned; low descriptor numbers reserved for each initial thread's pipes
-    size_t low_count;           // number of `low` pairs not yet assigned to a thread
+    uint64_t progress_ms;         // when a thread last picked up a request or was created
+    int null;                     // /dev/null; also duplicated onto unused `low` descriptors to reserve them
+    int low[SPAWN_POOL_COUNT][2]; // owned; low descriptor numbers reserved for each initial thread's pipes
+    size_t low_count;             // number of `low` pairs not yet assigned to a thread
     bool is_closing;
     bool is_ready; // the `ready` eventfd has been signaled
     int ready;
@@ -52,16 +52,16 @@ static void init_list(struct starters_list *list)
     list->end = &list->first;
 }
 
-static void add_last(struct starters_list *list, struct starters_item *item)
+static void add_last(struct starters_list *list, struct spawn_pool_item *item)
 {
     item->next = NULL;
     *list->end = item;
     list->end = &item->next;
 }
 
-static void remove_item(struct starters_list *list, const struct starters_item *item)
+static void remove_item(struct starters_list *list, const struct spawn_pool_item *item)
 {
-    struct starters_item **link = &list->first;
+    struct spawn_pool_item **link = &list->first;
     while (*link != item)
         link = &(*link)->next;
     *link = item->next;
@@ -71,9 +71,9 @@ static void remove_item(struct starters_list *list, const struct starters_item *
 
 // --- threads -----------------------------------------------------------------
 
-static void start_command(struct starters_item *item)
+static void start_command(struct spawn_pool_item *item)
 {
-    struct starters_result *done = &item->done;
+    struct spawn_pool_result *done = &item->done;
     struct spawn_diagnosis result;
     done->is_started = spawn_exec(&item->request, &item->pipes, &item->pid, &result);
     done->reason = result.reason;
@@ -94,7 +94,7 @@ static void lower_pipes(struct spawn_pipes *pipes, const int *low)
 }
 
 // Closes the write ends, and reserves the low descriptors again with /dev/null.
-static void release_pipes(const struct starters *starters, const struct spawn_pipes *pipes, const int *low)
+static void release_pipes(const struct spawn_pool *starters, const struct spawn_pipes *pipes, const int *low)
 {
     if (!low || pipes->output[1] != low[0])
         spawn_close_writers(pipes);
@@ -103,7 +103,7 @@ static void release_pipes(const struct starters *starters, const struct spawn_pi
 }
 
 // Makes the `ready` descriptor readable. The mutex must be locked.
-static void signal_ready(struct starters *starters)
+static void signal_ready(struct spawn_pool *starters)
 {
     const uint64_t one = 1;
     if (!starters->is_ready)
@@ -113,7 +113,7 @@ static void signal_ready(struct starters *starters)
 
 static void *spawn_thread(void *argument)
 {
-    struct starters *starters = argument;
+    struct spawn_pool *starters = argument;
     pthread_mutex_lock(&starters->worker.mutex);
     const int *low = starters->low_count ? starters->low[--starters->low_count] : NULL;
     for (;;) {
@@ -123,7 +123,7 @@ static void *spawn_thread(void *argument)
         starters->idle_count--;
         if (starters->is_closing)
             break;
-        struct starters_item *item = starters->waiting.first;
+        struct spawn_pool_item *item = starters->waiting.first;
         remove_item(&starters->waiting, item);
         starters->waiting_count--;
         add_last(&starters->busy, item);
@@ -143,35 +143,35 @@ static void *spawn_thread(void *argument)
             signal_ready(starters);
     }
     pthread_cond_broadcast(&starters->worker.change);
-    (void)worker_release(&starters->worker); // never the last reference: see starters_close
+    (void)worker_release(&starters->worker); // never the last reference: see spawn_pool_close
     return NULL;
 }
 
 // Returns the number of threads. The mutex must be locked, here and in add_thread.
-static size_t thread_count(const struct starters *starters)
+static size_t thread_count(const struct spawn_pool *starters)
 {
     return starters->worker.reference_count - 1;
 }
 
-static int add_thread(struct starters *starters)
+static int add_thread(struct spawn_pool *starters)
 {
     starters->progress_ms = clock_now_ms();
     return worker_start(&starters->worker, spawn_thread, starters, STACK_SIZE);
 }
 
-static int open_low(struct starters *starters)
+static int open_low(struct spawn_pool *starters)
 {
     starters->null = open("/dev/null", O_RDWR | O_CLOEXEC);
-    for (; starters->null >= 0 && starters->low_count < STARTERS_COUNT; starters->low_count++)
+    for (; starters->null >= 0 && starters->low_count < SPAWN_POOL_COUNT; starters->low_count++)
         for (int i = 0; i < 2; i++)
             if ((starters->low[starters->low_count][i] = fcntl(starters->null, F_DUPFD_CLOEXEC, 0)) < 0)
                 return -1;
     return starters->null;
 }
 
-static void close_low(const struct starters *starters)
+static void close_low(const struct spawn_pool *starters)
 {
-    for (size_t i = 0; i < STARTERS_COUNT; i++)
+    for (size_t i = 0; i < SPAWN_POOL_COUNT; i++)
         for (int k = 0; k < 2; k++)
             if (starters->low[i][k] > 0)
                 close(starters->low[i][k]);
@@ -179,9 +179,9 @@ static void close_low(const struct starters *starters)
         close(starters->null);
 }
 
-struct starters *starters_open(void)
+struct spawn_pool *spawn_pool_open(void)
 {
-    struct starters *starters = base_alloc(1, sizeof *starters);
+    struct spawn_pool *starters = base_alloc(1, sizeof *starters);
     init_list(&starters->waiting);
     init_list(&starters->busy);
     init_list(&starters->done);
@@ -202,14 +202,14 @@ struct starters *starters_open(void)
 static void free_items(struct starters_list *list)
 {
     while (list->first) {
-        struct starters_item *item = list->first;
+        struct spawn_pool_item *item = list->first;
         list->first = item->next;
         arena_deinit(&item->arena);
         free(item);
     }
 }
 
-void starters_close(struct starters *starters)
+void spawn_pool_close(struct spawn_pool *starters)
 {
     if (!starters)
         return;
@@ -231,7 +231,7 @@ void starters_close(struct starters *starters)
     free(starters);
 }
 
-int starters_ready(const struct starters *starters)
+int spawn_pool_ready(const struct spawn_pool *starters)
 {
     return starters->ready;
 }
@@ -249,7 +249,7 @@ static char *const *copy_list(struct arena *arena, char *const *list)
     return (char *const *)(uintptr_t)copy; // exec does not modify the strings
 }
 
-static void copy_request(struct starters_item *item, const struct spawn_request *request)
+static void copy_request(struct spawn_pool_item *item, const struct spawn_request *request)
 {
     struct arena *arena = &item->arena;
     const struct account *account = request->account;
@@ -278,28 +278,28 @@ static void copy_request(struct starters_item *item, const struct spawn_request 
     }
 }
 
-struct starters_item *starters_add(struct starters *starters, const struct run_id *run,
-                                   const struct spawn_request *request, const struct spawn_pipes *pipes)
+struct spawn_pool_item *spawn_pool_add(struct spawn_pool *starters, const struct run_id *run,
+                                       const struct spawn_request *request, const struct spawn_pipes *pipes)
 {
-    struct starters_item *item = base_alloc(1, sizeof *item);
+    struct spawn_pool_item *item = base_alloc(1, sizeof *item);
     copy_request(item, request);
     item->pipes = *pipes;
     item->done.run = *run;
     item->pool = starters;
     pthread_mutex_lock(&starters->worker.mutex);
     add_last(&starters->waiting, item);
-    if (++starters->waiting_count > starters->idle_count && thread_count(starters) < STARTERS_COUNT)
+    if (++starters->waiting_count > starters->idle_count && thread_count(starters) < SPAWN_POOL_COUNT)
         (void)add_thread(starters); // on failure the existing threads handle the request
     pthread_cond_signal(&starters->worker.change);
     pthread_mutex_unlock(&starters->worker.mutex);
     return item;
 }
 
-bool starters_pop(struct starters *starters, struct starters_result *ret_done)
+bool spawn_pool_pop(struct spawn_pool *starters, struct spawn_pool_result *ret_done)
 {
     uint64_t count;
     pthread_mutex_lock(&starters->worker.mutex);
-    struct starters_item *item = starters->done.first;
+    struct spawn_pool_item *item = starters->done.first;
     if (item)
         remove_item(&starters->done, item);
     else if (starters->is_ready)
@@ -313,14 +313,14 @@ bool starters_pop(struct starters *starters, struct starters_result *ret_done)
     return true;
 }
 
-static pid_t pid_of(const struct starters_item *item)
+static pid_t pid_of(const struct spawn_pool_item *item)
 {
     return __atomic_load_n(&item->pid, __ATOMIC_ACQUIRE);
 }
 
-void starters_cancel(struct starters_item *item)
+void spawn_pool_cancel(struct spawn_pool_item *item)
 {
-    struct starters *starters = item->pool;
+    struct spawn_pool *starters = item->pool;
     pthread_mutex_lock(&starters->worker.mutex);
     item->is_cancelled = true;
     // The pid is still valid: the child is reaped only after its item is popped, or by its own thread after
@@ -330,9 +330,9 @@ void starters_cancel(struct starters_item *item)
     pthread_mutex_unlock(&starters->worker.mutex);
 }
 
-void starters_await(struct starters_item *item)
+void spawn_pool_await(struct spawn_pool_item *item)
 {
-    struct starters *starters = item->pool;
+    struct spawn_pool *starters = item->pool;
     pthread_mutex_lock(&starters->worker.mutex);
     item->is_awaited = true;
     if (starters->done.first) // the item may already have finished
@@ -340,18 +340,18 @@ void starters_await(struct starters_item *item)
     pthread_mutex_unlock(&starters->worker.mutex);
 }
 
-static struct starters_item *find(const struct starters_list *list, pid_t pid)
+static struct spawn_pool_item *find(const struct starters_list *list, pid_t pid)
 {
-    struct starters_item *item = list->first;
+    struct spawn_pool_item *item = list->first;
     while (item && pid_of(item) != pid)
         item = item->next;
     return item;
 }
 
-bool starters_has(struct starters *starters, pid_t pid)
+bool spawn_pool_has(struct spawn_pool *starters, pid_t pid)
 {
     pthread_mutex_lock(&starters->worker.mutex);
-    struct starters_item *item = find(&starters->busy, pid);
+    struct spawn_pool_item *item = find(&starters->busy, pid);
     bool is_done = !item && find(&starters->done, pid);
     if (item)
         item->is_awaited = true;
@@ -361,20 +361,20 @@ bool starters_has(struct starters *starters, pid_t pid)
     return item || is_done;
 }
 
-void starters_tick(struct starters *starters, uint64_t now_ms)
+void spawn_pool_tick(struct spawn_pool *starters, uint64_t now_ms)
 {
-    if (now_ms < starters_deadline_ms(starters))
+    if (now_ms < spawn_pool_deadline_ms(starters))
         return;
     pthread_mutex_lock(&starters->worker.mutex);
-    (void)add_thread(starters); // on failure, retried after STARTERS_STUCK_MS
+    (void)add_thread(starters); // on failure, retried after SPAWN_POOL_STUCK_MS
     pthread_mutex_unlock(&starters->worker.mutex);
 }
 
-uint64_t starters_deadline_ms(struct starters *starters)
+uint64_t spawn_pool_deadline_ms(struct spawn_pool *starters)
 {
     pthread_mutex_lock(&starters->worker.mutex);
     bool is_stuck = starters->waiting.first && !starters->idle_count;
-    uint64_t deadline_ms = is_stuck ? starters->progress_ms + STARTERS_STUCK_MS : UINT64_MAX;
+    uint64_t deadline_ms = is_stuck ? starters->progress_ms + SPAWN_POOL_STUCK_MS : UINT64_MAX;
     pthread_mutex_unlock(&starters->worker.mutex);
     return deadline_ms;
 }

@@ -33,7 +33,7 @@ void zone_files_deinit(struct zone_files *files)
 // installed.
 static bool local_is_utc(const char *local)
 {
-    char name[FRAME_NAME_ROOM];
+    char name[FRAME_NAME_SIZE];
     int error = zone_source_read_link(local, name, sizeof name);
     return error ? error == -ENOENT : zone_link_is_utc(name);
 }
@@ -88,7 +88,7 @@ struct zone_file *zone_files_get(struct zone_files *files, const char *name)
     for (size_t i = 0; i < files->count; i++)
         if (strcmp(files->items[i]->name, name) == 0)
             return files->items[i];
-    if (!(zone_source_is_name(name) || definition_zone_rule(name)) || strlen(name) >= FRAME_NAME_ROOM ||
+    if (!(zone_source_is_name(name) || definition_zone_rule(name)) || strlen(name) >= FRAME_NAME_SIZE ||
         files->count >= ZONE_FILES_COUNT_MAX)
         return NULL;
     GROW(files->items, files->count + 1, files->capacity);

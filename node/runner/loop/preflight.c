@@ -6,47 +6,49 @@
 #include "node/os/clock.h"
 #include "proto/reason/reason.h"
 
-static void send_reply(struct looks *looks, const struct frame_preflight *query, const struct reason *found)
+static void send_reply(struct preflight *looks, const struct frame_preflight *query,
+                       const struct reason *found)
 {
     struct frame frame = {.kind = FRAME_PREFLIGHT, .preflight = *query};
     reason_copy(frame.reason, sizeof frame.reason, found->packed);
     child_send(looks->child, &frame);
 }
 
-static struct looks_item *find_free_slot(struct looks *looks)
+static struct preflight_item *find_free_slot(struct preflight *looks)
 {
-    for (size_t i = 0; looks->started_count < LOOKS_PER_BEAT_MAX && i < LOOKS_COUNT_MAX; i++)
+    for (size_t i = 0; looks->started_count < PREFLIGHT_PER_BEAT_MAX && i < PREFLIGHT_COUNT_MAX; i++)
         if (!looks->items[i].starting)
             return &looks->items[i];
     return NULL;
 }
 
 // Starts a dry run of the job's command. Returns false if no slot or descriptor is available.
-static bool start_dry_run(struct looks *looks, const struct check *check, const struct frame_preflight *query)
+static bool start_dry_run(struct preflight *looks, const struct check *check,
+                          const struct frame_preflight *query)
 {
-    struct looks_item *item = find_free_slot(looks);
+    struct preflight_item *item = find_free_slot(looks);
     char *const empty[] = {NULL};
     struct spawn_request request = {.argv = empty,
                                     .environment = empty,
-                                    .path = flaw_search_path(&check->definition),
+                                    .path = exec_check_search_path(&check->definition),
                                     .account = &check->user,
                                     .directory = check->definition.directory,
-                                    .subject = flaw_subject_of(&check->definition, check->self->name),
+                                    .subject = exec_check_subject_of(&check->definition, check->self->name),
                                     .is_dry_run = true};
     struct spawn_pipes pipes;
     if (!item || !spawn_open_null(&pipes))
         return false;
     request.subject.is_as_user = true;
-    *item = (struct looks_item){.query = *query, .until_ms = clock_now_ms() + LOOKS_LIMIT_MS};
+    *item = (struct preflight_item){.query = *query, .until_ms = clock_now_ms() + PREFLIGHT_LIMIT_MS};
     memcpy(item->node, request.subject.node, sizeof item->node);
     clock_entropy(item->id.b, sizeof item->id.b);
-    item->starting = starters_add(looks->spawn_pool, &item->id, &request, &pipes);
+    item->starting = spawn_pool_add(looks->spawn_pool, &item->id, &request, &pipes);
     looks->started_count++;
     return true;
 }
 
-void looks_start(struct looks *looks, const struct check_context *context,
-                 const struct frame_preflight *query, bool is_stopping)
+void preflight_start(struct preflight *looks, const struct check_context *context,
+                     const struct frame_preflight *query, bool is_stopping)
 {
     struct check check;
     struct reason found = {0};
@@ -61,9 +63,9 @@ void looks_start(struct looks *looks, const struct check_context *context,
     check_deinit(&check);
 }
 
-bool looks_finish(struct looks *looks, const struct starters_result *done)
+bool preflight_finish(struct preflight *looks, const struct spawn_pool_result *done)
 {
-    for (struct looks_item *item = looks->items; item < looks->items + LOOKS_COUNT_MAX; item++) {
+    for (struct preflight_item *item = looks->items; item < looks->items + PREFLIGHT_COUNT_MAX; item++) {
         if (!item->starting || !run_id_equal(&item->id, &done->run))
             continue;
         struct reason found = done->exec_problem;
@@ -76,10 +78,10 @@ bool looks_finish(struct looks *looks, const struct starters_result *done)
     return false;
 }
 
-void looks_tick(struct looks *looks, uint64_t now_ms)
+void preflight_tick(struct preflight *looks, uint64_t now_ms)
 {
     looks->started_count = 0;
-    for (size_t i = 0; i < LOOKS_COUNT_MAX; i++)
+    for (size_t i = 0; i < PREFLIGHT_COUNT_MAX; i++)
         if (looks->items[i].starting && now_ms >= looks->items[i].until_ms)
-            starters_cancel(looks->items[i].starting);
+            spawn_pool_cancel(looks->items[i].starting);
 }

@@ -14,31 +14,31 @@
 #include "node/runner/sandbox/network_child.h"
 
 enum {
-    LOOKS_COUNT_MAX = 4,      // concurrent checks
-    LOOKS_PER_BEAT_MAX = 100, // checks started per heartbeat
-    LOOKS_LIMIT_MS = 2000,    // timeout; the requester waits no longer
+    PREFLIGHT_COUNT_MAX = 4,      // concurrent checks
+    PREFLIGHT_PER_BEAT_MAX = 100, // checks started per heartbeat
+    PREFLIGHT_LIMIT_MS = 2000,    // timeout; the requester waits no longer
 };
 
-struct looks_item {
-    struct starters_item *starting; // borrowed; the pending dry run, or NULL if the slot is free
-    struct run_id id;               // random id that belongs to no real run
+struct preflight_item {
+    struct spawn_pool_item *starting; // borrowed; the pending dry run, or NULL if the slot is free
+    struct run_id id;                 // random id that belongs to no real run
     struct frame_preflight query;
-    char node[NAME_ROOM];
+    char node[NAME_SIZE];
     uint64_t until_ms; // monotonic deadline
 };
 
-struct looks {                   // set the two pointers and zero the rest
-    struct child *child;         // borrowed; receives the replies
-    struct starters *spawn_pool; // borrowed
-    struct looks_item items[LOOKS_COUNT_MAX];
+struct preflight {                 // set the two pointers and zero the rest
+    struct child *child;           // borrowed; receives the replies
+    struct spawn_pool *spawn_pool; // borrowed
+    struct preflight_item items[PREFLIGHT_COUNT_MAX];
     unsigned started_count; // checks started since the last heartbeat
 };
 
 // Starts a preflight check. Replies at once if the job is denied, no slot is free or the runner is stopping.
-void looks_start(struct looks *looks, const struct check_context *context,
-                 const struct frame_preflight *query, bool is_stopping);
+void preflight_start(struct preflight *looks, const struct check_context *context,
+                     const struct frame_preflight *query, bool is_stopping);
 // Sends the reply; false if `done` is not a preflight check
-bool looks_finish(struct looks *looks, const struct starters_result *done);
-void looks_tick(struct looks *looks, uint64_t now_ms); // call on each heartbeat
+bool preflight_finish(struct preflight *looks, const struct spawn_pool_result *done);
+void preflight_tick(struct preflight *looks, uint64_t now_ms); // call on each heartbeat
 
 #endif

@@ -16,11 +16,11 @@
 #include "node/os/file.h"
 #include "node/os/memory.h"
 #include "node/os/process_log.h"
+#include "node/os/reserve_file.h"
 #include "node/runner/exec/descendants.h"
 #include "node/runner/exec/spawn.h"
 #include "node/runner/loop/runner_state.h"
 #include "node/runner/trust/fleet_pin.h"
-#include "node/os/reserve_file.h"
 #include "proto/reason/reason.h"
 
 // --- starting ----------------------------------------------------------------
@@ -52,7 +52,7 @@ static int open_signals(void)
 
 static int fail(const char *what, const char *why)
 {
-    notice_log(EFFECT_ERROR, "%s: %s", what, why);
+    process_log_log(EFFECT_ERROR, "%s: %s", what, why);
     return 1;
 }
 
@@ -60,14 +60,15 @@ static int open_directory(struct runner *runner)
 {
     int outcome = agent_dir_open(&runner->dir, runner->options->directory);
     if (outcome != 0) {
-        notice_log(EFFECT_ERROR, "%s", runner->dir.why);
+        process_log_log(EFFECT_ERROR, "%s", runner->dir.why);
         return outcome == AGENT_DIR_ABSENT ? RUNNER_NO_AGENT : 1;
     }
     if (agent_dir_has_left(&runner->dir)) {
-        notice_log(EFFECT_ERROR,
-                   "the node in %s has left its fleet: erase it with katydid leave --erase --dir %s, then "
-                   "join again",
-                   runner->dir.path, runner->dir.path);
+        process_log_log(
+            EFFECT_ERROR,
+            "the node in %s has left its fleet: erase it with katydid leave --erase --dir %s, then "
+            "join again",
+            runner->dir.path, runner->dir.path);
         return 1;
     }
     // Cancel a leave request that a crashed agent did not finish
@@ -78,16 +79,16 @@ static int open_directory(struct runner *runner)
 static int open_state(struct runner *runner)
 {
     struct reason reason;
-    if (!evidence_open(&runner->verified, runner->dir.runner, &reason))
+    if (!verified_open(&runner->verified, runner->dir.runner, &reason))
         return fail(runner->options->directory, reason_text(reason.packed).text);
-    uint64_t lost = evidence_lost_bytes(&runner->verified);
+    uint64_t lost = verified_lost_bytes(&runner->verified);
     int r = journal_open(&runner->journal, runner->dir.runner, clock_wall_ms(), runner_add_leftover, runner);
     if (r != 0)
         return fail("runner/journal", strerror(-r));
     lost += runner->journal.log.torn_bytes + runner->journal.log.damaged_bytes;
     if (lost)
-        notice_log(EFFECT_WARNING, "skipped %llu truncated or corrupt bytes in %s/runner",
-                   (unsigned long long)lost, runner->options->directory);
+        process_log_log(EFFECT_WARNING, "skipped %llu truncated or corrupt bytes in %s/runner",
+                        (unsigned long long)lost, runner->options->directory);
     runner_end_leftovers(runner);
     return 0;
 }
@@ -114,7 +115,7 @@ static int grant_group_access(const struct runner *runner)
 static int open_sockets(struct runner *runner, bool is_upgrade)
 {
     if (!is_upgrade) {
-        cage_open_shared(&runner->processes.shared, runner->dir.runner);
+        run_limits_open_shared(&runner->processes.shared, runner->dir.runner);
         runner->control = agent_dir_listen(&runner->dir, "control", SOCK_STREAM);
     }
     if (runner->control < 0)
@@ -123,8 +124,8 @@ static int open_sockets(struct runner *runner, bool is_upgrade)
     if (r == -EPERM && !is_upgrade)
         return fail("--group", "the agent must run as root or as a member of that group");
     if (r != 0) // not fatal: a full disk must not stop jobs from running
-        notice_log(EFFECT_WARNING, "cannot give --group access to the agent: %s", strerror(-r));
-    succession_open(&runner->upgrade);
+        process_log_log(EFFECT_WARNING, "cannot give --group access to the agent: %s", strerror(-r));
+    hot_upgrade_open(&runner->upgrade);
     return 0;
 }
 
@@ -132,17 +133,17 @@ static int open_sockets(struct runner *runner, bool is_upgrade)
 static int inherit(struct runner *runner)
 {
     runner->dir.path = base_copy_text(runner->options->directory);
-    if (!succession_inherit(&runner->upgrade))
+    if (!hot_upgrade_inherit(&runner->upgrade))
         return 1;
-    runner->is_ready = true;    // jobs are running, so retry a network process that fails instead of exiting
-    notice_service("READY=1");  // the previous runner may not have sent it yet
-    runner->wants_sweep = true; // condition commands may have left processes behind
+    runner->is_ready = true; // jobs are running, so retry a network process that fails instead of exiting
+    process_log_service("READY=1"); // the previous runner may not have sent it yet
+    runner->wants_sweep = true;     // condition commands may have left processes behind
     return 0;
 }
 
 static int open_all(struct runner *runner)
 {
-    bool is_upgrade = succession_is_resuming();
+    bool is_upgrade = hot_upgrade_is_resuming();
     int status = is_upgrade ? inherit(runner) : open_directory(runner);
     if (status != 0)
         return status;
@@ -151,7 +152,7 @@ static int open_all(struct runner *runner)
     runner->signals = open_signals();
     if (runner->signals < 0)
         return fail("signalfd", strerror(errno));
-    runner->spawn_pool = starters_open();
+    runner->spawn_pool = spawn_pool_open();
     if (!runner->spawn_pool)
         return fail("cannot create spawn threads", strerror(errno));
     runner->preflight.child = &runner->child;
@@ -171,22 +172,24 @@ static void init(struct runner *runner, const struct runner_options *options)
     runner->control = runner->signals = -1;
     runner->sync_at_ms = runner->report_at_ms = UINT64_MAX;
     runner->dir = (struct agent_dir){.directory = -1, .runner = -1, .net = -1, .lock = -1};
-    runner->verified = (struct evidence){.authority_file.fd = -1, .node_file.fd = -1, .rollback.log.fd = -1};
+    runner->verified =
+        (struct verified_records){.authority_file.fd = -1, .node_file.fd = -1, .rollback.log.fd = -1};
     runner->journal.log.fd = -1;
     runner->upgrade =
-        (struct succession){.state = {&runner->dir, &runner->control, &runner->upgrade.requester,
-                                      &runner->processes, &runner->watchers},
-                            .journal = &runner->journal,
-                            .build = options->build,
-                            .store_version = options->store_version,
-                            .listener = -1,
-                            .requester = -1};
+        (struct hot_upgrade){.state = {&runner->dir, &runner->control, &runner->upgrade.requester,
+                                       &runner->processes, &runner->watchers},
+                             .journal = &runner->journal,
+                             .build = options->build,
+                             .store_version = options->store_version,
+                             .listener = -1,
+                             .requester = -1};
     runner->tokens = CHECK_RATE_BURST * UINT64_C(1000);
     runner->tokens_at_ms = clock_now_ms();
     zone_files_init(&runner->zones);
-    watches_init(&runner->watchers, &runner->verified, &runner->child);
-    runner->resolver = places_open(&options->addresses);
-    runner->child_args = base_alloc(options->argument_count + PLACES_TEXT_COUNT, sizeof *runner->child_args);
+    watchers_init(&runner->watchers, &runner->verified, &runner->child);
+    runner->resolver = resolver_open(&options->addresses);
+    runner->child_args =
+        base_alloc(options->argument_count + RESOLVER_TEXT_COUNT, sizeof *runner->child_args);
     for (size_t i = 0; i < options->argument_count; i++)
         runner->child_args[i] = options->arguments[i];
     policy_init(&runner->policies[0], POLICY_SYSTEM_FILE, true);
@@ -196,23 +199,23 @@ static void init(struct runner *runner, const struct runner_options *options)
 static void close_all(struct runner *runner)
 {
     link_deinit(&runner->child.link);
-    succession_close(&runner->upgrade);
+    hot_upgrade_close(&runner->upgrade);
     if (runner->control >= 0) {
         close(runner->control);
         unlinkat(runner->dir.directory, "control", 0);
     }
     if (runner->signals >= 0)
         close(runner->signals);
-    trials_deinit(&runner->conditions);
-    readings_free(runner->sensors);
-    starters_close(runner->spawn_pool);
-    places_close(runner->resolver);
+    condition_commands_deinit(&runner->conditions);
+    sensor_cache_free(runner->sensors);
+    spawn_pool_close(runner->spawn_pool);
+    resolver_close(runner->resolver);
     free(runner->child_args);
     processes_deinit(&runner->processes);
-    watches_deinit(&runner->watchers);
+    watchers_deinit(&runner->watchers);
     journal_close(&runner->journal);
-    pace_deinit(&runner->rate_limit);
-    evidence_close(&runner->verified);
+    rate_limit_deinit(&runner->rate_limit);
+    verified_close(&runner->verified);
     zone_files_deinit(&runner->zones);
     account_cache_deinit(&runner->accounts);
     policy_deinit(&runner->policies[0]);
@@ -247,12 +250,12 @@ static void stop(struct runner *runner)
         return;
     }
     if (runner->processes.live_count)
-        notice_log(EFFECT_INFO, "stopping: %zu run%s being terminated", runner->processes.live_count,
-                   runner->processes.live_count == 1 ? " is" : "s are");
+        process_log_log(EFFECT_INFO, "stopping: %zu run%s being terminated", runner->processes.live_count,
+                        runner->processes.live_count == 1 ? " is" : "s are");
     runner->is_stopping = true;
     runner->stop_at_ms = clock_now_ms() + RUNNER_STOP_MS;
     reason_copy(runner->refusal, sizeof runner->refusal, REASON_CONST(AGENT_STOPPING));
-    notice_service("STOPPING=1");
+    process_log_service("STOPPING=1");
     runner_heartbeat(runner);
     stop_runs(runner, FRAME_TERM);
     child_stop(&runner->child, clock_now_ms());
@@ -265,18 +268,19 @@ static void stop_when_idle(struct runner *runner)
         return;
     runner->idle_by_ms = clock_now_ms() + RUNNER_IDLE_MS;
     if (runner->processes.live_count)
-        notice_log(
+        process_log_log(
             EFFECT_INFO,
             "stopping once no job is running, in at most %d minutes; `katydid restart` avoids this wait",
             RUNNER_IDLE_MS / 60000);
     snprintf(more, sizeof more, "EXTEND_TIMEOUT_USEC=%d000", RUNNER_IDLE_MS + 2 * RUNNER_STOP_MS);
-    notice_service(more);
+    process_log_service(more);
 }
 
 static void forget_ahead(struct runner *runner)
 {
     if (journal_forget_ahead(&runner->journal, clock_wall_ms()) != 0)
-        notice_log(EFFECT_WARNING, "cannot remove future-dated starts from the journal after a clock change");
+        process_log_log(EFFECT_WARNING,
+                        "cannot remove future-dated starts from the journal after a clock change");
 }
 
 // Detects that the clock was set back, and forgets starts for due times that are now in the future so that
@@ -284,7 +288,7 @@ static void forget_ahead(struct runner *runner)
 static void detect_clock_jump(struct runner *runner)
 {
     int64_t clock_ms = clock_wall_ms() - (int64_t)(clock_boottime_ns() / 1000000);
-    bool is_back = runner->clock_ms && clock_ms + SEEN_EARLY_MS < runner->clock_ms;
+    bool is_back = runner->clock_ms && clock_ms + REPLAY_GUARD_EARLY_MS < runner->clock_ms;
     runner->clock_ms = clock_ms;
     if (is_back)
         forget_ahead(runner);
@@ -300,8 +304,9 @@ static void handle_child_exit(struct runner *runner)
         forget_ahead(runner);
     }
     if (child->exit_status == CHILD_STATUS_LEFT && !agent_dir_is_leaving(&runner->dir)) {
-        notice_log(EFFECT_ERROR, "the network process reports an unrequested leave from the fleet (a bug or "
-                                 "a compromise); restarting it");
+        process_log_log(EFFECT_ERROR,
+                        "the network process reports an unrequested leave from the fleet (a bug or "
+                        "a compromise); restarting it");
         child->exit_status = CHILD_STATUS_FAILED;
     }
     bool is_refused = child->exit_status == CHILD_STATUS_REFUSED && !runner->is_ready;
@@ -310,8 +315,9 @@ static void handle_child_exit(struct runner *runner)
         return;
     runner->exit_status = is_refused ? 1 : 0;
     if (child->exit_status == CHILD_STATUS_LEFT && agent_dir_mark_left(&runner->dir) != 0)
-        notice_log(EFFECT_ERROR, "cannot record in %s that this node left its fleet: do not start it again",
-                   runner->options->directory);
+        process_log_log(EFFECT_ERROR,
+                        "cannot record in %s that this node left its fleet: do not start it again",
+                        runner->options->directory);
     stop(runner);
 }
 
@@ -322,7 +328,7 @@ static void read_signals(struct runner *runner)
     for (size_t i = 0; size > 0 && i < (size_t)size / sizeof *infos; i++)
         // SIGHUP means a closed terminal or a reload request; neither needs any action.
         if (infos[i].ssi_signo == SIGHUP)
-            notice_log(EFFECT_INFO, "ignoring SIGHUP: changed files are reloaded automatically");
+            process_log_log(EFFECT_INFO, "ignoring SIGHUP: changed files are reloaded automatically");
         else if (infos[i].ssi_signo == SIGUSR1)
             stop_when_idle(runner);
         else if (infos[i].ssi_signo != SIGCHLD)
@@ -351,21 +357,21 @@ static void renew_reserve_file(struct runner *runner, uint64_t now_ms)
     if (now_ms < runner->reserve_at_ms)
         return;
     runner->reserve_at_ms = now_ms + RUNNER_RESERVE_MS;
-    (void)ballast_make(runner->dir.runner);
+    (void)reserve_file_make(runner->dir.runner);
 }
 
 // Restarts the network process with the newly resolved addresses as its arguments.
 static void update_addresses(struct runner *runner)
 {
     const struct runner_options *options = runner->options;
-    size_t count = places_write(runner->resolver, runner->child_args + options->argument_count);
+    size_t count = resolver_write(runner->resolver, runner->child_args + options->argument_count);
     runner->child.arguments = runner->child_args;
     runner->child.argument_count = options->argument_count + count;
     child_kill(&runner->child, "a configured host name resolves to a new address");
 }
 
 // A file trigger is watched only while its job is authorized to run on this node and its user exists.
-static void authorize_watch(struct runner *runner, struct watches_item *item, uint64_t now_ms)
+static void authorize_watch(struct runner *runner, struct watchers_item *item, uint64_t now_ms)
 {
     struct check check;
     const struct check_context context = runner_context(runner);
@@ -374,18 +380,18 @@ static void authorize_watch(struct runner *runner, struct watches_item *item, ui
     if (outcome == CHECK_NEED)
         child_send(&runner->child, &(struct frame){.kind = FRAME_NEED, .record = item->definition});
     else if (outcome != 0 || check.user_error)
-        watches_disable(&runner->watchers, item, outcome ? REASON_NONE : check.user_error, check.user.name);
+        watchers_disable(&runner->watchers, item, outcome ? REASON_NONE : check.user_error, check.user.name);
     else
-        watches_enable(&runner->watchers, item, &check.definition, &check.user, now_ms);
+        watchers_enable(&runner->watchers, item, &check.definition, &check.user, now_ms);
     check_deinit(&check);
 }
 
 static void update_watches(struct runner *runner, uint64_t now_ms)
 {
-    watches_prune(&runner->watchers, runner->is_stopping);
+    watchers_prune(&runner->watchers, runner->is_stopping);
     for (size_t i = 0; i < runner->watchers.count; i++)
         authorize_watch(runner, &runner->watchers.items[i], now_ms);
-    watches_tick(&runner->watchers, now_ms);
+    watchers_tick(&runner->watchers, now_ms);
 }
 
 static bool is_exiting(const struct runner *runner)
@@ -397,7 +403,7 @@ static void tick(struct runner *runner)
 {
     uint64_t now_ms = clock_now_ms();
     processes_tick(&runner->processes, now_ms);
-    starters_tick(runner->spawn_pool, now_ms);
+    spawn_pool_tick(runner->spawn_pool, now_ms);
     runner_report_new(runner, now_ms);
     runner_sweep(runner, now_ms);
     if (child_tick(&runner->child, now_ms))
@@ -410,9 +416,9 @@ static void tick(struct runner *runner)
         renew_reserve_file(runner, now_ms);
         cgroup_tidy(&runner->processes.shared.tree);
         update_watches(runner, now_ms);
-        trials_tick(&runner->conditions, now_ms);
-        looks_tick(&runner->preflight, now_ms);
-        if (places_have_changed(runner->resolver))
+        condition_commands_tick(&runner->conditions, now_ms);
+        preflight_tick(&runner->preflight, now_ms);
+        if (resolver_have_changed(runner->resolver))
             update_addresses(runner);
         memory_beat();
     }
@@ -420,13 +426,13 @@ static void tick(struct runner *runner)
         sync_journal(runner);
     if (!runner->is_ready && runner->child.state == CHILD_UP) {
         runner->is_ready = true;
-        notice_service("READY=1");
+        process_log_service("READY=1");
     }
     if (runner->idle_by_ms && !runner->is_stopping &&
         (!runner->processes.live_count || now_ms >= runner->idle_by_ms))
         stop(runner);
     bool is_network_down = runner->child.state == CHILD_DOWN;
-    if (succession_tick(&runner->upgrade, is_exiting(runner), is_network_down, now_ms) &&
+    if (hot_upgrade_tick(&runner->upgrade, is_exiting(runner), is_network_down, now_ms) &&
         !runner->is_stopping)
         child_resume(&runner->child);
 }
@@ -438,7 +444,7 @@ static uint64_t sleep_ms(const struct runner *runner)
     wake_ms = MIN_OF(wake_ms, processes_deadline_ms(&runner->processes));
     if (runner->wants_sweep)
         wake_ms = MIN_OF(wake_ms, runner->swept_ms + RUNNER_SWEEP_MS);
-    wake_ms = MIN_OF(wake_ms, starters_deadline_ms(runner->spawn_pool));
+    wake_ms = MIN_OF(wake_ms, spawn_pool_deadline_ms(runner->spawn_pool));
     wake_ms = MIN_OF(wake_ms, child_deadline_ms(&runner->child));
     if (runner->is_stopping)
         wake_ms = MIN_OF(wake_ms, runner->stop_at_ms);
@@ -455,8 +461,8 @@ static void poll_once(struct runner *runner)
     struct pollfd ready[5] = {{.fd = runner->signals, .events = POLLIN},
                               {.fd = is_connected ? runner->child.link.fd : -1, .events = wanted},
                               {.fd = runner->watchers.ready, .events = POLLIN},
-                              {.fd = starters_ready(runner->spawn_pool), .events = POLLIN},
-                              {.fd = succession_descriptor(&runner->upgrade), .events = POLLIN}};
+                              {.fd = spawn_pool_ready(runner->spawn_pool), .events = POLLIN},
+                              {.fd = hot_upgrade_descriptor(&runner->upgrade), .events = POLLIN}};
     gap_sleep(&runner->gap, now_ns + timeout_ms * UINT64_C(1000000));
     poll(ready, COUNT_OF(ready), (int)timeout_ms);
     runner_check_gap(runner);
@@ -471,8 +477,8 @@ static void poll_once(struct runner *runner)
     if (ready[1].revents & (POLLIN | POLLHUP | POLLERR))
         runner_listen(runner);
     if (ready[2].revents)
-        watches_read(&runner->watchers);
-    if (ready[4].revents && succession_read(&runner->upgrade, is_exiting(runner)))
+        watchers_read(&runner->watchers);
+    if (ready[4].revents && hot_upgrade_read(&runner->upgrade, is_exiting(runner)))
         child_stop(&runner->child, clock_now_ms());
     tick(runner);
 }
@@ -511,7 +517,7 @@ int runner_main(const struct runner_options *options)
     memory_prepare();
     AUTO_FREE struct runner *runner = base_alloc(1, sizeof *runner);
     spawn_prepare();
-    notice_prepare();
+    process_log_prepare();
     int status = sodium_init() < 0 ? fail("libsodium", "cannot be initialised") : 0;
     init(runner, options);
     if (status == 0)

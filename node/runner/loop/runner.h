@@ -1,10 +1,10 @@
 // runner.h - the runner: the agent's small supervisor process, and the only one that executes commands.
 //
-// It keeps verified records (verified_records.h), authorizes every START (check.h), starts and stops commands, and
-// supervises a network process (network_child.h) that does everything else. One thread makes all decisions, in a
-// poll(2) loop over signals, the network process's socket, file watchers (file_watchers.h) and spawn threads
-// (spawn_pool.h). Commands keep running while the network process restarts. If the runner dies, all commands
-// die with it, and the next runner records them as lost.
+// It keeps verified records (verified_records.h), authorizes every START (check.h), starts and stops
+// commands, and supervises a network process (network_child.h) that does everything else. One thread makes
+// all decisions, in a poll(2) loop over signals, the network process's socket, file watchers
+// (file_watchers.h) and spawn threads (spawn_pool.h). Commands keep running while the network process
+// restarts. If the runner dies, all commands die with it, and the next runner records them as lost.
 //
 // On SIGTERM or SIGINT, commands get TERM and a grace period of at most RUNNER_STOP_GRACE_MS, the network
 // process stops, and the runner exits with 0 within RUNNER_STOP_MS. A second signal stops it at once. SIGHUP
@@ -15,8 +15,8 @@
 
 #include <sys/types.h>
 
-#include "node/runner/dns/resolver.h"
 #include "node/runner/conditions/sensors.h"
+#include "node/runner/dns/resolver.h"
 
 enum {
     RUNNER_STOP_GRACE_MS = 8000,
@@ -35,7 +35,7 @@ struct runner_options {
     size_t store_version;         // schema version of the database, for hot upgrades
     const char *const *arguments; // passed unchanged to the network process
     size_t argument_count;
-    struct places_config addresses; // host names to resolve; the network process gets numeric addresses
+    struct resolver_config addresses; // host names to resolve; the network process gets numeric addresses
 };
 
 // Runs the agent until it is stopped. Returns the exit status; errors are logged to standard error.

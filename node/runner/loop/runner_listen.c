@@ -6,10 +6,10 @@
 #include "node/os/clock.h"
 #include "node/os/process_log.h"
 #include "node/runner/loop/runner_state.h"
-#include "proto/reason/reason.h"
 #include "proto/base/sorted.h"
+#include "proto/reason/reason.h"
 
-static void send_answer(struct runner *runner, const struct evidence_answer *answer)
+static void send_answer(struct runner *runner, const struct verified_answer *answer)
 {
     struct frame frame = {.kind = FRAME_RECORD_ACK, .record = answer->record, .ok = answer->ok};
     reason_copy(frame.reason, sizeof frame.reason, answer->reason.packed);
@@ -63,7 +63,7 @@ static void try_start(struct runner *runner, const struct frame_start *start)
 }
 
 // Checks parked STARTs again if their record has arrived, and drops those that have become stale.
-static void try_parked(struct runner *runner, const struct evidence_answer *answers, size_t count)
+static void try_parked(struct runner *runner, const struct verified_answer *answers, size_t count)
 {
     struct runner_parked parked[RUNNER_PARKED_COUNT_MAX];
     size_t parked_count = runner->parked_count;
@@ -83,10 +83,10 @@ static void try_parked(struct runner *runner, const struct evidence_answer *answ
 // Syncs the received records to disk, replies to each, and retries the parked STARTs.
 static void flush_records(struct runner *runner)
 {
-    if (evidence_is_unsynced(&runner->verified)) {
-        int r = evidence_sync(&runner->verified);
+    if (verified_is_unsynced(&runner->verified)) {
+        int r = verified_sync(&runner->verified);
         if (r != 0)
-            notice_log(EFFECT_ERROR, "cannot write verified records to disk: %s", strerror(-r));
+            process_log_log(EFFECT_ERROR, "cannot write verified records to disk: %s", strerror(-r));
         for (size_t i = 0; r != 0 && i < runner->answer_count; i++) {
             runner->answers[i].ok = false;
             runner->answers[i].reason = reason_make(REASON_RECORD_NOT_WRITTEN, strerror(-r));
@@ -95,7 +95,7 @@ static void flush_records(struct runner *runner)
     for (size_t i = 0; i < runner->answer_count; i++) {
         send_answer(runner, &runner->answers[i]);
         if (runner->answers[i].ok)
-            watches_register(&runner->watchers, &runner->answers[i].record);
+            watchers_register(&runner->watchers, &runner->answers[i].record);
     }
     if (runner->parked_count)
         try_parked(runner, runner->answers, runner->answer_count);
@@ -104,13 +104,13 @@ static void flush_records(struct runner *runner)
 
 static void on_record(struct runner *runner, const struct frame *frame)
 {
-    (void)evidence_feed(&runner->verified, frame->data,
+    (void)verified_feed(&runner->verified, frame->data,
                         APPEND(runner->answers, runner->answer_count, runner->answer_capacity));
 }
 
 static void on_upstream(struct runner *runner, const struct frame *frame)
 {
-    evidence_add_result(&runner->verified, frame,
+    verified_add_result(&runner->verified, frame,
                         APPEND(runner->answers, runner->answer_count, runner->answer_capacity));
 }
 
@@ -124,7 +124,7 @@ static void on_preflight(struct runner *runner, const struct frame *frame)
 {
     flush_records(runner);
     const struct check_context context = runner_context(runner);
-    looks_start(&runner->preflight, &context, &frame->preflight, runner->is_stopping);
+    preflight_start(&runner->preflight, &context, &frame->preflight, runner->is_stopping);
 }
 
 static void on_signal(struct runner *runner, const struct frame *frame)
@@ -201,9 +201,9 @@ uint64_t runner_check_gap(struct runner *runner)
     uint64_t gap_ms = gap_wake(&runner->gap, now_ns);
     if (gap_ms <= RUNNER_GAP_MS)
         return now_ns;
-    notice_log(EFFECT_WARNING,
-               "the runner was suspended for %llu ms; no runs start until its jobs are taken over again",
-               (unsigned long long)gap_ms);
+    process_log_log(EFFECT_WARNING,
+                    "the runner was suspended for %llu ms; no runs start until its jobs are taken over again",
+                    (unsigned long long)gap_ms);
     child_reset_watchdog(&runner->child, clock_now_ms());
     runner->resume_after_ns = now_ns;
     if (!runner->is_stopping)

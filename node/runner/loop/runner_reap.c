@@ -21,8 +21,8 @@ static bool is_known(const void *context, pid_t pid)
 {
     const struct runner *runner = context;
     return pid == runner->child.pid || pid == runner->processes.shared.cleanup.pid ||
-           watches_has(&runner->watchers, pid) || trials_has(&runner->conditions, pid) ||
-           processes_find_pid(&runner->processes, pid) || starters_has(runner->spawn_pool, pid);
+           watchers_has(&runner->watchers, pid) || condition_commands_has(&runner->conditions, pid) ||
+           processes_find_pid(&runner->processes, pid) || spawn_pool_has(runner->spawn_pool, pid);
 }
 
 static bool is_live(const void *context, const struct run_id *id)
@@ -55,7 +55,7 @@ static void reap_one(struct runner *runner, pid_t pid)
         reap_run(runner, run);
         return;
     }
-    if (trials_reap(&runner->conditions, pid))
+    if (condition_commands_reap(&runner->conditions, pid))
         return;
     if (pid == runner->child.pid)
         runner_listen(runner); // read its last frames, so that acknowledged results are not resent
@@ -64,8 +64,8 @@ static void reap_one(struct runner *runner, pid_t pid)
         return;
     if (run)
         processes_add_usage(run, &usage);
-    warden_ended(&runner->processes.shared.cleanup, pid);
-    watches_ended(&runner->watchers, pid, clock_now_ms());
+    cleanup_process_ended(&runner->processes.shared.cleanup, pid);
+    watchers_ended(&runner->watchers, pid, clock_now_ms());
     if (pid != runner->child.pid)
         return;
     child_ended(&runner->child, status, clock_now_ms());
@@ -78,7 +78,7 @@ void runner_reap(struct runner *runner)
         siginfo_t info = {0};
         if (waitid(P_ALL, 0, &info, WEXITED | WNOHANG | WNOWAIT) != 0 || info.si_pid == 0)
             return;
-        if (starters_has(runner->spawn_pool, info.si_pid))
+        if (spawn_pool_has(runner->spawn_pool, info.si_pid))
             return; // reaped later, after start_collect has collected it
         reap_one(runner, info.si_pid);
         runner->wants_sweep = true;
@@ -92,7 +92,7 @@ static void log_sweep(struct runner *runner, size_t count, uint64_t now_ms)
     if (!count || (runner->sweep_logged_ms && now_ms - runner->sweep_logged_ms < RUNNER_SWEEP_LOG_MS))
         return;
     runner->sweep_logged_ms = now_ms;
-    notice_log(
+    process_log_log(
         EFFECT_INFO,
         "killed processes left behind by a run; set `background: keep` on the job to let them continue");
 }
@@ -148,11 +148,11 @@ static void kill_leftovers(struct runner *runner)
         if (count == 0)
             return;
         if (round == 0)
-            notice_log(EFFECT_WARNING, "killed %zu process%s left over from a crashed runner", count,
-                       count == 1 ? "" : "es");
+            process_log_log(EFFECT_WARNING, "killed %zu process%s left over from a crashed runner", count,
+                            count == 1 ? "" : "es");
         nanosleep(&pause, NULL);
     }
-    notice_log(EFFECT_ERROR, "cannot kill the processes left over from a crashed runner");
+    process_log_log(EFFECT_ERROR, "cannot kill the processes left over from a crashed runner");
 }
 
 void runner_end_leftovers(struct runner *runner)
@@ -178,6 +178,6 @@ void runner_end_leftovers(struct runner *runner)
         start_ended(runner, run);
     }
     if (lost)
-        notice_log(EFFECT_WARNING, "%zu run%s lost when the previous runner died", lost,
-                   lost == 1 ? " was" : "s were");
+        process_log_log(EFFECT_WARNING, "%zu run%s lost when the previous runner died", lost,
+                        lost == 1 ? " was" : "s were");
 }

@@ -6,6 +6,8 @@
 
 #include "node/os/sleep_gap.h"
 #include "node/runner/authorize/check.h"
+#include "node/runner/conditions/condition_commands.h"
+#include "node/runner/conditions/sensor_cache.h"
 #include "node/runner/exec/environment.h"
 #include "node/runner/exec/journal.h"
 #include "node/runner/loop/preflight.h"
@@ -13,8 +15,6 @@
 #include "node/runner/sandbox/network_child.h"
 #include "node/runner/upgrade/hot_upgrade.h"
 #include "node/runner/watch/file_watchers.h"
-#include "node/runner/conditions/sensor_cache.h"
-#include "node/runner/conditions/condition_commands.h"
 
 enum {
     RUNNER_BEAT_MS = 1000,
@@ -44,29 +44,29 @@ struct runner {
     int control, signals;
     uint8_t boot[16];
 
-    struct evidence verified;
+    struct verified_records verified;
     struct zone_files zones;
     struct journal journal;
-    struct pace rate_limit;
+    struct rate_limit rate_limit;
     struct processes processes;
-    struct starters *spawn_pool; // owned
-    struct watches watchers;
-    struct readings *sensors; // owned; NULL until a job needs a sensor
-    struct trials conditions;
-    struct looks preflight;
+    struct spawn_pool *spawn_pool; // owned
+    struct watchers watchers;
+    struct sensor_cache *sensors; // owned; NULL until a job needs a sensor
+    struct condition_commands conditions;
+    struct preflight preflight;
     struct account_cache accounts;
     struct policy policies[2];
     struct child child;
-    struct succession upgrade;
-    struct places *resolver; // owned
-    const char **child_args; // owned; arguments of the network process, with resolved addresses
+    struct hot_upgrade upgrade;
+    struct resolver *resolver; // owned
+    const char **child_args;   // owned; arguments of the network process, with resolved addresses
 
     struct gap gap;
-    char refusal[FRAME_REASON_ROOM]; // reason to refuse starts, or "" if they are accepted
+    char refusal[FRAME_REASON_SIZE]; // reason to refuse starts, or "" if they are accepted
     uint64_t resume_after_ns;        // a RESUME sent before this time since boot is ignored
     uint64_t tokens, tokens_at_ms;   // start rate limiter (check.h)
 
-    struct evidence_answer *answers; // owned; replies held back until their records are on disk
+    struct verified_answer *answers; // owned; replies held back until their records are on disk
     size_t answer_count, answer_capacity;
     struct runner_parked parked[RUNNER_PARKED_COUNT_MAX];
     size_t parked_count;
@@ -126,8 +126,8 @@ void start_collect(struct runner *runner);   // collects finished spawns (spawn_
 void start_sync_soon(struct runner *runner); // call after a journal write: syncs within RUNNER_SYNC_MS
 void start_ended(struct runner *runner, struct processes_run *run); // journals the result and reports it
 
-// start_conditions.c - checks the job's conditions. Returns 0, or CHECK_DENIED with the rule and reason set in
-// `check`.
+// start_conditions.c - checks the job's conditions. Returns 0, or CHECK_DENIED with the rule and reason set
+// in `check`.
 int start_when_check(struct runner *runner, struct check *check) WARN_UNUSED;
 
 // start_cause.c - builds the environment of an authorized start. The caller must deinit it.

@@ -57,9 +57,9 @@ static void queue_spawn(struct runner *runner, const struct check *check, const 
                                     .standard_input = input_of(check),
                                     .gets_own_program = is_channel};
     if (definition->shell)
-        request.subject = flaw_subject_of(definition, check->self->name);
-    cage_init(&run->limits, &runner->processes.shared, definition, check->user.user, &request.limits);
-    run->starting = starters_add(runner->spawn_pool, &run->id, &request, pipes);
+        request.subject = exec_check_subject_of(definition, check->self->name);
+    run_limits_init(&run->limits, &runner->processes.shared, definition, check->user.user, &request.limits);
+    run->starting = spawn_pool_add(runner->spawn_pool, &run->id, &request, pipes);
     environment_deinit(&environment);
 }
 
@@ -104,7 +104,7 @@ void start_ended(struct runner *runner, struct processes_run *run)
 {
     int r = journal_end(&runner->journal, &run->frame);
     if (r != 0)
-        notice_log(EFFECT_ERROR, "cannot write a run's result to the journal: %s", strerror(-r));
+        process_log_log(EFFECT_ERROR, "cannot write a run's result to the journal: %s", strerror(-r));
     start_sync_soon(runner);
     run->reported_ms = clock_now_ms();
     child_send(&runner->child, &run->frame);
@@ -125,9 +125,9 @@ static void spawn_run(struct runner *runner, const struct check *check, struct p
     struct spawn_pipes pipes;
     if (check->user_error) {
         fail_run(runner, run, reason_make(check->user_error, check->user.name).packed);
-    } else if (!lifeline_open(&run->parent_death) || !spawn_open_pipes(&pipes)) {
+    } else if (!parent_death_open(&run->parent_death) || !spawn_open_pipes(&pipes)) {
         const char *why = strerror(errno);
-        lifeline_close(&run->parent_death);
+        parent_death_close(&run->parent_death);
         fail_run(runner, run, reason_make(REASON_START_ERROR, why).packed);
     } else {
         pipes.parent_death = run->parent_death;
@@ -140,9 +140,10 @@ static void spawn_run(struct runner *runner, const struct check *check, struct p
 
 void start_collect(struct runner *runner)
 {
-    struct starters_result done;
-    while (starters_pop(runner->spawn_pool, &done)) {
-        if (trials_spawned(&runner->conditions, &done) || looks_finish(&runner->preflight, &done))
+    struct spawn_pool_result done;
+    while (spawn_pool_pop(runner->spawn_pool, &done)) {
+        if (condition_commands_spawned(&runner->conditions, &done) ||
+            preflight_finish(&runner->preflight, &done))
             continue;
         struct processes_run *run = processes_find(&runner->processes, &done.run);
         assert(run && run->starting);
@@ -161,26 +162,26 @@ static void record_interval(struct runner *runner, const struct check *check)
     if (check_is_manual(check))
         return;
     const struct definition_trigger *trigger = &check->definition.triggers[start->trigger];
-    struct pace_interval started = {.job = check->job_hash,
-                                    .trigger = start->trigger,
-                                    .last = check->key,
-                                    .started_ns = check->context->boottime_ns};
+    struct rate_limit_interval started = {.job = check->job_hash,
+                                          .trigger = start->trigger,
+                                          .last = check->key,
+                                          .started_ns = check->context->boottime_ns};
     if (trigger->kind != DEFINITION_EVERY || (!trigger->from_end && !start->clock_offset_ms))
         return;
     if (!trigger->from_end)
         started.paid_ns = check_period_ns(trigger) / check_part_count(check) + check_paid_ns(check, trigger);
-    pace_record_interval(&runner->rate_limit, &started);
+    rate_limit_record_interval(&runner->rate_limit, &started);
 }
 
 void start_run(struct runner *runner, const struct check *check)
 {
     if (check->file_change)
-        watches_consume(&runner->watchers, &check->start->cause_record);
+        watchers_consume(&runner->watchers, &check->start->cause_record);
     struct processes_run run = new_run(check, clock_wall_ms(), clock_now_ms());
     struct journal_leftover entry = {.frame = run.frame};
     memcpy(entry.boot, runner->boot, sizeof entry.boot);
     if (check->upstream)
-        pace_add_after(&runner->rate_limit, &check->after);
+        rate_limit_add_after(&runner->rate_limit, &check->after);
     int r = journal_start(&runner->journal, &entry, &check->key);
     start_sync_soon(runner);
     if (r == 0)

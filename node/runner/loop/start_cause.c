@@ -20,7 +20,8 @@
 //     after   KATYDID_UPSTREAM_JOB, _OUTCOME, _RUNS and _DUE: one word per upstream result, in the
 //             order in which the trigger names the jobs; `-` for a missing run id or due time
 //
-// A shard (proto/record/spread.h) also gets KATYDID_SHARD, its index from 0, and KATYDID_SHARDS, the shard count.
+// A shard (proto/record/spread.h) also gets KATYDID_SHARD, its index from 0, and KATYDID_SHARDS, the shard
+// count.
 #include <stdio.h>
 #include <string.h>
 
@@ -51,7 +52,7 @@ static int64_t due_ms(const struct check *check)
         return check->event_ms;
     if (check->start->due_ms)
         return check->start->due_ms;
-    const struct order *order = &check->request->request;
+    const struct run_request *order = &check->request->request;
     return order->not_before_ms ? order->not_before_ms : stamp_wall_ms(order->stamp);
 }
 
@@ -117,11 +118,11 @@ static void add_word(struct buffer *words, const char *word)
     buffer_add_text(words, word);
 }
 
-static void add_upstream(struct environment *environment, const struct shown_cause *upstream)
+static void add_upstream(struct environment *environment, const struct proofs_cause *upstream)
 {
     struct buffer jobs = {0}, outcomes = {0}, runs = {0}, dues = {0};
     for (size_t i = 0; i < LIMIT_UPSTREAM_COUNT_MAX && upstream->results[i]; i++) {
-        const struct shown_result *end = upstream->results[i];
+        const struct proofs_result *end = upstream->results[i];
         char run[2 * RUN_ID_SIZE + 1] = "-", due[INSTANT_TEXT_SIZE] = "-";
         if (!run_id_equal(&end->run, &(struct run_id){{0}}))
             hex_encode(end->run.b, RUN_ID_SIZE, run);
@@ -140,17 +141,17 @@ static void add_upstream(struct environment *environment, const struct shown_cau
 
 static const char *signer_of(const struct check *check)
 {
-    const struct evidence *evidence = check->context->verified;
+    const struct verified_records *evidence = check->context->verified;
     const struct authority_log_operator *operator_ =
         authority_log_find_operator(&evidence->authority, &check->event->signer);
-    const struct directory_node *node = evidence_node(evidence, &check->event->signer);
+    const struct directory_node *node = verified_node(evidence, &check->event->signer);
     return operator_ ? operator_->name : node ? node->name : "";
 }
 
 static void add_event(struct environment *environment, const struct check *check)
 {
     const struct event_record *event = &check->event->event;
-    char name[NAME_JOB_ROOM];
+    char name[NAME_JOB_SIZE];
     struct buffer data = {0};
     name_join_job(event->namespace_name, event->name, name);
     environment_set(environment, "KATYDID_EVENT", name);
@@ -161,7 +162,7 @@ static void add_event(struct environment *environment, const struct check *check
     set_text(environment, "KATYDID_EVENT_DATA", &data);
 }
 
-static void add_shard(struct environment *environment, struct parts_place part)
+static void add_shard(struct environment *environment, struct spread_place part)
 {
     char number[16];
     snprintf(number, sizeof number, "%u", part.number - 1u);

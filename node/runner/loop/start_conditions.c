@@ -1,5 +1,5 @@
-// start_conditions.c - checks the job's conditions (`when:`) for an authorized START, before it is written to the
-// journal.
+// start_conditions.c - checks the job's conditions (`when:`) for an authorized START, before it is written to
+// the journal.
 #include "node/runner/loop/runner_state.h"
 #include "proto/reason/reason.h"
 
@@ -7,11 +7,11 @@ static uint8_t check_sensors(struct runner *runner, struct check *check)
 {
     static const uint8_t RULES[] = {[SENSORS_NOT_NOW] = FRAME_RULE_NOT_NOW,
                                     [SENSORS_MISSING] = FRAME_RULE_NO_SENSOR,
-                                    [READINGS_PENDING] = FRAME_RULE_PENDING};
+                                    [SENSOR_CACHE_PENDING] = FRAME_RULE_PENDING};
     if (!runner->sensors)
-        runner->sensors = readings_new(&runner->options->machine);
-    return RULES[readings_evaluate(runner->sensors, &check->definition.when, check->context->now_ms,
-                                   &check->reason)];
+        runner->sensors = sensor_cache_new(&runner->options->machine);
+    return RULES[sensor_cache_evaluate(runner->sensors, &check->definition.when, check->context->now_ms,
+                                       &check->reason)];
 }
 
 static void start_command(struct runner *runner, const struct check *check, const struct run_id *id)
@@ -27,17 +27,17 @@ static void start_command(struct runner *runner, const struct check *check, cons
                                           .directory = check->definition.directory,
                                           .limits.may_gain =
                                               check->definition.privileges == DEFINITION_PRIVILEGES_GAIN};
-    trials_start(&runner->conditions, runner->spawn_pool, id, &request);
+    condition_commands_start(&runner->conditions, runner->spawn_pool, id, &request);
     environment_deinit(&environment);
 }
 
 static uint8_t check_command(struct runner *runner, struct check *check)
 {
-    const struct run_id id = trials_id(&check->run, &check->start->definition);
-    int outcome = trials_poll(&runner->conditions, &id, check->context->now_ms, &check->reason);
-    if (outcome == TRIALS_UNKNOWN)
+    const struct run_id id = condition_commands_id(&check->run, &check->start->definition);
+    int outcome = condition_commands_poll(&runner->conditions, &id, check->context->now_ms, &check->reason);
+    if (outcome == CONDITION_COMMANDS_UNKNOWN)
         start_command(runner, check, &id);
-    if (outcome == TRIALS_FAILED)
+    if (outcome == CONDITION_COMMANDS_FAILED)
         return FRAME_RULE_NOT_NOW;
     return outcome ? FRAME_RULE_PENDING : 0;
 }

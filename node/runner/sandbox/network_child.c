@@ -67,7 +67,7 @@ void child_kill(struct child *child, const char *why)
     if (!child_is_connected(child))
         return;
     if (!child->is_stopping)
-        notice_log(EFFECT_WARNING, "network process %ld: %s; killing it", (long)child->pid, why);
+        process_log_log(EFFECT_WARNING, "network process %ld: %s; killing it", (long)child->pid, why);
     set_state(child, CHILD_ENDING);
     child->kill_at_ms = UINT64_MAX;
     kill(child->pid, SIGKILL); // kill first, or the child would see the socket close and exit normally
@@ -117,19 +117,21 @@ void child_resume(struct child *child)
 static void log_exit(const struct child *child, int status)
 {
     if (WIFSIGNALED(status) && WTERMSIG(status) == SIGSYS)
-        notice_log(EFFECT_ERROR,
-                   "network process %ld was killed for a forbidden system call (%llu times so far); this is "
-                   "a bug or an attack",
-                   (long)child->pid, (unsigned long long)child->violations);
+        process_log_log(
+            EFFECT_ERROR,
+            "network process %ld was killed for a forbidden system call (%llu times so far); this is "
+            "a bug or an attack",
+            (long)child->pid, (unsigned long long)child->violations);
     else if (WIFSIGNALED(status))
-        notice_log(EFFECT_WARNING,
-                   "network process %ld was killed by signal %d; jobs keep running, restarting in %llu ms",
-                   (long)child->pid, WTERMSIG(status), (unsigned long long)child->retry_ms);
+        process_log_log(
+            EFFECT_WARNING,
+            "network process %ld was killed by signal %d; jobs keep running, restarting in %llu ms",
+            (long)child->pid, WTERMSIG(status), (unsigned long long)child->retry_ms);
     else if (WEXITSTATUS(status) != CHILD_STATUS_LEFT && WEXITSTATUS(status) != CHILD_STATUS_CLOCK_BACK &&
              (WEXITSTATUS(status) != CHILD_STATUS_REFUSED || child->starts > 1))
-        notice_log(EFFECT_WARNING,
-                   "network process %ld exited with %d; jobs keep running, restarting in %llu ms",
-                   (long)child->pid, WEXITSTATUS(status), (unsigned long long)child->retry_ms);
+        process_log_log(EFFECT_WARNING,
+                        "network process %ld exited with %d; jobs keep running, restarting in %llu ms",
+                        (long)child->pid, WEXITSTATUS(status), (unsigned long long)child->retry_ms);
 }
 
 void child_ended(struct child *child, int status, uint64_t now_ms)
@@ -299,7 +301,7 @@ bool child_tick(struct child *child, uint64_t now_ms)
     int r = start(child, now_ms);
     if (r == 0)
         return true;
-    notice_log(EFFECT_ERROR, "cannot start the network process: %s", strerror(-r));
+    process_log_log(EFFECT_ERROR, "cannot start the network process: %s", strerror(-r));
     child->retry_at_ms = now_ms + child->retry_ms;
     child->retry_ms = MIN_OF(child->retry_ms * 2, (uint64_t)CHILD_RETRY_MS_MAX);
     return false;

@@ -1,5 +1,5 @@
-// network_child.h - the runner's supervisor for the network process: starts it, monitors it, kills it if it hangs,
-// and restarts it.
+// network_child.h - the runner's supervisor for the network process: starts it, monitors it, kills it if it
+// hangs, and restarts it.
 //
 //              start             first frame
 //     DOWN ------------> STARTING ------------> UP

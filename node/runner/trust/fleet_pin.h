@@ -11,7 +11,7 @@
 struct pin {
     struct fleet_id fleet;
     struct public_key node_key;
-    char node_name[NAME_ROOM]; // name at admission; a later node record may change it
+    char node_name[NAME_SIZE]; // name at admission; a later node record may change it
 };
 
 // Write and read the pin in `runner_directory` (DIR/runner). Both return 0 or -errno; pin_load returns

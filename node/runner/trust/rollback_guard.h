@@ -9,8 +9,8 @@
 // These are the rules of crdt/table_job.h in compact form: a name costs about 200 bytes, because definitions
 // are not stored here.
 //
-// Changes are appended to the file and are durable after floors_sync. Mutating functions return 0, one of the
-// outcomes below, or -errno.
+// Changes are appended to the file and are durable after rollback_sync. Mutating functions return 0, one of
+// the outcomes below, or -errno.
 #ifndef NODE_RUNNER_TRUST_ROLLBACK_GUARD_H
 #define NODE_RUNNER_TRUST_ROLLBACK_GUARD_H
 
@@ -20,81 +20,82 @@
 #include "proto/record/definition.h"
 
 enum {
-    FLOORS_KNOWN = 1,             // the record was already applied
-    FLOORS_SUPERSEDED,            // a newer record is known
-    FLOORS_FULL,                  // LIMIT_JOB_COUNT_MAX names are stored, or the job has too many pauses
-    FLOORS_PAUSE_COUNT_MAX = 512, // per job, including lifted pauses
+    ROLLBACK_KNOWN = 1,             // the record was already applied
+    ROLLBACK_SUPERSEDED,            // a newer record is known
+    ROLLBACK_FULL,                  // LIMIT_JOB_COUNT_MAX names are stored, or the job has too many pauses
+    ROLLBACK_PAUSE_COUNT_MAX = 512, // per job, including lifted pauses
 };
 
 // Identifies a signed record and its signer.
-struct floors_signed {
+struct rollback_signed {
     struct hash id;
     struct node_id signer;
 };
 
-struct floors_definition { // incarnation 0 means no definition
-    uint64_t life, version, stamp;
-    struct floors_signed by;
+struct rollback_definition { // incarnation 0 means no definition
+    uint64_t incarnation, version, stamp;
+    struct rollback_signed by;
 };
 
-struct floors_delete { // incarnation 0 means never deleted
-    uint64_t life;
-    struct floors_signed by;
+struct rollback_delete { // incarnation 0 means never deleted
+    uint64_t incarnation;
+    struct rollback_signed by;
 };
 
-struct floors_pause {
-    struct floors_signed by;
-    uint64_t life;
+struct rollback_pause {
+    struct rollback_signed by;
+    uint64_t incarnation;
     int64_t until_ms; // end of the pause, or 0 for until resumed
 };
 
-struct floors_lift { // a resume's reference to one pause
+struct rollback_lift { // a resume's reference to one pause
     struct hash pause;
-    uint64_t life;
+    uint64_t incarnation;
     uint64_t stamp;
-    struct floors_signed by;
+    struct rollback_signed by;
 };
 
-struct floor {
+struct rollback_entry {
     uint8_t job[16]; // hash of the job name
-    struct floors_delete deleted;
-    struct floors_definition definition;
-    struct floors_pause *pauses; // owned
-    struct floors_lift *lifts;   // owned
+    struct rollback_delete deleted;
+    struct rollback_definition definition;
+    struct rollback_pause *pauses; // owned
+    struct rollback_lift *lifts;   // owned
     size_t pause_count, pause_capacity;
     size_t lift_count, lift_capacity;
-    struct floor *next_by_id; // next entry in the same `by_id` bucket
+    struct rollback_entry *next_by_id; // next entry in the same `by_id` bucket
 };
 
-struct floors {
-    struct applog log;
-    struct floor **slots; // owned hash table with open addressing, keyed by job name
-    struct floor **by_id; // slot_count hash chains, keyed by definition id
+struct rollback_guard {
+    struct append_log log;
+    struct rollback_entry **slots; // owned hash table with open addressing, keyed by job name
+    struct rollback_entry **by_id; // slot_count hash chains, keyed by definition id
     size_t slot_count, count;
     uint64_t compact_at_bytes;
 };
 
-int floors_open(struct floors *floors, int directory) WARN_UNUSED;
-void floors_close(struct floors *floors); // safe after a failed open
+int rollback_open(struct rollback_guard *floors, int directory) WARN_UNUSED;
+void rollback_close(struct rollback_guard *floors); // safe after a failed open
 
 // Returns the state of a job, or NULL if the name is unknown.
-const struct floor *floors_find(const struct floors *floors, const char *namespace_name, const char *name);
+const struct rollback_entry *rollback_find(const struct rollback_guard *floors, const char *namespace_name,
+                                           const char *name);
 // Returns true if `id` is the current definition of some job, which implies that its signature was verified.
-bool floors_has_definition(const struct floors *floors, const struct hash *id);
-uint64_t
-floors_incarnation(const struct floor *floor); // odd if the job exists, even if deleted, 0 if unknown
-bool floors_is_paused(const struct floor *floor, int64_t wall_ms);
+bool rollback_has_definition(const struct rollback_guard *floors, const struct hash *id);
+uint64_t rollback_incarnation(
+    const struct rollback_entry *floor); // odd if the job exists, even if deleted, 0 if unknown
+bool rollback_is_paused(const struct rollback_entry *floor, int64_t wall_ms);
 
-int floors_define(struct floors *floors, const struct definition *definition,
-                  const struct floors_signed *by) WARN_UNUSED;
-int floors_delete(struct floors *floors, const struct removal *removal,
-                  const struct floors_signed *by) WARN_UNUSED;
-int floors_pause(struct floors *floors, const struct pause *pause,
-                 const struct floors_signed *by) WARN_UNUSED; // also applies resumes
+int rollback_define(struct rollback_guard *floors, const struct definition *definition,
+                    const struct rollback_signed *by) WARN_UNUSED;
+int rollback_delete(struct rollback_guard *floors, const struct removal *removal,
+                    const struct rollback_signed *by) WARN_UNUSED;
+int rollback_pause(struct rollback_guard *floors, const struct pause *pause,
+                   const struct rollback_signed *by) WARN_UNUSED; // also applies resumes
 
 // Removes the records that a change of the authority log has made void. Returns 0 or -errno.
-int floors_recheck(struct floors *floors, const struct authority_log *log) WARN_UNUSED;
+int rollback_recheck(struct rollback_guard *floors, const struct authority_log *log) WARN_UNUSED;
 // Syncs changes to disk, and compacts the file when it has grown too large. Returns 0 or -errno.
-int floors_sync(struct floors *floors) WARN_UNUSED;
+int rollback_sync(struct rollback_guard *floors) WARN_UNUSED;
 
 #endif

@@ -4,13 +4,13 @@
 
 #include "proto/base/sorted.h"
 
-static void cause_deinit(struct shown_cause *cause)
+static void cause_deinit(struct proofs_cause *cause)
 {
     for (size_t i = 0; i < LIMIT_UPSTREAM_COUNT_MAX; i++)
         free(cause->results[i]);
 }
 
-void shown_deinit(struct shown *shown)
+void proofs_deinit(struct proofs *shown)
 {
     for (size_t i = 0; i < shown->request_count; i++)
         arena_deinit(&shown->requests[i].arena);
@@ -21,10 +21,10 @@ void shown_deinit(struct shown *shown)
     free(shown->requests);
     free(shown->events);
     free(shown->causes);
-    *shown = (struct shown){0};
+    *shown = (struct proofs){0};
 }
 
-const struct shown_request *shown_find_request(const struct shown *shown, const struct hash *id)
+const struct proofs_request *proofs_find_request(const struct proofs *shown, const struct hash *id)
 {
     for (size_t i = shown->request_count; i > 0; i--)
         if (hash_equal(&shown->requests[i - 1].id, id))
@@ -32,21 +32,21 @@ const struct shown_request *shown_find_request(const struct shown *shown, const 
     return NULL;
 }
 
-static struct shown_request *first_to_expire(struct shown *shown)
+static struct proofs_request *first_to_expire(struct proofs *shown)
 {
-    struct shown_request *first = &shown->requests[0];
+    struct proofs_request *first = &shown->requests[0];
     for (size_t i = 1; i < shown->request_count; i++)
         if (shown->requests[i].request.not_after_ms < first->request.not_after_ms)
             first = &shown->requests[i];
     return first;
 }
 
-void shown_add_request(struct shown *shown, struct shown_request *request)
+void proofs_add_request(struct proofs *shown, struct proofs_request *request)
 {
-    struct shown_request *slot;
-    if (shown_find_request(shown, &request->id))
+    struct proofs_request *slot;
+    if (proofs_find_request(shown, &request->id))
         return;
-    if (shown->request_count >= SHOWN_REQUEST_COUNT_MAX) {
+    if (shown->request_count >= PROOFS_REQUEST_COUNT_MAX) {
         slot = first_to_expire(shown);
         arena_deinit(&slot->arena);
     } else {
@@ -56,19 +56,19 @@ void shown_add_request(struct shown *shown, struct shown_request *request)
     request->arena = (struct arena){0};
 }
 
-const struct shown_event *shown_find_event(const struct shown *shown, const struct hash *id)
+const struct proofs_event *proofs_find_event(const struct proofs *shown, const struct hash *id)
 {
     return FIND_BY(shown->events, shown->event_count, id, id);
 }
 
-void shown_add_event(struct shown *shown, const struct shown_event *event)
+void proofs_add_event(struct proofs *shown, const struct proofs_event *event)
 {
-    struct shown_event *slot;
-    if (shown_find_event(shown, &event->id))
+    struct proofs_event *slot;
+    if (proofs_find_event(shown, &event->id))
         return;
-    if (shown->event_count == SHOWN_EVENT_COUNT_MAX) {
+    if (shown->event_count == PROOFS_EVENT_COUNT_MAX) {
         slot = &shown->events[shown->oldest_event];
-        shown->oldest_event = (shown->oldest_event + 1) % SHOWN_EVENT_COUNT_MAX;
+        shown->oldest_event = (shown->oldest_event + 1) % PROOFS_EVENT_COUNT_MAX;
         buffer_deinit(&slot->data);
     } else {
         slot = APPEND(shown->events, shown->event_count, shown->event_capacity);
@@ -79,7 +79,7 @@ void shown_add_event(struct shown *shown, const struct shown_event *event)
     slot->event.data = buffer_view(&slot->data);
 }
 
-struct shown_cause *shown_find_cause(const struct shown *shown, const struct hash *cause)
+struct proofs_cause *proofs_find_cause(const struct proofs *shown, const struct hash *cause)
 {
     for (size_t i = shown->cause_count; i > 0; i--)
         if (hash_equal(&shown->causes[i - 1].cause, cause))
@@ -87,20 +87,21 @@ struct shown_cause *shown_find_cause(const struct shown *shown, const struct has
     return NULL;
 }
 
-static struct shown_cause *add_cause(struct shown *shown, const struct hash *cause)
+static struct proofs_cause *add_cause(struct proofs *shown, const struct hash *cause)
 {
-    if (shown->cause_count == SHOWN_CAUSE_COUNT_MAX) {
+    if (shown->cause_count == PROOFS_CAUSE_COUNT_MAX) {
         cause_deinit(&shown->causes[0]);
         SORTED_REMOVE(shown->causes, shown->cause_count, 0);
     }
-    *APPEND(shown->causes, shown->cause_count, shown->cause_capacity) = (struct shown_cause){.cause = *cause};
+    *APPEND(shown->causes, shown->cause_count, shown->cause_capacity) =
+        (struct proofs_cause){.cause = *cause};
     return &shown->causes[shown->cause_count - 1];
 }
 
-void shown_add_result(struct shown *shown, const struct hash *cause, uint8_t index,
-                      const struct shown_result *end)
+void proofs_add_result(struct proofs *shown, const struct hash *cause, uint8_t index,
+                       const struct proofs_result *end)
 {
-    struct shown_cause *item = shown_find_cause(shown, cause);
+    struct proofs_cause *item = proofs_find_cause(shown, cause);
     if (!item)
         item = add_cause(shown, cause);
     assert(index < LIMIT_UPSTREAM_COUNT_MAX);

@@ -11,10 +11,10 @@
 enum { OTHER_RECORD_COUNT_MAX = 16384 };
 
 struct input { // state while one record is processed
-    struct evidence *evidence;
+    struct verified_records *evidence;
     struct envelope envelope;
     struct arena arena; // holds the decoded body
-    struct evidence_answer answer;
+    struct verified_answer answer;
 };
 
 // Marks the record as refused. Returns 0, because a refusal is not an I/O error.
@@ -25,10 +25,11 @@ static int refuse(struct input *input, const char *why)
     return 0;
 }
 
-static const struct public_key *find_key(const struct evidence *evidence, const struct node_id *signer)
+static const struct public_key *find_key(const struct verified_records *evidence,
+                                         const struct node_id *signer)
 {
     const struct public_key *key = authority_log_find_key(&evidence->authority, signer);
-    const struct directory_node *node = key ? NULL : evidence_node(evidence, signer);
+    const struct directory_node *node = key ? NULL : verified_node(evidence, signer);
     return key ? key : node ? &node->key : NULL;
 }
 
@@ -36,23 +37,23 @@ static const struct public_key *find_key(const struct evidence *evidence, const 
 
 static int feed_authority(struct input *input)
 {
-    struct evidence *evidence = input->evidence;
+    struct verified_records *evidence = input->evidence;
     uint64_t needed;
     int outcome = authority_log_add(&evidence->authority, input->envelope.whole, &needed);
     if (outcome == AUTHORITY_LOG_KNOWN)
         return 0;
     if (outcome != 0 && outcome != AUTHORITY_LOG_FORK)
         return refuse(input, authority_log_outcome_text(outcome));
-    int r = applog_append(&evidence->authority_file, input->envelope.whole);
+    int r = append_log_append(&evidence->authority_file, input->envelope.whole);
     directory_recheck(&evidence->directory, &evidence->authority);
     directory_recheck(&evidence->others, &evidence->authority);
-    return r ? r : floors_recheck(&evidence->rollback, &evidence->authority);
+    return r ? r : rollback_recheck(&evidence->rollback, &evidence->authority);
 }
 
 // Returns true if the envelope is an operator-signed node record for this node.
 static bool is_about_us(struct input *input)
 {
-    const struct evidence *evidence = input->evidence;
+    const struct verified_records *evidence = input->evidence;
     const struct envelope *envelope = &input->envelope;
     const struct public_key *key = authority_log_find_key(&evidence->authority, &envelope->signer);
     struct node_record record;
@@ -64,7 +65,7 @@ static bool is_about_us(struct input *input)
 
 // Adds a record to the directory of other nodes. The directory is cleared when full, which is safe because a
 // node's proof is resent with each of its events.
-static void feed_other(struct evidence *evidence, const struct envelope *envelope, bool is_verified)
+static void feed_other(struct verified_records *evidence, const struct envelope *envelope, bool is_verified)
 {
     if (evidence->others.records.count >= OTHER_RECORD_COUNT_MAX) {
         directory_deinit(&evidence->others);
@@ -82,20 +83,20 @@ static void feed_other(struct evidence *evidence, const struct envelope *envelop
 
 static int feed_node(struct input *input)
 {
-    struct evidence *evidence = input->evidence;
+    struct verified_records *evidence = input->evidence;
     const struct envelope *envelope = &input->envelope;
     const struct directory_record *kept =
         directory_find_record(&evidence->directory, &(struct record_id){input->answer.record});
     bool is_kept = kept && bytes_equal(directory_record_bytes(kept), envelope->whole);
     feed_other(evidence, envelope, is_kept);
-    if (is_kept || (evidence_self(evidence) && !is_about_us(input)))
+    if (is_kept || (verified_self(evidence) && !is_about_us(input)))
         return 0; // the record does not change this node's identity
     int outcome = directory_add(&evidence->directory, &evidence->authority, envelope->whole);
     if (outcome == DIRECTORY_KNOWN || outcome == DIRECTORY_OUTDATED)
         return 0;
     if (outcome != 0)
         return refuse(input, directory_outcome_text(outcome));
-    return applog_append(&evidence->node_file, envelope->whole);
+    return append_log_append(&evidence->node_file, envelope->whole);
 }
 
 // --- jobs --------------------------------------------------------------------
@@ -133,17 +134,17 @@ static bool is_permitted(struct input *input, struct permission_request request)
 
 static int handle_outcome(struct input *input, int outcome)
 {
-    return outcome == FLOORS_FULL ? refuse(input, "the runner's limit on jobs or pauses is reached")
-                                  : MIN_OF(outcome, 0);
+    return outcome == ROLLBACK_FULL ? refuse(input, "the runner's limit on jobs or pauses is reached")
+                                    : MIN_OF(outcome, 0);
 }
 
 // Verifies and caches a definition. If its id matches the rollback guard, it was verified before, so the
 // checks are skipped.
-static int feed_definition(struct input *input, const struct floors_signed *by)
+static int feed_definition(struct input *input, const struct rollback_signed *by)
 {
-    struct evidence *evidence = input->evidence;
+    struct verified_records *evidence = input->evidence;
     struct definition definition;
-    bool known = floors_has_definition(&evidence->rollback, &by->id);
+    bool known = rollback_has_definition(&evidence->rollback, &by->id);
     if (!known && !verify(input))
         return 0;
     if (definition_decode(input->envelope.body, &input->arena, &definition) != 0)
@@ -155,13 +156,13 @@ static int feed_definition(struct input *input, const struct floors_signed *by)
                                                .authority_number = definition.authority_number};
     if (!known && !is_permitted(input, request))
         return 0;
-    int outcome = known ? 0 : floors_define(&evidence->rollback, &definition, by);
+    int outcome = known ? 0 : rollback_define(&evidence->rollback, &definition, by);
     if (outcome >= 0)
         definition_cache_add(&evidence->definitions, &by->id, &input->envelope);
     return handle_outcome(input, outcome);
 }
 
-static int feed_pause(struct input *input, const struct floors_signed *by)
+static int feed_pause(struct input *input, const struct rollback_signed *by)
 {
     struct pause pause;
     if (pause_decode(input->envelope.body, &input->arena, &pause) != 0)
@@ -172,10 +173,10 @@ static int feed_pause(struct input *input, const struct floors_signed *by)
                                                .authority_number = pause.authority_number};
     if (!is_permitted(input, request))
         return 0;
-    return handle_outcome(input, floors_pause(&input->evidence->rollback, &pause, by));
+    return handle_outcome(input, rollback_pause(&input->evidence->rollback, &pause, by));
 }
 
-static int feed_delete(struct input *input, const struct floors_signed *by)
+static int feed_delete(struct input *input, const struct rollback_signed *by)
 {
     struct removal removal;
     if (removal_decode(input->envelope.body, &input->arena, &removal) != 0)
@@ -186,49 +187,50 @@ static int feed_delete(struct input *input, const struct floors_signed *by)
                                                .authority_number = removal.authority_number};
     if (!is_permitted(input, request))
         return 0;
-    return handle_outcome(input, floors_delete(&input->evidence->rollback, &removal, by));
+    return handle_outcome(input, rollback_delete(&input->evidence->rollback, &removal, by));
 }
 
-static bool is_target(const struct evidence *evidence, const struct order *order)
+static bool is_target(const struct verified_records *evidence, const struct run_request *order)
 {
     return order->target_count == 0 || node_id_is_among(&evidence->self, order->targets, order->target_count);
 }
 
-static int feed_request(struct input *input, const struct floors_signed *by)
+static int feed_request(struct input *input, const struct rollback_signed *by)
 {
-    struct shown_request item = {.id = by->id, .signer = by->signer};
-    struct order *order = &item.request;
-    if (order_decode(input->envelope.body, &item.arena, order) != 0) {
+    struct proofs_request item = {.id = by->id, .signer = by->signer};
+    struct run_request *order = &item.request;
+    if (run_request_decode(input->envelope.body, &item.arena, order) != 0) {
         arena_deinit(&item.arena);
         return refuse(input, "the run request is malformed");
     }
-    const struct permission_request request =
-        permission_order_request(order->namespace_name, order->user, order->stamp, order->authority_number);
+    const struct permission_request request = permission_run_request_request(
+        order->namespace_name, order->user, order->stamp, order->authority_number);
     item.is_for_me = is_target(input->evidence, order);
     order->targets = NULL;
     order->target_count = 0;
-    if (!order_changes_command(order)) { // free the unused arena, since thousands of requests may be kept
+    if (!run_request_changes_command(
+            order)) { // free the unused arena, since thousands of requests may be kept
         arena_deinit(&item.arena);
         item.arena = (struct arena){0};
     }
-    if (is_permitted(input, request) && order->action == ORDER_RUN)
-        shown_add_request(&input->evidence->proofs, &item);
+    if (is_permitted(input, request) && order->action == RUN_REQUEST_RUN)
+        proofs_add_request(&input->evidence->proofs, &item);
     arena_deinit(&item.arena);
     return 0;
 }
 
 // Verifies and stores an event. The signer's permission is checked later, when the event triggers a start.
-static int feed_event(struct input *input, const struct floors_signed *by)
+static int feed_event(struct input *input, const struct rollback_signed *by)
 {
-    struct evidence *evidence = input->evidence;
+    struct verified_records *evidence = input->evidence;
     bool is_of_operator = authority_log_find_operator(&evidence->authority, &by->signer) != NULL;
-    bool is_of_node = !is_of_operator && evidence_node(evidence, &by->signer);
-    struct shown_event item = {.id = by->id, .signer = by->signer, .is_of_node = is_of_node};
+    bool is_of_node = !is_of_operator && verified_node(evidence, &by->signer);
+    struct proofs_event item = {.id = by->id, .signer = by->signer, .is_of_node = is_of_node};
     if (!is_signed_by(input, is_of_operator || is_of_node ? find_key(evidence, &by->signer) : NULL))
         return 0;
     if (event_record_decode(input->envelope.body, &input->arena, &item.event) != 0)
         return refuse(input, "the event is malformed");
-    shown_add_event(&evidence->proofs, &item);
+    proofs_add_event(&evidence->proofs, &item);
     return 0;
 }
 
@@ -239,7 +241,7 @@ static int feed(struct input *input)
     const struct public_key *key = find_key(input->evidence, &envelope->signer);
     if (key)
         input->answer.record = envelope_id(envelope, &input->evidence->pin.fleet, key).hash;
-    const struct floors_signed by = {input->answer.record, envelope->signer};
+    const struct rollback_signed by = {input->answer.record, envelope->signer};
     switch (envelope->kind) {
     case ENVELOPE_AUTHORITY:
         return feed_authority(input);
@@ -254,7 +256,7 @@ static int feed(struct input *input)
         return verify(input) ? feed_pause(input, &by) : 0;
     case ENVELOPE_DELETE:
         return verify(input) ? feed_delete(input, &by) : 0;
-    case ENVELOPE_ORDER:
+    case ENVELOPE_RUN_REQUEST:
         return verify(input) ? feed_request(input, &by) : 0;
     case ENVELOPE_EVENT:
         return feed_event(input, &by);
@@ -268,7 +270,7 @@ static int feed(struct input *input)
     }
 }
 
-int evidence_feed(struct evidence *evidence, struct bytes bytes, struct evidence_answer *ret_answer)
+int verified_feed(struct verified_records *evidence, struct bytes bytes, struct verified_answer *ret_answer)
 {
     struct input input = {.evidence = evidence, .answer.ok = true};
     int malformed = envelope_parse(bytes, &input.envelope);
@@ -285,15 +287,15 @@ int evidence_feed(struct evidence *evidence, struct bytes bytes, struct evidence
 // --- upstream results ---
 
 // Converts a result or a skip record to an upstream result.
-static struct shown_result result_of(const struct event_row *row)
+static struct proofs_result result_of(const struct event_row *row)
 {
     const struct ledger_occurrence *occurrence = row_occurrence(row);
-    struct shown_result end = {.signer = row->signer,
-                               .end = {.occurrence = occurrence_id_of(occurrence),
-                                       .due_ms = occurrence->due_ms,
-                                       .cause = occurrence->cause,
-                                       .status = row_status(row),
-                                       .ended_ms = row_written_ms(row)}};
+    struct proofs_result end = {.signer = row->signer,
+                                .end = {.occurrence = occurrence_id_of(occurrence),
+                                        .due_ms = occurrence->due_ms,
+                                        .cause = occurrence->cause,
+                                        .status = row_status(row),
+                                        .ended_ms = row_written_ms(row)}};
     memcpy(end.job, occurrence->job, sizeof end.job);
     if (row->kind == EVENT_ROW_RESULT)
         end.run = row->is.result.run;
@@ -302,7 +304,7 @@ static struct shown_result result_of(const struct event_row *row)
 
 // Decodes row `index` of the envelope. Returns NULL, or why it is unusable. Rollout tasks cannot be
 // distinguished from per-node runs here; the core excludes them.
-static const char *read_result(const struct envelope *envelope, size_t index, struct shown_result *ret_end)
+static const char *read_result(const struct envelope *envelope, size_t index, struct proofs_result *ret_end)
 {
     CLEANUP(arena_deinit) struct arena arena = {0};
     struct row_list list;
@@ -310,7 +312,7 @@ static const char *read_result(const struct envelope *envelope, size_t index, st
     const char *problem = "the upstream result is malformed";
     if (row_list_decode(envelope, &arena, &list) == 0 && index < list.count) {
         row_list_get(&list, index, &row);
-        problem = parts_place_of(&row_occurrence(&row)->target).number
+        problem = spread_place_of(&row_occurrence(&row)->target).number
                       ? "the result covers only one task of a run"
                       : NULL;
     }
@@ -321,16 +323,16 @@ static const char *read_result(const struct envelope *envelope, size_t index, st
 
 // Verifies that a current node of the fleet signed an upstream result. Returns NULL, or the reason for
 // refusing it.
-static const char *verify_result(const struct evidence *evidence, const struct frame *frame,
-                                 struct shown_result *ret_end)
+static const char *verify_result(const struct verified_records *evidence, const struct frame *frame,
+                                 struct proofs_result *ret_end)
 {
     struct envelope envelope;
     int malformed = envelope_parse(frame->data, &envelope);
     if (malformed)
         return envelope_outcome_text(malformed);
-    if (envelope.kind != ENVELOPE_RESULT && envelope.kind != ENVELOPE_VERDICT)
+    if (envelope.kind != ENVELOPE_RESULT && envelope.kind != ENVELOPE_SKIP)
         return "the record is not a result or skip record";
-    const struct directory_node *node = evidence_find_node(evidence, &envelope.signer);
+    const struct directory_node *node = verified_find_node(evidence, &envelope.signer);
     if (!node)
         return "the record is not signed by a known node";
     int outcome = envelope_verify(&envelope, &evidence->pin.fleet, &node->key, NULL);
@@ -339,14 +341,14 @@ static const char *verify_result(const struct evidence *evidence, const struct f
     return read_result(&envelope, frame->index, ret_end);
 }
 
-void evidence_add_result(struct evidence *evidence, const struct frame *frame,
-                         struct evidence_answer *ret_answer)
+void verified_add_result(struct verified_records *evidence, const struct frame *frame,
+                         struct verified_answer *ret_answer)
 {
-    struct shown_result end;
+    struct proofs_result end;
     const char *problem = verify_result(evidence, frame, &end);
-    *ret_answer = (struct evidence_answer){.record = frame->cause, .ok = !problem};
+    *ret_answer = (struct verified_answer){.record = frame->cause, .ok = !problem};
     if (problem)
         ret_answer->reason = reason_make(REASON_RECORD_REFUSED, problem);
     else
-        shown_add_result(&evidence->proofs, &frame->cause, frame->upstream_index, &end);
+        proofs_add_result(&evidence->proofs, &frame->cause, frame->upstream_index, &end);
 }

@@ -10,17 +10,17 @@
 
 static int write_file(int directory, const char *name, const struct bytes *entries, size_t count)
 {
-    struct applog log;
-    int r = applog_open(&log, directory, name, NULL, NULL);
+    struct append_log log;
+    int r = append_log_open(&log, directory, name, NULL, NULL);
     for (size_t i = 0; r == 0 && i < count; i++)
-        r = applog_append(&log, entries[i]);
+        r = append_log_append(&log, entries[i]);
     if (r == 0)
-        r = applog_sync(&log);
-    applog_close(&log);
+        r = append_log_sync(&log);
+    append_log_close(&log);
     return r;
 }
 
-int evidence_create(int runner_directory, const struct evidence_initial *first)
+int verified_create(int runner_directory, const struct verified_initial *first)
 {
     AUTO_FREE struct bytes *chain = base_alloc(first->authority_count + 1, sizeof *chain);
     static const char *const names[] = {"authority", "node", "floors", "journal"};
@@ -51,7 +51,7 @@ struct node_records {
 
 static void load_authority(void *context, struct bytes envelope)
 {
-    struct evidence *evidence = context;
+    struct verified_records *evidence = context;
     uint64_t needed;
     if (!evidence->authority.genesis_envelope.size)
         (void)!authority_log_init(&evidence->authority, envelope, &evidence->pin.fleet);
@@ -69,10 +69,10 @@ static void load_node(void *context, struct bytes envelope)
 }
 
 // Loads the node records. Some depend on others, so passes repeat until one adds nothing.
-static int open_nodes(struct evidence *evidence, int directory)
+static int open_nodes(struct verified_records *evidence, int directory)
 {
     struct node_records records = {0};
-    int r = applog_open(&evidence->node_file, directory, "node", load_node, &records);
+    int r = append_log_open(&evidence->node_file, directory, "node", load_node, &records);
     for (bool has_added = r == 0; has_added;) {
         has_added = false;
         for (size_t i = 0; i < records.count; i++)
@@ -92,9 +92,9 @@ static bool is_open(int r, const char *name, struct reason *ret_reason)
     return r == 0;
 }
 
-static bool open_logs(struct evidence *evidence, int directory, struct reason *ret_reason)
+static bool open_logs(struct verified_records *evidence, int directory, struct reason *ret_reason)
 {
-    int r = applog_open(&evidence->authority_file, directory, "authority", load_authority, evidence);
+    int r = append_log_open(&evidence->authority_file, directory, "authority", load_authority, evidence);
     if (!is_open(r, "authority", ret_reason))
         return false;
     if (!evidence->authority.genesis_envelope.size) {
@@ -103,13 +103,13 @@ static bool open_logs(struct evidence *evidence, int directory, struct reason *r
     }
     // Recheck the rollback guard, in case a crash came between storing a revocation and applying it.
     return is_open(open_nodes(evidence, directory), "node", ret_reason) &&
-           is_open(floors_open(&evidence->rollback, directory), "floors", ret_reason) &&
-           is_open(floors_recheck(&evidence->rollback, &evidence->authority), "floors", ret_reason);
+           is_open(rollback_open(&evidence->rollback, directory), "floors", ret_reason) &&
+           is_open(rollback_recheck(&evidence->rollback, &evidence->authority), "floors", ret_reason);
 }
 
-bool evidence_open(struct evidence *evidence, int runner_directory, struct reason *ret_reason)
+bool verified_open(struct verified_records *evidence, int runner_directory, struct reason *ret_reason)
 {
-    *evidence = (struct evidence){.authority_file.fd = -1, .node_file.fd = -1, .rollback.log.fd = -1};
+    *evidence = (struct verified_records){.authority_file.fd = -1, .node_file.fd = -1, .rollback.log.fd = -1};
     directory_init(&evidence->directory);
     directory_init(&evidence->others);
     int r = pin_load(runner_directory, &evidence->pin);
@@ -120,52 +120,54 @@ bool evidence_open(struct evidence *evidence, int runner_directory, struct reaso
     evidence->self = node_id_of(&evidence->pin.node_key);
     if (r == 0 && open_logs(evidence, runner_directory, ret_reason))
         return true;
-    evidence_close(evidence);
+    verified_close(evidence);
     return false;
 }
 
-void evidence_close(struct evidence *evidence)
+void verified_close(struct verified_records *evidence)
 {
-    applog_close(&evidence->authority_file);
-    applog_close(&evidence->node_file);
+    append_log_close(&evidence->authority_file);
+    append_log_close(&evidence->node_file);
     authority_log_deinit(&evidence->authority);
     directory_deinit(&evidence->directory);
     directory_deinit(&evidence->others);
-    shown_deinit(&evidence->proofs);
-    floors_close(&evidence->rollback);
+    proofs_deinit(&evidence->proofs);
+    rollback_close(&evidence->rollback);
     definition_cache_deinit(&evidence->definitions);
 }
 
-uint64_t evidence_lost_bytes(const struct evidence *evidence)
+uint64_t verified_lost_bytes(const struct verified_records *evidence)
 {
-    const struct applog *logs[] = {&evidence->authority_file, &evidence->node_file, &evidence->rollback.log};
+    const struct append_log *logs[] = {&evidence->authority_file, &evidence->node_file,
+                                       &evidence->rollback.log};
     uint64_t lost = 0;
     for (size_t i = 0; i < COUNT_OF(logs); i++)
         lost += logs[i]->torn_bytes + logs[i]->damaged_bytes;
     return lost;
 }
 
-bool evidence_is_unsynced(const struct evidence *evidence)
+bool verified_is_unsynced(const struct verified_records *evidence)
 {
     return evidence->authority_file.unsynced || evidence->node_file.unsynced ||
            evidence->rollback.log.unsynced;
 }
 
-int evidence_sync(struct evidence *evidence)
+int verified_sync(struct verified_records *evidence)
 {
-    int authority = applog_sync(&evidence->authority_file);
-    int node = applog_sync(&evidence->node_file);
-    int floors = floors_sync(&evidence->rollback);
+    int authority = append_log_sync(&evidence->authority_file);
+    int node = append_log_sync(&evidence->node_file);
+    int floors = rollback_sync(&evidence->rollback);
     return authority ? authority : node ? node : floors;
 }
 
-const struct directory_node *evidence_node(const struct evidence *evidence, const struct node_id *id)
+const struct directory_node *verified_node(const struct verified_records *evidence, const struct node_id *id)
 {
     const struct directory_node *node = directory_find(&evidence->directory, id);
     return node ? node : directory_find(&evidence->others, id);
 }
 
-const struct directory_node *evidence_find_node(const struct evidence *evidence, const struct node_id *id)
+const struct directory_node *verified_find_node(const struct verified_records *evidence,
+                                                const struct node_id *id)
 {
     const struct directory *directory =
         node_id_equal(id, &evidence->self) ? &evidence->directory : &evidence->others;
@@ -173,7 +175,7 @@ const struct directory_node *evidence_find_node(const struct evidence *evidence,
     return node && !node->is_revoked ? node : NULL;
 }
 
-const struct directory_node *evidence_self(const struct evidence *evidence)
+const struct directory_node *verified_self(const struct verified_records *evidence)
 {
     return directory_find(&evidence->directory, &evidence->self);
 }

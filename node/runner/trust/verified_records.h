@@ -17,36 +17,36 @@
 #include "crdt/directory.h"
 #include "crdt/permission.h"
 #include "node/runner/trust/definition_cache.h"
-#include "node/runner/trust/rollback_guard.h"
 #include "node/runner/trust/fleet_pin.h"
+#include "node/runner/trust/rollback_guard.h"
 #include "node/runner/trust/trigger_proofs.h"
 #include "proto/local/runner_frame.h"
 #include "proto/reason/reason.h"
 
-struct evidence {
+struct verified_records {
     struct pin pin;
     struct node_id self;
     struct authority_log authority;
-    struct applog authority_file;
+    struct append_log authority_file;
     struct directory directory;
-    struct applog node_file;
-    struct floors rollback;
+    struct append_log node_file;
+    struct rollback_guard rollback;
     struct definition_cache definitions;
     struct directory others; // other nodes that sign events and results; in memory only
-    struct shown proofs;
+    struct proofs proofs;
 };
 
 // The result of checking one record, sent back as FRAME_RECORD_ACK.
-struct evidence_answer {
+struct verified_answer {
     struct hash record; // record id, or zero if the signer is unknown
     bool ok;            // false if the record was refused
     struct reason reason;
 };
 
-// Input of evidence_create, which init and join use to write the first files of DIR/runner durably; it
+// Input of verified_create, which init and join use to write the first files of DIR/runner durably; it
 // returns 0 or -errno. The caller must have verified the envelopes: genesis, the authority log in order, and
 // this node's proof (its node record, or the invites and admissions of it and its inviters).
-struct evidence_initial {
+struct verified_initial {
     struct pin pin;
     struct bytes genesis;
     const struct bytes *authority;
@@ -54,29 +54,32 @@ struct evidence_initial {
     const struct bytes *node;
     size_t node_count;
 };
-int evidence_create(int runner_directory, const struct evidence_initial *first) WARN_UNUSED;
+int verified_create(int runner_directory, const struct verified_initial *first) WARN_UNUSED;
 
 // Loads the files in DIR/runner. Returns false, with a reason, if one is missing or damaged.
-bool evidence_open(struct evidence *evidence, int runner_directory, struct reason *ret_reason) WARN_UNUSED;
-void evidence_close(struct evidence *evidence); // safe after a failed open
+bool verified_open(struct verified_records *evidence, int runner_directory,
+                   struct reason *ret_reason) WARN_UNUSED;
+void verified_close(struct verified_records *evidence); // safe after a failed open
 // Returns the number of bytes skipped as corrupt or truncated when the files were opened.
-uint64_t evidence_lost_bytes(const struct evidence *evidence);
+uint64_t verified_lost_bytes(const struct verified_records *evidence);
 
 // Verifies and stores one record; `ret_answer` says whether it was accepted. Returns 0, or -errno on a write
 // error.
-int evidence_feed(struct evidence *evidence, struct bytes envelope, struct evidence_answer *ret_answer);
+int verified_feed(struct verified_records *evidence, struct bytes envelope,
+                  struct verified_answer *ret_answer);
 // Verifies and stores the upstream result in a FRAME_PROOF.
-void evidence_add_result(struct evidence *evidence, const struct frame *frame,
-                         struct evidence_answer *ret_answer);
+void verified_add_result(struct verified_records *evidence, const struct frame *frame,
+                         struct verified_answer *ret_answer);
 // Returns a verified, unrevoked node of the fleet, or NULL.
-const struct directory_node *evidence_find_node(const struct evidence *evidence, const struct node_id *id);
-bool evidence_is_unsynced(const struct evidence *evidence);
+const struct directory_node *verified_find_node(const struct verified_records *evidence,
+                                                const struct node_id *id);
+bool verified_is_unsynced(const struct verified_records *evidence);
 // Syncs all accepted records to disk. Returns 0 or -errno.
-int evidence_sync(struct evidence *evidence) WARN_UNUSED;
+int verified_sync(struct verified_records *evidence) WARN_UNUSED;
 
 // Returns a verified node, even a revoked one, or NULL.
-const struct directory_node *evidence_node(const struct evidence *evidence, const struct node_id *id);
+const struct directory_node *verified_node(const struct verified_records *evidence, const struct node_id *id);
 // Returns this node's directory entry, or NULL if no record proves it yet; it then matches no job.
-const struct directory_node *evidence_self(const struct evidence *evidence);
+const struct directory_node *verified_self(const struct verified_records *evidence);
 
 #endif

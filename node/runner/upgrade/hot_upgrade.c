@@ -28,30 +28,30 @@ static struct number number_of(size_t value)
 }
 
 // Splits `text` into its zero-terminated strings and takes ownership of it. text[size] must be zero.
-static struct succession_message split(char *text, size_t size)
+static struct hot_upgrade_message split(char *text, size_t size)
 {
-    struct succession_message message = {.text = text, .words = base_alloc(size + 1, sizeof *message.words)};
+    struct hot_upgrade_message message = {.text = text, .words = base_alloc(size + 1, sizeof *message.words)};
     for (size_t at = 0; at < size; at += strlen(text + at) + 1)
         message.words[message.count++] = text + at;
     return message;
 }
 
-bool succession_receive(int socket, struct succession_message *ret_message)
+bool hot_upgrade_receive(int socket, struct hot_upgrade_message *ret_message)
 {
-    char *text = base_alloc(SUCCESSION_SIZE_MAX + 1, 1);
-    ssize_t size = recv(socket, text, SUCCESSION_SIZE_MAX, MSG_DONTWAIT);
+    char *text = base_alloc(HOT_UPGRADE_SIZE_MAX + 1, 1);
+    ssize_t size = recv(socket, text, HOT_UPGRADE_SIZE_MAX, MSG_DONTWAIT);
     *ret_message = split(text, size > 0 ? (size_t)size : 0);
     return size > 0;
 }
 
-void succession_deinit_message(struct succession_message *message)
+void hot_upgrade_deinit_message(struct hot_upgrade_message *message)
 {
     free(message->text);
     free(message->words);
-    *message = (struct succession_message){0};
+    *message = (struct hot_upgrade_message){0};
 }
 
-void succession_send(int socket, const char *const *words, size_t count)
+void hot_upgrade_send(int socket, const char *const *words, size_t count)
 {
     CLEANUP(buffer_deinit) struct buffer packet = {0};
     for (size_t i = 0; i < count; i++)
@@ -59,7 +59,7 @@ void succession_send(int socket, const char *const *words, size_t count)
     (void)!send(socket, packet.data, packet.size, MSG_NOSIGNAL | MSG_DONTWAIT);
 }
 
-size_t succession_find_line(const struct succession_message *message, size_t head_count)
+size_t hot_upgrade_find_line(const struct hot_upgrade_message *message, size_t head_count)
 {
     size_t at = head_count;
     while (at < message->count && message->words[at++][0])
@@ -67,50 +67,51 @@ size_t succession_find_line(const struct succession_message *message, size_t hea
     return at;
 }
 
-static struct succession_message load_command_line(void)
+static struct hot_upgrade_message load_command_line(void)
 {
     struct buffer text = {0};
-    (void)file_load("/proc/self/cmdline", SUCCESSION_SIZE_MAX, &text);
+    (void)file_load("/proc/self/cmdline", HOT_UPGRADE_SIZE_MAX, &text);
     buffer_add_u8(&text, 0);
     return split((char *)text.data, text.size - 1);
 }
 
 // --- handling the client ---
 
-static void disconnect(struct succession *succession)
+static void disconnect(struct hot_upgrade *succession)
 {
     if (succession->requester >= 0)
         close(succession->requester);
-    succession_deinit_message(&succession->request);
+    hot_upgrade_deinit_message(&succession->request);
     succession->requester = -1;
     succession->program = NULL;
 }
 
-static void send_answer(struct succession *succession, const char *status, const char *detail)
+static void send_answer(struct hot_upgrade *succession, const char *status, const char *detail)
 {
-    succession_send(succession->requester, (const char *[]){status, detail}, SUCCESSION_ANSWER_COUNT);
+    hot_upgrade_send(succession->requester, (const char *[]){status, detail}, HOT_UPGRADE_ANSWER_COUNT);
     disconnect(succession);
 }
 
-PRINTF_LIKE(2, 3) static void refuse(struct succession *succession, const char *format, ...)
+PRINTF_LIKE(2, 3) static void refuse(struct hot_upgrade *succession, const char *format, ...)
 {
-    char why[NOTICE_SIZE_MAX / 2];
+    char why[PROCESS_LOG_SIZE_MAX / 2];
     FORMAT_TEXT(why, format);
-    notice_log(EFFECT_WARNING, "restart refused: %s", why);
+    process_log_log(EFFECT_WARNING, "restart refused: %s", why);
     send_answer(succession, "refused", why);
 }
 
-static void send_offer(struct succession *succession)
+static void send_offer(struct hot_upgrade *succession)
 {
-    const struct number oldest = number_of(BEQUEST_FORMAT_MIN), newest = number_of(BEQUEST_FORMAT_MAX),
+    const struct number oldest = number_of(UPGRADE_STATE_FORMAT_MIN),
+                        newest = number_of(UPGRADE_STATE_FORMAT_MAX),
                         store = number_of(succession->store_version);
     const char *const head[] = {oldest.text, newest.text, store.text, succession->build, ""};
-    struct succession_message line = load_command_line();
+    struct hot_upgrade_message line = load_command_line();
     AUTO_FREE const char **words = base_alloc(COUNT_OF(head) + line.count, sizeof *words);
     memcpy(words, head, sizeof head);
     memcpy(words + COUNT_OF(head), line.words, line.count * sizeof *words);
-    succession_send(succession->requester, words, COUNT_OF(head) + line.count);
-    succession_deinit_message(&line);
+    hot_upgrade_send(succession->requester, words, COUNT_OF(head) + line.count);
+    hot_upgrade_deinit_message(&line);
 }
 
 static bool has_unprotected_run(const struct processes *processes)
@@ -121,11 +122,11 @@ static bool has_unprotected_run(const struct processes *processes)
     return false;
 }
 
-static void accept_request(struct succession *succession, const char *format, const char *program,
+static void accept_request(struct hot_upgrade *succession, const char *format, const char *program,
                            bool is_exiting)
 {
     struct stat status;
-    if (atoi(format) < BEQUEST_FORMAT_MIN || atoi(format) > BEQUEST_FORMAT_MAX) {
+    if (atoi(format) < UPGRADE_STATE_FORMAT_MIN || atoi(format) > UPGRADE_STATE_FORMAT_MAX) {
         refuse(succession, "the agent cannot save its runs in state format %.20s", format);
     } else if (is_exiting) {
         refuse(succession, "the agent is stopping");
@@ -134,31 +135,31 @@ static void accept_request(struct succession *succession, const char *format, co
     } else if (agent_dir_has_own_network_user(succession->state.dir) && !(status.st_mode & S_IXOTH)) {
         refuse(succession, "user katydid cannot execute the program: run chmod 755 %.500s", program);
     } else {
-        notice_log(EFFECT_INFO, "restarting as %s", program);
+        process_log_log(EFFECT_INFO, "restarting as %s", program);
         succession->program = program;
         succession->until_ms = UINT64_MAX;
     }
 }
 
-int succession_descriptor(const struct succession *succession)
+int hot_upgrade_descriptor(const struct hot_upgrade *succession)
 {
     return succession->program          ? -1
            : succession->requester >= 0 ? succession->requester
                                         : succession->listener;
 }
 
-bool succession_read(struct succession *succession, bool is_exiting)
+bool hot_upgrade_read(struct hot_upgrade *succession, bool is_exiting)
 {
-    struct succession_message *request = &succession->request;
+    struct hot_upgrade_message *request = &succession->request;
     if (succession->requester < 0) {
         succession->requester = accept4(succession->listener, NULL, NULL, SOCK_CLOEXEC);
-        succession->until_ms = clock_now_ms() + SUCCESSION_REQUEST_MS;
+        succession->until_ms = clock_now_ms() + HOT_UPGRADE_REQUEST_MS;
         if (succession->requester >= 0)
             send_offer(succession);
         return false;
     }
-    if (succession_receive(succession->requester, request) && request->count >= SUCCESSION_REQUEST_COUNT)
-        accept_request(succession, request->words[SUCCESSION_FORMAT], request->words[SUCCESSION_PROGRAM],
+    if (hot_upgrade_receive(succession->requester, request) && request->count >= HOT_UPGRADE_REQUEST_COUNT)
+        accept_request(succession, request->words[HOT_UPGRADE_FORMAT], request->words[HOT_UPGRADE_PROGRAM],
                        is_exiting);
     else
         disconnect(succession);
@@ -169,36 +170,36 @@ bool succession_read(struct succession *succession, bool is_exiting)
 
 // Writes the upgrade state to an in-memory file. Returns a descriptor that survives exec, or -1 with errno
 // set.
-static int write_state(const struct bequest *bequest)
+static int write_state(const struct upgrade_state *bequest)
 {
     CLEANUP(buffer_deinit) struct buffer encoded = {0};
-    bequest_encode(bequest, &encoded);
+    upgrade_state_encode(bequest, &encoded);
     return file_open_memfd(buffer_view(&encoded), true);
 }
 
 // Execs the new program. Returns only on failure, with the errno value. Signals stay blocked and are
 // delivered to the new runner.
-static int exec_program(struct succession *succession)
+static int exec_program(struct hot_upgrade *succession)
 {
     int file = write_state(&succession->state);
     if (file < 0)
         return errno;
-    struct succession_message line = load_command_line();
-    const struct succession_message *request = &succession->request;
-    size_t at = succession_find_line(request, SUCCESSION_REQUEST_COUNT);
+    struct hot_upgrade_message line = load_command_line();
+    const struct hot_upgrade_message *request = &succession->request;
+    size_t at = hot_upgrade_find_line(request, HOT_UPGRADE_REQUEST_COUNT);
     const char **words = at < request->count ? request->words + at : line.words;
     setenv(VARIABLE, number_of((size_t)file).text, 1);
-    bequest_keep_open(&succession->state, true);
+    upgrade_state_keep_open(&succession->state, true);
     execv(succession->program, (char *const *)(uintptr_t)words); // exec does not modify the strings
     int error = errno;
-    bequest_keep_open(&succession->state, false);
+    upgrade_state_keep_open(&succession->state, false);
     unsetenv(VARIABLE);
     close(file);
-    succession_deinit_message(&line);
+    hot_upgrade_deinit_message(&line);
     return error;
 }
 
-static void try_upgrade(struct succession *succession)
+static void try_upgrade(struct hot_upgrade *succession)
 {
     int error = journal_sync(succession->journal, clock_wall_ms());
     if (error && succession->state.processes->live_count)
@@ -217,13 +218,13 @@ static bool awaits_start(const struct processes *processes)
     bool awaits = false;
     for (size_t i = 0; i < processes->count; i++)
         if (processes->items[i]->starting) {
-            starters_await(processes->items[i]->starting);
+            spawn_pool_await(processes->items[i]->starting);
             awaits = true;
         }
     return awaits;
 }
 
-bool succession_tick(struct succession *succession, bool is_exiting, bool is_network_down, uint64_t now_ms)
+bool hot_upgrade_tick(struct hot_upgrade *succession, bool is_exiting, bool is_network_down, uint64_t now_ms)
 {
     bool was_accepted = succession->program != NULL;
     if (succession->requester < 0)
@@ -239,54 +240,55 @@ bool succession_tick(struct succession *succession, bool is_exiting, bool is_net
     else if (now_ms >= succession->until_ms)
         refuse(succession, "a starting job is blocked on its command or directory; cancel that run first");
     else
-        succession->until_ms = MIN_OF(succession->until_ms, now_ms + SUCCESSION_START_MS);
+        succession->until_ms = MIN_OF(succession->until_ms, now_ms + HOT_UPGRADE_START_MS);
     return was_accepted && !succession->program;
 }
 
 // --- after exec ---
 
-bool succession_is_resuming(void)
+bool hot_upgrade_is_resuming(void)
 {
     return getenv(VARIABLE) != NULL;
 }
 
-bool succession_inherit(struct succession *succession)
+bool hot_upgrade_inherit(struct hot_upgrade *succession)
 {
     CLEANUP(buffer_deinit) struct buffer encoded = {0};
     const char *number = getenv(VARIABLE);
     int file = number ? atoi(number) : -1;
     unsetenv(VARIABLE);
     bool is_read = file > STDERR_FILENO && file_read(file, SIZE_MAX - 1, &encoded) == 0 &&
-                   bequest_decode(buffer_view(&encoded), &succession->state);
+                   upgrade_state_decode(buffer_view(&encoded), &succession->state);
     if (!is_read) {
-        notice_log(EFFECT_ERROR, "cannot read the previous runner's state from $%s", VARIABLE);
+        process_log_log(EFFECT_ERROR, "cannot read the previous runner's state from $%s", VARIABLE);
         return false;
     }
     close(file);
-    bequest_keep_open(&succession->state, false);
-    warden_renew(&succession->state.processes->shared.cleanup, &succession->state.processes->shared.tree);
+    upgrade_state_keep_open(&succession->state, false);
+    cleanup_process_renew(&succession->state.processes->shared.cleanup,
+                          &succession->state.processes->shared.tree);
     return true;
 }
 
-void succession_open(struct succession *succession)
+void hot_upgrade_open(struct hot_upgrade *succession)
 {
     size_t count = succession->state.processes->live_count;
-    succession->listener = agent_dir_listen(succession->state.dir, SUCCESSION_SOCKET, SOCK_SEQPACKET);
+    succession->listener = agent_dir_listen(succession->state.dir, HOT_UPGRADE_SOCKET, SOCK_SEQPACKET);
     if (succession->listener < 0)
-        notice_log(EFFECT_WARNING, "cannot listen for `katydid restart`: %s",
-                   strerror(-succession->listener));
+        process_log_log(EFFECT_WARNING, "cannot listen for `katydid restart`: %s",
+                        strerror(-succession->listener));
     if (succession->requester < 0)
         return;
-    notice_log(EFFECT_INFO, "restarted with %s; %zu run%s running", succession->build, count,
-               count == 1 ? " keeps" : "s keep");
-    send_answer(succession, SUCCESSION_DONE, number_of(count).text);
+    process_log_log(EFFECT_INFO, "restarted with %s; %zu run%s running", succession->build, count,
+                    count == 1 ? " keeps" : "s keep");
+    send_answer(succession, HOT_UPGRADE_DONE, number_of(count).text);
 }
 
-void succession_close(struct succession *succession)
+void hot_upgrade_close(struct hot_upgrade *succession)
 {
     disconnect(succession);
     if (succession->listener < 0)
         return;
     close(succession->listener);
-    unlinkat(succession->state.dir->directory, SUCCESSION_SOCKET, 0);
+    unlinkat(succession->state.dir->directory, HOT_UPGRADE_SOCKET, 0);
 }

@@ -37,7 +37,7 @@ static void frame(struct wire *wire, struct frame *member)
     text(wire, member->reason, sizeof member->reason);
 }
 
-static void limits(struct wire *wire, struct cage *member)
+static void limits(struct wire *wire, struct run_limits *member)
 {
     WIRE_NUMBER(wire, member->cgroup, 8);
     WIRE_NUMBER(wire, member->memory, 1);
@@ -49,7 +49,7 @@ static void limits(struct wire *wire, struct cage *member)
     wire_bool(wire, &member->has_outsiders);
 }
 
-static void agent_part(struct wire *wire, const struct bequest *bequest)
+static void agent_part(struct wire *wire, const struct upgrade_state *bequest)
 {
     WIRE_NUMBER(wire, bequest->dir->directory, 4);
     WIRE_NUMBER(wire, bequest->dir->runner, 4);
@@ -61,7 +61,7 @@ static void agent_part(struct wire *wire, const struct bequest *bequest)
     WIRE_NUMBER(wire, *bequest->requester, 4);
 }
 
-static void shared_part(struct wire *wire, struct cage_shared *shared)
+static void shared_part(struct wire *wire, struct run_limits_shared *shared)
 {
     struct cgroup_tree *tree = &shared->tree;
     text(wire, tree->own, sizeof tree->own);
@@ -98,7 +98,7 @@ static void run_part(struct wire *wire, struct processes_run *run)
     wire_bool(wire, &run->keeps_background);
 }
 
-static void watch_part(struct wire *wire, struct watches_item *item)
+static void watch_part(struct wire *wire, struct watchers_item *item)
 {
     WIRE_BYTES(wire, item->definition.b);
     WIRE_NUMBER(wire, item->trigger, 2);
@@ -109,7 +109,7 @@ static void watch_part(struct wire *wire, struct watches_item *item)
     text(wire, item->error, sizeof item->error);
 }
 
-static void change_part(struct wire *wire, struct watches_change *change)
+static void change_part(struct wire *wire, struct watchers_change *change)
 {
     WIRE_BYTES(wire, change->token.b);
     WIRE_BYTES(wire, change->definition.b);
@@ -142,12 +142,12 @@ static size_t open_part(struct wire *wire, enum part kind)
         close_part(wire, begin);                                                                             \
     } while (0)
 
-void bequest_encode(const struct bequest *bequest, struct buffer *out)
+void upgrade_state_encode(const struct upgrade_state *bequest, struct buffer *out)
 {
     struct wire writing = wire_writing(out), *wire = &writing;
     struct processes *processes = bequest->processes;
-    struct watches *watches = bequest->watchers;
-    buffer_add_u32(out, BEQUEST_FORMAT_MAX);
+    struct watchers *watches = bequest->watchers;
+    buffer_add_u32(out, UPGRADE_STATE_FORMAT_MAX);
     ADD_PART(wire, PART_AGENT, agent_part(wire, bequest));
     ADD_PART(wire, PART_SHARED, shared_part(wire, &processes->shared));
     for (size_t i = 0; i < processes->shared.tree.dying_count; i++)
@@ -172,26 +172,26 @@ static void read_run(struct wire *wire, struct processes *processes)
         processes_add(processes, &run);
 }
 
-static void read_watch(struct wire *wire, struct watches *watches)
+static void read_watch(struct wire *wire, struct watchers *watches)
 {
-    struct watches_item item = {0};
+    struct watchers_item item = {0};
     watch_part(wire, &item);
     if (!wire->failed)
-        watches_adopt(watches, &item);
+        watchers_adopt(watches, &item);
 }
 
-static void read_change(struct wire *wire, struct watches *watches)
+static void read_change(struct wire *wire, struct watchers *watches)
 {
-    struct watches_change change = {0};
+    struct watchers_change change = {0};
     change_part(wire, &change);
     if (watch_report_is_valid(&change.report))
         *APPEND(watches->changes, watches->change_count, watches->change_capacity) = change;
 }
 
-static bool read_part(uint8_t kind, struct bytes members, const struct bequest *bequest)
+static bool read_part(uint8_t kind, struct bytes members, const struct upgrade_state *bequest)
 {
     struct wire wire = wire_reading(members);
-    struct cage_shared *shared = &bequest->processes->shared;
+    struct run_limits_shared *shared = &bequest->processes->shared;
     if (kind == PART_AGENT)
         agent_part(&wire, bequest);
     else if (kind == PART_SHARED)
@@ -208,11 +208,11 @@ static bool read_part(uint8_t kind, struct bytes members, const struct bequest *
     return !wire.failed;
 }
 
-bool bequest_decode(struct bytes input, const struct bequest *bequest)
+bool upgrade_state_decode(struct bytes input, const struct upgrade_state *bequest)
 {
     struct reader reader = reader_of(input);
     uint32_t format = reader_u32(&reader);
-    bool is_good = format >= BEQUEST_FORMAT_MIN && format <= BEQUEST_FORMAT_MAX;
+    bool is_good = format >= UPGRADE_STATE_FORMAT_MIN && format <= UPGRADE_STATE_FORMAT_MAX;
     while (is_good && reader.rest.size) {
         uint8_t kind = reader_u8(&reader);
         struct bytes members = reader_bytes(&reader, reader_u32(&reader));
@@ -231,7 +231,7 @@ static void keep_open(const int *descriptors, size_t count, bool keeps)
             (void)fcntl(descriptors[i], F_SETFD, keeps ? 0 : FD_CLOEXEC);
 }
 
-void bequest_keep_open(const struct bequest *bequest, bool keeps)
+void upgrade_state_keep_open(const struct upgrade_state *bequest, bool keeps)
 {
     const struct agent_dir *dir = bequest->dir;
     const int own[] = {dir->directory,

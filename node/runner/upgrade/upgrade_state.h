@@ -1,11 +1,12 @@
-// upgrade_state.h - upgrade state: what the runner passes to the new executable in a hot upgrade (hot_upgrade.h).
+// upgrade_state.h - upgrade state: what the runner passes to the new executable in a hot upgrade
+// (hot_upgrade.h).
 //
 // It holds the state that is not on disk: file descriptors, runs, cgroups and file watchers. The encoding is
 // a sequence of sections, each {kind u8, size u32, fields}. Two rules keep versions compatible. A new field
 // goes at the end of its section, where an older reader ignores it and a newer reader sees zeroes if it is
 // absent. A new section gets a new kind, which older readers skip. Any other change, including one to
-// proto/local/runner_frame.h, watch_report.h or the files in DIR/runner, needs a new format version, and the release that
-// introduces it must still read and write the previous one.
+// proto/local/runner_frame.h, watch_report.h or the files in DIR/runner, needs a new format version, and the
+// release that introduces it must still read and write the previous one.
 #ifndef NODE_RUNNER_UPGRADE_UPGRADE_STATE_H
 #define NODE_RUNNER_UPGRADE_UPGRADE_STATE_H
 
@@ -14,24 +15,24 @@
 #include "node/runner/watch/file_watchers.h"
 
 enum {
-    BEQUEST_FORMAT_MIN = 1, // oldest format version that this build reads and writes
-    BEQUEST_FORMAT_MAX = 1,
+    UPGRADE_STATE_FORMAT_MIN = 1, // oldest format version that this build reads and writes
+    UPGRADE_STATE_FORMAT_MAX = 1,
 };
 
-struct bequest { // all borrowed
+struct upgrade_state { // all borrowed
     struct agent_dir *dir;
     int *control;   // listening socket DIR/control
     int *requester; // connection of the client that waits for the upgrade result
     struct processes *processes;
-    struct watches *watchers;
+    struct watchers *watchers;
 };
 
 // Serializes the upgrade state. No run may be frozen or still starting.
-void bequest_encode(const struct bequest *bequest, struct buffer *out);
+void upgrade_state_encode(const struct upgrade_state *bequest, struct buffer *out);
 // Restores the upgrade state into the empty objects that `bequest` points to. Returns false if the input is
 // truncated or has an unsupported format version.
-bool bequest_decode(struct bytes input, const struct bequest *bequest) WARN_UNUSED;
+bool upgrade_state_decode(struct bytes input, const struct upgrade_state *bequest) WARN_UNUSED;
 // Sets whether the file descriptors in the upgrade state stay open across exec.
-void bequest_keep_open(const struct bequest *bequest, bool keeps);
+void upgrade_state_keep_open(const struct upgrade_state *bequest, bool keeps);
 
 #endif

@@ -3,8 +3,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "proto/record/definition.h"
 #include "proto/base/sorted.h"
+#include "proto/record/definition.h"
 
 void batch_deinit(struct batch *batch)
 {

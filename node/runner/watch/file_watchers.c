@@ -13,14 +13,14 @@
 #include "node/runner/exec/spawn.h"
 #include "proto/reason/reason.h"
 
-void watches_init(struct watches *watches, struct evidence *evidence, struct child *child)
+void watchers_init(struct watchers *watches, struct verified_records *evidence, struct child *child)
 {
-    *watches = (struct watches){.verified = evidence, .child = child, .ready = epoll_create1(EPOLL_CLOEXEC)};
+    *watches = (struct watchers){.verified = evidence, .child = child, .ready = epoll_create1(EPOLL_CLOEXEC)};
 }
 
 // Kills the watcher and closes its pipe. The pid is kept, so that reaping it counts as a crash and triggers
 // the backoff.
-static void kill_watcher(struct watches_item *item)
+static void kill_watcher(struct watchers_item *item)
 {
     if (item->pid)
         kill(item->pid, SIGKILL);
@@ -31,13 +31,13 @@ static void kill_watcher(struct watches_item *item)
     item->output = -1;
 }
 
-static void stop_watcher(struct watches_item *item)
+static void stop_watcher(struct watchers_item *item)
 {
     kill_watcher(item);
     item->pid = item->former_pid = 0;
 }
 
-void watches_deinit(struct watches *watches)
+void watchers_deinit(struct watchers *watches)
 {
     for (size_t i = 0; i < watches->count; i++)
         stop_watcher(&watches->items[i]);
@@ -45,10 +45,10 @@ void watches_deinit(struct watches *watches)
         close(watches->ready);
     free(watches->items);
     free(watches->changes);
-    *watches = (struct watches){.ready = -1};
+    *watches = (struct watchers){.ready = -1};
 }
 
-bool watches_has(const struct watches *watches, pid_t pid)
+bool watchers_has(const struct watchers *watches, pid_t pid)
 {
     for (size_t i = 0; i < watches->count; i++)
         if (watches->items[i].pid == pid || watches->items[i].former_pid == pid)
@@ -56,28 +56,28 @@ bool watches_has(const struct watches *watches, pid_t pid)
     return false;
 }
 
-void watches_ended(struct watches *watches, pid_t pid, uint64_t now_ms)
+void watchers_ended(struct watchers *watches, pid_t pid, uint64_t now_ms)
 {
     for (size_t i = 0; i < watches->count; i++) {
-        struct watches_item *item = &watches->items[i];
+        struct watchers_item *item = &watches->items[i];
         if (item->former_pid == pid)
             item->former_pid = 0;
         if (item->pid != pid)
             continue;
         item->pid = 0;
         stop_watcher(item);
-        item->deaths = now_ms - item->started_ms >= WATCHES_STABLE_MS ? 1 : item->deaths + 1;
-        uint64_t wait_ms = (uint64_t)WATCHES_RETRY_MS_MIN << MIN_OF(item->deaths, 9u);
-        item->retry_ms = now_ms + MIN_OF(wait_ms, (uint64_t)WATCHES_RETRY_MS_MAX);
+        item->deaths = now_ms - item->started_ms >= WATCHERS_STABLE_MS ? 1 : item->deaths + 1;
+        uint64_t wait_ms = (uint64_t)WATCHERS_RETRY_MS_MIN << MIN_OF(item->deaths, 9u);
+        item->retry_ms = now_ms + MIN_OF(wait_ms, (uint64_t)WATCHERS_RETRY_MS_MAX);
     }
 }
 
-const struct watches_change *watches_find(const struct watches *watches, const struct hash *token)
+const struct watchers_change *watchers_find(const struct watchers *watches, const struct hash *token)
 {
     return FIND_BY(watches->changes, watches->change_count, token, token);
 }
 
-void watches_consume(struct watches *watches, const struct hash *token)
+void watchers_consume(struct watchers *watches, const struct hash *token)
 {
     for (size_t i = 0; i < watches->change_count; i++)
         if (hash_equal(&watches->changes[i].token, token))
@@ -86,8 +86,8 @@ void watches_consume(struct watches *watches, const struct hash *token)
 
 // --- processes ---------------------------------------------------------------
 
-static struct watches_item *find_item(const struct watches *watches, const struct hash *definition,
-                                      uint16_t trigger)
+static struct watchers_item *find_item(const struct watchers *watches, const struct hash *definition,
+                                       uint16_t trigger)
 {
     for (size_t i = 0; i < watches->count; i++)
         if (hash_equal(&watches->items[i].definition, definition) && watches->items[i].trigger == trigger)
@@ -95,7 +95,7 @@ static struct watches_item *find_item(const struct watches *watches, const struc
     return NULL;
 }
 
-static void send_status(struct watches *watches, const struct watches_item *item)
+static void send_status(struct watchers *watches, const struct watchers_item *item)
 {
     struct frame frame = {.kind = FRAME_WATCH};
     frame.start = (struct frame_start){
@@ -105,9 +105,9 @@ static void send_status(struct watches *watches, const struct watches_item *item
 }
 
 // Sets the watcher's status and reports it if it changed. `reason` is packed, or "" if the watcher works.
-static void set_status(struct watches *watches, struct watches_item *item, const char *reason)
+static void set_status(struct watchers *watches, struct watchers_item *item, const char *reason)
 {
-    char text[FRAME_REASON_ROOM];
+    char text[FRAME_REASON_SIZE];
     reason_copy(text, sizeof text, reason);
     if (item->is_reported && strcmp(text, item->error) == 0)
         return;
@@ -116,25 +116,25 @@ static void set_status(struct watches *watches, struct watches_item *item, const
     send_status(watches, item);
 }
 
-static void add(struct watches *watches, const struct hash *definition, uint16_t trigger)
+static void add(struct watchers *watches, const struct hash *definition, uint16_t trigger)
 {
-    if (watches->count == WATCHES_COUNT_MAX) {
-        notice_log(EFFECT_WARNING, "more than %d file triggers on this node: ignoring one",
-                   WATCHES_COUNT_MAX);
+    if (watches->count == WATCHERS_COUNT_MAX) {
+        process_log_log(EFFECT_WARNING, "more than %d file triggers on this node: ignoring one",
+                        WATCHERS_COUNT_MAX);
         return;
     }
     *APPEND(watches->items, watches->count, watches->capacity) =
-        (struct watches_item){.definition = *definition, .trigger = trigger, .output = -1};
+        (struct watchers_item){.definition = *definition, .trigger = trigger, .output = -1};
 }
 
-static void listen_to(const struct watches *watches, const struct watches_item *item)
+static void listen_to(const struct watchers *watches, const struct watchers_item *item)
 {
     struct epoll_event wanted = {.events = EPOLLIN};
     if (item->output >= 0)
         (void)epoll_ctl(watches->ready, EPOLL_CTL_ADD, item->output, &wanted);
 }
 
-void watches_adopt(struct watches *watches, const struct watches_item *item)
+void watchers_adopt(struct watchers *watches, const struct watchers_item *item)
 {
     *APPEND(watches->items, watches->count, watches->capacity) = *item;
     watches->items[watches->count - 1].is_adopted = true;
@@ -143,7 +143,7 @@ void watches_adopt(struct watches *watches, const struct watches_item *item)
 
 // Tells an inherited watcher to exit. Its pipe is removed from the epoll set explicitly, because the
 // replacement still has it open.
-static void retire(const struct watches *watches, struct watches_item *item)
+static void retire(const struct watchers *watches, struct watchers_item *item)
 {
     (void)epoll_ctl(watches->ready, EPOLL_CTL_DEL, item->output, NULL);
     close(item->output);
@@ -151,14 +151,14 @@ static void retire(const struct watches *watches, struct watches_item *item)
     item->former_pid = item->pid;
 }
 
-void watches_register(struct watches *watches, const struct hash *definition)
+void watchers_register(struct watchers *watches, const struct hash *definition)
 {
     CLEANUP(arena_deinit) struct arena arena = {0};
     struct definition decoded;
     if (!definition_cache_decode(&watches->verified->definitions, definition, &arena, &decoded))
         return;
     for (size_t i = 0; i < decoded.trigger_count; i++) {
-        const struct watches_item *item = find_item(watches, definition, (uint16_t)i);
+        const struct watchers_item *item = find_item(watches, definition, (uint16_t)i);
         if (decoded.triggers[i].kind == DEFINITION_FILE && !item)
             add(watches, definition, (uint16_t)i);
         else if (item && item->error[0])
@@ -166,8 +166,8 @@ void watches_register(struct watches *watches, const struct hash *definition)
     }
 }
 
-void watches_enable(struct watches *watches, struct watches_item *item, const struct definition *definition,
-                    const struct account *user, uint64_t now_ms)
+void watchers_enable(struct watchers *watches, struct watchers_item *item,
+                     const struct definition *definition, const struct account *user, uint64_t now_ms)
 {
     bool is_needed = !item->pid || (item->is_adopted && item->output >= 0);
     if (!is_needed || now_ms < item->retry_ms)
@@ -193,7 +193,7 @@ void watches_enable(struct watches *watches, struct watches_item *item, const st
     struct reason reason;
     if (!spawn_start(&request, &process, &reason)) {
         set_status(watches, item, reason_make(REASON_WATCH_FAILED, trigger->path, reason.packed).packed);
-        item->retry_ms = now_ms + WATCHES_RETRY_MS_MAX;
+        item->retry_ms = now_ms + WATCHERS_RETRY_MS_MAX;
         return;
     }
     close(process.errors);
@@ -206,8 +206,8 @@ void watches_enable(struct watches *watches, struct watches_item *item, const st
     listen_to(watches, item);
 }
 
-void watches_disable(struct watches *watches, struct watches_item *item, enum reason_code user_error,
-                     const char *user)
+void watchers_disable(struct watchers *watches, struct watchers_item *item, enum reason_code user_error,
+                      const char *user)
 {
     stop_watcher(item);
     if (user_error)
@@ -220,10 +220,10 @@ void watches_disable(struct watches *watches, struct watches_item *item, enum re
 // --- file changes ---
 
 // Copies a file name for display, replacing unprintable bytes with '?'.
-static void print_name(const char *name, char out[WATCHES_NAME_ROOM])
+static void print_name(const char *name, char out[WATCHERS_NAME_SIZE])
 {
     bool is_text = name_is_text(bytes_of_text(name), NAME_MAX);
-    size_t size = strnlen(name, WATCHES_NAME_ROOM - 1);
+    size_t size = strnlen(name, WATCHERS_NAME_SIZE - 1);
     while (is_text && name[size] && size && ((uint8_t)name[size] & 0xc0) == 0x80)
         size--; // do not split a UTF-8 character
     for (size_t i = 0; i < size; i++) {
@@ -234,18 +234,18 @@ static void print_name(const char *name, char out[WATCHES_NAME_ROOM])
 }
 
 // Formats a change report, such as "create a.csv" or "create a.csv and 3 more".
-static void print_change(const struct watch_report *report, char out[FRAME_NAME_ROOM])
+static void print_change(const struct watch_report *report, char out[FRAME_NAME_SIZE])
 {
-    char name[WATCHES_NAME_ROOM] = "";
+    char name[WATCHERS_NAME_SIZE] = "";
     uint32_t what = 0;
     const char *first = watch_report_next(report, NULL, &what);
     print_name(first, name);
-    snprintf(out, FRAME_NAME_ROOM, "%s %s", definition_file_change_text(what), name);
+    snprintf(out, FRAME_NAME_SIZE, "%s %s", definition_file_change_text(what), name);
     if (report->count > 1)
-        snprintf(out + strlen(out), FRAME_NAME_ROOM - strlen(out), " and %u more", report->count - 1);
+        snprintf(out + strlen(out), FRAME_NAME_SIZE - strlen(out), " and %u more", report->count - 1);
 }
 
-static void send_change(struct watches *watches, struct watches_change *change, uint64_t now_ms)
+static void send_change(struct watchers *watches, struct watchers_change *change, uint64_t now_ms)
 {
     struct frame frame = {.kind = FRAME_FILE_CHANGED};
     frame.start = (struct frame_start){.definition = change->definition,
@@ -259,7 +259,7 @@ static void send_change(struct watches *watches, struct watches_change *change, 
 }
 
 // Converts the errno value that a watcher reported into a status for the user.
-static void handle_status(struct watches *watches, struct watches_item *item, int problem)
+static void handle_status(struct watchers *watches, struct watchers_item *item, int problem)
 {
     CLEANUP(arena_deinit) struct arena arena = {0};
     struct definition definition;
@@ -278,30 +278,31 @@ static void handle_status(struct watches *watches, struct watches_item *item, in
     set_status(watches, item, reason.packed);
 }
 
-static void handle_report(struct watches *watches, const struct watches_item *item,
+static void handle_report(struct watchers *watches, const struct watchers_item *item,
                           const struct watch_report *report)
 {
     if (!watch_report_is_valid(report) || !report->count ||
-        watches->change_count == WATCHES_CHANGE_COUNT_MAX) {
+        watches->change_count == WATCHERS_CHANGE_COUNT_MAX) {
         if (!watches->lost_count++)
-            notice_log(EFFECT_WARNING,
-                       "file changes arrive faster than their jobs can run; some were dropped");
+            process_log_log(EFFECT_WARNING,
+                            "file changes arrive faster than their jobs can run; some were dropped");
         return;
     }
-    struct watches_change *change = APPEND(watches->changes, watches->change_count, watches->change_capacity);
-    *change = (struct watches_change){.definition = item->definition,
-                                      .trigger = item->trigger,
-                                      .report = *report,
-                                      .wall_ms = clock_wall_ms(),
-                                      .seen_ms = clock_now_ms()};
+    struct watchers_change *change =
+        APPEND(watches->changes, watches->change_count, watches->change_capacity);
+    *change = (struct watchers_change){.definition = item->definition,
+                                       .trigger = item->trigger,
+                                       .report = *report,
+                                       .wall_ms = clock_wall_ms(),
+                                       .seen_ms = clock_now_ms()};
     clock_entropy(change->token.b, sizeof change->token.b);
     send_change(watches, change, change->seen_ms);
 }
 
-void watches_read(struct watches *watches)
+void watchers_read(struct watchers *watches)
 {
     for (size_t i = 0; i < watches->count; i++) {
-        struct watches_item *item = &watches->items[i];
+        struct watchers_item *item = &watches->items[i];
         struct watch_report report;
         ssize_t size = item->output < 0 ? 0 : read(item->output, &report, sizeof report);
         if (size == (ssize_t)sizeof report && watch_report_is_valid(&report) && !report.count)
@@ -313,23 +314,23 @@ void watches_read(struct watches *watches)
     }
 }
 
-static void forget_old(struct watches *watches, uint64_t now_ms)
+static void forget_old(struct watchers *watches, uint64_t now_ms)
 {
     size_t kept = 0;
     for (size_t i = 0; i < watches->change_count; i++)
-        if (now_ms - watches->changes[i].seen_ms < WATCHES_CHANGE_MS)
+        if (now_ms - watches->changes[i].seen_ms < WATCHERS_CHANGE_MS)
             watches->changes[kept++] = watches->changes[i];
     watches->change_count = kept;
     if (!kept)
         watches->lost_count = 0;
 }
 
-void watches_prune(struct watches *watches, bool is_stopping)
+void watchers_prune(struct watchers *watches, bool is_stopping)
 {
     size_t kept = 0;
     for (size_t i = 0; i < watches->count; i++) {
         if (!is_stopping &&
-            floors_has_definition(&watches->verified->rollback, &watches->items[i].definition))
+            rollback_has_definition(&watches->verified->rollback, &watches->items[i].definition))
             watches->items[kept++] = watches->items[i];
         else
             stop_watcher(&watches->items[i]);
@@ -337,11 +338,11 @@ void watches_prune(struct watches *watches, bool is_stopping)
     watches->count = kept;
 }
 
-void watches_tick(struct watches *watches, uint64_t now_ms)
+void watchers_tick(struct watchers *watches, uint64_t now_ms)
 {
     forget_old(watches, now_ms);
     for (size_t i = 0; i < watches->change_count; i++)
         if (watches->changes[i].sent_ms != UINT64_MAX &&
-            now_ms - watches->changes[i].sent_ms >= WATCHES_RESEND_MS)
+            now_ms - watches->changes[i].sent_ms >= WATCHERS_RESEND_MS)
             send_change(watches, &watches->changes[i], now_ms);
 }

@@ -1,10 +1,10 @@
 // file_watchers.h - file triggers: supervises one watcher process per trigger and holds the changes that they
 // report.
 //
-// A watcher runs as the job's user (node/runner/watch/watch.h). Each change that it reports gets an unguessable
-// token and is resent to the network process until a START names the token, for at most WATCHES_CHANGE_MS. A
-// file-triggered start is therefore accepted only for a change seen on this node, and only once. A watcher's
-// status is reported when it changes and whenever the definition is received again.
+// A watcher runs as the job's user (node/runner/watch/watch.h). Each change that it reports gets an
+// unguessable token and is resent to the network process until a START names the token, for at most
+// WATCHERS_CHANGE_MS. A file-triggered start is therefore accepted only for a change seen on this node, and
+// only once. A watcher's status is reported when it changes and whenever the definition is received again.
 // Watching starts when a definition with a file trigger arrives, and stops when the job is replaced, paused
 // or not allowed here. A watcher that dies is restarted with exponential backoff.
 #ifndef NODE_RUNNER_WATCH_FILE_WATCHERS_H
@@ -20,17 +20,17 @@
 #include "proto/reason/reason.h"
 
 enum {
-    WATCHES_COUNT_MAX = 64, // watcher processes
-    WATCHES_CHANGE_COUNT_MAX = 256,
-    WATCHES_CHANGE_MS = 600 * 1000,
-    WATCHES_RESEND_MS = 2000,
-    WATCHES_RETRY_MS_MIN = 1000,
-    WATCHES_RETRY_MS_MAX = 300 * 1000,
-    WATCHES_STABLE_MS = 60 * 1000, // a watcher that lived this long resets the backoff
-    WATCHES_NAME_ROOM = 81,        // buffer for a file name in messages
+    WATCHERS_COUNT_MAX = 64, // watcher processes
+    WATCHERS_CHANGE_COUNT_MAX = 256,
+    WATCHERS_CHANGE_MS = 600 * 1000,
+    WATCHERS_RESEND_MS = 2000,
+    WATCHERS_RETRY_MS_MIN = 1000,
+    WATCHERS_RETRY_MS_MAX = 300 * 1000,
+    WATCHERS_STABLE_MS = 60 * 1000, // a watcher that lived this long resets the backoff
+    WATCHERS_NAME_SIZE = 81,        // buffer for a file name in messages
 };
 
-struct watches_item { // one file trigger of one definition
+struct watchers_item { // one file trigger of one definition
     struct hash definition;
     uint16_t trigger;
     pid_t pid;        // watcher process, or 0 if none is running
@@ -40,10 +40,10 @@ struct watches_item { // one file trigger of one definition
     uint64_t started_ms, retry_ms;
     unsigned deaths;
     bool is_reported;              // the watcher's status has been reported
-    char error[FRAME_REASON_ROOM]; // packed reason why watching fails, or "" if it works or is disabled
+    char error[FRAME_REASON_SIZE]; // packed reason why watching fails, or "" if it works or is disabled
 };
 
-struct watches_change {
+struct watchers_change {
     struct hash token;
     struct hash definition;
     uint16_t trigger;
@@ -52,40 +52,40 @@ struct watches_change {
     uint64_t seen_ms, sent_ms; // monotonic
 };
 
-struct watches {
-    struct evidence *verified;  // borrowed; the source of definitions
-    struct child *child;        // borrowed; receives file events and watcher status
-    struct watches_item *items; // owned
+struct watchers {
+    struct verified_records *verified; // borrowed; the source of definitions
+    struct child *child;               // borrowed; receives file events and watcher status
+    struct watchers_item *items;       // owned
     size_t count, capacity;
-    struct watches_change *changes; // owned; pending file changes, oldest first
+    struct watchers_change *changes; // owned; pending file changes, oldest first
     size_t change_count, change_capacity;
     uint64_t lost_count; // number of reports dropped because the list was full
     int ready;           // epoll descriptor for all watcher pipes, or -1
 };
 
-void watches_init(struct watches *watches, struct evidence *evidence, struct child *child);
-void watches_deinit(struct watches *watches); // kills all watchers
+void watchers_init(struct watchers *watches, struct verified_records *evidence, struct child *child);
+void watchers_deinit(struct watchers *watches); // kills all watchers
 // Adopts a watcher from before a hot upgrade (upgrade_state.h). It is soon replaced without missing a change
 // (watch.h).
-void watches_adopt(struct watches *watches, const struct watches_item *item);
+void watchers_adopt(struct watchers *watches, const struct watchers_item *item);
 // Registers the file triggers of a definition that was just accepted.
-void watches_register(struct watches *watches, const struct hash *definition);
-void watches_read(struct watches *watches); // call when `ready` is readable
+void watchers_register(struct watchers *watches, const struct hash *definition);
+void watchers_read(struct watchers *watches); // call when `ready` is readable
 // Ends and removes the watches whose definition is no longer current; all of them if `is_stopping`.
-void watches_prune(struct watches *watches, bool is_stopping);
+void watchers_prune(struct watchers *watches, bool is_stopping);
 // The item's job may run here: starts its watcher as `user`, unless one is running or is backing off.
-void watches_enable(struct watches *watches, struct watches_item *item, const struct definition *definition,
-                    const struct account *user, uint64_t now_ms);
+void watchers_enable(struct watchers *watches, struct watchers_item *item,
+                     const struct definition *definition, const struct account *user, uint64_t now_ms);
 // Stops the watcher of a job that may not run here. `user_error` is why `user` was not found, or REASON_NONE.
-void watches_disable(struct watches *watches, struct watches_item *item, enum reason_code user_error,
-                     const char *user);
+void watchers_disable(struct watchers *watches, struct watchers_item *item, enum reason_code user_error,
+                      const char *user);
 // Expires old file events and resends those that no START has consumed. Call once a second.
-void watches_tick(struct watches *watches, uint64_t now_ms);
-bool watches_has(const struct watches *watches, pid_t pid);
-void watches_ended(struct watches *watches, pid_t pid, uint64_t now_ms); // call for every reaped child
+void watchers_tick(struct watchers *watches, uint64_t now_ms);
+bool watchers_has(const struct watchers *watches, pid_t pid);
+void watchers_ended(struct watchers *watches, pid_t pid, uint64_t now_ms); // call for every reaped child
 // Returns the file change with this token, or NULL.
-const struct watches_change *watches_find(const struct watches *watches, const struct hash *token);
+const struct watchers_change *watchers_find(const struct watchers *watches, const struct hash *token);
 // Stops resending a file change, because a START for it was accepted.
-void watches_consume(struct watches *watches, const struct hash *token);
+void watchers_consume(struct watchers *watches, const struct hash *token);
 
 #endif

@@ -7,8 +7,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "proto/record/definition.h"
 #include "proto/base/name.h"
+#include "proto/record/definition.h"
 
 static void add(struct snapshot *snapshot, const char *name, const struct stat *status)
 {

@@ -13,8 +13,8 @@
 #include "node/os/clock.h"
 #include "node/os/file.h"
 #include "node/runner/watch/change_batch.h"
-#include "proto/record/definition.h"
 #include "proto/codec/wire.h"
+#include "proto/record/definition.h"
 
 enum {
     EVENTS = IN_CREATE | IN_MODIFY | IN_ATTRIB | IN_CLOSE_WRITE | IN_DELETE | IN_MOVE | IN_DELETE_SELF |

@@ -9,7 +9,7 @@
 #include "node/cli/client/client.h"
 #include "node/cli/client/sign.h"
 
-void liar_fail(const char *text, ...)
+void attacker_fail(const char *text, ...)
 {
     va_list arguments;
     va_start(arguments, text);
@@ -20,19 +20,19 @@ void liar_fail(const char *text, ...)
     exit(9);
 }
 
-void liar_read(const char *path, struct buffer *out)
+void attacker_read(const char *path, struct buffer *out)
 {
     uint8_t chunk[4096];
     size_t size;
     FILE *file = fopen(path, "rb");
     if (!file)
-        liar_fail("cannot read %s", path);
+        attacker_fail("cannot read %s", path);
     while ((size = fread(chunk, 1, sizeof chunk, file)))
         buffer_add(out, chunk, size);
     fclose(file);
 }
 
-int liar_put(int argc, char **argv)
+int attacker_put(int argc, char **argv)
 {
     char program[] = "katydid", option[] = "--dir", command[] = "jobs";
     char *words[] = {program, option, argv[0], command, NULL};
@@ -43,7 +43,7 @@ int liar_put(int argc, char **argv)
         status = client_open(&line, &client);
     for (int i = 1; i < argc && status != COMMAND_NO_AGENT; i++) {
         struct buffer envelope = {0};
-        liar_read(argv[i], &envelope);
+        attacker_read(argv[i], &envelope);
         struct bytes record = buffer_view(&envelope);
         int outcome = sign_put(&client, &record, 1);
         status = outcome ? outcome : status;
@@ -59,18 +59,18 @@ static const struct {
     int argument_count_min;
     int (*run)(int argc, char **argv);
 } COMMANDS[] = {
-    {"sign", 7, liar_sign},     {"put", 2, liar_put},       {"push", 3, liar_push},
-    {"runner", 2, liar_runner}, {"pester", 4, liar_pester},
+    {"sign", 7, attacker_sign},     {"put", 2, attacker_put},       {"push", 3, attacker_push},
+    {"runner", 2, attacker_runner}, {"pester", 4, attacker_pester},
 };
 
 int main(int argc, char **argv)
 {
-    if (liar_is_network_process(argc, argv))
+    if (attacker_is_network_process(argc, argv))
         return 0;
     if (sodium_init() < 0)
-        liar_fail("cannot initialize libsodium");
+        attacker_fail("cannot initialize libsodium");
     for (size_t i = 0; argc > 1 && i < COUNT_OF(COMMANDS); i++)
         if (strcmp(argv[1], COMMANDS[i].name) == 0 && argc - 2 >= COMMANDS[i].argument_count_min)
             return COMMANDS[i].run(argc - 2, argv + 2);
-    liar_fail("invalid arguments; see tests/real/attacker/attacker.h");
+    attacker_fail("invalid arguments; see tests/real/attacker/attacker.h");
 }

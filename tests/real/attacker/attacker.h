@@ -8,46 +8,46 @@
 #include "node/runner/disk/agent_keys.h"
 #include "proto/transport/stream.h"
 
-enum { LIAR_FILE_COUNT_MAX = 16 };
+enum { ATTACKER_FILE_COUNT_MAX = 16 };
 
 // Appends the contents of a file to `out`. Exits on error.
-void liar_read(const char *path, struct buffer *out);
+void attacker_read(const char *path, struct buffer *out);
 // Prints an error and exits with status 9, which means that the attack could not be carried out.
-_Noreturn PRINTF_LIKE(1, 2) void liar_fail(const char *text, ...);
+_Noreturn PRINTF_LIKE(1, 2) void attacker_fail(const char *text, ...);
 
-struct liar_link {
+struct attacker_link {
     int fd;
     struct agent_keys keys;
     struct stream stream;
 };
 
 // Opens a link to `address` with the keys of the node in `directory`. Exits on error.
-void liar_link_open(struct liar_link *link, const char *directory, const char *address);
-bool liar_link_flush(struct liar_link *link);   // returns false if the peer closed the link
-bool liar_link_receive(struct liar_link *link); // waits for data; false on timeout or a closed link
-void liar_link_close(struct liar_link *link);
+void attacker_link_open(struct attacker_link *link, const char *directory, const char *address);
+bool attacker_link_flush(struct attacker_link *link);   // returns false if the peer closed the link
+bool attacker_link_receive(struct attacker_link *link); // waits for data; false on timeout or a closed link
+void attacker_link_close(struct attacker_link *link);
 // Sends validly signed but false claims: that this node owns, ran or skipped `job` ("namespace/name"), and
 // that it has the peer's address. Stops early if the peer closes the link.
-void liar_lie(struct liar_link *link, const char *job);
+void attacker_lie(struct attacker_link *link, const char *job);
 
 // `sign FILE SIGNER FLEET NUMBER JOB USER SHELL [OTHER]`: writes a definition that has been due every second
 // for an hour, and prints its record id. SIGNER is an operator's key file or a node's directory. FLEET is the
 // fleet id to sign for, or `own` for the key's fleet. NUMBER is the authority log number. If OTHER is given,
 // it replaces SHELL in the body while the signature remains the one made for SHELL.
-int liar_sign(int argc, char **argv);
+int attacker_sign(int argc, char **argv);
 // `put DIR FILE...`: submits each record through DIR/control without client-side checks and prints the reply.
-int liar_put(int argc, char **argv);
+int attacker_put(int argc, char **argv);
 // `push DIR ADDRESS FILE...`: sends the records over a link with the keys of the node in DIR, and waits until
 // the peer has processed them.
-int liar_push(int argc, char **argv);
+int attacker_push(int argc, char **argv);
 // `pester DIR ADDRESS SECONDS JOB`: attacks a peer over successive links with the keys of the node in DIR.
 // Sends floods of queries without reading the replies, garbage of every message type, bogus relay requests,
 // and forged records for JOB, which another node owns and which is due every second.
-int liar_pester(int argc, char **argv);
+int attacker_pester(int argc, char **argv);
 // `runner DIR FILE=ID...`: starts the real runner on DIR with a malicious network process, which submits each
 // record and sends a START for each id at the current due time. Runs until SIGTERM.
-int liar_runner(int argc, char **argv);
+int attacker_runner(int argc, char **argv);
 // Acts as the malicious network process, and never returns, if started as one. Otherwise returns false.
-bool liar_is_network_process(int argc, char **argv);
+bool attacker_is_network_process(int argc, char **argv);
 
 #endif

@@ -9,26 +9,26 @@
 #include <unistd.h>
 
 #include "node/os/clock.h"
-#include "proto/record/authority.h"
 #include "proto/peer/message.h"
+#include "proto/record/authority.h"
 #include "tests/real/attacker/attacker.h"
 
 enum { LINK_TIMEOUT_S = 2, FLOOD_COUNT = 3000, GARBAGE_COUNT = 200, GARBAGE_SIZE_MAX = 300 };
 
 // Sends one message. Returns false if the peer has closed the link or stopped reading.
-static bool send_message(struct liar_link *link, uint8_t type, const struct buffer *body)
+static bool send_message(struct attacker_link *link, uint8_t type, const struct buffer *body)
 {
-    return stream_send(&link->stream, type, buffer_view(body)) == 0 && liar_link_flush(link);
+    return stream_send(&link->stream, type, buffer_view(body)) == 0 && attacker_link_flush(link);
 }
 
-static void flood(struct liar_link *link, uint8_t type, const struct buffer *query)
+static void flood(struct attacker_link *link, uint8_t type, const struct buffer *query)
 {
     for (int i = 0; i < FLOOD_COUNT && send_message(link, type, query); i++)
         ;
 }
 
 // Floods the peer with small anti-entropy requests, each of which asks for the entire table.
-static void flood_reconcile(struct liar_link *link)
+static void flood_reconcile(struct attacker_link *link)
 {
     static const uint8_t query[] = {1, 1, 7, 0, 0, 0, 0, 0, 0, 0, 2 | 63 << 2, 0};
     struct buffer body = {0};
@@ -37,7 +37,7 @@ static void flood_reconcile(struct liar_link *link)
     buffer_deinit(&body);
 }
 
-static void flood_authority(struct liar_link *link)
+static void flood_authority(struct attacker_link *link)
 {
     struct buffer body = {0};
     buffer_add_u64(&body, 1);
@@ -45,7 +45,7 @@ static void flood_authority(struct liar_link *link)
     buffer_deinit(&body);
 }
 
-static void flood_history(struct liar_link *link)
+static void flood_history(struct attacker_link *link)
 {
     const struct message_query ask = {.number = 1,
                                       .type = MESSAGE_QUERY_RUN,
@@ -59,7 +59,7 @@ static void flood_history(struct liar_link *link)
 }
 
 // Sends one random message. One per link is enough, because the peer disconnects on malformed input.
-static void send_garbage(struct liar_link *link)
+static void send_garbage(struct attacker_link *link)
 {
     uint8_t bytes[GARBAGE_SIZE_MAX], head[3];
     struct buffer body = {0};
@@ -70,7 +70,7 @@ static void send_garbage(struct liar_link *link)
     buffer_deinit(&body);
 }
 
-static void send_bogus_detours(struct liar_link *link)
+static void send_bogus_detours(struct attacker_link *link)
 {
     struct envelope_signer signer = agent_keys_signer(&link->keys);
     struct message_detour detour = {.from = node_id_of(&signer.key), .is_caller = true};
@@ -86,24 +86,24 @@ static void send_bogus_detours(struct liar_link *link)
     buffer_deinit(&body);
 }
 
-static void (*const ATTACKS[])(struct liar_link *link) = {
+static void (*const ATTACKS[])(struct attacker_link *link) = {
     flood_reconcile, flood_history, send_garbage, flood_authority, send_garbage, send_bogus_detours,
 };
 
 static _Noreturn void pester_once(char **argv, size_t attack)
 {
-    struct liar_link link;
+    struct attacker_link link;
     struct timeval timeout = {.tv_sec = LINK_TIMEOUT_S};
-    liar_link_open(&link, argv[0], argv[1]);
+    attacker_link_open(&link, argv[0], argv[1]);
     setsockopt(link.fd, SOL_SOCKET, SO_SNDTIMEO, &timeout, sizeof timeout);
     if (attack < COUNT_OF(ATTACKS))
         ATTACKS[attack](&link);
     else
-        liar_lie(&link, argv[3]);
+        attacker_lie(&link, argv[3]);
     _exit(0);
 }
 
-int liar_pester(int argc, char **argv)
+int attacker_pester(int argc, char **argv)
 {
     uint64_t end_ms = clock_now_ms() + strtoull(argv[2], NULL, 10) * 1000;
     size_t opened = 0, refused = 0;
@@ -114,7 +114,7 @@ int liar_pester(int argc, char **argv)
         if (pid == 0)
             pester_once(argv, i % (COUNT_OF(ATTACKS) + 1));
         if (pid < 0 || waitpid(pid, &status, 0) != pid)
-            liar_fail("cannot run a child process");
+            attacker_fail("cannot run a child process");
         opened += status == 0;
         refused += status != 0;
     }

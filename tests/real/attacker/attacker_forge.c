@@ -7,9 +7,9 @@
 
 #include "node/ledger/occurrence.h"
 #include "node/os/clock.h"
+#include "proto/peer/message.h"
 #include "proto/record/ledger.h"
 #include "proto/record/member.h"
-#include "proto/peer/message.h"
 #include "tests/real/attacker/attacker.h"
 
 enum {
@@ -30,7 +30,7 @@ static uint64_t random_below(uint64_t below)
 // Returns a random occurrence of the job, usually in its first incarnation and close to the current time.
 static struct ledger_occurrence random_occurrence(const char *job)
 {
-    struct ledger_occurrence of = {.life = random_below(8) ? 1 : 2 * random_below(1000) + 1,
+    struct ledger_occurrence of = {.incarnation = random_below(8) ? 1 : 2 * random_below(1000) + 1,
                                    .schedule_version = 1};
     uint64_t span_ms = random_below(8) ? NEAR_MS : FAR_MS;
     int64_t due_ms = clock_wall_ms() + (int64_t)random_below(2 * span_ms) - (int64_t)span_ms;
@@ -83,23 +83,25 @@ static void result(const char *job, const struct node_id *self, struct buffer *o
     ledger_results_encode(&result, 1, out);
 }
 
-static void verdict(const char *job, const struct node_id *self, struct buffer *out)
+static void skip(const char *job, const struct node_id *self, struct buffer *out)
 {
-    struct ledger_verdict verdict = {.occurrence = random_occurrence(job),
-                                     .count = random_below(1000) + 2,
-                                     .status = LEDGER_SKIPPED,
-                                     .reason = "a lie",
-                                     .at_ms = clock_wall_ms()};
+    struct ledger_skip skip = {.occurrence = random_occurrence(job),
+                               .count = random_below(1000) + 2,
+                               .status = LEDGER_SKIPPED,
+                               .reason = "a lie",
+                               .at_ms = clock_wall_ms()};
     (void)self;
-    verdict.last_due_ms = verdict.occurrence.due_ms + (int64_t)(verdict.count - 1) * PERIOD_MS;
-    ledger_verdicts_encode(&verdict, 1, out);
+    skip.last_due_ms = skip.occurrence.due_ms + (int64_t)(skip.count - 1) * PERIOD_MS;
+    ledger_skips_encode(&skip, 1, out);
 }
 
 static void cursor(const char *job, const struct node_id *self, struct buffer *out)
 {
     const struct ledger_occurrence of = random_occurrence(job);
-    struct ledger_cursor cursor = {
-        .life = of.life, .schedule_version = 1, .decided_ms = of.due_ms, .epoch = random_epoch(self)};
+    struct ledger_cursor cursor = {.incarnation = of.incarnation,
+                                   .schedule_version = 1,
+                                   .decided_ms = of.due_ms,
+                                   .epoch = random_epoch(self)};
     memcpy(cursor.job, of.job, sizeof cursor.job);
     ledger_cursors_encode(&cursor, 1, out);
 }
@@ -110,13 +112,13 @@ static const struct {
 } RECORDS[] = {
     {ENVELOPE_CLAIM, claim},
     {ENVELOPE_RESULT, result},
-    {ENVELOPE_VERDICT, verdict},
+    {ENVELOPE_SKIP, skip},
     {ENVELOPE_CURSOR, cursor},
 };
 
 // --- forged messages: each function writes one message and returns its type ---
 
-static enum message_type forge_store(const struct liar_link *link, const char *job, struct buffer *out)
+static enum message_type forge_store(const struct attacker_link *link, const char *job, struct buffer *out)
 {
     const struct envelope_signer signer = agent_keys_signer(&link->keys);
     const struct node_id self = node_id_of(&signer.key);
@@ -132,9 +134,9 @@ static enum message_type forge_store(const struct liar_link *link, const char *j
 }
 
 // Writes a takeover request, either for `job` or for a job that does not exist.
-static enum message_type forge_takeover(const struct liar_link *link, const char *job, struct buffer *out)
+static enum message_type forge_takeover(const struct attacker_link *link, const char *job, struct buffer *out)
 {
-    struct message_takeover_job asked = {.life = random_below(8) ? 1 : random_below(INT64_MAX) | 1,
+    struct message_takeover_job asked = {.incarnation = random_below(8) ? 1 : random_below(INT64_MAX) | 1,
                                          .epoch_number =
                                              random_below(2) ? random_below(8) + 1 : random_below(UINT64_MAX),
                                          .decided_ms = clock_wall_ms() + (int64_t)random_below(FAR_MS)};
@@ -148,7 +150,7 @@ static enum message_type forge_takeover(const struct liar_link *link, const char
 }
 
 // Writes a random remote-dispatch message that addresses the peer as either executor or owner.
-static enum message_type forge_dispatch(const struct liar_link *link, const char *job, struct buffer *out)
+static enum message_type forge_dispatch(const struct attacker_link *link, const char *job, struct buffer *out)
 {
     const struct envelope_signer signer = agent_keys_signer(&link->keys);
     const struct node_id self = node_id_of(&signer.key), other = node_id_of(&link->stream.remote);
@@ -170,7 +172,7 @@ static enum message_type forge_dispatch(const struct liar_link *link, const char
 }
 
 // Writes an alive record that claims the peer's own address for this node.
-static enum message_type forge_alive(const struct liar_link *link, const char *job, struct buffer *out)
+static enum message_type forge_alive(const struct attacker_link *link, const char *job, struct buffer *out)
 {
     const struct envelope_signer signer = agent_keys_signer(&link->keys);
     struct sockaddr_in place;
@@ -179,7 +181,7 @@ static enum message_type forge_alive(const struct liar_link *link, const char *j
     struct buffer body = {0}, envelope = {0};
     (void)job;
     if (getpeername(link->fd, (struct sockaddr *)&place, &size) != 0)
-        liar_fail("cannot get the peer's address");
+        attacker_fail("cannot get the peer's address");
     memcpy(address.ip, &place.sin_addr, sizeof place.sin_addr);
     address.port = ntohs(place.sin_port);
     struct member_alive alive = {.generation = (random_below(GENERATION_COUNT) + 1)
@@ -204,15 +206,16 @@ static enum message_type forge_alive(const struct liar_link *link, const char *j
     return MESSAGE_MEMBERS;
 }
 
-void liar_lie(struct liar_link *link, const char *job)
+void attacker_lie(struct attacker_link *link, const char *job)
 {
-    static enum message_type (*const forgers[])(const struct liar_link *, const char *, struct buffer *) = {
+    static enum message_type (*const forgers[])(const struct attacker_link *, const char *,
+                                                struct buffer *) = {
         forge_store, forge_store, forge_store, forge_store, forge_takeover, forge_dispatch, forge_alive};
     struct buffer body = {0};
     for (int i = 0; i < FORGERY_COUNT; i++) {
         buffer_clear(&body);
         enum message_type type = forgers[random_below(COUNT_OF(forgers))](link, job, &body);
-        if (stream_send(&link->stream, (uint8_t)type, buffer_view(&body)) != 0 || !liar_link_flush(link))
+        if (stream_send(&link->stream, (uint8_t)type, buffer_view(&body)) != 0 || !attacker_link_flush(link))
             break;
     }
     buffer_deinit(&body);

@@ -8,20 +8,20 @@
 
 static void send_list(struct stream *stream, char **paths, int count)
 {
-    struct buffer envelopes[LIAR_FILE_COUNT_MAX] = {0}, body = {0};
-    struct bytes items[LIAR_FILE_COUNT_MAX];
+    struct buffer envelopes[ATTACKER_FILE_COUNT_MAX] = {0}, body = {0};
+    struct bytes items[ATTACKER_FILE_COUNT_MAX];
     for (int i = 0; i < count; i++) {
-        liar_read(paths[i], &envelopes[i]);
+        attacker_read(paths[i], &envelopes[i]);
         items[i] = buffer_view(&envelopes[i]);
     }
     message_list_encode(items, (size_t)count, &body);
     if (stream_send(stream, MESSAGE_RECORDS, buffer_view(&body)) != 0)
-        liar_fail("the records are too large for one frame");
+        attacker_fail("the records are too large for one frame");
     // Messages are handled in order, so the reply to this query proves that the records were processed.
     buffer_clear(&body);
     buffer_add_u64(&body, 1);
     if (stream_send(stream, MESSAGE_AUTHORITY, buffer_view(&body)) != 0)
-        liar_fail("the stream is not open");
+        attacker_fail("the stream is not open");
     for (int i = 0; i < count; i++)
         buffer_deinit(&envelopes[i]);
     buffer_deinit(&body);
@@ -44,7 +44,7 @@ static bool read_events(struct stream *stream)
     struct stream_event event;
     while (stream_next(stream, &event)) {
         if (event.kind == STREAM_EVENT_BROKEN)
-            liar_fail("stream error: %s", stream_outcome_text(event.outcome));
+            attacker_fail("stream error: %s", stream_outcome_text(event.outcome));
         if (event.kind == STREAM_EVENT_FRAME && is_authority(&event))
             return true;
         if (event.kind == STREAM_EVENT_FRAME && event.type == MESSAGE_AUTHORITY)
@@ -53,20 +53,20 @@ static bool read_events(struct stream *stream)
     return false;
 }
 
-int liar_push(int argc, char **argv)
+int attacker_push(int argc, char **argv)
 {
-    struct liar_link link;
-    if (argc - 2 > LIAR_FILE_COUNT_MAX)
-        liar_fail("at most %d records", LIAR_FILE_COUNT_MAX);
-    liar_link_open(&link, argv[0], argv[1]);
+    struct attacker_link link;
+    if (argc - 2 > ATTACKER_FILE_COUNT_MAX)
+        attacker_fail("at most %d records", ATTACKER_FILE_COUNT_MAX);
+    attacker_link_open(&link, argv[0], argv[1]);
     send_list(&link.stream, argv + 2, argc - 2);
     do {
-        if (!liar_link_flush(&link))
-            liar_fail("cannot send to the node: %s", strerror(errno));
-        if (!liar_link_receive(&link))
-            liar_fail("cannot receive from the node: %s", strerror(errno));
+        if (!attacker_link_flush(&link))
+            attacker_fail("cannot send to the node: %s", strerror(errno));
+        if (!attacker_link_receive(&link))
+            attacker_fail("cannot receive from the node: %s", strerror(errno));
     } while (!read_events(&link.stream));
     printf("%d records were handled\n", argc - 2);
-    liar_link_close(&link);
+    attacker_link_close(&link);
     return 0;
 }

@@ -21,7 +21,7 @@ enum {
 static void send_frame(struct link *link, const struct frame *frame)
 {
     if (link_send(link, frame, NULL, 0) != 0)
-        liar_fail("cannot send to the runner");
+        attacker_fail("cannot send to the runner");
 }
 
 // Waits for the next frame whose kind is in the bit mask `kinds`. Returns false on timeout.
@@ -49,10 +49,10 @@ static void submit_record(struct link *link, const char *path)
 {
     struct buffer envelope = {0};
     struct frame answer;
-    liar_read(path, &envelope);
+    attacker_read(path, &envelope);
     send_frame(link, &(struct frame){.kind = FRAME_RECORD, .data = buffer_view(&envelope)});
     if (!await_frame(link, 1u << FRAME_RECORD_ACK, TIMEOUT_MS, &answer))
-        liar_fail("no reply from the runner for %s", path);
+        attacker_fail("no reply from the runner for %s", path);
     printf("record: %s%s\n", answer.ok ? "accepted" : "refused: ", reason_text(answer.reason).text);
     buffer_deinit(&envelope);
 }
@@ -73,13 +73,13 @@ static void request_start(struct link *link, const char *id)
 {
     struct frame start = {.kind = FRAME_START, .start = {.cause = FRAME_SCHEDULED, .attempt = 1}}, answer;
     if (!hex_decode(id, start.start.definition.b, HASH_SIZE))
-        liar_fail("invalid record id: %s", id);
+        attacker_fail("invalid record id: %s", id);
     start.start.due_ms = clock_wall_ms() / 1000 * 1000;
     start.start.generation = UINT32_MAX; // a generation that this node never had
     start.start.sent_boottime_ns = clock_boottime_ns();
     send_frame(link, &start);
     if (!await_reply(link, &start, TIMEOUT_MS, &answer))
-        liar_fail("the runner does not answer a START");
+        attacker_fail("the runner does not answer a START");
     bool is_needed = answer.kind == FRAME_NEED;
     if (is_needed && !await_reply(link, &start, WAIT_MS, &answer))
         puts("start: not started, no such definition");
@@ -89,7 +89,7 @@ static void request_start(struct link *link, const char *id)
         puts("start: started");
 }
 
-bool liar_is_network_process(int argc, char **argv)
+bool attacker_is_network_process(int argc, char **argv)
 {
     struct link link;
     if (argc < 2 || strcmp(argv[1], CHILD_ARGUMENT) != 0)
@@ -108,7 +108,7 @@ bool liar_is_network_process(int argc, char **argv)
         (void)await_frame(&link, 0, TIMEOUT_MS, &ignored);
 }
 
-int liar_runner(int argc, char **argv)
+int attacker_runner(int argc, char **argv)
 {
     const struct runner_options options = {.directory = argv[0],
                                            .build = "liar",
@@ -116,6 +116,6 @@ int liar_runner(int argc, char **argv)
                                            .argument_count = (size_t)argc - 1};
     for (int i = 1; i < argc; i++)
         if (!strrchr(argv[i], '='))
-            liar_fail("%s: expected FILE=ID", argv[i]);
+            attacker_fail("%s: expected FILE=ID", argv[i]);
     return runner_main(&options);
 }

@@ -25,12 +25,12 @@ static struct envelope_signer signer_of(const char *path)
         snprintf(net, sizeof net, "%s/net", path);
         int folder = open(net, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
         if (folder < 0 || agent_keys_load(folder, &keys) != 0)
-            liar_fail("cannot load node keys from %s", path);
+            attacker_fail("cannot load node keys from %s", path);
         close(folder);
         return agent_keys_signer(&keys);
     }
     if (keystore_load(path, &key) != 0)
-        liar_fail("cannot load key file %s", path);
+        attacker_fail("cannot load key file %s", path);
     return keystore_signer(&key);
 }
 
@@ -38,7 +38,7 @@ static struct definition definition_of(char **words)
 {
     static const struct definition_trigger every_second = {.kind = DEFINITION_EVERY, .period_ms = 1000};
     int64_t now_ms = clock_wall_ms();
-    struct definition definition = {.life = 1,
+    struct definition definition = {.incarnation = 1,
                                     .version = 1,
                                     .stamp = stamp_of_wall_ms(now_ms),
                                     .schedule_version = 1,
@@ -49,7 +49,7 @@ static struct definition definition_of(char **words)
                                     .zone = "UTC"};
     const char *slash = strchr(words[1], '/');
     if (!slash)
-        liar_fail("%s: expected NAMESPACE/NAME", words[1]);
+        attacker_fail("%s: expected NAMESPACE/NAME", words[1]);
     snprintf(definition.namespace_name, sizeof definition.namespace_name, "%.*s", (int)(slash - words[1]),
              words[1]);
     snprintf(definition.name, sizeof definition.name, "%s", slash + 1);
@@ -67,14 +67,14 @@ static struct record_id sign(const struct envelope_signer *signer, const struct 
     return id;
 }
 
-int liar_sign(int argc, char **argv)
+int attacker_sign(int argc, char **argv)
 {
     struct envelope_signer signer = signer_of(argv[1]);
     struct definition definition = definition_of(argv + 3);
     struct buffer envelope = {0}, other = {0};
     char text[2 * HASH_SIZE + 1];
     if (strcmp(argv[2], "own") != 0 && !hex_decode(argv[2], signer.fleet.hash.b, HASH_SIZE))
-        liar_fail("invalid fleet id: %s", argv[2]);
+        attacker_fail("invalid fleet id: %s", argv[2]);
     definition.shell = argv[6];
     struct record_id id = sign(&signer, &definition, &envelope);
     if (argc > 7) {
@@ -85,7 +85,7 @@ int liar_sign(int argc, char **argv)
     const struct buffer *written = argc > 7 ? &other : &envelope;
     FILE *file = fopen(argv[0], "wb");
     if (!file || fwrite(written->data, 1, written->size, file) != written->size || fclose(file) != 0)
-        liar_fail("cannot write %s", argv[0]);
+        attacker_fail("cannot write %s", argv[0]);
     hex_encode(id.hash.b, HASH_SIZE, text);
     puts(text);
     buffer_deinit(&envelope);

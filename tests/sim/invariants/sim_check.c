@@ -4,25 +4,25 @@
 #include "crdt/table_job.h"
 #include "gossip/gossip.h"
 #include "gossip/members.h"
+#include "node/core/clock/clock_trust.h"
+#include "node/core/core_state.h"
 #include "node/core/job/jobs.h"
-#include "node/ledger/occurrence.h"
 #include "node/core/membership/fleet.h"
 #include "node/core/scheduler/misfire.h"
-#include "node/core/clock/clock_trust.h"
 #include "node/core/state/self.h"
-#include "node/core/core_state.h"
-#include "proto/local/runner_frame.h"
+#include "node/ledger/occurrence.h"
 #include "proto/base/ids.h"
-#include "proto/record/ledger.h"
 #include "proto/base/name.h"
+#include "proto/local/runner_frame.h"
 #include "proto/reason/reason.h"
-#include "tests/sim/world/sim_fleet.h"
+#include "proto/record/ledger.h"
 #include "tests/sim/invariants/sim_group.h"
+#include "tests/sim/invariants/sim_queue.h"
+#include "tests/sim/world/sim_clone.h"
+#include "tests/sim/world/sim_fleet.h"
 #include "tests/sim/world/sim_job.h"
 #include "tests/sim/world/sim_net.h"
 #include "tests/sim/world/sim_node.h"
-#include "tests/sim/invariants/sim_queue.h"
-#include "tests/sim/world/sim_clone.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -39,18 +39,18 @@ void sim_check_deinit(struct sim_check *check)
     free(check->forgeries);
     free(check->starts);
     free(check->holds);
-    sim_heard_deinit(&check->heard);
+    sim_propagation_deinit(&check->heard);
 }
 
 void sim_check_booted(struct sim *sim, struct sim_node *node)
 {
     sim_trace_u64(sim, (uint64_t)node->index << 32 | node->generation);
-    sim_heard_up(sim, node);
+    sim_propagation_up(sim, node);
 }
 
 void sim_check_exited(struct sim *sim, struct sim_node *node)
 {
-    sim_heard_down(sim, node);
+    sim_propagation_down(sim, node);
 }
 
 void sim_check_disturbed(struct sim *sim)
@@ -110,13 +110,13 @@ static int compare_epochs(const struct ledger_epoch *a, const struct ledger_epoc
 
 static size_t index_of(const struct sim *sim, const struct node_id *id)
 {
-    const struct sim_node *node = sim_twin_find(sim, id);
+    const struct sim_node *node = sim_clone_find(sim, id);
     return node ? node->index : SIZE_MAX;
 }
 
 static void track_takeover(struct sim *sim, const struct job *job, struct sim_ownership *hold)
 {
-    if (compare_epochs(&hold->epoch, &job->tenure.epoch) != 0) {
+    if (compare_epochs(&hold->epoch, &job->ownership.epoch) != 0) {
         hold->asked = hold->answered = 0;
         hold->asked_ms = sim->now_ms;
     }
@@ -143,7 +143,7 @@ static void record_takeover(struct sim *sim, struct sim_node *node, const struct
                             struct sim_ownership *hold)
 {
     uint64_t asked = hold->asked, answered = hold->answered;
-    bool was_asked = compare_epochs(&hold->epoch, &job->tenure.epoch) == 0;
+    bool was_asked = compare_epochs(&hold->epoch, &job->ownership.epoch) == 0;
     hold->process = node->process;
     hold->taken_ms = sim->now_ms;
     for (size_t i = 0; was_asked && i < MIN_OF(sim->node_count, (size_t)64); i++) {
@@ -153,13 +153,13 @@ static void record_takeover(struct sim *sim, struct sim_node *node, const struct
         struct sim_ownership *promise = hold_of(sim, job->name, i);
         const struct sim_disk *disk = &sim->nodes[i]->disk;
         uint64_t changed_ms = MAX_OF(disk->changed_ms, sim->nodes[i]->cloned_ms);
-        if (i != node->index && (disk->is_broken || sim_twin_is_passive(sim->nodes[i]) ||
+        if (i != node->index && (disk->is_broken || sim_clone_is_passive(sim->nodes[i]) ||
                                  (changed_ms && changed_ms >= hold->asked_ms)))
             continue;
-        if (promise->incarnation != job->life)
-            *promise = (struct sim_ownership){.incarnation = job->life};
-        if (compare_epochs(&job->tenure.epoch, &promise->promised) > 0)
-            promise->promised = job->tenure.epoch;
+        if (promise->incarnation != job->incarnation)
+            *promise = (struct sim_ownership){.incarnation = job->incarnation};
+        if (compare_epochs(&job->ownership.epoch, &promise->promised) > 0)
+            promise->promised = job->ownership.epoch;
     }
 }
 
@@ -168,25 +168,25 @@ static void track_job(struct sim *sim, struct sim_node *node, const struct job *
     struct sim_ownership *hold = hold_of(sim, job->name, node->index);
     if (!hold || !job->row || job->spec.is_per_node)
         return;
-    if (job->life > hold->incarnation)
-        *hold = (struct sim_ownership){.incarnation = job->life};
-    if (job->life != hold->incarnation)
+    if (job->incarnation > hold->incarnation)
+        *hold = (struct sim_ownership){.incarnation = job->incarnation};
+    if (job->incarnation != hold->incarnation)
         return;
-    bool is_owner = job->tenure.role == TENURE_OWNER;
+    bool is_owner = job->ownership.role == OWNER_STATE_OWNER;
     if (is_owner && (!hold->is_owner || hold->process != node->process ||
-                     compare_epochs(&hold->epoch, &job->tenure.epoch) != 0))
+                     compare_epochs(&hold->epoch, &job->ownership.epoch) != 0))
         record_takeover(sim, node, job, hold);
-    else if (job->tenure.role == TENURE_TAKING)
+    else if (job->ownership.role == OWNER_STATE_TAKING)
         track_takeover(sim, job, hold);
     if (hold->is_owner && !is_owner)
         hold->lost_ms = sim->now_ms;
     hold->is_owner = is_owner;
-    hold->epoch = job->tenure.epoch;
+    hold->epoch = job->ownership.epoch;
     if (hold->promised.number &&
-        !sim_rule(sim, SIM_RULE_PROMISED, compare_epochs(&job->tenure.promised, &hold->promised) >= 0))
+        !sim_rule(sim, SIM_RULE_PROMISED, compare_epochs(&job->ownership.promised, &hold->promised) >= 0))
         sim_fail(sim, "%s promised epoch %llu of %s, but remembers only epoch %llu", node->identity->name,
                  (unsigned long long)hold->promised.number, job->name,
-                 (unsigned long long)job->tenure.promised.number);
+                 (unsigned long long)job->ownership.promised.number);
 }
 
 enum { TRACKED_MAX = 32 }; // ownership is not tracked in scenarios with more jobs
@@ -197,8 +197,8 @@ enum { STEP_SCORES_MAX = 50000, STEP_SIGNATURES_MAX = 1000 };
 
 static void track_clones(struct sim *sim, struct sim_node *node)
 {
-    sim_twin_stepped(node);
-    if (sim_twin_is_unsettled(node))
+    sim_clone_stepped(node);
+    if (sim_clone_is_unsettled(node))
         sim->check->cloned_ms = node->cloned_ms = node->clone->cloned_ms = sim->now_ms;
 }
 
@@ -224,12 +224,12 @@ void sim_check_stepped(struct sim *sim, struct sim_node *node)
 }
 
 // Returns the attempt if another node dispatched it to this one, or NULL.
-static const struct known_attempt *find_dispatched(const struct sim_node *node, const struct job *job,
-                                                   const struct run_id *id)
+static const struct attempts_entry *find_dispatched(const struct sim_node *node, const struct job *job,
+                                                    const struct run_id *id)
 {
     const struct run *run = runs_find(&node->core->runs, id);
-    const struct known_due *due = run ? known_find(&job->attempts, &run->key) : NULL;
-    const struct known_attempt *attempt = due ? known_find_attempt(due, id) : NULL;
+    const struct attempts_due *due = run ? attempts_find(&job->attempts, &run->key) : NULL;
+    const struct attempts_entry *attempt = due ? attempts_find_attempt(due, id) : NULL;
     return attempt && attempt->epoch.number && !node_id_equal(&attempt->epoch.node, &node->identity->id)
                ? attempt
                : NULL;
@@ -241,7 +241,7 @@ static void check_owner(struct sim *sim, struct sim_node *node, const char *name
     struct sim_ownership *hold = hold_of(sim, name, node->index);
     if (!job || !job->row || job->spec.is_per_node || !hold || node->core->jobs.count > TRACKED_MAX)
         return;
-    const struct known_attempt *remote = find_dispatched(node, job, run);
+    const struct attempts_entry *remote = find_dispatched(node, job, run);
     // The takeover reply already listed this run as running
     bool is_again = run_id_equal(run, &hold->asked_run);
     hold->asked_run = *run;
@@ -250,7 +250,7 @@ static void check_owner(struct sim *sim, struct sim_node *node, const char *name
         sim_fail(sim, "%s requests %s, dispatched in epoch %llu, after promising epoch %llu",
                  node->identity->name, name, (unsigned long long)remote->epoch.number,
                  (unsigned long long)hold->promised.number);
-    if (remote || (is_again && job->tenure.is_executor))
+    if (remote || (is_again && job->ownership.is_executor))
         return;
     // A node may lose ownership in the same step that starts a run. The new owner is informed of that run.
     bool is_owner = hold->is_owner || hold->lost_ms == sim->now_ms;
@@ -258,9 +258,9 @@ static void check_owner(struct sim *sim, struct sim_node *node, const char *name
                   is_owner && hold->process == node->process && hold->taken_ms >= node->gap_end_ms))
         sim_fail(sim, "%s requests %s without a takeover since its last restart or suspension",
                  node->identity->name, name);
-    if (!sim_rule(sim, SIM_RULE_GIVEN_UP, compare_epochs(&job->tenure.epoch, &hold->promised) >= 0))
+    if (!sim_rule(sim, SIM_RULE_GIVEN_UP, compare_epochs(&job->ownership.epoch, &hold->promised) >= 0))
         sim_fail(sim, "%s requests %s in epoch %llu after promising epoch %llu", node->identity->name, name,
-                 (unsigned long long)job->tenure.epoch.number, (unsigned long long)hold->promised.number);
+                 (unsigned long long)job->ownership.epoch.number, (unsigned long long)hold->promised.number);
 }
 
 // --- start requests, denials and starts ---
@@ -282,7 +282,7 @@ static const char *text_of(int64_t wall_ms, char out[32])
 static const char *refusal_reason(const struct core *core, const char *job, const struct hash *definition)
 {
     const struct table_job *row = jobs_row(&core->jobs, job);
-    if (!row || !row->active || row->life % 2 == 0)
+    if (!row || !row->active || row->incarnation % 2 == 0)
         return "deleted";
     if (!hash_equal(&row->active->id.hash, definition))
         return "changed";
@@ -320,7 +320,7 @@ void sim_check_requested(struct sim *sim, struct sim_node *node, const struct fr
         !sim_rule(sim, SIM_RULE_DUE, !sim_jobs_is_blacked_out(version, start->due_ms)))
         sim_fail(sim, "%s requests %s at %s, during a blackout", node->identity->name, version->job,
                  text_of(start->due_ms, due));
-    if (!sim_rule(sim, SIM_RULE_PASSIVE, !sim_twin_is_passive(node)))
+    if (!sim_rule(sim, SIM_RULE_PASSIVE, !sim_clone_is_passive(node)))
         sim_fail(sim, "machine %zu requests %s although it is a passive clone of %s", node->index + 1,
                  version->job, node->identity->name);
     check_owner(sim, node, version->job, &frame->run);
@@ -384,7 +384,7 @@ static bool is_end_unknown(const struct sim *sim, const struct sim_start *start,
     const struct sim_node *from = sim->nodes[start->node];
     return start->is_end_lost ||
            (!start->is_acknowledged && (!from->core || from->up_ms > start->ended_ms)) ||
-           (node != start->node && !sim_heard_end(sim, start, node));
+           (node != start->node && !sim_propagation_end(sim, start, node));
 }
 
 bool sim_check_was_early(const struct sim *sim, const struct sim_start *start)
@@ -399,7 +399,7 @@ static bool is_justified(const struct sim *sim, const struct sim_start *earlier,
     if (earlier->is_lost)
         return true;
     if (earlier->status == LEDGER_OPEN) // the runner is alive, but its network process may have seemed dead
-        return sim_heard_was_down(sim, earlier->node, earlier->started_ms);
+        return sim_propagation_was_down(sim, earlier->node, earlier->started_ms);
     if (is_end_unknown(sim, earlier, later->node))
         return true;
     return (earlier->status != LEDGER_OK || earlier->is_judged) && later->attempt > earlier->attempt;
@@ -426,7 +426,8 @@ static void check_duplicate(struct sim *sim, const struct sim_start *earlier, co
     if (is_same && !sim_rule(sim, SIM_RULE_RUNNING, !is_live))
         sim_fail(sim, "n%zu starts %s, due %s, while that run is still alive there", later->node + 1,
                  later->job, text_of(later->due_ms, due));
-    // After a clock correction, the runner discards starts made by the other clock as too early (replay_guard.h).
+    // After a clock correction, the runner discards starts made by the other clock as too early
+    // (replay_guard.h).
     bool is_misjudged =
         (earlier->uses_fleet_time || later->uses_fleet_time) && sim->nodes[later->node]->has_lost_data;
     if (is_same && !sim_rule(sim, SIM_RULE_ATTEMPT,
@@ -504,7 +505,7 @@ static struct sim_start *find(struct sim *sim, const struct sim_node *node, cons
 
 const struct sim_start *sim_check_last_start(const struct sim *sim, const char *name)
 {
-    char full[NAME_JOB_ROOM];
+    char full[NAME_JOB_SIZE];
     snprintf(full, sizeof full, "main/%.60s", name);
     for (size_t i = sim->check->start_count; i-- > 0;)
         if (strcmp(sim->check->starts[i].job, full) == 0)

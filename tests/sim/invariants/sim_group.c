@@ -44,7 +44,7 @@ static bool is_known(const struct sim_node *node, const struct sim_run *run)
     const struct sim_version *version = sim_jobs_version_of(sim, &run->start.definition);
     const struct sim_name *name = sim_jobs_find(sim, name_short_job(version->job));
     return run->forks == node->runner.forks ||
-           (!node->has_lost_data && !name->is_deleted && name->life == version->life);
+           (!node->has_lost_data && !name->is_deleted && name->incarnation == version->incarnation);
 }
 
 // Counts the group's live runs, except on passive clones, which do not report theirs.

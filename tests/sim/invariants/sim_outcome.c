@@ -1,17 +1,17 @@
 #include "tests/sim/invariants/sim_outcome.h"
 
 #include "crdt/table.h"
-#include "node/core/ingest/retired_schedules.h"
 #include "node/core/core_state.h"
+#include "node/core/ingest/retired_schedules.h"
 #include "proto/base/arena.h"
-#include "proto/local/control.h"
-#include "proto/record/definition.h"
 #include "proto/base/ids.h"
-#include "proto/record/ledger.h"
+#include "proto/local/control.h"
 #include "proto/reason/reason.h"
+#include "proto/record/definition.h"
+#include "proto/record/ledger.h"
 #include "tests/sim/invariants/sim_check.h"
-#include "tests/sim/world/sim_node.h"
 #include "tests/sim/world/sim_client.h"
+#include "tests/sim/world/sim_node.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -24,7 +24,7 @@ enum {
     CORRECTION_MS = 4000,   // maximum error of a corrected clock, whose reference may step too
     FORGOTTEN_MS = 30000,   // due times this long before a disk image may be recorded after it
     QUERY_MS = 2000,        // time needed to query all nodes
-    FORGED_CLAIM_MS = PAST_GRACE_MS + 2 * PAST_RECHECK_MS,
+    FORGED_CLAIM_MS = RETIRED_GRACE_MS + 2 * RETIRED_RECHECK_MS,
     AHEAD_MS = 12000, // how far ahead claims are made, even for a schedule that then changes
 };
 
@@ -139,7 +139,7 @@ static void check_run(struct sim *sim, const struct sim_node *node, const struct
                  (long long)start->started_wall_ms, (long long)start->ended_wall_ms);
 }
 
-static const struct parts *parts_of(const struct sim *sim, const char *job)
+static const struct spread *parts_of(const struct sim *sim, const char *job)
 {
     return &sim_jobs_find(sim, strchr(job, '/') + 1)->job.parts;
 }
@@ -148,7 +148,7 @@ static const struct parts *parts_of(const struct sim *sim, const char *job)
 // a rollout this checks that every node that started a task also succeeded.
 static void check_fanout(struct sim *sim, const struct sim_node *node, const struct control_run *row)
 {
-    struct node_id started[PARTS_COUNT_MAX], ended[PARTS_COUNT_MAX];
+    struct node_id started[SPREAD_COUNT_MAX], ended[SPREAD_COUNT_MAX];
     size_t started_count = 0, ended_count = 0;
     bool has_attacker = false;
     for (size_t i = 0; i < sim->node_count; i++)
@@ -329,7 +329,8 @@ static void check_outcomes(struct sim *sim, const struct sim_node *node, const c
             (sim_outcome_is_forgotten(sim, outcome->due_ms) || have_all_forgotten(sim) ||
              is_hidden_by_forgery(sim, name, outcome->due_ms)))
             continue;
-        // A claim on a retired schedule stays open as long as its executor might still run it (retired_schedules.h).
+        // A claim on a retired schedule stays open as long as its executor might still run it
+        // (retired_schedules.h).
         if (is_open && outcome->is_forged && outcome->due_ms + FORGED_CLAIM_MS > sim_wall_ms(sim))
             continue;
         if (!sim_rule(sim, SIM_RULE_OUTCOME, is_judged))
@@ -346,7 +347,7 @@ struct sim_outcomes sim_outcomes_get(struct sim *sim, struct sim_node *node, con
     const char *job = sim_jobs_find(sim, name)->full;
     const struct control_request request = {.kind = CONTROL_RUNS, .job = job, .limit = ROWS_MAX};
     list_due_times(sim, job, until_ms, &outcomes);
-    struct sim_answer *answer = sim_person_request(sim, node, &request);
+    struct sim_answer *answer = sim_client_request(sim, node, &request);
     outcomes.is_complete = answer->is_done && !answer->exit_status;
     outcomes.is_answered =
         outcomes.is_complete || (answer->is_done && answer->exit_status == EXIT_INCOMPLETE);

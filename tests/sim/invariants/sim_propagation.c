@@ -1,8 +1,8 @@
 #include "tests/sim/invariants/sim_propagation.h"
 
+#include "node/core/core_state.h"
 #include "node/core/job/jobs.h"
 #include "node/ledger/attempts.h"
-#include "node/core/core_state.h"
 #include "proto/base/ids.h"
 #include "proto/record/ledger.h"
 #include "tests/sim/invariants/sim_check.h"
@@ -17,22 +17,22 @@ enum {
     SYNC_MS = 10000,    // time for a full sync, needed if one of them goes down again
 };
 
-void sim_heard_deinit(struct sim_heard *heard)
+void sim_propagation_deinit(struct sim_propagation *heard)
 {
     free(heard->spans);
 }
 
-void sim_heard_up(struct sim *sim, const struct sim_node *node)
+void sim_propagation_up(struct sim *sim, const struct sim_node *node)
 {
-    struct sim_heard *heard = &sim->check->heard;
+    struct sim_propagation *heard = &sim->check->heard;
     GROW(heard->spans, heard->count + 1, heard->capacity);
     heard->spans[heard->count++] =
         (struct sim_span){.node = node->index, .from_ms = sim->now_ms, .until_ms = UINT64_MAX};
 }
 
-void sim_heard_down(struct sim *sim, const struct sim_node *node)
+void sim_propagation_down(struct sim *sim, const struct sim_node *node)
 {
-    struct sim_heard *heard = &sim->check->heard;
+    struct sim_propagation *heard = &sim->check->heard;
     for (size_t i = heard->count; i-- > 0;) {
         if (heard->spans[i].node != node->index)
             continue;
@@ -41,9 +41,9 @@ void sim_heard_down(struct sim *sim, const struct sim_node *node)
     }
 }
 
-bool sim_heard_was_down(const struct sim *sim, size_t node, uint64_t since_ms)
+bool sim_propagation_was_down(const struct sim *sim, size_t node, uint64_t since_ms)
 {
-    const struct sim_heard *heard = &sim->check->heard;
+    const struct sim_propagation *heard = &sim->check->heard;
     uint64_t until_ms = sim->now_ms;
     for (size_t i = heard->count; i-- > 0 && until_ms > since_ms;) {
         const struct sim_span *span = &heard->spans[i];
@@ -70,7 +70,7 @@ static bool knows_end(const struct sim_node *node, const struct sim_start *start
 {
     const struct job *job = node->core ? jobs_find(&node->core->jobs, start->job) : NULL;
     for (size_t i = 0; job && i < job->attempts.count; i++) {
-        const struct known_due *due = &job->attempts.items[i];
+        const struct attempts_due *due = &job->attempts.items[i];
         for (size_t k = 0; k < due->attempt_count; k++)
             if (run_id_equal(&due->attempts[k].run, &start->run))
                 return due->attempts[k].status != LEDGER_OPEN;
@@ -80,7 +80,7 @@ static bool knows_end(const struct sim_node *node, const struct sim_start *start
 
 static bool has_arrived(const struct sim *sim, size_t from, uint64_t known_ms, size_t to)
 {
-    const struct sim_heard *heard = &sim->check->heard;
+    const struct sim_propagation *heard = &sim->check->heard;
     for (size_t i = 0; i < heard->count; i++)
         for (size_t k = 0; k < heard->count; k++)
             if (heard->spans[i].node == from && heard->spans[k].node == to &&
@@ -89,7 +89,7 @@ static bool has_arrived(const struct sim *sim, size_t from, uint64_t known_ms, s
     return false;
 }
 
-bool sim_heard_end(const struct sim *sim, const struct sim_start *start, size_t node)
+bool sim_propagation_end(const struct sim *sim, const struct sim_start *start, size_t node)
 {
     uint64_t written_ms = MAX_OF(start->ended_ms, start->acknowledged_ms);
     if (has_arrived(sim, start->node, written_ms, node))

@@ -17,19 +17,19 @@ struct sim_span { // lifetime of one network process
     uint64_t from_ms, until_ms; // true time; until_ms is UINT64_MAX while it runs
 };
 
-struct sim_heard {
+struct sim_propagation {
     struct sim_span *spans; // owned; sorted by from_ms
     size_t count, capacity;
 };
 
-void sim_heard_deinit(struct sim_heard *heard);
-void sim_heard_up(struct sim *sim, const struct sim_node *node);
-void sim_heard_down(struct sim *sim, const struct sim_node *node);
+void sim_propagation_deinit(struct sim_propagation *heard);
+void sim_propagation_up(struct sim *sim, const struct sim_node *node);
+void sim_propagation_down(struct sim *sim, const struct sim_node *node);
 
 // Returns whether the node was down long enough after `since_ms` for others to declare it dead.
-bool sim_heard_was_down(const struct sim *sim, size_t node, uint64_t since_ms);
+bool sim_propagation_was_down(const struct sim *sim, size_t node, uint64_t since_ms);
 // Returns whether the node has had time to receive the run's result, from the executor or from a running node
 // that has it. Ignores partitions.
-bool sim_heard_end(const struct sim *sim, const struct sim_start *start, size_t node);
+bool sim_propagation_end(const struct sim *sim, const struct sim_start *start, size_t node);
 
 #endif

@@ -1,11 +1,11 @@
 #include "tests/sim/invariants/sim_replicas.h"
 
+#include "node/core/core_state.h"
 #include "node/core/job/owner.h"
 #include "node/core/replication/replication.h"
-#include "node/core/core_state.h"
 #include "proto/base/ids.h"
-#include "tests/sim/world/sim_fleet.h"
 #include "tests/sim/world/sim_clone.h"
+#include "tests/sim/world/sim_fleet.h"
 
 #include <sqlite3.h>
 #include <string.h>
@@ -51,43 +51,43 @@ static bool has_item(sqlite3_stmt *same, sqlite3_stmt *item)
 }
 
 static void fail_missing(struct sim *sim, const struct sim_node *node, const char *job, sqlite3_stmt *item,
-                         const char *keeper)
+                         const char *replica)
 {
     char due[32];
     sim_time_text(sqlite3_column_int64(item, 4), due);
     sim_fail(sim, "a record of kind %02x for %s, due %s, is on %s but missing on replica %s",
-             (unsigned)sqlite3_column_int(item, 0), job, due, node->identity->name, keeper);
+             (unsigned)sqlite3_column_int(item, 0), job, due, node->identity->name, replica);
 }
 
-static void check_keeper(struct sim *sim, const struct sim_node *node, const char *job,
-                         const struct sim_node *keeper)
+static void check_replica(struct sim *sim, const struct sim_node *node, const char *job,
+                          const struct sim_node *replica)
 {
     sqlite3_stmt *item = prepare(node, items_of, job);
-    sqlite3_stmt *due = prepare(keeper, same_due, job), *cause = prepare(keeper, same_cause, job);
-    sqlite3_bind_int64(item, 2, sim_wall_ms(sim) - SIM_COPIES_WITHIN_MS);
+    sqlite3_stmt *due = prepare(replica, same_due, job), *cause = prepare(replica, same_cause, job);
+    sqlite3_bind_int64(item, 2, sim_wall_ms(sim) - SIM_REPLICAS_WITHIN_MS);
     // A clock that was years behind produces due times older than the retained history. Skip them.
     sqlite3_bind_int64(item, 3, jobs_retention(&node->core->jobs, job).since_ms);
     while (sqlite3_step(item) == SQLITE_ROW && !sim->failure[0]) {
         bool is_due = sqlite3_column_type(item, 8) == SQLITE_NULL;
         if (!is_forged(sim, item) &&
             !sim_rule(sim, SIM_RULE_REPLICATED, has_item(is_due ? due : cause, item)))
-            fail_missing(sim, node, job, item, keeper->identity->name);
+            fail_missing(sim, node, job, item, replica->identity->name);
     }
     sqlite3_finalize(item);
     sqlite3_finalize(due);
     sqlite3_finalize(cause);
 }
 
-void sim_copies_check(struct sim *sim, const struct sim_node *node, const char *job)
+void sim_replicas_check(struct sim *sim, const struct sim_node *node, const char *job)
 {
-    struct owner_rank keepers = {0};
-    if (!replication_find_keepers(&node->core->ledger, job, &keepers))
+    struct owner_rank replicas = {0};
+    if (!replication_find_replicas(&node->core->ledger, job, &replicas))
         return;
-    for (size_t i = 0; i < keepers.count && !sim->failure[0]; i++) {
-        const struct sim_node *keeper = sim_twin_find(sim, &keepers.nodes[i]);
-        if (!keeper)
+    for (size_t i = 0; i < replicas.count && !sim->failure[0]; i++) {
+        const struct sim_node *replica = sim_clone_find(sim, &replicas.nodes[i]);
+        if (!replica)
             sim_fail(sim, "%s has a replica that does not exist", job);
-        else if (keeper != node && !keeper->is_malicious) // a malicious node need not store anything
-            check_keeper(sim, node, job, keeper);
+        else if (replica != node && !replica->is_malicious) // a malicious node need not store anything
+            check_replica(sim, node, job, replica);
     }
 }

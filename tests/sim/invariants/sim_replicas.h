@@ -4,10 +4,10 @@
 
 #include "tests/sim/world/sim_node.h"
 
-enum { SIM_COPIES_WITHIN_MS = 30 * 1000 }; // newer records may still be in transit
+enum { SIM_REPLICAS_WITHIN_MS = 30 * 1000 }; // newer records may still be in transit
 
 // Fails the simulation if a replica is missing a record that `node` has for any incarnation of `job`
 // ("main/NAME").
-void sim_copies_check(struct sim *sim, const struct sim_node *node, const char *job);
+void sim_replicas_check(struct sim *sim, const struct sim_node *node, const char *job);
 
 #endif

@@ -2,8 +2,8 @@
 //
 //   sim_planted [--plant NAME] [--quick] [--seed N] [--count N] [--parallel N]
 // --quick skips the bugs that need many seeds. Each bug must be found within --count seeds (default 1,000).
-#include "tests/sim/random/random_runs.h"
 #include "tests/sim/random/planted_bugs.h"
+#include "tests/sim/random/random_runs.h"
 
 #include <getopt.h>
 #include <stdio.h>

@@ -3,27 +3,24 @@
 #include "crdt/authority_log.h"
 #include "crdt/table.h"
 #include "crdt/table_job.h"
-#include "gossip/member_claims.h"
 #include "gossip/failure_detector.h"
+#include "gossip/member_claims.h"
 #include "gossip/members.h"
 #include "gossip/state.h"
 #include "node/calendar/due.h"
-#include "node/core/query/pending_answer.h"
+#include "node/core/clock/clock_jump.h"
+#include "node/core/clone/clone_detection.h"
 #include "node/core/core.h"
+#include "node/core/core_state.h"
 #include "node/core/effect.h"
 #include "node/core/event.h"
 #include "node/core/handlers/address_change.h"
-#include "node/core/clone/clone_detection.h"
-#include "node/core/query/peer_query.h"
-#include "node/core/clock/clock_jump.h"
 #include "node/core/ingest/ledger_apply.h"
 #include "node/core/job/jobs.h"
-#include "node/ledger/history.h"
-#include "node/ledger/attempts.h"
-#include "node/ledger/occurrence.h"
-#include "node/ledger/rollout.h"
 #include "node/core/membership/fleet.h"
 #include "node/core/ownership/takeover.h"
+#include "node/core/query/peer_query.h"
+#include "node/core/query/pending_answer.h"
 #include "node/core/replication/anti_entropy.h"
 #include "node/core/replication/ledger_writer.h"
 #include "node/core/replication/replication.h"
@@ -31,12 +28,15 @@
 #include "node/core/scheduler/attempt_recovery.h"
 #include "node/core/scheduler/schedule.h"
 #include "node/core/state/outbox.h"
-#include "node/core/core_state.h"
 #include "node/core/triggers/triggers.h"
+#include "node/ledger/attempts.h"
+#include "node/ledger/history.h"
+#include "node/ledger/occurrence.h"
+#include "node/ledger/rollout.h"
 #include "proto/base/address.h"
 #include "proto/base/bytes.h"
-#include "proto/record/envelope.h"
 #include "proto/base/ids.h"
+#include "proto/record/envelope.h"
 #include "proto/record/ledger.h"
 
 #include <string.h>
@@ -201,12 +201,12 @@ bool __wrap_table_job_is_paused(const struct table_job *job, int64_t wall_ms)
     return !is_planted(PAUSES_ARE_IGNORED) && __real_table_job_is_paused(job, wall_ms);
 }
 
-WRAP(struct known_due *, known_find, const struct known *known, const struct known_key *key);
+WRAP(struct attempts_due *, attempts_find, const struct attempt_table *known, const struct attempts_key *key);
 
-struct known_due *__wrap_known_find(const struct known *known, const struct known_key *key)
+struct attempts_due *__wrap_attempts_find(const struct attempt_table *known, const struct attempts_key *key)
 {
-    bool hides = is_planted(MANUAL_RUNS_REPEAT) && key->trigger == OCCURRENCE_ORDER;
-    return hides ? NULL : __real_known_find(known, key);
+    bool hides = is_planted(MANUAL_RUNS_REPEAT) && key->trigger == OCCURRENCE_RUN_REQUEST;
+    return hides ? NULL : __real_attempts_find(known, key);
 }
 
 WRAP(bool, due_next, const struct due *due, int64_t after_ms, int64_t *ret_due_ms);
@@ -251,10 +251,10 @@ void __wrap_takeover_start(struct takeovers *takeovers, struct job *job)
         __real_takeover_start(takeovers, job);
         return;
     }
-    job->tenure.role = TENURE_OWNER;
-    job->tenure.epoch =
-        (struct ledger_epoch){.number = job->tenure.promised.number + 1, .node = takeovers->self->id};
-    job->tenure.promised = job->tenure.epoch;
+    job->ownership.role = OWNER_STATE_OWNER;
+    job->ownership.epoch =
+        (struct ledger_epoch){.number = job->ownership.promised.number + 1, .node = takeovers->self->id};
+    job->ownership.promised = job->ownership.epoch;
     triggers_recover(takeovers->schedule, job);
     schedule_job(takeovers->schedule, job);
 }
@@ -275,7 +275,7 @@ void __wrap_takeover_drop_all(struct takeovers *takeovers)
 }
 
 struct kept_role {
-    enum tenure_role role;
+    enum owner_state_role role;
     struct ledger_epoch epoch;
 };
 
@@ -286,15 +286,15 @@ bool __wrap_takeover_on_request(struct takeovers *takeovers, const struct node_i
     struct kept_role kept[16];
     size_t count = MIN_OF(takeovers->jobs->count, COUNT_OF(kept));
     for (size_t i = 0; i < count; i++) {
-        kept[i] = (struct kept_role){takeovers->jobs->items[i]->tenure.role,
-                                     takeovers->jobs->items[i]->tenure.epoch};
+        kept[i] = (struct kept_role){takeovers->jobs->items[i]->ownership.role,
+                                     takeovers->jobs->items[i]->ownership.epoch};
         if (is_planted(PROMISES_ARE_LOWERED))
-            takeovers->jobs->items[i]->tenure.promised = (struct ledger_epoch){0};
+            takeovers->jobs->items[i]->ownership.promised = (struct ledger_epoch){0};
     }
     bool outcome = __real_takeover_on_request(takeovers, from, body);
     for (size_t i = 0; i < count && is_planted(OWNERS_STAY); i++) {
-        takeovers->jobs->items[i]->tenure.role = kept[i].role;
-        takeovers->jobs->items[i]->tenure.epoch = kept[i].epoch;
+        takeovers->jobs->items[i]->ownership.role = kept[i].role;
+        takeovers->jobs->items[i]->ownership.epoch = kept[i].epoch;
         schedule_job(takeovers->schedule, takeovers->jobs->items[i]);
     }
     return outcome;
@@ -316,26 +316,26 @@ void __wrap_ledger_writer_claim(struct ledger *ledger, struct job *job, const st
         __real_ledger_writer_claim(ledger, job, claim);
 }
 
-WRAP(void, known_mark_running, struct known *known, const struct run_id *run,
+WRAP(void, attempts_mark_running, struct attempt_table *known, const struct run_id *run,
      const struct ledger_epoch *epoch);
 
-void __wrap_known_mark_running(struct known *known, const struct run_id *run,
-                               const struct ledger_epoch *epoch)
+void __wrap_attempts_mark_running(struct attempt_table *known, const struct run_id *run,
+                                  const struct ledger_epoch *epoch)
 {
     if (!is_planted(RUNNING_IS_FORGOTTEN))
-        __real_known_mark_running(known, run, epoch);
+        __real_attempts_mark_running(known, run, epoch);
 }
 
 struct gossip;
 struct members_node;
-struct judge_ack;
+struct detector_ack;
 
-WRAP(void, judge_acked, struct gossip *gossip, struct members_node *node, const struct judge_ack *ack);
+WRAP(void, detector_acked, struct gossip *gossip, struct members_node *node, const struct detector_ack *ack);
 
-void __wrap_judge_acked(struct gossip *gossip, struct members_node *node, const struct judge_ack *ack)
+void __wrap_detector_acked(struct gossip *gossip, struct members_node *node, const struct detector_ack *ack)
 {
     if (!is_planted(ACKS_DO_NOT_COUNT))
-        __real_judge_acked(gossip, node, ack);
+        __real_detector_acked(gossip, node, ack);
 }
 
 WRAP(int, claims_compare, uint64_t generation, uint64_t incarnation, const struct members_node *node);
@@ -363,34 +363,35 @@ void __wrap_anti_entropy_tick(struct ledger *ledger)
         __real_anti_entropy_tick(ledger);
 }
 
-WRAP(void, ask_fleet, struct intake *intake, struct answer *answer, struct effect_query *query);
+WRAP(void, peer_query_fleet, struct ingest *ingest, struct answer *answer, struct effect_query *query);
 
 // Affects only client queries, because the core would retry its own queries forever.
-void __wrap_ask_fleet(struct intake *intake, struct answer *answer, struct effect_query *query)
+void __wrap_peer_query_fleet(struct ingest *ingest, struct answer *answer, struct effect_query *query)
 {
-    answer->local |= is_planted(QUERIES_STAY_LOCAL) && answer->client != intake->retired.client;
-    __real_ask_fleet(intake, answer, query);
+    answer->local |= is_planted(QUERIES_STAY_LOCAL) && answer->client != ingest->retired.client;
+    __real_peer_query_fleet(ingest, answer, query);
 }
 
 // Returns whether the bug leaves `due` to the live node that claimed it. Dead nodes fall under another rule.
-static bool is_left_to_another(const struct schedule *schedule, const struct known_due *due)
+static bool is_left_to_another(const struct schedule *schedule, const struct attempts_due *due)
 {
-    const struct known_attempt *open = due && is_planted(CLAIMS_ARE_TRUSTED) ? known_open_attempt(due) : NULL;
+    const struct attempts_entry *open =
+        due && is_planted(CLAIMS_ARE_TRUSTED) ? attempts_open_attempt(due) : NULL;
     return open && !node_id_equal(&open->executor, &schedule->self->id) &&
            !fleet_is_gone(schedule->fleet, &open->executor);
 }
 
 // Two wrappers are needed: an owner checks a claim at its due time, and again when it reviews the whole job.
-WRAP(bool, recovery_known, struct schedule *schedule, struct job *job, const struct known_key *key);
-WRAP(void, recovery_of_due, struct schedule *schedule, struct job *job, const struct known_due *due);
+WRAP(bool, recovery_known, struct schedule *schedule, struct job *job, const struct attempts_key *key);
+WRAP(void, recovery_of_due, struct schedule *schedule, struct job *job, const struct attempts_due *due);
 
-bool __wrap_recovery_known(struct schedule *schedule, struct job *job, const struct known_key *key)
+bool __wrap_recovery_known(struct schedule *schedule, struct job *job, const struct attempts_key *key)
 {
-    return is_left_to_another(schedule, known_find(&job->attempts, key)) ||
+    return is_left_to_another(schedule, attempts_find(&job->attempts, key)) ||
            __real_recovery_known(schedule, job, key);
 }
 
-void __wrap_recovery_of_due(struct schedule *schedule, struct job *job, const struct known_due *due)
+void __wrap_recovery_of_due(struct schedule *schedule, struct job *job, const struct attempts_due *due)
 {
     if (!is_left_to_another(schedule, due))
         __real_recovery_of_due(schedule, job, due);
@@ -412,54 +413,54 @@ void __wrap_discovery_moved(struct core *core, const struct address *addresses, 
         __real_discovery_moved(core, addresses, count);
 }
 
-WRAP(void, twin_on_record, struct core *core, struct bytes bytes);
+WRAP(void, clone_on_record, struct core *core, struct bytes bytes);
 
-void __wrap_twin_on_record(struct core *core, struct bytes bytes)
+void __wrap_clone_on_record(struct core *core, struct bytes bytes)
 {
     if (!is_planted(OLD_DISKS_STAY_OLD))
-        __real_twin_on_record(core, bytes);
+        __real_clone_on_record(core, bytes);
 }
 
-WRAP(bool, twin_received, struct core *core, struct bytes body);
+WRAP(bool, clone_received, struct core *core, struct bytes body);
 
-bool __wrap_twin_received(struct core *core, struct bytes body)
+bool __wrap_clone_received(struct core *core, struct bytes body)
 {
-    return !is_planted(CLONES_ARE_IGNORED) && __real_twin_received(core, body);
+    return !is_planted(CLONES_ARE_IGNORED) && __real_clone_received(core, body);
 }
 
-WRAP(void, twin_load, struct core *core, struct bytes value);
+WRAP(void, clone_load, struct core *core, struct bytes value);
 
-void __wrap_twin_load(struct core *core, struct bytes value)
+void __wrap_clone_load(struct core *core, struct bytes value)
 {
     if (!is_planted(CLONE_STATE_LOST))
-        __real_twin_load(core, value);
+        __real_clone_load(core, value);
 }
 
-WRAP(void, clock_handle_jump, struct intake *intake);
+WRAP(void, clock_handle_jump, struct ingest *ingest);
 
-void __wrap_clock_handle_jump(struct intake *intake)
+void __wrap_clock_handle_jump(struct ingest *ingest)
 {
-    __real_clock_handle_jump(intake);
+    __real_clock_handle_jump(ingest);
     if (is_planted(CLOCK_JUMPS_STAY))
-        intake->self->clock.must_restart = false;
+        ingest->self->clock.must_restart = false;
 }
 
-WRAP(void, learn_row, struct intake *intake, const struct event_row *row);
+WRAP(void, ledger_apply_row, struct ingest *ingest, const struct event_row *row);
 
 // Treats the author of any claim as if the job had been promised to that node.
-void __wrap_learn_row(struct intake *intake, const struct event_row *row)
+void __wrap_ledger_apply_row(struct ingest *ingest, const struct event_row *row)
 {
     struct job *job =
-        row->kind == EVENT_ROW_CLAIM ? jobs_find(intake->jobs, row->is.claim.occurrence.job) : NULL;
-    if (is_planted(FORGERS_ARE_TRUSTED) && job && job->tenure.role != TENURE_OWNER &&
-        intake->self->is_ready) {
+        row->kind == EVENT_ROW_CLAIM ? jobs_find(ingest->jobs, row->is.claim.occurrence.job) : NULL;
+    if (is_planted(FORGERS_ARE_TRUSTED) && job && job->ownership.role != OWNER_STATE_OWNER &&
+        ingest->self->is_ready) {
         size_t trigger = row->is.claim.occurrence.trigger;
-        job->tenure.promised = row->is.claim.epoch;
+        job->ownership.promised = row->is.claim.epoch;
         if (trigger < job->trigger_count)
             job->triggers[trigger].cursor.decided_ms =
                 MAX_OF(job->triggers[trigger].cursor.decided_ms, row->is.claim.occurrence.due_ms);
     }
-    __real_learn_row(intake, row);
+    __real_ledger_apply_row(ingest, row);
 }
 
 WRAP(struct queue_entry *, queue_add, struct queue *queue, const struct queue_params *wish,
@@ -511,13 +512,13 @@ void __wrap_admission_give_up(struct schedule *schedule, struct job *job, const 
         __real_admission_give_up(schedule, job, pending);
 }
 
-WRAP(void, book_set_members, struct book *book, const struct node_id *ids, size_t count);
+WRAP(void, permit_table_set_members, struct permit_table *book, const struct node_id *ids, size_t count);
 
-void __wrap_book_set_members(struct book *book, const struct node_id *ids, size_t count)
+void __wrap_permit_table_set_members(struct permit_table *book, const struct node_id *ids, size_t count)
 {
-    __real_book_set_members(book, ids, count);
+    __real_permit_table_set_members(book, ids, count);
     for (size_t i = 0; is_planted(NO_PERMIT_SURVEY) && i < book->count; i++)
-        book->rows[i].stage = BOOK_SYNCED;
+        book->rows[i].stage = PERMIT_TABLE_SYNCED;
 }
 
 WRAP(void, permits_add, struct permits *permits, const struct job *job, struct queue_entry *entry,
@@ -540,11 +541,11 @@ struct permit_list __wrap_permits_list(struct permits *permits, const char *grou
     return list;
 }
 
-WRAP(struct rollout, rollout_of, const struct known *known, const struct definition *definition,
-     const struct known_due *whole);
+WRAP(struct rollout, rollout_of, const struct attempt_table *known, const struct definition *definition,
+     const struct attempts_due *whole);
 
-struct rollout __wrap_rollout_of(const struct known *known, const struct definition *definition,
-                                 const struct known_due *whole)
+struct rollout __wrap_rollout_of(const struct attempt_table *known, const struct definition *definition,
+                                 const struct attempts_due *whole)
 {
     struct rollout rollout = __real_rollout_of(known, definition, whole);
     if (is_planted(FAILED_TASKS_COUNT_AS_OK)) {

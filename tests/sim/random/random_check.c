@@ -2,13 +2,13 @@
 #include "crdt/table.h"
 #include "gossip/gossip.h"
 #include "gossip/members.h"
+#include "node/core/core_state.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/owner.h"
 #include "node/core/membership/fleet.h"
-#include "node/core/core_state.h"
+#include "proto/base/ids.h"
 #include "proto/local/control.h"
 #include "proto/record/definition.h"
-#include "proto/base/ids.h"
 #include "proto/record/ledger.h"
 #include "tests/sim/invariants/sim_check.h"
 #include "tests/sim/invariants/sim_replicas.h"
@@ -105,7 +105,7 @@ static void check_owners(struct random_run *world, const struct sim_name *name)
     for (size_t i = 0; i < sim->node_count; i++) {
         const struct job *job =
             random_is_member(world, i) ? jobs_find(&sim->nodes[i]->core->jobs, name->full) : NULL;
-        owners += job && job->tenure.role == TENURE_OWNER;
+        owners += job && job->ownership.role == OWNER_STATE_OWNER;
     }
     size_t wanted = name->is_deleted                            ? 0
                     : name->job.spread == DEFINITION_SPREAD_ALL ? count_members(world)
@@ -240,7 +240,7 @@ static void check_replicas(struct random_run *world, const struct sim_name *name
 {
     for (size_t i = 0; i < world->sim->node_count; i++)
         if (random_is_member(world, i))
-            sim_copies_check(world->sim, world->sim->nodes[i], name->full);
+            sim_replicas_check(world->sim, world->sim->nodes[i], name->full);
 }
 
 void random_final_check(struct random_run *world)

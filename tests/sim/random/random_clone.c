@@ -37,7 +37,7 @@ static struct sim_node *find_clone(struct random_run *world)
             : NULL;
     for (size_t i = 0; member && member->copy.ip_size && i < sim->node_count; i++)
         if (address_equal(&member->copy, &sim->nodes[i]->identity->address) &&
-            sim_twin_is_passive(sim->nodes[i]))
+            sim_clone_is_passive(sim->nodes[i]))
             return sim->nodes[i];
     return NULL;
 }
@@ -49,11 +49,11 @@ static void rejoin(struct random_run *world, struct sim_node *copy)
     const struct control_request request = {.kind = CONTROL_LEAVE};
     size_t number = world->joined_count;
     sim_check_disturbed(sim); // the clone's runs die with it
-    sim_answer_free(sim_person_request(sim, copy, &request));
+    sim_answer_free(sim_client_request(sim, copy, &request));
     random_admit(world, number);
     world->clone = NULL;
     world->joined_count++;
-    sim_twin_rejoin(copy, number);
+    sim_clone_rejoin(copy, number);
 }
 
 void random_fix_clone(struct random_run *world)
@@ -80,7 +80,7 @@ static void clone_disk(struct sim *sim, void *context, uint64_t number)
         sim_node_power_cut(node);
         sim_after(sim, sim_random(sim, OFF_MAX_MS), power_on, node, 0);
     }
-    sim_twin_make(world->clone, node);
+    sim_clone_make(world->clone, node);
     sim_after(sim, sim_random(sim, OFF_MAX_MS), power_on, world->clone, 0);
 }
 

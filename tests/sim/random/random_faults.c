@@ -1,16 +1,16 @@
 // random_faults.c - fault injection and membership changes in a random run.
 #include "crdt/table.h"
 #include "gossip/gossip.h"
-#include "node/core/job/jobs.h"
 #include "node/core/core_state.h"
-#include "proto/local/control.h"
+#include "node/core/job/jobs.h"
 #include "proto/base/ids.h"
+#include "proto/local/control.h"
 #include "proto/record/ledger.h"
 #include "tests/sim/invariants/sim_check.h"
-#include "tests/sim/world/sim_malicious.h"
 #include "tests/sim/random/random_run.h"
-#include "tests/sim/world/sim_net.h"
 #include "tests/sim/world/sim_clone.h"
+#include "tests/sim/world/sim_malicious.h"
+#include "tests/sim/world/sim_net.h"
 
 #include <string.h>
 
@@ -31,7 +31,7 @@ bool random_is_member(const struct random_run *world, size_t node)
 {
     struct sim_node *machine = world->sim->nodes[node];
     if (machine->clone)
-        return sim_twin_find(world->sim, &machine->identity->id) == machine;
+        return sim_clone_find(world->sim, &machine->identity->id) == machine;
     return node < world->joined_count && !machine->has_left;
 }
 
@@ -251,7 +251,7 @@ void random_drain(struct random_run *world)
     struct sim *sim = world->sim;
     const struct control_request request = {
         .kind = CONTROL_DRAIN, .undo = sim_chance(sim, 500), .now = sim_chance(sim, 500)};
-    sim_answer_free(sim_person_request(sim, random_node(world), &request));
+    sim_answer_free(sim_client_request(sim, random_node(world), &request));
 }
 
 // Changes the address of one machine, as DHCP would, or renumbers the whole network.
@@ -295,7 +295,7 @@ void random_leave(struct random_run *world)
         return;
     sim_check_disturbed(sim); // the node's runs die with it, and others may have restarted them
     world->leaving_ms = sim->now_ms;
-    sim_answer_free(sim_person_request(sim, node, &request)); // a stopped node leaves when it resumes
+    sim_answer_free(sim_client_request(sim, node, &request)); // a stopped node leaves when it resumes
 }
 
 void random_toggle_zones(struct random_run *world)
@@ -322,12 +322,12 @@ static struct forgery make_forgery(struct sim *sim, const struct sim_node *attac
     struct forgery forgery = {.kind = (unsigned)sim_random(sim, 3),
                               .number = numbers[sim_random(sim, COUNT_OF(numbers))],
                               .incarnation =
-                                  name->life + (sim_chance(sim, 300) ? 2 * sim_random(sim, 1000) : 0)};
+                                  name->incarnation + (sim_chance(sim, 300) ? 2 * sim_random(sim, 1000) : 0)};
     for (size_t i = 0; i < sim->jobs->version_count; i++)
         if (strcmp(sim->jobs->versions[i].job, name->full) == 0)
             version = &sim->jobs->versions[i];
     int64_t due_ms = sim_version_next(version, sim_wall_ms(sim) + (int64_t)sim_random(sim, 60000));
-    forgery.claim.occurrence = sim_liar_due(attacker, name->full, due_ms);
+    forgery.claim.occurrence = sim_malicious_due(attacker, name->full, due_ms);
     forgery.claim.epoch.number = forgery.number;
     return forgery;
 }
@@ -336,16 +336,16 @@ static void send_forgery(struct sim_node *attacker, const struct sim_node *to, c
 {
     const struct ledger_occurrence *of = &forgery->claim.occurrence;
     if (forgery->kind == 0) {
-        sim_liar_takeover(attacker, to, of->job, forgery->incarnation, forgery->number);
+        sim_malicious_takeover(attacker, to, of->job, forgery->incarnation, forgery->number);
     } else if (forgery->kind == 1 && of->due_ms != INT64_MAX) {
-        sim_liar_claim(attacker, to, &forgery->claim);
+        sim_malicious_claim(attacker, to, &forgery->claim);
     } else if (forgery->kind == 2) {
-        struct ledger_cursor cursor = {.life = of->life,
+        struct ledger_cursor cursor = {.incarnation = of->incarnation,
                                        .schedule_version = of->schedule_version,
                                        .decided_ms = sim_node_wall_ms(attacker) + 55000,
                                        .epoch.number = forgery->number};
         memcpy(cursor.job, of->job, sizeof cursor.job);
-        sim_liar_cursor(attacker, to, &cursor);
+        sim_malicious_cursor(attacker, to, &cursor);
     }
 }
 
@@ -356,7 +356,7 @@ static bool is_promised_to(const struct sim_node *node, const struct sim_name *n
     for (size_t i = 0; i < node->sim->node_count; i++) {
         const struct sim_node *asked = node->sim->nodes[i];
         const struct job *job = sim_node_is_up(asked) ? jobs_find(&asked->core->jobs, name->full) : NULL;
-        if (job && node_id_equal(&job->tenure.promised.node, &node->identity->id))
+        if (job && node_id_equal(&job->ownership.promised.node, &node->identity->id))
             return true;
     }
     return false;
@@ -401,11 +401,12 @@ static bool is_all_up(const struct random_run *world)
     return true;
 }
 
-// Returns whether any node still has claims of a retired schedule to close, which takes a while (retired_schedules.h).
+// Returns whether any node still has claims of a retired schedule to close, which takes a while
+// (retired_schedules.h).
 static bool has_retired_claims(const struct random_run *world)
 {
     for (size_t i = 0; i < world->sim->node_count; i++)
-        if (world->sim->nodes[i]->core && world->sim->nodes[i]->core->intake.retired.count)
+        if (world->sim->nodes[i]->core && world->sim->nodes[i]->core->ingest.retired.count)
             return true;
     return false;
 }
@@ -429,7 +430,7 @@ void random_recover(struct random_run *world)
     for (size_t i = 0; i < sim->node_count && world->faults & SIM_DRAINS; i++) {
         const struct control_request request = {.kind = CONTROL_DRAIN, .undo = true};
         if (random_is_member(world, i))
-            sim_answer_free(sim_person_request(sim, sim->nodes[i], &request));
+            sim_answer_free(sim_client_request(sim, sim->nodes[i], &request));
     }
     for (size_t i = 0; i < world->job_count; i++) { // paused jobs have no outcomes until resumed
         const struct sim_name *name = sim_jobs_find(sim, world->jobs[i].name);

@@ -17,7 +17,7 @@ struct sim_node *random_node(struct random_run *world)
         index = (size_t)sim_random(world->sim, world->joined_count);
     while (world->sim->nodes[index]->has_left && !world->sim->nodes[index]->clone);
     struct sim_node *node = world->sim->nodes[index];
-    return node->clone && sim_twin_is_passive(node) ? node->clone : node;
+    return node->clone && sim_clone_is_passive(node) ? node->clone : node;
 }
 
 // --- schedules ---
@@ -95,17 +95,17 @@ static void make_work(struct sim *sim, struct random_job *entry)
     size_t count = 0;
     static const uint64_t lasting_ms[] = {0, 50, 700, 3000, 8000, 15000};
     memset(entry->job.work, 0, sizeof entry->job.work);
-    snprintf(entry->words[count++], RANDOM_WORD_ROOM, "for=%u",
+    snprintf(entry->words[count++], RANDOM_WORD_SIZE, "for=%u",
              (unsigned)lasting_ms[sim_random(sim, COUNT_OF(lasting_ms))]);
-    snprintf(entry->words[count++], RANDOM_WORD_ROOM, "spread=%u", (unsigned)sim_random(sim, 2000));
+    snprintf(entry->words[count++], RANDOM_WORD_SIZE, "spread=%u", (unsigned)sim_random(sim, 2000));
     if (sim_chance(sim, 300))
-        snprintf(entry->words[count++], RANDOM_WORD_ROOM, "say=%u", (unsigned)sim_random(sim, 40000));
+        snprintf(entry->words[count++], RANDOM_WORD_SIZE, "say=%u", (unsigned)sim_random(sim, 40000));
     if (sim_chance(sim, 300))
-        snprintf(entry->words[count++], RANDOM_WORD_ROOM, "fails=%u", (unsigned)sim_random(sim, 3));
+        snprintf(entry->words[count++], RANDOM_WORD_SIZE, "fails=%u", (unsigned)sim_random(sim, 3));
     if (sim_chance(sim, 150))
-        snprintf(entry->words[count++], RANDOM_WORD_ROOM, "exit=1");
+        snprintf(entry->words[count++], RANDOM_WORD_SIZE, "exit=1");
     if (sim_chance(sim, 100))
-        snprintf(entry->words[count++], RANDOM_WORD_ROOM, "deaf");
+        snprintf(entry->words[count++], RANDOM_WORD_SIZE, "deaf");
     for (size_t i = 0; i < count; i++)
         entry->job.work[i] = entry->words[i];
 }
@@ -128,8 +128,8 @@ static void make_queue_options(struct sim *sim, struct sim_job *job)
 
 static void make_fanout(struct sim *sim, struct sim_job *job)
 {
-    job->parts.kind = (enum parts_kind)sim_random(sim, PARTS_ROLLING + 1);
-    if (job->parts.kind != PARTS_ROLLING) {
+    job->parts.kind = (enum spread_kind)sim_random(sim, SPREAD_ROLLING + 1);
+    if (job->parts.kind != SPREAD_ROLLING) {
         job->parts.count = job->parts.kind ? (uint32_t)sim_between(sim, 2, 4) : 0;
         job->retry_on = (enum definition_retry_on)sim_random(sim, 2);
         return;
@@ -203,7 +203,7 @@ void random_submit(struct random_run *world, struct sim_record record)
     // An isolated node with an untrusted clock or a broken disk rejects records for a while.
     int tries = world->faults & (SIM_CLOCK_JUMPS | SIM_BROKEN_DISKS) ? 8 * PUT_TRIES : PUT_TRIES;
     for (int i = 0; i < tries && !sim->failure[0]; i++) {
-        outcome = sim_person_put(sim, random_node(world), copy_of(&record));
+        outcome = sim_client_put(sim, random_node(world), copy_of(&record));
         if (outcome == SIM_PUT_ADDED || outcome == SIM_PUT_KNOWN)
             break;
         sim_run(sim, 2000);
@@ -237,7 +237,7 @@ void random_change_job(struct random_run *world)
     } else if (choice < 20) {
         random_submit(world, sim_job_pause(sim, entry->name));
     } else if (choice < 40) {
-        if (name->pause_count || entry->job.parts.kind == PARTS_ROLLING)
+        if (name->pause_count || entry->job.parts.kind == SPREAD_ROLLING)
             random_submit(world, sim_job_resume(sim, entry->name, NULL));
     } else if (choice < 60) {
         make_work(sim, entry);
@@ -266,7 +266,7 @@ void random_forge_job(struct random_run *world)
     struct envelope_signer stranger = support_signer(&sim->fleet->id, UNKNOWN_KEY);
     bool is_unknown = sim_chance(sim, 500);
     struct definition definition = support_definition(name->job.name);
-    definition.life = name->life;
+    definition.incarnation = name->incarnation;
     definition.version = name->version + 100;
     definition.schedule_version = definition.version;
     definition.stamp = definition.since = (uint64_t)sim_wall_ms(sim) << 16;
@@ -277,7 +277,7 @@ void random_forge_job(struct random_run *world)
     if (!is_unknown) // corrupt one byte of the body
         record.envelope.data[record.envelope.size / 2] ^= (uint8_t)(1 + sim_random(sim, 255));
     sim_log(sim, "forging a definition of %s", name->full);
-    enum sim_put outcome = sim_person_put(sim, random_node(world), record);
+    enum sim_put outcome = sim_client_put(sim, random_node(world), record);
     if (outcome != SIM_PUT_UNANSWERED && !sim_rule(sim, SIM_RULE_FORGED, outcome == SIM_PUT_REFUSED))
         sim_fail(sim, "a forged record was accepted");
 }

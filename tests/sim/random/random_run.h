@@ -1,18 +1,19 @@
-// random_run.h - internals of a random run (sim_world.h): its jobs, operator actions, faults and final checks.
+// random_run.h - internals of a random run (sim_world.h): its jobs, operator actions, faults and final
+// checks.
 #ifndef TESTS_SIM_RANDOM_RANDOM_RUN_H
 #define TESTS_SIM_RANDOM_RANDOM_RUN_H
 
+#include "tests/sim/invariants/sim_outcome.h"
+#include "tests/sim/random/sim_world.h"
 #include "tests/sim/world/sim.h"
+#include "tests/sim/world/sim_client.h"
 #include "tests/sim/world/sim_job.h"
 #include "tests/sim/world/sim_node.h"
-#include "tests/sim/invariants/sim_outcome.h"
-#include "tests/sim/world/sim_client.h"
-#include "tests/sim/random/sim_world.h"
 
 enum {
     RANDOM_NODES_MAX = 7,
     RANDOM_JOBS_MAX = 6,
-    RANDOM_WORD_ROOM = 24,
+    RANDOM_WORD_SIZE = 24,
     RANDOM_MIN_MS = 120 * 1000, // length of the fault phase
     RANDOM_MAX_MS = 420 * 1000,
     RANDOM_RECOVERY_MS = 90 * 1000, // time allowed for recovery after the faults end
@@ -20,9 +21,9 @@ enum {
 
 struct random_job {
     struct sim_job job;
-    char name[8], node[NAME_ROOM];
-    char words[SIM_JOB_WORD_MAX][RANDOM_WORD_ROOM];
-    char cron[RANDOM_WORD_ROOM];
+    char name[8], node[NAME_SIZE];
+    char words[SIM_JOB_WORD_MAX][RANDOM_WORD_SIZE];
+    char cron[RANDOM_WORD_SIZE];
     struct sim_outcomes reported; // owned; the last complete set of reported outcomes
 };
 

@@ -113,7 +113,7 @@ static void prepare_storage(void)
     assert(outcome == SQLITE_OK);
 }
 
-uint64_t seed_batch_run(const struct seed_batch *lives, lives_done_fn *ended, void *context,
+uint64_t seed_batch_run(const struct seed_batch *lives, random_runs_done_fn *ended, void *context,
                         uint64_t *ret_failed_count)
 {
     struct child running[PARALLEL_MAX] = {0};

@@ -14,10 +14,10 @@ struct seed_batch {
 };
 
 // Callback for each finished run. Runs finish in any order.
-typedef void lives_done_fn(void *context, uint64_t seed, const struct sim_world_result *result);
+typedef void random_runs_done_fn(void *context, uint64_t seed, const struct sim_world_result *result);
 
 // Runs the seeds. Returns the number of finished runs and stores the number of failures in *ret_failed_count.
-uint64_t seed_batch_run(const struct seed_batch *batch, lives_done_fn *ended, void *context,
+uint64_t seed_batch_run(const struct seed_batch *batch, random_runs_done_fn *ended, void *context,
                         uint64_t *ret_failed_count);
 
 double monotonic_seconds(void); // monotonic time

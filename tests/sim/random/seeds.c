@@ -9,8 +9,8 @@
 // --scramble makes the second run of --twice render all reasons as gibberish (testing builds only).
 // --twice runs each seed twice and checks that the traces are identical. --traces prints only one
 // "seed trace-hash" line per seed, in seed order, so that two versions of the code can be compared with diff.
-#include "tests/sim/random/random_runs.h"
 #include "tests/sim/invariants/sim_rule.h"
+#include "tests/sim/random/random_runs.h"
 
 #include <getopt.h>
 #include <math.h>

@@ -2,8 +2,8 @@
 //
 //   sim_steps [NODES [JOBS]]      default 200 and 10,000 (slow); 20 and 2,000 take seconds
 //
-// Steps are timed in thread CPU time, with the fast cryptography of fast_crypto.c. Each real signature check would
-// add 0.1 ms. The timings are only printed and never cause a failure.
+// Steps are timed in thread CPU time, with the fast cryptography of fast_crypto.c. Each real signature check
+// would add 0.1 ms. The timings are only printed and never cause a failure.
 #include "tests/sim/world/scenario.h"
 
 #include "node/core/core.h"

@@ -1,17 +1,17 @@
 #include "tests/sim/world/scenario.h"
 
 #include "crdt/table.h"
+#include "node/core/core_state.h"
 #include "node/core/ingest/ledger_receive.h"
 #include "node/core/job/jobs.h"
 #include "node/core/membership/fleet.h"
-#include "node/core/core_state.h"
 #include "proto/base/arena.h"
 #include "proto/base/bytes.h"
-#include "proto/local/control.h"
-#include "proto/record/envelope.h"
 #include "proto/base/ids.h"
-#include "proto/record/ledger.h"
+#include "proto/local/control.h"
 #include "proto/peer/message.h"
+#include "proto/record/envelope.h"
+#include "proto/record/ledger.h"
 
 #include <string.h>
 #include <time.h>
@@ -45,7 +45,7 @@ void scenario_end(struct sim *sim)
 
 static void put(struct sim_node *node, struct sim_record record)
 {
-    enum sim_put outcome = sim_person_put(node->sim, node, record);
+    enum sim_put outcome = sim_client_put(node->sim, node, record);
     assert_string_equal(node->sim->failure, "");
     assert_int_equal(outcome, SIM_PUT_ADDED);
 }
@@ -142,7 +142,7 @@ void scenario_all(struct sim_node *node, const char *name, enum ledger_status st
 static bool owns(const struct sim_node *node, const char *job)
 {
     const struct job *found = node->core ? jobs_find(&node->core->jobs, job) : NULL;
-    return found && found->tenure.role == TENURE_OWNER;
+    return found && found->ownership.role == OWNER_STATE_OWNER;
 }
 
 struct sim_node *scenario_owner(struct sim *sim, const char *name)
@@ -185,7 +185,7 @@ void scenario_echo_record(struct sim_node *node, enum envelope_kind kind, struct
     envelope_sign(&node->identity->signer, kind, buffer_view(body), &envelope);
     struct bytes item = buffer_view(&envelope);
     message_list_encode(&item, 1, &message);
-    assert_true(ledger_receive(&node->core->intake, &scenario_other(node->sim, node)->identity->id,
+    assert_true(ledger_receive(&node->core->ingest, &scenario_other(node->sim, node)->identity->id,
                                buffer_view(&message)));
     buffer_deinit(&message);
     buffer_deinit(&envelope);
@@ -233,7 +233,7 @@ bool scenario_outcomes_equal(struct sim *sim, const char *name)
 void scenario_request(struct sim_node *node, const struct control_request *request, scenario_visit *visit,
                       void *context)
 {
-    struct sim_answer *answer = sim_person_request(node->sim, node, request);
+    struct sim_answer *answer = sim_client_request(node->sim, node, request);
     assert_true(answer->is_done);
     for (size_t i = 0; i < answer->count; i++) {
         struct arena arena = {0};
@@ -276,19 +276,19 @@ enum { BATCH_COUNT = 250, MANY_MAX = 10000 };
 
 static void define_batch(struct sim_node *node, size_t first, size_t count)
 {
-    static char names[MANY_MAX][NAME_ROOM]; // static because the simulator keeps pointers to the names
+    static char names[MANY_MAX][NAME_SIZE]; // static because the simulator keeps pointers to the names
     struct sim_record records[BATCH_COUNT];
     struct bytes envelopes[BATCH_COUNT];
     assert_true(first + count <= MANY_MAX);
     for (size_t i = 0; i < count; i++) {
         char *name = names[first + i];
-        snprintf(name, NAME_ROOM, "job-%zu", first + i);
+        snprintf(name, NAME_SIZE, "job-%zu", first + i);
         const struct sim_job job = {.name = name, .every_ms = HOURS(24), .work = {"for=1000"}};
         records[i] = sim_job_define(node->sim, &job);
         envelopes[i] = buffer_view(&records[i].envelope);
     }
     const struct control_request request = {.kind = CONTROL_PUT, .records = envelopes, .record_count = count};
-    struct sim_answer *answer = sim_person_request(node->sim, node, &request);
+    struct sim_answer *answer = sim_client_request(node->sim, node, &request);
     assert_string_equal(node->sim->failure, "");
     assert_int_equal(answer->count, count);
     sim_answer_free(answer);
@@ -312,7 +312,7 @@ bool scenario_all_owned(struct sim *sim, void *count)
         if (jobs->count != wanted)
             return false;
         for (size_t k = 0; k < jobs->count; k++)
-            owned += jobs->items[k]->tenure.role == TENURE_OWNER;
+            owned += jobs->items[k]->ownership.role == OWNER_STATE_OWNER;
     }
     return owned == wanted;
 }

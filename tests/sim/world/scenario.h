@@ -9,13 +9,13 @@
 
 #include <cmocka.h>
 
-#include "tests/sim/world/sim.h"
 #include "tests/sim/invariants/sim_check.h"
+#include "tests/sim/invariants/sim_outcome.h"
+#include "tests/sim/world/sim.h"
+#include "tests/sim/world/sim_client.h"
 #include "tests/sim/world/sim_job.h"
 #include "tests/sim/world/sim_net.h"
 #include "tests/sim/world/sim_node.h"
-#include "tests/sim/invariants/sim_outcome.h"
-#include "tests/sim/world/sim_client.h"
 
 #define SECONDS(n) ((n)*UINT64_C(1000))
 #define MINUTES(n) SECONDS((n)*UINT64_C(60))

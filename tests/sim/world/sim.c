@@ -2,11 +2,11 @@
 
 #include "proto/reason/reason.h"
 #include "tests/sim/invariants/sim_check.h"
+#include "tests/sim/world/sim_client.h"
 #include "tests/sim/world/sim_fleet.h"
 #include "tests/sim/world/sim_job.h"
 #include "tests/sim/world/sim_net.h"
 #include "tests/sim/world/sim_node.h"
-#include "tests/sim/world/sim_client.h"
 #include "tests/unit/support/support_records.h"
 
 #include <stdarg.h>

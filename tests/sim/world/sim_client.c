@@ -46,7 +46,7 @@ static struct sim_answer *find(const struct sim *sim, uint64_t client)
     return NULL;
 }
 
-void sim_person_reply(struct sim *sim, uint64_t client, struct bytes message, bool last)
+void sim_client_reply(struct sim *sim, uint64_t client, struct bytes message, bool last)
 {
     struct sim_answer *answer = find(sim, client);
     if (!answer)
@@ -96,7 +96,7 @@ static void forget(struct sim *sim, const struct sim_answer *answer)
     }
 }
 
-struct sim_answer *sim_person_send(struct sim *sim, struct sim_node *node,
+struct sim_answer *sim_client_send(struct sim *sim, struct sim_node *node,
                                    const struct control_request *request)
 {
     struct sim_clients *clients = sim->clients;
@@ -120,7 +120,7 @@ struct sim_answer *sim_person_send(struct sim *sim, struct sim_node *node,
     return answer;
 }
 
-void sim_person_hang_up(struct sim *sim, struct sim_answer *answer)
+void sim_client_hang_up(struct sim *sim, struct sim_answer *answer)
 {
     const struct event event = {.kind = EVENT_CONTROL_GONE, .is.control.client = answer->client};
     if (!answer->is_done)
@@ -129,20 +129,20 @@ void sim_person_hang_up(struct sim *sim, struct sim_answer *answer)
     sim_answer_free(answer);
 }
 
-struct sim_answer *sim_person_request(struct sim *sim, struct sim_node *node,
+struct sim_answer *sim_client_request(struct sim *sim, struct sim_node *node,
                                       const struct control_request *request)
 {
-    struct sim_answer *answer = sim_person_send(sim, node, request);
+    struct sim_answer *answer = sim_client_send(sim, node, request);
     (void)sim_run_until(sim, is_done, answer, TIMEOUT_MS);
     forget(sim, answer);
     return answer;
 }
 
-enum sim_put sim_person_put(struct sim *sim, struct sim_node *node, struct sim_record record)
+enum sim_put sim_client_put(struct sim *sim, struct sim_node *node, struct sim_record record)
 {
     struct bytes records[] = {buffer_view(&record.envelope)};
     const struct control_request request = {.kind = CONTROL_PUT, .records = records, .record_count = 1};
-    struct sim_answer *answer = sim_person_request(sim, node, &request);
+    struct sim_answer *answer = sim_client_request(sim, node, &request);
     bool is_known =
         // 3 = no agent, 5 = incomplete
         answer->is_done && answer->exit_status != 3 && answer->exit_status != 5;

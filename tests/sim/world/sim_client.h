@@ -28,23 +28,23 @@ struct sim_clients {
 void sim_clients_deinit(struct sim_clients *clients);
 // Fails the requests to a process that ended
 void sim_clients_drop(struct sim *sim, const struct sim_node *node);
-void sim_person_reply(struct sim *sim, uint64_t client, struct bytes message, bool last);
+void sim_client_reply(struct sim *sim, uint64_t client, struct bytes message, bool last);
 
 // Sends a request and runs the simulation until it is answered, for at most 10 s. Free with sim_answer_free.
-struct sim_answer *sim_person_request(struct sim *sim, struct sim_node *node,
+struct sim_answer *sim_client_request(struct sim *sim, struct sim_node *node,
                                       const struct control_request *request) WARN_UNUSED;
-// Sends a request without waiting. Replies accumulate until sim_person_hang_up, which frees the answer.
-struct sim_answer *sim_person_send(struct sim *sim, struct sim_node *node,
+// Sends a request without waiting. Replies accumulate until sim_client_hang_up, which frees the answer.
+struct sim_answer *sim_client_send(struct sim *sim, struct sim_node *node,
                                    const struct control_request *request) WARN_UNUSED;
-void sim_person_hang_up(struct sim *sim, struct sim_answer *answer);
+void sim_client_hang_up(struct sim *sim, struct sim_answer *answer);
 void sim_answer_free(struct sim_answer *answer);
 // Decodes one reply into the arena.
 void sim_answer_get(const struct sim_answer *answer, size_t index, struct arena *arena,
                     struct control_reply *ret_reply);
 
-// Result of sim_person_put, which submits a signed record and frees it. SIM_PUT_ADDED means that it is
+// Result of sim_client_put, which submits a signed record and frees it. SIM_PUT_ADDED means that it is
 // durable.
 enum sim_put { SIM_PUT_ADDED, SIM_PUT_KNOWN, SIM_PUT_REFUSED, SIM_PUT_UNANSWERED };
-enum sim_put sim_person_put(struct sim *sim, struct sim_node *node, struct sim_record record);
+enum sim_put sim_client_put(struct sim *sim, struct sim_node *node, struct sim_record record);
 
 #endif

@@ -7,7 +7,7 @@
 
 enum { KEPT_MS = 5000 }; // state this old has been written to disk
 
-void sim_twin_make(struct sim_node *copy, struct sim_node *of)
+void sim_clone_make(struct sim_node *copy, struct sim_node *of)
 {
     struct sim *sim = of->sim;
     assert(!copy->is_on && !copy->clone && !of->clone);
@@ -23,7 +23,7 @@ void sim_twin_make(struct sim_node *copy, struct sim_node *of)
     of->clone = copy;
 }
 
-void sim_twin_rejoin(struct sim_node *node, size_t number)
+void sim_clone_rejoin(struct sim_node *node, size_t number)
 {
     struct sim *sim = node->sim;
     sim_node_kill(node);
@@ -48,12 +48,12 @@ static bool remembers(const struct sim_node *node)
            node->passive_until_ms >= node->passive_ms + KEPT_MS;
 }
 
-void sim_twin_stepped(struct sim_node *node)
+void sim_clone_stepped(struct sim_node *node)
 {
     struct sim *sim = node->sim;
     if (!node->clone || !node->core->self.is_ready)
         return;
-    if (node->core->fleet.twin.is_passive) {
+    if (node->core->fleet.clone.is_passive) {
         node->passive_ms = node->passive_ms ? node->passive_ms : sim->now_ms;
         node->passive_until_ms = sim->now_ms;
         node->passive_process = node->process;
@@ -66,21 +66,21 @@ void sim_twin_stepped(struct sim_node *node)
     node->passive_ms = 0;
 }
 
-bool sim_twin_is_passive(const struct sim_node *node)
+bool sim_clone_is_passive(const struct sim_node *node)
 {
-    return node->has_left || (node->core && node->core->fleet.twin.is_passive);
+    return node->has_left || (node->core && node->core->fleet.clone.is_passive);
 }
 
-bool sim_twin_is_unsettled(const struct sim_node *node)
+bool sim_clone_is_unsettled(const struct sim_node *node)
 {
-    return node->clone && !sim_twin_is_passive(node) && !sim_twin_is_passive(node->clone);
+    return node->clone && !sim_clone_is_passive(node) && !sim_clone_is_passive(node->clone);
 }
 
-struct sim_node *sim_twin_find(const struct sim *sim, const struct node_id *id)
+struct sim_node *sim_clone_find(const struct sim *sim, const struct node_id *id)
 {
     for (size_t i = 0; i < sim->node_count; i++)
         if (node_id_equal(&sim->nodes[i]->identity->id, id))
-            return sim->nodes[i]->clone && sim_twin_is_passive(sim->nodes[i]) ? sim->nodes[i]->clone
-                                                                              : sim->nodes[i];
+            return sim->nodes[i]->clone && sim_clone_is_passive(sim->nodes[i]) ? sim->nodes[i]->clone
+                                                                               : sim->nodes[i];
     return NULL;
 }

@@ -11,15 +11,15 @@ struct sim;
 struct sim_node;
 
 // Gives a powered-off machine the key, disk and journal of another. It keeps its own address.
-void sim_twin_make(struct sim_node *copy, struct sim_node *of);
+void sim_clone_make(struct sim_node *copy, struct sim_node *of);
 // Simulates `join --anew`: erases the machine and restarts it as node `number` (sim_fleet_record_of).
-void sim_twin_rejoin(struct sim_node *node, size_t number);
+void sim_clone_rejoin(struct sim_node *node, size_t number);
 
 // Checks after every step that a passive clone stays passive across restarts.
-void sim_twin_stepped(struct sim_node *node);
-bool sim_twin_is_passive(const struct sim_node *node);   // passive, or has left in order to rejoin
-bool sim_twin_is_unsettled(const struct sim_node *node); // has a clone, and neither machine is passive
+void sim_clone_stepped(struct sim_node *node);
+bool sim_clone_is_passive(const struct sim_node *node);   // passive, or has left in order to rejoin
+bool sim_clone_is_unsettled(const struct sim_node *node); // has a clone, and neither machine is passive
 // Returns the active machine with this node id (the first, if two are active), or NULL if the id is unknown.
-struct sim_node *sim_twin_find(const struct sim *sim, const struct node_id *id);
+struct sim_node *sim_clone_find(const struct sim *sim, const struct node_id *id);
 
 #endif

@@ -26,13 +26,13 @@ static void log_write(const struct sim_node *node, const struct effect_write *wr
     if (write->kind != EFFECT_WRITE_LEDGER)
         return;
     buffer_add(&copy, write->envelope.data, write->envelope.size);
-    struct packet *packet = packet_new(&copy, &write->record);
+    struct decoded_record *packet = decoded_record_new(&copy, &write->record);
     for (size_t i = 0; packet && i < packet->items.count; i++) {
         struct event_row row;
-        packet_row(packet, i, &row);
+        decoded_record_row(packet, i, &row);
         sim_show_item(node, &row);
     }
-    packet_release(packet);
+    decoded_record_release(packet);
 }
 
 static void perform(struct sim_disk *disk, const struct effect_write *write)
@@ -189,7 +189,7 @@ struct listener {
     uint64_t query;
 };
 
-static bool send_row(void *context, const struct event_row *row, struct packet *packet)
+static bool send_row(void *context, const struct event_row *row, struct decoded_record *packet)
 {
     const struct listener *listener = context;
     (void)packet;
@@ -201,7 +201,7 @@ static bool send_row(void *context, const struct event_row *row, struct packet *
 static void answer(struct sim_disk *disk, const struct effect_query *query)
 {
     struct listener listener = {disk, query ? query->query : 0};
-    const struct reading_sink sink = {send_row, &listener};
+    const struct result_set_sink sink = {send_row, &listener};
     bool more = false;
     int outcome = query ? lookup_query(&disk->database, query, &sink, &more)
                         : lookup_load(&disk->database, sim_node_wall_ms(disk->node), &sink);

@@ -88,7 +88,7 @@ void sim_fleet_sign_joining(const struct sim_fleet *fleet, size_t node, int64_t 
     struct label labels[] = {{"all", "yes"}, {"number", ""}};
     snprintf(labels[1].value, sizeof labels[1].value, "%zu", node + 1);
     const struct invite invite = {.token_key = key,
-                                  .redeemer = node_id_of(&first.key),
+                                  .inviter = node_id_of(&first.key),
                                   .labels = {labels, COUNT_OF(labels)},
                                   .uses = 1,
                                   .expires_ms = at_ms + 3600 * 1000,

@@ -6,13 +6,13 @@
 #define TESTS_SIM_WORLD_SIM_FLEET_H
 
 #include "proto/base/address.h"
-#include "proto/transport/dh.h"
-#include "proto/record/envelope.h"
 #include "proto/base/name.h"
+#include "proto/record/envelope.h"
+#include "proto/transport/dh.h"
 
 struct sim_identity { // a node's name, keys and address
     size_t number;    // index of the node's records; usually the machine's index
-    char name[NAME_ROOM];
+    char name[NAME_SIZE];
     struct envelope_signer signer;
     struct node_id id;
     struct dh_secret datagram_secret;

@@ -1,13 +1,13 @@
 #include "tests/sim/world/sim_hostile.h"
 
-#include "node/core/event.h"
 #include "node/core/core_state.h"
+#include "node/core/event.h"
 #include "node/core/transport/links.h"
 #include "proto/base/bytes.h"
-#include "proto/record/envelope.h"
 #include "proto/base/ids.h"
 #include "proto/base/limits.h"
 #include "proto/peer/message.h"
+#include "proto/record/envelope.h"
 #include "tests/sim/world/sim_net.h"
 
 static size_t size_max(uint8_t kind) // body size limit, as in proto/record/envelope.c
@@ -16,7 +16,7 @@ static size_t size_max(uint8_t kind) // body size limit, as in proto/record/enve
         return LIMIT_AUTHORITY_SIZE_MAX;
     if (kind == ENVELOPE_DEFINITION)
         return LIMIT_DEFINITION_SIZE_MAX;
-    size_t total = kind >> 4 == 3 ? LIMIT_RUMOUR_RECORD_SIZE_MAX : LIMIT_RECORD_SIZE_MAX;
+    size_t total = kind >> 4 == 3 ? LIMIT_RUMOR_RECORD_SIZE_MAX : LIMIT_RECORD_SIZE_MAX;
     return total - ENVELOPE_HEADER_SIZE;
 }
 

@@ -126,7 +126,7 @@ static void begin_version(struct sim *sim, const struct sim_name *name)
     const struct sim_job *job = &name->job;
     end_version(sim, name->full, name->since);
     struct sim_version *version = APPEND(jobs->versions, jobs->version_count, jobs->version_capacity);
-    *version = (struct sim_version){.life = name->life,
+    *version = (struct sim_version){.incarnation = name->incarnation,
                                     .schedule_version = name->schedule_version,
                                     .since_ms = MIN_OF(stamp_ms(name->since), sim_wall_ms(sim)),
                                     .until_ms = INT64_MAX,
@@ -248,18 +248,18 @@ struct sim_record sim_job_define(struct sim *sim, const struct sim_job *job)
     struct shape shape;
     struct definition definition = definition_of(job, &shape);
     struct hash schedule = definition_schedule(&definition);
-    bool is_new = !name->life || name->is_deleted;
+    bool is_new = !name->incarnation || name->is_deleted;
     bool is_new_schedule = is_new || !hash_equal(&schedule, &name->schedule);
     name->job = *job;
     definition.stamp = next_stamp(sim);
     definition.edited_from = is_new ? (struct hash){{0}} : name->definition;
     if (is_new) {
-        name->life = name->life ? name->life + 1 : 1;
+        name->incarnation = name->incarnation ? name->incarnation + 1 : 1;
         name->version = 0;
         name->is_deleted = false;
         name->pause_count = 0;
     }
-    definition.life = name->life;
+    definition.incarnation = name->incarnation;
     definition.version = ++name->version;
     if (is_new_schedule) {
         name->schedule = schedule;
@@ -280,7 +280,7 @@ static struct sim_record sign_pause(struct sim *sim, struct sim_name *name, int6
 {
     struct sim_record record = {0};
     struct pause pause = {.namespace_name = "main",
-                          .life = name->life,
+                          .incarnation = name->incarnation,
                           .stamp = next_stamp(sim),
                           .until_ms = until_ms,
                           .lifts = lifts,
@@ -308,7 +308,7 @@ struct sim_record sim_job_pause_until(struct sim *sim, const char *job, int64_t 
 struct sim_record sim_job_resume(struct sim *sim, const char *job, const struct hash *pause)
 {
     struct sim_name *name = find_or_add(sim, job);
-    if (!pause && !name->pause_count && (name->job.pause_after || name->job.parts.kind == PARTS_ROLLING))
+    if (!pause && !name->pause_count && (name->job.pause_after || name->job.parts.kind == SPREAD_ROLLING))
         pause = &name->definition;
     if (pause)
         return sign_pause(sim, name, 0, pause, 1);
@@ -321,8 +321,10 @@ struct sim_record sim_job_delete(struct sim *sim, const char *job)
 {
     struct sim_name *name = find_or_add(sim, job);
     struct sim_record record = {0};
-    struct removal removal = {
-        .namespace_name = "main", .life = ++name->life, .stamp = next_stamp(sim), .authority_number = 1};
+    struct removal removal = {.namespace_name = "main",
+                              .incarnation = ++name->incarnation,
+                              .stamp = next_stamp(sim),
+                              .authority_number = 1};
     snprintf(removal.name, sizeof removal.name, "%s", job);
     name->is_deleted = true;
     end_version(sim, name->full, removal.stamp);
@@ -331,10 +333,10 @@ struct sim_record sim_job_delete(struct sim *sim, const char *job)
 }
 
 // Completes and signs a run request. The caller sets its action and targets.
-static struct sim_record sign_request(struct sim *sim, const char *job, struct order order)
+static struct sim_record sign_request(struct sim *sim, const char *job, struct run_request order)
 {
     struct sim_record record = {0};
-    order.life = find_or_add(sim, job)->life;
+    order.incarnation = find_or_add(sim, job)->incarnation;
     order.not_before_ms = sim_wall_ms(sim);
     order.not_after_ms = sim_wall_ms(sim) + REQUEST_TTL_MS;
     order.stamp = next_stamp(sim);
@@ -349,23 +351,24 @@ static struct sim_record sign_request(struct sim *sim, const char *job, struct o
 
 struct sim_record sim_job_run(struct sim *sim, const char *job)
 {
-    return sign_request(sim, job, (struct order){.action = ORDER_RUN});
+    return sign_request(sim, job, (struct run_request){.action = RUN_REQUEST_RUN});
 }
 
 struct sim_record sim_job_run_on(struct sim *sim, const char *job, const struct node_id *node)
 {
-    return sign_request(sim, job, (struct order){.action = ORDER_RUN, .targets = node, .target_count = 1});
+    return sign_request(sim, job,
+                        (struct run_request){.action = RUN_REQUEST_RUN, .targets = node, .target_count = 1});
 }
 
 struct sim_record sim_job_backfill(struct sim *sim, const char *job, int64_t from_ms, int64_t until_ms)
 {
-    return sign_request(sim, job,
-                        (struct order){.action = ORDER_RUN, .from_ms = from_ms, .until_ms = until_ms});
+    return sign_request(
+        sim, job, (struct run_request){.action = RUN_REQUEST_RUN, .from_ms = from_ms, .until_ms = until_ms});
 }
 
 struct sim_record sim_job_cancel(struct sim *sim, const char *job)
 {
-    return sign_request(sim, job, (struct order){.action = ORDER_CANCEL});
+    return sign_request(sim, job, (struct run_request){.action = RUN_REQUEST_CANCEL});
 }
 
 struct sim_record sim_job_emit(struct sim *sim, const char *event, uint64_t expires_ms)

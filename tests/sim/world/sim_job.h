@@ -40,7 +40,7 @@ struct sim_job {
     enum definition_on_lost on_lost;
     struct conditions when;
     enum definition_spread spread;
-    struct parts parts;
+    struct spread parts;
     enum definition_retry_on retry_on;
     const char *node;              // NULL for any node
     const char *not_node, *prefer; // node names, or NULL
@@ -64,8 +64,8 @@ struct sim_job {
 };
 
 struct sim_version { // the oracle's view of one version of a job's schedule
-    char job[NAME_JOB_ROOM];
-    uint64_t life, schedule_version;
+    char job[NAME_JOB_SIZE];
+    uint64_t incarnation, schedule_version;
     int64_t since_ms; // due times are after this time
     int64_t until_ms; // last possible due time: the next version or deletion, else INT64_MAX
     uint64_t every_ms;
@@ -86,8 +86,8 @@ struct sim_signed { // a signed definition
 
 struct sim_name { // the latest signed state of a job
     struct sim_job job;
-    char full[NAME_JOB_ROOM]; // "main/NAME"
-    uint64_t life, version, schedule_version, since;
+    char full[NAME_JOB_SIZE]; // "main/NAME"
+    uint64_t incarnation, version, schedule_version, since;
     struct hash definition; // id of the latest signed definition
     struct hash schedule;
     struct hash *pauses; // owned; pauses that have not been lifted

@@ -1,23 +1,23 @@
 #include "tests/sim/world/sim_malicious.h"
 
+#include "node/core/core_state.h"
 #include "node/core/event.h"
 #include "node/core/job/jobs.h"
-#include "node/ledger/occurrence.h"
-#include "node/core/core_state.h"
 #include "node/core/transport/links.h"
+#include "node/ledger/occurrence.h"
 #include "proto/base/bytes.h"
-#include "proto/record/envelope.h"
 #include "proto/base/ids.h"
-#include "proto/record/ledger.h"
 #include "proto/base/limits.h"
 #include "proto/peer/message.h"
+#include "proto/record/envelope.h"
+#include "proto/record/ledger.h"
 #include "tests/sim/invariants/sim_check.h"
 
 #include <stdio.h>
 #include <string.h>
 
-void sim_liar_send(struct sim_node *attacker, const struct sim_node *to, enum message_type type,
-                   struct bytes body)
+void sim_malicious_send(struct sim_node *attacker, const struct sim_node *to, enum message_type type,
+                        struct bytes body)
 {
     struct event event = {.kind = EVENT_STORED}; // a no-op event, to make the core flush its effects
     if (!sim_node_is_up(attacker) || !attacker->core->self.is_loaded || attacker == to)
@@ -27,14 +27,14 @@ void sim_liar_send(struct sim_node *attacker, const struct sim_node *to, enum me
     sim_node_step(attacker, &event);
 }
 
-void sim_liar_takeover(struct sim_node *attacker, const struct sim_node *to, const char *job,
-                       uint64_t incarnation, uint64_t number)
+void sim_malicious_takeover(struct sim_node *attacker, const struct sim_node *to, const char *job,
+                            uint64_t incarnation, uint64_t number)
 {
-    struct message_takeover_job asked = {.life = incarnation, .epoch_number = number};
+    struct message_takeover_job asked = {.incarnation = incarnation, .epoch_number = number};
     struct buffer body = {0};
     snprintf(asked.job, sizeof asked.job, "%s", job);
     message_takeover_encode(&asked, 1, &body);
-    sim_liar_send(attacker, to, MESSAGE_TAKEOVER, buffer_view(&body));
+    sim_malicious_send(attacker, to, MESSAGE_TAKEOVER, buffer_view(&body));
     buffer_deinit(&body);
 }
 
@@ -59,7 +59,7 @@ static void send_record(struct sim_node *attacker, const struct sim_node *to, en
         store_placeholder(&attacker->disk.image, &id.hash, buffer_view(&envelope));
     struct bytes item = buffer_view(&envelope);
     message_list_encode(&item, 1, &message);
-    sim_liar_send(attacker, to, MESSAGE_STORE, buffer_view(&message));
+    sim_malicious_send(attacker, to, MESSAGE_STORE, buffer_view(&message));
     buffer_deinit(&message);
     buffer_deinit(&envelope);
     buffer_deinit(body);
@@ -72,7 +72,8 @@ static struct run_id run_of(const struct sim_node *attacker, const struct ledger
     return run_id_of(&id, &attacker->identity->id, attacker->generation, attempt);
 }
 
-void sim_liar_claim(struct sim_node *attacker, const struct sim_node *to, const struct ledger_claim *claim)
+void sim_malicious_claim(struct sim_node *attacker, const struct sim_node *to,
+                         const struct ledger_claim *claim)
 {
     struct ledger_claim made = *claim;
     struct buffer body = {0};
@@ -94,8 +95,8 @@ void sim_liar_claim(struct sim_node *attacker, const struct sim_node *to, const 
     send_record(attacker, to, ENVELOPE_CLAIM, &body);
 }
 
-struct ledger_claim sim_liar_remote_claim(const struct sim_node *attacker, const struct sim_node *to,
-                                          const struct ledger_occurrence *of, uint64_t number)
+struct ledger_claim sim_malicious_remote_claim(const struct sim_node *attacker, const struct sim_node *to,
+                                               const struct ledger_occurrence *of, uint64_t number)
 {
     const struct job *job = jobs_find(&attacker->core->jobs, of->job);
     const struct occurrence_id id = occurrence_id_of(of);
@@ -110,16 +111,17 @@ struct ledger_claim sim_liar_remote_claim(const struct sim_node *attacker, const
                                  .at_ms = sim_node_wall_ms(attacker)};
 }
 
-void sim_liar_dispatch(struct sim_node *attacker, const struct sim_node *to, enum message_dispatch_kind word,
-                       const struct ledger_claim *claim)
+void sim_malicious_dispatch(struct sim_node *attacker, const struct sim_node *to,
+                            enum message_dispatch_kind word, const struct ledger_claim *claim)
 {
     struct buffer body = {0};
     message_dispatch_encode(&(struct message_dispatch){word, true, claim->at_ms, *claim}, &body);
-    sim_liar_send(attacker, to, MESSAGE_DISPATCH, buffer_view(&body));
+    sim_malicious_send(attacker, to, MESSAGE_DISPATCH, buffer_view(&body));
     buffer_deinit(&body);
 }
 
-void sim_liar_result(struct sim_node *attacker, const struct sim_node *to, const struct ledger_result *result)
+void sim_malicious_result(struct sim_node *attacker, const struct sim_node *to,
+                          const struct ledger_result *result)
 {
     static const uint32_t zeroes[LIMIT_CLAIM_COUNT_MAX];
     struct ledger_result made = *result;
@@ -137,19 +139,20 @@ void sim_liar_result(struct sim_node *attacker, const struct sim_node *to, const
     send_record(attacker, to, ENVELOPE_RESULT, &body);
 }
 
-void sim_liar_skip(struct sim_node *attacker, const struct sim_node *to, const struct ledger_verdict *verdict)
+void sim_malicious_skip(struct sim_node *attacker, const struct sim_node *to, const struct ledger_skip *skip)
 {
-    struct ledger_verdict made = *verdict;
+    struct ledger_skip made = *skip;
     struct buffer body = {0};
-    made.count = MAX_OF(verdict->count, (uint64_t)1);
-    made.last_due_ms = MAX_OF(verdict->last_due_ms, made.occurrence.due_ms);
+    made.count = MAX_OF(skip->count, (uint64_t)1);
+    made.last_due_ms = MAX_OF(skip->last_due_ms, made.occurrence.due_ms);
     made.reason = "a lie";
     made.at_ms = sim_node_wall_ms(attacker);
-    ledger_verdicts_encode(&made, 1, &body);
-    send_record(attacker, to, ENVELOPE_VERDICT, &body);
+    ledger_skips_encode(&made, 1, &body);
+    send_record(attacker, to, ENVELOPE_SKIP, &body);
 }
 
-void sim_liar_cursor(struct sim_node *attacker, const struct sim_node *to, const struct ledger_cursor *cursor)
+void sim_malicious_cursor(struct sim_node *attacker, const struct sim_node *to,
+                          const struct ledger_cursor *cursor)
 {
     struct ledger_cursor made = *cursor;
     struct buffer body = {0};
@@ -159,12 +162,12 @@ void sim_liar_cursor(struct sim_node *attacker, const struct sim_node *to, const
     send_record(attacker, to, ENVELOPE_CURSOR, &body);
 }
 
-struct ledger_occurrence sim_liar_due(const struct sim_node *attacker, const char *name, int64_t due_ms)
+struct ledger_occurrence sim_malicious_due(const struct sim_node *attacker, const char *name, int64_t due_ms)
 {
     struct ledger_occurrence occurrence = {.due_ms = due_ms};
     const struct job *job = jobs_find(&attacker->core->jobs, name);
     snprintf(occurrence.job, sizeof occurrence.job, "%s", name);
-    occurrence.life = job ? job->life : 1;
+    occurrence.incarnation = job ? job->incarnation : 1;
     occurrence.schedule_version = job ? job->spec.schedule_version : 1;
     return occurrence;
 }

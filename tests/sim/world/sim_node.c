@@ -1,8 +1,8 @@
 #include "tests/sim/world/sim_node.h"
 
 #include "tests/sim/invariants/sim_check.h"
-#include "tests/sim/world/sim_net.h"
 #include "tests/sim/world/sim_client.h"
+#include "tests/sim/world/sim_net.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -108,7 +108,7 @@ static void trace_write(struct sim *sim, const struct effect_write *write)
     sim_trace(sim, write->record.b, sizeof write->record.b);
     sim_trace(sim, write->envelope.data, write->envelope.size);
     sim_trace(sim, write->value.data, write->value.size);
-    if (write->kind == EFFECT_WRITE_STORY)
+    if (write->kind == EFFECT_WRITE_EVENT_LOG)
         sim_trace(sim, write->story.what, strlen(write->story.what));
 }
 
@@ -130,7 +130,7 @@ static void perform(struct sim_node *node, const struct effect *effect)
     switch (effect->kind) {
     case EFFECT_STORE:
         trace_write(sim, &effect->is.write);
-        if (effect->is.write.kind == EFFECT_WRITE_STORY)
+        if (effect->is.write.kind == EFFECT_WRITE_EVENT_LOG)
             sim_log(sim, "%s: %s %s", node->identity->name, effect->is.write.story.job,
                     effect->is.write.story.what);
         sim_disk_write(&node->disk, &effect->is.write);
@@ -146,7 +146,7 @@ static void perform(struct sim_node *node, const struct effect *effect)
         return;
     case EFFECT_REPLY:
         sim_trace(sim, effect->is.reply.message.data, effect->is.reply.message.size);
-        sim_person_reply(sim, effect->is.reply.client, effect->is.reply.message, effect->is.reply.last);
+        sim_client_reply(sim, effect->is.reply.client, effect->is.reply.message, effect->is.reply.last);
         return;
     case EFFECT_DATAGRAM:
         sim_trace(sim, effect->is.datagram.data.data, effect->is.datagram.data.size);

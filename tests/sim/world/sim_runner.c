@@ -1,7 +1,7 @@
 #include "tests/sim/world/sim_runner.h"
 
-#include "node/core/triggers/sources/boot.h"
 #include "node/core/event.h"
+#include "node/core/triggers/sources/boot.h"
 #include "node/ledger/occurrence.h"
 #include "tests/sim/invariants/sim_check.h"
 #include "tests/sim/world/sim_job.h"
@@ -205,7 +205,7 @@ static void handle_record(struct sim_runner *runner, struct bytes bytes)
     if (envelope.kind == ENVELOPE_AUTHORITY) {
         outcome = authority_log_add(&runner->authority, bytes, &needed);
         table_recheck(&runner->table, &runner->authority);
-    } else if (envelope.kind >= ENVELOPE_DEFINITION && envelope.kind <= ENVELOPE_ORDER) {
+    } else if (envelope.kind >= ENVELOPE_DEFINITION && envelope.kind <= ENVELOPE_RUN_REQUEST) {
         outcome = table_restore(&runner->table, &runner->authority, bytes);
     }
     if (outcome > TABLE_SUPERSEDED)
@@ -241,7 +241,7 @@ static struct denial check_definition(const struct sim_runner *runner, const str
     if (definition->node[0] && strcmp(definition->node, runner->node->identity->name) != 0)
         return (struct denial){3, "not for this node"};
     if (start->part.count != definition->parts.count ||
-        (definition->parts.kind == PARTS_ROLLING && !start->targeted))
+        (definition->parts.kind == SPREAD_ROLLING && !start->targeted))
         return (struct denial){3, "not one of its parts"};
     return (struct denial){0, NULL};
 }
@@ -320,7 +320,7 @@ static struct denial check_attempt(const struct sim_runner *runner, const struct
 {
     if (start->attempt <= sim_runner_last_attempt(runner, occurrence, start->clock_offset_ms))
         return (struct denial){5, "this attempt was made"};
-    bool rolls = definition->parts.kind == PARTS_ROLLING;
+    bool rolls = definition->parts.kind == SPREAD_ROLLING;
     if (start->attempt > (rolls ? LIMIT_ATTEMPT_MAX : 1 + definition->retry_times + RERUN_COUNT))
         return (struct denial){5, "too many attempts"};
     return (struct denial){0, NULL};
@@ -342,10 +342,10 @@ static void authorize(struct sim_runner *runner, const struct frame *frame,
 {
     const struct frame_start *start = &frame->start;
     struct ledger_occurrence occurrence = {
-        .life = definition->life,
+        .incarnation = definition->incarnation,
         .schedule_version = start->trigger == FRAME_TRIGGER_MANUAL ? 0 : definition->schedule_version,
         .trigger = start->trigger,
-        .target = start->targeted ? runner->node->identity->id : parts_target(start->part),
+        .target = start->targeted ? runner->node->identity->id : spread_target(start->part),
         .due_ms = start->due_ms,
         .cause = start->cause_record};
     name_join_job(definition->namespace_name, definition->name, occurrence.job);
@@ -439,7 +439,7 @@ static void want_zone(struct sim_runner *runner, const char *name)
         is_new &= strcmp(runner->zones_wanted[i], name) != 0;
     if (is_new) {
         assert(runner->zones_wanted_count < SIM_RUNNER_ZONES_MAX);
-        snprintf(runner->zones_wanted[runner->zones_wanted_count++], FRAME_NAME_ROOM, "%s", name);
+        snprintf(runner->zones_wanted[runner->zones_wanted_count++], FRAME_NAME_SIZE, "%s", name);
     }
     send_zone(runner, name);
 }

@@ -94,7 +94,7 @@ struct sim_runner {
     const char *when_reading; // reason given in that denial
     const char *zone_version; // tzdata version, or NULL for the default
     const char *zone_file;    // file served for every zone; NULL for the real one, "" for none
-    char zones_wanted[SIM_RUNNER_ZONES_MAX][FRAME_NAME_ROOM];
+    char zones_wanted[SIM_RUNNER_ZONES_MAX][FRAME_NAME_SIZE];
     size_t zones_wanted_count;
 };
 

@@ -2,8 +2,8 @@
 #include "proto/reason/reason.h"
 #include "tests/sim/invariants/sim_check.h"
 #include "tests/sim/invariants/sim_group.h"
-#include "tests/sim/world/sim_node.h"
 #include "tests/sim/invariants/sim_queue.h"
+#include "tests/sim/world/sim_node.h"
 #include "tests/sim/world/sim_runner.h"
 
 #include <stdlib.h>
@@ -379,7 +379,7 @@ void sim_runner_spawn(struct sim_runner *runner, const struct frame *frame,
         .started_wall_ms = sim_node_wall_ms(runner->node),
         .started_ms = sim->now_ms,
         .forks = runner->forks,
-        .job = job_hash_of(occurrence->job, occurrence->life),
+        .job = job_hash_of(occurrence->job, occurrence->incarnation),
         .slots = MAX_OF(resources_amount(&definition->demand, RESOURCES_SLOTS), UINT64_C(1)),
         .gpus = resources_amount(&definition->demand, "gpu"),
         .is_pinned = definition->preemptible == DEFINITION_PREEMPTIBLE_NO,

@@ -1,10 +1,10 @@
 #include "tests/sim/world/sim_show.h"
 
+#include "node/core/core_state.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/owner.h"
-#include "node/ledger/row.h"
 #include "node/core/membership/fleet.h"
-#include "node/core/core_state.h"
+#include "node/ledger/row.h"
 #include "proto/base/ids.h"
 #include "proto/reason/reason.h"
 #include "tests/sim/world/sim_node.h"
@@ -36,14 +36,14 @@ static void show_job(const struct sim *sim, struct sim_node *node, const struct 
         owner_rank(&node->core->jobs, job, NULL, 0, &rank);
     fprintf(stderr,
             "      %s: %s, epoch %llu of %s, promised %llu of %s, retry in %lld, %zu pending, %u live, rank",
-            job->name, roles[job->tenure.role], (unsigned long long)job->tenure.epoch.number,
-            name_of(sim, &job->tenure.epoch.node), (unsigned long long)job->tenure.promised.number,
-            name_of(sim, &job->tenure.promised.node),
+            job->name, roles[job->ownership.role], (unsigned long long)job->ownership.epoch.number,
+            name_of(sim, &job->ownership.epoch.node), (unsigned long long)job->ownership.promised.number,
+            name_of(sim, &job->ownership.promised.node),
             job->takeover.retry_ms ? (long long)(job->takeover.retry_ms - node->core->self.now_ms) : 0LL,
             job->pending.count, job->run_count);
     for (size_t i = 0; i < rank.count; i++)
         fprintf(stderr, " %s", name_of(sim, &rank.nodes[i]));
-    for (size_t i = 0; job->tenure.role == TENURE_TAKING && i < job->takeover.peer_count; i++)
+    for (size_t i = 0; job->ownership.role == OWNER_STATE_TAKING && i < job->takeover.peer_count; i++)
         fprintf(stderr, ", asked %s%s", name_of(sim, &job->takeover.peers[i].id),
                 job->takeover.peers[i].answered ? " (answered)" : "");
     fprintf(stderr, "%s%s\n", job->problem ? ", " : "", reason_text(job->problem).text);
@@ -53,10 +53,10 @@ void sim_show_item(const struct sim_node *node, const struct event_row *row)
 {
     const struct ledger_occurrence *of = row_occurrence(row);
     char first[32], last[32], written[32];
-    const char *what = row->kind == EVENT_ROW_RESULT    ? ledger_status_text(row->is.result.status)
-                       : row->kind == EVENT_ROW_VERDICT ? row->is.verdict.reason
-                       : of                             ? "claim"
-                                                        : "cursor";
+    const char *what = row->kind == EVENT_ROW_RESULT ? ledger_status_text(row->is.result.status)
+                       : row->kind == EVENT_ROW_SKIP ? row->is.skip.reason
+                       : of                          ? "claim"
+                                                     : "cursor";
     sim_time_text(of ? of->due_ms : row_last_due_ms(row), first);
     sim_time_text(row_last_due_ms(row), last);
     sim_time_text(row_written_ms(row), written);

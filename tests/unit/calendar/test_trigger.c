@@ -11,8 +11,8 @@
 
 #include <cmocka.h>
 
-#include "proto/record/definition.h"
 #include "proto/base/limits.h"
+#include "proto/record/definition.h"
 #include "tests/unit/support/support_zone.h"
 
 static const int64_t hour_ms = 3600000;

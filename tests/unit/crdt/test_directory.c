@@ -21,11 +21,11 @@ static struct directory directory;
 static struct envelope_signer alice, first, second;
 static struct support_envelope first_node, first_keys;
 
-static struct invite an_invite(uint8_t redeemer)
+static struct invite an_invite(uint8_t inviter)
 {
     return (struct invite){
         .token_key = support_signer(NULL, 200).key,
-        .redeemer = support_id(redeemer),
+        .inviter = support_id(inviter),
         .labels = berlin,
         .uses = 2,
         .expires_ms = SUPPORT_WALL_MS + 1000,
@@ -178,8 +178,8 @@ static void only_the_node_named_in_the_invite_admits(void **state)
     assert_int_equal(admit(&invite, &into_second, &second), DIRECTORY_NODE_UNKNOWN);
     assert_int_equal(admit(&invite, &into_second, &first), 0);
     into_third.use = 1;
-    assert_int_equal(admit(&invite, &into_third, &second), DIRECTORY_NOT_REDEEMER);
-    assert_int_equal(admit(&other, &into_third, &first), DIRECTORY_NOT_REDEEMER);
+    assert_int_equal(admit(&invite, &into_third, &second), DIRECTORY_NOT_INVITER);
+    assert_int_equal(admit(&other, &into_third, &first), DIRECTORY_NOT_INVITER);
     assert_int_equal(admit(&other, &into_third, &second), 0);
     // An operator key cannot sign admissions
     assert_int_equal(admit(&invite, &into_third, &alice), DIRECTORY_NODE_UNKNOWN);
@@ -454,13 +454,13 @@ static size_t sign_chain(struct support_envelope *records)
     size_t count = 0;
     for (uint8_t i = 0; i < CHAIN; i++) {
         uint8_t by = (uint8_t)(FIRST + i), next = (uint8_t)(by + 1);
-        struct envelope_signer redeemer = support_signer(&trust.fleet, by);
+        struct envelope_signer inviter = support_signer(&trust.fleet, by);
         struct envelope_signer joiner = support_signer(&trust.fleet, next);
         struct invite invite = an_invite(by);
         records[count] = support_sign_invite(&alice, &invite);
         struct admission admission = an_admission(&records[count], 0, next);
         admission.at_ms -= 1000 * i; // later admissions get earlier timestamps
-        records[count + 1] = support_sign_admission(&redeemer, &admission);
+        records[count + 1] = support_sign_admission(&inviter, &admission);
         records[count + 2] = support_sign_keys(&joiner, &records[count + 1].id, 1);
         count += 3;
     }

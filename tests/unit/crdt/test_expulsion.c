@@ -19,11 +19,11 @@ static struct directory directory;
 static struct envelope_signer alice, first, second;
 static struct support_envelope first_node;
 
-static struct invite an_invite(uint8_t redeemer)
+static struct invite an_invite(uint8_t inviter)
 {
     return (struct invite){
         .token_key = support_signer(NULL, 200).key,
-        .redeemer = support_id(redeemer),
+        .inviter = support_id(inviter),
         .labels = berlin,
         .uses = 2,
         .expires_ms = SUPPORT_WALL_MS + 1000,

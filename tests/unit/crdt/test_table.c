@@ -55,7 +55,7 @@ static void a_definition_makes_a_job(void **state)
     assert_int_equal(support_table_add(&fx, &record), 0);
     struct table_job *backup = job("backup");
     assert_non_null(backup);
-    assert_int_equal(backup->life, 1);
+    assert_int_equal(backup->incarnation, 1);
     assert_true(table_job_is_runnable(backup));
     assert_false(table_job_is_paused(backup, SUPPORT_WALL_MS));
     assert_string_equal(table_definition(&fx.table, backup)->argv[0], "/bin/true");
@@ -120,7 +120,7 @@ static void the_user_of_a_definition_is_part_of_the_scope(void **state)
     support_trust_entry(&fx.trust, support_operator(SUPPORT_CAROL, &scope), NULL);
     assert_int_equal(support_table_take(&fx, support_define(&fx, &carol, "other", 1, 1)), TABLE_OUT_OF_SCOPE);
     table_recheck(&fx.table, &fx.trust.log); // the definition stays, but may no longer run
-    assert_int_equal(job("backup")->life, 1);
+    assert_int_equal(job("backup")->incarnation, 1);
     assert_int_equal(table_job_permission(job("backup")), PERMISSION_NARROWED);
     assert_false(table_job_is_runnable(job("backup")));
 }
@@ -228,7 +228,7 @@ static void a_pause_before_its_definition_holds_from_the_start(void **state)
     (void)state;
     assert_int_equal(support_table_take(&fx, support_pause(&fx, &fx.alice, "backup", 1, 10)),
                      TABLE_SUPERSEDED);
-    assert_int_equal(job("backup")->life, 0);
+    assert_int_equal(job("backup")->incarnation, 0);
     assert_null(table_next_job(&fx.table, NULL)); // a name with only a pause is not listed as a job
     support_table_take(&fx, support_define(&fx, &fx.alice, "backup", 1, 1));
     assert_true(table_job_is_paused(job("backup"), SUPPORT_WALL_MS));
@@ -253,7 +253,7 @@ static void delete_beats_every_edit_of_its_incarnation(void **state)
     assert_int_equal(support_table_take(&fx, support_delete(&fx, &fx.bob, "backup", 2, 5)), 0);
     assert_int_equal(support_table_take(&fx, support_define(&fx, &fx.alice, "backup", 1, 99)),
                      TABLE_SUPERSEDED);
-    assert_int_equal(job("backup")->life, 2);
+    assert_int_equal(job("backup")->incarnation, 2);
     assert_null(job("backup")->active);
     assert_null(table_definition(&fx.table, job("backup")));
     assert_int_equal(fx.table.live.count, 1); // only the tombstone is live
@@ -266,13 +266,13 @@ static void new_incarnation_ignores_old_pauses(void **state)
     support_table_take(&fx, support_pause(&fx, &fx.alice, "backup", 1, 5));
     support_table_take(&fx, support_delete(&fx, &fx.bob, "backup", 2, 6));
     assert_int_equal(support_table_take(&fx, support_define(&fx, &fx.alice, "backup", 3, 1)), 0);
-    assert_int_equal(job("backup")->life, 3);
+    assert_int_equal(job("backup")->incarnation, 3);
     assert_false(table_job_is_paused(job("backup"), SUPPORT_WALL_MS));
     // The tombstone stays live, so old records cannot revive the job
     assert_int_equal(fx.table.live.count, 2);
     assert_int_equal(support_table_take(&fx, support_define(&fx, &fx.bob, "backup", 1, 50)),
                      TABLE_SUPERSEDED);
-    assert_int_equal(job("backup")->active->life, 3);
+    assert_int_equal(job("backup")->active->incarnation, 3);
 }
 
 // --- revocation --------------------------------------------------------------
@@ -312,7 +312,7 @@ static void listed_deletes_and_pauses_survive_revocation(void **state)
     support_table_take(&fx, support_delete(&fx, &fx.alice, "gone", 2, 50));
     support_table_take(&fx, support_pause(&fx, &fx.alice, "held", 1, 50));
     revoke(SUPPORT_ALICE, 60);
-    assert_int_equal(job("gone")->life, 2);
+    assert_int_equal(job("gone")->incarnation, 2);
     assert_true(table_job_is_paused(job("held"), SUPPORT_WALL_MS));
 }
 
@@ -325,11 +325,11 @@ static void revoked_key_cannot_backdate_deletes_or_pauses(void **state)
                           early = support_delete(&fx, &fx.alice, "backup", 2, 6);
     support_table_add(&fx, &early);
     revoke(SUPPORT_ALICE, 5); // invalidates the delete that was already applied
-    assert_int_equal(job("backup")->life, 1);
+    assert_int_equal(job("backup")->incarnation, 1);
     assert_true(table_job_is_runnable(job("backup")));
     assert_int_equal(support_table_add(&fx, &gone), TABLE_VOID);
     assert_int_equal(support_table_add(&fx, &held), TABLE_VOID);
-    assert_int_equal(job("backup")->life, 1);
+    assert_int_equal(job("backup")->incarnation, 1);
     assert_false(table_job_is_paused(job("backup"), SUPPORT_WALL_MS));
     support_record_deinit(&gone);
     support_record_deinit(&held);
@@ -356,7 +356,7 @@ static void a_recreation_that_is_void_leaves_the_job_deleted(void **state)
     support_table_take(&fx, support_delete(&fx, &fx.bob, "backup", 2, 150));
     support_table_take(&fx, support_define(&fx, &fx.alice, "backup", 3, 1)); // stamp 301
     revoke(SUPPORT_ALICE, 200);
-    assert_int_equal(job("backup")->life, 2);
+    assert_int_equal(job("backup")->incarnation, 2);
     assert_null(job("backup")->active);
 }
 
@@ -367,18 +367,18 @@ static void run_request_is_stored_independently_of_jobs(void **state)
     (void)state;
     struct support_record record = support_order(&fx, &fx.alice, "backup", 0);
     assert_int_equal(support_table_add(&fx, &record), 0);
-    const struct table_order *order = table_find_order(&fx.table, &record.id);
-    assert_int_equal(order->order.action, ORDER_RUN);
+    const struct table_run_request *order = table_find_run_request(&fx.table, &record.id);
+    assert_int_equal(order->order.action, RUN_REQUEST_RUN);
     assert_string_equal(order->order.name, "backup");
-    assert_ptr_equal(table_pop_changed_order(&fx.table), order);
-    assert_null(table_pop_changed_order(&fx.table));
-    assert_ptr_equal(table_next_order(&fx.table, NULL), order);
-    assert_null(table_next_order(&fx.table, order));
+    assert_ptr_equal(table_pop_changed_run_request(&fx.table), order);
+    assert_null(table_pop_changed_run_request(&fx.table));
+    assert_ptr_equal(table_next_run_request(&fx.table, NULL), order);
+    assert_null(table_next_run_request(&fx.table, order));
     revoke(SUPPORT_ALICE, 5);
-    assert_true(table_order_is_denied(table_find_order(&fx.table, &record.id)));
-    assert_non_null(table_pop_changed_order(&fx.table));
+    assert_true(table_run_request_is_denied(table_find_run_request(&fx.table, &record.id)));
+    assert_non_null(table_pop_changed_run_request(&fx.table));
     revoke(SUPPORT_ALICE, -5); // a second revocation that does not list the request
-    assert_null(table_next_order(&fx.table, NULL));
+    assert_null(table_next_run_request(&fx.table, NULL));
     assert_int_equal(fx.table.live.count, 0);
     support_record_deinit(&record);
 }
@@ -391,9 +391,9 @@ static void run_request_is_pruned_a_day_after_its_window(void **state)
     int64_t end_ms = SUPPORT_WALL_MS + 600000 + DAY;
     int64_t hour_ms = end_ms - end_ms % HOUR;
     table_prune(&fx.table, hour_ms);
-    assert_non_null(table_find_order(&fx.table, &record.id));
+    assert_non_null(table_find_run_request(&fx.table, &record.id));
     table_prune(&fx.table, hour_ms + HOUR);
-    assert_null(table_find_order(&fx.table, &record.id));
+    assert_null(table_find_run_request(&fx.table, &record.id));
     struct reconcile_item dropped;
     assert_true(table_pop_dropped(&fx.table, &dropped));
     assert_true(hash_equal(&dropped.id, &record.id.hash));
@@ -424,7 +424,7 @@ static void pruning_forgets_the_superseded_and_changes_nothing_else(void **state
 static void a_large_table_is_pruned_in_pieces(void **state)
 {
     (void)state;
-    char name[NAME_ROOM];
+    char name[NAME_SIZE];
     for (size_t i = 0; i <= TABLE_PRUNE_COUNT; i++) {
         snprintf(name, sizeof name, "job-%zu", i);
         support_table_take(&fx, support_pause_until(&fx, name, SUPPORT_WALL_MS + HOUR));
@@ -599,7 +599,7 @@ static void a_restored_table_is_the_same_table(void **state)
 static void the_fingerprint_is_that_of_the_live_list(void **state)
 {
     (void)state;
-    char name[NAME_ROOM];
+    char name[NAME_SIZE];
     for (int i = 0; i < 60; i++) {
         snprintf(name, sizeof name, "job-%d", i % 20);
         support_table_take(&fx,

@@ -37,12 +37,12 @@ static const struct record_id *put(struct support_record record)
     return &operations[operation_count++].record.id;
 }
 
-static struct record_id define(const struct envelope_signer *signer, const char *name, uint64_t life,
+static struct record_id define(const struct envelope_signer *signer, const char *name, uint64_t incarnation,
                                uint64_t version, int64_t at_ms)
 {
     struct support_record record = {0};
     struct definition definition = support_definition(name);
-    definition.life = life;
+    definition.incarnation = incarnation;
     definition.version = version;
     definition.stamp = support_stamp(at_ms);
     definition.authority_number = authority_log_get_head(&fx.trust.log).number;
@@ -50,9 +50,10 @@ static struct record_id define(const struct envelope_signer *signer, const char 
     return *put(record);
 }
 
-static const struct record_id *pause_job(const struct envelope_signer *signer, uint64_t life, int64_t at_ms)
+static const struct record_id *pause_job(const struct envelope_signer *signer, uint64_t incarnation,
+                                         int64_t at_ms)
 {
-    return put(support_pause(&fx, signer, "job", life, at_ms));
+    return put(support_pause(&fx, signer, "job", incarnation, at_ms));
 }
 
 static void resume(const struct envelope_signer *signer, const struct record_id *pause, int64_t at_ms)
@@ -60,9 +61,9 @@ static void resume(const struct envelope_signer *signer, const struct record_id 
     put(support_resume(&fx, signer, "job", pause, at_ms));
 }
 
-static void delete (const struct envelope_signer *signer, uint64_t life, int64_t at_ms)
+static void delete (const struct envelope_signer *signer, uint64_t incarnation, int64_t at_ms)
 {
-    put(support_delete(&fx, signer, "job", life, at_ms));
+    put(support_delete(&fx, signer, "job", incarnation, at_ms));
 }
 
 static void change_authority(struct authority_entry entry)
@@ -353,7 +354,7 @@ static void delete_against_concurrent_edits(void **state)
     const struct record_id *pause = pause_job(&fx.alice, 1, 21);
     resume(&fx.alice, pause, 22);
     struct table_job *job = converge(&table);
-    assert_int_equal(job->life, 2);
+    assert_int_equal(job->incarnation, 2);
     assert_null(job->active);
     table_deinit(&table);
 }
@@ -369,7 +370,7 @@ static void deleted_and_recreated_job(void **state)
     define(&fx.alice, "job", 1, 8, 30);
     pause_job(&fx.bob, 3, 40);
     struct table_job *job = converge(&table);
-    assert_int_equal(job->life, 3);
+    assert_int_equal(job->incarnation, 3);
     assert_true(hash_equal(&job->active->id.hash, &again.hash));
     assert_int_equal(job->open_pause_count, 1);
     table_deinit(&table);
@@ -420,10 +421,10 @@ static void deletes_and_recreations_by_revoked_signer(void **state)
     put(support_order(&fx, &fx.alice, "other", REVOKED_MS + 30)); // invalidated by the revocation
     revoke(SUPPORT_ALICE);
     struct table_job *job = converge(&table);
-    assert_int_equal(job->life, 2);
-    const struct table_order *order = table_next_order(&table, NULL);
-    assert_true(table_order_is_denied(order));
-    assert_null(table_next_order(&table, order));
+    assert_int_equal(job->incarnation, 2);
+    const struct table_run_request *order = table_next_run_request(&table, NULL);
+    assert_true(table_run_request_is_denied(order));
+    assert_null(table_next_run_request(&table, order));
     table_deinit(&table);
 }
 
@@ -438,7 +439,7 @@ static void a_signer_whose_scope_narrows(void **state)
     pause_job(&fx.alice, 1, 20);
     change_authority(support_operator(SUPPORT_ALICE, &narrow));
     struct pause under_new_log = {
-        .namespace_name = "main", .name = "job", .life = 1, .stamp = support_stamp(40)};
+        .namespace_name = "main", .name = "job", .incarnation = 1, .stamp = support_stamp(40)};
     under_new_log.authority_number = authority_log_get_head(&later).number; // the record needs the newer log
     struct support_record record = {0};
     record.id = support_sign_pause(&fx.alice, &under_new_log, &record.envelope);
@@ -461,7 +462,7 @@ static void a_signer_whose_scope_narrows(void **state)
 struct plain { // the oracle's description of an operation
     enum table_record_kind kind;
     int signer, job;
-    uint64_t life, version;
+    uint64_t incarnation, version;
     int64_t at_ms;
     size_t lifts; // for a resume, the index of the pause that it lifts
 };
@@ -483,7 +484,7 @@ static struct plain random_plain(uint64_t *seed, size_t index, size_t definition
         .kind = 1 + (enum table_record_kind)(support_random(seed) % 5),
         .signer = (int)(support_random(seed) % 2),
         .job = (int)(support_random(seed) % JOB_COUNT),
-        .life = 1 + 2 * (support_random(seed) % 2),
+        .incarnation = 1 + 2 * (support_random(seed) % 2),
         .version = 1 + support_random(seed) % 3,
         .at_ms = (int64_t)(support_random(seed) % (2 * REVOKED_MS)),
         .lifts = (size_t)support_random(seed) % (index + 1),
@@ -495,9 +496,9 @@ static struct plain random_plain(uint64_t *seed, size_t index, size_t definition
     if (is_surplus || lifts_nothing)
         plain.kind = TABLE_RECORD_PAUSE;
     if (plain.kind == TABLE_RECORD_DELETE)
-        plain.life++;
+        plain.incarnation++;
     if (plain.kind == TABLE_RECORD_RESUME)
-        plain.life = 1;
+        plain.incarnation = 1;
     return plain;
 }
 
@@ -507,18 +508,18 @@ static void sign_plain(const struct plain *plain)
     const char *name = job_name(plain->job);
     switch (plain->kind) {
     case TABLE_RECORD_DEFINITION:
-        define(signer, name, plain->life, plain->version, plain->at_ms);
+        define(signer, name, plain->incarnation, plain->version, plain->at_ms);
         break;
     case TABLE_RECORD_PAUSE:
-        put(support_pause(&fx, signer, name, plain->life, plain->at_ms));
+        put(support_pause(&fx, signer, name, plain->incarnation, plain->at_ms));
         break;
     case TABLE_RECORD_RESUME:
         put(support_resume(&fx, signer, name, &operations[plain->lifts].record.id, plain->at_ms));
         break;
     case TABLE_RECORD_DELETE:
-        put(support_delete(&fx, signer, name, plain->life, plain->at_ms));
+        put(support_delete(&fx, signer, name, plain->incarnation, plain->at_ms));
         break;
-    case TABLE_RECORD_ORDER:
+    case TABLE_RECORD_RUN_REQUEST:
         put(support_order(&fx, signer, name, plain->at_ms));
         break;
     }
@@ -531,12 +532,12 @@ static bool oracle_counts(size_t i)
 
 static uint64_t oracle_life(int job)
 {
-    uint64_t life = 0;
+    uint64_t incarnation = 0;
     for (size_t i = 0; i < RANDOM_COUNT; i++)
-        if (plains[i].job == job && oracle_counts(i) && plains[i].life > life &&
+        if (plains[i].job == job && oracle_counts(i) && plains[i].incarnation > incarnation &&
             (plains[i].kind == TABLE_RECORD_DEFINITION || plains[i].kind == TABLE_RECORD_DELETE))
-            life = plains[i].life;
-    return life;
+            incarnation = plains[i].incarnation;
+    return incarnation;
 }
 
 static bool oracle_beats(size_t a, size_t b)
@@ -549,12 +550,13 @@ static bool oracle_beats(size_t a, size_t b)
 }
 
 // Returns the index of the job's winning definition, or RANDOM_COUNT if there is none.
-static size_t oracle_active(int job, uint64_t life)
+static size_t oracle_active(int job, uint64_t incarnation)
 {
     size_t best = RANDOM_COUNT;
     for (size_t i = 0; i < RANDOM_COUNT; i++)
-        if (plains[i].job == job && plains[i].kind == TABLE_RECORD_DEFINITION && plains[i].life == life &&
-            oracle_counts(i) && (best == RANDOM_COUNT || oracle_beats(i, best)))
+        if (plains[i].job == job && plains[i].kind == TABLE_RECORD_DEFINITION &&
+            plains[i].incarnation == incarnation && oracle_counts(i) &&
+            (best == RANDOM_COUNT || oracle_beats(i, best)))
             best = i;
     return best;
 }
@@ -564,15 +566,15 @@ static bool is_same_record(size_t a, size_t b)
     return hash_equal(&operations[a].record.id.hash, &operations[b].record.id.hash);
 }
 
-static size_t oracle_open_pauses(int job, uint64_t life)
+static size_t oracle_open_pauses(int job, uint64_t incarnation)
 {
     size_t open = 0;
     for (size_t i = 0; i < RANDOM_COUNT; i++) {
         bool is_open = plains[i].kind == TABLE_RECORD_PAUSE && plains[i].job == job &&
-                       plains[i].life == life && oracle_counts(i);
+                       plains[i].incarnation == incarnation && oracle_counts(i);
         for (size_t k = 0; k < RANDOM_COUNT && is_open; k++) {
             bool is_resume = plains[k].kind == TABLE_RECORD_RESUME && plains[k].job == job &&
-                             plains[k].life == life && oracle_counts(k);
+                             plains[k].incarnation == incarnation && oracle_counts(k);
             bool is_repeated = k < i && is_same_record(i, k);
             is_open = !is_repeated && !(is_resume && is_same_record(plains[k].lifts, i));
         }
@@ -585,16 +587,16 @@ static void check_against_oracle(const struct table *table)
 {
     for (int job = 0; job < JOB_COUNT; job++) {
         const struct table_job *got = table_find_job(table, "main", job_name(job));
-        uint64_t life = oracle_life(job);
-        assert_int_equal(got ? got->life : 0, life);
-        size_t active = oracle_active(job, life);
+        uint64_t incarnation = oracle_life(job);
+        assert_int_equal(got ? got->incarnation : 0, incarnation);
+        size_t active = oracle_active(job, incarnation);
         if (active == RANDOM_COUNT) {
             assert_true(!got || !got->active);
             continue;
         }
         assert_true(hash_equal(&got->active->id.hash, &operations[active].record.id.hash));
         assert_int_equal(table_job_is_runnable(got), !is_revoked || plains[active].signer == 1);
-        assert_int_equal(got->open_pause_count, oracle_open_pauses(job, life));
+        assert_int_equal(got->open_pause_count, oracle_open_pauses(job, incarnation));
     }
 }
 

@@ -63,7 +63,7 @@ static void dead_introducers_are_skipped(void **state)
         size_t lower = 0;
         for (size_t k = 0; k < fleet->count; k++)
             lower += memcmp(&fleet->nodes[k].id, &fleet->nodes[i].id, sizeof fleet->nodes[i].id) < 0;
-        if (lower <= INTRODUCER_COUNT)
+        if (lower <= BOOTSTRAP_COUNT)
             support_fleet_kill(fleet, i);
     }
     uint64_t took_ms = support_fleet_run_until(fleet, support_converged, 0, 15000);

@@ -14,12 +14,12 @@
 #include <cmocka.h>
 
 #include "node/io/control_server.h"
-#include "tests/unit/support/support_dir.h"
 #include "tests/unit/support/runner/support_feed.h"
+#include "tests/unit/support/support_dir.h"
 
 static struct support_feed feed;
 static struct control_server server;
-static char directory[SUPPORT_DIR_ROOM];
+static char directory[SUPPORT_DIR_SIZE];
 static struct sockaddr_un address;
 
 static int open_listener(void)
@@ -81,8 +81,8 @@ static void reply(uint64_t client, const char *text, bool last)
 {
     struct control_reply reply = {.kind = CONTROL_REPLY_END, .last = last, .exit_status = 4, .text = text};
     if (!last) {
-        reply.kind = CONTROL_REPLY_STORY;
-        reply.is.story = (struct control_story){.node = "", .what = text, .job = ""};
+        reply.kind = CONTROL_REPLY_EVENT_LOG;
+        reply.is.story = (struct control_log_entry){.node = "", .what = text, .job = ""};
     }
     struct buffer message = {0};
     control_reply_encode(&reply, &message);

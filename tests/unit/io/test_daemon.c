@@ -18,14 +18,14 @@
 #include <cmocka.h>
 
 #include "node/io/daemon.h"
-#include "node/runner/sandbox/network_child.h"
 #include "node/os/socket.h"
+#include "node/runner/sandbox/network_child.h"
 #include "proto/local/control.h"
-#include "tests/unit/support/support_setup.h"
 #include "tests/unit/support/support_dir.h"
+#include "tests/unit/support/support_setup.h"
 
-static char directory[SUPPORT_DIR_ROOM];
-static struct support_birth newborn;
+static char directory[SUPPORT_DIR_SIZE];
+static struct support_setup newborn;
 static struct sockaddr_un control_address;
 static int net, control, taken_port; // descriptors; taken_port is a socket that occupies a port
 static struct link runner;
@@ -45,7 +45,7 @@ static int open_listener(void)
 static int set_up(void **state)
 {
     (void)state;
-    char path[SUPPORT_DIR_ROOM + 16];
+    char path[SUPPORT_DIR_SIZE + 16];
     support_dir_make(directory);
     snprintf(path, sizeof path, "%s/net", directory);
     assert_int_equal(mkdir(path, 0700), 0);
@@ -53,10 +53,10 @@ static int set_up(void **state)
     snprintf(path, sizeof path, "%s/log", directory);
     log_file = open(path, O_RDWR | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
     control = open_listener();
-    support_birth_init(&newborn);
-    support_birth_add_definition(&newborn, "a");
+    support_setup_init(&newborn);
+    support_setup_add_definition(&newborn, "a");
     snprintf(path, sizeof path, "%s/net", directory);
-    support_birth_save(&newborn, path);
+    support_setup_save(&newborn, path);
     assert_int_equal(agent_keys_save(net, (uid_t)-1, (gid_t)-1, &newborn.keys), 0);
     taken_port = -1;
     process = 0;
@@ -76,7 +76,7 @@ static int tear_down(void **state)
     close(log_file);
     if (taken_port >= 0)
         close(taken_port);
-    support_birth_deinit(&newborn);
+    support_setup_deinit(&newborn);
     support_dir_remove(directory);
     return 0;
 }

@@ -116,7 +116,7 @@ static void port_in_use_gives_clear_error(void **state)
 {
     (void)state;
     struct listen_result first, second;
-    char text[ADDRESS_TEXT_ROOM], expected[256];
+    char text[ADDRESS_TEXT_SIZE], expected[256];
     struct listen_config config = config_for("127.0.0.1:0");
     assert_true(listen_bind(&config, &tcp[0], &udp[0], &first));
     config.listen[0] = first.bound[0];

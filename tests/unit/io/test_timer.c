@@ -7,8 +7,8 @@
 
 #include <cmocka.h>
 
-#include "node/os/clock.h"
 #include "node/io/timer.h"
+#include "node/os/clock.h"
 #include "tests/unit/support/runner/support_feed.h"
 
 static struct support_feed feed;

@@ -12,7 +12,8 @@ static const struct node_id anna = {{1}}, bert = {{2}};
 
 static struct ledger_occurrence occurrence_at(int64_t due_ms)
 {
-    return (struct ledger_occurrence){.job = "main/a", .life = 1, .schedule_version = 1, .due_ms = due_ms};
+    return (struct ledger_occurrence){
+        .job = "main/a", .incarnation = 1, .schedule_version = 1, .due_ms = due_ms};
 }
 
 static struct ledger_claim claim_of(const struct node_id *executor, int64_t due_ms, uint64_t epoch)
@@ -41,30 +42,30 @@ static struct ledger_result result_of(const struct ledger_claim *claim, enum led
                                   .generation = claim->executor_generation};
 }
 
-static const struct known_due *due_at(const struct known *known, int64_t due_ms)
+static const struct attempts_due *due_at(const struct attempt_table *known, int64_t due_ms)
 {
     struct ledger_occurrence occurrence = occurrence_at(due_ms);
-    struct known_key key = known_key_of(&occurrence, due_ms);
-    return known_find(known, &key);
+    struct attempts_key key = attempts_key_of(&occurrence, due_ms);
+    return attempts_find(known, &key);
 }
 
 static void a_claim_covers_every_due_time_it_names(void **state)
 {
     (void)state;
-    struct known known = {0};
+    struct attempt_table known = {0};
     struct ledger_claim claim = claim_of(&anna, 10000, 1);
     claim.count = 5;
     claim.step_ms = 1000;
-    known_claim(&known, &claim);
+    attempts_claim(&known, &claim);
     assert_int_equal(known.count, 5);
     for (int64_t due_ms = 10000; due_ms < 15000; due_ms += 1000) {
-        const struct known_due *due = due_at(&known, due_ms);
+        const struct attempts_due *due = due_at(&known, due_ms);
         assert_non_null(due);
-        assert_non_null(known_open_attempt(due));
+        assert_non_null(attempts_open_attempt(due));
         assert_int_equal(due->status, LEDGER_OPEN);
     }
     assert_null(due_at(&known, 15000));
-    known_deinit(&known);
+    attempts_deinit(&known);
 }
 
 static void result_before_claim_gives_the_same_state(void **state)
@@ -73,139 +74,139 @@ static void result_before_claim_gives_the_same_state(void **state)
     struct ledger_claim claim = claim_of(&anna, 10000, 3);
     struct ledger_result result = result_of(&claim, LEDGER_OK);
     for (int order = 0; order < 2; order++) {
-        struct known known = {0};
+        struct attempt_table known = {0};
         if (order == 0)
-            known_claim(&known, &claim);
-        known_result(&known, &result, &anna);
+            attempts_claim(&known, &claim);
+        attempts_result(&known, &result, &anna);
         if (order == 1)
-            known_claim(&known, &claim);
-        const struct known_due *due = due_at(&known, 10000);
+            attempts_claim(&known, &claim);
+        const struct attempts_due *due = due_at(&known, 10000);
         assert_int_equal(due->attempt_count, 1);
         assert_int_equal(due->status, LEDGER_OK);
         assert_int_equal(due->attempts[0].status, LEDGER_OK);
         assert_int_equal(due->attempts[0].epoch.number, 3);
-        assert_null(known_open_attempt(due));
-        known_deinit(&known);
+        assert_null(attempts_open_attempt(due));
+        attempts_deinit(&known);
     }
 }
 
 static void status_never_regresses(void **state)
 {
     (void)state;
-    struct known known = {0};
+    struct attempt_table known = {0};
     struct ledger_claim of_anna = claim_of(&anna, 10000, 1), of_bert = claim_of(&bert, 10000, 2);
     struct ledger_result failed = result_of(&of_anna, LEDGER_FAILED), ok = result_of(&of_bert, LEDGER_OK);
-    known_result(&known, &ok, &bert);
-    known_result(&known, &failed, &anna);
+    attempts_result(&known, &ok, &bert);
+    attempts_result(&known, &failed, &anna);
     assert_int_equal(due_at(&known, 10000)->status, LEDGER_OK);
-    known_deinit(&known);
+    attempts_deinit(&known);
 }
 
 static void higher_epoch_wins_between_two_open_claims(void **state)
 {
     (void)state;
-    struct known known = {0};
+    struct attempt_table known = {0};
     struct ledger_claim of_anna = claim_of(&anna, 10000, 7), of_bert = claim_of(&bert, 10000, 8);
-    known_claim(&known, &of_bert);
-    known_claim(&known, &of_anna);
-    const struct known_attempt *open = known_open_attempt(due_at(&known, 10000));
+    attempts_claim(&known, &of_bert);
+    attempts_claim(&known, &of_anna);
+    const struct attempts_entry *open = attempts_open_attempt(due_at(&known, 10000));
     assert_true(node_id_equal(&open->executor, &bert));
-    known_deinit(&known);
+    attempts_deinit(&known);
 }
 
 static void skip_record_closes_claims_in_its_range(void **state)
 {
     (void)state;
-    struct known known = {0};
+    struct attempt_table known = {0};
     struct ledger_claim early = claim_of(&anna, 10000, 1), late = claim_of(&anna, 30000, 1);
-    known_claim(&known, &early);
-    known_claim(&known, &late);
-    const struct ledger_verdict verdict = {.occurrence = occurrence_at(5000),
-                                           .last_due_ms = 20000,
-                                           .count = 16,
-                                           .status = LEDGER_SKIPPED,
-                                           .reason = "paused",
-                                           .at_ms = 21000};
-    known_verdict(&known, &verdict);
+    attempts_claim(&known, &early);
+    attempts_claim(&known, &late);
+    const struct ledger_skip skip = {.occurrence = occurrence_at(5000),
+                                     .last_due_ms = 20000,
+                                     .count = 16,
+                                     .status = LEDGER_SKIPPED,
+                                     .reason = "paused",
+                                     .at_ms = 21000};
+    attempts_skip(&known, &skip);
     assert_int_equal(known.count, 2);
     assert_int_equal(due_at(&known, 10000)->status, LEDGER_SKIPPED);
     assert_int_equal(due_at(&known, 30000)->status, LEDGER_OPEN);
-    known_deinit(&known);
+    attempts_deinit(&known);
 }
 
 static void open_due_times_are_never_forgotten(void **state)
 {
     (void)state;
-    struct known known = {0};
+    struct attempt_table known = {0};
     for (int64_t due_ms = 0; due_ms < 200000; due_ms += 1000) {
         struct ledger_claim claim = claim_of(&anna, due_ms, 1);
         struct ledger_result result = result_of(&claim, LEDGER_OK);
-        known_claim(&known, &claim);
+        attempts_claim(&known, &claim);
         if (due_ms % 10000)
-            known_result(&known, &result, &anna);
+            attempts_result(&known, &result, &anna);
     }
-    known_evict(&known, 1000000, 4);
+    attempts_evict(&known, 1000000, 4);
     assert_int_equal(known.count, 20 + 4);
     for (int64_t due_ms = 0; due_ms < 200000; due_ms += 10000)
         assert_non_null(due_at(&known, due_ms));
     assert_non_null(due_at(&known, 199000));
-    known_deinit(&known);
+    attempts_deinit(&known);
 }
 
 static void entry_with_end_time_from_a_slow_clock_is_not_expired(void **state)
 {
     (void)state;
-    struct known known = {0};
+    struct attempt_table known = {0};
     struct ledger_claim claim = claim_of(&anna, 1000000, 1);
     struct ledger_result result = result_of(&claim, LEDGER_OK);
     result.ended_ms = 33;
-    known_claim(&known, &claim);
-    known_result(&known, &result, &anna);
-    known_evict(&known, 999000, 0);
+    attempts_claim(&known, &claim);
+    attempts_result(&known, &result, &anna);
+    attempts_evict(&known, 999000, 0);
     assert_non_null(due_at(&known, 1000000));
-    known_evict(&known, 1000001, 0);
+    attempts_evict(&known, 1000001, 0);
     assert_null(due_at(&known, 1000000));
-    known_deinit(&known);
+    attempts_deinit(&known);
 }
 
 enum { PIECE_COUNT = 5 };
 
 // Applies record number `piece` of five: a block of claims, its range of results, another node's claim and
 // failed result, or a skip record.
-static void apply_piece(struct known *known, int piece)
+static void apply_piece(struct attempt_table *known, int piece)
 {
     static const uint32_t late_ms[4] = {1, 2, 3, 4}, took_ms[4] = {50, 50, 50, 50};
     struct ledger_claim block = claim_of(&anna, 10000, 1), again = claim_of(&bert, 12000, 2);
     struct ledger_result range = result_of(&block, LEDGER_OK), failed = result_of(&again, LEDGER_FAILED);
-    const struct ledger_verdict lost = {.occurrence = occurrence_at(11000),
-                                        .last_due_ms = 13000,
-                                        .count = 3,
-                                        .status = LEDGER_LOST,
-                                        .reason = "",
-                                        .at_ms = 21000};
+    const struct ledger_skip lost = {.occurrence = occurrence_at(11000),
+                                     .last_due_ms = 13000,
+                                     .count = 3,
+                                     .status = LEDGER_LOST,
+                                     .reason = "",
+                                     .at_ms = 21000};
     block.count = range.count = 5;
     block.step_ms = range.step_ms = 1000;
     range.late_ms = late_ms;
     range.took_ms = took_ms;
     if (piece == 0)
-        known_claim(known, &block);
+        attempts_claim(known, &block);
     else if (piece == 1)
-        known_result(known, &range, &anna);
+        attempts_result(known, &range, &anna);
     else if (piece == 2)
-        known_claim(known, &again);
+        attempts_claim(known, &again);
     else if (piece == 3)
-        known_result(known, &failed, &bert);
+        attempts_result(known, &failed, &bert);
     else
-        known_verdict(known, &lost);
+        attempts_skip(known, &lost);
 }
 
-static void expect_all_ok(const struct known *known)
+static void expect_all_ok(const struct attempt_table *known)
 {
     assert_int_equal(known->count, 5);
     for (int64_t due_ms = 10000; due_ms < 15000; due_ms += 1000) {
-        const struct known_due *due = due_at(known, due_ms);
+        const struct attempts_due *due = due_at(known, due_ms);
         assert_int_equal(due->status, LEDGER_OK);
-        assert_null(known_open_attempt(due));
+        assert_null(attempts_open_attempt(due));
         assert_int_equal(due->attempt_count, due_ms == 12000 ? 2 : 1);
     }
 }
@@ -214,7 +215,7 @@ static void ranges_merge_the_same_in_any_order(void **state)
 {
     (void)state;
     for (int order = 0; order < 120; order++) {
-        struct known known = {0};
+        struct attempt_table known = {0};
         int left[PIECE_COUNT] = {0, 1, 2, 3, 4};
         for (int count = PIECE_COUNT, rest = order; count > 0; count--) {
             int at = rest % count;
@@ -223,7 +224,7 @@ static void ranges_merge_the_same_in_any_order(void **state)
             memmove(&left[at], &left[at + 1], (size_t)(count - at - 1) * sizeof *left);
         }
         expect_all_ok(&known);
-        known_deinit(&known);
+        attempts_deinit(&known);
     }
 }
 
@@ -231,44 +232,44 @@ static void future_timestamps_are_clamped_to_now(void **state)
 {
     const int64_t now_ms = 20000;
     (void)state;
-    struct known known = {0};
+    struct attempt_table known = {0};
     struct ledger_claim claim = claim_of(&anna, 10000, 1);
     struct ledger_result result = result_of(&claim, LEDGER_FAILED);
     claim.at_ms = result.ended_ms = now_ms + 24 * 3600 * 1000;
-    known_claim(&known, &claim);
-    known_result(&known, &result, &anna);
-    known_clamp_times(&known, now_ms);
-    const struct known_due *due = due_at(&known, 10000);
+    attempts_claim(&known, &claim);
+    attempts_result(&known, &result, &anna);
+    attempts_clamp_times(&known, now_ms);
+    const struct attempts_due *due = due_at(&known, 10000);
     assert_int_equal(due->settled_ms, now_ms);
     assert_int_equal(due->attempts[0].claimed_ms, now_ms);
     assert_int_equal(due->attempts[0].ended_ms, now_ms);
-    known_deinit(&known);
+    attempts_deinit(&known);
 }
 
 // Regression test for seed 1370000659. A node with a wrong clock marked the fan-out run as missed, but the
 // owner still continues the run.
 static void dispatched_task_is_kept_when_its_run_is_marked_missed(void **state)
 {
-    struct known known = {0};
+    struct attempt_table known = {0};
     struct ledger_claim fan_out = claim_of(&bert, 60000, 1), part = claim_of(&anna, 60000, 1);
-    const struct ledger_verdict missed = {.occurrence = occurrence_at(60000),
-                                          .last_due_ms = 60000,
-                                          .count = 1,
-                                          .status = LEDGER_MISSED,
-                                          .reason = "",
-                                          .at_ms = 61000};
+    const struct ledger_skip missed = {.occurrence = occurrence_at(60000),
+                                       .last_due_ms = 60000,
+                                       .count = 1,
+                                       .status = LEDGER_MISSED,
+                                       .reason = "",
+                                       .at_ms = 61000};
     (void)state;
     part.occurrence.target = anna;
-    const struct known_key key = known_key_of(&part.occurrence, 60000);
-    known_claim(&known, &fan_out);
-    known_claim(&known, &part);
-    known_verdict(&known, &missed);
-    known_find(&known, &key)->attempts[0].is_assigned = true;
-    known_evict(&known, 1000, 0);
-    assert_non_null(known_find(&known, &key));
-    known_evict(&known, 62000, 0);
-    assert_null(known_find(&known, &key));
-    known_deinit(&known);
+    const struct attempts_key key = attempts_key_of(&part.occurrence, 60000);
+    attempts_claim(&known, &fan_out);
+    attempts_claim(&known, &part);
+    attempts_skip(&known, &missed);
+    attempts_find(&known, &key)->attempts[0].is_assigned = true;
+    attempts_evict(&known, 1000, 0);
+    assert_non_null(attempts_find(&known, &key));
+    attempts_evict(&known, 62000, 0);
+    assert_null(attempts_find(&known, &key));
+    attempts_deinit(&known);
 }
 
 int main(void)

@@ -4,8 +4,8 @@
 #include "node/calendar/trigger_error.h"
 #include "node/calendar/zone.h"
 #include "node/core/event.h"
-#include "node/ledger/history.h"
 #include "node/ledger/attempts.h"
+#include "node/ledger/history.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -20,19 +20,20 @@ static const struct node_id anna = {{1}}, bert = {{2}};
 
 static struct ledger_occurrence occurrence_at(int64_t due_ms)
 {
-    return (struct ledger_occurrence){.job = "main/a", .life = 1, .schedule_version = 1, .due_ms = due_ms};
+    return (struct ledger_occurrence){
+        .job = "main/a", .incarnation = 1, .schedule_version = 1, .due_ms = due_ms};
 }
 
 // Adds a skip record that covers one due time per second from `first_ms` to `last_ms`.
 static void add_skip(struct history *gather, const struct node_id *signer, enum ledger_status status,
                      int64_t first_ms, int64_t last_ms)
 {
-    struct event_row row = {.kind = EVENT_ROW_VERDICT, .signer = *signer};
-    row.is.verdict = (struct ledger_verdict){.occurrence = occurrence_at(first_ms),
-                                             .last_due_ms = last_ms,
-                                             .count = (uint64_t)((last_ms - first_ms) / SECOND_MS) + 1,
-                                             .status = status,
-                                             .reason = "a reason"};
+    struct event_row row = {.kind = EVENT_ROW_SKIP, .signer = *signer};
+    row.is.skip = (struct ledger_skip){.occurrence = occurrence_at(first_ms),
+                                       .last_due_ms = last_ms,
+                                       .count = (uint64_t)((last_ms - first_ms) / SECOND_MS) + 1,
+                                       .status = status,
+                                       .reason = "a reason"};
     history_row(gather, &row, &row.signer);
 }
 
@@ -173,13 +174,13 @@ static void reason_is_independent_of_row_order(void **state)
     for (int first = 0; first < 2; first++) {
         struct history gather = {0};
         for (int i = 0; i < 2; i++) {
-            struct event_row row = {.kind = EVENT_ROW_VERDICT, .signer = i == first ? anna : bert};
-            row.is.verdict = (struct ledger_verdict){.occurrence = occurrence_at(SECOND_MS),
-                                                     .last_due_ms = SECOND_MS,
-                                                     .count = 1,
-                                                     .status = LEDGER_MISSED,
-                                                     .at_ms = i == first ? 5000 : 9000,
-                                                     .reason = i == first ? "earlier" : "later"};
+            struct event_row row = {.kind = EVENT_ROW_SKIP, .signer = i == first ? anna : bert};
+            row.is.skip = (struct ledger_skip){.occurrence = occurrence_at(SECOND_MS),
+                                               .last_due_ms = SECOND_MS,
+                                               .count = 1,
+                                               .status = LEDGER_MISSED,
+                                               .at_ms = i == first ? 5000 : 9000,
+                                               .reason = i == first ? "earlier" : "later"};
             history_row(&gather, &row, &row.signer);
         }
         assert_string_equal(gather.items[0].reason, "later");
@@ -305,29 +306,29 @@ static void history_status_matches_the_attempt_table(void **state)
 {
     (void)state;
     const struct ledger_occurrence occurrence = occurrence_at(SECOND_MS);
-    const struct known_key key = known_key_of(&occurrence, SECOND_MS);
+    const struct attempts_key key = attempts_key_of(&occurrence, SECOND_MS);
     for (enum ledger_status first = LEDGER_DENIED; first <= LEDGER_OK; first++)
         for (enum ledger_status second = LEDGER_DENIED; second <= LEDGER_OK; second++)
-            for (enum ledger_status verdict = LEDGER_DENIED; verdict <= LEDGER_CANCELLED; verdict++) {
+            for (enum ledger_status skip = LEDGER_DENIED; skip <= LEDGER_CANCELLED; skip++) {
                 struct history gather = {0};
-                struct known known = {0};
+                struct attempt_table known = {0};
                 struct ledger_result result = {
                     .occurrence = occurrence, .run = {{1}}, .attempt = 1, .status = first, .count = 1};
-                known_result(&known, &result, &anna);
+                attempts_result(&known, &result, &anna);
                 run(&gather, &anna, first, SECOND_MS);
                 result.run.b[0] = 2;
                 result.status = second;
-                known_result(&known, &result, &bert);
+                attempts_result(&known, &result, &bert);
                 run(&gather, &bert, second, SECOND_MS);
-                known_verdict(&known, &(struct ledger_verdict){.occurrence = occurrence,
-                                                               .last_due_ms = SECOND_MS,
-                                                               .count = 1,
-                                                               .status = verdict});
-                add_skip(&gather, &anna, verdict, SECOND_MS, SECOND_MS);
+                attempts_skip(&known, &(struct ledger_skip){.occurrence = occurrence,
+                                                            .last_due_ms = SECOND_MS,
+                                                            .count = 1,
+                                                            .status = skip});
+                add_skip(&gather, &anna, skip, SECOND_MS, SECOND_MS);
                 assert_int_equal(gather.count, 1);
-                assert_int_equal(history_status(&gather.items[0]), known_find(&known, &key)->status);
+                assert_int_equal(history_status(&gather.items[0]), attempts_find(&known, &key)->status);
                 history_deinit(&gather);
-                known_deinit(&known);
+                attempts_deinit(&known);
             }
 }
 

@@ -22,10 +22,10 @@ static struct definition definition_with(uint32_t times, uint64_t delay_ms)
     return definition;
 }
 
-static struct ledger_claim claim(struct known *known, uint32_t attempt, const struct node_id *node)
+static struct ledger_claim claim(struct attempt_table *known, uint32_t attempt, const struct node_id *node)
 {
     const struct ledger_claim made = {
-        .occurrence = {.job = "main/backup", .life = 1, .schedule_version = 1, .due_ms = DUE_MS},
+        .occurrence = {.job = "main/backup", .incarnation = 1, .schedule_version = 1, .due_ms = DUE_MS},
         .run = {{(uint8_t)attempt, node->b[0]}},
         .executor = *node,
         .executor_generation = 1,
@@ -33,11 +33,11 @@ static struct ledger_claim claim(struct known *known, uint32_t attempt, const st
         .epoch = {attempt, *node},
         .count = 1,
         .at_ms = DUE_MS + attempt * 100};
-    known_claim(known, &made);
+    attempts_claim(known, &made);
     return made;
 }
 
-static void end(struct known *known, const struct ledger_claim *of, enum ledger_status status)
+static void end(struct attempt_table *known, const struct ledger_claim *of, enum ledger_status status)
 {
     const struct ledger_result result = {.occurrence = of->occurrence,
                                          .run = of->run,
@@ -48,14 +48,14 @@ static void end(struct known *known, const struct ledger_claim *of, enum ledger_
                                          .ended_ms = DUE_MS + of->attempt * 1000,
                                          .count = 1,
                                          .generation = 1};
-    known_result(known, &result, &of->executor);
+    attempts_result(known, &result, &of->executor);
 }
 
 static void failure_is_retried_the_configured_number_of_times(void **state)
 {
     (void)state;
     const struct definition definition = definition_with(1, 500);
-    struct known known = {0};
+    struct attempt_table known = {0};
     struct retry retry;
     struct ledger_claim first = claim(&known, 1, &anna);
     assert_false(retry_find(&definition, &known.items[0], &retry)); // the first attempt is still open
@@ -70,7 +70,7 @@ static void failure_is_retried_the_configured_number_of_times(void **state)
     assert_non_null(retry.open); // the retry is already claimed
     end(&known, &second, LEDGER_FAILED);
     assert_false(retry_find(&definition, &known.items[0], &retry));
-    known_deinit(&known);
+    attempts_deinit(&known);
 }
 
 static void final_status_is_not_retried(void **state)
@@ -79,25 +79,25 @@ static void final_status_is_not_retried(void **state)
     const struct definition definition = definition_with(3, 0);
     static const enum ledger_status final[] = {LEDGER_OK, LEDGER_DENIED, LEDGER_CANCELLED};
     for (size_t i = 0; i < COUNT_OF(final); i++) {
-        struct known known = {0};
+        struct attempt_table known = {0};
         struct retry retry;
         const struct ledger_claim first = claim(&known, 1, &anna);
         end(&known, &first, final[i]);
         assert_false(retry_find(&definition, &known.items[0], &retry));
-        known_deinit(&known);
+        attempts_deinit(&known);
     }
-    struct known known = {0};
+    struct attempt_table known = {0};
     struct retry retry;
     const struct ledger_claim first = claim(&known, 1, &anna);
-    const struct ledger_verdict verdict = {.occurrence = first.occurrence,
-                                           .last_due_ms = DUE_MS,
-                                           .count = 1,
-                                           .status = LEDGER_CANCELLED,
-                                           .reason = ""};
+    const struct ledger_skip skip = {.occurrence = first.occurrence,
+                                     .last_due_ms = DUE_MS,
+                                     .count = 1,
+                                     .status = LEDGER_CANCELLED,
+                                     .reason = ""};
     end(&known, &first, LEDGER_FAILED);
-    known_verdict(&known, &verdict);
+    attempts_skip(&known, &skip);
     assert_false(retry_find(&definition, &known.items[0], &retry));
-    known_deinit(&known);
+    attempts_deinit(&known);
 }
 
 static void lost_run_is_retried_at_once_and_at_most_twice(void **state)
@@ -128,20 +128,20 @@ static void retry_delay_applies_when_the_first_attempt_is_unknown(void **state)
 {
     (void)state;
     const struct definition definition = definition_with(1, 500);
-    struct known known = {0};
+    struct attempt_table known = {0};
     struct retry retry;
     (void)claim(&known, 2, &anna);
     assert_true(retry_find(&definition, &known.items[0], &retry));
     assert_int_equal(retry.attempt, 2);
     // The claim time stands in for the end of the first attempt
     assert_int_equal(retry.start_ms, DUE_MS + 200 + 500);
-    known_deinit(&known);
+    attempts_deinit(&known);
 }
 
 static void poison_job_guard_trips_after_two_nodes_died(void **state)
 {
     (void)state;
-    struct known known = {0};
+    struct attempt_table known = {0};
     struct retry_crashes ended = {0};
     struct ledger_claim first = claim(&known, 1, &anna);
     end(&known, &first, LEDGER_LOST);
@@ -151,13 +151,13 @@ static void poison_job_guard_trips_after_two_nodes_died(void **state)
     (void)claim(&known, 3, &bert);
     // The second node may still be running the attempt
     assert_false(retry_is_poison(&known.items[0], NULL, &ended));
-    const struct known_attempt *open = known_open_attempt(&known.items[0]);
+    const struct attempts_entry *open = attempts_open_attempt(&known.items[0]);
     assert_true(retry_is_poison(&known.items[0], open, &ended));
     assert_memory_equal(&ended.ids[0], &anna, sizeof anna);
     assert_memory_equal(&ended.ids[1], &bert, sizeof bert);
     (void)claim(&known, 4, &carl); // a later attempt implies that the previous one was lost
     assert_true(retry_is_poison(&known.items[0], NULL, &ended));
-    known_deinit(&known);
+    attempts_deinit(&known);
 }
 
 static void linear_delays_grow_by_one_delay(void **state)
@@ -176,10 +176,10 @@ static void jitter_spreads_due_times_and_attempts_over_its_span(void **state)
     (void)state;
     struct definition definition = definition_with(100, 1000);
     size_t by_due[10] = {0}, by_attempt[10] = {0};
-    const struct known_key one = {.due_ms = DUE_MS};
+    const struct attempts_key one = {.due_ms = DUE_MS};
     definition.retry_jitter_ms = 9;
     for (uint32_t i = 1; i <= 1000; i++) {
-        int64_t of_due = retry_wait_ms(&definition, &(struct known_key){.due_ms = i}, 1, LEDGER_FAILED);
+        int64_t of_due = retry_wait_ms(&definition, &(struct attempts_key){.due_ms = i}, 1, LEDGER_FAILED);
         int64_t of_attempt = retry_wait_ms(&definition, &one, i, LEDGER_FAILED);
         assert_in_range(of_due, 1000, 1009);
         assert_in_range(of_attempt, 1000, 1009);

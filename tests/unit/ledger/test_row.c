@@ -8,19 +8,19 @@
 
 #include <cmocka.h>
 
-static const struct ledger_occurrence of = {.job = "main/a", .life = 1, .due_ms = 1000};
+static const struct ledger_occurrence of = {.job = "main/a", .incarnation = 1, .due_ms = 1000};
 
 static void a_range_reaches_to_its_last_due_time(void **state)
 {
     (void)state;
     struct event_row claim = {.kind = EVENT_ROW_CLAIM}, result = {.kind = EVENT_ROW_RESULT},
-                     verdict = {.kind = EVENT_ROW_VERDICT};
+                     skip = {.kind = EVENT_ROW_SKIP};
     claim.is.claim = (struct ledger_claim){.occurrence = of, .count = 4, .step_ms = 500};
     result.is.result = (struct ledger_result){.occurrence = of, .count = 4, .step_ms = 500};
-    verdict.is.verdict = (struct ledger_verdict){.occurrence = of, .count = 9, .last_due_ms = 7000};
+    skip.is.skip = (struct ledger_skip){.occurrence = of, .count = 9, .last_due_ms = 7000};
     assert_int_equal(row_last_due_ms(&claim), 2500);
     assert_int_equal(row_last_due_ms(&result), 2500);
-    assert_int_equal(row_last_due_ms(&verdict), 7000);
+    assert_int_equal(row_last_due_ms(&skip), 7000);
     claim.is.claim.count = result.is.result.count = 1;
     assert_int_equal(row_last_due_ms(&claim), 1000);
     assert_int_equal(row_last_due_ms(&result), 1000);

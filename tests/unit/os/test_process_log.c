@@ -11,8 +11,8 @@
 
 static void expect(enum effect_level level, bool for_journal, const char *text, const char *expected)
 {
-    char line[NOTICE_SIZE_MAX];
-    size_t size = notice_format(level, for_journal, text, line);
+    char line[PROCESS_LOG_SIZE_MAX];
+    size_t size = process_log_format(level, for_journal, text, line);
     assert_int_equal(size, strlen(expected));
     assert_memory_equal(line, expected, size);
 }
@@ -45,11 +45,11 @@ static void utf8_is_kept_and_invalid_bytes_are_escaped(void **state)
 static void a_long_text_is_cut_to_one_line(void **state)
 {
     (void)state;
-    char text[3 * NOTICE_SIZE_MAX], line[NOTICE_SIZE_MAX];
+    char text[3 * PROCESS_LOG_SIZE_MAX], line[PROCESS_LOG_SIZE_MAX];
     memset(text, '\n', sizeof text - 1);
     text[sizeof text - 1] = '\0';
-    size_t size = notice_format(EFFECT_ERROR, false, text, line);
-    assert_true(size <= NOTICE_SIZE_MAX);
+    size_t size = process_log_format(EFFECT_ERROR, false, text, line);
+    assert_true(size <= PROCESS_LOG_SIZE_MAX);
     assert_ptr_equal(memchr(line, '\n', size), line + size - 1);
 }
 
@@ -65,7 +65,7 @@ static struct stalled stall(void)
     struct stalled stalled = {.before = dup(STDERR_FILENO), .reader = ends[0], .writer = ends[1]};
     fcntl(stalled.reader, F_SETFL, O_NONBLOCK);
     dup2(stalled.writer, STDERR_FILENO);
-    notice_prepare();
+    process_log_prepare();
     return stalled;
 }
 
@@ -84,12 +84,12 @@ static void logging_never_blocks(void **state)
     const int count = 4096; // more lines than fit in a default pipe buffer
     (void)state;
     for (int i = 0; i < count; i++)
-        notice_log(EFFECT_INFO, "%0100d", i);
+        process_log_log(EFFECT_INFO, "%0100d", i);
     bool is_shared = fcntl(stalled.writer, F_GETFL) & O_NONBLOCK;
     size_t received = 0;
     for (ssize_t size; (size = read(stalled.reader, text, 101)) > 0;)
         received += size == 101;
-    notice_log(EFFECT_INFO, "again");
+    process_log_log(EFFECT_INFO, "again");
     ssize_t size = read(stalled.reader, text, sizeof text - 1);
     restore(&stalled);
     assert_false(is_shared); // other users of the pipe stay in blocking mode

@@ -7,7 +7,7 @@
 
 struct event_row;
 struct node_id;
-struct support_room;
+struct support_core;
 
 enum { SUPPORT_CLIENT = 7, SUPPORT_REPLIES_MAX = 64 };
 
@@ -19,13 +19,13 @@ struct support_replies {
 };
 
 // Sends a request to the API. A NULL `job` or `run` is replaced by "".
-void support_client_send(struct support_room *core, struct control_request request);
+void support_client_send(struct support_core *core, struct control_request request);
 // Returns the replies sent since the previous call, valid until the next call. Discards all other effects.
-const struct support_replies *support_client_read(struct support_room *core);
+const struct support_replies *support_client_read(struct support_core *core);
 
 // support_client_row() delivers a row from the store of `source` to the pending query.
 // support_client_rows_done() signals that the local store has no more rows.
-void support_client_row(struct support_room *core, const struct event_row *row, const struct node_id *source);
-void support_client_rows_done(struct support_room *core);
+void support_client_row(struct support_core *core, const struct event_row *row, const struct node_id *source);
+void support_client_rows_done(struct support_core *core);
 
 #endif

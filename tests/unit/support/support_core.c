@@ -4,9 +4,9 @@
 #include "node/calendar/due.h"
 #include "node/calendar/trigger_error.h"
 #include "node/calendar/zone.h"
-#include "node/core/query/peer_query.h"
 #include "node/core/ingest/ledger_receive.h"
 #include "node/core/job/blackout.h"
+#include "node/core/query/peer_query.h"
 #include "node/ledger/occurrence.h"
 #include "proto/peer/gossip_packet.h"
 #include "tests/unit/support/support_nodes.h"
@@ -16,10 +16,10 @@
 
 enum { START_MS = 20 * 24 * 3600 * 1000 }; // initial monotonic time: an uptime of 20 days
 
-struct support_room support_room_fixture;
+struct support_core support_core_fixture;
 
 // Wires up the top layer: takeovers, ingest and the client API.
-static void connect_upper(struct support_room *core)
+static void connect_upper(struct support_core *core)
 {
     struct self *self = &core->self;
     core->takeovers = (struct takeovers){.self = self,
@@ -29,7 +29,7 @@ static void connect_upper(struct support_room *core)
                                          .ledger = &core->ledger,
                                          .runs = &core->runs,
                                          .schedule = &core->schedule};
-    core->intake = (struct intake){.self = self,
+    core->ingest = (struct ingest){.self = self,
                                    .fleet = &core->fleet,
                                    .net = &core->net,
                                    .jobs = &core->jobs,
@@ -46,10 +46,10 @@ static void connect_upper(struct support_room *core)
                              .ledger = &core->ledger,
                              .answers = &core->answers,
                              .runs = &core->runs,
-                             .intake = &core->intake};
+                             .ingest = &core->ingest};
 }
 
-static void connect(struct support_room *core)
+static void connect(struct support_core *core)
 {
     struct self *self = &core->self;
     core->fleet.self = self;
@@ -58,8 +58,8 @@ static void connect(struct support_room *core)
     core->ledger =
         (struct ledger){.self = self, .fleet = &core->fleet, .net = &core->net, .jobs = &core->jobs};
     core->answers.self = self;
-    core->causes =
-        (struct causes){.self = self, .fleet = &core->fleet, .jobs = &core->jobs, .ledger = &core->ledger};
+    core->causes = (struct trigger_sources){
+        .self = self, .fleet = &core->fleet, .jobs = &core->jobs, .ledger = &core->ledger};
     core->runs = (struct runs){.self = self,
                                .jobs = &core->jobs,
                                .ledger = &core->ledger,
@@ -78,7 +78,7 @@ static void connect(struct support_room *core)
     connect_upper(core);
 }
 
-static void add_to_directory(struct support_room *core, struct support_envelope record)
+static void add_to_directory(struct support_core *core, struct support_envelope record)
 {
     int outcome = directory_add(&core->self.directory, &core->self.authority, buffer_view(&record.bytes));
     assert(outcome == 0);
@@ -86,7 +86,7 @@ static void add_to_directory(struct support_room *core, struct support_envelope 
 }
 
 // Adds a node record signed by Alice and the node's keys record to the directory.
-static void admit(struct support_room *core, uint8_t number, const struct labels *labels)
+static void admit(struct support_core *core, uint8_t number, const struct labels *labels)
 {
     const struct envelope_signer node = support_signer(&core->self.fleet, number);
     struct support_envelope record = support_sign_node(&core->keys.alice, number, labels, 1,
@@ -96,7 +96,7 @@ static void admit(struct support_room *core, uint8_t number, const struct labels
     add_to_directory(core, support_sign_keys(&node, &id, 1));
 }
 
-static void load_authority(struct support_room *core)
+static void load_authority(struct support_core *core)
 {
     const struct authority_log *log = &core->keys.trust.log;
     uint64_t needed;
@@ -109,7 +109,7 @@ static void load_authority(struct support_room *core)
         }
 }
 
-static void start_self(struct support_room *core)
+static void start_self(struct support_core *core)
 {
     static const uint8_t seed[RANDOM_SEED_SIZE] = {1}, secret[32] = {2};
     struct self *self = &core->self;
@@ -131,9 +131,9 @@ static void start_self(struct support_room *core)
     peers_init(&core->net, secret);
 }
 
-void support_room_init(struct support_room *core)
+void support_core_init(struct support_core *core)
 {
-    *core = (struct support_room){0};
+    *core = (struct support_core){0};
     support_table_init(&core->keys);
     connect(core);
     start_self(core);
@@ -146,28 +146,28 @@ void support_room_init(struct support_room *core)
     admit(core, SUPPORT_NODE, NULL);
 }
 
-void support_room_deinit(struct support_room *core)
+void support_core_deinit(struct support_core *core)
 {
     outbox_deinit(&core->self.outbox);
     gossip_free(core->fleet.gossip);
     peers_deinit(&core->net.peers);
     links_deinit(&core->net.links);
-    door_guests_deinit(&core->net.joins);
+    join_sessions_deinit(&core->net.joins);
     sync_deinit(&core->net.sync);
     takeovers_deinit(&core->takeovers);
-    ask_deinit(&core->intake);
-    past_deinit(&core->intake.retired);
+    peer_query_deinit(&core->ingest);
+    retired_deinit(&core->ingest.retired);
     replication_deinit(&core->ledger.replication);
     anti_entropy_deinit(&core->ledger.anti_entropy);
     provisional_deinit(&core->ledger.provisional);
     coalesce_deinit(&core->runs.held);
     runs_deinit(&core->runs);
-    strays_deinit(&core->schedule.strays);
-    handover_deinit(&core->schedule.handover);
+    orphans_deinit(&core->schedule.orphans);
+    remote_dispatch_deinit(&core->schedule.handover);
     permits_deinit(&core->permits);
     answers_deinit(&core->answers);
-    ends_deinit(&core->causes.completions);
-    comings_deinit(&core->causes.member_events);
+    completions_deinit(&core->causes.completions);
+    member_events_deinit(&core->causes.member_events);
     owners_deinit(&core->jobs.owners);
     jobs_deinit(&core->jobs);
     ledger_writer_deinit(&core->ledger.writer);
@@ -179,21 +179,21 @@ void support_room_deinit(struct support_room *core)
     support_table_deinit(&core->keys);
 }
 
-int support_room_set_up(void **state)
+int support_core_set_up(void **state)
 {
     (void)state;
-    support_room_init(&support_room_fixture);
+    support_core_init(&support_core_fixture);
     return 0;
 }
 
-int support_room_tear_down(void **state)
+int support_core_tear_down(void **state)
 {
     (void)state;
-    support_room_deinit(&support_room_fixture);
+    support_core_deinit(&support_core_fixture);
     return 0;
 }
 
-void support_room_advance(struct support_room *core, int64_t ms)
+void support_core_advance(struct support_core *core, int64_t ms)
 {
     core->self.now_ms += (uint64_t)ms;
     core->self.wall_ms += ms;
@@ -202,7 +202,7 @@ void support_room_advance(struct support_room *core, int64_t ms)
     core->self.boottime_ns += (uint64_t)ms * 1000000;
 }
 
-struct node_id support_room_alive(struct support_room *core, uint8_t number, struct member_alive alive)
+struct node_id support_core_alive(struct support_core *core, uint8_t number, struct member_alive alive)
 {
     const struct envelope_signer signer = support_signer(&core->self.fleet, number);
     const struct address address = {.ip = {192, 0, 2, number}, .ip_size = 4, .port = 5289};
@@ -226,39 +226,39 @@ struct node_id support_room_alive(struct support_room *core, uint8_t number, str
     return record.signer;
 }
 
-struct node_id support_room_add_peer(struct support_room *core, uint8_t number, const struct labels *labels)
+struct node_id support_core_add_peer(struct support_core *core, uint8_t number, const struct labels *labels)
 {
     const struct member_alive alive = {
         .incarnation = 1, .slots = 4, .takes_work = true, .clock_trusted = true};
     admit(core, number, labels);
     (void)peers_update(&core->net);
-    return support_room_alive(core, number, alive);
+    return support_core_alive(core, number, alive);
 }
 
-struct node_id support_room_add_executor(struct support_room *core, uint8_t number, uint8_t free_count)
+struct node_id support_core_add_executor(struct support_core *core, uint8_t number, uint8_t free_count)
 {
     static const struct resources_item slots = {RESOURCES_SLOTS, 4};
     const struct member_alive alive = {
         .incarnation = 1, .slots = 4, .capacity = {&slots, 1}, .takes_work = true, .clock_trusted = true};
     admit(core, number, NULL);
     (void)peers_update(&core->net);
-    const struct node_id id = support_room_alive(core, number, alive);
+    const struct node_id id = support_core_alive(core, number, alive);
     gossip_set_peer_slots(core->fleet.gossip, &id, free_count);
     return id;
 }
 
-void support_room_lose(struct support_room *core, const struct node_id *id)
+void support_core_lose(struct support_core *core, const struct node_id *id)
 {
     gossip_expel(core->fleet.gossip, id);
 }
 
-void support_room_expel(struct support_room *core, uint8_t number)
+void support_core_expel(struct support_core *core, uint8_t number)
 {
     uint64_t authority_number = authority_log_get_head(&core->self.authority).number;
     add_to_directory(core, support_sign_expulsion(&core->keys.alice, number, authority_number));
 }
 
-static void add_suspicion(struct support_room *core, const struct member_suspicion *suspicion)
+static void add_suspicion(struct support_core *core, const struct member_suspicion *suspicion)
 {
     struct buffer body = {0}, envelope = {0};
     member_suspicion_encode(suspicion, &body);
@@ -270,13 +270,13 @@ static void add_suspicion(struct support_room *core, const struct member_suspici
     buffer_deinit(&body);
 }
 
-static void advance(struct support_room *core, int64_t ms)
+static void advance(struct support_core *core, int64_t ms)
 {
-    support_room_advance(core, ms);
+    support_core_advance(core, ms);
     gossip_advance(core->fleet.gossip, core->self.now_ms, core->self.clock.system_ms, 0);
 }
 
-void support_room_wait(struct support_room *core, const struct node_id *id)
+void support_core_wait(struct support_core *core, const struct node_id *id)
 {
     struct gossip_output output;
     for (int i = 0; id ? fleet_state_of(&core->fleet, id) != FLEET_DEAD : !fleet_is_settled(&core->fleet);
@@ -291,21 +291,22 @@ void support_room_wait(struct support_room *core, const struct node_id *id)
     }
 }
 
-static void answer_ping(struct support_room *core, const struct gossip_output *output, int64_t wall_ms)
+static void answer_ping(struct support_core *core, const struct gossip_output *output, int64_t wall_ms)
 {
     const struct node_id from = output->node;
     const struct address address = output->address;
-    struct packet ping;
+    struct decoded_record ping;
     struct buffer bytes = {0};
     if (output->kind != GOSSIP_SEND || packet_decode(output->data, &ping) || ping.type != PACKET_PING)
         return;
-    const struct packet ack = {.type = PACKET_ACK, .sequence = ping.sequence, .wall_ms = (uint64_t)wall_ms};
+    const struct decoded_record ack = {
+        .type = PACKET_ACK, .sequence = ping.sequence, .wall_ms = (uint64_t)wall_ms};
     packet_encode(&ack, &bytes);
     gossip_receive(core->fleet.gossip, &from, &address, buffer_view(&bytes));
     buffer_deinit(&bytes);
 }
 
-void support_room_gossip(struct support_room *core, int64_t ms, int64_t ahead_ms)
+void support_core_gossip(struct support_core *core, int64_t ms, int64_t ahead_ms)
 {
     struct gossip_output output;
     for (int64_t passed_ms = 0; passed_ms < ms; passed_ms += 100) {
@@ -315,7 +316,7 @@ void support_room_gossip(struct support_room *core, int64_t ms, int64_t ahead_ms
     }
 }
 
-void support_room_add_record(struct support_room *core, struct support_record record)
+void support_core_add_record(struct support_core *core, struct support_record record)
 {
     struct record_id id;
     int outcome = table_add(&core->self.table, &core->self.authority, buffer_view(&record.envelope), &id);
@@ -338,19 +339,19 @@ static void compile(struct trigger_state *slot, const struct definition *definit
     assert(outcome != DUE_REFUSED);
 }
 
-struct job *support_room_job(struct support_room *core, const struct definition *definition)
+struct job *support_core_job(struct support_core *core, const struct definition *definition)
 {
     struct support_record record = {0};
     struct definition made = *definition;
-    char name[NAME_JOB_ROOM];
+    char name[NAME_JOB_SIZE];
     made.authority_number = authority_log_get_head(&core->self.authority).number;
     record.id = support_sign_definition(&core->keys.alice, &made, &record.envelope);
     const struct hash id = record.id.hash;
-    support_room_add_record(core, record);
+    support_core_add_record(core, record);
     name_join_job(made.namespace_name, made.name, name);
     struct job *job = jobs_get(&core->jobs, name);
     jobs_free_triggers(job);
-    job->life = made.life;
+    job->incarnation = made.incarnation;
     job->row = jobs_row(&core->jobs, name);
     job->spec.definition_id = id;
     job->spec.signer = node_id_of(&core->keys.alice.key);
@@ -368,15 +369,15 @@ struct job *support_room_job(struct support_room *core, const struct definition 
         job->spec.needs_clock |= due_needs_clock(&made.triggers[i]);
         job->spec.has_event_trigger |= !due_has_calendar(&made.triggers[i]);
     }
-    job->tenure.role = TENURE_OWNER;
-    job->tenure.epoch = job->tenure.promised = (struct ledger_epoch){1, core->self.id};
+    job->ownership.role = OWNER_STATE_OWNER;
+    job->ownership.epoch = job->ownership.promised = (struct ledger_epoch){1, core->self.id};
     return job;
 }
 
-struct ledger_claim support_room_claim(struct support_room *core, struct job *job, int64_t due_ms,
+struct ledger_claim support_core_claim(struct support_core *core, struct job *job, int64_t due_ms,
                                        const struct node_id *executor)
 {
-    const struct known_key key = schedule_key(&core->schedule, job, &job->triggers[0], due_ms);
+    const struct attempts_key key = schedule_key(&core->schedule, job, &job->triggers[0], due_ms);
     const struct occurrence_id occurrence = jobs_occurrence_id(job, &key);
     struct ledger_claim claim = schedule_claim_of(&core->schedule, job, &key, 1);
     claim.run = run_id_of(&occurrence, executor, 1, 1);
@@ -384,11 +385,11 @@ struct ledger_claim support_room_claim(struct support_room *core, struct job *jo
     claim.executor_generation = 1;
     claim.epoch.node = *executor;
     claim.at_ms = due_ms - SCHEDULE_AHEAD_MS;
-    known_claim(&job->attempts, &claim);
+    attempts_claim(&job->attempts, &claim);
     return claim;
 }
 
-void support_room_end(struct support_room *core, struct job *job, const struct ledger_claim *claim,
+void support_core_end(struct support_core *core, struct job *job, const struct ledger_claim *claim,
                       enum ledger_status status)
 {
     const struct ledger_result result = {.occurrence = claim->occurrence,
@@ -400,10 +401,10 @@ void support_room_end(struct support_room *core, struct job *job, const struct l
                                          .ended_ms = core->self.wall_ms,
                                          .count = 1,
                                          .generation = claim->executor_generation};
-    known_result(&job->attempts, &result, &claim->executor);
+    attempts_result(&job->attempts, &result, &claim->executor);
 }
 
-void support_room_read(struct support_room *core, uint8_t number, const struct ledger_result *result,
+void support_core_read(struct support_core *core, uint8_t number, const struct ledger_result *result,
                        void (*each)(void *context, const struct event_row *row), void *context)
 {
     const struct envelope_signer signer = support_signer(&core->self.fleet, number);
@@ -416,7 +417,7 @@ void support_room_read(struct support_room *core, uint8_t number, const struct l
     buffer_deinit(&body);
 }
 
-const struct effect *support_room_next(struct support_room *core, enum effect_kind kind)
+const struct effect *support_core_next(struct support_core *core, enum effect_kind kind)
 {
     static struct effect effect;
     while (outbox_next(&core->self.outbox, &effect))
@@ -425,23 +426,23 @@ const struct effect *support_room_next(struct support_room *core, enum effect_ki
     return NULL;
 }
 
-const struct frame *support_room_next_frame(struct support_room *core, enum frame_kind kind)
+const struct frame *support_core_next_frame(struct support_core *core, enum frame_kind kind)
 {
     const struct effect *effect;
-    while ((effect = support_room_next(core, EFFECT_FRAME)))
+    while ((effect = support_core_next(core, EFFECT_FRAME)))
         if (effect->is.frame.kind == kind)
             return &effect->is.frame;
     return NULL;
 }
 
-void support_room_drain(struct support_room *core)
+void support_core_drain(struct support_core *core)
 {
     struct effect effect;
     while (outbox_next(&core->self.outbox, &effect))
         ;
 }
 
-static size_t find_sent(const struct support_room *core, const struct node_id *to, enum message_type type,
+static size_t find_sent(const struct support_core *core, const struct node_id *to, enum message_type type,
                         size_t index, struct bytes *ret_body)
 {
     const struct link *link = links_find_node(&core->net, to);
@@ -456,14 +457,14 @@ static size_t find_sent(const struct support_room *core, const struct node_id *t
     return count;
 }
 
-size_t support_room_count_sent(const struct support_room *core, const struct node_id *to,
+size_t support_core_count_sent(const struct support_core *core, const struct node_id *to,
                                enum message_type type)
 {
     struct bytes none;
     return find_sent(core, to, type, SIZE_MAX, &none);
 }
 
-struct bytes support_room_sent(const struct support_room *core, const struct node_id *to,
+struct bytes support_core_sent(const struct support_core *core, const struct node_id *to,
                                enum message_type type, size_t index)
 {
     struct bytes body = {0};
@@ -471,8 +472,8 @@ struct bytes support_room_sent(const struct support_room *core, const struct nod
     return body;
 }
 
-struct bytes support_room_last_sent(const struct support_room *core, const struct node_id *to,
+struct bytes support_core_last_sent(const struct support_core *core, const struct node_id *to,
                                     enum message_type type)
 {
-    return support_room_sent(core, to, type, support_room_count_sent(core, to, type) - 1);
+    return support_core_sent(core, to, type, support_core_count_sent(core, to, type) - 1);
 }

@@ -5,10 +5,10 @@
 #include <stdlib.h>
 #include <sys/stat.h>
 
-void support_dir_make(char ret_path[SUPPORT_DIR_ROOM])
+void support_dir_make(char ret_path[SUPPORT_DIR_SIZE])
 {
     const char *base = getenv("TMPDIR");
-    snprintf(ret_path, SUPPORT_DIR_ROOM, "%s/katydid-test-XXXXXX", base ? base : "/tmp");
+    snprintf(ret_path, SUPPORT_DIR_SIZE, "%s/katydid-test-XXXXXX", base ? base : "/tmp");
     if (!mkdtemp(ret_path) || chmod(ret_path, 0755) != 0) {
         perror(ret_path);
         abort();

@@ -17,7 +17,7 @@ struct agent_keys inviter_machine_keys(uint8_t number)
 
 struct invite inviter_invite(const struct inviter *inviter)
 {
-    struct invite invite = {.redeemer = node_id_of(&inviter->node.key),
+    struct invite invite = {.inviter = node_id_of(&inviter->node.key),
                             .labels = {berlin, COUNT_OF(berlin)},
                             .uses = 1,
                             .expires_ms = SUPPORT_WALL_MS + 60 * 1000,
@@ -106,7 +106,7 @@ static void make_token(struct inviter *inviter)
     inviter->token = (struct token){.fleet = inviter->trust.fleet,
                                     .authority_number = head.number,
                                     .authority_head = head.id.hash,
-                                    .redeemer_key = agent_keys_datagram_key(&inviter->keys),
+                                    .inviter_key = agent_keys_datagram_key(&inviter->keys),
                                     .address_count = 1};
     memset(inviter->token.seed, 0xd4, sizeof inviter->token.seed);
     bool is_address = address_parse("127.0.0.1:5289", 0, &inviter->token.addresses[0]);
@@ -151,12 +151,12 @@ void inviter_deinit(struct inviter *inviter)
     buffer_deinit(&inviter->replies);
 }
 
-void inviter_connect(struct inviter *inviter, struct joiner *joiner, const struct agent_keys *keys,
+void inviter_connect(struct inviter *inviter, struct join_client *joiner, const struct agent_keys *keys,
                      const char *name)
 {
-    struct joiner_options options = {.token = &inviter->token, .keys = keys, .name = name};
+    struct join_client_options options = {.token = &inviter->token, .keys = keys, .name = name};
     options.one_time.b[0] = (uint8_t)inviter->next_stream;
-    joiner_init(joiner, &options);
+    join_client_init(joiner, &options);
     inviter->caller = inviter->next_stream;
     inviter->next_stream += 2;
     inviter->has_closed = false;
@@ -167,9 +167,9 @@ void inviter_connect(struct inviter *inviter, struct joiner *joiner, const struc
     step(inviter, &event);
 }
 
-void inviter_receive(struct inviter *inviter, struct joiner *joiner)
+void inviter_receive(struct inviter *inviter, struct join_client *joiner)
 {
-    struct buffer *output = joiner_output(joiner);
+    struct buffer *output = join_client_output(joiner);
     struct event event = {.kind = EVENT_STREAM_BYTES};
     event.is.stream.stream = inviter->caller;
     event.is.stream.data = buffer_view(output);
@@ -187,14 +187,14 @@ struct buffer inviter_take_replies(struct inviter *inviter)
     return replies;
 }
 
-int inviter_exchange(struct inviter *inviter, struct joiner *joiner)
+int inviter_exchange(struct inviter *inviter, struct join_client *joiner)
 {
     for (;;) {
         inviter_receive(inviter, joiner);
         if (!inviter->replies.size)
             return joiner->outcome;
         struct buffer replies = inviter_take_replies(inviter);
-        joiner_receive(joiner, buffer_view(&replies));
+        join_client_receive(joiner, buffer_view(&replies));
         buffer_deinit(&replies);
     }
 }

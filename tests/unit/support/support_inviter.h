@@ -41,14 +41,14 @@ void inviter_load_record(struct inviter *inviter, struct bytes envelope);
 // Returns deterministic agent keys derived from `number`.
 struct agent_keys inviter_machine_keys(uint8_t number);
 // Initializes `joiner` and opens its connection to the node.
-void inviter_connect(struct inviter *inviter, struct joiner *joiner, const struct agent_keys *keys,
+void inviter_connect(struct inviter *inviter, struct join_client *joiner, const struct agent_keys *keys,
                      const char *name);
 // Exchanges messages until the node stops replying. Returns the outcome of `joiner`, or 0 if it is still
 // waiting.
-int inviter_exchange(struct inviter *inviter, struct joiner *joiner);
+int inviter_exchange(struct inviter *inviter, struct join_client *joiner);
 // Single steps of inviter_exchange(): the first passes the joiner's output to the node, and the second
 // returns the node's replies, which the caller frees.
-void inviter_receive(struct inviter *inviter, struct joiner *joiner);
+void inviter_receive(struct inviter *inviter, struct join_client *joiner);
 struct buffer inviter_take_replies(struct inviter *inviter);
 void inviter_hang_up(struct inviter *inviter);
 

@@ -64,12 +64,12 @@ struct support_envelope support_sign_invite(const struct envelope_signer *operat
     return sign(operator_, ENVELOPE_INVITE, &body);
 }
 
-struct support_envelope support_sign_admission(const struct envelope_signer *redeemer,
+struct support_envelope support_sign_admission(const struct envelope_signer *inviter,
                                                const struct admission *admission)
 {
     struct buffer body = {0};
     admission_encode(admission, &body);
-    return sign(redeemer, ENVELOPE_ADMISSION, &body);
+    return sign(inviter, ENVELOPE_ADMISSION, &body);
 }
 
 struct support_envelope support_sign_keys(const struct envelope_signer *node,

@@ -22,7 +22,7 @@ struct support_envelope support_sign_expulsion(const struct envelope_signer *ope
                                                uint64_t authority_number);
 struct support_envelope support_sign_invite(const struct envelope_signer *operator_,
                                             const struct invite *invite);
-struct support_envelope support_sign_admission(const struct envelope_signer *redeemer,
+struct support_envelope support_sign_admission(const struct envelope_signer *inviter,
                                                const struct admission *admission);
 struct support_envelope support_sign_keys(const struct envelope_signer *node,
                                           const struct record_id *admission, uint64_t serial);

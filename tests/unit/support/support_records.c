@@ -88,7 +88,7 @@ struct definition support_definition(const char *name)
     static const char *const argv[] = {"/bin/true"};
     struct definition definition = {
         .namespace_name = "main",
-        .life = 1,
+        .incarnation = 1,
         .version = 1,
         .stamp = SUPPORT_STAMP,
         .schedule_version = 1,
@@ -118,9 +118,9 @@ struct record_id support_sign_definition(const struct envelope_signer *signer,
 
 const enum envelope_kind support_kinds[] = {
     ENVELOPE_GENESIS, ENVELOPE_AUTHORITY,  ENVELOPE_INVITE, ENVELOPE_ADMISSION, ENVELOPE_KEYS,
-    ENVELOPE_NODE,    ENVELOPE_DEFINITION, ENVELOPE_PAUSE,  ENVELOPE_DELETE,    ENVELOPE_ORDER,
+    ENVELOPE_NODE,    ENVELOPE_DEFINITION, ENVELOPE_PAUSE,  ENVELOPE_DELETE,    ENVELOPE_RUN_REQUEST,
     ENVELOPE_EVENT,   ENVELOPE_ALIVE,      ENVELOPE_LEAVE,  ENVELOPE_SUSPICION, ENVELOPE_CLAIM,
-    ENVELOPE_RESULT,  ENVELOPE_VERDICT,    ENVELOPE_CURSOR, ENVELOPE_SEGMENT,
+    ENVELOPE_RESULT,  ENVELOPE_SKIP,       ENVELOPE_CURSOR, ENVELOPE_SEGMENT,
 };
 const size_t support_kind_count = COUNT_OF(support_kinds);
 
@@ -130,7 +130,7 @@ static void trust_body(enum envelope_kind kind, struct buffer *out)
     struct genesis genesis = {.root_keys = &key, .root_key_count = 1, .threshold = 1, .name = "katydids"};
     struct authority_entry entry = operator_entry(&(struct hash){{1}}, &key);
     struct invite invite = {.token_key = key,
-                            .redeemer = nodes[0],
+                            .inviter = nodes[0],
                             .labels = {storage, COUNT_OF(storage)},
                             .uses = 3,
                             .expires_ms = SUPPORT_WALL_MS + 86400000,
@@ -160,25 +160,28 @@ static void change_body(enum envelope_kind kind, struct buffer *out)
     struct definition definition = support_definition("digest");
     struct pause pause = {.namespace_name = "main",
                           .name = "digest",
-                          .life = 1,
+                          .incarnation = 1,
                           .stamp = SUPPORT_STAMP,
                           .lifts = lifts,
                           .lift_count = COUNT_OF(lifts),
                           .authority_number = 1,
                           .note = "until the disk is back"};
-    struct removal removal = {
-        .namespace_name = "main", .name = "digest", .life = 2, .stamp = SUPPORT_STAMP, .authority_number = 1};
-    struct order order = {.random = {1},
-                          .action = ORDER_RUN,
-                          .namespace_name = "main",
-                          .name = "digest",
-                          .life = 1,
-                          .targets = nodes,
-                          .target_count = COUNT_OF(nodes),
-                          .not_before_ms = SUPPORT_WALL_MS,
-                          .not_after_ms = SUPPORT_WALL_MS + 600000,
-                          .stamp = SUPPORT_STAMP,
-                          .authority_number = 1};
+    struct removal removal = {.namespace_name = "main",
+                              .name = "digest",
+                              .incarnation = 2,
+                              .stamp = SUPPORT_STAMP,
+                              .authority_number = 1};
+    struct run_request order = {.random = {1},
+                                .action = RUN_REQUEST_RUN,
+                                .namespace_name = "main",
+                                .name = "digest",
+                                .incarnation = 1,
+                                .targets = nodes,
+                                .target_count = COUNT_OF(nodes),
+                                .not_before_ms = SUPPORT_WALL_MS,
+                                .not_after_ms = SUPPORT_WALL_MS + 600000,
+                                .stamp = SUPPORT_STAMP,
+                                .authority_number = 1};
     struct event_record event = {.namespace_name = "main",
                                  .name = "usb",
                                  .random = {2},
@@ -191,8 +194,8 @@ static void change_body(enum envelope_kind kind, struct buffer *out)
         pause_encode(&pause, out);
     else if (kind == ENVELOPE_DELETE)
         removal_encode(&removal, out);
-    else if (kind == ENVELOPE_ORDER)
-        order_encode(&order, out);
+    else if (kind == ENVELOPE_RUN_REQUEST)
+        run_request_encode(&order, out);
     else
         event_record_encode(&event, out);
 }
@@ -229,7 +232,7 @@ static void member_body(enum envelope_kind kind, struct buffer *out)
 static void ledger_body(enum envelope_kind kind, struct buffer *out)
 {
     struct ledger_occurrence occurrence = {
-        .job = "main/digest", .life = 1, .schedule_version = 1, .due_ms = SUPPORT_WALL_MS};
+        .job = "main/digest", .incarnation = 1, .schedule_version = 1, .due_ms = SUPPORT_WALL_MS};
     struct ledger_epoch epoch = {3, nodes[0]};
     struct ledger_claim claim = {.occurrence = occurrence,
                                  .run = {{1}},
@@ -255,14 +258,14 @@ static void ledger_body(enum envelope_kind kind, struct buffer *out)
                                    .count = 1,
                                    .generation = 4,
                                    .definition = {{2}}};
-    struct ledger_verdict verdict = {.occurrence = occurrence,
-                                     .last_due_ms = SUPPORT_WALL_MS + 600000,
-                                     .count = 11,
-                                     .status = LEDGER_MISSED,
-                                     .reason = "no node up",
-                                     .at_ms = SUPPORT_WALL_MS};
+    struct ledger_skip skip = {.occurrence = occurrence,
+                               .last_due_ms = SUPPORT_WALL_MS + 600000,
+                               .count = 11,
+                               .status = LEDGER_MISSED,
+                               .reason = "no node up",
+                               .at_ms = SUPPORT_WALL_MS};
     struct ledger_cursor cursor = {.job = "main/digest",
-                                   .life = 1,
+                                   .incarnation = 1,
                                    .schedule_version = 1,
                                    .target = nodes[1],
                                    .decided_ms = SUPPORT_WALL_MS,
@@ -279,8 +282,8 @@ static void ledger_body(enum envelope_kind kind, struct buffer *out)
         ledger_claims_encode(&claim, 1, out);
     else if (kind == ENVELOPE_RESULT)
         ledger_results_encode(&result, 1, out);
-    else if (kind == ENVELOPE_VERDICT)
-        ledger_verdicts_encode(&verdict, 1, out);
+    else if (kind == ENVELOPE_SKIP)
+        ledger_skips_encode(&skip, 1, out);
     else if (kind == ENVELOPE_CURSOR)
         ledger_cursors_encode(&cursor, 1, out);
     else

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-static void add(struct support_birth *setup, const struct public_key *signer, struct bytes record)
+static void add(struct support_setup *setup, const struct public_key *signer, struct bytes record)
 {
     struct envelope envelope;
     arena_allow(&setup->records.arena, record.size);
@@ -14,12 +14,12 @@ static void add(struct support_birth *setup, const struct public_key *signer, st
         abort();
     const struct record_id id = envelope_id(&envelope, &setup->trust.fleet, signer);
     if (envelope.kind == ENVELOPE_ALIVE)
-        birth_add_member(&setup->records, envelope.whole);
+        node_setup_add_member(&setup->records, envelope.whole);
     else
-        birth_add_record(&setup->records, &id.hash, envelope.whole);
+        node_setup_add_record(&setup->records, &id.hash, envelope.whole);
 }
 
-static struct record_id sign(struct support_birth *setup, const struct envelope_signer *signer,
+static struct record_id sign(struct support_setup *setup, const struct envelope_signer *signer,
                              enum envelope_kind kind, struct buffer *body)
 {
     struct buffer envelope = {0};
@@ -30,7 +30,7 @@ static struct record_id sign(struct support_birth *setup, const struct envelope_
     return id;
 }
 
-static void add_node(struct support_birth *setup)
+static void add_node(struct support_setup *setup)
 {
     struct buffer body = {0};
     struct node_record record = {.node_key = setup->node.key, .name = "here", .weight = 100, .serial = 1};
@@ -44,11 +44,11 @@ static void add_node(struct support_birth *setup)
     sign(setup, &setup->node, ENVELOPE_KEYS, &body);
 }
 
-void support_birth_init(struct support_birth *setup)
+void support_setup_init(struct support_setup *setup)
 {
     struct buffer entry = {0};
     struct scope scope = support_scope_all();
-    *setup = (struct support_birth){0};
+    *setup = (struct support_setup){0};
     support_trust_init(&setup->trust);
     add(setup, setup->trust.log.genesis.root_keys, buffer_view(&setup->trust.genesis));
     support_trust_entry(&setup->trust, support_operator(SUPPORT_ALICE, &scope), &entry);
@@ -62,13 +62,13 @@ void support_birth_init(struct support_birth *setup)
     add_node(setup);
 }
 
-void support_birth_deinit(struct support_birth *setup)
+void support_setup_deinit(struct support_setup *setup)
 {
     support_trust_deinit(&setup->trust);
-    birth_records_deinit(&setup->records);
+    node_setup_records_deinit(&setup->records);
 }
 
-void support_birth_add_alive(struct support_birth *setup, const char *address)
+void support_setup_add_alive(struct support_setup *setup, const char *address)
 {
     struct buffer body = {0};
     struct address reached;
@@ -86,7 +86,7 @@ void support_birth_add_alive(struct support_birth *setup, const char *address)
     sign(setup, &setup->node, ENVELOPE_ALIVE, &body);
 }
 
-void support_birth_add_definition(struct support_birth *setup, const char *name)
+void support_setup_add_definition(struct support_setup *setup, const char *name)
 {
     struct buffer envelope = {0};
     struct definition definition = support_definition(name);
@@ -95,7 +95,7 @@ void support_birth_add_definition(struct support_birth *setup, const char *name)
     buffer_deinit(&envelope);
 }
 
-void support_birth_save(const struct support_birth *setup, const char *directory)
+void support_setup_save(const struct support_setup *setup, const char *directory)
 {
     char path[512];
     struct store *store;

@@ -5,21 +5,21 @@
 #include "node/cli/setup/node_setup.h"
 #include "tests/unit/support/support_trust.h"
 
-struct support_birth {
+struct support_setup {
     struct support_trust trust;
     struct agent_keys keys;
     struct envelope_signer node; // signer made from `keys`
     struct envelope_signer alice;
-    struct birth_records records;
+    struct node_setup_records records;
 };
 
 // Creates the genesis record, Alice's operator entry, the node record and the node's keys record.
-void support_birth_init(struct support_birth *newborn);
-void support_birth_deinit(struct support_birth *newborn);
+void support_setup_init(struct support_setup *newborn);
+void support_setup_deinit(struct support_setup *newborn);
 
 // Adds an alive record that advertises `address` for the node.
-void support_birth_add_alive(struct support_birth *newborn, const char *address);
-void support_birth_add_definition(struct support_birth *newborn, const char *name);
-void support_birth_save(const struct support_birth *newborn, const char *directory);
+void support_setup_add_alive(struct support_setup *newborn, const char *address);
+void support_setup_add_definition(struct support_setup *newborn, const char *name);
+void support_setup_save(const struct support_setup *newborn, const char *directory);
 
 #endif

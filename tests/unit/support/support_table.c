@@ -77,7 +77,7 @@ struct support_record support_edit(const struct support_table *fixture, const st
     struct hash settles[LIMIT_SETTLED_COUNT_MAX];
     for (size_t i = 1; i < seen_count; i++)
         settles[i - 1] = seen[i].hash;
-    definition.life = 1;
+    definition.incarnation = 1;
     definition.version = version;
     definition.stamp = support_stamp((int64_t)(100 + version));
     definition.edited_from = seen[0].hash;
@@ -89,14 +89,14 @@ struct support_record support_edit(const struct support_table *fixture, const st
 }
 
 struct support_record support_define(const struct support_table *fixture,
-                                     const struct envelope_signer *signer, const char *name, uint64_t life,
-                                     uint64_t version)
+                                     const struct envelope_signer *signer, const char *name,
+                                     uint64_t incarnation, uint64_t version)
 {
     struct support_record record = {0};
     struct definition definition = support_definition(name);
-    definition.life = life;
+    definition.incarnation = incarnation;
     definition.version = version;
-    definition.stamp = support_stamp((int64_t)(100 * life + version));
+    definition.stamp = support_stamp((int64_t)(100 * incarnation + version));
     definition.authority_number = head_of(fixture);
     record.id = support_sign_definition(signer, &definition, &record.envelope);
     return record;
@@ -115,16 +115,16 @@ static struct support_record sign_pause(const struct support_table *fixture,
 }
 
 struct support_record support_pause(const struct support_table *fixture, const struct envelope_signer *signer,
-                                    const char *name, uint64_t life, int64_t at_ms)
+                                    const char *name, uint64_t incarnation, int64_t at_ms)
 {
-    struct pause pause = {.life = life, .stamp = support_stamp(at_ms)};
+    struct pause pause = {.incarnation = incarnation, .stamp = support_stamp(at_ms)};
     return sign_pause(fixture, signer, name, pause);
 }
 
 struct support_record support_pause_until(const struct support_table *fixture, const char *name,
                                           int64_t until_ms)
 {
-    struct pause pause = {.life = 1, .stamp = support_stamp(1), .until_ms = until_ms};
+    struct pause pause = {.incarnation = 1, .stamp = support_stamp(1), .until_ms = until_ms};
     return sign_pause(fixture, &fixture->alice, name, pause);
 }
 
@@ -132,18 +132,19 @@ struct support_record support_resume(const struct support_table *fixture,
                                      const struct envelope_signer *signer, const char *name,
                                      const struct record_id *lifts, int64_t at_ms)
 {
-    struct pause pause = {.life = 1, .stamp = support_stamp(at_ms), .lifts = &lifts->hash, .lift_count = 1};
+    struct pause pause = {
+        .incarnation = 1, .stamp = support_stamp(at_ms), .lifts = &lifts->hash, .lift_count = 1};
     return sign_pause(fixture, signer, name, pause);
 }
 
 struct support_record support_delete(const struct support_table *fixture,
-                                     const struct envelope_signer *signer, const char *name, uint64_t life,
-                                     int64_t at_ms)
+                                     const struct envelope_signer *signer, const char *name,
+                                     uint64_t incarnation, int64_t at_ms)
 {
     struct support_record record = {0};
     struct removal removal = {
         .namespace_name = "main",
-        .life = life,
+        .incarnation = incarnation,
         .stamp = support_stamp(at_ms),
         .authority_number = head_of(fixture),
     };
@@ -156,11 +157,11 @@ struct support_record support_order(const struct support_table *fixture, const s
                                     const char *name, int64_t at_ms)
 {
     struct support_record record = {0};
-    struct order order = {
+    struct run_request order = {
         .random = {1, 2, 3},
-        .action = ORDER_RUN,
+        .action = RUN_REQUEST_RUN,
         .namespace_name = "main",
-        .life = 1,
+        .incarnation = 1,
         .not_before_ms = SUPPORT_WALL_MS + at_ms,
         .not_after_ms = SUPPORT_WALL_MS + at_ms + 600000,
         .stamp = support_stamp(at_ms),

@@ -39,18 +39,18 @@ void support_record_deinit(struct support_record *record);
 struct support_record support_edit(const struct support_table *fixture, const struct envelope_signer *signer,
                                    uint64_t version, const struct record_id *seen, size_t seen_count);
 struct support_record support_define(const struct support_table *fixture,
-                                     const struct envelope_signer *signer, const char *name, uint64_t life,
-                                     uint64_t version);
+                                     const struct envelope_signer *signer, const char *name,
+                                     uint64_t incarnation, uint64_t version);
 struct support_record support_pause(const struct support_table *fixture, const struct envelope_signer *signer,
-                                    const char *name, uint64_t life, int64_t at_ms);
+                                    const char *name, uint64_t incarnation, int64_t at_ms);
 struct support_record support_pause_until(const struct support_table *fixture, const char *name,
                                           int64_t until_ms);
 struct support_record support_resume(const struct support_table *fixture,
                                      const struct envelope_signer *signer, const char *name,
                                      const struct record_id *lifts, int64_t at_ms);
 struct support_record support_delete(const struct support_table *fixture,
-                                     const struct envelope_signer *signer, const char *name, uint64_t life,
-                                     int64_t at_ms);
+                                     const struct envelope_signer *signer, const char *name,
+                                     uint64_t incarnation, int64_t at_ms);
 struct support_record support_order(const struct support_table *fixture, const struct envelope_signer *signer,
                                     const char *name, int64_t at_ms);
 

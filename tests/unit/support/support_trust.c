@@ -124,12 +124,12 @@ struct record_id support_sign_removal(const struct envelope_signer *signer, cons
     return id;
 }
 
-struct record_id support_sign_order(const struct envelope_signer *signer, const struct order *order,
+struct record_id support_sign_order(const struct envelope_signer *signer, const struct run_request *order,
                                     struct buffer *out)
 {
     struct buffer body = {0};
-    order_encode(order, &body);
-    struct record_id id = envelope_sign(signer, ENVELOPE_ORDER, buffer_view(&body), out);
+    run_request_encode(order, &body);
+    struct record_id id = envelope_sign(signer, ENVELOPE_RUN_REQUEST, buffer_view(&body), out);
     buffer_deinit(&body);
     return id;
 }

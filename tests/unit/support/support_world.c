@@ -76,7 +76,7 @@ void support_world_definition(const struct keystore_key *key, const char *name, 
     uint64_t stamp = stamp_of_wall_ms(clock_wall_ms());
     struct definition definition = {
         .namespace_name = "main",
-        .life = 1,
+        .incarnation = 1,
         .version = 1,
         .stamp = stamp,
         .schedule_version = 1,
@@ -100,7 +100,7 @@ void support_world_definition(const struct keystore_key *key, const char *name, 
 struct hash support_world_pause(const struct keystore_key *key, const char *name, struct buffer *out)
 {
     struct pause pause = {.namespace_name = "main",
-                          .life = 1,
+                          .incarnation = 1,
                           .stamp = stamp_of_wall_ms(clock_wall_ms()),
                           .authority_number = 1};
     struct buffer body = {0};
@@ -142,7 +142,7 @@ static void answer_job(const struct support_world *world, int socket, const stru
     if (agent->definition.size)
         reply(socket, &(struct control_reply){.kind = CONTROL_REPLY_JOB,
                                               .is.job = {.job = agent->job,
-                                                         .life = 1,
+                                                         .incarnation = 1,
                                                          .version = 1,
                                                          .definition = buffer_view(&agent->definition),
                                                          .conflicts = &conflict,

@@ -7,22 +7,22 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "node/cli/options/option.h"
 #include "node/cli/client/location.h"
 #include "node/cli/commands.h"
+#include "node/cli/options/option.h"
 #include "node/cli/output/print.h"
 #include "node/core/queue/discipline.h"
-#include "node/os/capacity.h"
 #include "node/io/http/auth.h"
-#include "node/runner/loop/runner.h"
 #include "node/io/store/schema.h"
+#include "node/os/capacity.h"
+#include "node/runner/loop/runner.h"
 
 struct args {
     const char
         // Options and values
-        *items[2 * (LIMIT_ADDRESS_COUNT_MAX + RESOURCES_COUNT_MAX + GATE_NAME_COUNT_MAX + 4)];
+        *items[2 * (LIMIT_ADDRESS_COUNT_MAX + RESOURCES_COUNT_MAX + AUTH_NAME_COUNT_MAX + 4)];
     size_t count;
-    char resources[RESOURCES_COUNT_MAX][RESOURCES_NAME_ROOM + RESOURCES_TEXT_ROOM];
+    char resources[RESOURCES_COUNT_MAX][RESOURCES_NAME_SIZE + RESOURCES_TEXT_SIZE];
 };
 
 static void add_option(struct args *args, const char *option, const char *value)
@@ -52,14 +52,14 @@ static int add_http(const struct command_line *line, struct args *args)
     const char *text = command_line_find(line, "http");
     if (!text)
         return command_line_has(line, "http-name") ? print_usage("--http-name needs --http") : COMMAND_DONE;
-    if (!gate_parse_address(text, &address))
+    if (!auth_parse_address(text, &address))
         return print_usage(
             "--http %.60s: expected a port, like %d, or a numeric address and port, like 0.0.0.0:%d", text,
-            GATE_PORT_DEFAULT, GATE_PORT_DEFAULT);
+            AUTH_PORT_DEFAULT, AUTH_PORT_DEFAULT);
     add_option(args, "--http", text);
     for (size_t i = 0; (text = command_line_find_nth(line, "http-name", i)); i++) {
-        if (i == GATE_NAME_COUNT_MAX)
-            return print_usage("--http-name: at most %d names", GATE_NAME_COUNT_MAX);
+        if (i == AUTH_NAME_COUNT_MAX)
+            return print_usage("--http-name: at most %d names", AUTH_NAME_COUNT_MAX);
         if (!text[0] || strpbrk(text, ":/ "))
             return print_usage("--http-name %.60s: expected only a host name, like nas.lan", text);
         add_option(args, "--http-name", text);
@@ -94,7 +94,7 @@ static int add_capacity(const struct command_line *line, struct args *args)
     size_t count = 0;
     RETURN_IF_ERROR(read_capacity(line, items, &count));
     for (size_t i = 0; i < count; i++) {
-        char amount[RESOURCES_TEXT_ROOM];
+        char amount[RESOURCES_TEXT_SIZE];
         resources_print(&items[i], false, amount);
         snprintf(args->resources[i], sizeof args->resources[i], "%.15s=%s", items[i].name, amount);
         add_option(args, "--resource", args->resources[i]);
@@ -158,7 +158,7 @@ static int read_group(const struct command_line *line, struct args *args, struct
 
 static int read_options(const struct command_line *line, struct args *args, struct runner_options *options)
 {
-    struct places_config *places = &options->addresses;
+    struct resolver_config *places = &options->addresses;
     RETURN_IF_ERROR(add_listen(line, args));
     RETURN_IF_ERROR(add_http(line, args));
     RETURN_IF_ERROR(add_capacity(line, args));
@@ -182,7 +182,7 @@ int agent_check_options(const struct command_line *line)
 int commands_agent(const struct command_line *line)
 {
     struct args args = {0};
-    AUTO_FREE char *directory = place_dir(line);
+    AUTO_FREE char *directory = location_dir(line);
     struct runner_options options = {.directory = directory,
                                      .policy_file = command_line_find(line, "policy"),
                                      .build = KATYDID_VERSION,

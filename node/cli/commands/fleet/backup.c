@@ -1,6 +1,6 @@
-// the `backup` command: writes all signed records of a fleet, unmodified, to one encrypted file (backup_archive.h).
-// Records are verified as they arrive from the agent, so that a finished backup can always be restored
-// (restore.c).
+// the `backup` command: writes all signed records of a fleet, unmodified, to one encrypted file
+// (backup_archive.h). Records are verified as they arrive from the agent, so that a finished backup can
+// always be restored (restore.c).
 #include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
@@ -8,12 +8,12 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "node/cli/keys/backup_archive.h"
 #include "node/cli/client/inventory.h"
-#include "node/cli/keys/keystore.h"
 #include "node/cli/client/nodes.h"
-#include "node/cli/keys/passphrase.h"
 #include "node/cli/commands.h"
+#include "node/cli/keys/backup_archive.h"
+#include "node/cli/keys/keystore.h"
+#include "node/cli/keys/passphrase.h"
 #include "node/ledger/row.h"
 #include "node/os/clock.h"
 #include "node/os/file_update.h"
@@ -38,8 +38,8 @@ struct backup {
     struct ids written;          // history records already written; several replicas send the same one
     struct ids output_runs;      // runs of the current job that have output
     uint32_t segment_end;        // highest output segment index seen for the current run, plus 1
-    char key_name[NAME_ROOM];    // name of the included operator key, or "" if none
-    char unreachable[NAME_ROOM]; // an unreachable node that may hold more history, or ""
+    char key_name[NAME_SIZE];    // name of the included operator key, or "" if none
+    char unreachable[NAME_SIZE]; // an unreachable node that may hold more history, or ""
 };
 
 static int compare_ids(const void *a, const void *b)
@@ -196,7 +196,7 @@ static int add_history(struct backup *backup)
 {
     for (const struct table_job *job = NULL; (job = table_next_job(&backup->table, job));) {
         const struct table_job_key key = table_job_get_key(job);
-        char name[NAME_JOB_ROOM];
+        char name[NAME_JOB_SIZE];
         snprintf(name, sizeof name, "%s/%s", key.namespace_name, key.name);
         backup->output_runs.count = 0;
         RETURN_IF_ERROR(add_replies(

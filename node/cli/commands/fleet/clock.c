@@ -72,7 +72,7 @@ static int trust(const struct command_line *line, struct client *client)
 {
     struct control_request request = {.kind = CONTROL_CLOCK_TRUST, .undo = command_line_has(line, "undo")};
     struct control_reply reply;
-    char node[NAME_ROOM] = "";
+    char node[NAME_SIZE] = "";
     if (client_ask_self(client, &reply) == COMMAND_DONE)
         snprintf(node, sizeof node, "%s", reply.is.status.node_name);
     if (client_execute(client, &request) != COMMAND_DONE)

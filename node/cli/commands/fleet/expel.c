@@ -18,8 +18,8 @@ enum {
 };
 
 struct job {
-    char name[NAME_JOB_ROOM]; // "namespace/name"
-    char owner[NAME_ROOM];    // current owner, or "" if none
+    char name[NAME_JOB_SIZE]; // "namespace/name"
+    char owner[NAME_SIZE];    // current owner, or "" if none
     bool is_stuck;            // no node is eligible to run the job
     bool is_pinned;
 };
@@ -57,7 +57,7 @@ static int track_job(void *context, const struct job_view *view)
                         .is_stuck = reason_code(view->row->problem) == REASON_NO_ELIGIBLE_NODE};
     memcpy(job->name, view->job, sizeof job->name);
     if (!job->is_stuck)
-        memcpy(job->owner, view->row->owner, strnlen(view->row->owner, NAME_ROOM - 1));
+        memcpy(job->owner, view->row->owner, strnlen(view->row->owner, NAME_SIZE - 1));
     return COMMAND_DONE;
 }
 

@@ -4,22 +4,22 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "node/cli/setup/node_setup.h"
-#include "node/cli/keys/keystore.h"
-#include "node/cli/options/option.h"
-#include "node/cli/keys/passphrase.h"
 #include "node/cli/client/location.h"
 #include "node/cli/commands.h"
 #include "node/cli/commands/fleet/restore.h"
 #include "node/cli/commands/fleet/service.h"
+#include "node/cli/keys/keystore.h"
+#include "node/cli/keys/passphrase.h"
+#include "node/cli/options/option.h"
 #include "node/cli/output/json_output.h"
 #include "node/cli/output/print.h"
 #include "node/cli/output/wrap.h"
+#include "node/cli/setup/node_setup.h"
 #include "node/os/clock.h"
 
 struct setup {
-    char node_name[NAME_ROOM];
-    char fleet_name[NAME_ROOM];
+    char node_name[NAME_SIZE];
+    char fleet_name[NAME_SIZE];
     struct labels labels;
     struct arena arena; // backs `labels`
     char *passphrase;   // NULL if the keys are stored unencrypted
@@ -27,7 +27,7 @@ struct setup {
     struct agent_keys node;
     struct fleet_id fleet;
     struct buffer genesis, authority, node_record, node_keys; // signed envelopes
-    struct birth_records records;                             // all signed records, for the network process
+    struct node_setup_records records;                        // all signed records, for the network process
     char *keys;                                               // path of the user's key directory
 };
 
@@ -43,7 +43,7 @@ static void setup_deinit(struct setup *setup)
     buffer_deinit(&setup->authority);
     buffer_deinit(&setup->node_record);
     buffer_deinit(&setup->node_keys);
-    birth_records_deinit(&setup->records);
+    node_setup_records_deinit(&setup->records);
     free(setup->keys);
 }
 
@@ -53,7 +53,7 @@ static int read_options(const struct command_line *line, struct setup *setup)
 {
     option_host_name(setup->node_name);
     RETURN_IF_ERROR(option_name(line, "name", setup->node_name));
-    memcpy(setup->fleet_name, setup->node_name, NAME_ROOM);
+    memcpy(setup->fleet_name, setup->node_name, NAME_SIZE);
     RETURN_IF_ERROR(option_name(line, "fleet", setup->fleet_name));
     RETURN_IF_ERROR(option_labels(line, &setup->arena, &setup->labels));
     if (command_line_has(line, "passphrase"))
@@ -68,7 +68,7 @@ static struct record_id sign(struct setup *setup, const struct keystore_key *key
 {
     struct envelope_signer signer = keystore_signer(key);
     struct record_id id = envelope_sign(&signer, kind, buffer_view(body), out);
-    birth_add_record(&setup->records, &id.hash, buffer_view(out));
+    node_setup_add_record(&setup->records, &id.hash, buffer_view(out));
     sodium_memzero(&signer, sizeof signer);
     buffer_deinit(body);
     return id;
@@ -80,7 +80,7 @@ static void make_genesis(struct setup *setup)
     struct genesis genesis = {.root_keys = roots, .root_key_count = COUNT_OF(roots), .threshold = 1};
     struct buffer body = {0};
     clock_entropy(genesis.random, sizeof genesis.random);
-    memcpy(genesis.name, setup->fleet_name, NAME_ROOM);
+    memcpy(genesis.name, setup->fleet_name, NAME_SIZE);
     genesis_encode(&genesis, &body);
     setup->fleet.hash = sign(setup, &setup->root, ENVELOPE_GENESIS, &body, &setup->genesis).hash;
     setup->root.fleet = setup->spare.fleet = setup->operator_.fleet = setup->node.fleet = setup->fleet;
@@ -103,7 +103,7 @@ static void make_authority(struct setup *setup)
                                 .user_count = 1}},
     };
     struct buffer body = {0};
-    memcpy(entry.operator_.name, setup->operator_.name, NAME_ROOM);
+    memcpy(entry.operator_.name, setup->operator_.name, NAME_SIZE);
     authority_entry_encode(&entry, &body);
     sign(setup, &setup->root, ENVELOPE_AUTHORITY, &body, &setup->authority);
 }
@@ -113,20 +113,20 @@ static struct record_id make_node_record(struct setup *setup)
     struct node_record record = {
         .node_key = agent_keys_node_key(&setup->node),
         .labels = setup->labels,
-        .weight = BIRTH_WEIGHT,
+        .weight = NODE_SETUP_WEIGHT,
         .serial = 1,
         .authority_number = 1,
     };
     struct buffer body = {0};
     clock_entropy(record.salt, sizeof record.salt);
-    memcpy(record.name, setup->node_name, NAME_ROOM);
+    memcpy(record.name, setup->node_name, NAME_SIZE);
     node_record_encode(&record, &body);
     return sign(setup, &setup->operator_, ENVELOPE_NODE, &body, &setup->node_record);
 }
 
 static void make_all(struct setup *setup)
 {
-    const char *login = place_login();
+    const char *login = location_login();
     keystore_generate(KEYSTORE_ROOT, "root", &setup->root);
     keystore_generate(KEYSTORE_ROOT, "spare-root", &setup->spare);
     keystore_generate(KEYSTORE_OPERATOR, name_is_valid(bytes_of_text(login)) ? login : "operator",
@@ -135,8 +135,8 @@ static void make_all(struct setup *setup)
     make_genesis(setup);
     make_authority(setup);
     struct record_id node_record = make_node_record(setup);
-    struct record_id keys = birth_sign_keys(&setup->node, &node_record, &setup->node_keys);
-    birth_add_record(&setup->records, &keys.hash, buffer_view(&setup->node_keys));
+    struct record_id keys = node_setup_sign_keys(&setup->node, &node_record, &setup->node_keys);
+    node_setup_add_record(&setup->records, &keys.hash, buffer_view(&setup->node_keys));
 }
 
 // ---- saving ----
@@ -156,7 +156,7 @@ static int save_user_keys(const struct setup *setup)
 static int save_node(const struct agent_dir *dir, struct setup *setup)
 {
     struct bytes authority = buffer_view(&setup->authority), node = buffer_view(&setup->node_record);
-    struct birth birth = {
+    struct node_setup birth = {
         .keys = &setup->node,
         .records = &setup->records,
         .runner = {.pin = {.fleet = setup->fleet, .node_key = agent_keys_node_key(&setup->node)},
@@ -166,8 +166,8 @@ static int save_node(const struct agent_dir *dir, struct setup *setup)
                    .node = &node,
                    .node_count = 1},
     };
-    memcpy(birth.runner.pin.node_name, setup->node_name, NAME_ROOM);
-    return birth_save(dir, &birth);
+    memcpy(birth.runner.pin.node_name, setup->node_name, NAME_SIZE);
+    return node_setup_save(dir, &birth);
 }
 
 // ---- output ----
@@ -198,7 +198,7 @@ static void print_created(const struct command_line *line, const struct setup *s
 static int make_and_save(const struct command_line *line, struct setup *setup, const struct agent_dir *dir)
 {
     make_all(setup);
-    setup->keys = place_keys(line, &setup->fleet);
+    setup->keys = location_keys(line, &setup->fleet);
     RETURN_IF_ERROR(save_user_keys(setup));
     RETURN_IF_ERROR(save_node(dir, setup));
     print_created(line, setup, dir->path);
@@ -211,7 +211,7 @@ static int make_fleet(const struct command_line *line)
     struct agent_dir dir;
     RETURN_IF_ERROR(read_options(line, &setup));
     RETURN_IF_ERROR(service_prepare(line));
-    AUTO_FREE char *path = place_dir(line);
+    AUTO_FREE char *path = location_dir(line);
     int status =
         agent_dir_create(&dir, path) ? print_failure("%s", dir.why) : make_and_save(line, &setup, &dir);
     agent_dir_close(&dir);
@@ -228,6 +228,7 @@ int commands_init(const struct command_line *line)
     RETURN_IF_ERROR(service_finish(line));
     if (!restores && !command_line_has(line, "json"))
         print_line("%s       katydid add hello --every 1m%s --shell \"echo hello\"",
-                   command_line_has(line, "service") ? "next" : "    ", place_user() ? "" : " --user root");
+                   command_line_has(line, "service") ? "next" : "    ",
+                   location_user() ? "" : " --user root");
     return COMMAND_DONE;
 }

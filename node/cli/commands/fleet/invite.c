@@ -7,12 +7,12 @@
 #include "crdt/permission.h"
 #include "crdt/scope.h"
 #include "node/cli/client/nodes.h"
-#include "node/cli/options/option.h"
 #include "node/cli/client/session.h"
 #include "node/cli/commands.h"
 #include "node/cli/jobfile/zone_file.h"
-#include "node/cli/output/json_output.h"
+#include "node/cli/options/option.h"
 #include "node/cli/output/grid.h"
+#include "node/cli/output/json_output.h"
 #include "node/cli/output/local_time.h"
 #include "node/cli/output/print.h"
 #include "node/os/clock.h"
@@ -55,11 +55,11 @@ static int read_options(const struct command_line *line, struct inviting *inviti
 static int load_key(struct inviting *inviting)
 {
     const struct directory_node *self =
-        directory_find(&inviting->session.directory, &inviting->invite.redeemer);
+        directory_find(&inviting->session.directory, &inviting->invite.inviter);
     if (!self || !self->has_keys || self->is_revoked)
         return print_failure("the agent cannot prove that its node belongs to the fleet%s",
                              self && self->is_revoked ? ": it was expelled" : "; do not trust it");
-    inviting->token.redeemer_key = self->datagram_key;
+    inviting->token.inviter_key = self->datagram_key;
     return COMMAND_DONE;
 }
 
@@ -72,7 +72,7 @@ static int plan_replacement(const struct command_line *line, struct inviting *in
     if (!name)
         return COMMAND_DONE;
     RETURN_IF_ERROR(nodes_find(&inviting->session, name, &node));
-    if (node_id_equal(&node->id, &inviting->invite.redeemer))
+    if (node_id_equal(&node->id, &inviting->invite.inviter))
         return print_failure("%s cannot invite its own replacement: run this on another node", node->name);
     inviting->invite.name_pattern = node->name;
     if (!inviting->invite.labels.count)
@@ -157,7 +157,7 @@ static int invite(const struct command_line *line, struct inviting *inviting)
     inviting->token.fleet = inviting->session.trust.log.fleet;
     inviting->token.authority_number = head.number;
     inviting->token.authority_head = head.id.hash;
-    inviting->invite.redeemer = inviting->session.trust.node;
+    inviting->invite.inviter = inviting->session.trust.node;
     RETURN_IF_ERROR(load_key(inviting));
     RETURN_IF_ERROR(plan_replacement(line, inviting));
     RETURN_IF_ERROR(nodes_check_scope(&inviting->session, &inviting->invite.labels));

@@ -9,18 +9,18 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "node/cli/setup/node_setup.h"
-#include "node/cli/setup/tcp_client.h"
 #include "node/cli/client/client.h"
-#include "node/cli/setup/join_client.h"
-#include "node/cli/setup/join_verify.h"
-#include "node/cli/options/option.h"
 #include "node/cli/client/location.h"
 #include "node/cli/commands.h"
 #include "node/cli/commands/fleet/leave.h"
 #include "node/cli/commands/fleet/service.h"
+#include "node/cli/options/option.h"
 #include "node/cli/output/json_output.h"
 #include "node/cli/output/print.h"
+#include "node/cli/setup/join_client.h"
+#include "node/cli/setup/join_verify.h"
+#include "node/cli/setup/node_setup.h"
+#include "node/cli/setup/tcp_client.h"
 #include "node/os/clock.h"
 
 enum {
@@ -31,13 +31,13 @@ enum {
 
 struct joining {
     struct token token;
-    char name[NAME_ROOM];
+    char name[NAME_SIZE];
     bool is_chosen; // the name was given with --name
     struct agent_dir dir;
     struct agent_keys keys;
-    struct joiner joiner;
+    struct join_client joiner;
     int socket; // open until our keys record is sent to the inviting node; -1 if closed
-    struct newcomer newcomer;
+    struct join_verify newcomer;
     struct buffer keys_record; // signed envelope
     struct record_id keys_id;
     char failures[FAILURES_SIZE]; // error text for each address tried
@@ -148,21 +148,21 @@ static int load_keys(struct joining *joining)
 
 static void add_failure(struct joining *joining, const struct address *address, const char *what)
 {
-    char text[ADDRESS_TEXT_ROOM];
+    char text[ADDRESS_TEXT_SIZE];
     size_t used = strlen(joining->failures);
     address_print(address, text);
     snprintf(joining->failures + used, sizeof joining->failures - used, "%s%s: %s", used ? "; " : "", text,
              what);
 }
 
-static const char *failure_text(const struct joiner *joiner)
+static const char *failure_text(const struct join_client *joiner)
 {
     switch (joiner->outcome) {
-    case JOINER_IMPOSTOR:
+    case JOIN_CLIENT_IMPOSTOR:
         return "this is not the machine that invited you";
-    case JOINER_BROKEN:
+    case JOIN_CLIENT_BROKEN:
         return stream_outcome_text(joiner->stream_outcome);
-    case JOINER_MALFORMED:
+    case JOIN_CLIENT_MALFORMED:
         return "this version cannot parse its reply";
     default:
         return "connection closed: it has no valid invite for this token";
@@ -172,15 +172,15 @@ static const char *failure_text(const struct joiner *joiner)
 // Runs the join exchange. Returns 0 once `joiner` has an outcome or the peer closes the connection, or
 // -errno. The timeout is longer after the handshake, because the inviting node replies only after it has
 // recorded the token's use on disk.
-static int run_exchange(struct joiner *joiner, int socket)
+static int run_exchange(struct join_client *joiner, int socket)
 {
-    struct call_data data = {.size = 1};
-    int error = call_send(socket, joiner_output(joiner));
+    struct tcp_client_data data = {.size = 1};
+    int error = tcp_client_send(socket, join_client_output(joiner));
     while (!error && !joiner->outcome && data.size) {
         bool is_asked = joiner->stream.state == STREAM_OPEN;
-        error = call_receive(socket, is_asked ? ANSWER_MS : LIMIT_HANDSHAKE_MS, &data);
-        if (!error && data.size && joiner_receive(joiner, bytes_of(data.bytes, data.size)) == 0)
-            error = call_send(socket, joiner_output(joiner));
+        error = tcp_client_receive(socket, is_asked ? ANSWER_MS : LIMIT_HANDSHAKE_MS, &data);
+        if (!error && data.size && join_client_receive(joiner, bytes_of(data.bytes, data.size)) == 0)
+            error = tcp_client_send(socket, join_client_output(joiner));
     }
     return error;
 }
@@ -189,28 +189,28 @@ static int run_exchange(struct joiner *joiner, int socket)
 // next address should be tried.
 static bool try_address(struct joining *joining, const struct address *address)
 {
-    struct joiner_options options = {.token = &joining->token,
-                                     .keys = &joining->keys,
-                                     .name = joining->name,
-                                     .is_chosen = joining->is_chosen};
-    int error = call_open(address, &joining->socket);
+    struct join_client_options options = {.token = &joining->token,
+                                          .keys = &joining->keys,
+                                          .name = joining->name,
+                                          .is_chosen = joining->is_chosen};
+    int error = tcp_client_open(address, &joining->socket);
     if (error) {
         add_failure(joining, address, strerror(-error));
         return false;
     }
     clock_entropy(options.one_time.b, sizeof options.one_time.b);
-    joiner_deinit(&joining->joiner);
-    joiner_init(&joining->joiner, &options);
+    join_client_deinit(&joining->joiner);
+    join_client_init(&joining->joiner, &options);
     sodium_memzero(&options.one_time, sizeof options.one_time);
     error = run_exchange(&joining->joiner, joining->socket);
     int outcome = joining->joiner.outcome;
-    if (outcome == JOINER_ADMITTED)
+    if (outcome == JOIN_CLIENT_ADMITTED)
         return true;
     close(joining->socket);
     joining->socket = -1;
-    if (outcome != JOINER_REFUSED)
+    if (outcome != JOIN_CLIENT_REFUSED)
         add_failure(joining, address, error ? strerror(-error) : failure_text(&joining->joiner));
-    return outcome == JOINER_REFUSED;
+    return outcome == JOIN_CLIENT_REFUSED;
 }
 
 static int ask_inviter(struct joining *joining)
@@ -222,22 +222,22 @@ static int ask_inviter(struct joining *joining)
         return print_failure("cannot join: %s; check that the agent that issued the token is running and "
                              "reachable, and add --at ADDRESS if its address has changed",
                              joining->failures);
-    if (joining->joiner.outcome == JOINER_REFUSED)
+    if (joining->joiner.outcome == JOIN_CLIENT_REFUSED)
         return print_failure("join refused: %s", joining->joiner.refusal);
     return COMMAND_DONE;
 }
 
 static int verify_reply(struct joining *joining)
 {
-    const struct newcomer_claim claim = {.token = &joining->token,
-                                         .node_key = agent_keys_node_key(&joining->keys),
-                                         .admission = joining->joiner.admission,
-                                         .records = buffer_view(&joining->joiner.records)};
-    int outcome = newcomer_init(&joining->newcomer, &claim);
+    const struct join_verify_claim claim = {.token = &joining->token,
+                                            .node_key = agent_keys_node_key(&joining->keys),
+                                            .admission = joining->joiner.admission,
+                                            .records = buffer_view(&joining->joiner.records)};
+    int outcome = join_verify_init(&joining->newcomer, &claim);
     if (outcome)
         return print_failure(
             "do not trust the machine that answered: %s; only this machine's keys were saved",
-            newcomer_outcome_text(outcome));
+            join_verify_outcome_text(outcome));
     return COMMAND_DONE;
 }
 
@@ -246,7 +246,7 @@ static int verify_reply(struct joining *joining)
 static void add_seeds(const struct token *token, struct buffer *out)
 {
     for (size_t i = 0; i < token->address_count; i++) {
-        char text[ADDRESS_TEXT_ROOM];
+        char text[ADDRESS_TEXT_SIZE];
         address_print(&token->addresses[i], text);
         buffer_add_text(out, text);
         buffer_add_u8(out, '\n');
@@ -257,31 +257,32 @@ static void add_seeds(const struct token *token, struct buffer *out)
 // to find them.
 static int save(struct joining *joining)
 {
-    struct newcomer *newcomer = &joining->newcomer;
-    CLEANUP(birth_records_deinit) struct birth_records records = {0};
+    struct join_verify *newcomer = &joining->newcomer;
+    CLEANUP(node_setup_records_deinit) struct node_setup_records records = {0};
     CLEANUP(buffer_deinit) struct buffer seeds = {0};
-    birth_add_record(&records, &joining->keys_id.hash, buffer_view(&joining->keys_record));
+    node_setup_add_record(&records, &joining->keys_id.hash, buffer_view(&joining->keys_record));
     for (size_t i = 0; i < newcomer->member_count; i++)
-        birth_add_member(&records, newcomer->members[i]);
+        node_setup_add_member(&records, newcomer->members[i]);
     add_seeds(&joining->token, &seeds);
-    return birth_save_member(&joining->dir, &(struct birth_known){&newcomer->log, &newcomer->directory},
-                             &joining->keys, &records, buffer_view(&seeds));
+    return node_setup_save_member(&joining->dir,
+                                  &(struct node_setup_known){&newcomer->log, &newcomer->directory},
+                                  &joining->keys, &records, buffer_view(&seeds));
 }
 
 // Sends our keys record to the inviting node, so that the fleet can talk to this node as soon as its agent
 // starts.
 static void send_keys(struct joining *joining)
 {
-    joiner_send_keys(&joining->joiner, buffer_view(&joining->keys_record));
-    if (call_send(joining->socket, joiner_output(&joining->joiner)) == 0)
-        call_finish(joining->socket);
+    join_client_send_keys(&joining->joiner, buffer_view(&joining->keys_record));
+    if (tcp_client_send(joining->socket, join_client_output(&joining->joiner)) == 0)
+        tcp_client_finish(joining->socket);
 }
 
 // ---- output ----
 
 static void print_joined(const struct command_line *line, const struct joining *joining)
 {
-    const struct newcomer *newcomer = &joining->newcomer;
+    const struct join_verify *newcomer = &joining->newcomer;
     const struct directory_node *self = newcomer->self;
     struct print_text fleet = print_hex(&joining->token.fleet, HASH_SIZE);
     if (command_line_has(line, "json")) {
@@ -306,7 +307,8 @@ static int join(const struct command_line *line, struct joining *joining)
     RETURN_IF_ERROR(ask_inviter(joining));
     RETURN_IF_ERROR(verify_reply(joining));
     joining->keys.fleet = joining->token.fleet;
-    joining->keys_id = birth_sign_keys(&joining->keys, &joining->joiner.admission, &joining->keys_record);
+    joining->keys_id =
+        node_setup_sign_keys(&joining->keys, &joining->joiner.admission, &joining->keys_record);
     RETURN_IF_ERROR(save(joining));
     send_keys(joining);
     if (strcmp(joining->name, joining->newcomer.self->name) != 0)
@@ -318,14 +320,14 @@ static int join(const struct command_line *line, struct joining *joining)
 
 // Appends a random suffix to `name` if this is a cloned node with the same name as the original. Clones
 // usually keep the original's host name, and the original still uses it.
-static void rename_clone(const struct command_line *line, const char *path, char name[NAME_ROOM])
+static void rename_clone(const struct command_line *line, const char *path, char name[NAME_SIZE])
 {
-    char taken[NAME_ROOM];
+    char taken[NAME_SIZE];
     uint8_t suffix[2];
     if (!leave_is_clone(line, path, taken) || strcmp(taken, name) != 0)
         return;
     clock_entropy(suffix, sizeof suffix);
-    snprintf(name, NAME_ROOM, "%.*s-%.4s", (int)(NAME_ROOM - sizeof "-0000"), taken,
+    snprintf(name, NAME_SIZE, "%.*s-%.4s", (int)(NAME_SIZE - sizeof "-0000"), taken,
              print_hex(suffix, sizeof suffix).text);
 }
 
@@ -333,8 +335,8 @@ static void joining_deinit(struct joining *joining)
 {
     if (joining->socket >= 0)
         close(joining->socket);
-    joiner_deinit(&joining->joiner);
-    newcomer_deinit(&joining->newcomer);
+    join_client_deinit(&joining->joiner);
+    join_verify_deinit(&joining->newcomer);
     buffer_deinit(&joining->keys_record);
     agent_keys_wipe(&joining->keys);
     sodium_memzero(&joining->token, sizeof joining->token);
@@ -349,7 +351,7 @@ static int join_fleet(const struct command_line *line)
     RETURN_IF_ERROR(read_token(line, &joining.token));
     RETURN_IF_ERROR(override_addresses(line, &joining.token));
     RETURN_IF_ERROR(service_prepare(line));
-    AUTO_FREE char *path = place_dir(line), *former = NULL;
+    AUTO_FREE char *path = location_dir(line), *former = NULL;
     if (command_line_has(line, "anew") && !joining.is_chosen)
         rename_clone(line, path, joining.name);
     if (command_line_has(line, "anew"))
@@ -374,7 +376,7 @@ int commands_join(const struct command_line *line)
 
 static int rejoin(const struct command_line *line, struct client *client, const struct socket_lookup *host)
 {
-    char texts[LIMIT_ADDRESS_COUNT_MAX][ADDRESS_TEXT_ROOM];
+    char texts[LIMIT_ADDRESS_COUNT_MAX][ADDRESS_TEXT_SIZE];
     const char *names[LIMIT_ADDRESS_COUNT_MAX];
     for (size_t i = 0; i < host->count; i++) {
         address_print(&host->addresses[i], texts[i]);

@@ -6,9 +6,9 @@
 #ifndef NODE_CLI_COMMANDS_FLEET_KEY_H
 #define NODE_CLI_COMMANDS_FLEET_KEY_H
 
-#include "node/cli/keys/keystore.h"
 #include "node/cli/client/trust.h"
 #include "node/cli/command_line.h"
+#include "node/cli/keys/keystore.h"
 
 // Each function runs one `key` subcommand and returns a command_status.
 int key_request(const struct command_line *line); // key_grant.c

@@ -5,11 +5,11 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "node/cli/options/option.h"
-#include "node/cli/keys/passphrase.h"
 #include "node/cli/client/location.h"
 #include "node/cli/client/session.h"
 #include "node/cli/commands/fleet/key.h"
+#include "node/cli/keys/passphrase.h"
+#include "node/cli/options/option.h"
 #include "node/cli/output/json_output.h"
 #include "node/cli/output/print.h"
 #include "node/os/clock.h"
@@ -18,7 +18,7 @@
 
 // ---- the request ----
 
-enum { KEY_REQUEST_ROOM = 320 };
+enum { KEY_REQUEST_SIZE = 320 };
 
 // The request that a new operator gives to the holder of the root key. It is one line and contains no
 // secrets:
@@ -28,7 +28,7 @@ enum { KEY_REQUEST_ROOM = 320 };
 // FLEET and KEY are 64 hex digits. CHECK is a truncated hash of the other fields and catches copying errors.
 // To detect tampering, the two users compare the key id that both commands print.
 struct key_request {
-    char name[NAME_ROOM];
+    char name[NAME_SIZE];
     struct fleet_id fleet;
     struct public_key key;
 };
@@ -46,9 +46,9 @@ static struct print_text checksum_of(const struct key_request *request)
     return print_hex(&hash, 4);
 }
 
-static void key_request_print(const struct key_request *request, char ret_text[KEY_REQUEST_ROOM])
+static void key_request_print(const struct key_request *request, char ret_text[KEY_REQUEST_SIZE])
 {
-    snprintf(ret_text, KEY_REQUEST_ROOM, "%s %s %.64s %.64s %.8s", WORD, request->name,
+    snprintf(ret_text, KEY_REQUEST_SIZE, "%s %s %.64s %.64s %.8s", WORD, request->name,
              print_hex(&request->fleet, HASH_SIZE).text, print_hex(&request->key, PUBLIC_KEY_SIZE).text,
              checksum_of(request).text);
 }
@@ -56,7 +56,7 @@ static void key_request_print(const struct key_request *request, char ret_text[K
 // Parses a request line. Returns false if it is malformed or incomplete.
 static bool key_request_parse(const char *text, struct key_request *ret_request)
 {
-    char word[20], name[NAME_ROOM + 1], fleet[2 * HASH_SIZE + 1], key[2 * PUBLIC_KEY_SIZE + 1], check[9];
+    char word[20], name[NAME_SIZE + 1], fleet[2 * HASH_SIZE + 1], key[2 * PUBLIC_KEY_SIZE + 1], check[9];
     struct key_request request = {.name = ""};
     if (sscanf(text, "%19s %64s %64s %64s %8s", word, name, fleet, key, check) != 5 ||
         strcmp(word, WORD) != 0 || !name_is_valid(bytes_of_text(name)) ||
@@ -73,7 +73,7 @@ static bool key_request_parse(const char *text, struct key_request *ret_request)
 static int load_fleet(const struct command_line *line, struct fleet_id *ret_fleet)
 {
     struct pin pin;
-    AUTO_FREE char *directory = place_agent(line);
+    AUTO_FREE char *directory = location_agent(line);
     int status = trust_load_pin(directory, &pin);
     if (status == COMMAND_DONE)
         *ret_fleet = pin.fleet;
@@ -86,7 +86,7 @@ static int load_fleet(const struct command_line *line, struct fleet_id *ret_flee
 static int save_key(const struct command_line *line, const struct keystore_key *key, char **ret_path)
 {
     const char *out = command_line_find(line, "out");
-    char *passphrase = NULL, *keys = place_keys(line, &key->fleet);
+    char *passphrase = NULL, *keys = location_keys(line, &key->fleet);
     int status = out ? COMMAND_DONE : keystore_prepare(keys);
     *ret_path = out ? base_copy_text(out) : keystore_path(keys, KEYSTORE_OPERATOR_FILE);
     if (status == COMMAND_DONE && command_line_has(line, "passphrase"))
@@ -103,7 +103,7 @@ static void print_request(const struct command_line *line, const struct keystore
     struct key_request request = {.fleet = key->fleet, .key = key->public_key};
     const struct node_id id = node_id_of(&key->public_key);
     const struct print_text hex = print_hex(&id, sizeof id);
-    char text[KEY_REQUEST_ROOM];
+    char text[KEY_REQUEST_SIZE];
     memcpy(request.name, key->name, sizeof request.name);
     key_request_print(&request, text);
     if (command_line_has(line, "json")) {
@@ -142,7 +142,7 @@ struct granting {
 
 static int read_request(const char *path, struct key_request *ret_request)
 {
-    char text[KEY_REQUEST_ROOM + 2] = "";
+    char text[KEY_REQUEST_SIZE + 2] = "";
     bool is_stdin = strcmp(path, "-") == 0;
     FILE *file = is_stdin ? stdin : fopen(path, "re");
     if (!file)
@@ -167,7 +167,7 @@ static int use_request(struct granting *granting, const char *path)
         return print_failure(
             "operator %s already exists; revoke the old key first, or use another name in the request",
             request.name);
-    memcpy(granting->entry.operator_.name, request.name, NAME_ROOM);
+    memcpy(granting->entry.operator_.name, request.name, NAME_SIZE);
     granting->entry.operator_.key = request.key;
     return COMMAND_DONE;
 }

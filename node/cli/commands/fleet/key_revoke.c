@@ -91,7 +91,7 @@ struct revoking {
     struct key_root root;
     struct node_id id;
     struct public_key key;
-    char name[NAME_ROOM];
+    char name[NAME_SIZE];
     bool is_root;    // the key is a root key, not an operator key
     bool is_revoked; // the key was already revoked
     bool adopts;

@@ -26,11 +26,11 @@ enum {
 
 // ---- drain ----
 
-static int find_own_name(struct client *client, char ret_name[NAME_ROOM])
+static int find_own_name(struct client *client, char ret_name[NAME_SIZE])
 {
     struct control_reply reply;
     RETURN_IF_ERROR(client_ask_self(client, &reply));
-    snprintf(ret_name, NAME_ROOM, "%.*s", NAME_ROOM - 1, reply.is.status.node_name);
+    snprintf(ret_name, NAME_SIZE, "%.*s", NAME_SIZE - 1, reply.is.status.node_name);
     return COMMAND_DONE;
 }
 
@@ -78,7 +78,7 @@ static void print_moved(const struct command_line *line, const char *text, json_
 
 static int drain(const struct command_line *line, struct client *client)
 {
-    char own_name[NAME_ROOM];
+    char own_name[NAME_SIZE];
     RETURN_IF_ERROR(find_own_name(client, own_name));
     struct control_request request = {
         .kind = CONTROL_DRAIN, .undo = command_line_has(line, "undo"), .now = command_line_has(line, "now")};
@@ -226,7 +226,7 @@ static char *move_aside(const char *directory)
     return NULL;
 }
 
-bool leave_is_clone(const struct command_line *line, const char *directory, char ret_name[NAME_ROOM])
+bool leave_is_clone(const struct command_line *line, const char *directory, char ret_name[NAME_SIZE])
 {
     struct agent_dir dir;
     struct control_reply reply;
@@ -236,7 +236,7 @@ bool leave_is_clone(const struct command_line *line, const char *directory, char
     bool is_copy = runs && client_open(line, &client) == COMMAND_DONE &&
                    client_ask_self(&client, &reply) == COMMAND_DONE && reply.is.status.is_clone;
     if (is_copy)
-        snprintf(ret_name, NAME_ROOM, "%.*s", NAME_ROOM - 1, reply.is.status.node_name);
+        snprintf(ret_name, NAME_SIZE, "%.*s", NAME_SIZE - 1, reply.is.status.node_name);
     return is_copy;
 }
 
@@ -268,7 +268,7 @@ void leave_finish(const char *directory, const char *former, bool is_taken)
 int commands_leave(const struct command_line *line)
 {
     bool is_erased = command_line_has(line, "erase");
-    AUTO_FREE char *directory = place_dir(line);
+    AUTO_FREE char *directory = location_dir(line);
     RETURN_IF_ERROR(leave(line, directory, is_erased));
     service_retire(directory);
     if (command_line_has(line, "json"))

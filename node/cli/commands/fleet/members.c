@@ -6,12 +6,12 @@
 #include "node/cli/client/client.h"
 #include "node/cli/client/job_view.h"
 #include "node/cli/commands.h"
-#include "node/cli/output/json_output.h"
 #include "node/cli/output/grid.h"
+#include "node/cli/output/json_output.h"
 #include "node/cli/output/local_time.h"
 #include "node/cli/output/print.h"
-#include "node/os/clock.h"
 #include "node/io/json/reply_json.h"
+#include "node/os/clock.h"
 
 // A member that went silent within this time of the agent's start counts as never seen
 enum { START_MS = 3000 };
@@ -102,20 +102,20 @@ int commands_members(const struct command_line *line)
 
 static void print_owner(const struct control_owner *owner)
 {
-    char keepers[512] = "";
-    for (size_t i = 0; i < owner->keeper_count; i++) {
-        size_t used = strlen(keepers);
-        snprintf(keepers + used, sizeof keepers - used, "%s%s", i ? ", " : "", owner->keepers[i]);
+    char replicas[512] = "";
+    for (size_t i = 0; i < owner->replica_count; i++) {
+        size_t used = strlen(replicas);
+        snprintf(replicas + used, sizeof replicas - used, "%s%s", i ? ", " : "", owner->replicas[i]);
     }
     print_line("%s is owned by %s; its records are stored on %s", name_short_job(owner->job),
-               owner->owner[0] ? owner->owner : "no node", keepers[0] ? keepers : "no node");
+               owner->owner[0] ? owner->owner : "no node", replicas[0] ? replicas : "no node");
 }
 
 int commands_owner(const struct command_line *line)
 {
     CLEANUP(client_close) struct client client = {0};
     struct control_reply reply;
-    char name[NAME_JOB_ROOM];
+    char name[NAME_JOB_SIZE];
     const char *without[CONTROL_NAME_COUNT_MAX];
     struct control_request request = {.kind = CONTROL_OWNER, .job = name, .names = without};
     RETURN_IF_ERROR(job_view_name(command_line_argument(line, 0), name));

@@ -1,5 +1,5 @@
-// the `restart` command: hot upgrade of the running agent to this executable (node/runner/upgrade/hot_upgrade.h).
-// All compatibility checks run before anything is changed.
+// the `restart` command: hot upgrade of the running agent to this executable
+// (node/runner/upgrade/hot_upgrade.h). All compatibility checks run before anything is changed.
 #include <errno.h>
 #include <limits.h>
 #include <poll.h>
@@ -13,10 +13,10 @@
 #include "node/cli/commands/fleet/agent.h"
 #include "node/cli/output/json_output.h"
 #include "node/cli/output/print.h"
-#include "node/os/clock.h"
-#include "node/runner/upgrade/upgrade_state.h"
-#include "node/runner/upgrade/hot_upgrade.h"
 #include "node/io/store/schema.h"
+#include "node/os/clock.h"
+#include "node/runner/upgrade/hot_upgrade.h"
+#include "node/runner/upgrade/upgrade_state.h"
 
 #define UNCHANGED "nothing was changed"
 #define BY_HAND   UNCHANGED ": stop the agent while no job is running, then start it again"
@@ -25,7 +25,7 @@ struct restart {
     struct client client;
     int socket;
     char program[PATH_MAX];
-    struct succession_message offer, answer;
+    struct hot_upgrade_message offer, answer;
     const char *const *agent_line; // the agent's command line; points into `offer` or the request
     size_t agent_line_count;
     const char **request; // owned: words of the upgrade request
@@ -33,25 +33,25 @@ struct restart {
     char directory[PATH_MAX];
 };
 
-static bool receive(int socket, size_t count_min, struct succession_message *ret_message)
+static bool receive(int socket, size_t count_min, struct hot_upgrade_message *ret_message)
 {
     poll(&(struct pollfd){.fd = socket, .events = POLLIN}, 1, CLIENT_ANSWER_MS);
-    return succession_receive(socket, ret_message) && ret_message->count >= count_min;
+    return hot_upgrade_receive(socket, ret_message) && ret_message->count >= count_min;
 }
 
 static int connect_agent(struct restart *restart)
 {
     int error =
-        client_connect(restart->client.directory, SUCCESSION_SOCKET, SOCK_SEQPACKET, &restart->socket);
+        client_connect(restart->client.directory, HOT_UPGRADE_SOCKET, SOCK_SEQPACKET, &restart->socket);
     if (error == -ENOENT || error == -ECONNREFUSED)
         return print_failure("this version of the agent cannot hand over its running jobs; " BY_HAND);
     if (error == -EACCES)
         return print_failure("the agent belongs to another user; run this as that user or as root");
     if (error)
-        return print_failure("%s/%s: %s", restart->client.directory, SUCCESSION_SOCKET, strerror(-error));
-    if (!receive(restart->socket, SUCCESSION_OFFER_COUNT, &restart->offer))
+        return print_failure("%s/%s: %s", restart->client.directory, HOT_UPGRADE_SOCKET, strerror(-error));
+    if (!receive(restart->socket, HOT_UPGRADE_OFFER_COUNT, &restart->offer))
         return print_failure("the agent does not answer, and " UNCHANGED "; see its log");
-    size_t at = succession_find_line(&restart->offer, SUCCESSION_OFFER_COUNT);
+    size_t at = hot_upgrade_find_line(&restart->offer, HOT_UPGRADE_OFFER_COUNT);
     restart->agent_line = restart->offer.words + at;
     restart->agent_line_count = restart->offer.count - at;
     return COMMAND_DONE;
@@ -64,18 +64,18 @@ static int offered(const struct restart *restart, size_t word)
 
 static int choose_format(const struct restart *restart)
 {
-    return MIN_OF(offered(restart, SUCCESSION_NEWEST), (int)BEQUEST_FORMAT_MAX);
+    return MIN_OF(offered(restart, HOT_UPGRADE_NEWEST), (int)UPGRADE_STATE_FORMAT_MAX);
 }
 
 static int check_versions(const struct restart *restart)
 {
-    const char *build = restart->offer.words[SUCCESSION_BUILD];
-    if (offered(restart, SUCCESSION_STORE) != (int)schema_version())
+    const char *build = restart->offer.words[HOT_UPGRADE_BUILD];
+    if (offered(restart, HOT_UPGRADE_STORE) != (int)schema_version())
         return print_failure(
             "the agent (%s) uses a database format that this program (%s) cannot read; " UNCHANGED
             ": keep using %s, or run `join --anew` with this version",
             build, KATYDID_VERSION, build);
-    if (choose_format(restart) < MAX_OF(offered(restart, SUCCESSION_OLDEST), (int)BEQUEST_FORMAT_MIN))
+    if (choose_format(restart) < MAX_OF(offered(restart, HOT_UPGRADE_OLDEST), (int)UPGRADE_STATE_FORMAT_MIN))
         return print_failure(
             "the agent (%s) and this program (%s) differ too much to hand over running jobs; " BY_HAND, build,
             KATYDID_VERSION);
@@ -85,10 +85,10 @@ static int check_versions(const struct restart *restart)
 // Builds the upgrade request. Arguments after `--` replace all of the agent's current options.
 static int build_request(const struct command_line *line, struct restart *restart)
 {
-    restart->request_count = SUCCESSION_REQUEST_COUNT;
+    restart->request_count = HOT_UPGRADE_REQUEST_COUNT;
     const char *const head[] = {"", restart->agent_line[0], "agent", "--dir", restart->directory};
     restart->request =
-        base_alloc(SUCCESSION_REQUEST_COUNT + COUNT_OF(head) + line->rest_count, sizeof *restart->request);
+        base_alloc(HOT_UPGRADE_REQUEST_COUNT + COUNT_OF(head) + line->rest_count, sizeof *restart->request);
     if (!line->has_rest)
         return COMMAND_DONE;
     if (!realpath(restart->client.directory, restart->directory))
@@ -96,8 +96,8 @@ static int build_request(const struct command_line *line, struct restart *restar
     for (size_t i = 0; i < COUNT_OF(head) + line->rest_count; i++)
         restart->request[restart->request_count++] =
             i < COUNT_OF(head) ? head[i] : line->rest[i - COUNT_OF(head)];
-    restart->agent_line = restart->request + SUCCESSION_REQUEST_COUNT + 1;
-    restart->agent_line_count = restart->request_count - SUCCESSION_REQUEST_COUNT - 1;
+    restart->agent_line = restart->request + HOT_UPGRADE_REQUEST_COUNT + 1;
+    restart->agent_line_count = restart->request_count - HOT_UPGRADE_REQUEST_COUNT - 1;
     return COMMAND_DONE;
 }
 
@@ -110,7 +110,7 @@ static int check_options(const struct command_table *table, const struct restart
         status = line.wants_help ? print_usage("`katydid help agent` lists its options")
                                  : agent_check_options(&line);
     command_line_deinit(&line);
-    if (status != COMMAND_DONE && restart->request_count > SUCCESSION_REQUEST_COUNT)
+    if (status != COMMAND_DONE && restart->request_count > HOT_UPGRADE_REQUEST_COUNT)
         return print_usage("the agent keeps its current options");
     if (status != COMMAND_DONE)
         return print_failure(
@@ -123,13 +123,13 @@ static int request_upgrade(struct restart *restart)
     const struct print_text form = print_format("%d", choose_format(restart));
     if (readlink("/proc/self/exe", restart->program, sizeof restart->program - 1) < 0)
         return print_failure("cannot locate this executable: /proc/self/exe: %s", strerror(errno));
-    restart->request[SUCCESSION_FORMAT] = form.text;
-    restart->request[SUCCESSION_PROGRAM] = restart->program;
-    succession_send(restart->socket, restart->request, restart->request_count);
-    if (!receive(restart->socket, SUCCESSION_ANSWER_COUNT, &restart->answer))
+    restart->request[HOT_UPGRADE_FORMAT] = form.text;
+    restart->request[HOT_UPGRADE_PROGRAM] = restart->program;
+    hot_upgrade_send(restart->socket, restart->request, restart->request_count);
+    if (!receive(restart->socket, HOT_UPGRADE_ANSWER_COUNT, &restart->answer))
         return print_failure("the agent did not come back; see its log");
-    if (strcmp(restart->answer.words[SUCCESSION_STATUS], SUCCESSION_DONE) != 0)
-        return print_failure("the agent was not restarted: %s", restart->answer.words[SUCCESSION_DETAIL]);
+    if (strcmp(restart->answer.words[HOT_UPGRADE_STATUS], HOT_UPGRADE_DONE) != 0)
+        return print_failure("the agent was not restarted: %s", restart->answer.words[HOT_UPGRADE_DETAIL]);
     return COMMAND_DONE;
 }
 
@@ -145,8 +145,8 @@ static void warn_service_path(const struct restart *restart)
 
 static void print_done(const struct command_line *line, const struct restart *restart, uint64_t took_ms)
 {
-    const char *former = restart->offer.words[SUCCESSION_BUILD];
-    int count = atoi(restart->answer.words[SUCCESSION_DETAIL]);
+    const char *former = restart->offer.words[HOT_UPGRADE_BUILD];
+    int count = atoi(restart->answer.words[HOT_UPGRADE_DETAIL]);
     if (command_line_has(line, "json")) {
         document_print(json_pack("{s:s, s:o, s:o, s:i, s:o}", "version", KATYDID_VERSION, "former_version",
                                  document_text(former), "program", document_text(restart->program), "running",
@@ -178,8 +178,8 @@ static void restart_close(struct restart *restart)
     if (restart->socket >= 0)
         close(restart->socket);
     free(restart->request);
-    succession_deinit_message(&restart->offer);
-    succession_deinit_message(&restart->answer);
+    hot_upgrade_deinit_message(&restart->offer);
+    hot_upgrade_deinit_message(&restart->answer);
     client_close(&restart->client);
 }
 

@@ -7,14 +7,14 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "node/cli/keys/backup_archive.h"
-#include "node/cli/setup/node_setup.h"
 #include "node/cli/client/inventory.h"
-#include "node/cli/keys/keystore.h"
-#include "node/cli/client/nodes.h"
-#include "node/cli/options/option.h"
 #include "node/cli/client/location.h"
+#include "node/cli/client/nodes.h"
 #include "node/cli/commands/fleet/service.h"
+#include "node/cli/keys/backup_archive.h"
+#include "node/cli/keys/keystore.h"
+#include "node/cli/options/option.h"
+#include "node/cli/setup/node_setup.h"
 #include "node/os/clock.h"
 #include "proto/record/record_batch.h"
 
@@ -30,11 +30,11 @@ struct restoring {
     struct keystore_text key; // operator key from the backup if the user has none here, else ""
     struct agent_keys node;
     struct node_id self;
-    char name[NAME_ROOM];
+    char name[NAME_SIZE];
     bool has_expelled;
     struct arena arena;    // backs the labels
     struct buffer cursors; // parcel of signed cursor records
-    struct birth_records records;
+    struct node_setup_records records;
     struct inventory inventory;
 };
 
@@ -96,7 +96,7 @@ static bool load_nodes(struct restoring *restoring)
     CLEANUP(buffer_deinit) struct buffer parcel = {0};
     struct bytes record;
     for (size_t at = 0; next_record(&restoring->archive, ENVELOPE_INVITE, ENVELOPE_NODE, &at, &record);)
-        parcel_add(&parcel, record);
+        record_batch_add(&parcel, record);
     bool is_valid =
         nodes_fill(buffer_view(&parcel), &restoring->session.trust.log, &restoring->session.directory);
     directory_resolve_names(&restoring->session.directory);
@@ -122,7 +122,7 @@ static int load_backup(struct restoring *restoring)
     if (!load_head(restoring) || !load_log(restoring) || !load_nodes(restoring) || !load_table(restoring))
         return print_failure("%s contains records that its fleet did not sign; do not trust it",
                              restoring->path);
-    restoring->session.trust.keys = place_keys(restoring->line, &restoring->fleet);
+    restoring->session.trust.keys = location_keys(restoring->line, &restoring->fleet);
     return COMMAND_DONE;
 }
 
@@ -194,7 +194,7 @@ static int sign_membership(struct restoring *restoring, const struct labels *own
     const struct directory_node *former = find_former(restoring);
     struct node_record record =
         former ? nodes_record(session, former)
-               : (struct node_record){.weight = BIRTH_WEIGHT,
+               : (struct node_record){.weight = NODE_SETUP_WEIGHT,
                                       .authority_number = session->signer.authority_number};
     record.node_key = agent_keys_node_key(&restoring->node);
     record.serial = 1;
@@ -210,7 +210,7 @@ static int sign_membership(struct restoring *restoring, const struct labels *own
     }
     restoring->has_expelled = former != NULL;
     const struct record_id id = nodes_sign(session, &record, session_add(session));
-    (void)birth_sign_keys(&restoring->node, &id, session_add(session));
+    (void)node_setup_sign_keys(&restoring->node, &id, session_add(session));
     return COMMAND_DONE;
 }
 
@@ -249,7 +249,7 @@ static void sign_cursors(struct restoring *restoring, const struct table_job *jo
     CLEANUP(buffer_deinit) struct buffer body = {0}, envelope = {0};
     table_record_definition(job->active, &arena, &definition);
     for (size_t i = 0; i < definition.trigger_count; i++) {
-        cursors[i] = (struct ledger_cursor){.life = job->life,
+        cursors[i] = (struct ledger_cursor){.incarnation = job->incarnation,
                                             .schedule_version = definition.schedule_version,
                                             .trigger = (uint16_t)i,
                                             .decided_ms = restoring->made_ms,
@@ -261,7 +261,7 @@ static void sign_cursors(struct restoring *restoring, const struct table_job *jo
     if (definition.trigger_count) {
         ledger_cursors_encode(cursors, definition.trigger_count, &body);
         envelope_sign(&signer, ENVELOPE_CURSOR, buffer_view(&body), &envelope);
-        parcel_add(&restoring->cursors, buffer_view(&envelope));
+        record_batch_add(&restoring->cursors, buffer_view(&envelope));
     }
     sodium_memzero(&signer, sizeof signer);
 }
@@ -270,7 +270,7 @@ static void pack_table(struct restoring *restoring)
 {
     for (const struct table_job *job = NULL; (job = table_next_job(&restoring->table, job));) {
         for (const struct table_record *record = NULL; (record = table_job_next_record(job, record));)
-            birth_add_record(&restoring->records, &record->id.hash, table_record_bytes(record))->stamp =
+            node_setup_add_record(&restoring->records, &record->id.hash, table_record_bytes(record))->stamp =
                 record->stamp;
         if (job->active)
             sign_cursors(restoring, job);
@@ -283,7 +283,7 @@ static bool pack_ledger(struct restoring *restoring, struct bytes record)
     struct record_id id;
     if (!nodes_verify(&restoring->session.directory, &restoring->fleet, record, &envelope, &id))
         return false;
-    birth_add_record(&restoring->records, &id.hash, record)->kind =
+    node_setup_add_record(&restoring->records, &id.hash, record)->kind =
         envelope.kind == ENVELOPE_SEGMENT ? EFFECT_WRITE_SEGMENT : EFFECT_WRITE_LEDGER;
     return true;
 }
@@ -294,7 +294,7 @@ static void pack_history(struct restoring *restoring)
     struct bytes record;
     for (size_t at = 0; next_record(&restoring->archive, ENVELOPE_CLAIM, ENVELOPE_SEGMENT, &at, &record);)
         restoring->inventory.history += pack_ledger(restoring, record);
-    for (reader = reader_of(buffer_view(&restoring->cursors)); parcel_next(&reader, &record);)
+    for (reader = reader_of(buffer_view(&restoring->cursors)); record_batch_next(&reader, &record);)
         (void)pack_ledger(restoring, record);
 }
 
@@ -310,11 +310,11 @@ static int save_key(const struct restoring *restoring)
 
 static int save(struct restoring *restoring, const struct agent_dir *dir)
 {
-    const struct birth_known known = {&restoring->session.trust.log, &restoring->session.directory};
+    const struct node_setup_known known = {&restoring->session.trust.log, &restoring->session.directory};
     RETURN_IF_ERROR(save_key(restoring));
     pack_table(restoring);
     pack_history(restoring);
-    return birth_save_member(dir, &known, &restoring->node, &restoring->records, (struct bytes){0});
+    return node_setup_save_member(dir, &known, &restoring->node, &restoring->records, (struct bytes){0});
 }
 
 // ---- output ----
@@ -386,7 +386,7 @@ static void print_restored(struct restoring *restoring, const char *directory)
 static int create_node(struct restoring *restoring)
 {
     struct agent_dir dir;
-    AUTO_FREE char *path = place_dir(restoring->line);
+    AUTO_FREE char *path = location_dir(restoring->line);
     int status = agent_dir_create(&dir, path) ? print_failure("%s", dir.why) : save(restoring, &dir);
     if (status == COMMAND_DONE)
         print_restored(restoring, path);
@@ -410,7 +410,7 @@ int restore_fleet(const struct command_line *line)
         status = service_prepare(line);
     if (status == COMMAND_DONE)
         status = create_node(&restoring);
-    birth_records_deinit(&restoring.records);
+    node_setup_records_deinit(&restoring.records);
     buffer_deinit(&restoring.cursors);
     arena_deinit(&restoring.arena);
     table_deinit(&restoring.table);

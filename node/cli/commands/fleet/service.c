@@ -14,11 +14,11 @@
 #include <unistd.h>
 
 #include "node/cli/client/client.h"
-#include "node/cli/setup/service_manager.h"
 #include "node/cli/client/location.h"
 #include "node/cli/commands.h"
 #include "node/cli/output/json_output.h"
 #include "node/cli/output/print.h"
+#include "node/cli/setup/service_manager.h"
 #include "node/os/clock.h"
 #include "node/os/file.h"
 #include "node/os/file_update.h"
@@ -119,7 +119,7 @@ static int put_file(const char *path, struct bytes content, mode_t mode)
 
 static int find_directory(struct service *service)
 {
-    char here[PATH_MAX] = "", *given = place_dir(service->line);
+    char here[PATH_MAX] = "", *given = location_dir(service->line);
     bool is_relative = given[0] != '/' && getcwd(here, sizeof here);
     AUTO_FREE char *full = print_new("%s%s%s", here, is_relative ? "/" : "", given);
     snprintf(service->directory, sizeof service->directory, "%s", full);
@@ -275,7 +275,7 @@ static int put_unit(const struct service *service)
 {
     const struct manager *manager = service->manager;
     if (manager_has_package(manager) && strcmp(service->program, PACKAGED_PROGRAM) == 0 &&
-        strcmp(service->directory, PLACE_SYSTEM_DIR) == 0 && access(manager->file, F_OK) != 0)
+        strcmp(service->directory, LOCATION_SYSTEM_DIR) == 0 && access(manager->file, F_OK) != 0)
         return COMMAND_DONE;
     CLEANUP(buffer_deinit) struct buffer text = {0};
     manager_write(manager, service->program, service->directory, &text);
@@ -417,11 +417,11 @@ static int remove_service(struct service *service)
 
 static int show(const struct command_line *line, const char *manager)
 {
-    struct service service = {.line = line, .directory = PLACE_SYSTEM_DIR};
+    struct service service = {.line = line, .directory = LOCATION_SYSTEM_DIR};
     CLEANUP(buffer_deinit) struct buffer text = {0};
     RETURN_IF_ERROR(find_manager(&service, manager));
     if (service.manager == manager_find("procd"))
-        strcpy(service.directory, PLACE_OPENWRT_DIR);
+        strcpy(service.directory, LOCATION_OPENWRT_DIR);
     if (command_line_has(line, "dir"))
         RETURN_IF_ERROR(find_directory(&service));
     manager_write(service.manager, PACKAGED_PROGRAM, service.directory, &text);

@@ -4,12 +4,12 @@
 #include <string.h>
 
 #include "node/cli/client/job_view.h"
-#include "node/cli/options/option.h"
 #include "node/cli/client/location.h"
 #include "node/cli/commands.h"
 #include "node/cli/doctor/host_check.h"
 #include "node/cli/doctor/job_check.h"
 #include "node/cli/doctor/member_check.h"
+#include "node/cli/options/option.h"
 #include "node/os/clock.h"
 
 enum { DAY_MS = 24 * 3600 * 1000 };
@@ -55,7 +55,7 @@ static bool has_older_zone_data(const char *problem)
            strcmp(reason_string(problem, "there").text, reason_string(problem, "here").text) < 0;
 }
 
-static void report_problem(struct checkup *checkup, const struct control_problem *problem)
+static void report_problem(struct doctor_context *checkup, const struct control_problem *problem)
 {
     const struct advice *advice = ADVICE;
     while (advice->code && advice->code != reason_code(problem->text))
@@ -65,7 +65,7 @@ static void report_problem(struct checkup *checkup, const struct control_problem
     const bool is_remote = advice->is_remote || has_older_zone_data(problem->text);
     const struct report_finding finding = {
         .kind = advice->kind, .needs_action = true, .on = is_remote ? problem->subject : NULL};
-    report_add(&checkup->report, &finding, "%s", checkup_text(checkup, problem->text).text);
+    report_add(&checkup->report, &finding, "%s", doctor_text(checkup, problem->text).text);
     if (advice->command || is_remote)
         report_command(&checkup->report, "%s", advice->command ? advice->command : "katydid doctor");
     else if (strcmp(finding.kind, "disk") == 0)
@@ -76,7 +76,7 @@ static void report_problem(struct checkup *checkup, const struct control_problem
 
 // Reports the agent's findings that are not about jobs. Job findings come last in its list, so if the list
 // was truncated before them, some node findings may be missing.
-static void report_problems(struct checkup *checkup)
+static void report_problems(struct doctor_context *checkup)
 {
     const size_t listed = MIN_OF(checkup->problem_count, (size_t)PROBLEMS_COUNT_MAX - 1);
     for (size_t i = 0; i < listed; i++)
@@ -86,18 +86,18 @@ static void report_problems(struct checkup *checkup)
         report_skipped(&checkup->report, "further problems that `katydid status` does not list");
 }
 
-static bool ask_status(struct checkup *checkup)
+static bool ask_status(struct doctor_context *checkup)
 {
     struct control_reply reply;
     if (!client_find(&checkup->client, &(struct control_request){.kind = CONTROL_STATUS},
                      CONTROL_REPLY_STATUS, &reply))
         return false;
-    checkup->fleet = checkup_copy(checkup, reply.is.status.fleet_name);
+    checkup->fleet = doctor_copy(checkup, reply.is.status.fleet_name);
     checkup->problem_count = MIN_OF(reply.is.status.finding_count, COUNT_OF(checkup->problems));
     for (size_t i = 0; i < checkup->problem_count; i++) {
         const struct control_problem *found = &reply.is.status.findings[i];
-        checkup->problems[i] = (struct control_problem){found->matter, checkup_copy(checkup, found->subject),
-                                                        checkup_copy(checkup, found->text)};
+        checkup->problems[i] = (struct control_problem){found->matter, doctor_copy(checkup, found->subject),
+                                                        doctor_copy(checkup, found->text)};
     }
     if (reply.is.status.drained) {
         report_add(&checkup->report, &(struct report_finding){.kind = "node"},
@@ -111,14 +111,14 @@ static bool ask_status(struct checkup *checkup)
 
 // Runs the checks that need the agent. Nodes are checked first, because node problems often cause job
 // problems.
-static int ask_agent(struct checkup *checkup, const struct command_line *line)
+static int ask_agent(struct doctor_context *checkup, const struct command_line *line)
 {
     report_ok(&checkup->report, "the agent");
     report_problems(checkup);
-    checkup_fetch_members(checkup);
+    doctor_fetch_members(checkup);
     member_check_all(checkup);
     int status = job_check_all(checkup, line);
-    checkup_add_unreachable(checkup);
+    doctor_add_unreachable(checkup);
     if (!checkup->timed_out)
         return status;
     host_check_hung(checkup);
@@ -136,11 +136,11 @@ static int fail_to_connect(const struct command_line *line)
     return status == COMMAND_DONE ? print_failure("the agent started a moment ago; try again") : status;
 }
 
-static int run_checks(struct checkup *checkup, const struct command_line *line)
+static int run_checks(struct doctor_context *checkup, const struct command_line *line)
 {
     struct pin pin;
-    AUTO_FREE char *directory = place_agent(line);
-    bool is_open = checkup_open(checkup, directory), answers = false;
+    AUTO_FREE char *directory = location_agent(line);
+    bool is_open = doctor_open(checkup, directory), answers = false;
     if (!is_open && trust_read_pin(checkup->client.directory, &pin))
         return fail_to_connect(line);
     if (!is_open)
@@ -156,7 +156,8 @@ static int run_checks(struct checkup *checkup, const struct command_line *line)
     return status;
 }
 
-static int read_options(const struct command_line *line, struct checkup *checkup, char job[NAME_JOB_ROOM])
+static int read_options(const struct command_line *line, struct doctor_context *checkup,
+                        char job[NAME_JOB_SIZE])
 {
     const struct typed_time_context context = {checkup->zone.zone, checkup->now_ms, TYPED_TIME_PAST};
     const char *typed = command_line_argument(line, 0);
@@ -170,18 +171,18 @@ static int read_options(const struct command_line *line, struct checkup *checkup
 
 int commands_doctor(const struct command_line *line)
 {
-    CLEANUP(checkup_close)
-    struct checkup checkup = {.report.directory = command_line_find(line, "dir"),
-                              .fleet = "this machine",
-                              .zone = zone_file_local(),
-                              .now_ms = clock_wall_ms()};
-    char job[NAME_JOB_ROOM];
+    CLEANUP(doctor_close)
+    struct doctor_context checkup = {.report.directory = command_line_find(line, "dir"),
+                                     .fleet = "this machine",
+                                     .zone = zone_file_local(),
+                                     .now_ms = clock_wall_ms()};
+    char job[NAME_JOB_SIZE];
     RETURN_IF_ERROR(read_options(line, &checkup, job));
     RETURN_IF_ERROR(run_checks(&checkup, line));
     if (command_line_has(line, "json"))
         report_print_document(&checkup.report, checkup.since_ms);
     else
         report_print(&checkup.report, checkup.job ? name_short_job(job) : checkup.fleet,
-                     checkup_time(&checkup, checkup.since_ms / 60000 * 60000).text);
+                     doctor_time(&checkup, checkup.since_ms / 60000 * 60000).text);
     return report_count_needs(&checkup.report, NULL) ? COMMAND_FAILED : COMMAND_DONE;
 }

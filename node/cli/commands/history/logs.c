@@ -6,8 +6,8 @@
 #include "node/cli/client/run_ref.h"
 #include "node/cli/commands.h"
 #include "node/cli/output/json_output.h"
-#include "node/cli/output/task_rows.h"
 #include "node/cli/output/print.h"
+#include "node/cli/output/task_rows.h"
 #include "node/cli/output/terminal.h"
 #include "node/io/json/reply_json.h"
 #include "proto/reason/reason.h"
@@ -143,7 +143,7 @@ static bool next_reply(struct client *client, struct printer *printer, struct co
 // Prints the output of one run. A fan-out run has no output of its own, so its tasks are added to `parts`
 // instead.
 static int follow(const struct command_line *line, struct client *client, const struct run_ref *ref,
-                  struct part_rows *parts)
+                  struct task_rows *parts)
 {
     struct control_reply reply;
     struct printer printer = {.is_json = command_line_has(line, "json"),
@@ -158,7 +158,7 @@ static int follow(const struct command_line *line, struct client *client, const 
         if (reply.kind == CONTROL_REPLY_LOG && skip_printed(&printer, &reply.is.log))
             print_chunk(&printer, &reply.is.log);
         else if (reply.kind == CONTROL_REPLY_RUN && parts)
-            part_rows_add(parts, &reply.is.run);
+            task_rows_add(parts, &reply.is.run);
     }
     if (!has_output && client->end.exit_status == COMMAND_DONE && !client->end.text[0])
         print_notice("no output");
@@ -182,7 +182,7 @@ static int show_task(const struct command_line *line, struct client *client, con
 
 static int show(const struct command_line *line, struct client *client, const struct run_ref *ref)
 {
-    CLEANUP(part_rows_deinit) struct part_rows parts = {0};
+    CLEANUP(task_rows_deinit) struct task_rows parts = {0};
     int status = follow(line, client, ref, &parts);
     for (size_t i = 0; i < parts.count && (status == COMMAND_DONE || status == COMMAND_PARTIAL); i++) {
         int task_status = show_task(line, client, &parts.rows[i]);

@@ -2,11 +2,11 @@
 // discipline.
 #include <stdio.h>
 
-#include "node/cli/options/option.h"
 #include "node/cli/client/queues.h"
 #include "node/cli/client/session.h"
 #include "node/cli/commands.h"
 #include "node/cli/commands/fleet/key.h"
+#include "node/cli/options/option.h"
 #include "node/cli/output/grid.h"
 #include "node/cli/output/queue_row.h"
 #include "node/core/queue/discipline.h"
@@ -15,7 +15,7 @@
 static void print_head(const struct control_queue *queue)
 {
     CLEANUP(buffer_deinit) struct buffer used = {0};
-    turn_print_used(queue, &used);
+    queue_row_print_used(queue, &used);
     print_line("%s: %s (%s); %s; %u running, %s%u waiting", queue->node, queue->discipline,
                queue->is_own ? "its own" : "the fleet's", (const char *)used.data, queue->running,
                queue->frozen ? print_format("%u frozen, ", queue->frozen).text : "", queue->waiting);
@@ -24,13 +24,13 @@ static void print_head(const struct control_queue *queue)
 static void add_turn(struct grid *grid, const struct control_queue_entry *turn, int64_t now_ms)
 {
     grid_add_format(grid, "  %s", name_short_job(turn->job));
-    grid_add_colour(grid, turn_state(turn), turn_colour(turn));
+    grid_add_colour(grid, queue_row_state(turn), queue_row_colour(turn));
     grid_add_format(grid, "%u", turn->priority);
-    grid_add(grid, turn_span(turn->waited_ms).text);
-    grid_add(grid, turn_length(turn).text);
-    grid_add(grid, turn_start(turn, now_ms).text);
-    grid_add(grid, turn_end(turn, now_ms).text);
-    grid_add(grid, turn_behind(turn).text);
+    grid_add(grid, queue_row_span(turn->waited_ms).text);
+    grid_add(grid, queue_row_length(turn).text);
+    grid_add(grid, queue_row_start(turn, now_ms).text);
+    grid_add(grid, queue_row_end(turn, now_ms).text);
+    grid_add(grid, queue_row_behind(turn).text);
 }
 
 static void print_node(const struct queues *queues, const struct queues_node *node, int64_t now_ms)

@@ -6,20 +6,20 @@
 #include <string.h>
 
 #include "node/cli/client/job_view.h"
-#include "node/cli/options/option.h"
 #include "node/cli/client/queues.h"
 #include "node/cli/client/run_ref.h"
 #include "node/cli/client/session.h"
 #include "node/cli/commands.h"
 #include "node/cli/jobfile/job_time.h"
+#include "node/cli/options/option.h"
 #include "node/cli/output/grid.h"
 #include "node/cli/output/local_time.h"
-#include "node/cli/output/task_rows.h"
 #include "node/cli/output/print.h"
-#include "node/cli/output/terminal.h"
 #include "node/cli/output/queue_row.h"
-#include "node/os/clock.h"
+#include "node/cli/output/task_rows.h"
+#include "node/cli/output/terminal.h"
 #include "node/io/json/reply_json.h"
+#include "node/os/clock.h"
 #include "proto/reason/reason.h"
 
 enum {
@@ -28,7 +28,7 @@ enum {
 
 struct list {
     struct zone_file zone;
-    struct part_rows runs;
+    struct task_rows runs;
     struct queues queues; // queues of the nodes that have unfinished runs
     bool is_long;
     size_t id_size;      // hex digits needed to make all run ids distinct
@@ -67,7 +67,8 @@ static void add_turns(const struct client *client, const char *job, struct list 
         if (turn->state != CONTROL_RUNNING)
             row->reason = arena_text(
                 &list->runs.texts,
-                bytes_of_text(reason_make(REASON_QUEUED, turn_sentence(turn, clock_wall_ms()).text).packed));
+                bytes_of_text(
+                    reason_make(REASON_QUEUED, queue_row_sentence(turn, clock_wall_ms()).text).packed));
     }
 }
 
@@ -119,9 +120,9 @@ static struct print_text describe_error(int64_t at_ms, int64_t predicted_ms)
 static void add_usage(const struct control_run *row, struct grid *grid)
 {
     const struct ledger_usage *usage = &row->usage;
-    grid_add(grid, turn_span(usage->waited_ms).text);
-    grid_add(grid, turn_span(usage->frozen_ms).text);
-    grid_add(grid, turn_span(usage->cpu_ms).text);
+    grid_add(grid, queue_row_span(usage->waited_ms).text);
+    grid_add(grid, queue_row_span(usage->frozen_ms).text);
+    grid_add(grid, queue_row_span(usage->cpu_ms).text);
     grid_add(grid, usage->memory_bytes ? print_size(usage->memory_bytes).text : "-");
     grid_add(grid, usage->written_bytes ? print_size(usage->written_bytes).text : "-");
     grid_add(grid, describe_error(row->started_ms, usage->predicted_start_ms).text);
@@ -242,7 +243,7 @@ static int show(const struct command_line *line, struct client *client, struct c
     struct control_reply reply;
     client_send(client, request);
     while (client_next(client, CONTROL_REPLY_RUN, &reply))
-        part_rows_add(&list->runs, &reply.is.run);
+        task_rows_add(&list->runs, &reply.is.run);
     int status = (int)client->end.exit_status;
     if (status != COMMAND_DONE && status != COMMAND_PARTIAL)
         return client_end(client);
@@ -281,7 +282,7 @@ int commands_runs(const struct command_line *line)
     struct session session = {0};
     struct list list = {
         .has_job = typed != NULL, .is_long = command_line_has(line, "long"), .runs.texts.ceiling = SIZE_MAX};
-    char name[NAME_JOB_ROOM] = "";
+    char name[NAME_JOB_SIZE] = "";
     struct control_request request = {.kind = CONTROL_RUNS, .job = name};
     int status = typed ? job_view_name(typed, name) : COMMAND_DONE;
     if (status == COMMAND_DONE)
@@ -294,6 +295,6 @@ int commands_runs(const struct command_line *line)
         status = show(line, &session.client, &request, &list);
     session_close(&session);
     queues_deinit(&list.queues);
-    part_rows_deinit(&list.runs);
+    task_rows_deinit(&list.runs);
     return status;
 }

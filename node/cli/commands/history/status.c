@@ -14,8 +14,8 @@
 #include "node/cli/output/print.h"
 #include "node/cli/output/terminal.h"
 #include "node/cli/output/wrap.h"
-#include "node/os/clock.h"
 #include "node/io/json/reply_json.h"
+#include "node/os/clock.h"
 #include "proto/reason/reason.h"
 
 enum {
@@ -81,7 +81,7 @@ static void print_node(const struct control_status *status, uint64_t size_bytes)
 // ---- the fleet ----
 
 struct job_entry { // a job with a time and an outcome
-    char name[NAME_JOB_ROOM];
+    char name[NAME_JOB_SIZE];
     int64_t at_ms;
     enum ledger_status status;
 };

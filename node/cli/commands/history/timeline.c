@@ -1,9 +1,9 @@
 // the `timeline` command: draws a Gantt chart of running and waiting jobs per node.
 #include "node/cli/output/timeline.h"
-#include "node/cli/options/option.h"
 #include "node/cli/client/recent_runs.h"
 #include "node/cli/commands.h"
 #include "node/cli/jobfile/zone_file.h"
+#include "node/cli/options/option.h"
 #include "node/cli/output/local_time.h"
 #include "node/cli/output/screen.h"
 #include "node/os/clock.h"

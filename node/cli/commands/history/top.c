@@ -3,10 +3,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "node/cli/options/option.h"
 #include "node/cli/commands.h"
 #include "node/cli/commands/history/top_frame.h"
 #include "node/cli/jobfile/zone_file.h"
+#include "node/cli/options/option.h"
 #include "node/cli/output/print.h"
 #include "node/cli/output/screen.h"
 #include "node/os/clock.h"

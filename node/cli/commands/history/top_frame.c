@@ -76,7 +76,7 @@ static void add_node(const struct top_frame_member *member, const struct queues_
             grid_add(grid, "");
         return;
     }
-    turn_print_used(&node->queue, &used);
+    queue_row_print_used(&node->queue, &used);
     grid_add(grid, node->queue.discipline);
     grid_add_format(grid, "%u", node->queue.running);
     grid_add_format(grid, "%u", node->queue.frozen);
@@ -146,12 +146,12 @@ static void add_turn(const struct control_queue_entry *turn, int64_t now_ms, str
     uint64_t span_ms = is_waiting ? turn->waited_ms : turn->ran_ms;
     grid_add(grid, name_short_job(turn->job));
     grid_add(grid, turn->node);
-    grid_add_colour(grid, turn_state(turn), turn_colour(turn));
+    grid_add_colour(grid, queue_row_state(turn), queue_row_colour(turn));
     grid_add_format(grid, "%u", turn->priority);
-    grid_add(grid, span_ms < 1000 ? "0s" : turn_span(span_ms / 1000 * 1000).text);
-    grid_add(grid, is_waiting ? turn_start(turn, now_ms).text : "");
-    grid_add(grid, turn_end(turn, now_ms).text);
-    grid_add(grid, turn_behind(turn).text);
+    grid_add(grid, span_ms < 1000 ? "0s" : queue_row_span(span_ms / 1000 * 1000).text);
+    grid_add(grid, is_waiting ? queue_row_start(turn, now_ms).text : "");
+    grid_add(grid, queue_row_end(turn, now_ms).text);
+    grid_add(grid, queue_row_behind(turn).text);
 }
 
 static void draw_turns(const struct top_frame *frame, unsigned long long count, size_t height,

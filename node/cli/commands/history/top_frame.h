@@ -5,7 +5,7 @@
 #include "node/cli/client/recent_runs.h"
 
 struct top_frame_member {
-    char name[NAME_ROOM];
+    char name[NAME_SIZE];
     enum control_state state;
     bool is_self;
 };

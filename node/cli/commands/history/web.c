@@ -19,8 +19,8 @@
 enum { IDLE_CHECK_MS = 60 * 1000, IDLE_MAX_MS = 60 * 60 * 1000 };
 
 struct server {
-    struct site site;
-    struct web_person person;
+    struct router site;
+    struct web_signing person;
     const char *directory;
     uv_loop_t loop;
     uv_timer_t idle_timer;
@@ -35,15 +35,15 @@ static int connect_to_agent(void *context)
     return error ? error : socket;
 }
 
-static void serve_person(struct site *site, struct http_client *client, const struct http_request *request)
+static void serve_person(struct router *site, struct http_client *client, const struct http_request *request)
 {
-    web_person_serve(&CONTAINER_OF(site, struct server, site)->person, client, request);
+    web_signing_serve(&CONTAINER_OF(site, struct server, site)->person, client, request);
 }
 
 static void stop_server(struct server *server)
 {
-    web_person_close(&server->person);
-    site_close(&server->site);
+    web_signing_close(&server->person);
+    router_close(&server->site);
     uv_close((uv_handle_t *)&server->idle_timer, NULL);
     for (size_t i = 0; i < COUNT_OF(server->signals); i++)
         uv_close((uv_handle_t *)&server->signals[i], NULL);
@@ -82,7 +82,7 @@ static void open_browser(struct server *server, const char *link)
 
 static void print_link(const struct command_line *line, struct server *server)
 {
-    char address[ADDRESS_TEXT_ROOM];
+    char address[ADDRESS_TEXT_SIZE];
     address_print(&server->site.http.address, address);
     AUTO_FREE char *link = print_new("http://%s/#token=%s", address, server->site.gate.token);
     unsigned port = server->site.http.address.port;
@@ -119,12 +119,12 @@ static int serve(const struct command_line *line, const char *directory, const s
                             .site.serve_signing = serve_person,
                             .person = {.loop = &server.loop, .line = line},
                             .directory = directory};
-    gate_make_token(server.site.gate.token);
+    auth_make_token(server.site.gate.token);
     int result = uv_loop_init(&server.loop);
     if (result)
         return print_failure("cannot start the web server: %s", uv_strerror(result));
     watch_shutdown(&server);
-    result = site_open(&server.site, &server.loop, address);
+    result = router_open(&server.site, &server.loop, address);
     if (result)
         stop_server(&server);
     else
@@ -140,15 +140,15 @@ static int serve(const struct command_line *line, const char *directory, const s
 
 static int print_token(const struct command_line *line)
 {
-    char token[GATE_TOKEN_ROOM];
-    AUTO_FREE char *directory = place_dir(line), *path = print_new("%s/net", directory);
+    char token[AUTH_TOKEN_SIZE];
+    AUTO_FREE char *directory = location_dir(line), *path = print_new("%s/net", directory);
     int net = open(path, O_PATH | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
-    int error = net < 0 ? -errno : gate_load_token(net, token), status = COMMAND_DONE;
+    int error = net < 0 ? -errno : auth_load_token(net, token), status = COMMAND_DONE;
     if (error == -ENOENT)
         status = print_failure("this node has never served HTTP; start it with `katydid agent --http %d`",
-                               GATE_PORT_DEFAULT);
+                               AUTH_PORT_DEFAULT);
     else if (error)
-        status = print_failure("%s/" GATE_TOKEN_FILE ": %s", path,
+        status = print_failure("%s/" AUTH_TOKEN_FILE ": %s", path,
                                error == -EBADMSG ? "the file is damaged; `katydid restart` creates a new one"
                                                  : strerror(-error));
     else if (command_line_has(line, "json"))
@@ -167,7 +167,7 @@ int commands_web(const struct command_line *line)
     const char *port = command_line_find(line, "port");
     if (command_line_has(line, "token"))
         return print_token(line);
-    if (!gate_parse_address(print_format(":%s", port ? port : "0").text, &address))
+    if (!auth_parse_address(print_format(":%s", port ? port : "0").text, &address))
         return print_usage("--port %.20s: expected a number up to 65535", port);
     RETURN_IF_ERROR(client_open(line, &client));
     return serve(line, client.directory, &address);

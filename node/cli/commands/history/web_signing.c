@@ -13,8 +13,8 @@ enum { CALL_COUNT_MAX = 8, ARGUMENT_COUNT_MAX = 16, WORD_SIZE_MAX = 2048 };
 
 #define FILE_HEAD "katydid: 1\njobs:"
 
-struct web_person_call;
-typedef void call_step(struct web_person_call *call);
+struct web_signing_call;
+typedef void call_step(struct web_signing_call *call);
 
 struct action {
     const char *path, *method;
@@ -24,9 +24,9 @@ struct action {
     const char *command, *needs, *takes;
 };
 
-struct web_person_call {
-    struct web_person_call *next;
-    struct web_person *person;
+struct web_signing_call {
+    struct web_signing_call *next;
+    struct web_signing *person;
     const struct action *action;
     struct http_client *client; // NULL once the client has disconnected or been answered
     struct http_watcher watcher;
@@ -36,7 +36,7 @@ struct web_person_call {
 };
 
 // Returns the request's string field `name`, or NULL if it is absent.
-static const char *field(const struct web_person_call *call, const char *name)
+static const char *field(const struct web_signing_call *call, const char *name)
 {
     return json_string_value(json_object_get(call->fields, name));
 }
@@ -62,7 +62,7 @@ static void add_option(struct words *words, const char *option, const char *valu
     }
 }
 
-static struct words words_of(const struct web_person_call *call, const char *command, const char *argument)
+static struct words words_of(const struct web_signing_call *call, const char *command, const char *argument)
 {
     static const char *const PASSED_ON[] = {"--dir", "--keys", "--operator"};
     struct words words = {{"katydid", command, argument}, 3};
@@ -71,13 +71,13 @@ static struct words words_of(const struct web_person_call *call, const char *com
     return words;
 }
 
-static void start(struct web_person_call *call, struct words *words, const char *input, call_step *then)
+static void start(struct web_signing_call *call, struct words *words, const char *input, call_step *then)
 {
     call->then = then;
     web_child_start(&call->child, call->person->loop, words->list, bytes_of_text(input ? input : ""));
 }
 
-static void start_apply(struct web_person_call *call, const char *text, bool is_dry, call_step *then)
+static void start_apply(struct web_signing_call *call, const char *text, bool is_dry, call_step *then)
 {
     struct words words = words_of(call, "apply", "-");
     const char *version = field(call, "version");
@@ -89,7 +89,7 @@ static void start_apply(struct web_person_call *call, const char *text, bool is_
 }
 
 // Returns the child's stderr as a JSON string, without the "katydid: " prefix on each line.
-static json_t *child_stderr(const struct web_person_call *call)
+static json_t *child_stderr(const struct web_signing_call *call)
 {
     static const char PREFIX[] = "katydid: ";
     CLEANUP(buffer_deinit) struct buffer text = {0};
@@ -102,7 +102,7 @@ static json_t *child_stderr(const struct web_person_call *call)
 }
 
 // Returns the child's stdout parsed as JSON, or NULL if it is not JSON.
-static json_t *child_json(const struct web_person_call *call)
+static json_t *child_json(const struct web_signing_call *call)
 {
     return json_loads((const char *)call->child.out.data, 0, NULL);
 }
@@ -115,7 +115,7 @@ static const char *text_in(const json_t *object, const char *name)
 
 // ---- responses ----
 
-static void respond(struct web_person_call *call, unsigned status, json_t *document)
+static void respond(struct web_signing_call *call, unsigned status, json_t *document)
 {
     AUTO_FREE char *text = json_dumps(document, JSON_COMPACT);
     http_respond(call->client, &(struct http_head){status, "application/json", NULL}, bytes_of_text(text));
@@ -124,7 +124,7 @@ static void respond(struct web_person_call *call, unsigned status, json_t *docum
 }
 
 // Sends an error response and returns true if the child failed.
-static bool refuse_if_failed(struct web_person_call *call)
+static bool refuse_if_failed(struct web_signing_call *call)
 {
     int status = call->child.status;
     if (status == COMMAND_DONE || status == COMMAND_PARTIAL)
@@ -139,13 +139,13 @@ static bool refuse_if_failed(struct web_person_call *call)
     return true;
 }
 
-static void reply_done(struct web_person_call *call)
+static void reply_done(struct web_signing_call *call)
 {
     if (!refuse_if_failed(call))
         respond(call, 200, json_pack("{s:o?, s:o}", "done", child_json(call), "said", child_stderr(call)));
 }
 
-static void reply_me(struct web_person_call *call)
+static void reply_me(struct web_signing_call *call)
 {
     json_auto_t *plan = child_json(call);
     const json_t *signer = json_object_get(plan, "signer");
@@ -156,7 +156,7 @@ static void reply_me(struct web_person_call *call)
 }
 
 // Handles /person/me. A dry run of an empty job file shows which operator key would sign.
-static void begin_me(struct web_person_call *call)
+static void begin_me(struct web_signing_call *call)
 {
     start_apply(call, FILE_HEAD " {}\n", true, reply_me);
 }
@@ -167,7 +167,7 @@ static json_t *version_document(const json_t *definition)
                      text_in(definition, "by"), "at", text_in(definition, "at"));
 }
 
-static void reply_job(struct web_person_call *call)
+static void reply_job(struct web_signing_call *call)
 {
     if (refuse_if_failed(call))
         return;
@@ -188,14 +188,14 @@ static void reply_job(struct web_person_call *call)
     json_decref(shown);
 }
 
-static void begin_job(struct web_person_call *call)
+static void begin_job(struct web_signing_call *call)
 {
     struct words words = words_of(call, "show", field(call, "job"));
     add_word(&words, "--json");
     start(call, &words, NULL, reply_job);
 }
 
-static void reply_check(struct web_person_call *call)
+static void reply_check(struct web_signing_call *call)
 {
     json_auto_t *plan = call->child.status == COMMAND_DONE ? child_json(call) : NULL;
     respond(call, 200,
@@ -205,7 +205,7 @@ static void reply_check(struct web_person_call *call)
 
 // Follows `check` with a dry run of `apply`, which yields the diff, repeats the warnings and adds those that
 // need the fleet.
-static void begin_diff(struct web_person_call *call)
+static void begin_diff(struct web_signing_call *call)
 {
     call->answer = document_bytes(buffer_view(&call->child.out));
     if (call->child.status == COMMAND_DONE)
@@ -214,7 +214,7 @@ static void begin_diff(struct web_person_call *call)
         reply_check(call);
 }
 
-static void begin_check(struct web_person_call *call)
+static void begin_check(struct web_signing_call *call)
 {
     struct words words = words_of(call, "check", "-");
     start(call, &words, field(call, "text"), begin_diff);
@@ -222,7 +222,7 @@ static void begin_check(struct web_person_call *call)
 
 // Prints the change on the terminal, then signs it. The user must see what a passphrase prompt is for,
 // because someone else may have the link.
-static void sign_text(struct web_person_call *call)
+static void sign_text(struct web_signing_call *call)
 {
     if (refuse_if_failed(call))
         return;
@@ -235,12 +235,12 @@ static void sign_text(struct web_person_call *call)
     start_apply(call, field(call, "text"), false, reply_done);
 }
 
-static void begin_apply(struct web_person_call *call)
+static void begin_apply(struct web_signing_call *call)
 {
     start_apply(call, field(call, "text"), true, sign_text);
 }
 
-static void begin_command(struct web_person_call *call)
+static void begin_command(struct web_signing_call *call)
 {
     const char *target = field(call, "run") ? field(call, "run") : field(call, "job");
     struct words words = words_of(call, call->action->command, target);
@@ -268,7 +268,7 @@ static const struct action ACTIONS[] = {
 // options. Other values follow their option and are only limited in length.
 static bool is_valid_field(const char *name, const char *value)
 {
-    char namespace_name[NAME_ROOM], job[NAME_ROOM];
+    char namespace_name[NAME_SIZE], job[NAME_SIZE];
     if (strcmp(name, "job") == 0 || strcmp(name, "run") == 0)
         return name_split_job(value, namespace_name, job);
     return strcmp(name, "text") == 0 || strlen(value) <= WORD_SIZE_MAX;
@@ -309,11 +309,11 @@ static json_t *read_members(const struct http_request *request)
 
 // Returns true if another call may start; otherwise responds with 429. Only one call may sign at a time,
 // because there is one terminal for passphrase prompts.
-static bool check_capacity(const struct web_person *person, const struct action *action,
+static bool check_capacity(const struct web_signing *person, const struct action *action,
                            struct http_client *client)
 {
     size_t count = 0;
-    for (const struct web_person_call *call = person->calls; call; call = call->next, count++) {
+    for (const struct web_signing_call *call = person->calls; call; call = call->next, count++) {
         if (action->signs && call->action->signs) {
             http_refuse(client, 429,
                         "another signature is in progress; check whether `katydid web` is asking for a "
@@ -326,9 +326,9 @@ static bool check_capacity(const struct web_person *person, const struct action 
     return count < CALL_COUNT_MAX;
 }
 
-static void call_free(struct web_person_call *call)
+static void call_free(struct web_signing_call *call)
 {
-    struct web_person_call **link = &call->person->calls;
+    struct web_signing_call **link = &call->person->calls;
     while (*link != call)
         link = &(*link)->next;
     *link = call->next;
@@ -340,7 +340,7 @@ static void call_free(struct web_person_call *call)
 
 static void child_ended(struct web_child *child)
 {
-    struct web_person_call *call = CONTAINER_OF(child, struct web_person_call, child);
+    struct web_signing_call *call = CONTAINER_OF(child, struct web_signing_call, child);
     call_step *then = call->then;
     call->then = NULL;
     if (call->client)
@@ -358,31 +358,31 @@ static void on_drained(struct http_watcher *watcher)
 // or be partly done.
 static void on_disconnect(struct http_watcher *watcher, struct http_client *client)
 {
-    struct web_person_call *call = CONTAINER_OF(watcher, struct web_person_call, watcher);
+    struct web_signing_call *call = CONTAINER_OF(watcher, struct web_signing_call, watcher);
     (void)client;
     call->client = NULL;
     if (!call->action->signs)
         web_child_stop(&call->child);
 }
 
-static void begin(struct web_person *person, const struct action *action, struct http_client *client,
+static void begin(struct web_signing *person, const struct action *action, struct http_client *client,
                   json_t *members)
 {
-    struct web_person_call *call = base_alloc(1, sizeof *call);
-    *call = (struct web_person_call){.next = person->calls,
-                                     .person = person,
-                                     .action = action,
-                                     .client = client,
-                                     .watcher = {on_drained, on_disconnect},
-                                     .fields = json_incref(members),
-                                     .child.ended = child_ended};
+    struct web_signing_call *call = base_alloc(1, sizeof *call);
+    *call = (struct web_signing_call){.next = person->calls,
+                                      .person = person,
+                                      .action = action,
+                                      .client = client,
+                                      .watcher = {on_drained, on_disconnect},
+                                      .fields = json_incref(members),
+                                      .child.ended = child_ended};
     person->calls = call;
     http_watch(client, &call->watcher);
     action->begin(call);
 }
 
-void web_person_serve(struct web_person *person, struct http_client *client,
-                      const struct http_request *request)
+void web_signing_serve(struct web_signing *person, struct http_client *client,
+                       const struct http_request *request)
 {
     const struct action *action = ACTIONS;
     while (action < ACTIONS + COUNT_OF(ACTIONS) && strcmp(action->path, request->path) != 0)
@@ -396,9 +396,9 @@ void web_person_serve(struct web_person *person, struct http_client *client,
         begin(person, action, client, members);
 }
 
-void web_person_close(struct web_person *person)
+void web_signing_close(struct web_signing *person)
 {
-    for (struct web_person_call *call = person->calls; call; call = call->next) {
+    for (struct web_signing_call *call = person->calls; call; call = call->next) {
         if (call->client) {
             http_watch(call->client, NULL);
             http_refuse(call->client, 503, "`katydid web` has stopped");

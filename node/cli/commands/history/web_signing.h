@@ -26,16 +26,16 @@
 #include "node/cli/command_line.h"
 #include "node/io/http/http.h"
 
-struct web_person_call;
+struct web_signing_call;
 
-struct web_person {
+struct web_signing {
     uv_loop_t *loop;                 // set by the caller
     const struct command_line *line; // set by the caller; supplies --dir, --keys and --operator
-    struct web_person_call *calls;   // owned
+    struct web_signing_call *calls;  // owned
 };
 
-void web_person_serve(struct web_person *person, struct http_client *client,
-                      const struct http_request *request);
-void web_person_close(struct web_person *person); // stops the children; the loop frees their memory
+void web_signing_serve(struct web_signing *person, struct http_client *client,
+                       const struct http_request *request);
+void web_signing_close(struct web_signing *person); // stops the children; the loop frees their memory
 
 #endif

@@ -3,6 +3,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/calendar/due.h"
+#include "node/calendar/text/job_text.h"
+#include "node/calendar/trigger_error.h"
 #include "node/cli/client/client.h"
 #include "node/cli/client/job_view.h"
 #include "node/cli/client/last_run.h"
@@ -11,27 +14,24 @@
 #include "node/cli/commands.h"
 #include "node/cli/jobfile/job_time.h"
 #include "node/cli/jobfile/zone_file.h"
-#include "node/cli/output/json_output.h"
 #include "node/cli/output/grid.h"
+#include "node/cli/output/json_output.h"
 #include "node/cli/output/local_time.h"
-#include "node/cli/output/task_rows.h"
 #include "node/cli/output/print.h"
-#include "node/cli/output/terminal.h"
 #include "node/cli/output/queue_row.h"
+#include "node/cli/output/task_rows.h"
+#include "node/cli/output/terminal.h"
 #include "node/cli/output/wrap.h"
-#include "node/calendar/due.h"
-#include "node/calendar/text/job_text.h"
-#include "node/calendar/trigger_error.h"
 #include "node/core/triggers/sources/upstream_match.h"
-#include "node/os/clock.h"
 #include "node/io/json/reply_json.h"
+#include "node/os/clock.h"
 #include "proto/record/definition.h"
 
 // ---- finding the upstream job that blocked this one ----
 
 struct why_upstream {
     bool is_found;
-    char job[NAME_JOB_ROOM];
+    char job[NAME_JOB_SIZE];
     enum definition_outcome wanted; // the outcome that triggers the job
     enum ledger_status status;      // the actual outcome, or LEDGER_OPEN if there is none yet
     int64_t due_ms;
@@ -126,14 +126,14 @@ static const char *const RUNS_WHEN[] = {"only if it succeeds", "only if it does 
 
 struct inquiry {
     struct zone_file zone;               // zone for parsing and printing times
-    char note[JOB_TIME_NOTE_ROOM];       // how the typed time was interpreted, or ""
+    char note[JOB_TIME_NOTE_SIZE];       // how the typed time was interpreted, or ""
     const struct definition *definition; // NULL if the job is unknown
     bool is_json, is_all;
     struct print_text last_line; // last output line of a failed run
     bool has_time;               // the user specified a time
     bool has_why;
     struct control_why why; // its strings are valid until the client's next request
-    struct part_rows parts;
+    struct task_rows parts;
     struct why_upstream upstream;
     struct queues queues;
     const struct control_queue_entry *turn; // the run's entry in `queues`, or NULL if it is not queued
@@ -144,11 +144,11 @@ struct inquiry {
     int64_t last_at_ms;
 };
 
-static void add_event(struct inquiry *inquiry, const struct control_story *story)
+static void add_event(struct inquiry *inquiry, const struct control_log_entry *story)
 {
     const struct zone *zone = inquiry->zone.zone;
     if (inquiry->is_json) {
-        const struct control_reply reply = {.kind = CONTROL_REPLY_STORY, .is.story = *story};
+        const struct control_reply reply = {.kind = CONTROL_REPLY_EVENT_LOG, .is.story = *story};
         json_array_append_new(inquiry->story, reply_json(&reply, NULL));
         return;
     }
@@ -249,7 +249,7 @@ static void print_screen(const struct inquiry *inquiry)
     if (why->is_due && inquiry->upstream.is_found)
         wrap_format("since then: %s; %s runs %s", upstream_text(inquiry).text, name_short_job(why->job),
                     RUNS_WHEN[inquiry->upstream.wanted]);
-    part_rows_print(&inquiry->parts);
+    task_rows_print(&inquiry->parts);
     if (inquiry->parts.count)
         putchar('\n');
     if (grid_row_count(&inquiry->grid))
@@ -267,7 +267,7 @@ static void print_document(struct inquiry *inquiry, const struct control_reply *
     json_object_set_new(object, "note", document_text_or_null(inquiry->note));
     json_object_set_new(object, "upstream", why_upstream_document(&inquiry->upstream));
     json_object_set_new(object, "queue", reply_json_turn(inquiry->turn));
-    json_object_set_new(object, "parts", part_rows_document(&inquiry->parts));
+    json_object_set_new(object, "parts", task_rows_document(&inquiry->parts));
     json_object_set_new(object, "story", json_incref(inquiry->story));
     json_object_set_new(object, "complete", json_boolean(end->complete));
     json_object_set_new(object, "unreachable", document_texts(end->unreachable, end->unreachable_count));
@@ -291,7 +291,7 @@ static void find_turn(const struct client *client, struct inquiry *inquiry)
     inquiry->turn = queues_find_run(&inquiry->queues, why->node, &why->run);
     if (!inquiry->turn || inquiry->turn->state == CONTROL_RUNNING)
         return;
-    inquiry->queued = reason_make(REASON_QUEUED, turn_sentence(inquiry->turn, clock_wall_ms()).text);
+    inquiry->queued = reason_make(REASON_QUEUED, queue_row_sentence(inquiry->turn, clock_wall_ms()).text);
     why->reason = inquiry->queued.packed;
 }
 
@@ -309,8 +309,8 @@ static int query_and_print(struct client *client, const struct control_request *
             inquiry->why = reply.is.why;
             client_keep(client);
         } else if (reply.kind == CONTROL_REPLY_RUN) {
-            part_rows_add(&inquiry->parts, &reply.is.run);
-        } else if (reply.kind == CONTROL_REPLY_STORY) {
+            task_rows_add(&inquiry->parts, &reply.is.run);
+        } else if (reply.kind == CONTROL_REPLY_EVENT_LOG) {
             add_event(inquiry, &reply.is.story);
         }
     }
@@ -366,12 +366,12 @@ int commands_why(const struct command_line *line)
                               .is_all = command_line_has(line, "all"),
                               .story = json_array(),
                               .now_ms = clock_wall_ms()};
-    char name[NAME_JOB_ROOM];
+    char name[NAME_JOB_SIZE];
     int status = job_view_name(command_line_argument(line, 0), name);
     if (status == COMMAND_DONE)
         status = explain(line, name, &inquiry);
     json_decref(inquiry.story);
-    part_rows_deinit(&inquiry.parts);
+    task_rows_deinit(&inquiry.parts);
     queues_deinit(&inquiry.queues);
     grid_deinit(&inquiry.grid);
     return status;

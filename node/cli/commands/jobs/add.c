@@ -3,11 +3,8 @@
 #include <string.h>
 
 #include "crdt/scope.h"
-#include "node/cli/validate/dependency_cycle.h"
-#include "node/cli/validate/resource_demand.h"
 #include "node/cli/client/job_view.h"
 #include "node/cli/client/location.h"
-#include "node/cli/validate/preflight_warnings.h"
 #include "node/cli/client/session.h"
 #include "node/cli/commands.h"
 #include "node/cli/jobfile/add_options.h"
@@ -16,6 +13,9 @@
 #include "node/cli/jobfile/job_time.h"
 #include "node/cli/jobfile/preview.h"
 #include "node/cli/output/print.h"
+#include "node/cli/validate/dependency_cycle.h"
+#include "node/cli/validate/preflight_warnings.h"
+#include "node/cli/validate/resource_demand.h"
 #include "node/os/clock.h"
 
 enum {
@@ -28,13 +28,13 @@ static int read_job(const struct command_line *line, const char *zone, struct ar
 {
     struct job_schema_context context = {
         .zone = zone,
-        .user = place_user(),
+        .user = location_user(),
         .user_hint = "when running as root, specify the job's user: --user NAME, or --user root",
         .now_ms = clock_wall_ms(),
     };
     struct job_file_error error;
     struct job_file_node *map = job_file_map(arena);
-    char name[NAME_JOB_ROOM];
+    char name[NAME_JOB_SIZE];
     *job = (struct job_schema_job){0};
     RETURN_IF_ERROR(job_view_name(command_line_argument(line, 0), name));
     if (!name_split_job(name, job->definition.namespace_name, job->definition.name))
@@ -71,9 +71,9 @@ static void warn_secrets(const struct definition *definition)
 
 static int check_future(const struct preview *preview, const struct definition *definition)
 {
-    char buffer[PREVIEW_WHY_ROOM];
+    char buffer[PREVIEW_WHY_SIZE];
     const char *why = preview_why_never(preview, definition, clock_wall_ms(), buffer);
-    char text[ADD_OPTIONS_TEXT_ROOM];
+    char text[ADD_OPTIONS_TEXT_SIZE];
     if (!why)
         return COMMAND_DONE;
     add_options_reword(why, text);
@@ -113,7 +113,7 @@ static void print_added(const struct command_line *line, const struct job_schema
 {
     const struct definition *definition = &job->definition;
     const char *at = command_line_find(line, "at");
-    char parts[JOB_SPREAD_TEXT_ROOM];
+    char parts[JOB_SPREAD_TEXT_SIZE];
     int64_t second;
     job_spread_explain(&definition->parts, parts);
     print_line("added %s, to run as %s", name, definition->user);
@@ -130,12 +130,12 @@ static int put_job(const struct command_line *line, struct session *session, str
                    const struct preview *preview)
 {
     const char *name = name_short_job(session->view.job);
-    job_change_set_first(&job->definition, session->view.dead_life + 1, sign_stamp(&session->signer));
+    job_change_set_first(&job->definition, session->view.dead_incarnation + 1, sign_stamp(&session->signer));
     struct record_id id = sign_definition(&session->signer, &job->definition, session_add(session));
     RETURN_IF_ERROR(session_put(session));
     if (command_line_has(line, "json"))
         document_print(json_pack("{s:s, s:o, s:o, s:o}", "name", name, "life",
-                                 document_number(job->definition.life), "record",
+                                 document_number(job->definition.incarnation), "record",
                                  document_hex(&id, sizeof id), "next", next_document(preview)));
     else
         print_added(line, job, preview, name);
@@ -147,9 +147,9 @@ static int put_job(const struct command_line *line, struct session *session, str
 static void warn_preflight(const struct command_line *line, struct session *session,
                            const struct definition *definition, const char *name)
 {
-    CLEANUP(prospect_deinit) struct prospect prospect = {0};
-    size_t node_count = prospect_check_local(&prospect, session, definition);
-    prospect_check_remote(&prospect, session, definition);
+    CLEANUP(warnings_deinit) struct warnings prospect = {0};
+    size_t node_count = warnings_check_local(&prospect, session, definition);
+    warnings_check_remote(&prospect, session, definition);
     if (node_count > 1 && definition->spread == DEFINITION_SPREAD_ONE && !command_line_has(line, "json"))
         print_line("note  in a network partition each side runs it; --node prevents that");
     session_notice_problem(session, name);
@@ -159,7 +159,7 @@ static int add_to_fleet(const struct command_line *line, struct job_schema_job *
                         const struct preview *preview)
 {
     CLEANUP(session_close) struct session session = {0};
-    char name[NAME_JOB_ROOM];
+    char name[NAME_JOB_SIZE];
     const struct definition *definition = &job->definition;
     name_join_job(definition->namespace_name, definition->name, name);
     RETURN_IF_ERROR(session_open_signing(line, &session));

@@ -5,11 +5,8 @@
 #include <string.h>
 
 #include "crdt/scope.h"
-#include "node/cli/validate/dependency_cycle.h"
-#include "node/cli/validate/resource_demand.h"
 #include "node/cli/client/job_view.h"
 #include "node/cli/client/location.h"
-#include "node/cli/validate/preflight_warnings.h"
 #include "node/cli/client/session.h"
 #include "node/cli/commands.h"
 #include "node/cli/jobfile/diff.h"
@@ -19,6 +16,9 @@
 #include "node/cli/jobfile/preview.h"
 #include "node/cli/output/print.h"
 #include "node/cli/output/terminal.h"
+#include "node/cli/validate/dependency_cycle.h"
+#include "node/cli/validate/preflight_warnings.h"
+#include "node/cli/validate/resource_demand.h"
 #include "node/os/clock.h"
 #include "proto/base/sorted.h"
 
@@ -33,7 +33,7 @@ static const char *const STEP_WORDS[] = {"added", "changed", "unchanged", "prune
 
 struct step { // the planned change to one job
     enum step_kind kind;
-    char job[NAME_JOB_ROOM];
+    char job[NAME_JOB_SIZE];
     struct job_schema_job *wanted; // job from the files, or NULL if it is pruned
     struct buffer before, after;   // owned: old and new YAML, for the diff of a changed job
     struct buffer record;          // owned: record body, later its signed envelope; empty if unchanged
@@ -91,7 +91,7 @@ static void draft_step(struct session *session, struct step *step, const struct 
         job_change_set_next(definition, &base, stamp);
         job_yaml_print(definition, name, &step->after);
     } else {
-        job_change_set_first(definition, view->dead_life + 1, stamp);
+        job_change_set_first(definition, view->dead_incarnation + 1, stamp);
     }
     definition->authority_number = session->signer.authority_number;
     definition_encode(definition, &step->record);
@@ -157,7 +157,7 @@ static int plan_job(void *context, const struct job_view *view)
 static int plan_jobs(struct plan *plan)
 {
     size_t count = plan->set.job_count;
-    struct job_view_names names = {base_alloc(count, NAME_JOB_ROOM), count};
+    struct job_view_names names = {base_alloc(count, NAME_JOB_SIZE), count};
     for (size_t i = 0; i < count; i++) {
         const struct definition *definition = &plan->set.jobs[i].definition;
         name_join_job(definition->namespace_name, definition->name, names.list[i]);
@@ -169,11 +169,11 @@ static int plan_jobs(struct plan *plan)
 
 static void draft_removal(struct session *session, struct step *step, const struct definition *definition)
 {
-    struct removal removal = {.life = definition->life + 1,
+    struct removal removal = {.incarnation = definition->incarnation + 1,
                               .stamp = sign_stamp(&session->signer),
                               .authority_number = session->signer.authority_number};
-    memcpy(removal.namespace_name, definition->namespace_name, NAME_ROOM);
-    memcpy(removal.name, definition->name, NAME_ROOM);
+    memcpy(removal.namespace_name, definition->namespace_name, NAME_SIZE);
+    memcpy(removal.name, definition->name, NAME_SIZE);
     removal_encode(&removal, &step->record);
 }
 
@@ -247,7 +247,7 @@ static int warn_renamed(void *context, const struct job_view *view)
 static int check_cycles(struct plan *plan)
 {
     CLEANUP(cycle_deinit) struct cycle cycle = {0};
-    char chain[CYCLE_TEXT_ROOM];
+    char chain[CYCLE_TEXT_SIZE];
     bool has_upstream = false;
     for (size_t i = 0; i < plan->set.job_count; i++)
         has_upstream |= cycle_has_upstream(&plan->set.jobs[i].definition);
@@ -269,13 +269,13 @@ static int check_cycles(struct plan *plan)
 
 static int check_nodes(struct plan *plan)
 {
-    CLEANUP(prospect_deinit) struct prospect prospect = {0};
+    CLEANUP(warnings_deinit) struct warnings prospect = {0};
     for (size_t i = 0; i < plan->count; i++) {
         if (plan->steps[i].kind != STEP_ADDED && plan->steps[i].kind != STEP_CHANGED)
             continue;
         const struct definition *definition = &plan->steps[i].wanted->definition;
         RETURN_IF_ERROR(demand_check_among(&plan->session, definition, &prospect.nodes));
-        prospect_check_local(&prospect, &plan->session, definition);
+        warnings_check_local(&prospect, &plan->session, definition);
     }
     return COMMAND_DONE;
 }
@@ -367,7 +367,7 @@ static void warn_never_due(const struct plan *plan)
         if (!step->record.size || !step->wanted ||
             preview_open_definition(&step->wanted->definition, NULL, &preview, &error))
             continue;
-        char buffer[PREVIEW_WHY_ROOM];
+        char buffer[PREVIEW_WHY_SIZE];
         const char *why = preview_why_never(&preview, &step->wanted->definition, clock_wall_ms(), buffer);
         if (why)
             print_notice("%s will never be due: %s", name_short_job(step->job), why);
@@ -401,10 +401,10 @@ static int put_plan(struct plan *plan)
 
 static void warn_other_nodes(struct plan *plan)
 {
-    CLEANUP(prospect_deinit) struct prospect prospect = {0};
+    CLEANUP(warnings_deinit) struct warnings prospect = {0};
     for (size_t i = 0; i < plan->count; i++)
         if (plan->steps[i].kind == STEP_ADDED || plan->steps[i].kind == STEP_CHANGED)
-            prospect_check_remote(&prospect, &plan->session, &plan->steps[i].wanted->definition);
+            warnings_check_remote(&prospect, &plan->session, &plan->steps[i].wanted->definition);
 }
 
 static int execute_plan(const struct command_line *line, struct plan *plan)
@@ -429,7 +429,7 @@ static int read_files(const struct command_line *line, struct job_set *set)
 {
     const char *user = command_line_find(line, "user");
     struct job_schema_context context = {
-        .user = user ? user : place_user(),
+        .user = user ? user : location_user(),
         .user_hint =
             "when running as root, specify the job's user: `user: NAME` in the file, or apply --user NAME",
         .now_ms = clock_wall_ms(),

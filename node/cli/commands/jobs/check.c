@@ -4,23 +4,23 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "node/cli/validate/dependency_cycle.h"
+#include "node/calendar/instant.h"
+#include "node/calendar/text/dst_note.h"
+#include "node/calendar/text/explain.h"
+#include "node/calendar/text/job_text.h"
+#include "node/calendar/text/phrase.h"
 #include "node/cli/client/job_view.h"
-#include "node/cli/options/option.h"
 #include "node/cli/client/trigger_view.h"
 #include "node/cli/commands.h"
 #include "node/cli/jobfile/job_set.h"
 #include "node/cli/jobfile/job_spread.h"
 #include "node/cli/jobfile/job_time.h"
 #include "node/cli/jobfile/preview.h"
+#include "node/cli/options/option.h"
 #include "node/cli/output/json_output.h"
 #include "node/cli/output/print.h"
 #include "node/cli/output/wrap.h"
-#include "node/calendar/instant.h"
-#include "node/calendar/text/dst_note.h"
-#include "node/calendar/text/explain.h"
-#include "node/calendar/text/job_text.h"
-#include "node/calendar/text/phrase.h"
+#include "node/cli/validate/dependency_cycle.h"
 #include "node/os/clock.h"
 
 enum {
@@ -105,7 +105,7 @@ static json_t *list_times(const struct preview *preview, const struct definition
 {
     json_t *list = json_array();
     int64_t now_ms = clock_wall_ms(), due_ms = now_ms;
-    char buffer[PREVIEW_WHY_ROOM];
+    char buffer[PREVIEW_WHY_SIZE];
     const char *never = preview_why_never(preview, definition, now_ms, buffer);
     for (int i = 0; i < CHECK_NEXT_COUNT && preview_next(preview, due_ms, &due_ms); i++) {
         if (!is_json)
@@ -145,7 +145,7 @@ static json_t *check_job(const struct definition *definition, bool is_json)
 {
     struct preview preview;
     struct preview_error error;
-    char job[NAME_JOB_ROOM], modifiers[EXPLAIN_TEXT_SIZE] = "", parts[JOB_SPREAD_TEXT_ROOM];
+    char job[NAME_JOB_SIZE], modifiers[EXPLAIN_TEXT_SIZE] = "", parts[JOB_SPREAD_TEXT_SIZE];
     int64_t now_ms = clock_wall_ms();
     name_join_job(definition->namespace_name, definition->name, job);
     if (preview_open_definition(definition, is_json ? NULL : job_time_zone_name(definition), &preview,
@@ -168,7 +168,7 @@ static json_t *check_job(const struct definition *definition, bool is_json)
         print_where(definition);
     json_object_set_new(object, "next", list_times(&preview, definition, is_json, blackouts));
     json_object_set_new(object, "in_blackout", blackouts);
-    char buffer[PREVIEW_WHY_ROOM];
+    char buffer[PREVIEW_WHY_SIZE];
     json_object_set_new(object, "never",
                         document_text_or_null(preview_why_never(&preview, definition, now_ms, buffer)));
     json_object_set_new(object, "clock_changes",
@@ -258,7 +258,7 @@ static json_t *list_clash(const struct job_set *set, const struct instant_of_job
     json_t *names = json_array();
     for (size_t i = 0; i < clash->count; i++) {
         const struct definition *definition = &set->jobs[instants[clash->first + i].job].definition;
-        char job[NAME_JOB_ROOM];
+        char job[NAME_JOB_SIZE];
         name_join_job(definition->namespace_name, definition->name, job);
         json_array_append_new(names, json_string(name_short_job(job)));
     }
@@ -267,7 +267,7 @@ static json_t *list_clash(const struct job_set *set, const struct instant_of_job
 
 static void print_clash(const struct clash *clash, const json_t *names)
 {
-    char utc[INSTANT_TEXT_SIZE], some[CHECK_NAMES_SHOWN * (NAME_JOB_ROOM + 2) + 8] = "";
+    char utc[INSTANT_TEXT_SIZE], some[CHECK_NAMES_SHOWN * (NAME_JOB_SIZE + 2) + 8] = "";
     struct phrase phrase;
     phrase_init(&phrase, some, sizeof some);
     for (size_t i = 0; i < MIN_OF(json_array_size(names), (size_t)CHECK_NAMES_SHOWN); i++)
@@ -303,7 +303,7 @@ static json_t *check_clashes(const struct job_set *set, size_t max, bool is_json
 static int check_cycles(const struct job_set *set)
 {
     CLEANUP(cycle_deinit) struct cycle cycle = {0};
-    char chain[CYCLE_TEXT_ROOM];
+    char chain[CYCLE_TEXT_SIZE];
     const char *job;
     for (size_t i = 0; i < set->job_count; i++)
         cycle_add(&cycle, &set->jobs[i].definition);

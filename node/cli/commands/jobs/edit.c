@@ -8,10 +8,7 @@
 #include <unistd.h>
 
 #include "crdt/scope.h"
-#include "node/cli/validate/dependency_cycle.h"
-#include "node/cli/validate/resource_demand.h"
 #include "node/cli/client/job_view.h"
-#include "node/cli/validate/preflight_warnings.h"
 #include "node/cli/client/session.h"
 #include "node/cli/commands.h"
 #include "node/cli/jobfile/add_options.h"
@@ -22,6 +19,9 @@
 #include "node/cli/jobfile/preview.h"
 #include "node/cli/jobfile/set_options.h"
 #include "node/cli/output/print.h"
+#include "node/cli/validate/dependency_cycle.h"
+#include "node/cli/validate/preflight_warnings.h"
+#include "node/cli/validate/resource_demand.h"
 #include "node/os/clock.h"
 
 struct editing {
@@ -126,11 +126,11 @@ static bool is_unchanged(const struct editing *editing, const struct definition 
 // Warns if the changed job cannot run. Invalidates `editing->view`.
 static void warn_preflight(struct editing *editing, const struct definition *definition)
 {
-    CLEANUP(prospect_deinit) struct prospect prospect = {0};
-    char job[NAME_JOB_ROOM];
+    CLEANUP(warnings_deinit) struct warnings prospect = {0};
+    char job[NAME_JOB_SIZE];
     memcpy(job, editing->view->job, sizeof job);
-    prospect_check_local(&prospect, editing->session, definition);
-    prospect_check_remote(&prospect, editing->session, definition);
+    warnings_check_local(&prospect, editing->session, definition);
+    warnings_check_remote(&prospect, editing->session, definition);
     session_notice_problem(editing->session, job);
 }
 
@@ -186,7 +186,7 @@ static int edit(const struct command_line *line, struct editing *editing)
 static int check_future(const struct definition *definition, const struct definition *before)
 {
     const struct hash wanted = definition_schedule(definition), present = definition_schedule(before);
-    char buffer[PREVIEW_WHY_ROOM], text[ADD_OPTIONS_TEXT_ROOM];
+    char buffer[PREVIEW_WHY_SIZE], text[ADD_OPTIONS_TEXT_SIZE];
     struct preview preview;
     struct preview_error error;
     if (hash_equal(&wanted, &present) || preview_open_definition(definition, NULL, &preview, &error))

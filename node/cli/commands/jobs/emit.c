@@ -3,10 +3,10 @@
 #include <string.h>
 
 #include "crdt/scope.h"
-#include "node/cli/options/option.h"
 #include "node/cli/client/session.h"
 #include "node/cli/commands.h"
 #include "node/cli/jobfile/job_set.h"
+#include "node/cli/options/option.h"
 #include "node/cli/output/json_output.h"
 #include "node/cli/output/print.h"
 #include "node/os/clock.h"
@@ -60,7 +60,7 @@ static int read_data(const struct command_line *line, struct buffer *data)
 static void print_done(const struct command_line *line, const struct event_record *event,
                        const struct record_id *id)
 {
-    char name[NAME_JOB_ROOM];
+    char name[NAME_JOB_SIZE];
     name_join_job(event->namespace_name, event->name, name);
     if (command_line_has(line, "json"))
         document_print(json_pack("{s:s, s:o}", "event", name, "record", document_hex(id, sizeof *id)));
@@ -91,7 +91,7 @@ static int emit_as_node(const struct command_line *line, const struct event_reco
 {
     CLEANUP(client_close) struct client client = {0};
     struct control_reply reply;
-    char name[NAME_JOB_ROOM];
+    char name[NAME_JOB_SIZE];
     name_join_job(event->namespace_name, event->name, name);
     const struct control_request request = {.kind = CONTROL_EMIT,
                                             .job = name,

@@ -9,19 +9,19 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "node/cli/options/option.h"
 #include "node/cli/client/location.h"
 #include "node/cli/client/trust.h"
 #include "node/cli/commands.h"
 #include "node/cli/commands/jobs/import_switch.h"
 #include "node/cli/import/cron/anacrontab.h"
-#include "node/cli/import/kubernetes/cronjob.h"
 #include "node/cli/import/cron/crontab_location.h"
-#include "node/cli/jobfile/job_defaults.h"
 #include "node/cli/import/cron/run_parts.h"
-#include "node/cli/import/systemd/unit_import.h"
 #include "node/cli/import/import_text.h"
+#include "node/cli/import/kubernetes/cronjob.h"
+#include "node/cli/import/systemd/unit_import.h"
+#include "node/cli/jobfile/job_defaults.h"
 #include "node/cli/jobfile/zone_file.h"
+#include "node/cli/options/option.h"
 #include "node/cli/output/print.h"
 #include "proto/base/name.h"
 #include "proto/base/text.h"
@@ -33,7 +33,7 @@ struct task {
     struct crontab_import import;
     struct crontab_job_source source; // describes the file being read
     char path[PATH_MAX];              // path argument, or "" if none
-    char machine[NAME_ROOM];
+    char machine[NAME_SIZE];
     struct zone_file zone;
     const char *evidence; // evidence from which the dialect was detected, or NULL
     bool is_toggle;       // --disable-old or --enable-old was given
@@ -45,18 +45,18 @@ struct task {
 static int import_file(struct task *task, const char *path)
 {
     struct crontab_job_source source = task->source;
-    enum crontab_place_kind place = crontab_place_of(path);
-    const char *why = crontab_place_why_ignored(source.dialect, path);
+    enum crontab_location_kind place = crontab_location_of(path);
+    const char *why = crontab_location_why_ignored(source.dialect, path);
     CLEANUP(buffer_deinit) struct buffer text = {0};
     if (why && !command_line_has(task->line, "enable-old")) {
         crontab_import_skip(&task->import, path, why);
         return COMMAND_DONE;
     }
     source.path = path;
-    source.is_installed = place != CRONTAB_PLACE_ELSEWHERE || strcmp(path, CRONTAB_PLACE_OWN) == 0;
-    if (place == CRONTAB_PLACE_OF_USER)
+    source.is_installed = place != CRONTAB_LOCATION_ELSEWHERE || strcmp(path, CRONTAB_LOCATION_OWN) == 0;
+    if (place == CRONTAB_LOCATION_OF_USER)
         source.user = strrchr(path, '/') + 1;
-    RETURN_IF_ERROR(crontab_place_read(path, &text));
+    RETURN_IF_ERROR(crontab_location_read(path, &text));
     crontab_import_text(&task->import, &source, buffer_view(&text));
     return COMMAND_DONE;
 }
@@ -87,7 +87,7 @@ static const char *why_ignored(const struct task *task, const char *path, bool i
     const char *name = strrchr(path, '/') + 1;
     struct stat status;
     if (is_program ? !run_parts_is_name(name)
-                   : crontab_place_of(path) != CRONTAB_PLACE_OF_USER &&
+                   : crontab_location_of(path) != CRONTAB_LOCATION_OF_USER &&
                          !crontab_dialect_reads(task->source.dialect, name))
         return "cron ignores files with such names";
     if (stat(path, &status) != 0 || !S_ISREG(status.st_mode))
@@ -131,9 +131,9 @@ static void advise_user_crontabs(struct task *task, const char *spool)
     struct dirent **entries;
     int count = spool ? scandir(spool, &entries, is_listed, alphasort) : -1;
     if (count > 0)
-        carried_advise(&task->import.result,
-                       "users have crontabs too, like %s: `katydid import crontab %s` imports them all",
-                       entries[0]->d_name, spool);
+        import_result_advise(&task->import.result,
+                             "users have crontabs too, like %s: `katydid import crontab %s` imports them all",
+                             entries[0]->d_name, spool);
     for (int i = 0; i < count; i++)
         free(entries[i]);
     if (count >= 0)
@@ -142,12 +142,12 @@ static void advise_user_crontabs(struct task *task, const char *spool)
 
 static int import_system(struct task *task)
 {
-    const char *spool = crontab_place_spool();
+    const char *spool = crontab_location_spool();
     int status = COMMAND_DONE;
-    if (access(CRONTAB_PLACE_SYSTEM, F_OK) == 0)
-        status = import_file(task, CRONTAB_PLACE_SYSTEM);
-    if (status == COMMAND_DONE && access(CRONTAB_PLACE_CRON_D, F_OK) == 0)
-        status = import_folder(task, CRONTAB_PLACE_CRON_D);
+    if (access(CRONTAB_LOCATION_SYSTEM, F_OK) == 0)
+        status = import_file(task, CRONTAB_LOCATION_SYSTEM);
+    if (status == COMMAND_DONE && access(CRONTAB_LOCATION_CRON_D, F_OK) == 0)
+        status = import_folder(task, CRONTAB_LOCATION_CRON_D);
     if (status == COMMAND_DONE && spool && task->source.dialect->kind == CRONTAB_DIALECT_BUSYBOX)
         return import_folder(task, spool); // busybox has no other crontabs
     advise_user_crontabs(task, spool);
@@ -156,7 +156,7 @@ static int import_system(struct task *task)
 
 static int import_user(struct task *task, const char *user)
 {
-    const char *spool = crontab_place_spool();
+    const char *spool = crontab_location_spool();
     if (!spool)
         return print_failure("%s has no crontab here: there is no crontab spool directory", user);
     snprintf(task->path, sizeof task->path, "%s/%s", spool, user);
@@ -165,9 +165,9 @@ static int import_user(struct task *task, const char *user)
         return import_file(task, task->path);
     if (errno != EACCES)
         return print_failure("%s has no crontab here (%s: %s)", user, task->path, strerror(errno));
-    if (strcmp(user, place_login()) != 0)
+    if (strcmp(user, location_login()) != 0)
         return print_failure("permission denied to read the crontab of %s; run this as root", user);
-    return import_file(task, CRONTAB_PLACE_OWN);
+    return import_file(task, CRONTAB_LOCATION_OWN);
 }
 
 // Returns true if the crontab's lines have a user field. This is never guessed from the content: a user whose
@@ -181,25 +181,27 @@ static bool has_user_field(const struct task *task, bool is_folder)
 }
 
 // Determines the user to run the jobs as, if neither the lines nor the file's location specify one.
-static int find_owner(struct task *task, enum crontab_place_kind place, bool is_folder)
+static int find_owner(struct task *task, enum crontab_location_kind place, bool is_folder)
 {
     const char *user = command_line_find(task->line, "user"), *path = task->path;
     bool is_parts = is_folder && part_expression(path);
-    if (place == CRONTAB_PLACE_OF_USER)
+    if (place == CRONTAB_LOCATION_OF_USER)
         return !user || (!is_folder && strcmp(user, strrchr(path, '/') + 1) == 0)
                    ? COMMAND_DONE
                    : print_usage(
                          "a crontab in that directory belongs to the user it is named after; omit --user");
     if (is_parts && task->is_toggle)
         return print_usage("these are programs, not crontab lines; disable one with `chmod -x`");
-    if (!is_parts && (place == CRONTAB_PLACE_OF_SYSTEM || has_user_field(task, is_folder)))
+    if (!is_parts && (place == CRONTAB_LOCATION_OF_SYSTEM || has_user_field(task, is_folder)))
         return user ? print_usage("--user cannot be used: the lines of this crontab have a user field")
                     : COMMAND_DONE;
     if (!user && is_folder && !(is_parts && text_starts_with(path, "/etc/cron.")))
         return print_usage("specify whose files these are: --user NAME%s",
                            is_parts ? ""
                                     : ", or --user-field if they are root's and their lines name the user");
-    task->source.user = user ? user : is_parts ? "root" : place_user(); // cron runs these directories as root
+    task->source.user = user       ? user
+                        : is_parts ? "root"
+                                   : location_user(); // cron runs these directories as root
     return task->source.user ? COMMAND_DONE
                              : print_usage("when running as root, specify whose crontab this is: --user "
                                            "NAME, or --user-field if its lines name the user");
@@ -219,8 +221,8 @@ static int import_path(struct task *task)
         return print_failure("%s: %s", task->path, strerror(errno));
     bool is_folder = S_ISDIR(info.st_mode);
     AUTO_FREE char *file = print_new("%s%s", task->path, is_folder ? "/file" : "");
-    enum crontab_place_kind place = crontab_place_of(file);
-    task->is_copy = is_input || (place == CRONTAB_PLACE_ELSEWHERE &&
+    enum crontab_location_kind place = crontab_location_of(file);
+    task->is_copy = is_input || (place == CRONTAB_LOCATION_ELSEWHERE &&
                                  task->source.dialect->kind != CRONTAB_DIALECT_SUPERCRONIC);
     RETURN_IF_ERROR(find_owner(task, place, is_folder));
     if (task->is_copy && task->is_toggle)
@@ -267,7 +269,7 @@ static void warn_still_in_cron(const struct task *task)
         print_notice("cron still runs these lines; after apply, repeat this command with --disable-old");
 }
 
-static void print_jobs(const struct command_line *line, const struct carried *result)
+static void print_jobs(const struct command_line *line, const struct import_result *result)
 {
     CLEANUP(buffer_deinit) struct buffer file = {0};
     if (command_line_has(line, "diff")) {
@@ -279,11 +281,11 @@ static void print_jobs(const struct command_line *line, const struct carried *re
     fflush(stdout);
 }
 
-static void print_advice(struct carried *result, size_t line_count_max)
+static void print_advice(struct import_result *result, size_t line_count_max)
 {
-    const char *advice = wording_from_buffer(&result->arena, &result->advice);
+    const char *advice = import_text_from_buffer(&result->arena, &result->advice);
     for (size_t count = 0; *advice && count < line_count_max; count++)
-        print_notice("%s", wording_next_line(&result->arena, &advice));
+        print_notice("%s", import_text_next_line(&result->arena, &advice));
     if (*advice)
         print_notice("there are more such notes; --diff shows each at its line");
 }
@@ -322,13 +324,13 @@ static int print_crontab_result(struct task *task)
 // ---- properties of this machine ----
 
 // Copies this node's name to `ret_name`, or the host name if the machine has not joined a fleet.
-static void find_own_name(const struct command_line *line, char ret_name[NAME_ROOM])
+static void find_own_name(const struct command_line *line, char ret_name[NAME_SIZE])
 {
     struct pin pin;
-    AUTO_FREE char *directory = place_agent(line);
+    AUTO_FREE char *directory = location_agent(line);
     option_host_name(ret_name);
     if (trust_read_pin(directory, &pin) == 0)
-        memcpy(ret_name, pin.node_name, NAME_ROOM);
+        memcpy(ret_name, pin.node_name, NAME_SIZE);
 }
 
 // Sets `task->path` from the argument. The path is canonicalized only if it leads to one of cron's own
@@ -341,8 +343,8 @@ static void find_path(struct task *task)
         size--;
     snprintf(task->path, sizeof task->path, "%.*s", (int)size, typed ? typed : "");
     AUTO_FREE char *real = strcmp(task->path, "-") != 0 ? realpath(task->path, NULL) : NULL;
-    if (real && crontab_place_of(task->path) == CRONTAB_PLACE_ELSEWHERE &&
-        (crontab_place_of(real) != CRONTAB_PLACE_ELSEWHERE || part_expression(real)))
+    if (real && crontab_location_of(task->path) == CRONTAB_LOCATION_ELSEWHERE &&
+        (crontab_location_of(real) != CRONTAB_LOCATION_ELSEWHERE || part_expression(real)))
         snprintf(task->path, sizeof task->path, "%s", real);
 }
 
@@ -360,7 +362,7 @@ static int find_dialect(struct task *task)
 static int find_zone(struct task *task, bool is_of_system)
 {
     const char *typed = command_line_find(task->line, "zone"), *variable = getenv("TZ");
-    char why[ZONE_FILE_WHY_ROOM];
+    char why[ZONE_FILE_WHY_SIZE];
     if (typed && !zone_file_open_typed(typed, &task->zone, why))
         return print_usage("--zone %s: %s", typed, why);
     if (!typed && !zone_file_find_own(is_of_system ? NULL : variable, &task->zone, why) && !task->is_toggle)
@@ -368,23 +370,23 @@ static int find_zone(struct task *task, bool is_of_system)
     if (!task->source.machine->node && strcmp(task->zone.name, "local") == 0 && !task->is_toggle)
         return print_failure("this machine's time zone has no name; specify it with --zone for other nodes");
     if (!typed && variable && *variable && is_of_system && strcmp(variable, task->zone.name) != 0)
-        carried_advise(&task->import.result,
-                       "cron uses the system time zone, %s, not your TZ; use --zone to override",
-                       task->zone.name);
+        import_result_advise(&task->import.result,
+                             "cron uses the system time zone, %s, not your TZ; use --zone to override",
+                             task->zone.name);
     task->import.result.machine.zone = task->zone.name;
     return COMMAND_DONE;
 }
 
 static int find_machine(struct task *task)
 {
-    char own[NAME_ROOM];
+    char own[NAME_SIZE];
     find_own_name(task->line, own);
     memcpy(task->machine, own, sizeof own);
     int status = option_name(task->line, "node", task->machine);
     bool is_pinned = !command_line_has(task->line, "anywhere");
-    carried_init(&task->import.result,
-                 (struct carried_machine){task->machine, is_pinned ? task->machine : NULL, "UTC",
-                                          is_pinned && strcmp(own, task->machine) == 0});
+    import_result_init(&task->import.result,
+                       (struct import_result_machine){task->machine, is_pinned ? task->machine : NULL, "UTC",
+                                                      is_pinned && strcmp(own, task->machine) == 0});
     task->source.machine = &task->import.result.machine;
     return status;
 }
@@ -399,7 +401,7 @@ static int check_options(const struct command_line *line, const char *format)
     static const char *const FORMAT_OF[][2] = {{"system", "crontab"},     {"user-field", "crontab"},
                                                {"dialect", "crontab"},    {"disable-old", "crontab"},
                                                {"enable-old", "crontab"}, {"direct", "systemd"}};
-    if (!wording_is_among(format, "crontab systemd anacron kubernetes"))
+    if (!import_text_is_among(format, "crontab systemd anacron kubernetes"))
         return print_usage("import %s: expected crontab, systemd, anacron or kubernetes", format);
     for (size_t i = 0; i < COUNT_OF(CONFLICTS); i++)
         if (command_line_has(line, CONFLICTS[i][0]) && command_line_has(line, CONFLICTS[i][1]))
@@ -421,8 +423,8 @@ static int import_crontabs(struct task *task)
     int status = import_sources(task);
     if (status == COMMAND_DONE)
         status = !task->is_toggle                              ? print_crontab_result(task)
-                 : command_line_has(task->line, "disable-old") ? import_old_disable(task->line, import)
-                                                               : import_old_enable(import);
+                 : command_line_has(task->line, "disable-old") ? import_switch_disable(task->line, import)
+                                                               : import_switch_enable(import);
     if (task->is_toggle && import->result.skipped_count)
         print_notice(
             "entries that were not carried over (%zu) are unchanged; --diff shows each with its reason",
@@ -435,7 +437,7 @@ static int import_crontabs(struct task *task)
 // Reports an import of timers, an anacrontab or CronJobs. `error` is NULL if reading succeeded.
 static int finish_import(struct task *task, const char *error, const char *source_noun)
 {
-    struct carried *result = &task->import.result;
+    struct import_result *result = &task->import.result;
     if (error)
         return print_failure("%s", error);
     if (!result->job_count && !result->skipped_count)
@@ -448,7 +450,7 @@ static int finish_import(struct task *task, const char *error, const char *sourc
 
 static int import_other_format(struct task *task, const char *format)
 {
-    struct carried *result = &task->import.result;
+    struct import_result *result = &task->import.result;
     const char *path = command_line_argument(task->line, 1), *user = command_line_find(task->line, "user");
     const struct unit_import units = {.user = user, .is_direct = command_line_has(task->line, "direct")};
     bool is_kubernetes = strcmp(format, "kubernetes") == 0; // a cluster uses UTC, not this machine's zone
@@ -462,7 +464,7 @@ static int import_other_format(struct task *task, const char *format)
             "kubernetes -`");
     path = path ? path : ANACRONTAB_PATH;
     if (!user)
-        user = is_kubernetes || strcmp(path, ANACRONTAB_PATH) != 0 ? place_user() : "root";
+        user = is_kubernetes || strcmp(path, ANACRONTAB_PATH) != 0 ? location_user() : "root";
     if (!user)
         return print_usage("the imported jobs would run as root; name their user with --user NAME");
     return is_kubernetes ? finish_import(task, cronjob_import(result, path, user), "CronJob")

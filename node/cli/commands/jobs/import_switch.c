@@ -11,8 +11,8 @@
 #include "proto/reason/reason.h"
 
 struct match {                // the fleet job that replaces one crontab line
-    char name[NAME_JOB_ROOM]; // job name, or "" if there is no such job
-    char problem[PRINT_ROOM]; // why the job cannot run, or "" if it can
+    char name[NAME_JOB_SIZE]; // job name, or "" if there is no such job
+    char problem[PRINT_SIZE]; // why the job cannot run, or "" if it can
 };
 
 struct search {
@@ -119,7 +119,7 @@ static int rewrite(const struct crontab_import_file *file, const struct search *
     struct bytes text = file->text;
     size_t mark = strlen(CRONTAB_OFF), changed = 0;
     for (size_t number = 1; text.size; number++) {
-        struct bytes line = wording_next_raw_line(&text);
+        struct bytes line = import_text_next_raw_line(&text);
         bool adds = search && should_disable_line(search, file->path, number);
         bool drops = !search && line.size >= mark && memcmp(line.data, CRONTAB_OFF, mark) == 0;
         buffer_add_text(&out, adds ? CRONTAB_OFF : "");
@@ -127,7 +127,7 @@ static int rewrite(const struct crontab_import_file *file, const struct search *
         changed += adds || drops;
     }
     if (changed) {
-        RETURN_IF_ERROR(crontab_place_write(file->path, file->text, buffer_view(&out)));
+        RETURN_IF_ERROR(crontab_location_write(file->path, file->text, buffer_view(&out)));
         print_line("%s: %zu line%s switched %s", file->path, changed, changed == 1 ? "" : "s",
                    search ? "off" : "on again");
         *count += changed;
@@ -166,7 +166,7 @@ static int switch_off(const struct search *search)
     return status == COMMAND_DONE && problems ? COMMAND_PARTIAL : status;
 }
 
-int import_old_disable(const struct command_line *line, const struct crontab_import *import)
+int import_switch_disable(const struct command_line *line, const struct crontab_import *import)
 {
     CLEANUP(session_close) struct session session = {0};
     RETURN_IF_ERROR(session_open(line, &session));
@@ -178,7 +178,7 @@ int import_old_disable(const struct command_line *line, const struct crontab_imp
     return status;
 }
 
-int import_old_enable(const struct crontab_import *import)
+int import_switch_enable(const struct crontab_import *import)
 {
     size_t count = 0;
     int status = rewrite_all(import, NULL, &count);

@@ -1,5 +1,5 @@
-// import_switch.h - `import crontab --disable-old` and `--enable-old`: switch crontab lines between cron and the
-// fleet.
+// import_switch.h - `import crontab --disable-old` and `--enable-old`: switch crontab lines between cron and
+// the fleet.
 //
 // A line is disabled by prefixing it with CRONTAB_OFF, and only if the fleet has an equivalent job that can
 // run. Enabling removes the prefix and needs no agent. Both functions return a command_status.
@@ -9,7 +9,7 @@
 #include "node/cli/command_line.h"
 #include "node/cli/import/cron/crontab_import.h"
 
-int import_old_disable(const struct command_line *line, const struct crontab_import *import);
-int import_old_enable(const struct crontab_import *import);
+int import_switch_disable(const struct command_line *line, const struct crontab_import *import);
+int import_switch_enable(const struct crontab_import *import);
 
 #endif

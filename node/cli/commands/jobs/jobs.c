@@ -3,15 +3,15 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/calendar/text/job_text.h"
 #include "node/cli/client/last_run.h"
 #include "node/cli/client/queues.h"
 #include "node/cli/client/session.h"
 #include "node/cli/commands.h"
 #include "node/cli/output/grid.h"
 #include "node/cli/output/queue_row.h"
-#include "node/calendar/text/job_text.h"
-#include "node/os/clock.h"
 #include "node/io/json/reply_json.h"
+#include "node/os/clock.h"
 #include "proto/reason/reason.h"
 
 enum { REASON_BESIDE_SIZE_MAX = 8 }; // fits "exit 127"; a longer reason goes in the notes column
@@ -131,7 +131,7 @@ static void add_last(const struct list *list, const struct row *row, struct grid
     if (row->has_running || (job->running && !row->waiting))
         grid_add_colour(grid, "running", TERMINAL_BLUE);
     else if (row->waiting)
-        grid_add_colour(grid, turn_state(row->waiting), turn_colour(row->waiting));
+        grid_add_colour(grid, queue_row_state(row->waiting), queue_row_colour(row->waiting));
     else if (is_unknown(list, job))
         grid_add_colour(grid, "?", TERMINAL_YELLOW);
     else if (job->last_due_ms)
@@ -160,7 +160,7 @@ static void add_cells(const struct list *list, const struct row *row, struct gri
     if (job->problem[0])
         grid_add_colour(grid, reason_text(job->problem).text, TERMINAL_RED);
     else if (row->waiting)
-        grid_add(grid, turn_sentence(row->waiting, clock_wall_ms()).text);
+        grid_add(grid, queue_row_sentence(row->waiting, clock_wall_ms()).text);
     else
         grid_add(grid, strlen(row->reason) > REASON_BESIDE_SIZE_MAX ? row->reason : "");
 }

@@ -5,16 +5,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "node/cli/options/option.h"
-#include "node/cli/client/session.h"
-#include "node/cli/client/trigger_view.h"
-#include "node/cli/commands.h"
-#include "node/cli/jobfile/job_time.h"
-#include "node/cli/jobfile/preview.h"
-#include "node/cli/output/json_output.h"
-#include "node/cli/output/grid.h"
-#include "node/cli/output/local_time.h"
-#include "node/cli/output/print.h"
 #include "node/calendar/due.h"
 #include "node/calendar/instant.h"
 #include "node/calendar/text/dst_note.h"
@@ -22,6 +12,16 @@
 #include "node/calendar/trigger.h"
 #include "node/calendar/trigger_error.h"
 #include "node/calendar/zone.h"
+#include "node/cli/client/session.h"
+#include "node/cli/client/trigger_view.h"
+#include "node/cli/commands.h"
+#include "node/cli/jobfile/job_time.h"
+#include "node/cli/jobfile/preview.h"
+#include "node/cli/options/option.h"
+#include "node/cli/output/grid.h"
+#include "node/cli/output/json_output.h"
+#include "node/cli/output/local_time.h"
+#include "node/cli/output/print.h"
 #include "node/os/clock.h"
 
 enum {
@@ -85,7 +85,7 @@ static void add_row(struct grid *grid, const struct preview *preview, const stru
 {
     const struct print_text mark = preview_mark(preview, shown->zone, due_ms, clock_wall_ms());
     char utc[INSTANT_TEXT_SIZE], dst[DST_NOTE_TEXT_SIZE];
-    char note[sizeof mark + ZONE_FILE_NAME_ROOM + sizeof ": " + sizeof dst];
+    char note[sizeof mark + ZONE_FILE_NAME_SIZE + sizeof ": " + sizeof dst];
     bool is_other = strcmp(shown->name, preview->zone.name) != 0;
     instant_print(due_ms, utc);
     describe_dst(preview, before_ms, due_ms, dst);
@@ -212,7 +212,7 @@ static int next_of_job(const struct command_line *line)
 int commands_next(const struct command_line *line)
 {
     const char *typed = command_line_argument(line, 0);
-    char namespace_name[NAME_ROOM], name[NAME_ROOM];
+    char namespace_name[NAME_SIZE], name[NAME_SIZE];
     if (name_split_job(typed, namespace_name, name))
         return next_of_job(line);
     return next_of_expression(line, typed);

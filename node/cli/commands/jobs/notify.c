@@ -29,9 +29,9 @@ enum {
 struct sending {
     enum ledger_status status; // 0 if there is no finished run
     int64_t at_ms;
-    char node[NAME_ROOM];
+    char node[NAME_SIZE];
     // Last output line of `send`, or else the run's reason
-    char message[DELIVERY_ANSWER_ROOM + LETTER_TITLE_ROOM];
+    char message[DELIVERY_ANSWER_SIZE + ALERT_MESSAGE_TITLE_SIZE];
     struct print_text answer, title; // of the delivered message; "" if none was sent
 };
 
@@ -66,7 +66,7 @@ static void find_sending(struct client *client, const struct control_request *re
         reason_copy(ret->message, sizeof ret->message, reason_text(end.reason).text);
     }
     if (end.output_bytes)
-        letter_find_tail(client, &end.run, 1, &line);
+        alert_message_find_tail(client, &end.run, 1, &line);
     if (line.size > strlen(OURS) && memcmp(line.data, OURS, strlen(OURS)) == 0)
         buffer_drop_front(&line, strlen(OURS));
     if (line.size)
@@ -87,7 +87,7 @@ static json_t *sending_document(const struct sending *sending)
 
 struct listing {
     struct listed {
-        char job[NAME_JOB_ROOM];
+        char job[NAME_JOB_SIZE];
         struct buffer to; // owned
         struct print_text subjects;
         bool is_paused;
@@ -191,7 +191,7 @@ static int list(const struct command_line *line)
 
 static int open_channel(const struct command_line *line, struct session *session)
 {
-    char job[NAME_JOB_ROOM];
+    char job[NAME_JOB_SIZE];
     *session = (struct session){0};
     RETURN_IF_ERROR(channel_job_name(command_line_argument(line, 1), job));
     RETURN_IF_ERROR(session_open_signing(line, session));
@@ -249,7 +249,7 @@ static int test(const struct command_line *line)
 static int put_channel(struct session *session, struct job_schema_job *job)
 {
     struct job_change_base base;
-    char name[NAME_JOB_ROOM];
+    char name[NAME_JOB_SIZE];
     const struct job_view *view = &session->view;
     memcpy(name, view->job, sizeof name);
     if (view->row && !channel_is(&view->signed_.definition))
@@ -260,7 +260,7 @@ static int put_channel(struct session *session, struct job_schema_job *job)
         job_change_keep_anchors(job, base.definition);
         job_change_set_next(&job->definition, &base, sign_stamp(&session->signer));
     } else {
-        job_change_set_first(&job->definition, view->dead_life + 1, sign_stamp(&session->signer));
+        job_change_set_first(&job->definition, view->dead_incarnation + 1, sign_stamp(&session->signer));
     }
     sign_definition(&session->signer, &job->definition, session_add(session));
     RETURN_IF_ERROR(session_put(session));
@@ -305,7 +305,7 @@ static int add(const struct command_line *line)
 static int remove_channel(const struct command_line *line)
 {
     struct session session;
-    char job[NAME_JOB_ROOM];
+    char job[NAME_JOB_SIZE];
     struct command_line of_job = *line;
     int status = open_existing(line, &session);
     memcpy(job, session.view.job, sizeof job);
@@ -321,7 +321,7 @@ static int read_destination(const struct command_line *line, struct destination 
 {
     CLEANUP(buffer_deinit) struct buffer input = {0};
     const char *signed_ = command_line_argument(line, 1);
-    int outcome = file_read(STDIN_FILENO, DESTINATION_ROOM, &input);
+    int outcome = file_read(STDIN_FILENO, DESTINATION_SIZE, &input);
     buffer_add_u8(&input, 0);
     char *to = (char *)input.data;
     to[strcspn(to, "\n")] = 0;
@@ -332,9 +332,9 @@ static int read_destination(const struct command_line *line, struct destination 
 }
 
 // Sends the message and prints the line that read_delivery expects, or the error.
-static int deliver(const struct destination *destination, const struct letter *letter)
+static int deliver(const struct destination *destination, const struct alert_message *letter)
 {
-    char answer[DELIVERY_ANSWER_ROOM];
+    char answer[DELIVERY_ANSWER_SIZE];
     if (!letter->title[0]) {
         print_line("nothing to send: the subject of the alert no longer exists");
         return COMMAND_DONE;
@@ -352,15 +352,16 @@ static int send_alert(const struct command_line *line)
     const char *job = getenv("KATYDID_JOB"), *encoded = getenv("KATYDID_NEWS");
     struct destination destination;
     CLEANUP(client_close) struct client client = {0};
-    CLEANUP(letter_deinit) struct letter letter = {0};
+    CLEANUP(alert_message_deinit) struct alert_message letter = {0};
     struct hash cause;
-    struct news news;
+    struct alert news;
     if (!job || !definition_channel_name(job) ||
-        (encoded && (!hex_decode(encoded, cause.b, sizeof cause.b) || !news_decode(&cause, &news))))
+        (encoded && (!hex_decode(encoded, cause.b, sizeof cause.b) || !alert_decode(&cause, &news))))
         return print_usage("`notify send` is run by channels; use `katydid notify test NAME` to try one");
     RETURN_IF_ERROR(read_destination(line, &destination));
     RETURN_IF_ERROR(client_open(line, &client));
-    RETURN_IF_ERROR(letter_write(&client, encoded ? &news : NULL, definition_channel_name(job), &letter));
+    RETURN_IF_ERROR(
+        alert_message_write(&client, encoded ? &news : NULL, definition_channel_name(job), &letter));
     client_close(&client); // delivery can be slow and needs no connection
     return deliver(&destination, &letter);
 }

@@ -2,12 +2,12 @@
 #include <string.h>
 
 #include "crdt/scope.h"
-#include "node/cli/options/option.h"
+#include "node/calendar/trigger_error.h"
 #include "node/cli/client/session.h"
 #include "node/cli/commands.h"
+#include "node/cli/options/option.h"
 #include "node/cli/output/print.h"
 #include "node/cli/output/typed_time.h"
-#include "node/calendar/trigger_error.h"
 #include "node/os/clock.h"
 
 static int put_and_print(const struct command_line *line, struct session *session, const char *what,
@@ -29,10 +29,10 @@ static int put_and_print(const struct command_line *line, struct session *sessio
 static int put_pause(const struct command_line *line, struct session *session, struct pause *pause)
 {
     const struct definition *definition = &session->view.signed_.definition;
-    pause->life = definition->life;
+    pause->incarnation = definition->incarnation;
     pause->stamp = sign_stamp(&session->signer);
-    memcpy(pause->namespace_name, definition->namespace_name, NAME_ROOM);
-    memcpy(pause->name, definition->name, NAME_ROOM);
+    memcpy(pause->namespace_name, definition->namespace_name, NAME_SIZE);
+    memcpy(pause->name, definition->name, NAME_SIZE);
     struct record_id id = sign_pause(&session->signer, pause, session_add(session));
     return put_and_print(line, session, pause->lift_count ? "resumed" : "paused", id);
 }
@@ -91,7 +91,7 @@ int commands_resume(const struct command_line *line)
     // An automatic pause (circuit breaker or halted rollout) has no pause record, and the job's owner may be
     // unreachable. A resume that lists the definition's id lifts such a pause.
     const struct definition *definition = &session.view.signed_.definition;
-    if (count == 0 && (definition->pause_after || definition->parts.kind == PARTS_ROLLING))
+    if (count == 0 && (definition->pause_after || definition->parts.kind == SPREAD_ROLLING))
         ids[count++] = session.view.signed_.id.hash;
     if (count == 0) {
         print_notice("%s is not paused; nothing was done", name_short_job(session.view.job));
@@ -108,9 +108,10 @@ int commands_rm(const struct command_line *line)
     CLEANUP(session_close) struct session session = {0};
     RETURN_IF_ERROR(session_open_job(line, SCOPE_DEFINE, &session));
     const struct definition *definition = &session.view.signed_.definition;
-    struct removal removal = {.life = definition->life + 1, .stamp = sign_stamp(&session.signer)};
-    memcpy(removal.namespace_name, definition->namespace_name, NAME_ROOM);
-    memcpy(removal.name, definition->name, NAME_ROOM);
+    struct removal removal = {.incarnation = definition->incarnation + 1,
+                              .stamp = sign_stamp(&session.signer)};
+    memcpy(removal.namespace_name, definition->namespace_name, NAME_SIZE);
+    memcpy(removal.name, definition->name, NAME_SIZE);
     struct record_id id = sign_removal(&session.signer, &removal, session_add(&session));
     return put_and_print(line, &session, "removed", id);
 }

@@ -4,9 +4,9 @@
 #include <stdlib.h>
 
 #include "crdt/scope.h"
+#include "node/calendar/due.h"
+#include "node/calendar/trigger.h"
 #include "node/cli/client/job_view.h"
-#include "node/cli/options/option.h"
-#include "node/cli/options/run_options.h"
 #include "node/cli/client/run_ref.h"
 #include "node/cli/client/session.h"
 #include "node/cli/command_line.h"
@@ -14,17 +14,17 @@
 #include "node/cli/commands/jobs/run.h"
 #include "node/cli/jobfile/job_time.h"
 #include "node/cli/jobfile/preview.h"
-#include "node/cli/output/task_rows.h"
+#include "node/cli/options/option.h"
+#include "node/cli/options/run_options.h"
 #include "node/cli/output/print.h"
-#include "node/calendar/due.h"
-#include "node/calendar/trigger.h"
+#include "node/cli/output/task_rows.h"
+#include "node/core/triggers/backfill.h"
+#include "node/io/json/reply_json.h"
 #include "node/ledger/occurrence.h"
 #include "node/ledger/retry.h"
-#include "node/core/triggers/backfill.h"
 #include "node/os/clock.h"
-#include "node/io/json/reply_json.h"
-#include "proto/record/change.h"
 #include "proto/reason/reason.h"
+#include "proto/record/change.h"
 
 #define WITHIN_MS_DEFAULT (10LL * 60 * 1000)
 #define WITHIN_MS_MAX     (7LL * 24 * 3600 * 1000)
@@ -40,10 +40,11 @@ static int read_within(const struct command_line *line, uint64_t *ret_ms)
 
 // Builds a request for the job in `view`. A deleted job may still have active runs, so the request then names
 // its last incarnation.
-static struct order new_request(enum order_action action, const struct job_view *view, uint64_t within_ms)
+static struct run_request new_request(enum run_request_action action, const struct job_view *view,
+                                      uint64_t within_ms)
 {
-    struct order order = {.action = action};
-    order.life = view->row ? view->signed_.definition.life : view->dead_life - 1;
+    struct run_request order = {.action = action};
+    order.incarnation = view->row ? view->signed_.definition.incarnation : view->dead_incarnation - 1;
     if (!name_split_job(view->job, order.namespace_name, order.name))
         assert(false);
     order.not_before_ms = clock_wall_ms();
@@ -51,17 +52,17 @@ static struct order new_request(enum order_action action, const struct job_view 
     return order;
 }
 
-static int put_request(struct session *session, struct order *order, struct record_id *ret_id)
+static int put_request(struct session *session, struct run_request *order, struct record_id *ret_id)
 {
     clock_entropy(order->random, sizeof order->random);
     order->stamp = sign_stamp(&session->signer);
-    *ret_id = sign_order(&session->signer, order, session_add(session));
+    *ret_id = sign_run_request(&session->signer, order, session_add(session));
     return session_put(session);
 }
 
 int run_request_now(struct session *session, uint64_t within_ms, struct record_id *ret_id)
 {
-    struct order order = new_request(ORDER_RUN, &session->view, within_ms);
+    struct run_request order = new_request(RUN_REQUEST_RUN, &session->view, within_ms);
     return put_request(session, &order, ret_id);
 }
 
@@ -142,7 +143,7 @@ static int list_dues(const char *job, struct backfill *backfill)
 
 static void skip_succeeded(struct backfill *backfill, const struct control_run *row)
 {
-    bool is_of_schedule = row->trigger != OCCURRENCE_ORDER && !row->part_text[0];
+    bool is_of_schedule = row->trigger != OCCURRENCE_RUN_REQUEST && !row->part_text[0];
     for (size_t i = 0; is_of_schedule && row->status == LEDGER_OK && i < backfill->count; i++)
         if (backfill->dues[i].due_ms >= row->due_ms && backfill->dues[i].due_ms <= row->last_due_ms)
             backfill->dues[i].is_wanted = false;
@@ -176,7 +177,7 @@ static size_t count_ranges(const struct backfill *backfill)
     return count;
 }
 
-static int request_ranges(struct session *session, const struct backfill *backfill, struct order *order,
+static int request_ranges(struct session *session, const struct backfill *backfill, struct run_request *order,
                           json_t *ids, size_t *ret_count)
 {
     struct record_id id;
@@ -196,7 +197,7 @@ static int request_ranges(struct session *session, const struct backfill *backfi
 }
 
 static int request_backfill(const struct command_line *line, struct session *session,
-                            const struct backfill *backfill, struct order *order)
+                            const struct backfill *backfill, struct run_request *order)
 {
     const char *job = name_short_job(session->view.job);
     json_auto_t *ids = json_array();
@@ -218,7 +219,7 @@ static void backfill_free(struct backfill **backfill)
 
 // Backfills a past range. Signs one copy of the run request `order` for each contiguous range of due times;
 // with --missing there may be several.
-static int run_backfill(const struct command_line *line, struct session *session, struct order *order)
+static int run_backfill(const struct command_line *line, struct session *session, struct run_request *order)
 {
     const struct job_view *view = &session->view;
     CLEANUP(backfill_free) struct backfill *backfill = base_alloc(1, sizeof *backfill);
@@ -242,30 +243,30 @@ static int run_backfill(const struct command_line *line, struct session *session
 
 // ---- run ----
 
-static void print_end(const struct control_run *row, const struct part_rows *parts)
+static void print_end(const struct control_run *row, const struct task_rows *parts)
 {
     struct print_text took = {""};
     if (row->started_ms && row->ended_ms)
         took = print_format(", took %s", print_duration(row->ended_ms - row->started_ms).text);
     print_line("%s%s%s%s%s%s", ledger_status_text(row->status), row->reason[0] ? ": " : "",
                reason_text(row->reason).text, row->node[0] ? ", on " : "", row->node, took.text);
-    part_rows_print(parts);
+    task_rows_print(parts);
     if (row->has_run && row->output_bytes)
         print_line("log: katydid logs %s", print_hex(&row->run, 4).text);
 }
 
-static json_t *end_document(const struct control_run *row, const struct part_rows *parts)
+static json_t *end_document(const struct control_run *row, const struct task_rows *parts)
 {
     json_t *object = reply_json(&(struct control_reply){.kind = CONTROL_REPLY_RUN, .is.run = *row},
                                 "run,outcome,reason,reason_code,reason_clauses,node,exit_code");
     if (parts->count)
-        json_object_set_new(object, "parts", part_rows_document(parts));
+        json_object_set_new(object, "parts", task_rows_document(parts));
     return object;
 }
 
 // Summarizes a job that runs on every node and so has one result per node. Adds each result to `parts` as a
 // task, and returns a row with the status of the first one that is not ok.
-static struct control_run summarize(const struct part_rows *ends, struct part_rows *parts,
+static struct control_run summarize(const struct task_rows *ends, struct task_rows *parts,
                                     struct reason *reason)
 {
     const struct control_run *worst = ends->rows;
@@ -274,12 +275,12 @@ static struct control_run summarize(const struct part_rows *ends, struct part_ro
         struct control_run part = *end;
         const struct print_text text = print_format("node %s", end->part_text);
         part.part_text = text.text;
-        part_rows_add(parts, &part);
+        task_rows_add(parts, &part);
         ok_count += end->status == LEDGER_OK;
         if (worst->status == LEDGER_OK)
             worst = end;
     }
-    part_rows_sort(parts);
+    task_rows_sort(parts);
     *reason = reason_make(REASON_TASKS_OK, ok_count, ends->count, "nodes");
     return (struct control_run){.status = worst->status == LEDGER_OPEN ? LEDGER_LOST : worst->status,
                                 .reason = reason->packed,
@@ -287,7 +288,7 @@ static struct control_run summarize(const struct part_rows *ends, struct part_ro
                                 .exit_code = -1};
 }
 
-static int show_end(const struct part_rows *ends, struct part_rows *parts, json_t *document)
+static int show_end(const struct task_rows *ends, struct task_rows *parts, json_t *document)
 {
     struct reason reason;
     const struct control_run end = ends->count == 1 ? ends->rows[0] : summarize(ends, parts, &reason);
@@ -302,14 +303,14 @@ static int wait_for_end(struct client *client, const struct record_id *order, js
 {
     const struct print_text id = print_hex(order, HASH_SIZE);
     struct control_reply reply;
-    CLEANUP(part_rows_deinit) struct part_rows ends = {0}, parts = {0};
+    CLEANUP(task_rows_deinit) struct task_rows ends = {0}, parts = {0};
     client->no_timeout = true;
     client_send(client, &(struct control_request){.kind = CONTROL_WAIT, .run = id.text});
     while (client_next(client, CONTROL_REPLY_RUN, &reply)) {
         struct control_run *row = &reply.is.run;
         if (!row->is_part)
             row->part_text = row->node[0] ? row->node : row->owner; // a run that never started has no node
-        part_rows_add(row->is_part ? &parts : &ends, row);
+        task_rows_add(row->is_part ? &parts : &ends, row);
     }
     return ends.count ? show_end(&ends, &parts, document) : client_end(client);
 }
@@ -318,10 +319,10 @@ static int run(const struct command_line *line, struct session *session, uint64_
 {
     const struct job_view *view = &session->view;
     bool is_json = command_line_has(line, "json");
-    struct order order = new_request(ORDER_RUN, view, within_ms);
-    struct order_options options;
+    struct run_request order = new_request(RUN_REQUEST_RUN, view, within_ms);
+    struct run_options options;
     struct record_id id;
-    RETURN_IF_ERROR(order_options_read(line, session, &options, &order));
+    RETURN_IF_ERROR(run_options_read(line, session, &options, &order));
     if (command_line_has(line, "from") || command_line_has(line, "until") ||
         command_line_has(line, "missing"))
         return run_backfill(line, session, &order);
@@ -363,7 +364,7 @@ static int cancel(const struct command_line *line, struct session *session, cons
     const struct job_view *view = &session->view;
     struct record_id record_id;
     const struct print_text id = print_hex(target, target ? RUN_ID_SIZE : 0);
-    struct order order = new_request(ORDER_CANCEL, view, WITHIN_MS_DEFAULT);
+    struct run_request order = new_request(RUN_REQUEST_CANCEL, view, WITHIN_MS_DEFAULT);
     if (target)
         order.run = *target;
     RETURN_IF_ERROR(put_request(session, &order, &record_id));
@@ -381,7 +382,7 @@ static int cancel(const struct command_line *line, struct session *session, cons
 // if it is a halted rollout.
 static bool has_ended(const struct control_run *row, const struct job_view *view)
 {
-    bool rolls = view->row && view->signed_.definition.parts.kind == PARTS_ROLLING;
+    bool rolls = view->row && view->signed_.definition.parts.kind == SPREAD_ROLLING;
     if (row->part_count)
         return row->ended_ms && !(rolls && row->status == LEDGER_FAILED);
     return row->ended_ms && !(view->row && retry_is_wanted(&view->signed_.definition, row->attempt,
@@ -393,9 +394,9 @@ static bool has_ended(const struct control_run *row, const struct job_view *view
 static int open_job(struct session *session, const char *job)
 {
     const struct job_view *view = &session->view;
-    char namespace_name[NAME_ROOM], name[NAME_ROOM];
+    char namespace_name[NAME_SIZE], name[NAME_SIZE];
     RETURN_IF_ERROR(session_find_job(session, job));
-    if (!view->row && !view->dead_life)
+    if (!view->row && !view->dead_incarnation)
         return client_end(&session->client); // prints the agent's "not found" error
     if (name_split_job(view->job, namespace_name, name))
         RETURN_IF_ERROR(sign_check(&session->signer, SCOPE_TRIGGER, namespace_name, NULL));

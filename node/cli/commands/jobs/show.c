@@ -12,8 +12,8 @@
 #include "node/cli/output/print.h"
 #include "node/cli/output/terminal.h"
 #include "node/cli/output/wrap.h"
-#include "node/os/clock.h"
 #include "node/io/json/reply_json.h"
+#include "node/os/clock.h"
 #include "proto/reason/reason.h"
 
 // ---- show ----
@@ -71,7 +71,7 @@ static void print_signature(const struct display *display)
     const struct trust_definition *definition = &display->view->signed_;
     wrap_field("signed    ", "by %s, %s (incarnation %llu, version %llu)%s%s", definition->signer,
                time_of(display, stamp_wall_ms(definition->definition.stamp)).text,
-               (unsigned long long)definition->definition.life,
+               (unsigned long long)definition->definition.incarnation,
                (unsigned long long)definition->definition.version,
                definition->permission ? "; does not run: " : "",
                definition->permission ? permission_text(definition->permission) : "");
@@ -145,13 +145,13 @@ static int show_conflicts(const struct display *display, json_t *list)
 
 static void print_owners(const struct control_job *row)
 {
-    char keepers[256] = "";
-    for (size_t i = 0; i < row->keeper_count; i++) {
-        size_t used = strlen(keepers);
-        snprintf(keepers + used, sizeof keepers - used, "%s%s", i ? ", " : "", row->keepers[i]);
+    char replicas[256] = "";
+    for (size_t i = 0; i < row->replica_count; i++) {
+        size_t used = strlen(replicas);
+        snprintf(replicas + used, sizeof replicas - used, "%s%s", i ? ", " : "", row->replicas[i]);
     }
     wrap_field("owner     ", "%s%s%s%s", row->owner[0] ? row->owner : "none",
-               keepers[0] ? " (history on " : "", keepers, keepers[0] ? ")" : "");
+               replicas[0] ? " (history on " : "", replicas, replicas[0] ? ")" : "");
 }
 
 static int print_job(const struct display *display)

@@ -3,8 +3,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "node/cli/import/import_text.h"
 #include "node/calendar/calendar.h"
+#include "node/cli/import/import_text.h"
 
 #define SPOOL     "/var/spool/anacron"
 #define BLANKS    " \t"
@@ -19,9 +19,9 @@ enum {
 
 // Parser state: the settings that apply to the current line.
 struct parser {
-    struct carried *carried;
+    struct import_result *carried;
     const char *user;
-    struct carried_job common; // holds the environment variables
+    struct import_result_job common; // holds the environment variables
     const char *shell, *hours;
     uint64_t start_minute, random_minutes;
 };
@@ -32,7 +32,8 @@ static bool read_hours(struct parser *parser, const char *value)
 {
     uint64_t first;
     if (!strchr(value, '-') ||
-        !wording_number(wording_trim(&parser->carried->arena, value, strcspn(value, "-")), 23, &first))
+        !import_text_number(import_text_trim(&parser->carried->arena, value, strcspn(value, "-")), 23,
+                            &first))
         return false;
     parser->start_minute = first * 60 + 1; // cronie starts anacron at one minute past each hour
     parser->hours = value;
@@ -43,18 +44,18 @@ static bool read_hours(struct parser *parser, const char *value)
 // part of the value.
 static const char *read_setting(struct parser *parser, const char *name, const char *value)
 {
-    const char *word = wording_trim(&parser->carried->arena, value, strlen(value));
+    const char *word = import_text_trim(&parser->carried->arena, value, strlen(value));
     if (strcmp(name, "START_HOURS_RANGE") == 0)
         return read_hours(parser, word) ? NULL : "expected a range of hours such as 3-22";
     if (strcmp(name, "RANDOM_DELAY") == 0)
-        return wording_number(word, DAY_MINUTES, &parser->random_minutes)
+        return import_text_number(word, DAY_MINUTES, &parser->random_minutes)
                    ? NULL
                    : "expected a number of minutes, up to one day";
     if (strcmp(name, "SHELL") == 0)
         parser->shell = value;
-    if (!carried_set_variable(&parser->common, name, value))
+    if (!import_result_set_variable(&parser->common, name, value))
         return "this variable cannot be set for a job";
-    if (strcmp(name, "MAILTO") == 0 && !wording_is_among(word, "root \"\"") && *word)
+    if (strcmp(name, "MAILTO") == 0 && !import_text_is_among(word, "root \"\"") && *word)
         return "output is stored, not mailed (`katydid logs`); use `katydid notify add` for failure alerts";
     return NULL;
 }
@@ -69,8 +70,8 @@ static int64_t last_day(const struct parser *parser, const char *name)
     const char *text;
     uint64_t date;
     if (parser->carried->machine.is_local && strcmp(parser->user, "root") == 0 &&
-        !wording_read_file(arena, wording_format(arena, SPOOL "/%s", name), &text) &&
-        wording_number(wording_trim(arena, text, strlen(text)), 21991231, &date) && date > 19700101 &&
+        !import_text_read_file(arena, import_text_format(arena, SPOOL "/%s", name), &text) &&
+        import_text_number(import_text_trim(arena, text, strlen(text)), 21991231, &date) && date > 19700101 &&
         date / 100 % 100 - 1 < 12 && date % 100 - 1 < 31)
         return calendar_days_of((struct calendar_date){(int32_t)(date / 10000), (int32_t)(date / 100 % 100),
                                                        (int32_t)(date % 100)});
@@ -83,117 +84,120 @@ static const char *days_of(struct arena *arena, const char *period, int64_t day)
     static const char *const WEEKDAYS[] = {"SUN", "MON", "TUE", "WED", "THU", "FRI", "SAT"};
     const struct calendar_date date = calendar_date_of(day);
     int of_month = MIN_OF(date.day, DAY_OF_EVERY_MONTH);
-    if (wording_is_among(period, "1 @daily"))
+    if (import_text_is_among(period, "1 @daily"))
         return "* * *";
-    if (wording_is_among(period, "7 @weekly"))
-        return wording_format(arena, "* * %s", WEEKDAYS[calendar_weekday_of(day)]);
+    if (import_text_is_among(period, "7 @weekly"))
+        return import_text_format(arena, "* * %s", WEEKDAYS[calendar_weekday_of(day)]);
     if (strcmp(period, "@monthly") == 0)
-        return wording_format(arena, "%d * *", of_month);
-    return wording_is_among(period, "@yearly @annually")
-               ? wording_format(arena, "%d %d *", of_month, (int)date.month)
+        return import_text_format(arena, "%d * *", of_month);
+    return import_text_is_among(period, "@yearly @annually")
+               ? import_text_format(arena, "%d %d *", of_month, (int)date.month)
                : NULL;
 }
 
-static const char *set_time(struct carried_job *job, const char *period, int minute, int64_t day)
+static const char *set_time(struct import_result_job *job, const char *period, int minute, int64_t day)
 {
     const char *days = days_of(job->arena, period, day);
     uint64_t day_count;
     if (days)
-        return carried_add_trigger(
-            job, (struct definition_trigger){
-                     .kind = DEFINITION_CRON,
-                     .expression = wording_format(job->arena, "%d %d %s", minute % 60, minute / 60, days)});
-    if (!wording_number(period, (uint64_t)(LIMIT_PERIOD_MS_MAX / DAY_MS), &day_count) || day_count == 0)
+        return import_result_add_trigger(
+            job, (struct definition_trigger){.kind = DEFINITION_CRON,
+                                             .expression = import_text_format(
+                                                 job->arena, "%d %d %s", minute % 60, minute / 60, days)});
+    if (!import_text_number(period, (uint64_t)(LIMIT_PERIOD_MS_MAX / DAY_MS), &day_count) || day_count == 0)
         return "the period must be 1 to 3660 days, @daily, @weekly, @monthly or @yearly";
-    carried_note(job, "a period of %s days keeps its time of day in UTC", period);
-    return carried_add_trigger(job,
-                               (struct definition_trigger){.kind = DEFINITION_EVERY,
-                                                           .period_ms = day_count * DAY_MS,
-                                                           .anchor_ms = day * DAY_MS + minute * MINUTE_MS});
+    import_result_note(job, "a period of %s days keeps its time of day in UTC", period);
+    return import_result_add_trigger(
+        job, (struct definition_trigger){.kind = DEFINITION_EVERY,
+                                         .period_ms = day_count * DAY_MS,
+                                         .anchor_ms = day * DAY_MS + minute * MINUTE_MS});
 }
 
 // ---- jobs ----
 
-static void set_anacron_defaults(const struct parser *parser, struct carried_job *job)
+static void set_anacron_defaults(const struct parser *parser, struct import_result_job *job)
 {
     struct definition *definition = &job->definition;
     definition->environment = parser->common.definition.environment;
     definition->environment_count = parser->common.definition.environment_count;
     definition->directory = "/";
     definition->jitter_ms = parser->random_minutes * MINUTE_MS;
-    definition->catch_up_within_ms = CARRIED_CATCH_UP_MS;
+    definition->catch_up_within_ms = IMPORT_RESULT_CATCH_UP_MS;
     definition->background = DEFINITION_BACKGROUND_KEEP;
     definition->wait_limit_ms = DEFINITION_WAIT_LIMIT_MS_MAX;
     definition->group.limit = 1;
     snprintf(definition->group.name, sizeof definition->group.name, "%.55s.anacron", job->machine->name);
-    carried_set_condition(job, CONDITIONS_MAINS, NULL);
+    import_result_set_condition(job, CONDITIONS_MAINS, NULL);
     if (parser->hours)
-        carried_note(job, "missed runs are caught up at any hour, not only in %s", parser->hours);
+        import_result_note(job, "missed runs are caught up at any hour, not only in %s", parser->hours);
 }
 
-static void import_job(const struct parser *parser, struct carried_job *job, const char *line)
+static void import_job(const struct parser *parser, struct import_result_job *job, const char *line)
 {
-    const char *period = wording_next_word(job->arena, &line), *delay = wording_next_word(job->arena, &line),
-               *name = wording_next_word(job->arena, &line);
-    const char *why = carried_set_user(job, parser->user);
+    const char *period = import_text_next_word(job->arena, &line),
+               *delay = import_text_next_word(job->arena, &line),
+               *name = import_text_next_word(job->arena, &line);
+    const char *why = import_result_set_user(job, parser->user);
     uint64_t minutes = 0;
-    if (!*line || strchr(name, '/') || !wording_number(delay, INT32_MAX, &minutes))
+    if (!*line || strchr(name, '/') || !import_text_number(delay, INT32_MAX, &minutes))
         why = "expected a period, a delay in minutes, a name and a command; anacron also ignores this line";
     if (!why)
         why = set_time(job, period, (int)((parser->start_minute + minutes) % DAY_MINUTES),
                        last_day(parser, name));
     if (!why) {
-        carried_set_shell(job, parser->shell, line);
+        import_result_set_shell(job, parser->shell, line);
         set_anacron_defaults(parser, job);
     }
     bool is_root = strcmp(parser->user, "root") == 0;
-    (void)carried_end(parser->carried, job,
-                      wording_format(job->arena, "%s%sanacron.%s",
-                                     is_root ? "" : wording_name(job->arena, parser->user, false),
-                                     is_root ? "" : ".", name),
-                      why);
+    (void)import_result_end(
+        parser->carried, job,
+        import_text_format(job->arena, "%s%sanacron.%s",
+                           is_root ? "" : import_text_name(job->arena, parser->user, false),
+                           is_root ? "" : ".", name),
+        why);
 }
 
 static void import_line(struct parser *parser, const char *source, const char *line)
 {
-    struct carried_job job = carried_begin(parser->carried, source);
+    struct import_result_job job = import_result_begin(parser->carried, source);
     size_t name_size = strcspn(line, BLANKS "=");
     const char *equals = line + name_size + strspn(line + name_size, BLANKS);
     if (!name_size || *equals != '=') {
         import_job(parser, &job, line);
         return;
     }
-    const char *why = read_setting(parser, wording_trim(job.arena, line, name_size), equals + 1);
+    const char *why = read_setting(parser, import_text_trim(job.arena, line, name_size), equals + 1);
     if (why)
-        (void)carried_end(parser->carried, &job, "", why);
+        (void)import_result_end(parser->carried, &job, "", why);
 }
 
-const char *anacrontab_import(struct carried *carried, const char *path, const char *user)
+const char *anacrontab_import(struct import_result *carried, const char *path, const char *user)
 {
     struct arena *arena = &carried->arena;
     struct parser parser = {.carried = carried,
                             .user = user,
-                            .common = carried_begin(carried, path),
+                            .common = import_result_begin(carried, path),
                             .shell = "/bin/sh",
                             .start_minute = START_MINUTE};
-    const char *text, *why = wording_read_file(arena, path, &text);
+    const char *text, *why = import_text_read_file(arena, path, &text);
     if (why)
-        return wording_format(arena, "%s: %s", path, why);
+        return import_text_format(arena, "%s: %s", path, why);
     for (size_t number = 1, more; *text; number += 1 + more) {
         struct buffer joined = {0};
-        const char *line = wording_next_line(arena, &text);
-        for (more = 0; wording_ends_with(line, "\\") && *text; more++, line = wording_next_line(arena, &text))
+        const char *line = import_text_next_line(arena, &text);
+        for (more = 0; import_text_ends_with(line, "\\") && *text;
+             more++, line = import_text_next_line(arena, &text))
             buffer_add(&joined, line, strlen(line) - 1);
         buffer_add_text(&joined, line);
-        line = wording_from_buffer(arena, &joined);
+        line = import_text_from_buffer(arena, &joined);
         line += strspn(line, BLANKS);
         if (*line && *line != '#')
-            import_line(&parser, wording_format(arena, "%s:%zu: %s", path, number, line), line);
+            import_line(&parser, import_text_format(arena, "%s:%zu: %s", path, number, line), line);
     }
     if (carried->job_count)
-        carried_advise(carried,
-                       "after apply, comment out these lines in %s or they run twice; leave anacron "
-                       "installed, or /etc/crontab will run cron.daily again",
-                       path);
+        import_result_advise(carried,
+                             "after apply, comment out these lines in %s or they run twice; leave anacron "
+                             "installed, or /etc/crontab will run cron.daily again",
+                             path);
     return NULL;
 }

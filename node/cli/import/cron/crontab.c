@@ -30,7 +30,7 @@ static bool is(const struct scan *scan, enum crontab_dialect_kind kind)
 
 PRINTF_LIKE(2, 3) static const char *format_text(const struct scan *scan, const char *format, ...)
 {
-    char text[CRONTAB_TIMES_WHY_ROOM + 64];
+    char text[CRONTAB_TIMES_WHY_SIZE + 64];
     FORMAT_TEXT(text, format);
     name_trim(text);
     return arena_text(scan->arena, bytes_of_text(text));

@@ -7,18 +7,18 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "node/calendar/trigger_error.h"
 #include "node/cli/import/cron/crontab_name.h"
 #include "node/cli/import/cron/run_parts.h"
 #include "node/cli/import/import_text.h"
 #include "node/cli/output/print.h"
-#include "node/calendar/trigger_error.h"
 #include "node/os/clock.h"
 #include "proto/base/name.h"
 #include "proto/base/text.h"
 
 enum {
     LINE_SHOWN_MAX = 500, // bytes of a line to show in the report
-    SENTENCE_ROOM = 1024,
+    SENTENCE_SIZE = 1024,
     LINE_COUNT_MAX = 10000, // same limit as Debian's crontab(1)
 };
 
@@ -30,7 +30,7 @@ struct cursor { // position in the crontab being imported
 
 void crontab_import_deinit(struct crontab_import *import)
 {
-    carried_deinit(&import->result);
+    import_result_deinit(&import->result);
     free(import->jobs);
     free(import->files);
     *import = (struct crontab_import){0};
@@ -44,8 +44,8 @@ static const char *shorten(struct crontab_import *import, const char *text)
     size_t size = strlen(text);
     if (size <= LINE_SHOWN_MAX)
         return text;
-    return wording_format(&import->result.arena, "%.*s... (%zu bytes)",
-                          trigger_error_quoted(text, size, LINE_SHOWN_MAX), text, size);
+    return import_text_format(&import->result.arena, "%.*s... (%zu bytes)",
+                              trigger_error_quoted(text, size, LINE_SHOWN_MAX), text, size);
 }
 
 static void report_line(const struct cursor *cursor, const char *outcome)
@@ -60,35 +60,37 @@ static void report_line(const struct cursor *cursor, const char *outcome)
 // Adds a note about the line just reported, to both the job file and the report.
 PRINTF_LIKE(2, 3) static void add_note(const struct cursor *cursor, const char *format, ...)
 {
-    char text[SENTENCE_ROOM];
+    char text[SENTENCE_SIZE];
     FORMAT_TEXT(text, format);
-    carried_comment(&cursor->import->result, text);
+    import_result_comment(&cursor->import->result, text);
     buffer_add_format(&cursor->import->result.report, "       %s\n", text);
 }
 
 static void note_line(const struct cursor *cursor, const char *text)
 {
     add_note(cursor, "%s", text);
-    carried_advise(&cursor->import->result, "%s:%zu: %s", cursor->source->path, cursor->item->line, text);
+    import_result_advise(&cursor->import->result, "%s:%zu: %s", cursor->source->path, cursor->item->line,
+                         text);
 }
 
 static void skip_line(const struct cursor *cursor, const char *why)
 {
     const struct crontab_item *item = cursor->item;
     struct arena *arena = &cursor->import->result.arena;
-    const char *outcome = item->column
-                              ? wording_format(arena, "not carried over: column %zu: %s", item->column, why)
-                              : wording_format(arena, "not carried over: %s", why);
+    const char *outcome =
+        item->column ? import_text_format(arena, "not carried over: column %zu: %s", item->column, why)
+                     : import_text_format(arena, "not carried over: %s", why);
     report_line(cursor, outcome);
-    carried_comment(&cursor->import->result, wording_format(arena, "line %zu, %s: %s", item->line, outcome,
-                                                            shorten(cursor->import, item->text)));
+    import_result_comment(&cursor->import->result,
+                          import_text_format(arena, "line %zu, %s: %s", item->line, outcome,
+                                             shorten(cursor->import, item->text)));
     cursor->import->result.skipped_count++;
 }
 
 void crontab_import_skip(struct crontab_import *import, const char *what, const char *why)
 {
     buffer_add_format(&import->result.report, "%s\n    -> not carried over: %s\n", what, why);
-    carried_advise(&import->result, "%s is not carried over: %s", what, why);
+    import_result_advise(&import->result, "%s is not carried over: %s", what, why);
     import->result.skipped_count++;
     import->line_count++;
 }
@@ -103,11 +105,12 @@ static const char *hint_of(const struct cursor *cursor, const char *program)
     const char *path = cursor->source->path, *user = cursor->source->user;
     const char *file = strrchr(path, '/') ? strrchr(path, '/') + 1 : path;
     if (!cursor->item->line) // script names repeat in cron.daily and cron.weekly
-        return wording_format(arena, "%s.%s.%s", wording_name(arena, user, false),
-                              cursor->item->expression + 1, file);
-    if (user || wording_is_among(file, "crontab -"))
-        return wording_format(arena, "%s.%s", user ? wording_name(arena, user, false) : "etc", program);
-    return text_starts_with(program, file) ? program : wording_format(arena, "%s-%s", file, program);
+        return import_text_format(arena, "%s.%s.%s", import_text_name(arena, user, false),
+                                  cursor->item->expression + 1, file);
+    if (user || import_text_is_among(file, "crontab -"))
+        return import_text_format(arena, "%s.%s", user ? import_text_name(arena, user, false) : "etc",
+                                  program);
+    return text_starts_with(program, file) ? program : import_text_format(arena, "%s-%s", file, program);
 }
 
 // ---- jobs ----
@@ -131,7 +134,7 @@ static void warn_missing_home(const struct cursor *cursor, const struct definiti
         access(home, F_OK) == 0 || errno != ENOENT)
         return;
     note_line(cursor,
-              wording_format(
+              import_text_format(
                   &cursor->import->result.arena,
                   "home directory %.200s is missing: the job fails until you create it or set `directory`",
                   home));
@@ -142,21 +145,21 @@ static void warn_missing_home(const struct cursor *cursor, const struct definiti
 static void warn_sudo(const struct cursor *cursor, const struct definition *definition)
 {
     if (strcmp(definition->user, "root") != 0 && name_glob("*sudo *", cursor->item->command))
-        carried_advise(&cursor->import->result,
-                       "sudo in these jobs needs `privileges: gain`, which a node's policy may deny");
+        import_result_advise(&cursor->import->result,
+                             "sudo in these jobs needs `privileges: gain`, which a node's policy may deny");
 }
 
 static void import_job(const struct cursor *cursor)
 {
     struct crontab_import *import = cursor->import;
     const struct crontab_item *item = cursor->item;
-    struct carried_job job = carried_begin(&import->result, cursor->source->path);
-    char folder[RUN_PARTS_PATH_ROOM], program[NAME_ROOM];
+    struct import_result_job job = import_result_begin(&import->result, cursor->source->path);
+    char folder[RUN_PARTS_PATH_SIZE], program[NAME_SIZE];
     const char *why = crontab_job_make(cursor->source, item, &job);
     bool has_folder = item->line && run_parts_folder(item->command, folder);
     crontab_name(has_folder ? folder : item->command, program, sizeof program);
-    if (why || !carried_name(&import->result, hint_of(cursor, program), item->command,
-                             item->expression ? item->expression : "", job.definition.name)) {
+    if (why || !import_result_name(&import->result, hint_of(cursor, program), item->command,
+                                   item->expression ? item->expression : "", job.definition.name)) {
         skip_line(cursor, why ? why : "100 earlier lines are identical; use one job with `shards` instead");
         return;
     }
@@ -170,11 +173,12 @@ static void import_job(const struct cursor *cursor)
     if (has_folder)
         note_run_parts(cursor, folder);
     if (job.definition.triggers[0].kind == DEFINITION_BOOT)
-        carried_advise(&import->result, "@reboot: the job starts at the next boot and occupies a slot while "
-                                        "it runs (four per core; `agent --slots`)");
+        import_result_advise(&import->result,
+                             "@reboot: the job starts at the next boot and occupies a slot while "
+                             "it runs (four per core; `agent --slots`)");
     warn_missing_home(cursor, &job.definition);
     warn_sudo(cursor, &job.definition);
-    carried_append(&import->result, &job.definition);
+    import_result_append(&import->result, &job.definition);
     *APPEND(import->jobs, import->job_count, import->job_capacity) =
         (struct crontab_import_job){job.definition, cursor->source->path, item};
 }
@@ -185,10 +189,10 @@ static void warn_setting(const struct cursor *cursor, const char *name, const ch
 {
     const struct crontab_dialect *dialect = cursor->source->dialect;
     if (strcmp(name, "MAILTO") == 0 && *value)
-        carried_advise(&cursor->import->result,
-                       "MAILTO: output is stored, not mailed (`katydid logs`); for failure alerts run "
-                       "`katydid notify add mail mailto:%s`",
-                       strchr(value, '@') && !strpbrk(value, ", ") ? value : "ADDRESS");
+        import_result_advise(&cursor->import->result,
+                             "MAILTO: output is stored, not mailed (`katydid logs`); for failure alerts run "
+                             "`katydid notify add mail mailto:%s`",
+                             strchr(value, '@') && !strpbrk(value, ", ") ? value : "ADDRESS");
     else if (strcmp(name, "CRON_TZ") == 0 && !dialect->has_zone)
         note_line(cursor, "Debian's cron ignores CRON_TZ, so the jobs keep the time zone of the machine");
     else if (strcmp(name, "HOME") == 0 && *value != '/')
@@ -240,10 +244,10 @@ static bool check_file(struct crontab_import *import, const struct crontab_job_s
     const char *why;
     const struct crontab_item *fatal = find_fatal(source, crontab, &why);
     if (fatal)
-        carried_advise(&import->result, "%s:%zu: %s; as a result %s ignores the whole file, so %s",
-                       source->path, fatal->line, why, source->dialect->daemon,
-                       source->is_installed ? "it is not imported; fix the line and import again"
-                                            : "its jobs may never have run");
+        import_result_advise(&import->result, "%s:%zu: %s; as a result %s ignores the whole file, so %s",
+                             source->path, fatal->line, why, source->dialect->daemon,
+                             source->is_installed ? "it is not imported; fix the line and import again"
+                                                  : "its jobs may never have run");
     if (crontab->lacks_newline && source->is_installed && source->dialect->kind == CRONTAB_DIALECT_CRONIE) {
         crontab->items[crontab->count - 1].kind = CRONTAB_REFUSED;
         crontab->items[crontab->count - 1].reason = "cronie ignores a last line without a newline";
@@ -258,7 +262,7 @@ static void import_item(const struct cursor *cursor, bool is_ignored)
     if (item->kind == CRONTAB_BLANK)
         buffer_add_text(&cursor->import->result.yaml, "\n");
     else if (item->kind == CRONTAB_COMMENT)
-        carried_comment(&cursor->import->result, item->text + strspn(item->text, " \t"));
+        import_result_comment(&cursor->import->result, item->text + strspn(item->text, " \t"));
     else if (item->kind == CRONTAB_REFUSED)
         skip_line(cursor, item->reason);
     else if (item->kind == CRONTAB_SETTING)
@@ -307,7 +311,7 @@ void crontab_import_text(struct crontab_import *import, const struct crontab_job
                   &crontab);
     bool is_ignored = check_file(import, &owned, &crontab);
     buffer_add_text(&import->result.yaml, "\n");
-    carried_comment(&import->result, owned.path);
+    import_result_comment(&import->result, owned.path);
     for (size_t i = 0; i < crontab.count; i++)
         import_item(&(struct cursor){import, &owned, &crontab.items[i]}, is_ignored);
 }
@@ -320,6 +324,6 @@ void crontab_import_script(struct crontab_import *import, const struct crontab_j
     *item = (struct crontab_item){.kind = CRONTAB_JOB,
                                   .text = owned.path,
                                   .expression = expression,
-                                  .command = wording_quote(&import->result.arena, owned.path)};
+                                  .command = import_text_quote(&import->result.arena, owned.path)};
     import_item(&(struct cursor){import, &owned, item}, false);
 }

@@ -6,11 +6,11 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "node/calendar/cron.h"
+#include "node/cli/import/import_text.h"
 #include "node/cli/jobfile/job_value.h"
 #include "node/cli/jobfile/job_yaml.h"
-#include "node/cli/import/import_text.h"
 #include "node/cli/jobfile/zone_file.h"
-#include "node/calendar/cron.h"
 #include "node/os/clock.h"
 
 enum {
@@ -34,7 +34,7 @@ static const struct crontab_setting *read_variables(const char *path, struct are
                                                     const struct crontab_setting *settings)
 {
     CLEANUP(buffer_deinit) struct buffer text = {0};
-    for (char *rest = wording_load(path, &text), *line; (line = strsep(&rest, "\n"));) {
+    for (char *rest = import_text_load(path, &text), *line; (line = strsep(&rest, "\n"));) {
         line += strspn(line, " \t");
         line += name_glob("export *", line) ? strlen("export ") : 0;
         line[strcspn(line, "#")] = '\0';
@@ -66,7 +66,7 @@ static bool has_expired(const char *user)
 static bool inherits_path(void)
 {
     CLEANUP(buffer_deinit) struct buffer text = {0};
-    return strstr(wording_load("/lib/systemd/system/cron.service", &text), "/cron -f -P") != NULL;
+    return strstr(import_text_load("/lib/systemd/system/cron.service", &text), "/cron -f -P") != NULL;
 }
 
 const struct crontab_setting *crontab_job_read_session(const struct crontab_dialect *dialect, bool is_here,
@@ -88,7 +88,7 @@ const struct crontab_setting *crontab_job_read_session(const struct crontab_dial
 static bool has_settings(const char *path)
 {
     CLEANUP(buffer_deinit) struct buffer text = {0};
-    for (char *rest = wording_load(path, &text), *line; (line = strsep(&rest, "\n"));)
+    for (char *rest = import_text_load(path, &text), *line; (line = strsep(&rest, "\n"));)
         if (strcspn(line, "#") > strspn(line, " \t"))
             return true;
     return false;
@@ -184,7 +184,7 @@ bool crontab_job_merges_starts(const struct crontab_dialect *dialect, const stru
     struct cron cron;
     struct trigger_error error;
     struct zone_file zone;
-    char why[ZONE_FILE_WHY_ROOM];
+    char why[ZONE_FILE_WHY_SIZE];
     if (!dialect->path || !expression || definition->gap || !cron_parse(expression, "", &cron, &error) ||
         cron.is_real_time || !zone_file_open(definition->zone, &zone, why))
         return false;
@@ -228,22 +228,22 @@ static void set_trigger(const struct crontab_job_source *source, const struct cr
 }
 
 const char *crontab_job_make(const struct crontab_job_source *source, const struct crontab_item *item,
-                             struct carried_job *job)
+                             struct import_result_job *job)
 {
     const char *zone_name = source->dialect->has_zone ? crontab_setting(item, "CRON_TZ") : NULL;
     const char *home = source->dialect->path ? crontab_setting(item, "HOME") : NULL;
     const char *shell = crontab_setting(item, "SHELL");
-    const char *problem = carried_set_user(job, item->user ? item->user : source->user);
+    const char *problem = import_result_set_user(job, item->user ? item->user : source->user);
     struct definition *definition = &job->definition;
     struct zone_file zone;
-    char why[ZONE_FILE_WHY_ROOM];
+    char why[ZONE_FILE_WHY_SIZE];
     if (problem)
         return problem;
     if (source->machine->is_local && has_pam(source->dialect) && has_expired(definition->user))
-        return wording_format(job->arena, "the account of %s has expired, so cron does not run its jobs",
-                              definition->user);
+        return import_text_format(job->arena, "the account of %s has expired, so cron does not run its jobs",
+                                  definition->user);
     if (zone_name && *zone_name && !zone_file_open(zone_name, &zone, why))
-        return wording_format(job->arena, "CRON_TZ=%.60s: %s", zone_name, why);
+        return import_text_format(job->arena, "CRON_TZ=%.60s: %s", zone_name, why);
     definition->name[0] = 'x'; // any valid name, for the size check below
     definition->zone = zone_name && *zone_name ? zone_name : definition->zone;
     definition->directory = home && *home == '/' ? home : NULL;
@@ -253,7 +253,7 @@ const char *crontab_job_make(const struct crontab_job_source *source, const stru
     definition->background = DEFINITION_BACKGROUND_KEEP;
     set_trigger(source, item, job->arena, definition);
     definition->standard_input = item->input;
-    carried_set_shell(job, shell ? shell : "/bin/sh", item->command);
+    import_result_set_shell(job, shell ? shell : "/bin/sh", item->command);
     if (!set_environment(source, item, job->arena, definition))
         return "too many environment variables for one job";
     return job_yaml_can_print(definition) ? NULL : "not a valid job: too long, or its shell is missing";

@@ -10,8 +10,8 @@
 #include <sys/xattr.h>
 #include <unistd.h>
 
-#include "node/cli/jobfile/job_set.h"
 #include "node/cli/import/import_text.h"
+#include "node/cli/jobfile/job_set.h"
 #include "node/cli/output/print.h"
 #include "node/os/file.h"
 #include "node/os/file_update.h"
@@ -28,17 +28,17 @@ static bool is_or_is_in(const char *path, const char *directory)
            (!path[size] || (path[size] == '/' && !strchr(path + size + 1, '/')));
 }
 
-enum crontab_place_kind crontab_place_of(const char *path)
+enum crontab_location_kind crontab_location_of(const char *path)
 {
-    if (strcmp(path, CRONTAB_PLACE_SYSTEM) == 0 || is_or_is_in(path, CRONTAB_PLACE_CRON_D))
-        return CRONTAB_PLACE_OF_SYSTEM;
+    if (strcmp(path, CRONTAB_LOCATION_SYSTEM) == 0 || is_or_is_in(path, CRONTAB_LOCATION_CRON_D))
+        return CRONTAB_LOCATION_OF_SYSTEM;
     for (size_t i = 0; i < COUNT_OF(SPOOLS); i++)
         if (is_or_is_in(path, SPOOLS[i]))
-            return CRONTAB_PLACE_OF_USER;
-    return CRONTAB_PLACE_ELSEWHERE;
+            return CRONTAB_LOCATION_OF_USER;
+    return CRONTAB_LOCATION_ELSEWHERE;
 }
 
-const char *crontab_place_spool(void)
+const char *crontab_location_spool(void)
 {
     for (size_t i = 0; i < COUNT_OF(SPOOLS); i++)
         if (access(SPOOLS[i], F_OK) == 0 || errno == EACCES)
@@ -65,19 +65,19 @@ static bool is_link(const char *path)
     return lstat(path, &status) == 0 && S_ISLNK(status.st_mode);
 }
 
-const char *crontab_place_why_ignored(const struct crontab_dialect *dialect, const char *path)
+const char *crontab_location_why_ignored(const struct crontab_dialect *dialect, const char *path)
 {
-    enum crontab_place_kind kind = crontab_place_of(path);
+    enum crontab_location_kind kind = crontab_location_of(path);
     struct stat status;
-    if (kind == CRONTAB_PLACE_ELSEWHERE || dialect->kind == CRONTAB_DIALECT_SUPERCRONIC ||
+    if (kind == CRONTAB_LOCATION_ELSEWHERE || dialect->kind == CRONTAB_DIALECT_SUPERCRONIC ||
         stat(path, &status) != 0)
         return NULL;
     const char *name = strrchr(path, '/') + 1;
     if (status.st_nlink != 1 && dialect->kind != CRONTAB_DIALECT_BUSYBOX)
         return "cron ignores files with several hard links, so it never ran";
-    if (kind == CRONTAB_PLACE_OF_USER && dialect->kind == CRONTAB_DIALECT_DEBIAN && is_link(path))
+    if (kind == CRONTAB_LOCATION_OF_USER && dialect->kind == CRONTAB_DIALECT_DEBIAN && is_link(path))
         return "cron does not follow symbolic links there, so it never ran";
-    if (kind == CRONTAB_PLACE_OF_USER)
+    if (kind == CRONTAB_LOCATION_OF_USER)
         return check_user_crontab(dialect, name, &status);
     if (dialect->kind == CRONTAB_DIALECT_BUSYBOX)
         return "busybox's crond reads only user crontabs, so it never ran";
@@ -88,11 +88,11 @@ const char *crontab_place_why_ignored(const struct crontab_dialect *dialect, con
     return NULL;
 }
 
-int crontab_place_read(const char *path, struct buffer *ret_text)
+int crontab_location_read(const char *path, struct buffer *ret_text)
 {
-    if (strcmp(path, CRONTAB_PLACE_OWN) != 0)
+    if (strcmp(path, CRONTAB_LOCATION_OWN) != 0)
         return job_set_read_text(path, ret_text);
-    FILE *program = popen(CRONTAB_PLACE_OWN, "re");
+    FILE *program = popen(CRONTAB_LOCATION_OWN, "re");
     int error = program ? file_read(fileno(program), LIMIT_JOB_FILE_SIZE_MAX, ret_text) : -errno;
     return (program && pclose(program) != 0) || error ? print_failure("`%s` failed", path) : COMMAND_DONE;
 }
@@ -104,7 +104,7 @@ enum { CHANGED = -1 }; // distinct from all errno values
 static int write_own(struct bytes before, struct bytes text)
 {
     CLEANUP(buffer_deinit) struct buffer now = {0};
-    RETURN_IF_ERROR(crontab_place_read(CRONTAB_PLACE_OWN, &now));
+    RETURN_IF_ERROR(crontab_location_read(CRONTAB_LOCATION_OWN, &now));
     if (!bytes_equal(buffer_view(&now), before))
         return print_failure("your crontab changed during the import; try again");
     FILE *program = popen("crontab -", "we");
@@ -125,7 +125,7 @@ static bool copy_attributes(int from, int to)
     char names[4096], value[4096];
     ssize_t size = flistxattr(from, names, sizeof names);
     for (const char *name = names; name - names < size; name += strlen(name) + 1) {
-        if (wording_is_among(name, "security.ima security.evm"))
+        if (import_text_is_among(name, "security.ima security.evm"))
             continue;
         ssize_t length = fgetxattr(from, name, value, sizeof value);
         if (length < 0 || (fsetxattr(to, name, value, (size_t)length, 0) != 0 && errno != ENOTSUP))
@@ -172,9 +172,9 @@ static int replace(char *real, struct bytes before, struct bytes text)
     return error;
 }
 
-int crontab_place_write(const char *path, struct bytes before, struct bytes text)
+int crontab_location_write(const char *path, struct bytes before, struct bytes text)
 {
-    if (strcmp(path, CRONTAB_PLACE_OWN) == 0)
+    if (strcmp(path, CRONTAB_LOCATION_OWN) == 0)
         return write_own(before, text);
     AUTO_FREE char *real = realpath(path, NULL);
     int error = real ? replace(real, before, text) : errno;

@@ -6,7 +6,7 @@
 
 #include "proto/base/name.h"
 
-enum { WORD_ROOM = 64 };
+enum { WORD_SIZE = 64 };
 
 static const char GAPS[] = " \t\"'", ENDS[] = ";&|(){}`\n";
 
@@ -24,7 +24,7 @@ static const char WITH_VALUE[] = "-u -g -d -t"; // options of sudo, php, systemd
 
 static bool is_among(const char *word, const char *patterns)
 {
-    char pattern[WORD_ROOM];
+    char pattern[WORD_SIZE];
     for (size_t size; *patterns; patterns += size + (patterns[size] == ' ')) {
         size = strcspn(patterns, " ");
         snprintf(pattern, sizeof pattern, "%.*s", (int)size, patterns);
@@ -36,7 +36,7 @@ static bool is_among(const char *word, const char *patterns)
 
 // Reads the next word of a simple command, without any directory prefix. Returns false at the end of the
 // command.
-static bool next_word(const char **at, char ret_word[WORD_ROOM], bool *ret_is_operand)
+static bool next_word(const char **at, char ret_word[WORD_SIZE], bool *ret_is_operand)
 {
     const char *start = *at + strspn(*at, GAPS), *end = start, *base = start;
     for (; *end && !strchr(GAPS, *end) && !strchr(ENDS, *end); end++)
@@ -45,16 +45,16 @@ static bool next_word(const char **at, char ret_word[WORD_ROOM], bool *ret_is_op
     size_t size = (size_t)(end - start);
     *ret_is_operand = *start != '-' && !memchr(start, '=', size) && !memchr(start, '>', size) &&
                       strspn(start, "0123456789.") + (size > 1) < size;
-    snprintf(ret_word, WORD_ROOM, "%.*s", (int)MIN_OF(end - base, WORD_ROOM - 1), base);
+    snprintf(ret_word, WORD_SIZE, "%.*s", (int)MIN_OF(end - base, WORD_SIZE - 1), base);
     *at = end;
     return size > 0;
 }
 
 // Finds the program that one simple shell command runs. Returns false if there is only setup (cd, test), a
 // wrapper or inline code; `ret_word` is then a fallback name, or empty.
-static bool find_program(const char **at, char ret_word[WORD_ROOM])
+static bool find_program(const char **at, char ret_word[WORD_SIZE])
 {
-    char word[WORD_ROOM];
+    char word[WORD_SIZE];
     bool is_operand, skips = false;
     ret_word[0] = '\0';
     while (next_word(at, word, &is_operand)) {
@@ -65,7 +65,7 @@ static bool find_program(const char **at, char ret_word[WORD_ROOM])
             is_among(word, WITH_VALUE) || (is_program ? strcmp(word, "flock") == 0 : skips && !is_operand);
         if (!is_program)
             continue;
-        memcpy(ret_word, word, WORD_ROOM);
+        memcpy(ret_word, word, WORD_SIZE);
         if (is_among(word, ". source"))
             (void)next_word(at, ret_word, &is_operand);
         if (!is_among(word, WRAPPERS) && !is_among(word, INTERPRETERS))
@@ -74,14 +74,14 @@ static bool find_program(const char **at, char ret_word[WORD_ROOM])
     return false;
 }
 
-static void find_word(const char *command, char ret_word[WORD_ROOM])
+static void find_word(const char *command, char ret_word[WORD_SIZE])
 {
-    char word[WORD_ROOM];
+    char word[WORD_SIZE];
     ret_word[0] = '\0';
     while (*(command += strspn(command, " \t;&|(){}`\n"))) {
         bool is_found = find_program(&command, word);
         if (is_found || (word[0] && !is_among(word, "fi done exit")))
-            memcpy(ret_word, word, WORD_ROOM);
+            memcpy(ret_word, word, WORD_SIZE);
         if (is_found)
             return;
         command += strcspn(command, ";&|\n");
@@ -90,7 +90,7 @@ static void find_word(const char *command, char ret_word[WORD_ROOM])
 
 void crontab_name(const char *command, char *ret_name, size_t size)
 {
-    char word[WORD_ROOM];
+    char word[WORD_SIZE];
     size_t length = 0;
     find_word(command, word);
     for (const char *c = word; *c && length + 1 < size; c++)

@@ -31,7 +31,7 @@ struct field {
     uint64_t values;  // bit n is set if the field matches value n
     bool is_full;     // matches every value
     bool is_verbatim; // uses syntax such as L or ~ that is passed through unparsed
-    char text[CRONTAB_TIMES_FIELD_ROOM];
+    char text[CRONTAB_TIMES_FIELD_SIZE];
 };
 
 static bool is(const struct field *field, enum crontab_dialect_kind kind)

@@ -17,8 +17,8 @@
 #include "node/cli/import/cron/crontab_dialect.h"
 
 enum {
-    CRONTAB_TIMES_FIELD_ROOM = 192, // enough to list 60 values
-    CRONTAB_TIMES_WHY_ROOM = 256,
+    CRONTAB_TIMES_FIELD_SIZE = 192, // enough to list 60 values
+    CRONTAB_TIMES_WHY_SIZE = 256,
 };
 
 enum crontab_times_outcome {
@@ -27,11 +27,11 @@ enum crontab_times_outcome {
 };
 
 struct crontab_times {
-    char expression[6 * CRONTAB_TIMES_FIELD_ROOM];
+    char expression[6 * CRONTAB_TIMES_FIELD_SIZE];
     bool is_reworded; // the fields were rewritten to keep their meaning
     // Set only on failure:
     size_t index; // index of the offending field
-    char why[CRONTAB_TIMES_WHY_ROOM];
+    char why[CRONTAB_TIMES_WHY_SIZE];
 };
 
 // Converts five fields, or six with seconds first. Returns 0 or a crontab_times_outcome.

@@ -34,15 +34,15 @@ static const char *find_word(const char *command)
     return NULL;
 }
 
-bool run_parts_folder(const char *command, char ret_path[RUN_PARTS_PATH_ROOM])
+bool run_parts_folder(const char *command, char ret_path[RUN_PARTS_PATH_SIZE])
 {
     const char *at = find_word(command);
     while (at && *(at += strspn(at, " \t"))) {
         size_t size = strcspn(at, WORD_ENDS);
         bool is_plain =
-            size > 1 && size < RUN_PARTS_PATH_ROOM && *at == '/' && strcspn(at, "$*?['\"\\`") >= size;
+            size > 1 && size < RUN_PARTS_PATH_SIZE && *at == '/' && strcspn(at, "$*?['\"\\`") >= size;
         if (is_plain) {
-            snprintf(ret_path, RUN_PARTS_PATH_ROOM, "%.*s", (int)size, at);
+            snprintf(ret_path, RUN_PARTS_PATH_SIZE, "%.*s", (int)size, at);
             return true;
         }
         if (!size || *at != '-')

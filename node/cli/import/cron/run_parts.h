@@ -8,12 +8,12 @@
 #include "proto/base/base.h"
 
 enum {
-    RUN_PARTS_PATH_ROOM = 256,
+    RUN_PARTS_PATH_SIZE = 256,
 };
 
 // Extracts the directory from a command such as "cd / && run-parts --report /etc/cron.daily". Returns false
 // if the command does not call run-parts or the directory needs shell expansion.
-bool run_parts_folder(const char *command, char ret_path[RUN_PARTS_PATH_ROOM]);
+bool run_parts_folder(const char *command, char ret_path[RUN_PARTS_PATH_SIZE]);
 // Returns true if run-parts (and cron, in /etc/cron.d) accepts this file name.
 bool run_parts_is_name(const char *name);
 // Writes the names of the directory's programs to `out`, as in "a, b and 3 more". The text is empty if there

@@ -3,9 +3,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "node/cli/jobfile/job_file.h"
-#include "node/cli/import/import_text.h"
 #include "node/calendar/shorthand.h"
+#include "node/cli/import/import_text.h"
+#include "node/cli/jobfile/job_file.h"
 #include "proto/base/text.h"
 
 enum {
@@ -15,7 +15,7 @@ enum {
 };
 
 struct importer {
-    struct carried *carried;
+    struct import_result *carried;
     const char *path, *user;
 };
 
@@ -24,8 +24,8 @@ struct importer {
 static const char *text_of(const struct job_file_node *map, const char *key, const char *fallback)
 {
     const struct job_file_node *node = job_file_find(map, key);
-    return node && node->kind == JOB_FILE_SCALAR && !wording_is_among(node->text, "null ~") ? node->text
-                                                                                            : fallback;
+    return node && node->kind == JOB_FILE_SCALAR && !import_text_is_among(node->text, "null ~") ? node->text
+                                                                                                : fallback;
 }
 
 static size_t count_of(const struct job_file_node *list)
@@ -35,28 +35,30 @@ static size_t count_of(const struct job_file_node *list)
 
 // Reports each key of `map` as dropped, unless it is in `known`: the keys that are imported or have no
 // meaning outside a cluster.
-static void report_dropped_keys(struct carried_job *job, const struct job_file_node *map, const char *known)
+static void report_dropped_keys(struct import_result_job *job, const struct job_file_node *map,
+                                const char *known)
 {
     for (size_t i = 0; map && map->kind == JOB_FILE_MAP && i < map->count; i++) {
         const struct job_file_entry *entry = &map->entries[i];
         bool is_empty = entry->value->kind != JOB_FILE_SCALAR && entry->value->count == 0;
-        bool is_one = wording_is_among(entry->key, "parallelism completions") &&
+        bool is_one = import_text_is_among(entry->key, "parallelism completions") &&
                       strcmp(text_of(map, entry->key, ""), "1") == 0;
-        if (!is_empty && !is_one && !wording_is_among(entry->key, known))
-            carried_note_dropped(job, "line %zu: %s", entry->place.line, entry->key);
+        if (!is_empty && !is_one && !import_text_is_among(entry->key, known))
+            import_result_note_dropped(job, "line %zu: %s", entry->place.line, entry->key);
     }
 }
 
-static uint64_t number_of(struct carried_job *job, const struct job_file_node *map, const char *key,
+static uint64_t number_of(struct import_result_job *job, const struct job_file_node *map, const char *key,
                           uint64_t max, uint64_t fallback)
 {
     const char *text = text_of(map, key, NULL);
-    if (text && !wording_number(text, max, &fallback))
-        carried_note_dropped(job, "%s: %s is not a number up to %llu", key, text, (unsigned long long)max);
+    if (text && !import_text_number(text, max, &fallback))
+        import_result_note_dropped(job, "%s: %s is not a number up to %llu", key, text,
+                                   (unsigned long long)max);
     return fallback;
 }
 
-static uint64_t span_ms_of(struct carried_job *job, const struct job_file_node *map, const char *key,
+static uint64_t span_ms_of(struct import_result_job *job, const struct job_file_node *map, const char *key,
                            uint64_t fallback_ms)
 {
     return number_of(job, map, key, LIMIT_PERIOD_MS_MAX / 1000, fallback_ms / 1000) * 1000;
@@ -70,17 +72,17 @@ static const char *convert_days(struct arena *arena, const char *field, const ch
 {
     struct buffer out = {0};
     while (*field) {
-        const char *item = wording_trim(arena, field, strcspn(field, ",")), *step = strchr(item, '/');
+        const char *item = import_text_trim(arena, field, strcspn(field, ",")), *step = strchr(item, '/');
         field += strcspn(field, ",");
         if (step && strchr("*?", *item))
-            item = strcmp(step, "/1") == 0 ? "*" : wording_format(arena, "%s%s", all, step);
+            item = strcmp(step, "/1") == 0 ? "*" : import_text_format(arena, "%s%s", all, step);
         else if (step && !strchr(item, '-'))
-            item = wording_format(arena, "%.*s%s%s", (int)(step - item), item, end, step);
+            item = import_text_format(arena, "%.*s%s%s", (int)(step - item), item, end, step);
         buffer_add_text(&out, item);
         buffer_add_text(&out, *field ? "," : "");
         field += *field == ',';
     }
-    return wording_from_buffer(arena, &out);
+    return import_text_from_buffer(arena, &out);
 }
 
 // Converts a Kubernetes cron expression to katydid's syntax. Returns NULL unless it has five fields.
@@ -88,15 +90,15 @@ static const char *convert_expression(struct arena *arena, const char *text)
 {
     const char *fields[5];
     for (size_t i = 0; i < COUNT_OF(fields); i++)
-        fields[i] = wording_next_word(arena, &text);
+        fields[i] = import_text_next_word(arena, &text);
     if (*text || !*fields[4])
         return NULL;
-    return wording_format(arena, "%s %s %s %s %s", fields[0], fields[1],
-                          convert_days(arena, fields[2], "1-31", ""), fields[3],
-                          convert_days(arena, fields[4], "0-6", "-6"));
+    return import_text_format(arena, "%s %s %s %s %s", fields[0], fields[1],
+                              convert_days(arena, fields[2], "1-31", ""), fields[3],
+                              convert_days(arena, fields[4], "0-6", "-6"));
 }
 
-static const char *set_schedule(struct carried_job *job, const struct job_file_node *spec)
+static const char *set_schedule(struct import_result_job *job, const struct job_file_node *spec)
 {
     struct definition_trigger trigger = {.kind = DEFINITION_EVERY};
     struct trigger_error error;
@@ -104,18 +106,19 @@ static const char *set_schedule(struct carried_job *job, const struct job_file_n
     job->definition.zone = text_of(spec, "timeZone", job->machine->zone);
     if (text_starts_with(text, "TZ=") || text_starts_with(text, "CRON_TZ=")) {
         text = strchr(text, '=') + 1;
-        job->definition.zone = wording_trim(job->arena, text, strcspn(text, " "));
+        job->definition.zone = import_text_trim(job->arena, text, strcspn(text, " "));
         text += strcspn(text, " ");
     }
-    text = wording_trim(job->arena, text, strlen(text));
+    text = import_text_trim(job->arena, text, strlen(text));
     if (shorthand_read(text, &trigger.period_ms, &error) == SHORTHAND_EVERY)
-        return carried_add_trigger(job, trigger);
+        return import_result_add_trigger(job, trigger);
     trigger = (struct definition_trigger){
         .kind = DEFINITION_CRON, .expression = *text == '@' ? text : convert_expression(job->arena, text)};
-    return trigger.expression ? carried_add_trigger(job, trigger) : "the schedule must have five fields";
+    return trigger.expression ? import_result_add_trigger(job, trigger)
+                              : "the schedule must have five fields";
 }
 
-static void set_policies(struct carried_job *job, const struct job_file_node *spec,
+static void set_policies(struct import_result_job *job, const struct job_file_node *spec,
                          const struct job_file_node *batch)
 {
     struct definition *definition = &job->definition;
@@ -123,9 +126,10 @@ static void set_policies(struct carried_job *job, const struct job_file_node *sp
     definition->busy = strcmp(policy, "Forbid") == 0    ? DEFINITION_BUSY_SKIP
                        : strcmp(policy, "Replace") == 0 ? DEFINITION_BUSY_REPLACE
                                                         : DEFINITION_BUSY_ALLOW;
-    if (!wording_is_among(policy, "Allow Forbid Replace"))
-        carried_note_dropped(job, "concurrencyPolicy: %s", policy);
-    definition->catch_up_within_ms = span_ms_of(job, spec, "startingDeadlineSeconds", CARRIED_CATCH_UP_MS);
+    if (!import_text_is_among(policy, "Allow Forbid Replace"))
+        import_result_note_dropped(job, "concurrencyPolicy: %s", policy);
+    definition->catch_up_within_ms =
+        span_ms_of(job, spec, "startingDeadlineSeconds", IMPORT_RESULT_CATCH_UP_MS);
     definition->catch_up =
         definition->catch_up_within_ms ? DEFINITION_CATCH_UP_LAST : DEFINITION_CATCH_UP_NONE;
     definition->total_limit_ms = span_ms_of(job, batch, "activeDeadlineSeconds", 0);
@@ -145,45 +149,47 @@ static void set_policies(struct carried_job *job, const struct job_file_node *sp
 
 // Expands $(NAME) for defined variables, and $$ to a dollar sign. Nested variables can grow exponentially, so
 // expansion stops at the size limit of a job.
-static const char *expand(struct carried_job *job, const char *text)
+static const char *expand(struct import_result_job *job, const char *text)
 {
     struct buffer out = {0};
     while (*text && out.size <= LIMIT_DEFINITION_SIZE_MAX) {
         size_t size = text_starts_with(text, "$(") ? strcspn(text + 2, ")") : 0;
-        const char *value = size && text[2 + size]
-                                ? carried_find_variable(job, wording_trim(job->arena, text + 2, size))
-                                : NULL;
+        const char *value =
+            size && text[2 + size]
+                ? import_result_find_variable(job, import_text_trim(job->arena, text + 2, size))
+                : NULL;
         buffer_add(&out, value ? value : text, value ? strlen(value) : 1);
         text += value ? size + 3 : text_starts_with(text, "$$") ? 2 : 1;
     }
-    return wording_from_buffer(job->arena, &out);
+    return import_text_from_buffer(job->arena, &out);
 }
 
-static void set_variables(struct carried_job *job, const struct job_file_node *list)
+static void set_variables(struct import_result_job *job, const struct job_file_node *list)
 {
     for (size_t i = 0; i < count_of(list); i++) {
         const struct job_file_node *item = list->items[i];
         const char *name = text_of(item, "name", "");
         if (job_file_find(item, "valueFrom") ||
-            !carried_set_variable(job, name, expand(job, text_of(item, "value", ""))))
-            carried_note_dropped(job, "line %zu: the variable %s", item->place.line, name);
+            !import_result_set_variable(job, name, expand(job, text_of(item, "value", ""))))
+            import_result_note_dropped(job, "line %zu: the variable %s", item->place.line, name);
     }
 }
 
-static const char *set_command(struct carried_job *job, const struct job_file_node *container)
+static const char *set_command(struct import_result_job *job, const struct job_file_node *container)
 {
     const struct job_file_node *command = job_file_find(container, "command"),
                                *arguments = job_file_find(container, "args");
     size_t first_count = count_of(command), count = first_count + count_of(arguments);
     if (!first_count)
-        return wording_format(job->arena, "no `command` is set: the entrypoint is defined by the image, %s",
-                              text_of(container, "image", "which is missing"));
+        return import_text_format(job->arena,
+                                  "no `command` is set: the entrypoint is defined by the image, %s",
+                                  text_of(container, "image", "which is missing"));
     const char **argv = arena_alloc(job->arena, count, sizeof *argv);
     for (size_t i = 0; i < count; i++) {
         const struct job_file_node *word =
             i < first_count ? command->items[i] : arguments->items[i - first_count];
         if (word->kind != JOB_FILE_SCALAR)
-            return wording_format(job->arena, "line %zu: an argument must be a string", word->place.line);
+            return import_text_format(job->arena, "line %zu: an argument must be a string", word->place.line);
         argv[i] = expand(job, word->text);
     }
     job->definition.argv = argv;
@@ -191,23 +197,23 @@ static const char *set_command(struct carried_job *job, const struct job_file_no
     return arguments && arguments->kind != JOB_FILE_LIST ? "`args` must be a list" : NULL;
 }
 
-static void set_limits(struct carried_job *job, const struct job_file_node *limits)
+static void set_limits(struct import_result_job *job, const struct job_file_node *limits)
 {
     const char *memory = text_of(limits, "memory", NULL), *cpu = text_of(limits, "cpu", NULL);
-    bool is_binary = memory && wording_ends_with(memory, "i");
+    bool is_binary = memory && import_text_ends_with(memory, "i");
     char *unit;
-    if (memory && !carried_read_size(wording_trim(job->arena, memory, strlen(memory) - is_binary),
-                                     is_binary ? 1024 : 1000, &job->definition.memory_limit_bytes))
-        carried_note_dropped(job, "the memory limit %s", memory);
-    double milli = cpu ? strtod(cpu, &unit) * (wording_ends_with(cpu, "m") ? 1 : 1000) : 0;
+    if (memory && !import_result_read_size(import_text_trim(job->arena, memory, strlen(memory) - is_binary),
+                                           is_binary ? 1024 : 1000, &job->definition.memory_limit_bytes))
+        import_result_note_dropped(job, "the memory limit %s", memory);
+    double milli = cpu ? strtod(cpu, &unit) * (import_text_ends_with(cpu, "m") ? 1 : 1000) : 0;
     if (cpu && milli >= 10 && milli <= 1024000 && (!*unit || strcmp(unit, "m") == 0))
         job->definition.cpu_limit_milli = (uint32_t)(milli + 0.5);
     else if (cpu)
-        carried_note_dropped(job, "the cpu limit %s", cpu);
+        import_result_note_dropped(job, "the cpu limit %s", cpu);
     report_dropped_keys(job, limits, "memory cpu");
 }
 
-static const char *set_pod(struct carried_job *job, const struct job_file_node *pod)
+static const char *set_pod(struct import_result_job *job, const struct job_file_node *pod)
 {
     const struct job_file_node *containers = job_file_find(pod, "containers");
     if (count_of(containers) != 1 || count_of(job_file_find(pod, "initContainers")))
@@ -217,8 +223,8 @@ static const char *set_pod(struct carried_job *job, const struct job_file_node *
     const char *why = set_command(job, container);
     if (why)
         return why;
-    carried_note_dropped(job, "the image %s: the command runs directly on the host and sees its files",
-                         text_of(container, "image", "(none)"));
+    import_result_note_dropped(job, "the image %s: the command runs directly on the host and sees its files",
+                               text_of(container, "image", "(none)"));
     job->definition.directory = text_of(container, "workingDir", NULL);
     job->definition.time_limit_ms =
         span_ms_of(job, pod, "activeDeadlineSeconds", DEFINITION_TIME_LIMIT_MS_NONE);
@@ -237,13 +243,13 @@ static const char *set_pod(struct carried_job *job, const struct job_file_node *
 
 // ---- documents ----
 
-static const char *make_job(const struct importer *importer, struct carried_job *job,
+static const char *make_job(const struct importer *importer, struct import_result_job *job,
                             const struct job_file_node *spec)
 {
     const struct job_file_node *batch = job_file_find(job_file_find(spec, "jobTemplate"), "spec");
-    if (wording_is_among(text_of(spec, "suspend", ""), "true True TRUE yes on"))
+    if (import_text_is_among(text_of(spec, "suspend", ""), "true True TRUE yes on"))
         return "it is suspended";
-    const char *why = carried_set_user(job, importer->user);
+    const char *why = import_result_set_user(job, importer->user);
     if (why || (why = set_schedule(job, spec)) ||
         (why = set_pod(job, job_file_find(job_file_find(batch, "template"), "spec"))))
         return why;
@@ -261,16 +267,18 @@ static void import_object(struct importer *importer, const struct job_file_node 
     if (strcmp(text_of(object, "kind", ""), "CronJob") != 0)
         return;
     const char *name = text_of(metadata, "name", "cronjob"), *space = text_of(metadata, "namespace", NULL);
-    struct carried_job job =
-        carried_begin(importer->carried,
-                      wording_format(arena, "%s:%zu: CronJob %s", importer->path, object->place.line, name));
-    const char *hint = wording_format(arena, "%s.cronjob.%s", space ? space : "default", name);
-    if (carried_end(importer->carried, &job, hint, make_job(importer, &job, job_file_find(object, "spec"))))
-        carried_advise(importer->carried,
-                       "after apply, suspend the old one or it runs twice: kubectl%s%s patch cronjob %s -p "
-                       "'{\"spec\":{\"suspend\":true}}'",
-                       space ? " -n " : "", space ? wording_quote(arena, space) : "",
-                       wording_quote(arena, name));
+    struct import_result_job job =
+        import_result_begin(importer->carried, import_text_format(arena, "%s:%zu: CronJob %s", importer->path,
+                                                                  object->place.line, name));
+    const char *hint = import_text_format(arena, "%s.cronjob.%s", space ? space : "default", name);
+    if (import_result_end(importer->carried, &job, hint,
+                          make_job(importer, &job, job_file_find(object, "spec"))))
+        import_result_advise(
+            importer->carried,
+            "after apply, suspend the old one or it runs twice: kubectl%s%s patch cronjob %s -p "
+            "'{\"spec\":{\"suspend\":true}}'",
+            space ? " -n " : "", space ? import_text_quote(arena, space) : "",
+            import_text_quote(arena, name));
 }
 
 static void shift_lines(struct job_file_node *node, size_t by)
@@ -297,28 +305,30 @@ static void import_document(struct importer *importer, const char *text, size_t 
         import_object(importer, root);
         return;
     }
-    struct carried_job job = carried_begin(
-        importer->carried, wording_format(arena, "%s:%zu", importer->path, lines_before + error.place.line));
-    (void)carried_end(
+    struct import_result_job job =
+        import_result_begin(importer->carried, import_text_format(arena, "%s:%zu", importer->path,
+                                                                  lines_before + error.place.line));
+    (void)import_result_end(
         importer->carried, &job, "",
-        wording_format(arena, "%s; import the output of `kubectl get cronjobs -o yaml` instead", error.text));
+        import_text_format(arena, "%s; import the output of `kubectl get cronjobs -o yaml` instead",
+                           error.text));
 }
 
-const char *cronjob_import(struct carried *carried, const char *path, const char *user)
+const char *cronjob_import(struct import_result *carried, const char *path, const char *user)
 {
     struct importer importer = {.carried = carried, .path = path, .user = user};
     struct buffer document = {0};
-    const char *text, *why = wording_read_file(&carried->arena, path, &text);
+    const char *text, *why = import_text_read_file(&carried->arena, path, &text);
     if (why)
-        return wording_format(&carried->arena, "%s: %s", path, why);
+        return import_text_format(&carried->arena, "%s: %s", path, why);
     for (size_t number = 1, before = 0; *text; number++) {
-        const char *line = wording_next_line(&carried->arena, &text);
+        const char *line = import_text_next_line(&carried->arena, &text);
         bool is_separator = text_starts_with(line, "---") && strchr(" \t", line[3]);
         buffer_add_text(&document, is_separator ? "" : line);
         buffer_add_text(&document, "\n");
         if (!is_separator && *text)
             continue;
-        import_document(&importer, wording_from_buffer(&carried->arena, &document), before);
+        import_document(&importer, import_text_from_buffer(&carried->arena, &document), before);
         before = number;
     }
     return NULL;

@@ -21,7 +21,7 @@ enum {
 struct on_calendar {
     char expression[LIMIT_CRON_SIZE_MAX + 1]; // empty if the event is a single instant
     int64_t at_ms;                            // the single instant, if `expression` is empty
-    char zone[ZONE_FILE_NAME_ROOM];           // as written and not validated; empty for the local zone
+    char zone[ZONE_FILE_NAME_SIZE];           // as written and not validated; empty for the local zone
     bool has_years;                           // true if the event is restricted to `years`
     bool years[ON_CALENDAR_YEAR_MAX + 1];
 };

@@ -5,8 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "node/cli/import/systemd/unit_value.h"
 #include "node/cli/import/import_text.h"
+#include "node/cli/import/systemd/unit_value.h"
 #include "proto/base/text.h"
 
 #define NAME_LETTERS "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_"
@@ -22,7 +22,7 @@ struct line {
 };
 
 struct script {
-    struct carried_job *job;
+    struct import_result_job *job;
     struct unit_file *service;
     struct arena *arena;
     bool has_files;     // has EnvironmentFile=, so no variable is known at import
@@ -35,7 +35,7 @@ struct script {
 
 static const char *find_variable(const struct script *script, const char *name)
 {
-    return script->has_files ? NULL : carried_find_variable(script->job, name);
+    return script->has_files ? NULL : import_result_find_variable(script->job, name);
 }
 
 static bool is_name(const char *text, size_t size)
@@ -61,9 +61,9 @@ static void add_split(const struct script *script, struct line *line, const char
 {
     const char *value = find_variable(script, name), *word;
     if (!value)
-        add_word(line, NULL, wording_format(script->arena, "$%s", name));
+        add_word(line, NULL, import_text_format(script->arena, "$%s", name));
     while (value && unit_value_word(script->arena, &value, &word) != UNIT_VALUE_END)
-        add_word(line, word, wording_quote(script->arena, word));
+        add_word(line, word, import_text_quote(script->arena, word));
 }
 
 static void add_joined(const struct script *script, struct line *line, const char *word)
@@ -78,18 +78,19 @@ static void add_joined(const struct script *script, struct line *line, const cha
             word += text_starts_with(word, "$$") ? 2 : 1;
             continue;
         }
-        const char *name = wording_trim(arena, word + 2, size), *value = find_variable(script, name);
+        const char *name = import_text_trim(arena, word + 2, size), *value = find_variable(script, name);
         if (value)
             buffer_add_text(&known, value);
         else
-            before = wording_format(
+            before = import_text_format(
                 arena, "%s%s\"${%s}\"", before,
-                known.size ? wording_quote(arena, wording_from_buffer(arena, &known)) : "", name);
+                known.size ? import_text_quote(arena, import_text_from_buffer(arena, &known)) : "", name);
         word += size + 3;
     }
-    const char *rest = wording_from_buffer(arena, &known);
-    add_word(line, *before ? NULL : rest,
-             wording_format(arena, "%s%s", before, *rest || !*before ? wording_quote(arena, rest) : ""));
+    const char *rest = import_text_from_buffer(arena, &known);
+    add_word(
+        line, *before ? NULL : rest,
+        import_text_format(arena, "%s%s", before, *rest || !*before ? import_text_quote(arena, rest) : ""));
 }
 
 // ---- lines ----
@@ -97,7 +98,7 @@ static void add_joined(const struct script *script, struct line *line, const cha
 static void add_argument(const struct script *script, struct line *line, const char *word)
 {
     if (line->count == 0 || strchr(line->prefixes, ':'))
-        add_word(line, word, wording_quote(script->arena, word));
+        add_word(line, word, import_text_quote(script->arena, word));
     else if (*word == '$' && is_name(word + 1, strlen(word + 1)))
         add_split(script, line, word + 1);
     else
@@ -122,7 +123,7 @@ static void read_line(const struct script *script, struct line *line, const char
         if (outcome == UNIT_VALUE_END)
             return;
         if (index == 0) {
-            line->prefixes = wording_trim(script->arena, word, strspn(word, "-+!:@|"));
+            line->prefixes = import_text_trim(script->arena, word, strspn(word, "-+!:@|"));
             word += strlen(line->prefixes);
         }
         word = unit_file_expand(script->service, word);
@@ -132,8 +133,8 @@ static void read_line(const struct script *script, struct line *line, const char
         else if (index == 0 && (!*word || strchr(line->prefixes, '|') || (*word != '/' && strchr(word, '/'))))
             line->problem = "it must start with an absolute path or a program name";
         else if (index == 1 && strchr(line->prefixes, '@'))
-            carried_note_dropped(script->job, "%s=@: the program gets its own path as its name, not %s",
-                                 line->key, word);
+            import_result_note_dropped(script->job, "%s=@: the program gets its own path as its name, not %s",
+                                       line->key, word);
         else
             add_argument(script, line, word);
     }
@@ -150,8 +151,8 @@ static const char *read_lines(struct script *script, const char *key)
             if ((script->size_bytes += line->shell.size) > LIMIT_DEFINITION_SIZE_MAX)
                 return "its command lines are too long for a job";
             if (line->problem || !line->count)
-                return wording_format(script->arena, "%s=%s: %s", key, setting->value,
-                                      line->problem ? line->problem : "a command is missing");
+                return import_text_format(script->arena, "%s=%s: %s", key, setting->value,
+                                          line->problem ? line->problem : "a command is missing");
         }
     }
     return NULL;
@@ -167,8 +168,8 @@ static bool wants_root(const struct script *script, const struct line *line)
 // Returns true if the shell would treat `program` as a builtin or keyword.
 static bool is_builtin(const char *program)
 {
-    return wording_is_among(program,
-                            "echo printf test [ kill pwd time cd exit exec eval set export . if for while");
+    return import_text_is_among(
+        program, "echo printf test [ kill pwd time cd exit exec eval set export . if for while");
 }
 
 // Appends one command to the script. If `user` is not NULL, a command that does not need root runs as that
@@ -177,8 +178,8 @@ static void add_line(const struct script *script, const struct line *line, const
                      struct buffer *out)
 {
     if (user && !wants_root(script, line))
-        buffer_add_text(
-            out, wording_format(script->arena, "runuser -p -u %s -- ", wording_quote(script->arena, user)));
+        buffer_add_text(out, import_text_format(script->arena, "runuser -p -u %s -- ",
+                                                import_text_quote(script->arena, user)));
     else if (is_builtin(line->words[0]))
         buffer_add_text(out, "env ");
     buffer_add(out, line->shell.data, line->shell.size);
@@ -193,36 +194,36 @@ static void add_file(const struct script *script, const char *value, struct buff
 {
     const char *path = unit_file_expand(script->service, value + (*value == '-'));
     if (!path || *path != '/' || strpbrk(path, "*?[")) {
-        carried_note_dropped(script->job, "EnvironmentFile=%s", value);
+        import_result_note_dropped(script->job, "EnvironmentFile=%s", value);
         return;
     }
-    carried_note_dropped(
+    import_result_note_dropped(
         script->job, "EnvironmentFile=%s is read by the shell, as %s: quote values that contain spaces or $",
         value, script->job->definition.user);
-    path = wording_quote(script->arena, path);
+    path = import_text_quote(script->arena, path);
     if (*value == '-')
-        buffer_add_text(out, wording_format(script->arena, "[ ! -e %s ] || ", path));
-    buffer_add_text(out, wording_format(script->arena, "{ set -a; . %s; set +a; }\n", path));
+        buffer_add_text(out, import_text_format(script->arena, "[ ! -e %s ] || ", path));
+    buffer_add_text(out, import_text_format(script->arena, "{ set -a; . %s; set +a; }\n", path));
 }
 
 // Switches the job to root if any line requires root privileges. Returns the original user, who runs the
 // other lines, or NULL if no switch is needed.
 static const char *switch_to_root(const struct script *script)
 {
-    struct carried_job *job = script->job;
+    struct import_result_job *job = script->job;
     size_t index = 0;
     while (index < script->count && !wants_root(script, &script->lines[index]))
         index++;
     if (index == script->count || strcmp(job->definition.user, "root") == 0)
         return NULL;
-    const char *user = wording_format(script->arena, "%s", job->definition.user);
+    const char *user = import_text_format(script->arena, "%s", job->definition.user);
     const struct passwd *entry = job->machine->is_local ? getpwnam(user) : NULL;
-    const char *home = entry ? wording_format(script->arena, "%s", entry->pw_dir) : NULL;
+    const char *home = entry ? import_text_format(script->arena, "%s", entry->pw_dir) : NULL;
     const char *const variables[][2] = {{"USER", user}, {"LOGNAME", user}, {"HOME", home}};
     for (size_t i = 0; i < COUNT_OF(variables); i++)
-        if (!carried_find_variable(job, variables[i][0]) &&
-            !(variables[i][1] && carried_set_variable(job, variables[i][0], variables[i][1])))
-            carried_note_dropped(job, "%s is that of root, not of %s", variables[i][0], user);
+        if (!import_result_find_variable(job, variables[i][0]) &&
+            !(variables[i][1] && import_result_set_variable(job, variables[i][0], variables[i][1])))
+            import_result_note_dropped(job, "%s is that of root, not of %s", variables[i][0], user);
     job->definition.directory = job->definition.directory ? job->definition.directory : home;
     snprintf(job->definition.user, sizeof job->definition.user, "root");
     return user;
@@ -239,7 +240,7 @@ static const char *write_shell(const struct script *script, const char *first)
         add_file(script, file->value, &out);
     for (size_t i = 0; i < script->count; i++)
         add_line(script, &script->lines[i], user, &out);
-    return wording_from_buffer(script->arena, &out);
+    return import_text_from_buffer(script->arena, &out);
 }
 
 static void write_command(const struct script *script, const char *first)
@@ -256,7 +257,7 @@ static void write_command(const struct script *script, const char *first)
     definition->argument_count = line->count;
 }
 
-const char *unit_command_set(struct carried_job *job, struct unit_file *service, const char *first)
+const char *unit_command_set(struct import_result_job *job, struct unit_file *service, const char *first)
 {
     static const char *const KEYS[] = {"ExecCondition", "ExecStartPre", "ExecStart", "ExecStartPost"};
     struct script script = {.job = job,
@@ -265,7 +266,7 @@ const char *unit_command_set(struct carried_job *job, struct unit_file *service,
                             .has_files = unit_file_find(service, "EnvironmentFile") != NULL};
     const char *why = unit_file_find(service, "ExecStart")
                           ? NULL
-                          : wording_format(script.arena, "%s has no ExecStart=", service->name);
+                          : import_text_format(script.arena, "%s has no ExecStart=", service->name);
     for (size_t i = 0; i < COUNT_OF(KEYS) && !why; i++)
         why = read_lines(&script, KEYS[i]);
     if (!why)

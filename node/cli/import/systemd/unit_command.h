@@ -14,6 +14,6 @@
 // Sets the command of `job`, whose user and environment must already be set. The job's user becomes root if a
 // line requires root privileges. `first` is shell code to run before the command, or NULL. Returns NULL, or
 // an error message.
-const char *unit_command_set(struct carried_job *job, struct unit_file *service, const char *first);
+const char *unit_command_set(struct import_result_job *job, struct unit_file *service, const char *first);
 
 #endif

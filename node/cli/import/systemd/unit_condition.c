@@ -2,8 +2,8 @@
 
 #include <string.h>
 
-#include "node/cli/import/systemd/unit_value.h"
 #include "node/cli/import/import_text.h"
+#include "node/cli/import/systemd/unit_value.h"
 #include "proto/base/text.h"
 
 // Quotes a glob pattern for the shell, leaving only its wildcard characters unquoted.
@@ -12,8 +12,9 @@ static const char *quote_pattern(struct arena *arena, const char *pattern)
     const char *quoted = "";
     while (*pattern) {
         int plain = (int)strcspn(pattern, "*?[]!"), wild = (int)strspn(pattern + plain, "*?[]!");
-        const char *part = plain ? wording_quote(arena, wording_format(arena, "%.*s", plain, pattern)) : "";
-        quoted = wording_format(arena, "%s%s%.*s", quoted, part, wild, pattern + plain);
+        const char *part =
+            plain ? import_text_quote(arena, import_text_format(arena, "%.*s", plain, pattern)) : "";
+        quoted = import_text_format(arena, "%s%s%.*s", quoted, part, wild, pattern + plain);
         pattern += plain + wild;
     }
     return quoted;
@@ -23,24 +24,26 @@ static const char *test_of(struct arena *arena, const char *what, const char *va
 {
     static const char *const FLAGS[][2] = {
         {"PathExists", "-e"}, {"PathIsDirectory", "-d"}, {"PathIsSymbolicLink", "-h"}};
-    const char *path = wording_quote(arena, value);
+    const char *path = import_text_quote(arena, value);
     for (size_t i = 0; i < COUNT_OF(FLAGS); i++)
         if (strcmp(what, FLAGS[i][0]) == 0)
-            return wording_format(arena, "test %s %s", FLAGS[i][1], path);
-    if (wording_is_among(what, "FileNotEmpty FileIsExecutable"))
-        return wording_format(arena, "test -f %s -a -%c %s", path,
-                              wording_ends_with(what, "Empty") ? 's' : 'x', path);
+            return import_text_format(arena, "test %s %s", FLAGS[i][1], path);
+    if (import_text_is_among(what, "FileNotEmpty FileIsExecutable"))
+        return import_text_format(arena, "test -f %s -a -%c %s", path,
+                                  import_text_ends_with(what, "Empty") ? 's' : 'x', path);
     if (strcmp(what, "DirectoryNotEmpty") == 0)
-        return wording_format(arena, "test -n \"$(ls %s/ 2>/dev/null)\"", path); // hidden files do not count
+        return import_text_format(arena, "test -n \"$(ls %s/ 2>/dev/null)\"",
+                                  path); // hidden files do not count
     if (strcmp(what, "PathExistsGlob") == 0)
-        return wording_format(arena, "(set +f; ls -d %s) >/dev/null 2>&1", quote_pattern(arena, value));
-    return wording_format(arena, "systemd-analyze condition %s >/dev/null 2>&1",
-                          wording_quote(arena, wording_format(arena, "Condition%s=%s", what, value)));
+        return import_text_format(arena, "(set +f; ls -d %s) >/dev/null 2>&1", quote_pattern(arena, value));
+    return import_text_format(
+        arena, "systemd-analyze condition %s >/dev/null 2>&1",
+        import_text_quote(arena, import_text_format(arena, "Condition%s=%s", what, value)));
 }
 
 static const char *join(struct arena *arena, const char *left, const char *joint, const char *right)
 {
-    return left && right ? wording_format(arena, "%s %s %s", left, joint, right) : left ? left : right;
+    return left && right ? import_text_format(arena, "%s %s %s", left, joint, right) : left ? left : right;
 }
 
 const char *unit_condition_line(struct unit_file *unit, const char *kind)
@@ -53,29 +56,29 @@ const char *unit_condition_line(struct unit_file *unit, const char *kind)
             continue;
         bool is_any = *value == '|', is_negated = value[is_any] == '!';
         const char *test = test_of(arena, setting->key + strlen(kind), value + is_any + is_negated);
-        test = wording_format(arena, "%s%s", is_negated ? "! " : "", test);
+        test = import_text_format(arena, "%s%s", is_negated ? "! " : "", test);
         if (is_any)
             any = join(arena, any, "||", test);
         else
             all = join(arena, all, "&&", test);
         setting->is_used = true;
     }
-    return join(arena, all, "&&", any && all ? wording_format(arena, "{ %s; }", any) : any);
+    return join(arena, all, "&&", any && all ? import_text_format(arena, "{ %s; }", any) : any);
 }
 
-void unit_condition_add(struct carried_job *job, struct unit_file *unit)
+void unit_condition_add(struct import_result_job *job, struct unit_file *unit)
 {
     struct arena *arena = unit->manager->arena;
     for (struct unit_file_setting *setting = unit->settings; setting; setting = setting->next) {
         if (strcmp(setting->key, "ConditionACPower") == 0 && unit_value_is_on(setting->value)) {
             setting->is_used = true;
-            carried_set_condition(job, CONDITIONS_MAINS, NULL);
+            import_result_set_condition(job, CONDITIONS_MAINS, NULL);
         }
     }
     const char *before = conditions_command(&job->definition.when),
                *line = unit_condition_line(unit, "Condition");
     if (line && before && strcmp(before, line) != 0)
-        line = wording_format(arena, "{ %s; } && { %s; }", before, line);
+        line = import_text_format(arena, "{ %s; } && { %s; }", before, line);
     if (line)
-        carried_set_condition(job, CONDITIONS_COMMAND, line);
+        import_result_set_condition(job, CONDITIONS_COMMAND, line);
 }

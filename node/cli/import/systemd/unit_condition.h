@@ -14,6 +14,6 @@
 const char *unit_condition_line(struct unit_file *unit, const char *kind);
 
 // Adds the conditions of the unit to the `when` of the job.
-void unit_condition_add(struct carried_job *job, struct unit_file *unit);
+void unit_condition_add(struct import_result_job *job, struct unit_file *unit);
 
 #endif

@@ -8,9 +8,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "node/cli/import/import_text.h"
 #include "node/cli/import/systemd/unit_service.h"
 #include "node/cli/import/systemd/unit_timer.h"
-#include "node/cli/import/import_text.h"
 #include "proto/base/text.h"
 
 struct timer {
@@ -21,7 +21,7 @@ struct timer {
 };
 
 struct search {
-    struct carried *carried;
+    struct import_result *carried;
     struct unit_file_manager manager;
     bool may_delegate;
     struct timer *timers; // owned
@@ -61,7 +61,7 @@ static void choose_file(void *context, const char *path)
 static bool is_user_unit_dir(struct arena *arena, const char *folder)
 {
     AUTO_FREE char *real = realpath(folder, NULL);
-    return real && strstr(wording_format(arena, "%s/", real), "/systemd/user/");
+    return real && strstr(import_text_format(arena, "%s/", real), "/systemd/user/");
 }
 
 // Selects the timer file `what`, or all timers in that directory, and puts the directory first on the search
@@ -71,18 +71,18 @@ static const char *choose_path(struct search *search, const char *what)
     struct arena *arena = search->manager.arena;
     struct stat status;
     if (stat(what, &status) != 0)
-        return wording_format(arena, "%s: %s", what, strerror(errno));
-    if (!S_ISDIR(status.st_mode) && !wording_ends_with(what, ".timer"))
-        return wording_format(
+        return import_text_format(arena, "%s: %s", what, strerror(errno));
+    if (!S_ISDIR(status.st_mode) && !import_text_ends_with(what, ".timer"))
+        return import_text_format(
             arena, "%s is not a timer: give the .timer file; its service is looked up in the same directory",
             what);
     const char *path =
-        strchr(what, '/') || S_ISDIR(status.st_mode) ? what : wording_format(arena, "./%s", what);
+        strchr(what, '/') || S_ISDIR(status.st_mode) ? what : import_text_format(arena, "./%s", what);
     const char *folder = S_ISDIR(status.st_mode)
                              ? path
-                             : wording_format(arena, "%.*s", (int)(strrchr(path, '/') - path), path);
+                             : import_text_format(arena, "%.*s", (int)(strrchr(path, '/') - path), path);
     if (!search->manager.user && is_user_unit_dir(arena, folder))
-        return wording_format(
+        return import_text_format(
             arena, "%s is a user unit and would run as root; give its owner with --user NAME", what);
     const struct unit_file_manager alone = {.arena = arena, .folders = {folder}, .folder_count = 1};
     if (S_ISDIR(status.st_mode))
@@ -101,15 +101,16 @@ static const char *choose(struct search *search, const char *what)
     unit_file_each(&search->manager, "*.requires/*.timer", record_link, search);
     for (size_t i = 0; !what && i < search->count; i++) {
         const char *why = unit_file_load(&search->manager, search->timers[i].name, &unit);
-        search->timers[i].is_chosen = !why || !wording_ends_with(why, " is masked");
+        search->timers[i].is_chosen = !why || !import_text_ends_with(why, " is masked");
     }
     if (!what)
         return NULL;
-    if (strchr(what, '/') || wording_is_among(what, ". ..") ||
-        (wording_ends_with(what, ".timer") && access(what, F_OK) == 0))
+    if (strchr(what, '/') || import_text_is_among(what, ". ..") ||
+        (import_text_ends_with(what, ".timer") && access(what, F_OK) == 0))
         return choose_path(search, what);
-    const char *name =
-        wording_ends_with(what, ".timer") ? what : wording_format(search->manager.arena, "%s.timer", what);
+    const char *name = import_text_ends_with(what, ".timer")
+                           ? what
+                           : import_text_format(search->manager.arena, "%s.timer", what);
     get_timer(search, name)->is_chosen = true;
     return unit_file_load(&search->manager, name, &unit);
 }
@@ -118,10 +119,10 @@ static const char *choose(struct search *search, const char *what)
 
 static void drop_link(void *context, const char *path)
 {
-    carried_note_dropped(context, "it also starts %s", strrchr(path, '/') + 1);
+    import_result_note_dropped(context, "it also starts %s", strrchr(path, '/') + 1);
 }
 
-static const char *set_service(const struct search *search, struct carried_job *job, const char *name)
+static const char *set_service(const struct search *search, struct import_result_job *job, const char *name)
 {
     struct unit_file service;
     const char *why = unit_file_load(&search->manager, name, &service);
@@ -129,46 +130,48 @@ static const char *set_service(const struct search *search, struct carried_job *
         return why;
     if (unit_file_is_on(&service, "RemainAfterExit"))
         return "with RemainAfterExit= the timer started it only once; a job would do so each time";
-    const struct carried_job before = *job;
+    const struct import_result_job before = *job;
     why = unit_service_translate(job, &service);
-    unit_file_each(&search->manager, wording_format(job->arena, "%s.wants/*", name), drop_link, job);
-    unit_file_each(&search->manager, wording_format(job->arena, "%s.requires/*", name), drop_link, job);
+    unit_file_each(&search->manager, import_text_format(job->arena, "%s.wants/*", name), drop_link, job);
+    unit_file_each(&search->manager, import_text_format(job->arena, "%s.requires/*", name), drop_link, job);
     if (!search->may_delegate || (!why && job->dropped_count == before.dropped_count))
         return why;
     const char *reason = why ? why : job->last_dropped;
     *job = before;
-    carried_note(job,
-                 "systemd still runs %s, because a job cannot reproduce this (override with --direct): %s",
-                 name, reason);
+    import_result_note(
+        job, "systemd still runs %s, because a job cannot reproduce this (override with --direct): %s", name,
+        reason);
     why = unit_file_load(&search->manager, name, &service);
     if (!why)
         unit_service_delegate(job, &service);
     return why;
 }
 
-static void note_enablement(struct carried_job *job, const struct search *search, const struct timer *timer)
+static void note_enablement(struct import_result_job *job, const struct search *search,
+                            const struct timer *timer)
 {
     if (!timer->link && job->machine->is_local)
-        carried_note(job, "the timer is not enabled on this machine, but the job will run");
+        import_result_note(job, "the timer is not enabled on this machine, but the job will run");
     else if (timer->link && !strstr(timer->link, ".target."))
-        carried_note(job, "the timer ran only after another unit had started (%s); the job always runs",
-                     timer->link);
+        import_result_note(job, "the timer ran only after another unit had started (%s); the job always runs",
+                           timer->link);
     if (search->manager.user)
-        carried_note(job, "it also runs while %s is not logged in, and has no session: no D-Bus, no display",
-                     search->manager.user);
+        import_result_note(job,
+                           "it also runs while %s is not logged in, and has no session: no D-Bus, no display",
+                           search->manager.user);
 }
 
 static const char *make_job(const struct search *search, const struct timer *timer, const char *stem,
-                            struct carried_job *job)
+                            struct import_result_job *job)
 {
     struct unit_file unit;
-    if (wording_ends_with(stem, "@"))
+    if (import_text_ends_with(stem, "@"))
         return "it is a template; name one of its instances, like NAME@INSTANCE.timer";
     const char *why = unit_file_load(&search->manager, timer->name, &unit);
     if (why)
         return why;
     job->source =
-        strchr(stem, '@') ? wording_format(job->arena, "%s (%s)", timer->name, unit.path) : unit.path;
+        strchr(stem, '@') ? import_text_format(job->arena, "%s (%s)", timer->name, unit.path) : unit.path;
     job->definition.note = unit_file_expand(&unit, unit_file_value(&unit, "Description", ""));
     const char *service = unit_file_expand(&unit, unit_file_value(&unit, "Unit", "%N.service"));
     note_enablement(job, search, timer);
@@ -182,28 +185,28 @@ static const char *make_job(const struct search *search, const struct timer *tim
 static void import_timer(struct search *search, const struct timer *timer)
 {
     struct arena *arena = search->manager.arena;
-    const char *stem = wording_trim(arena, timer->name, strlen(timer->name) - strlen(".timer"));
-    struct carried_job job = carried_begin(search->carried, timer->name);
+    const char *stem = import_text_trim(arena, timer->name, strlen(timer->name) - strlen(".timer"));
+    struct import_result_job job = import_result_begin(search->carried, timer->name);
     bool is_elsewhere = job.machine->node && !job.machine->is_local; // its enabled timers are unknown
     const char *user = search->manager.user;
-    const char *hint = wording_format(arena, "%s%stimer.%s", user ? wording_name(arena, user, false) : "",
-                                      user ? "." : "", stem);
-    if (carried_end(search->carried, &job, hint, make_job(search, timer, stem, &job)) &&
+    const char *hint = import_text_format(
+        arena, "%s%stimer.%s", user ? import_text_name(arena, user, false) : "", user ? "." : "", stem);
+    if (import_result_end(search->carried, &job, hint, make_job(search, timer, stem, &job)) &&
         (timer->link || is_elsewhere))
         buffer_add_text(timer->is_by_package ? &search->to_mask : &search->to_disable,
-                        wording_format(arena, " %s", wording_quote(arena, timer->name)));
+                        import_text_format(arena, " %s", import_text_quote(arena, timer->name)));
 }
 
 // ---- all timers ----
 
 static void advise_disable(struct search *search, const char *verb, const char *undo, struct buffer *names)
 {
-    const char *list = wording_from_buffer(search->manager.arena, names), *user = search->manager.user;
+    const char *list = import_text_from_buffer(search->manager.arena, names), *user = search->manager.user;
     if (*list)
-        carried_advise(
+        import_result_advise(
             search->carried,
             "after apply, turn off the old timers%s%s or they run twice (undo: %s): systemctl%s %s --now%s",
-            user ? ", logged in as " : "", user ? wording_format(search->manager.arena, "%s,", user) : "",
+            user ? ", logged in as " : "", user ? import_text_format(search->manager.arena, "%s,", user) : "",
             undo, user ? " --user" : "", verb, list);
 }
 
@@ -212,8 +215,8 @@ static int compare_timers(const void *a, const void *b)
     return strcmp(((const struct timer *)a)->name, ((const struct timer *)b)->name);
 }
 
-static const char *import_timers(struct carried *carried, const struct unit_import *import, const char *home,
-                                 const char *what)
+static const char *import_timers(struct import_result *carried, const struct unit_import *import,
+                                 const char *home, const char *what)
 {
     struct search search = {.carried = carried,
                             .manager = {.arena = &carried->arena, .user = import->user, .home = home},
@@ -226,7 +229,7 @@ static const char *import_timers(struct carried *carried, const struct unit_impo
         if (search.timers[i].is_chosen)
             import_timer(&search, &search.timers[i]);
     if (carried->job_count)
-        carried_advise(
+        import_result_advise(
             carried,
             "unlike systemd, a job has the same random delay each time, skips a due time while it is still "
             "running, and with * for the hour also runs in the hour repeated by daylight saving");
@@ -238,22 +241,24 @@ static const char *import_timers(struct carried *carried, const struct unit_impo
 
 // When run as root, reads the units with the user's privileges. Otherwise a symlink among the user's units
 // could copy a secret file into a job that the user can read.
-const char *unit_import_timers(struct carried *carried, const struct unit_import *import, const char *what)
+const char *unit_import_timers(struct import_result *carried, const struct unit_import *import,
+                               const char *what)
 {
     const struct passwd *entry = import->user ? getpwnam(import->user) : NULL;
     if (import->user && !entry)
-        return wording_format(&carried->arena, "there is no user %s on this machine", import->user);
-    const char *home = entry ? wording_format(&carried->arena, "%s", entry->pw_dir) : NULL;
+        return import_text_format(&carried->arena, "there is no user %s on this machine", import->user);
+    const char *home = entry ? import_text_format(&carried->arena, "%s", entry->pw_dir) : NULL;
     if (!entry || geteuid() != 0 || entry->pw_uid == 0)
         return import_timers(carried, import, home, what);
     uid_t user = entry->pw_uid;
     gid_t group = entry->pw_gid, own_group = getegid();
     if (initgroups(import->user, group) != 0 || setegid(group) != 0 || seteuid(user) != 0)
-        return wording_format(&carried->arena, "cannot read with the permissions of %s: %s", import->user,
-                              strerror(errno));
+        return import_text_format(&carried->arena, "cannot read with the permissions of %s: %s", import->user,
+                                  strerror(errno));
     const char *why = import_timers(carried, import, home, what);
     if (seteuid(0) != 0 || setegid(own_group) != 0)
         return strerror(errno);
-    return why ? wording_format(&carried->arena, "%s (read with the permissions of %s)", why, import->user)
+    return why ? import_text_format(&carried->arena, "%s (read with the permissions of %s)", why,
+                                    import->user)
                : NULL;
 }

@@ -5,89 +5,89 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "node/cli/import/import_text.h"
 #include "node/cli/import/systemd/unit_command.h"
 #include "node/cli/import/systemd/unit_condition.h"
 #include "node/cli/import/systemd/unit_value.h"
-#include "node/cli/import/import_text.h"
 #include "proto/base/text.h"
 
 enum { STOP_MS_DEFAULT = 90 * 1000 };
 
 // ---- single-value settings: each returns true if the job reproduces the setting ----
 
-static bool set_nice(struct carried_job *job, const char *value)
+static bool set_nice(struct import_result_job *job, const char *value)
 {
     uint64_t nice;
-    if (!wording_number(value, 19, &nice))
+    if (!import_text_number(value, 19, &nice))
         return false;
     job->definition.nice = (uint32_t)nice;
     return true;
 }
 
-static bool set_io_class(struct carried_job *job, const char *value)
+static bool set_io_class(struct import_result_job *job, const char *value)
 {
-    if (wording_is_among(value, "idle 3"))
+    if (import_text_is_among(value, "idle 3"))
         job->definition.ionice = DEFINITION_IONICE_IDLE;
-    return wording_is_among(value, "idle 3 best-effort 2");
+    return import_text_is_among(value, "idle 3 best-effort 2");
 }
 
-static bool set_io_priority(struct carried_job *job, const char *value)
+static bool set_io_priority(struct import_result_job *job, const char *value)
 {
     if (strcmp(value, "7") == 0 && !job->definition.ionice)
         job->definition.ionice = DEFINITION_IONICE_LOW;
     return job->definition.ionice || strcmp(value, "4") == 0;
 }
 
-static bool set_memory(struct carried_job *job, const char *value)
+static bool set_memory(struct import_result_job *job, const char *value)
 {
     return strcmp(value, "infinity") == 0 ||
-           carried_read_size(value, 1024, &job->definition.memory_limit_bytes);
+           import_result_read_size(value, 1024, &job->definition.memory_limit_bytes);
 }
 
-static bool set_quota(struct carried_job *job, const char *value)
+static bool set_quota(struct import_result_job *job, const char *value)
 {
     uint64_t percent;
-    if (!wording_ends_with(value, "%") ||
-        !wording_number(wording_trim(job->arena, value, strlen(value) - 1), 102400, &percent))
+    if (!import_text_ends_with(value, "%") ||
+        !import_text_number(import_text_trim(job->arena, value, strlen(value) - 1), 102400, &percent))
         return false;
     job->definition.cpu_limit_milli = (uint32_t)percent * 10;
     return true;
 }
 
-static bool set_tasks(struct carried_job *job, const char *value)
+static bool set_tasks(struct import_result_job *job, const char *value)
 {
     uint64_t count = 0;
-    bool is_read = strcmp(value, "infinity") == 0 || wording_number(value, 1000000, &count);
+    bool is_read = strcmp(value, "infinity") == 0 || import_text_number(value, 1000000, &count);
     job->definition.process_limit = (uint32_t)count;
     return is_read;
 }
 
-static bool set_directory(struct carried_job *job, const char *value)
+static bool set_directory(struct import_result_job *job, const char *value)
 {
     job->definition.directory = *value == '/' ? value : NULL;
-    return *value == '/' || wording_is_among(value, "~ -~");
+    return *value == '/' || import_text_is_among(value, "~ -~");
 }
 
-static bool set_kill_mode(struct carried_job *job, const char *value)
+static bool set_kill_mode(struct import_result_job *job, const char *value)
 {
-    if (wording_is_among(value, "process none"))
+    if (import_text_is_among(value, "process none"))
         job->definition.background = DEFINITION_BACKGROUND_KEEP;
     return true;
 }
 
-static bool set_privileges(struct carried_job *job, const char *value)
+static bool set_privileges(struct import_result_job *job, const char *value)
 {
     if (unit_value_is_on(value))
         job->definition.privileges = DEFINITION_PRIVILEGES_FIXED;
     return true;
 }
 
-static bool set_grace(struct carried_job *job, const char *value)
+static bool set_grace(struct import_result_job *job, const char *value)
 {
     return unit_value_span(value, &job->definition.grace_ms);
 }
 
-static bool set_time_limit(struct carried_job *job, const char *value)
+static bool set_time_limit(struct import_result_job *job, const char *value)
 {
     uint64_t limit_ms;
     if (!unit_value_span(value, &limit_ms))
@@ -96,31 +96,31 @@ static bool set_time_limit(struct carried_job *job, const char *value)
     return true;
 }
 
-static bool is_own_group(struct carried_job *job, const char *value)
+static bool is_own_group(struct import_result_job *job, const char *value)
 {
     const struct passwd *user = getpwnam(job->definition.user);
     const struct group *group = getgrnam(value);
     return user && group ? user->pw_gid == group->gr_gid : strcmp(value, job->definition.user) == 0;
 }
 
-static bool is_plain_type(struct carried_job *job, const char *value)
+static bool is_plain_type(struct import_result_job *job, const char *value)
 {
     (void)job;
-    return wording_is_among(value, "oneshot simple exec idle");
+    return import_text_is_among(value, "oneshot simple exec idle");
 }
 
 // Returns true if the output goes to the journal or is discarded. The run's log replaces both.
-static bool is_logged(struct carried_job *job, const char *value)
+static bool is_logged(struct import_result_job *job, const char *value)
 {
     (void)job;
-    return wording_is_among(value, "journal syslog inherit null");
+    return import_text_is_among(value, "journal syslog inherit null");
 }
 
-static void set_values(struct carried_job *job, struct unit_file *service, bool is_oneshot)
+static void set_values(struct import_result_job *job, struct unit_file *service, bool is_oneshot)
 {
     const struct {
         const char *key;
-        bool (*set)(struct carried_job *job, const char *value);
+        bool (*set)(struct import_result_job *job, const char *value);
     } rows[] = {
         {"Type", is_plain_type},
         {"Group", is_own_group},
@@ -152,16 +152,16 @@ static void set_values(struct carried_job *job, struct unit_file *service, bool 
 
 // ---- list settings ----
 
-static void set_environment(struct carried_job *job, struct unit_file *service)
+static void set_environment(struct import_result_job *job, struct unit_file *service)
 {
     for (struct unit_file_setting *setting = NULL;
          (setting = unit_file_next(service, "Environment", setting));) {
         const char *text = setting->value, *word;
         while (unit_value_word(job->arena, &text, &word) == 0) {
             const char *pair = unit_file_expand(service, word), *equals = pair ? strchr(pair, '=') : NULL;
-            if (!equals || !carried_set_variable(job, wording_trim(job->arena, pair, (size_t)(equals - pair)),
-                                                 equals + 1))
-                carried_note_dropped(job, "Environment=%s", word);
+            if (!equals || !import_result_set_variable(
+                               job, import_text_trim(job->arena, pair, (size_t)(equals - pair)), equals + 1))
+                import_result_note_dropped(job, "Environment=%s", word);
         }
     }
 }
@@ -176,10 +176,10 @@ static int exit_code_of(const char *word)
     for (size_t i = 0; i < COUNT_OF(SYSEXITS); i++)
         if (strcmp(word, SYSEXITS[i]) == 0)
             return 64 + (int)i;
-    return wording_number(word, UINT8_MAX, &code) ? (int)code : -1;
+    return import_text_number(word, UINT8_MAX, &code) ? (int)code : -1;
 }
 
-static void set_success(struct carried_job *job, struct unit_file *service)
+static void set_success(struct import_result_job *job, struct unit_file *service)
 {
     struct definition *definition = &job->definition;
     for (struct unit_file_setting *setting = NULL;
@@ -188,14 +188,15 @@ static void set_success(struct carried_job *job, struct unit_file *service)
         while (unit_value_word(job->arena, &text, &word) == 0) {
             int code = exit_code_of(word);
             if (code > 0)
-                definition->success_codes = wording_format(
+                definition->success_codes = import_text_format(
                     job->arena, "%s,%d", definition->success_codes ? definition->success_codes : "0", code);
             setting->is_used &= code >= 0;
         }
     }
     if (definition->success_codes && definition->shell)
-        carried_note_dropped(job, "SuccessExitStatus= applies to every line of the command, and such an exit "
-                                  "skips the remaining lines");
+        import_result_note_dropped(
+            job, "SuccessExitStatus= applies to every line of the command, and such an exit "
+                 "skips the remaining lines");
 }
 
 // ---- remaining settings ----
@@ -208,7 +209,7 @@ static bool has_only_boot_targets(struct arena *arena, const char *names)
         "multi-user.target shutdown.target initrd-switch-root.target";
     const char *name;
     while (unit_value_word(arena, &names, &name) == 0)
-        if (!wording_is_among(name, TARGETS))
+        if (!import_text_is_among(name, TARGETS))
             return false;
     return true;
 }
@@ -223,9 +224,9 @@ static bool changes_nothing(const struct unit_file_setting *setting)
     bool is_off_by_default =
         text_starts_with(key, "Private") || text_starts_with(key, "Protect") ||
         text_starts_with(key, "Restrict") ||
-        wording_is_among(
+        import_text_is_among(
             key, "Restart RemainAfterExit DynamicUser LockPersonality MemoryDenyWriteExecute WakeSystem");
-    return wording_is_among(key, FOR_SYSTEMD) || text_starts_with(key, "X-") ||
+    return import_text_is_among(key, FOR_SYSTEMD) || text_starts_with(key, "X-") ||
            (is_off_by_default && unit_value_is_off(setting->value));
 }
 
@@ -233,8 +234,8 @@ static bool changes_nothing(const struct unit_file_setting *setting)
 // when a job is due.
 static bool is_ordering(struct arena *arena, const struct unit_file_setting *setting)
 {
-    return wording_is_among(setting->key, "After Before") ||
-           (wording_is_among(setting->key, "Wants Requires Conflicts") &&
+    return import_text_is_among(setting->key, "After Before") ||
+           (import_text_is_among(setting->key, "Wants Requires Conflicts") &&
             has_only_boot_targets(arena, setting->value));
 }
 
@@ -249,23 +250,23 @@ static void add_key(struct buffer *list, const struct unit_file *unit,
     buffer_add_text(list, "=");
 }
 
-void unit_service_report_unused(struct carried_job *job, struct unit_file *unit)
+void unit_service_report_unused(struct import_result_job *job, struct unit_file *unit)
 {
     struct buffer dropped = {0}, order = {0};
     for (struct unit_file_setting *setting = unit->settings; setting; setting = setting->next) {
         setting->is_used |= changes_nothing(setting);
         if (!setting->is_used && is_ordering(job->arena, setting)) {
-            buffer_add_text(&order, wording_format(job->arena, " %s=%s", setting->key, setting->value));
+            buffer_add_text(&order, import_text_format(job->arena, " %s=%s", setting->key, setting->value));
             setting->is_used = true;
         }
         if (!setting->is_used)
             add_key(&dropped, unit, setting);
     }
     if (dropped.size)
-        carried_note_dropped(job, "%s", wording_from_buffer(job->arena, &dropped));
+        import_result_note_dropped(job, "%s", import_text_from_buffer(job->arena, &dropped));
     if (order.size)
-        carried_note(job, "a job is not ordered relative to units, as %s was:%s", unit->name,
-                     wording_from_buffer(job->arena, &order));
+        import_result_note(job, "a job is not ordered relative to units, as %s was:%s", unit->name,
+                           import_text_from_buffer(job->arena, &order));
 }
 
 // ---- services ----
@@ -281,44 +282,44 @@ static const char *find_user(struct unit_file *service)
     const char *user =
         unit_file_expand(service, unit_file_value(service, "User", manager->user ? manager->user : "root"));
     uint64_t id;
-    if (!user || !wording_number(user, UINT32_MAX, &id))
+    if (!user || !import_text_number(user, UINT32_MAX, &id))
         return user;
     const struct passwd *entry = getpwuid((uid_t)id);
-    return entry ? wording_format(manager->arena, "%s", entry->pw_name) : user;
+    return entry ? import_text_format(manager->arena, "%s", entry->pw_name) : user;
 }
 
 // Returns the shell code for UMask= and Assert...= that precedes the commands, or NULL if there is none.
-static const char *first_lines(struct carried_job *job, struct unit_file *service)
+static const char *first_lines(struct import_result_job *job, struct unit_file *service)
 {
     struct unit_file_setting *mask = unit_file_find(service, "UMask");
     const char *asserts = unit_condition_line(service, "Assert"), *lines = "";
     if (mask)
         mask->is_used = strspn(mask->value, "01234567") == strlen(mask->value);
     if (mask && mask->is_used)
-        lines = wording_format(job->arena, "umask %s\n", mask->value);
+        lines = import_text_format(job->arena, "umask %s\n", mask->value);
     if (asserts)
-        lines = wording_format(job->arena,
-                               "%s%s || { echo 'an assertion of the service does not hold'; exit 1; }\n",
-                               lines, asserts);
+        lines = import_text_format(job->arena,
+                                   "%s%s || { echo 'an assertion of the service does not hold'; exit 1; }\n",
+                                   lines, asserts);
     return *lines ? lines : NULL;
 }
 
-const char *unit_service_translate(struct carried_job *job, struct unit_file *service)
+const char *unit_service_translate(struct import_result_job *job, struct unit_file *service)
 {
     struct definition *definition = &job->definition;
     const char *user = find_user(service);
-    if (!wording_ends_with(service->name, ".service"))
-        return wording_format(job->arena, "%s is not a service", service->name);
+    if (!import_text_ends_with(service->name, ".service"))
+        return import_text_format(job->arena, "%s is not a service", service->name);
     // Dropping these settings would run the command as root or on the wrong files.
     if (unit_file_is_on(service, "DynamicUser") || unit_file_find(service, "RootDirectory") ||
         unit_file_find(service, "RootImage"))
         return "jobs do not support DynamicUser=, RootDirectory= or RootImage=";
     const char *owner = service->manager->user;
     if (owner && (!user || strcmp(user, owner) != 0))
-        return wording_format(job->arena,
-                              "User=%s: the systemd instance of %s cannot switch users, so it never ran",
-                              unit_file_value(service, "User", ""), owner);
-    const char *why = carried_set_user(job, user ? user : unit_file_value(service, "User", ""));
+        return import_text_format(job->arena,
+                                  "User=%s: the systemd instance of %s cannot switch users, so it never ran",
+                                  unit_file_value(service, "User", ""), owner);
+    const char *why = import_result_set_user(job, user ? user : unit_file_value(service, "User", ""));
     if (why)
         return why;
     definition->directory = service->manager->user ? NULL : "/";
@@ -327,7 +328,7 @@ const char *unit_service_translate(struct carried_job *job, struct unit_file *se
     set_environment(job, service);
     unit_condition_add(job, service);
     if (!is_oneshot(service) && unit_file_find(service, "ExecStartPost"))
-        carried_note_dropped(job, "ExecStartPost= runs after the command has ended, not alongside it");
+        import_result_note_dropped(job, "ExecStartPost= runs after the command has ended, not alongside it");
     why = unit_command_set(job, service, first_lines(job, service));
     if (why)
         return why;
@@ -337,23 +338,23 @@ const char *unit_service_translate(struct carried_job *job, struct unit_file *se
 }
 
 // Polls for completion, because `systemctl start --wait` needs D-Bus, which small machines may not have.
-void unit_service_delegate(struct carried_job *job, struct unit_file *service)
+void unit_service_delegate(struct import_result_job *job, struct unit_file *service)
 {
-    const char *name = wording_quote(job->arena, service->name), *wait = "";
-    if (wording_ends_with(service->name, ".service") && !is_oneshot(service))
+    const char *name = import_text_quote(job->arena, service->name), *wait = "";
+    if (import_text_ends_with(service->name, ".service") && !is_oneshot(service))
         wait = "until systemctl is-active \"$unit\" | grep -qx -e inactive -e failed; do sleep 1; done\n"
                "! systemctl -q is-failed \"$unit\" || status=1\n";
     snprintf(job->definition.user, sizeof job->definition.user, "root");
     job->definition.directory = "/";
     job->definition.grace_ms = STOP_MS_DEFAULT;
     job->definition.shell =
-        wording_format(job->arena,
-                       "unit=%s since=$(date +%%s.%%6N) status=0\n"
-                       "trap 'systemctl stop \"$unit\"; exit 1' TERM\n"
-                       "systemctl start \"$unit\" || status=$?\n"
-                       "%s"
-                       "journalctl --sync && journalctl -q -o cat -u \"$unit\" --since \"@$since\"\n"
-                       "exit $status\n",
-                       name, wait);
+        import_text_format(job->arena,
+                           "unit=%s since=$(date +%%s.%%6N) status=0\n"
+                           "trap 'systemctl stop \"$unit\"; exit 1' TERM\n"
+                           "systemctl start \"$unit\" || status=$?\n"
+                           "%s"
+                           "journalctl --sync && journalctl -q -o cat -u \"$unit\" --since \"@$since\"\n"
+                           "exit $status\n",
+                           name, wait);
     unit_condition_add(job, service);
 }

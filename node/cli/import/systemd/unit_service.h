@@ -12,11 +12,11 @@
 
 // Makes the job run the service's commands directly, and notes each unsupported setting as dropped. Returns
 // NULL, or the reason why this is impossible.
-const char *unit_service_translate(struct carried_job *job, struct unit_file *service);
+const char *unit_service_translate(struct import_result_job *job, struct unit_file *service);
 // Makes the job start the service with systemctl.
-void unit_service_delegate(struct carried_job *job, struct unit_file *service);
+void unit_service_delegate(struct import_result_job *job, struct unit_file *service);
 
 // Adds one note that lists the unit's unused settings as dropped, except those that have no effect.
-void unit_service_report_unused(struct carried_job *job, struct unit_file *unit);
+void unit_service_report_unused(struct import_result_job *job, struct unit_file *unit);
 
 #endif

@@ -5,12 +5,12 @@
 #include <strings.h>
 #include <time.h>
 
+#include "node/calendar/calendar.h"
+#include "node/calendar/cron.h"
+#include "node/cli/import/import_text.h"
 #include "node/cli/import/systemd/on_calendar.h"
 #include "node/cli/import/systemd/unit_condition.h"
 #include "node/cli/import/systemd/unit_value.h"
-#include "node/cli/import/import_text.h"
-#include "node/calendar/calendar.h"
-#include "node/calendar/cron.h"
 #include "node/os/clock.h"
 #include "proto/base/text.h"
 
@@ -57,7 +57,7 @@ static size_t list_instants(const struct event *event, int64_t instants_ms[LIMIT
 
 // Adds an `at` trigger. The limit applies to all such triggers together, because a job file prints them as
 // one list.
-static const char *add_instants(struct carried_job *job, const int64_t *instants_ms, size_t count)
+static const char *add_instants(struct import_result_job *job, const int64_t *instants_ms, size_t count)
 {
     size_t total = count;
     for (size_t i = 0; i < job->definition.trigger_count; i++)
@@ -66,14 +66,14 @@ static const char *add_instants(struct carried_job *job, const int64_t *instants
         return "too many one-time runs for a job";
     int64_t *kept_ms = arena_alloc(job->arena, count, sizeof *kept_ms);
     memcpy(kept_ms, instants_ms, count * sizeof *kept_ms);
-    return carried_add_trigger(
+    return import_result_add_trigger(
         job,
         (struct definition_trigger){.kind = DEFINITION_AT, .instants_ms = kept_ms, .instant_count = count});
 }
 
 // Expresses the event's years as not_before and not_after. This works only for consecutive years and if the
 // event is the job's only trigger.
-static const char *bound_years(struct carried_job *job, const struct event *event, bool is_alone)
+static const char *bound_years(struct import_result_job *job, const struct event *event, bool is_alone)
 {
     const bool *years = event->calendar.years;
     int first = ON_CALENDAR_YEAR_MIN, last = ON_CALENDAR_YEAR_MAX;
@@ -98,37 +98,37 @@ static bool is_local_abbreviation(const char *name)
     return strcmp(name, "UTC") != 0 && (strcasecmp(name, tzname[0]) == 0 || strcasecmp(name, tzname[1]) == 0);
 }
 
-static const char *open_event(struct carried_job *job, struct event *event)
+static const char *open_event(struct import_result_job *job, struct event *event)
 {
     struct trigger_error error;
-    char why[ZONE_FILE_WHY_ROOM];
+    char why[ZONE_FILE_WHY_SIZE];
     if (is_local_abbreviation(event->calendar.zone))
         return "name the zone, like Europe/Berlin, or leave it out";
-    event->zone_name =
-        *event->calendar.zone ? wording_format(job->arena, "%s", event->calendar.zone) : job->machine->zone;
+    event->zone_name = *event->calendar.zone ? import_text_format(job->arena, "%s", event->calendar.zone)
+                                             : job->machine->zone;
     if (!zone_file_open_typed(event->zone_name, &event->zone, why))
-        return wording_format(job->arena, "%s", why);
+        return import_text_format(job->arena, "%s", why);
     if (!cron_parse(event->calendar.expression, "", &event->cron, &error))
-        return wording_format(job->arena, "%s", error.text);
+        return import_text_format(job->arena, "%s", error.text);
     return NULL;
 }
 
-static const char *add_expression(struct carried_job *job, const struct event *event)
+static const char *add_expression(struct import_result_job *job, const struct event *event)
 {
     for (size_t i = 0; i < job->definition.trigger_count; i++)
         if (job->definition.triggers[i].expression && strcmp(job->definition.zone, event->zone_name) != 0)
-            return wording_format(job->arena, "a job can have only one zone, and this one uses %s",
-                                  job->definition.zone);
+            return import_text_format(job->arena, "a job can have only one zone, and this one uses %s",
+                                      job->definition.zone);
     job->definition.zone = event->zone_name;
     job->definition.gap = DEFINITION_GAP_SKIP;
-    return carried_add_trigger(
-        job, (struct definition_trigger){.kind = DEFINITION_CRON,
-                                         .expression =
-                                             wording_format(job->arena, "%s", event->calendar.expression)});
+    return import_result_add_trigger(
+        job, (struct definition_trigger){
+                 .kind = DEFINITION_CRON,
+                 .expression = import_text_format(job->arena, "%s", event->calendar.expression)});
 }
 
 // Adds the trigger for one OnCalendar= value. Returns NULL, or an error message.
-static const char *add_event(struct carried_job *job, const char *text, bool is_alone)
+static const char *add_event(struct import_result_job *job, const char *text, bool is_alone)
 {
     struct event event;
     int64_t instants_ms[LIMIT_INSTANT_COUNT_MAX + 1];
@@ -149,32 +149,33 @@ static const char *add_event(struct carried_job *job, const char *text, bool is_
 
 // ---- spans ----
 
-static const char *add_span(struct carried_job *job, const char *key, const char *text)
+static const char *add_span(struct import_result_job *job, const char *key, const char *text)
 {
     uint64_t span_ms;
     if (!text || !unit_value_span(text, &span_ms))
         return "not a valid time span";
     if (!text_starts_with(key, "OnUnit"))
-        return carried_add_trigger(job,
-                                   (struct definition_trigger){.kind = DEFINITION_BOOT, .delay_ms = span_ms});
+        return import_result_add_trigger(
+            job, (struct definition_trigger){.kind = DEFINITION_BOOT, .delay_ms = span_ms});
     if (span_ms < LIMIT_PERIOD_MS_MIN)
         return "the minimum interval of a job is one second";
     bool from_end = strcmp(key, "OnUnitInactiveSec") == 0;
     if (!from_end)
-        carried_note(job, "%s=%s now runs at fixed times: a boot or manual run does not shift the next one",
-                     key, text);
-    return carried_add_trigger(
+        import_result_note(job,
+                           "%s=%s now runs at fixed times: a boot or manual run does not shift the next one",
+                           key, text);
+    return import_result_add_trigger(
         job,
         (struct definition_trigger){.kind = DEFINITION_EVERY, .period_ms = span_ms, .from_end = from_end});
 }
 
 static bool is_time(const char *key)
 {
-    return wording_is_among(
+    return import_text_is_among(
         key, "OnCalendar OnBootSec OnStartupSec OnActiveSec OnUnitActiveSec OnUnitInactiveSec");
 }
 
-static void add_times(struct carried_job *job, struct unit_file *timer)
+static void add_times(struct import_result_job *job, struct unit_file *timer)
 {
     size_t count = 0, following_count = 0;
     for (const struct unit_file_setting *setting = timer->settings; setting; setting = setting->next) {
@@ -189,35 +190,37 @@ static void add_times(struct carried_job *job, struct unit_file *timer)
                                                                   : add_span(job, setting->key, text);
         setting->is_used = true;
         if (why)
-            carried_note_dropped(job, "%s=%s: %s", setting->key, setting->value, why);
+            import_result_note_dropped(job, "%s=%s: %s", setting->key, setting->value, why);
     }
     if (count && count == following_count)
-        carried_note(job, "the timer waited for something else to start its service once; the job does not");
+        import_result_note(job,
+                           "the timer waited for something else to start its service once; the job does not");
 }
 
-static void set_jitter(struct carried_job *job, struct unit_file *timer)
+static void set_jitter(struct import_result_job *job, struct unit_file *timer)
 {
     struct unit_file_setting *setting = unit_file_find(timer, "RandomizedDelaySec");
     uint64_t delay_ms = 0;
     if (setting)
         setting->is_used = unit_value_span(setting->value, &delay_ms);
     if (delay_ms > LIMIT_JITTER_MS_MAX)
-        carried_note_dropped(job, "RandomizedDelaySec=%s: the delay is limited to one day", setting->value);
+        import_result_note_dropped(job, "RandomizedDelaySec=%s: the delay is limited to one day",
+                                   setting->value);
     job->definition.jitter_ms = MIN_OF(delay_ms, (uint64_t)LIMIT_JITTER_MS_MAX);
 }
 
-void unit_timer_set(struct carried_job *job, struct unit_file *timer)
+void unit_timer_set(struct import_result_job *job, struct unit_file *timer)
 {
     bool is_persistent = unit_file_is_on(timer, "Persistent") && unit_file_find(timer, "OnCalendar");
     add_times(job, timer);
     set_jitter(job, timer);
     (void)unit_file_find(timer, "AccuracySec");
     job->definition.catch_up = is_persistent ? DEFINITION_CATCH_UP_LAST : DEFINITION_CATCH_UP_NONE;
-    job->definition.catch_up_within_ms = is_persistent ? CARRIED_CATCH_UP_MS : 0;
+    job->definition.catch_up_within_ms = is_persistent ? IMPORT_RESULT_CATCH_UP_MS : 0;
     // A failed assertion keeps a timer from starting, so treat assertions as conditions: no run, rather than
     // a failed run.
     for (struct unit_file_setting *setting = timer->settings; setting; setting = setting->next)
         if (text_starts_with(setting->key, "Assert"))
-            setting->key = wording_format(job->arena, "Condition%s", setting->key + strlen("Assert"));
+            setting->key = import_text_format(job->arena, "Condition%s", setting->key + strlen("Assert"));
     unit_condition_add(job, timer);
 }

@@ -17,6 +17,6 @@
 
 // Adds the timer's schedule to the job. Unsupported times are noted as dropped, so the job may end up without
 // a trigger.
-void unit_timer_set(struct carried_job *job, struct unit_file *timer);
+void unit_timer_set(struct import_result_job *job, struct unit_file *timer);
 
 #endif

@@ -2,22 +2,22 @@
 
 #include "crdt/authority_log.h"
 #include "crdt/event_set.h"
-#include "node/core/triggers/sources/trigger_sources.h"
+#include "node/core/clock/clock_trust.h"
 #include "node/core/effect.h"
 #include "node/core/membership/fleet.h"
-#include "node/core/clock/clock_trust.h"
 #include "node/core/state/outbox.h"
 #include "node/core/state/self.h"
+#include "node/core/triggers/sources/trigger_sources.h"
 #include "proto/reason/reason.h"
 
 #include <stdio.h>
 
-static struct event_set_trust trust_of(const struct causes *causes)
+static struct event_set_trust trust_of(const struct trigger_sources *causes)
 {
     return (struct event_set_trust){&causes->self->authority, &causes->self->directory};
 }
 
-static void drop_from_disk(struct causes *causes)
+static void drop_from_disk(struct trigger_sources *causes)
 {
     struct record_id dropped;
     while (event_set_pop_dropped(&causes->self->events, &dropped)) {
@@ -27,10 +27,10 @@ static void drop_from_disk(struct causes *causes)
     }
 }
 
-static void warn_full(struct causes *causes)
+static void warn_full(struct trigger_sources *causes)
 {
-    struct emissions *emissions = &causes->custom_events;
-    if (emissions->warned_ms && causes->self->now_ms - emissions->warned_ms < EMISSIONS_REPORT_MS)
+    struct custom_events *emissions = &causes->custom_events;
+    if (emissions->warned_ms && causes->self->now_ms - emissions->warned_ms < CUSTOM_EVENTS_REPORT_MS)
         return;
     emissions->warned_ms = causes->self->now_ms;
     outbox_notice(&causes->self->outbox, EFFECT_WARNING,
@@ -38,13 +38,13 @@ static void warn_full(struct causes *causes)
                   causes->self->events.count);
 }
 
-int emissions_add(struct causes *causes, struct bytes envelope, enum intake_origin origin,
-                  struct intake_result *note)
+int custom_events_add(struct trigger_sources *causes, struct bytes envelope, enum ingest_origin origin,
+                      struct ingest_result *note)
 {
     struct event_set *set = &causes->self->events;
     const struct event_set_trust trust = trust_of(causes);
-    int outcome = origin == INTAKE_DISK ? event_set_restore(set, &trust, envelope)
-                  : origin == INTAKE_CLIENT
+    int outcome = origin == INGEST_DISK ? event_set_restore(set, &trust, envelope)
+                  : origin == INGEST_CLIENT
                       ? event_set_submit(set, &trust, envelope, causes->self->wall_ms, &note->id)
                       : event_set_add(set, &trust, envelope, &note->id);
     drop_from_disk(causes);
@@ -52,36 +52,36 @@ int emissions_add(struct causes *causes, struct bytes envelope, enum intake_orig
     switch (outcome) {
     case 0:
         if (causes->self->is_ready) // evaluate triggers now, unless that was done a moment ago
-            causes_check_at(
-                causes, MAX_OF(causes->self->now_ms, causes->custom_events.checked_ms + EMISSIONS_CHECK_MS));
+            sources_check_at(causes, MAX_OF(causes->self->now_ms,
+                                            causes->custom_events.checked_ms + CUSTOM_EVENTS_CHECK_MS));
         return 0;
     case EVENT_SET_KNOWN:
-        return INTAKE_KNOWN;
+        return INGEST_KNOWN;
     case EVENT_SET_SIGNER_UNKNOWN:
     case EVENT_SET_LOG_BEHIND:
-        return INTAKE_SIGNER_UNKNOWN;
+        return INGEST_SIGNER_UNKNOWN;
     case EVENT_SET_FULL:
         warn_full(causes);
-        return INTAKE_REFUSED;
+        return INGEST_REFUSED;
     default:
-        return INTAKE_REFUSED;
+        return INGEST_REFUSED;
     }
 }
 
-void emissions_recheck(struct causes *causes)
+void custom_events_recheck(struct trigger_sources *causes)
 {
     const struct event_set_trust trust = trust_of(causes);
     event_set_recheck(&causes->self->events, &trust);
     drop_from_disk(causes);
 }
 
-void emissions_tick(struct causes *causes)
+void custom_events_tick(struct trigger_sources *causes)
 {
     event_set_prune(&causes->self->events, clock_aging_ms(causes->self));
     drop_from_disk(causes);
 }
 
-struct reason emissions_explain(const struct causes *causes, const struct hash *cause)
+struct reason custom_events_explain(const struct trigger_sources *causes, const struct hash *cause)
 {
     const struct event_set_item *item = event_set_find(&causes->self->events, cause);
     const struct authority_log_operator *operator_ =

@@ -10,34 +10,36 @@
 // node can run the job gets the outcome that a due time would get (scheduler/suspension.h).
 //
 // An event storm costs bounded memory and CPU: the set is bounded, excess events are rejected before
-// signature verification, and triggers are evaluated at most once per EMISSIONS_CHECK_MS.
+// signature verification, and triggers are evaluated at most once per CUSTOM_EVENTS_CHECK_MS.
 #ifndef NODE_CORE_TRIGGERS_SOURCES_CUSTOM_EVENTS_H
 #define NODE_CORE_TRIGGERS_SOURCES_CUSTOM_EVENTS_H
 
-#include "node/core/triggers/sources/run_cause.h"
 #include "node/core/state/ingest_outcome.h"
+#include "node/core/triggers/sources/run_cause.h"
 #include "proto/base/bytes.h"
 #include "proto/reason/reason.h"
 
-struct causes;
+struct trigger_sources;
 
 enum {
-    EMISSIONS_CHECK_MS = 50,
-    EMISSIONS_REPORT_MS = 60000,        // interval for rewriting the skip record of a growing range
-    EMISSIONS_LAST_MS = 2000,           // an event this close to its expiry no longer starts a run
-    EMISSIONS_STRETCH_MS = 3600 * 1000, // maximum duration of one range of skipped events
+    CUSTOM_EVENTS_CHECK_MS = 50,
+    CUSTOM_EVENTS_REPORT_MS = 60000,      // interval for rewriting the skip record of a growing range
+    CUSTOM_EVENTS_LAST_MS = 2000,         // an event this close to its expiry no longer starts a run
+    CUSTOM_EVENTS_RANGE_MS = 3600 * 1000, // maximum duration of one range of skipped events
 };
 
-struct emissions {
+struct custom_events {
     uint64_t checked_ms; // monotonic time of the last trigger evaluation
     uint64_t warned_ms;  // monotonic time of the last "too many events" warning, or 0 if none
 };
 
-// Adds an event record on behalf of intake_record(). Returns 0 or an intake_outcome explained in `note`.
-int emissions_add(struct causes *causes, struct bytes envelope, enum intake_origin origin,
-                  struct intake_result *note);
-void emissions_recheck(struct causes *causes); // call after the authority log or directory changes
-void emissions_tick(struct causes *causes);    // drops expired events; call once per second
-struct reason emissions_explain(const struct causes *causes, const struct hash *cause); // see cause_explain
+// Adds an event record on behalf of ingest_record(). Returns 0 or an ingest_outcome explained in `note`.
+int custom_events_add(struct trigger_sources *causes, struct bytes envelope, enum ingest_origin origin,
+                      struct ingest_result *note);
+void custom_events_recheck(
+    struct trigger_sources *causes);                     // call after the authority log or directory changes
+void custom_events_tick(struct trigger_sources *causes); // drops expired events; call once per second
+struct reason custom_events_explain(const struct trigger_sources *causes,
+                                    const struct hash *cause); // see cause_explain
 
 #endif

@@ -1,4 +1,5 @@
-// event_throttle.h - debouncing, throttling and rate limiting: decides which of a trigger's events start a run.
+// event_throttle.h - debouncing, throttling and rate limiting: decides which of a trigger's events start a
+// run.
 //
 // The decision is a pure function of the matching events and of which ones the ledger shows as started. No
 // state is kept between calls, so a new owner reaches the same decision.
@@ -11,34 +12,35 @@
 
 #include "proto/base/base.h"
 
-enum event_fate {
-    EVENT_FATE_STARTED, // already in the ledger
-    EVENT_FATE_STARTS,
-    EVENT_FATE_WAITS,    // waiting for the quiet period to end
-    EVENT_FATE_ABSORBED, // superseded by another event within the quiet period
-    EVENT_FATE_THROTTLED,
-    EVENT_FATE_CAPPED,
+enum event_throttle {
+    EVENT_THROTTLE_STARTED, // already in the ledger
+    EVENT_THROTTLE_STARTS,
+    EVENT_THROTTLE_WAITS,    // waiting for the quiet period to end
+    EVENT_THROTTLE_ABSORBED, // superseded by another event within the quiet period
+    EVENT_THROTTLE_THROTTLED,
+    EVENT_THROTTLE_CAPPED,
 };
 
-struct event_fate_item {
+struct event_throttle_item {
     int64_t at_ms; // wall time at which the event was emitted
     bool is_started;
-    enum event_fate decision; // output: the decision
+    enum event_throttle decision; // output: the decision
 };
 
-struct event_fate_rules {
+struct event_throttle_rules {
     uint64_t quiet_ms, throttle_ms;
     int64_t last_ms; // time of the last started event that is not among the items, or INT64_MIN if none
     size_t budget;
 };
 
-enum { EVENT_FATE_PER_HOUR = 60 };
+enum { EVENT_THROTTLE_PER_HOUR = 60 };
 
-// Returns the number of runs per hour that a throttle allows, or EVENT_FATE_PER_HOUR if `throttle_ms` is 0.
-size_t event_fate_per_hour(uint64_t throttle_ms);
+// Returns the number of runs per hour that a throttle allows, or EVENT_THROTTLE_PER_HOUR if `throttle_ms` is
+// 0.
+size_t event_throttle_per_hour(uint64_t throttle_ms);
 // Decides each item, which must be sorted by at_ms. Returns when the first waiting item may start, or
 // INT64_MAX.
-int64_t event_fate_decide(struct event_fate_item *items, size_t count, const struct event_fate_rules *rules,
-                          int64_t wall_ms);
+int64_t event_throttle_decide(struct event_throttle_item *items, size_t count,
+                              const struct event_throttle_rules *rules, int64_t wall_ms);
 
 #endif

@@ -3,21 +3,21 @@
 #include "crdt/directory.h"
 #include "crdt/directory_node.h"
 #include "node/calendar/instant.h"
-#include "node/core/triggers/sources/trigger_sources.h"
 #include "node/core/event.h"
-#include "node/core/job/jobs.h"
 #include "node/core/job/event_log.h"
-#include "node/ledger/attempts.h"
-#include "node/ledger/occurrence.h"
-#include "node/ledger/retry.h"
+#include "node/core/job/jobs.h"
 #include "node/core/membership/fleet.h"
 #include "node/core/replication/replication.h"
 #include "node/core/state/outbox.h"
 #include "node/core/state/runner_feed.h"
 #include "node/core/state/self.h"
+#include "node/core/triggers/sources/trigger_sources.h"
+#include "node/ledger/attempts.h"
+#include "node/ledger/occurrence.h"
+#include "node/ledger/retry.h"
+#include "proto/base/sorted.h"
 #include "proto/local/runner_frame.h"
 #include "proto/reason/reason.h"
-#include "proto/base/sorted.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -26,44 +26,45 @@
 #define KEEP_MS   (25 * 3600 * 1000LL) // retention of results; a claimed run may be queued for a day
 #define RECENT_MS (60 * 1000LL)        // older results are not mentioned in the event log
 
-static void item_free(struct ends_item *item)
+static void item_free(struct completions_item *item)
 {
     buffer_deinit(&item->envelope);
     free(item);
 }
 
-static void clear_downstreams(struct ends *ends)
+static void clear_downstreams(struct completions *ends)
 {
     for (size_t i = 0; i < ends->downstream_count; i++)
         buffer_deinit(&ends->downstreams[i].patterns);
     ends->downstream_count = 0;
 }
 
-void ends_deinit(struct ends *ends)
+void completions_deinit(struct completions *ends)
 {
     for (size_t i = 0; i < ends->count; i++)
         item_free(ends->items[i]);
     clear_downstreams(ends);
     free(ends->items);
     free(ends->downstreams);
-    *ends = (struct ends){0};
+    *ends = (struct completions){0};
 }
 
 // --- downstream jobs ---
 
-static void add_downstream(struct ends *ends, struct job *job, const struct definition_trigger *trigger)
+static void add_downstream(struct completions *ends, struct job *job,
+                           const struct definition_trigger *trigger)
 {
-    struct ends_downstream *downstream =
+    struct completions_downstream *downstream =
         APPEND(ends->downstreams, ends->downstream_count, ends->downstream_capacity);
-    *downstream = (struct ends_downstream){
+    *downstream = (struct completions_downstream){
         .job = job, .outcome = trigger->outcome, .wants_all = trigger->all && trigger->latest};
     for (size_t i = 0; i < trigger->job_count; i++)
         buffer_add(&downstream->patterns, trigger->jobs[i], strlen(trigger->jobs[i]) + 1);
 }
 
-void ends_refresh(struct causes *causes)
+void completions_refresh(struct trigger_sources *causes)
 {
-    struct ends *ends = &causes->completions;
+    struct completions *ends = &causes->completions;
     if (!ends->is_stale)
         return;
     ends->is_stale = false;
@@ -78,13 +79,13 @@ void ends_refresh(struct causes *causes)
     }
 }
 
-static bool is_hook(const struct causes *causes, const char *name)
+static bool is_hook(const struct trigger_sources *causes, const char *name)
 {
     const struct job *job = jobs_find(causes->jobs, name);
     return job && job->row && job->spec.is_hook;
 }
 
-static bool is_wanted(const struct ends_downstream *downstream, const char *job, bool is_of_hook,
+static bool is_wanted(const struct completions_downstream *downstream, const char *job, bool is_of_hook,
                       enum ledger_status status)
 {
     const struct definition_trigger outcome = {.outcome = downstream->outcome};
@@ -101,7 +102,7 @@ static bool is_wanted(const struct ends_downstream *downstream, const char *job,
 
 // --- storing completions ---
 
-static void remove_first(struct ends *ends)
+static void remove_first(struct completions *ends)
 {
     ends->size -= ends->items[0]->envelope.size;
     item_free(ends->items[0]);
@@ -109,7 +110,7 @@ static void remove_first(struct ends *ends)
 }
 
 // Returns true if the same job has a newer completion. The newest is kept for triggers that use `latest`.
-static bool is_superseded(const struct ends *ends, const struct ends_item *item)
+static bool is_superseded(const struct completions *ends, const struct completions_item *item)
 {
     for (size_t i = 0; i < ends->count; i++)
         if (ends->items[i]->end.ended_ms > item->end.ended_ms &&
@@ -118,16 +119,16 @@ static bool is_superseded(const struct ends *ends, const struct ends_item *item)
     return false;
 }
 
-static void evict_old(struct causes *causes)
+static void evict_old(struct trigger_sources *causes)
 {
-    struct ends *ends = &causes->completions;
-    while (ends->count && (ends->count >= ENDS_COUNT_MAX || ends->size > ENDS_SIZE_MAX ||
+    struct completions *ends = &causes->completions;
+    while (ends->count && (ends->count >= COMPLETIONS_COUNT_MAX || ends->size > COMPLETIONS_SIZE_MAX ||
                            (ends->items[0]->end.ended_ms < causes->self->wall_ms - KEEP_MS &&
                             is_superseded(ends, ends->items[0]))))
         remove_first(ends);
 }
 
-static bool is_stored(const struct ends *ends, const struct event_row *row)
+static bool is_stored(const struct completions *ends, const struct event_row *row)
 {
     for (size_t i = ends->count; i-- > 0;)
         if (ends->items[i]->index == row->index && hash_equal(&ends->items[i]->record, &row->record))
@@ -135,11 +136,12 @@ static bool is_stored(const struct ends *ends, const struct event_row *row)
     return false;
 }
 
-static void add_item(struct causes *causes, const struct event_row *row, const struct ends_item *fields)
+static void add_item(struct trigger_sources *causes, const struct event_row *row,
+                     const struct completions_item *fields)
 {
-    struct ends *ends = &causes->completions;
+    struct completions *ends = &causes->completions;
     evict_old(causes);
-    struct ends_item *item = base_alloc(1, sizeof *item);
+    struct completions_item *item = base_alloc(1, sizeof *item);
     *item = *fields;
     item->record = row->record;
     item->index = row->index;
@@ -156,7 +158,7 @@ static void add_item(struct causes *causes, const struct event_row *row, const s
 
 // Returns false for a failure that will be retried. A fan-out run is always final: only its tasks are
 // retried.
-static bool is_final(const struct causes *causes, const struct ends_item *item)
+static bool is_final(const struct trigger_sources *causes, const struct completions_item *item)
 {
     const struct job *job = jobs_find(causes->jobs, item->occurrence.job);
     const struct definition *definition = job ? jobs_definition(causes->jobs, job) : NULL;
@@ -166,36 +168,36 @@ static bool is_final(const struct causes *causes, const struct ends_item *item)
 
 // Logs an upstream failure for each downstream job that names the upstream job exactly and needs it to
 // succeed.
-static void log_not_triggered(struct causes *causes, const struct ends_item *fields)
+static void log_not_triggered(struct trigger_sources *causes, const struct completions_item *fields)
 {
     const char *upstream = fields->occurrence.job;
     bool should_log = causes->self->is_ready && fields->end.ended_ms > causes->self->wall_ms - RECENT_MS &&
                       fields->end.status != LEDGER_OK && is_final(causes, fields);
     for (size_t i = 0; should_log && i < causes->completions.downstream_count; i++) {
-        const struct ends_downstream *downstream = &causes->completions.downstreams[i];
+        const struct completions_downstream *downstream = &causes->completions.downstreams[i];
         const char *pattern = (const char *)downstream->patterns.data;
         const char *end = pattern + downstream->patterns.size;
         bool is_named = false;
         for (; pattern < end; pattern += strlen(pattern) + 1)
             is_named |= strcmp(pattern, upstream) == 0;
         if (is_named && downstream->outcome == DEFINITION_OUTCOME_OK &&
-            downstream->job->tenure.role == TENURE_OWNER)
-            story_add(causes->self, downstream->job, NULL, REASON_LOG_UPSTREAM_NOT_OK, upstream,
-                      ledger_status_text(fields->end.status));
+            downstream->job->ownership.role == OWNER_STATE_OWNER)
+            event_log_add(causes->self, downstream->job, NULL, REASON_LOG_UPSTREAM_NOT_OK, upstream,
+                          ledger_status_text(fields->end.status));
     }
 }
 
-void ends_add(struct causes *causes, const struct event_row *row)
+void completions_add(struct trigger_sources *causes, const struct event_row *row)
 {
     bool is_result = row->kind == EVENT_ROW_RESULT, is_awaited = false;
     const struct ledger_result *result = &row->is.result;
-    const struct ledger_verdict *verdict = &row->is.verdict;
-    const struct ends_item fields = {.occurrence = is_result ? result->occurrence : verdict->occurrence,
-                                     .end = {.status = is_result ? result->status : verdict->status,
-                                             .ended_ms = is_result ? result->ended_ms : verdict->at_ms},
-                                     .attempt = is_result ? MAX_OF(result->attempt, 1U) : 0};
+    const struct ledger_skip *skip = &row->is.skip;
+    const struct completions_item fields = {.occurrence = is_result ? result->occurrence : skip->occurrence,
+                                            .end = {.status = is_result ? result->status : skip->status,
+                                                    .ended_ms = is_result ? result->ended_ms : skip->at_ms},
+                                            .attempt = is_result ? MAX_OF(result->attempt, 1U) : 0};
     bool of_hook = is_hook(causes, fields.occurrence.job);
-    ends_refresh(causes);
+    completions_refresh(causes);
     if (!causes->completions.downstream_count ||
         jobs_is_task(jobs_find(causes->jobs, fields.occurrence.job), &fields.occurrence.target))
         return; // downstream jobs depend on a fan-out run, not on its tasks
@@ -221,7 +223,7 @@ static void add_holder(struct holders *holders, const struct node_id *id)
 }
 
 // Adds the job's owner and replicas to `holders` and, for a per-node job, every node that runs it.
-static void add_holders_of(struct causes *causes, const struct job *job, struct holders *holders)
+static void add_holders_of(struct trigger_sources *causes, const struct job *job, struct holders *holders)
 {
     struct node_id replicas[REPLICATION_HOLDER_MAX];
     const char *name = job->name;
@@ -235,14 +237,14 @@ static void add_holders_of(struct causes *causes, const struct job *job, struct 
             add_holder(holders, &node->id);
 }
 
-void ends_offer(struct causes *causes, const struct hash *record, struct bytes envelope)
+void completions_offer(struct trigger_sources *causes, const struct hash *record, struct bytes envelope)
 {
-    const struct ends *ends = &causes->completions;
+    const struct completions *ends = &causes->completions;
     struct holders holders = {0};
     for (size_t i = 0; i < ends->downstream_count; i++) {
         bool is_awaited = false;
         for (size_t k = ends->count; !is_awaited && k-- > 0;) {
-            const struct ends_item *item = ends->items[k];
+            const struct completions_item *item = ends->items[k];
             const char *of = item->occurrence.job;
             is_awaited = hash_equal(&item->record, record) &&
                          is_wanted(&ends->downstreams[i], of, is_hook(causes, of), item->end.status);
@@ -255,16 +257,16 @@ void ends_offer(struct causes *causes, const struct hash *record, struct bytes e
     free(holders.ids);
 }
 
-void ends_offer_again(struct causes *causes, const struct job *job)
+void completions_offer_again(struct trigger_sources *causes, const struct job *job)
 {
-    const struct ends *ends = &causes->completions;
-    ends_refresh(causes);
+    const struct completions *ends = &causes->completions;
+    completions_refresh(causes);
     for (size_t i = 0; i < ends->count; i++) {
-        const struct ends_item *item = ends->items[i];
-        bool is_recent = item->end.ended_ms > causes->self->wall_ms - ENDS_WINDOW_MS;
+        const struct completions_item *item = ends->items[i];
+        bool is_recent = item->end.ended_ms > causes->self->wall_ms - COMPLETIONS_WINDOW_MS;
         bool is_same = i > 0 && hash_equal(&ends->items[i - 1]->record, &item->record);
         if (is_recent && !is_same && strcmp(item->occurrence.job, job->name) == 0)
-            ends_offer(causes, &item->record, buffer_view(&item->envelope));
+            completions_offer(causes, &item->record, buffer_view(&item->envelope));
     }
 }
 
@@ -280,13 +282,14 @@ static bool is_named(const struct definition *definition, const char *downstream
     return is_named;
 }
 
-void ends_view_init(struct ends_view *view, const struct causes *causes, const struct job *job)
+void completions_view_init(struct completions_view *view, const struct trigger_sources *causes,
+                           const struct job *job)
 {
-    const struct ends *ends = &causes->completions;
-    *view = (struct ends_view){.ends = base_alloc(ends->count + 1, sizeof *view->ends),
-                               .items = base_alloc(ends->count + 1, sizeof *view->items)};
+    const struct completions *ends = &causes->completions;
+    *view = (struct completions_view){.ends = base_alloc(ends->count + 1, sizeof *view->ends),
+                                      .items = base_alloc(ends->count + 1, sizeof *view->items)};
     for (size_t i = 0; i < ends->count; i++) {
-        const struct ends_item *item = ends->items[i];
+        const struct completions_item *item = ends->items[i];
         bool of_hook = is_hook(causes, item->occurrence.job);
         if (!is_final(causes, item) ||
             !is_named(jobs_definition(causes->jobs, job), job->name, item->occurrence.job, of_hook))
@@ -297,14 +300,14 @@ void ends_view_init(struct ends_view *view, const struct causes *causes, const s
     }
 }
 
-void ends_view_deinit(struct ends_view *view)
+void completions_view_deinit(struct completions_view *view)
 {
     free(view->ends);
     free(view->items);
 }
 
-bool ends_find(const struct upstream_trigger *of, const struct ends_view *view, size_t newest,
-               struct ends_found *ret)
+bool completions_find(const struct upstream_trigger *of, const struct completions_view *view, size_t newest,
+                      struct completions_found *ret)
 {
     struct upstream_result chosen[LIMIT_UPSTREAM_COUNT_MAX];
     ret->count = upstream_choose(of, view->ends, view->count, newest, ret->chosen);
@@ -313,7 +316,7 @@ bool ends_find(const struct upstream_trigger *of, const struct ends_view *view, 
     return ret->count && upstream_cause(of, chosen, ret->count, &ret->cause);
 }
 
-bool ends_has_pending(const struct causes *causes)
+bool completions_has_pending(const struct trigger_sources *causes)
 {
     return causes->completions.processed != causes->completions.serial;
 }
@@ -321,28 +324,29 @@ bool ends_has_pending(const struct causes *causes)
 // --- proving and explaining an occurrence ---
 
 // Finds the completions that triggered this occurrence. The caller must free `view`, even on failure.
-static bool find_upstreams(const struct causes *causes, const struct job *job, const struct known_key *key,
-                           struct ends_view *view, struct ends_found *ret)
+static bool find_upstreams(const struct trigger_sources *causes, const struct job *job,
+                           const struct attempts_key *key, struct completions_view *view,
+                           struct completions_found *ret)
 {
-    ends_view_init(view, causes, job);
+    completions_view_init(view, causes, job);
     const struct definition *definition = jobs_definition(causes->jobs, job);
     if (!definition || key->trigger >= definition->trigger_count ||
         definition->triggers[key->trigger].kind != DEFINITION_AFTER)
         return false;
     const struct upstream_trigger of = {job->name, &definition->triggers[key->trigger], key->trigger};
     for (size_t i = view->count; i-- > 0;)
-        if (ends_find(&of, view, i, ret) && hash_equal(&ret->cause, &key->cause))
+        if (completions_find(&of, view, i, ret) && hash_equal(&ret->cause, &key->cause))
             return true;
     return false;
 }
 
-bool ends_prove(struct causes *causes, const struct job *job, const struct known_key *key)
+bool completions_prove(struct trigger_sources *causes, const struct job *job, const struct attempts_key *key)
 {
-    struct ends_view view;
-    struct ends_found found;
+    struct completions_view view;
+    struct completions_found found;
     bool is_found = find_upstreams(causes, job, key, &view, &found);
     for (size_t i = 0; is_found && i < found.count; i++) {
-        const struct ends_item *item = view.items[found.chosen[i]];
+        const struct completions_item *item = view.items[found.chosen[i]];
         if (!node_id_equal(&item->signer, &causes->self->id))
             runner_feed_node(causes->self, &item->signer);
         const struct frame frame = {.kind = FRAME_PROOF,
@@ -352,28 +356,29 @@ bool ends_prove(struct causes *causes, const struct job *job, const struct known
                                     .data = buffer_view(&item->envelope)};
         outbox_frame(&causes->self->outbox, &frame);
     }
-    ends_view_deinit(&view);
+    completions_view_deinit(&view);
     return is_found;
 }
 
-bool ends_send(struct causes *causes, const struct job *job, const struct known_key *key,
-               const struct node_id *to)
+bool completions_send(struct trigger_sources *causes, const struct job *job, const struct attempts_key *key,
+                      const struct node_id *to)
 {
-    struct ends_view view;
-    struct ends_found found;
+    struct completions_view view;
+    struct completions_found found;
     bool is_found = find_upstreams(causes, job, key, &view, &found);
     for (size_t i = 0; to && is_found && i < found.count; i++) {
         const struct bytes envelope = buffer_view(&view.items[found.chosen[i]]->envelope);
         (void)replication_send(causes->ledger, to, &envelope, 1);
     }
-    ends_view_deinit(&view);
+    completions_view_deinit(&view);
     return is_found;
 }
 
-struct reason ends_explain(const struct causes *causes, const struct job *job, const struct known_key *key)
+struct reason completions_explain(const struct trigger_sources *causes, const struct job *job,
+                                  const struct attempts_key *key)
 {
-    struct ends_view view;
-    struct ends_found found;
+    struct completions_view view;
+    struct completions_found found;
     struct reason reason = {0};
     bool is_found = find_upstreams(causes, job, key, &view, &found);
     for (size_t i = 0; is_found && i < found.count; i++) {
@@ -382,6 +387,6 @@ struct reason ends_explain(const struct causes *causes, const struct job *job, c
             &reason,
             reason_make(REASON_BY_UPSTREAM, end->job, ledger_status_text(end->status), end->due_ms).packed);
     }
-    ends_view_deinit(&view);
+    completions_view_deinit(&view);
     return reason.packed[0] ? reason : reason_make(REASON_BY_SOME_UPSTREAM);
 }

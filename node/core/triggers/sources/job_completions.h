@@ -1,45 +1,45 @@
 // job_completions.h - job completions: recent upstream results, kept for the jobs that depend on them.
 //
-// A job with an `after` trigger is fired by the signed results and skip records of other jobs (upstream_match.h).
-// This module keeps those that a downstream job waits for, whether written locally, read from disk or
-// received. The downstream job's owner starts an occurrence for each new one that the ledger does not have
-// yet:
+// A job with an `after` trigger is fired by the signed results and skip records of other jobs
+// (upstream_match.h). This module keeps those that a downstream job waits for, whether written locally, read
+// from disk or received. The downstream job's owner starts an occurrence for each new one that the ledger
+// does not have yet:
 //
-//   record --> ends_add --> dependency_trigger_scan (owner) --> schedule_fire --> started
+//   record --> completions_add --> dependency_trigger_scan (owner) --> schedule_fire --> started
 //                 |
 //                 +--> offered to the owners and replicas of downstream jobs until acknowledged
 //
 // If the owner dies before starting the downstream run, the next owner finds the result here: delivery is at
 // least once, under one occurrence id. A failure that will be retried does not count as a completion.
 //
-// Only the newest ENDS_COUNT_MAX completions are kept, and each upstream job starts a downstream job at most
-// ENDS_PER_HOUR times per hour. A constantly failing job thus cannot suppress alerts about other jobs, and a
-// dependency cycle created by concurrent edits is harmless. The first completion over the limit is recorded
-// as `skipped`; that record also covers the rest of the hour.
+// Only the newest COMPLETIONS_COUNT_MAX completions are kept, and each upstream job starts a downstream job
+// at most COMPLETIONS_PER_HOUR times per hour. A constantly failing job thus cannot suppress alerts about
+// other jobs, and a dependency cycle created by concurrent edits is harmless. The first completion over the
+// limit is recorded as `skipped`; that record also covers the rest of the hour.
 #ifndef NODE_CORE_TRIGGERS_SOURCES_JOB_COMPLETIONS_H
 #define NODE_CORE_TRIGGERS_SOURCES_JOB_COMPLETIONS_H
 
 #include "node/core/triggers/sources/upstream_match.h"
 #include "proto/base/bytes.h"
-#include "proto/record/definition.h"
 #include "proto/base/ids.h"
-#include "proto/record/ledger.h"
 #include "proto/base/limits.h"
 #include "proto/reason/reason.h"
+#include "proto/record/definition.h"
+#include "proto/record/ledger.h"
 
-struct causes;
+struct trigger_sources;
 struct event_row;
-struct known_key;
+struct attempts_key;
 
 enum {
-    ENDS_COUNT_MAX = 4096,
-    ENDS_SIZE_MAX = 4 * 1024 * 1024, // limit on the total size of the kept records, in bytes
-    ENDS_PER_HOUR = 60,
+    COMPLETIONS_COUNT_MAX = 4096,
+    COMPLETIONS_SIZE_MAX = 4 * 1024 * 1024, // limit on the total size of the kept records, in bytes
+    COMPLETIONS_PER_HOUR = 60,
     // Maximum age of a result that fires a trigger, unless catch_up_within is set
-    ENDS_WINDOW_MS = 3600 * 1000,
+    COMPLETIONS_WINDOW_MS = 3600 * 1000,
 };
 
-struct ends_item {
+struct completions_item {
     struct ledger_occurrence occurrence;
     struct upstream_result end; // end.job points into `occurrence`
     uint32_t attempt;           // attempt number, or 0 for a skip record
@@ -50,62 +50,65 @@ struct ends_item {
     uint64_t serial;        // sequence number in order of arrival
 };
 
-struct ends_downstream { // one `after` trigger of a downstream job
-    struct job *job;     // borrowed
+struct completions_downstream { // one `after` trigger of a downstream job
+    struct job *job;            // borrowed
     enum definition_outcome outcome;
     bool wants_all;         // also needs non-matching outcomes, because only the latest result counts
     struct buffer patterns; // owned; concatenated NUL-terminated job name patterns
 };
 
-struct ends {
-    struct ends_item **items; // owned, in order of arrival
+struct completions {
+    struct completions_item **items; // owned, in order of arrival
     size_t count, capacity, size;
-    struct ends_downstream *downstreams; // owned
+    struct completions_downstream *downstreams; // owned
     size_t downstream_count, downstream_capacity;
     bool is_stale; // the job table changed, so the downstream list must be rebuilt
     // Serial of the newest item; highest serial that all downstream jobs have processed
     uint64_t serial, processed;
 };
 
-struct ends_view {                  // the completions relevant to one downstream job, in order of arrival
-    struct upstream_result *ends;   // owned
-    const struct ends_item **items; // owned
+struct completions_view {         // the completions relevant to one downstream job, in order of arrival
+    struct upstream_result *ends; // owned
+    const struct completions_item **items; // owned
     size_t count;
 };
 
-struct ends_found { // the occurrence that a completion triggers, and the completions that it uses
+struct completions_found { // the occurrence that a completion triggers, and the completions that it uses
     struct hash cause;
     size_t chosen[LIMIT_UPSTREAM_COUNT_MAX];
     size_t count;
 };
 
-void ends_deinit(struct ends *ends);
+void completions_deinit(struct completions *ends);
 
 // Stores a result or skip record if a downstream job waits for it.
-void ends_add(struct causes *causes, const struct event_row *row);
+void completions_add(struct trigger_sources *causes, const struct event_row *row);
 // Offers a locally written record to the owners and replicas of the downstream jobs that wait for it.
-void ends_offer(struct causes *causes, const struct hash *record, struct bytes envelope);
+void completions_offer(struct trigger_sources *causes, const struct hash *record, struct bytes envelope);
 // Offers the job's recent results again after a takeover, in case the old owner died before delivering them.
-void ends_offer_again(struct causes *causes, const struct job *job);
-bool ends_has_pending(const struct causes *causes); // true if there are unprocessed completions
-void ends_refresh(struct causes *causes);           // rebuilds the downstream list if it is stale
+void completions_offer_again(struct trigger_sources *causes, const struct job *job);
+bool completions_has_pending(
+    const struct trigger_sources *causes);                // true if there are unprocessed completions
+void completions_refresh(struct trigger_sources *causes); // rebuilds the downstream list if it is stale
 
-// Collects the completions that `job` depends on. The view is valid only until the next ends_add().
-void ends_view_init(struct ends_view *view, const struct causes *causes, const struct job *job);
-void ends_view_deinit(struct ends_view *view);
+// Collects the completions that `job` depends on. The view is valid only until the next completions_add().
+void completions_view_init(struct completions_view *view, const struct trigger_sources *causes,
+                           const struct job *job);
+void completions_view_deinit(struct completions_view *view);
 // Finds the occurrence triggered by completion number `newest` of the view, combined with other completions
 // if the trigger needs several. Returns false if nothing is triggered.
-bool ends_find(const struct upstream_trigger *of, const struct ends_view *view, size_t newest,
-               struct ends_found *ret);
+bool completions_find(const struct upstream_trigger *of, const struct completions_view *view, size_t newest,
+                      struct completions_found *ret);
 
 // Sends the runner the upstream results that triggered this occurrence, with the records needed to verify
 // them. Returns false if the results are unknown.
-bool ends_prove(struct causes *causes, const struct job *job, const struct known_key *key);
-// Like ends_prove(), but sends to the remote executor `to`. If `to` is NULL, only checks that the results
-// exist.
-bool ends_send(struct causes *causes, const struct job *job, const struct known_key *key,
-               const struct node_id *to);
+bool completions_prove(struct trigger_sources *causes, const struct job *job, const struct attempts_key *key);
+// Like completions_prove(), but sends to the remote executor `to`. If `to` is NULL, only checks that the
+// results exist.
+bool completions_send(struct trigger_sources *causes, const struct job *job, const struct attempts_key *key,
+                      const struct node_id *to);
 // Returns the upstream results that triggered the occurrence, one clause each.
-struct reason ends_explain(const struct causes *causes, const struct job *job, const struct known_key *key);
+struct reason completions_explain(const struct trigger_sources *causes, const struct job *job,
+                                  const struct attempts_key *key);
 
 #endif

@@ -9,58 +9,61 @@
 //      '-----------------> IN ------- `dead`, `leave` ----------'   |
 //                          ^----------------------------------------'
 //
-// An event is kept for an hour. A node that becomes the owner of a job within COMINGS_NEW_MS of the event
-// fires the trigger, unless the ledger shows that it has fired. During a partition each side sees the other
-// die and fires. An agent that restarts before it is declared dead causes no event.
+// An event is kept for an hour. A node that becomes the owner of a job within MEMBER_EVENTS_NEW_MS of the
+// event fires the trigger, unless the ledger shows that it has fired. During a partition each side sees the
+// other die and fires. An agent that restarts before it is declared dead causes no event.
 #ifndef NODE_CORE_TRIGGERS_SOURCES_MEMBER_EVENTS_H
 #define NODE_CORE_TRIGGERS_SOURCES_MEMBER_EVENTS_H
 
 #include "node/core/triggers/sources/run_cause.h"
-#include "proto/local/runner_frame.h"
 #include "proto/base/ids.h"
+#include "proto/local/runner_frame.h"
 #include "proto/reason/reason.h"
 
-struct causes;
+struct trigger_sources;
 
 enum {
-    COMINGS_NEW_MS = 600 * 1000,
-    COMINGS_KEEP_MS = 3600 * 1000,
-    COMINGS_COUNT_MAX = 1024, // maximum number of events kept
-    COMINGS_START_MS = 60000, // startup period in which newly seen nodes cause no join event
+    MEMBER_EVENTS_NEW_MS = 600 * 1000,
+    MEMBER_EVENTS_KEEP_MS = 3600 * 1000,
+    MEMBER_EVENTS_COUNT_MAX = 1024, // maximum number of events kept
+    MEMBER_EVENTS_START_MS = 60000, // startup period in which newly seen nodes cause no join event
 };
 
-enum comings_state { COMINGS_UNKNOWN, COMINGS_IN, COMINGS_OUT };
+enum member_events_state { MEMBER_EVENTS_UNKNOWN, MEMBER_EVENTS_IN, MEMBER_EVENTS_OUT };
 
-struct comings_node {
+struct member_events_node {
     struct node_id id; // must be first, for sorted_by_node
-    enum comings_state state;
+    enum member_events_state state;
     uint64_t generation, incarnation; // values at the node's last state change, or 0 if it was never seen
 };
 
-struct comings_change {
+struct member_events_change {
     struct frame_member member;
     struct hash cause;
     int64_t at_ms;      // wall time of the event
     uint64_t at_now_ms; // monotonic time of the event
 };
 
-struct comings {
-    struct comings_node *nodes; // owned, sorted by id
+struct member_events {
+    struct member_events_node *nodes; // owned, sorted by id
     size_t node_count, node_capacity;
-    struct comings_change *changes; // owned, oldest first
+    struct member_events_change *changes; // owned, oldest first
     size_t change_count, change_capacity;
 };
 
-void comings_deinit(struct comings *comings);
-void comings_ready(struct causes *causes); // registers the nodes loaded from disk, which cause no join event
+void member_events_deinit(struct member_events *comings);
+void member_events_ready(
+    struct trigger_sources *causes); // registers the nodes loaded from disk, which cause no join event
 // Records a membership event, if there is one, after gossip changed the state of node `id`.
-void comings_on_change(struct causes *causes, const struct node_id *id);
-void comings_tick(struct causes *causes); // drops old events; call once per second
+void member_events_on_change(struct trigger_sources *causes, const struct node_id *id);
+void member_events_tick(struct trigger_sources *causes); // drops old events; call once per second
 
 // Returns the membership event with this cause hash, or NULL if it is no longer kept.
-const struct comings_change *comings_find(const struct causes *causes, const struct hash *cause);
+const struct member_events_change *member_events_find(const struct trigger_sources *causes,
+                                                      const struct hash *cause);
 // Sends the runner the records that authenticate the event's node. Returns false if the event is unknown.
-bool comings_feed(struct causes *causes, const struct hash *cause);
-struct reason comings_explain(const struct causes *causes, const struct hash *cause); // see cause_explain
+bool member_events_feed(struct trigger_sources *causes, const struct hash *cause);
+struct reason member_events_explain(const struct trigger_sources *causes,
+                                    const struct hash *cause); // see cause_explain
 
 #endif

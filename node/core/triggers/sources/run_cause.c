@@ -1,21 +1,21 @@
 #include "node/core/triggers/sources/run_cause.h"
 
 #include "crdt/event_set.h"
-#include "node/core/triggers/sources/boot.h"
-#include "node/core/triggers/sources/trigger_sources.h"
-#include "node/core/triggers/sources/member_events.h"
-#include "node/core/triggers/sources/custom_events.h"
-#include "node/core/triggers/sources/job_completions.h"
 #include "node/core/alerts/alert_policy.h"
 #include "node/core/job/blackout.h"
 #include "node/core/job/jobs.h"
 #include "node/core/state/self.h"
+#include "node/core/triggers/sources/boot.h"
+#include "node/core/triggers/sources/custom_events.h"
+#include "node/core/triggers/sources/job_completions.h"
+#include "node/core/triggers/sources/member_events.h"
+#include "node/core/triggers/sources/trigger_sources.h"
 #include "proto/reason/reason.h"
 
 #include <stdio.h>
 #include <string.h>
 
-enum definition_trigger_kind cause_trigger_kind(const struct causes *causes, const struct job *job,
+enum definition_trigger_kind cause_trigger_kind(const struct trigger_sources *causes, const struct job *job,
                                                 uint16_t trigger)
 {
     const struct definition *definition = jobs_definition(causes->jobs, job);
@@ -23,7 +23,8 @@ enum definition_trigger_kind cause_trigger_kind(const struct causes *causes, con
                                                              : DEFINITION_CRON;
 }
 
-int64_t cause_due_ms(const struct causes *causes, const struct job *job, const struct known_key *key)
+int64_t cause_due_ms(const struct trigger_sources *causes, const struct job *job,
+                     const struct attempts_key *key)
 {
     if (cause_trigger_kind(causes, job, key->trigger) != DEFINITION_BOOT)
         return causes->self->wall_ms;
@@ -31,7 +32,7 @@ int64_t cause_due_ms(const struct causes *causes, const struct job *job, const s
     return boot_due_ms(causes->self->wall_ms, causes->self->boottime_ns, delay_ms);
 }
 
-enum frame_cause cause_kind(const struct causes *causes, const struct job *job, uint16_t trigger)
+enum frame_cause cause_kind(const struct trigger_sources *causes, const struct job *job, uint16_t trigger)
 {
     switch (cause_trigger_kind(causes, job, trigger)) {
     case DEFINITION_BOOT:
@@ -47,42 +48,42 @@ enum frame_cause cause_kind(const struct causes *causes, const struct job *job, 
     }
 }
 
-struct known_key cause_key(const struct causes *causes, const struct job *job, uint16_t trigger,
-                           const struct hash *cause)
+struct attempts_key cause_key(const struct trigger_sources *causes, const struct job *job, uint16_t trigger,
+                              const struct hash *cause)
 {
-    return (struct known_key){.schedule_version = job->spec.schedule_version,
-                              .trigger = trigger,
-                              .target = jobs_target(causes->jobs, job),
-                              .cause = *cause};
+    return (struct attempts_key){.schedule_version = job->spec.schedule_version,
+                                 .trigger = trigger,
+                                 .target = jobs_target(causes->jobs, job),
+                                 .cause = *cause};
 }
 
-bool cause_is_known(const struct causes *causes, const struct job *job, uint16_t trigger,
+bool cause_is_known(const struct trigger_sources *causes, const struct job *job, uint16_t trigger,
                     const struct hash *cause)
 {
-    const struct known_key key = cause_key(causes, job, trigger, cause);
-    return known_find(&job->attempts, &key) != NULL;
+    const struct attempts_key key = cause_key(causes, job, trigger, cause);
+    return attempts_find(&job->attempts, &key) != NULL;
 }
 
-size_t cause_count_recent(const struct causes *causes, const struct job *job, uint16_t trigger)
+size_t cause_count_recent(const struct trigger_sources *causes, const struct job *job, uint16_t trigger)
 {
     size_t count = 0;
     for (size_t i = 0; i < job->attempts.count; i++) {
-        const struct known_due *due = &job->attempts.items[i];
+        const struct attempts_due *due = &job->attempts.items[i];
         count += cause_is_of(job, due, trigger) &&
                  due->attempts[0].claimed_ms > causes->self->wall_ms - CAUSE_HOUR_MS;
     }
     return count;
 }
 
-bool cause_describe(const struct causes *causes, const struct job *job, const struct known_key *key,
-                    struct frame_start *start)
+bool cause_describe(const struct trigger_sources *causes, const struct job *job,
+                    const struct attempts_key *key, struct frame_start *start)
 {
-    const struct comings_change *change;
+    const struct member_events_change *change;
     switch (cause_trigger_kind(causes, job, key->trigger)) {
     case DEFINITION_EVENT:
         return event_set_find(&causes->self->events, &key->cause) != NULL;
     case DEFINITION_MEMBER:
-        change = comings_find(causes, &key->cause);
+        change = member_events_find(causes, &key->cause);
         if (change)
             start->member = change->member;
         return change != NULL;
@@ -91,10 +92,10 @@ bool cause_describe(const struct causes *causes, const struct job *job, const st
     }
 }
 
-const char *cause_blackout_reason(const struct causes *causes, const struct job *job,
-                                  const struct known_key *key)
+const char *cause_blackout_reason(const struct trigger_sources *causes, const struct job *job,
+                                  const struct attempts_key *key)
 {
-    if (!known_is_event(key))
+    if (!attempts_is_event(key))
         return NULL;
     enum definition_trigger_kind kind = cause_trigger_kind(causes, job, key->trigger);
     bool uses_current_time = kind == DEFINITION_BOOT || kind == DEFINITION_FILE ||
@@ -102,29 +103,30 @@ const char *cause_blackout_reason(const struct causes *causes, const struct job 
     return uses_current_time ? blackout_reason(job, key->trigger, causes->self->wall_ms) : NULL;
 }
 
-struct reason cause_explain(const struct causes *causes, const struct job *job, const struct known_key *key)
+struct reason cause_explain(const struct trigger_sources *causes, const struct job *job,
+                            const struct attempts_key *key)
 {
     switch (cause_trigger_kind(causes, job, key->trigger)) {
     case DEFINITION_BOOT:
         return reason_make(REASON_BY_BOOT);
     case DEFINITION_EVENT:
-        return emissions_explain(causes, &key->cause);
+        return custom_events_explain(causes, &key->cause);
     case DEFINITION_MEMBER:
-        return comings_explain(causes, &key->cause);
+        return member_events_explain(causes, &key->cause);
     case DEFINITION_FILE:
         return reason_make(REASON_BY_FILE);
     case DEFINITION_AFTER:
-        return ends_explain(causes, job, key);
+        return completions_explain(causes, job, key);
     case DEFINITION_NEWS:
-        return reason_make(news_reason(&key->cause));
+        return reason_make(alert_reason(&key->cause));
     default:
         return reason_make(REASON_BY_UNKNOWN);
     }
 }
 
-bool cause_is_of(const struct job *job, const struct known_due *due, uint16_t trigger)
+bool cause_is_of(const struct job *job, const struct attempts_due *due, uint16_t trigger)
 {
-    return known_is_event(&due->key) && due->key.trigger == trigger &&
+    return attempts_is_event(&due->key) && due->key.trigger == trigger &&
            due->key.schedule_version == job->spec.schedule_version && due->attempt_count > 0 &&
            !jobs_is_task(job, &due->key.target);
 }

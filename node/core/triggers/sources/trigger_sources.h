@@ -1,4 +1,5 @@
-// trigger_sources.h - sources of non-calendar triggers: their recent events, and the timer for re-evaluating triggers.
+// trigger_sources.h - sources of non-calendar triggers: their recent events, and the timer for re-evaluating
+// triggers.
 //
 //   boot.h       this machine booted
 //   custom_events.h  an operator or a node emitted a custom event
@@ -10,11 +11,11 @@
 #ifndef NODE_CORE_TRIGGERS_SOURCES_TRIGGER_SOURCES_H
 #define NODE_CORE_TRIGGERS_SOURCES_TRIGGER_SOURCES_H
 
+#include "node/core/alerts/job_health.h"
 #include "node/core/triggers/sources/boot.h"
-#include "node/core/triggers/sources/member_events.h"
 #include "node/core/triggers/sources/custom_events.h"
 #include "node/core/triggers/sources/job_completions.h"
-#include "node/core/alerts/job_health.h"
+#include "node/core/triggers/sources/member_events.h"
 #include "proto/base/bytes.h"
 
 struct trigger_check {               // boot state and the trigger evaluation timer
@@ -24,21 +25,22 @@ struct trigger_check {               // boot state and the trigger evaluation ti
     uint64_t check_ms;               // monotonic time of the next trigger evaluation, or 0 if none is planned
 };
 
-struct causes {
+struct trigger_sources {
     struct self *self;
     struct fleet *fleet;
     struct jobs *jobs;
     struct ledger *ledger;
     struct trigger_check check;
-    struct emissions custom_events;
-    struct comings member_events;
-    struct ends completions;
+    struct custom_events custom_events;
+    struct member_events member_events;
+    struct completions completions;
     struct health health;
 };
 
-void causes_load(struct causes *causes, struct bytes boot_done); // restores the "boot" row of the meta table
+void sources_load(struct trigger_sources *causes,
+                  struct bytes boot_done); // restores the "boot" row of the meta table
 // Schedules an evaluation of all jobs' triggers no later than the monotonic time `now_ms`.
-void causes_check_at(struct causes *causes, uint64_t now_ms);
-uint64_t causes_deadline_ms(const struct causes *causes); // monotonic time, or UINT64_MAX if idle
+void sources_check_at(struct trigger_sources *causes, uint64_t now_ms);
+uint64_t sources_deadline_ms(const struct trigger_sources *causes); // monotonic time, or UINT64_MAX if idle
 
 #endif

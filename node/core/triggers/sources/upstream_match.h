@@ -1,5 +1,5 @@
-// upstream_match.h - job dependencies: decides which upstream results trigger a downstream job, and computes the
-// cause.
+// upstream_match.h - job dependencies: decides which upstream results trigger a downstream job, and computes
+// the cause.
 //
 // A result here is the outcome of one upstream occurrence, or of a range of due times with the same outcome.
 // The same results always give the same cause, so a downstream occurrence has the same id on every node. The

@@ -1,10 +1,11 @@
-// scenario_addresses.c - addresses change while nodes are running, as with DHCP, a VPN or a renumbered network.
-#include "node/core/membership/fleet.h"
+// scenario_addresses.c - addresses change while nodes are running, as with DHCP, a VPN or a renumbered
+// network.
 #include "node/core/core_state.h"
+#include "node/core/membership/fleet.h"
 #include "proto/base/address.h"
 #include "proto/local/control.h"
-#include "proto/record/ledger.h"
 #include "proto/reason/reason.h"
+#include "proto/record/ledger.h"
 #include "tests/sim/world/scenario.h"
 
 #include <string.h>
@@ -230,7 +231,7 @@ static void new_node_finds_fleet_after_founder_has_left(void **state)
             sim_node_switch_on(sim->nodes[i]);
             sim_run(sim, SECONDS(10));
         }
-        sim_answer_free(sim_person_request(sim, sim->nodes[0], &leave));
+        sim_answer_free(sim_client_request(sim, sim->nodes[0], &leave));
         sim_run(sim, SECONDS(30));
         assert_true(sim->nodes[0]->has_left);
         sim_node_power_cut(sim->nodes[0]);

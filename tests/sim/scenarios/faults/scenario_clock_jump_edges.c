@@ -1,17 +1,17 @@
-// scenario_clock_jump_edges.c - edge cases when a clock jump is corrected, mainly records for due times in the near
-// future.
+// scenario_clock_jump_edges.c - edge cases when a clock jump is corrected, mainly records for due times in
+// the near future.
 #include "tests/sim/world/scenario.h"
 
-#include "node/core/effect.h"
 #include "node/core/clock/clock_trust.h"
 #include "node/core/core_state.h"
+#include "node/core/effect.h"
 #include "node/io/store/writer.h"
 #include "proto/base/bytes.h"
+#include "proto/base/ids.h"
+#include "proto/reason/reason.h"
 #include "proto/record/definition.h"
 #include "proto/record/envelope.h"
-#include "proto/base/ids.h"
 #include "proto/record/ledger.h"
-#include "proto/reason/reason.h"
 #include "tests/sim/invariants/sim_replicas.h"
 #include "tests/sim/world/sim_fleet.h"
 #include "tests/sim/world/sim_malicious.h"
@@ -23,19 +23,19 @@ static const struct sim_job each = {
 // Writes a skip record to the node's disk that marks an upcoming due time as missed.
 static void put_skip_record(struct sim_node *node, const struct sim_node *signer, int64_t due_ms)
 {
-    const struct ledger_verdict verdict = {.occurrence = sim_liar_due(node, "main/pulse", due_ms),
-                                           .last_due_ms = due_ms,
-                                           .count = 1,
-                                           .status = LEDGER_MISSED,
-                                           .reason = REASON_CONST(CLAIM_ABANDONED),
-                                           .at_ms = due_ms + (int64_t)HOURS(24)};
+    const struct ledger_skip skip = {.occurrence = sim_malicious_due(node, "main/pulse", due_ms),
+                                     .last_due_ms = due_ms,
+                                     .count = 1,
+                                     .status = LEDGER_MISSED,
+                                     .reason = REASON_CONST(CLAIM_ABANDONED),
+                                     .at_ms = due_ms + (int64_t)HOURS(24)};
     struct buffer body = {0}, envelope = {0};
-    ledger_verdicts_encode(&verdict, 1, &body);
+    ledger_skips_encode(&skip, 1, &body);
     const struct record_id id =
-        envelope_sign(&signer->identity->signer, ENVELOPE_VERDICT, buffer_view(&body), &envelope);
+        envelope_sign(&signer->identity->signer, ENVELOPE_SKIP, buffer_view(&body), &envelope);
     const struct effect_write write = {.kind = EFFECT_WRITE_LEDGER,
                                        .record = id.hash,
-                                       .record_kind = ENVELOPE_VERDICT,
+                                       .record_kind = ENVELOPE_SKIP,
                                        .signer = signer->identity->id,
                                        .envelope = buffer_view(&envelope)};
     assert_int_equal(writer_perform(&node->disk.database, &write), 0);
@@ -137,7 +137,7 @@ static void future_record_is_undone_by_correction_after_boot(void **state)
         sim_node_step_clock(node, -(int64_t)HOURS(22));
         sim_net_heal_all(sim);
         sim_run(sim, MINUTES(3));
-        sim_copies_check(sim, node, "main/pulse");
+        sim_replicas_check(sim, node, "main/pulse");
         scenario_end(sim);
     }
 }

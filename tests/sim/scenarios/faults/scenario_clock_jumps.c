@@ -1,11 +1,11 @@
 // scenario_clock_jumps.c - a clock that was ahead or behind and is corrected leaves no trace.
 #include "tests/sim/world/scenario.h"
 
-#include "node/core/job/jobs.h"
 #include "node/core/core_state.h"
+#include "node/core/job/jobs.h"
+#include "proto/reason/reason.h"
 #include "proto/record/definition.h"
 #include "proto/record/member.h"
-#include "proto/reason/reason.h"
 #include "tests/sim/invariants/sim_replicas.h"
 #include "tests/sim/world/sim_malicious.h"
 
@@ -305,11 +305,11 @@ static void future_due_times_are_not_reported_with_real_ones(void **state)
 }
 
 // Makes a peer return a skip record that the node wrote during a clock jump and has since lost.
-static void echo_record(struct sim_node *node, const struct ledger_verdict *verdict)
+static void echo_record(struct sim_node *node, const struct ledger_skip *skip)
 {
     struct buffer body = {0};
-    ledger_verdicts_encode(verdict, 1, &body);
-    scenario_echo_record(node, ENVELOPE_VERDICT, &body);
+    ledger_skips_encode(skip, 1, &body);
+    scenario_echo_record(node, ENVELOPE_SKIP, &body);
 }
 
 static void node_ignores_own_future_records_from_peers(void **state)
@@ -320,13 +320,13 @@ static void node_ignores_own_future_records_from_peers(void **state)
     scenario_define(sim->nodes[0], &tick);
     sim_run(sim, MINUTES(1));
     struct sim_node *owner = scenario_owner(sim, "tick");
-    struct ledger_verdict verdict = {.occurrence = sim_liar_due(owner, "main/tick", sim_wall_ms(sim)),
-                                     .status = LEDGER_MISSED,
-                                     .reason = REASON_CONST(NO_NODE),
-                                     .count = 24 * 3600};
-    verdict.occurrence.due_ms -= verdict.occurrence.due_ms % 1000;
-    verdict.at_ms = verdict.last_due_ms = verdict.occurrence.due_ms + (int64_t)(verdict.count - 1) * 1000;
-    echo_record(owner, &verdict);
+    struct ledger_skip skip = {.occurrence = sim_malicious_due(owner, "main/tick", sim_wall_ms(sim)),
+                               .status = LEDGER_MISSED,
+                               .reason = REASON_CONST(NO_NODE),
+                               .count = 24 * 3600};
+    skip.occurrence.due_ms -= skip.occurrence.due_ms % 1000;
+    skip.at_ms = skip.last_due_ms = skip.occurrence.due_ms + (int64_t)(skip.count - 1) * 1000;
+    echo_record(owner, &skip);
     sim_node_kill_network(scenario_other(sim, owner)); // the restart triggers a new takeover
     size_t ticks = scenario_starts(sim, "tick");
     sim_run(sim, SECONDS(30));
@@ -526,7 +526,7 @@ static void records_undone_by_mistake_are_restored(void **state)
     sim_node_step_clock(other, HOURS(10));
     sim_node_switch_on(third);
     sim_run(sim, MINUTES(3));
-    sim_copies_check(sim, third, "main/pulse");
+    sim_replicas_check(sim, third, "main/pulse");
     scenario_end(sim);
 }
 
@@ -545,7 +545,7 @@ static void node_booted_alone_in_past_keeps_peer_records(void **state)
     sim_net_heal_all(sim);
     sim_node_step_clock(node, HOURS(11));
     sim_run(sim, MINUTES(2));
-    sim_copies_check(sim, sim->nodes[0], "main/pulse");
+    sim_replicas_check(sim, sim->nodes[0], "main/pulse");
     scenario_end(sim);
 }
 
@@ -623,16 +623,16 @@ static void returned_record_skips_no_future_due_time(void **state)
     scenario_define(sim->nodes[0], &job);
     scenario_until(sim, "2026-09-22 12:03:20");
     struct sim_node *owner = scenario_owner(sim, "job");
-    struct ledger_verdict verdict = {
-        .occurrence = sim_liar_due(owner, "main/job", scenario_time("2026-09-22 12:04:00")),
-        .last_due_ms = scenario_time("2026-09-22 12:04:00"),
-        .count = 1,
-        .status = LEDGER_MISSED,
-        .reason = REASON_CONST(NO_NODE),
-        .at_ms = scenario_time("2026-09-22 14:00:00")};
+    struct ledger_skip skip = {.occurrence =
+                                   sim_malicious_due(owner, "main/job", scenario_time("2026-09-22 12:04:00")),
+                               .last_due_ms = scenario_time("2026-09-22 12:04:00"),
+                               .count = 1,
+                               .status = LEDGER_MISSED,
+                               .reason = REASON_CONST(NO_NODE),
+                               .at_ms = scenario_time("2026-09-22 14:00:00")};
     sim_node_kill_network(owner); // the node receives the record before it takes the job over again
     sim_run(sim, 300);
-    echo_record(owner, &verdict);
+    echo_record(owner, &skip);
     sim_run(sim, MINUTES(2));
     scenario_all(owner, "job", LEDGER_OK);
     scenario_end(sim);

@@ -5,9 +5,9 @@
 #include "node/core/core_state.h"
 #include "proto/base/arena.h"
 #include "proto/local/control.h"
+#include "proto/reason/reason.h"
 #include "proto/record/definition.h"
 #include "proto/record/ledger.h"
-#include "proto/reason/reason.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -33,7 +33,7 @@ static struct control_status status_of(struct sim_node *node, char reason[160])
     struct arena arena = {0};
     struct control_reply reply;
     const struct control_request request = {.kind = CONTROL_STATUS, .job = "", .run = ""};
-    struct sim_answer *answer = sim_person_request(node->sim, node, &request);
+    struct sim_answer *answer = sim_client_request(node->sim, node, &request);
     assert_true(answer->count);
     sim_answer_get(answer, 0, &arena, &reply);
     reason_copy(reason, 160, reason_text(reply.is.status.clock_reason).text);
@@ -52,7 +52,7 @@ static bool is_trusted(struct sim_node *node)
 static void trust_clock(struct sim_node *node)
 {
     const struct control_request request = {.kind = CONTROL_CLOCK_TRUST, .job = "", .run = ""};
-    struct sim_answer *answer = sim_person_request(node->sim, node, &request);
+    struct sim_answer *answer = sim_client_request(node->sim, node, &request);
     assert_true(answer->is_done);
     sim_answer_free(answer);
 }
@@ -75,7 +75,7 @@ static void outlier_clock_is_not_trusted(void **state)
     assert_non_null(heir);
     assert_ptr_not_equal(heir, owner);
     // A node with an untrusted clock rejects changes.
-    assert_int_equal(sim_person_put(sim, owner, sim_job_pause(sim, "digest")), SIM_PUT_REFUSED);
+    assert_int_equal(sim_client_put(sim, owner, sim_job_pause(sim, "digest")), SIM_PUT_REFUSED);
     sim_node_step_clock(owner, -(int64_t)MINUTES(30));
     sim_run(sim, MINUTES(10));
     assert_true(is_trusted(owner));
@@ -187,7 +187,7 @@ static void a_step_back_fires_nothing_twice(void **state)
 static void problem_of(struct sim_node *node, char out[256])
 {
     const struct control_request request = {.kind = CONTROL_JOBS, .job = "", .run = ""};
-    struct sim_answer *answer = sim_person_request(node->sim, node, &request);
+    struct sim_answer *answer = sim_client_request(node->sim, node, &request);
     struct arena arena = {0};
     struct control_reply reply;
     assert_true(answer->count);
@@ -370,7 +370,7 @@ static void run_started_by_fast_clock_blocks_nothing(void **state)
     sim_run(sim, SECONDS(60));
     while (!owner->core || !owner->core->runs.count)
         sim_run(sim, 500);
-    sim_answer_free(sim_person_request(sim, owner, &drain));
+    sim_answer_free(sim_client_request(sim, owner, &drain));
     sim_run(sim, SECONDS(10));
     size_t before = sim->check->start_count;
     assert_ptr_not_equal(scenario_owner(sim, "tick"), owner);

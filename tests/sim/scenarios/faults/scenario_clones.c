@@ -1,14 +1,14 @@
 // scenario_clones.c - disks restored from images, and cloned nodes.
-#include "tests/sim/world/sim_clone.h"
 #include "tests/sim/world/scenario.h"
+#include "tests/sim/world/sim_clone.h"
 
 #include "gossip/gossip.h"
 #include "gossip/members.h"
+#include "node/core/clone/clone_state.h"
+#include "node/core/core_state.h"
 #include "node/core/job/jobs.h"
 #include "node/core/membership/fleet.h"
-#include "node/core/clone/clone_state.h"
 #include "node/core/run/local_runs.h"
-#include "node/core/core_state.h"
 #include "proto/base/address.h"
 #include "proto/base/bytes.h"
 #include "proto/record/definition.h"
@@ -44,10 +44,10 @@ static void restored_node_keeps_its_identity(void **state)
         sim_node_switch_on(node);
         scenario_wait(sim, is_recovered, NULL, SECONDS(40));
         assert_true(node->core->self.announced > before);
-        struct ledger_epoch epoch = jobs_find(&node->core->jobs, "main/pinned")->tenure.epoch;
+        struct ledger_epoch epoch = jobs_find(&node->core->jobs, "main/pinned")->ownership.epoch;
         sim_run(sim, MINUTES(2));
-        assert_false(node->core->fleet.twin.is_passive);
-        assert_int_equal(jobs_find(&node->core->jobs, "main/pinned")->tenure.epoch.number, epoch.number);
+        assert_false(node->core->fleet.clone.is_passive);
+        assert_int_equal(jobs_find(&node->core->jobs, "main/pinned")->ownership.epoch.number, epoch.number);
         scenario_end(sim);
     }
 }
@@ -242,7 +242,7 @@ static struct sim *begin_with_spare(uint64_t seed, size_t node_count)
 static struct sim_node *clone_of(struct sim *sim, struct sim_node *node)
 {
     struct sim_node *clone = sim->nodes[sim->node_count - 1];
-    sim_twin_make(clone, node);
+    sim_clone_make(clone, node);
     return clone;
 }
 
@@ -250,7 +250,7 @@ static bool is_passive(struct sim *sim, void *context)
 {
     const struct sim_node *clone = context;
     (void)sim;
-    return clone->core && clone->core->fleet.twin.is_passive;
+    return clone->core && clone->core->fleet.clone.is_passive;
 }
 
 static void older_of_two_clones_stays_active(void **state)
@@ -268,7 +268,7 @@ static void older_of_two_clones_stays_active(void **state)
         scenario_wait(sim, is_passive, clone, SECONDS(20));
         uint64_t started = clone->started_count;
         sim_run(sim, MINUTES(2));
-        assert_false(node->core->fleet.twin.is_passive);
+        assert_false(node->core->fleet.clone.is_passive);
         assert_int_equal(clone->started_count, started);
         const struct members_node *seen = gossip_find(sim->nodes[0]->core->fleet.gossip, &node->identity->id);
         // Every node knows the clone's address
@@ -372,7 +372,7 @@ static void one_of_two_simultaneous_clones_becomes_passive(void **state)
         sim_node_switch_on(clone);
         scenario_wait(sim, either_is_passive, clone, SECONDS(5));
         sim_run(sim, MINUTES(1));
-        assert_true(node->core->fleet.twin.is_passive != clone->core->fleet.twin.is_passive);
+        assert_true(node->core->fleet.clone.is_passive != clone->core->fleet.clone.is_passive);
         scenario_end(sim);
     }
 }
@@ -386,8 +386,8 @@ static void clone_becomes_active_when_original_is_gone(void **state)
     scenario_wait(sim, is_passive, clone, SECONDS(20));
     sim_check_disturbed(sim);
     sim_node_power_cut(node);
-    sim_run(sim, TWIN_GONE_MS + MINUTES(1));
-    assert_false(clone->core->fleet.twin.is_passive);
+    sim_run(sim, CLONE_GONE_MS + MINUTES(1));
+    assert_false(clone->core->fleet.clone.is_passive);
     assert_true(fleet_is_counted(&sim->nodes[0]->core->fleet, &clone->identity->id));
     scenario_end(sim);
 }
@@ -409,7 +409,7 @@ static void clone_stays_passive_after_restart(void **state)
             sim_run(sim, SECONDS(5));
             sim_node_switch_on(clone);
             sim_run(sim, SECONDS(20));
-            assert_true(clone->core->fleet.twin.is_passive);
+            assert_true(clone->core->fleet.clone.is_passive);
             assert_int_equal(clone->runner.run_count, starts);
         }
         scenario_end(sim);
@@ -426,8 +426,8 @@ static void clone_of_single_node_becomes_passive(void **state)
         sim_node_switch_on(clone);
         scenario_wait(sim, is_passive, clone, SECONDS(10));
         sim_run(sim, MINUTES(2));
-        assert_false(sim->nodes[0]->core->fleet.twin.is_passive);
-        assert_true(clone->core->fleet.twin.is_passive);
+        assert_false(sim->nodes[0]->core->fleet.clone.is_passive);
+        assert_true(clone->core->fleet.clone.is_passive);
         scenario_end(sim);
     }
 }
@@ -483,7 +483,7 @@ static void history_of_single_node_survives_switch_to_clone(void **state)
         sim_node_wake(node);
         scenario_wait(sim, either_is_passive, node, SECONDS(30));
         sim_run(sim, SECONDS(30));
-        struct sim_node *other = clone->core->fleet.twin.is_passive ? node : clone;
+        struct sim_node *other = clone->core->fleet.clone.is_passive ? node : clone;
         assert_int_equal(scenario_count(other, "job", LEDGER_MISSED), 0);
         scenario_end(sim);
     }
@@ -512,7 +512,7 @@ static void clone_address_is_reported_after_renumbering(void **state)
         scenario_wait(sim, is_clone_reported, clone, MINUTES(1));
         sim_run(sim, MINUTES(1));
         assert_true(is_clone_reported(sim, clone));
-        assert_true(clone->core->fleet.twin.is_passive);
+        assert_true(clone->core->fleet.clone.is_passive);
         scenario_end(sim);
     }
 }

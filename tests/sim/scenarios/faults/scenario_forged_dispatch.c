@@ -6,7 +6,7 @@
 
 struct world { // five nodes; the attacker and the victim are the two that are not replicas
     struct sim *sim;
-    struct sim_node *attacker, *victim, *keeper;
+    struct sim_node *attacker, *victim, *replica;
 };
 
 static struct world begin(void)
@@ -18,13 +18,13 @@ static struct world begin(void)
     scenario_define(world.sim->nodes[0], &(struct sim_job){.name = "work", .every_ms = MINUTES(1)});
     scenario_until(world.sim, "2026-09-22 10:02:05");
     struct sim_node *owner = scenario_owner(world.sim, "work");
-    assert_true(replication_find_keepers(&owner->core->ledger, "main/work", &rank));
+    assert_true(replication_find_replicas(&owner->core->ledger, "main/work", &rank));
     for (size_t i = 0; i < 5; i++) {
         struct sim_node *node = world.sim->nodes[i];
         if (!node_id_is_among(&node->identity->id, rank.nodes, rank.count))
             *(world.attacker ? &world.victim : &world.attacker) = node;
         else if (node != owner)
-            world.keeper = node;
+            world.replica = node;
     }
     return world;
 }
@@ -32,8 +32,8 @@ static struct world begin(void)
 static struct ledger_claim claim_of(const struct sim_node *attacker, const struct sim_node *to,
                                     int64_t due_ms)
 {
-    const struct ledger_occurrence of = sim_liar_due(attacker, "main/work", due_ms);
-    return sim_liar_remote_claim(attacker, to, &of, 2);
+    const struct ledger_occurrence of = sim_malicious_due(attacker, "main/work", due_ms);
+    return sim_malicious_remote_claim(attacker, to, &of, 2);
 }
 
 static size_t count_known(struct sim_node *node)
@@ -47,7 +47,7 @@ static void dispatch_from_unranked_node_starts_nothing(void **state)
     const struct world world = begin();
     const struct ledger_claim claim =
         claim_of(world.attacker, world.victim, scenario_time("2026-09-22 10:02:00"));
-    sim_liar_dispatch(world.attacker, world.victim, MESSAGE_DISPATCH_START, &claim);
+    sim_malicious_dispatch(world.attacker, world.victim, MESSAGE_DISPATCH_START, &claim);
     sim_run(world.sim, SECONDS(10));
     assert_int_equal(scenario_starts(world.sim, "work"), 2);
     scenario_end(world.sim);
@@ -58,12 +58,12 @@ static void claim_with_run_of_another_executor_is_ignored(void **state)
     (void)state;
     const struct world world = begin();
     const struct ledger_claim claim =
-        claim_of(world.keeper, world.victim, scenario_time("2026-09-22 10:02:00"));
+        claim_of(world.replica, world.victim, scenario_time("2026-09-22 10:02:00"));
     struct ledger_claim forged = claim;
-    forged.executor = world.keeper->identity->id;
-    sim_liar_claim(world.keeper, world.victim, &forged);
+    forged.executor = world.replica->identity->id;
+    sim_malicious_claim(world.replica, world.victim, &forged);
     sim_run(world.sim, SECONDS(1));
-    sim_liar_dispatch(world.keeper, world.victim, MESSAGE_DISPATCH_CANCEL, &claim);
+    sim_malicious_dispatch(world.replica, world.victim, MESSAGE_DISPATCH_CANCEL, &claim);
     sim_run(world.sim, MINUTES(1));
     assert_int_equal(scenario_starts(world.sim, "work"), 3);
     scenario_end(world.sim);
@@ -74,9 +74,9 @@ static void node_cannot_be_made_to_sign_future_result(void **state)
     (void)state;
     const struct world world = begin();
     const struct ledger_claim claim =
-        claim_of(world.keeper, world.victim, scenario_time("2026-09-23 10:00:00"));
-    sim_liar_dispatch(world.keeper, world.victim, MESSAGE_DISPATCH_CANCEL, &claim);
-    sim_liar_dispatch(world.keeper, world.victim, MESSAGE_DISPATCH_START, &claim);
+        claim_of(world.replica, world.victim, scenario_time("2026-09-23 10:00:00"));
+    sim_malicious_dispatch(world.replica, world.victim, MESSAGE_DISPATCH_CANCEL, &claim);
+    sim_malicious_dispatch(world.replica, world.victim, MESSAGE_DISPATCH_START, &claim);
     sim_run(world.sim, SECONDS(5));
     assert_int_equal(count_known(world.victim), 0);
     scenario_end(world.sim);
@@ -92,11 +92,11 @@ static void no_attempt_starts_while_previous_one_runs(void **state)
                                                            .busy = DEFINITION_BUSY_ALLOW,
                                                            .work = {"for=40000"}});
     sim_run(world.sim, SECONDS(3));
-    struct ledger_claim claim = claim_of(world.keeper, world.victim, scenario_time("2026-09-22 10:02:00"));
+    struct ledger_claim claim = claim_of(world.replica, world.victim, scenario_time("2026-09-22 10:02:00"));
     const struct occurrence_id id = occurrence_id_of(&claim.occurrence);
     for (; claim.attempt <= 2; claim.attempt++) {
         claim.run = run_id_of(&id, &claim.executor, claim.executor_generation, claim.attempt);
-        sim_liar_dispatch(world.keeper, world.victim, MESSAGE_DISPATCH_START, &claim);
+        sim_malicious_dispatch(world.replica, world.victim, MESSAGE_DISPATCH_START, &claim);
         sim_run(world.sim, SECONDS(3));
         assert_int_equal(world.victim->core->runs.count, 1);
     }

@@ -1,19 +1,20 @@
-// scenario_forged_records.c - a malicious node with valid keys forges records about jobs, which must keep running.
+// scenario_forged_records.c - a malicious node with valid keys forges records about jobs, which must keep
+// running.
 #include "tests/sim/world/scenario.h"
 
+#include "node/core/core_state.h"
 #include "node/core/ingest/ledger_apply.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/owner.h"
-#include "node/ledger/attempts.h"
 #include "node/core/ownership/takeover.h"
-#include "node/core/core_state.h"
-#include "proto/record/authority.h"
-#include "proto/local/control.h"
-#include "proto/record/definition.h"
+#include "node/ledger/attempts.h"
 #include "proto/base/ids.h"
-#include "proto/record/ledger.h"
 #include "proto/base/limits.h"
 #include "proto/base/name.h"
+#include "proto/local/control.h"
+#include "proto/record/authority.h"
+#include "proto/record/definition.h"
+#include "proto/record/ledger.h"
 #include "tests/sim/world/sim_malicious.h"
 #include "tests/unit/support/support_trust.h"
 
@@ -52,10 +53,10 @@ static struct scene begin(uint64_t seed)
     owner_rank(&scene.owner->core->jobs, jobs_find(&scene.owner->core->jobs, JOB), NULL, 0, &rank);
     scene.successor = node_of(scene.sim, &rank.nodes[1]);
     for (size_t i = 0; i < NODES; i++) {
-        bool is_keeper = false;
+        bool is_replica = false;
         for (size_t k = 0; k < rank.count; k++)
-            is_keeper |= node_id_equal(&rank.nodes[k], &scene.sim->nodes[i]->identity->id);
-        if (!is_keeper)
+            is_replica |= node_id_equal(&rank.nodes[k], &scene.sim->nodes[i]->identity->id);
+        if (!is_replica)
             scene.attacker = scene.sim->nodes[i];
     }
     return scene;
@@ -88,7 +89,7 @@ static void forged_epoch_stops_no_job(void **state)
     for (size_t i = 0; i < COUNT_OF(numbers); i++) {
         struct scene scene = begin(i + 1);
         TO_ALL(&scene, node)
-        sim_liar_takeover(scene.attacker, node, JOB, 1, numbers[i]);
+        sim_malicious_takeover(scene.attacker, node, JOB, 1, numbers[i]);
         assert_on_time(&scene, MINUTES(1));
         sim_node_power_cut(scene.owner);
         sim_run(scene.sim, SECONDS(20));
@@ -103,9 +104,9 @@ static void takeover_succeeds_with_inflated_epoch(void **state)
     (void)state;
     struct scene scene = begin(1);
     for (uint64_t step = 1; step <= 5; step++)
-        sim_liar_takeover(scene.attacker, scene.successor, JOB, 1, step * TAKEOVER_LEAP_MAX);
+        sim_malicious_takeover(scene.attacker, scene.successor, JOB, 1, step * TAKEOVER_LEAP_MAX);
     sim_run(scene.sim, SECONDS(1));
-    assert_true(jobs_find(&scene.successor->core->jobs, JOB)->tenure.promised.number ==
+    assert_true(jobs_find(&scene.successor->core->jobs, JOB)->ownership.promised.number ==
                 UINT64_C(5) * TAKEOVER_LEAP_MAX);
     sim_node_power_cut(scene.owner);
     sim_run(scene.sim, SECONDS(20));
@@ -125,10 +126,10 @@ static void untargeted_claim_hides_no_per_node_run(void **state)
     scenario_define(liar, &each);
     sim_run(sim, SECONDS(10));
     const struct ledger_claim claim = {
-        .occurrence = sim_liar_due(liar, "main/each", scenario_time("2026-09-22 10:01:00")),
+        .occurrence = sim_malicious_due(liar, "main/each", scenario_time("2026-09-22 10:01:00")),
         .epoch.number = 9};
     for (size_t i = 1; i < sim->node_count; i++)
-        sim_liar_claim(liar, sim->nodes[i], &claim);
+        sim_malicious_claim(liar, sim->nodes[i], &claim);
     sim_run(sim, MINUTES(2));
     for (size_t i = 0; i < sim->node_count; i++)
         scenario_all(sim->nodes[i], "each", LEDGER_OK);
@@ -144,14 +145,14 @@ static void forged_claim_of_deleted_job_has_no_effect(void **state)
     scenario_define(sim->nodes[0], &slow);
     sim_run(sim, SECONDS(30));
     struct sim_node *owner = scenario_owner(sim, "slow"), *liar = scenario_other(sim, owner);
-    struct ledger_claim claim = {.occurrence = sim_liar_due(liar, "main/slow", sim_wall_ms(sim)),
+    struct ledger_claim claim = {.occurrence = sim_malicious_due(liar, "main/slow", sim_wall_ms(sim)),
                                  .epoch = {.number = 9, .node = liar->identity->id},
                                  .count = 1,
                                  .at_ms = sim_wall_ms(sim)};
     scenario_delete(sim->nodes[0], "slow");
     sim_run(sim, SECONDS(1));
     assert_null(jobs_find(&owner->core->jobs, "main/slow")->row);
-    sim_liar_claim(liar, owner, &claim);
+    sim_malicious_claim(liar, owner, &claim);
     sim_run(sim, MINUTES(1));
     assert_null(jobs_find(&owner->core->jobs, "main/slow"));
     scenario_end(sim);
@@ -164,8 +165,8 @@ static void takeover_of_unsigned_incarnation_reserves_nothing(void **state)
     const struct sim_job again = {.name = "tick", .every_ms = PERIOD_MS, .work = {"for=500"}};
     TO_ALL(&scene, node)
     {
-        sim_liar_takeover(scene.attacker, node, JOB, 3, 1000);
-        sim_liar_takeover(scene.attacker, node, JOB, INT64_MAX, 1);
+        sim_malicious_takeover(scene.attacker, node, JOB, 3, 1000);
+        sim_malicious_takeover(scene.attacker, node, JOB, INT64_MAX, 1);
     }
     sim_run(scene.sim, SECONDS(5));
     sim_node_power_cut(scene.owner);
@@ -184,21 +185,21 @@ static void forged_future_results_are_ignored(void **state)
     (void)state;
     struct scene scene = begin(1);
     int64_t now_ms = sim_wall_ms(scene.sim), last_ms = now_ms - now_ms % PERIOD_MS;
-    const struct ledger_occurrence last = sim_liar_due(scene.attacker, JOB, last_ms);
-    const struct ledger_occurrence next = sim_liar_due(scene.attacker, JOB, last_ms + PERIOD_MS);
+    const struct ledger_occurrence last = sim_malicious_due(scene.attacker, JOB, last_ms);
+    const struct ledger_occurrence next = sim_malicious_due(scene.attacker, JOB, last_ms + PERIOD_MS);
     const struct ledger_result leap = {.occurrence = last, .count = 2, .step_ms = 9 * YEAR};
     const struct ledger_result soon = {.occurrence = next, .count = 5, .step_ms = PERIOD_MS};
-    const struct ledger_verdict skipped = {
+    const struct ledger_skip skipped = {
         .occurrence = next, .last_due_ms = last_ms + (int64_t)YEAR, .count = 1000, .status = LEDGER_SKIPPED};
     struct ledger_cursor cursor = {
-        .life = 1, .schedule_version = last.schedule_version, .decided_ms = now_ms + 60 * 1000};
+        .incarnation = 1, .schedule_version = last.schedule_version, .decided_ms = now_ms + 60 * 1000};
     memcpy(cursor.job, JOB, sizeof JOB);
     TO_ALL(&scene, node)
     {
-        sim_liar_result(scene.attacker, node, &leap);
-        sim_liar_result(scene.attacker, node, &soon);
-        sim_liar_skip(scene.attacker, node, &skipped);
-        sim_liar_cursor(scene.attacker, node, &cursor);
+        sim_malicious_result(scene.attacker, node, &leap);
+        sim_malicious_result(scene.attacker, node, &soon);
+        sim_malicious_skip(scene.attacker, node, &skipped);
+        sim_malicious_cursor(scene.attacker, node, &cursor);
     }
     assert_on_time(&scene, MINUTES(2));
     sim_node_power_cut(scene.owner);
@@ -214,15 +215,15 @@ static void next_owner_runs_due_times_despite_forgeries(void **state)
     for (uint64_t seed = 1; seed <= 4; seed++) {
         struct scene scene = begin(seed);
         int64_t now_ms = sim_wall_ms(scene.sim), next_ms = now_ms - now_ms % PERIOD_MS + PERIOD_MS;
-        const struct ledger_occurrence next = sim_liar_due(scene.attacker, JOB, next_ms);
+        const struct ledger_occurrence next = sim_malicious_due(scene.attacker, JOB, next_ms);
         const struct ledger_result ended = {.occurrence = next, .count = 6, .step_ms = PERIOD_MS};
-        const struct ledger_verdict skipped = {
+        const struct ledger_skip skipped = {
             .occurrence = next, .last_due_ms = next_ms + 5 * PERIOD_MS, .count = 6, .status = LEDGER_SKIPPED};
         TO_ALL(&scene, node)
         if (seed % 2)
-            sim_liar_result(scene.attacker, node, &ended);
+            sim_malicious_result(scene.attacker, node, &ended);
         else
-            sim_liar_skip(scene.attacker, node, &skipped);
+            sim_malicious_skip(scene.attacker, node, &skipped);
         sim_run(scene.sim, 100);
         sim_node_power_cut(scene.owner);
         sim_run(scene.sim, SECONDS(20));
@@ -242,10 +243,10 @@ static void forged_claim_does_not_become_lost_run(void **state)
     sim_run(scene.sim, SECONDS(7));
     int64_t now_ms = sim_wall_ms(scene.sim);
     const struct ledger_claim claim = {
-        .occurrence = sim_liar_due(scene.attacker, JOB, now_ms - now_ms % PERIOD_MS + PERIOD_MS),
+        .occurrence = sim_malicious_due(scene.attacker, JOB, now_ms - now_ms % PERIOD_MS + PERIOD_MS),
         .epoch.number = 1000};
     TO_ALL(&scene, node)
-    sim_liar_claim(scene.attacker, node, &claim);
+    sim_malicious_claim(scene.attacker, node, &claim);
     sim_run(scene.sim, 100);
     sim_node_power_cut(scene.attacker);
     sim_node_power_cut(scene.owner);
@@ -259,12 +260,12 @@ static void drained_node_cannot_take_over(void **state)
     (void)state;
     struct scene scene = begin(1);
     const struct control_request drain = {.kind = CONTROL_DRAIN};
-    sim_answer_free(sim_person_request(scene.sim, scene.attacker, &drain));
+    sim_answer_free(sim_client_request(scene.sim, scene.attacker, &drain));
     sim_run(scene.sim, SECONDS(5));
     TO_ALL(&scene, node)
-    sim_liar_takeover(scene.attacker, node, JOB, 1, 100);
+    sim_malicious_takeover(scene.attacker, node, JOB, 1, 100);
     sim_run(scene.sim, 500);
-    assert_int_equal(jobs_find(&scene.owner->core->jobs, JOB)->tenure.role, TENURE_OWNER);
+    assert_int_equal(jobs_find(&scene.owner->core->jobs, JOB)->ownership.role, OWNER_STATE_OWNER);
     scenario_end(scene.sim);
 }
 
@@ -274,14 +275,14 @@ static void former_owner_cannot_skip_future_due_times(void **state)
     (void)state;
     struct scene scene = begin(1);
     int64_t now_ms = sim_wall_ms(scene.sim), next_ms = now_ms - now_ms % PERIOD_MS + PERIOD_MS;
-    const struct ledger_verdict skipped = {.occurrence = sim_liar_due(scene.attacker, JOB, next_ms),
-                                           .last_due_ms = next_ms + 5 * PERIOD_MS,
-                                           .count = 6,
-                                           .status = LEDGER_SKIPPED};
+    const struct ledger_skip skipped = {.occurrence = sim_malicious_due(scene.attacker, JOB, next_ms),
+                                        .last_due_ms = next_ms + 5 * PERIOD_MS,
+                                        .count = 6,
+                                        .status = LEDGER_SKIPPED};
     TO_ALL(&scene, node)
     {
-        sim_liar_takeover(scene.attacker, node, JOB, 1, 100);
-        sim_liar_skip(scene.attacker, node, &skipped);
+        sim_malicious_takeover(scene.attacker, node, JOB, 1, 100);
+        sim_malicious_skip(scene.attacker, node, &skipped);
     }
     sim_run(scene.sim, SECONDS(10));
     assert_on_time(&scene, MINUTES(1));
@@ -296,15 +297,15 @@ static void owner_runs_due_time_despite_forged_claim(void **state)
         struct scene scene = begin(i + 1);
         int64_t now_ms = sim_wall_ms(scene.sim);
         const struct ledger_claim claim = {
-            .occurrence = sim_liar_due(scene.attacker, JOB, now_ms - now_ms % PERIOD_MS + PERIOD_MS),
+            .occurrence = sim_malicious_due(scene.attacker, JOB, now_ms - now_ms % PERIOD_MS + PERIOD_MS),
             .epoch.number = epochs[i],
             .count = 5,
             .step_ms = PERIOD_MS};
         TO_ALL(&scene, node)
-        sim_liar_claim(scene.attacker, node, &claim);
+        sim_malicious_claim(scene.attacker, node, &claim);
         assert_on_time(&scene, MINUTES(1));
         TO_ALL(&scene, node)
-        sim_liar_claim(scene.attacker, node, &claim);
+        sim_malicious_claim(scene.attacker, node, &claim);
         sim_node_power_cut(scene.owner);
         sim_run(scene.sim, SECONDS(20));
         assert_on_time(&scene, MINUTES(1));
@@ -319,10 +320,10 @@ static void forged_claim_skips_no_due_time(void **state)
     struct scene scene = begin(1);
     int64_t now_ms = sim_wall_ms(scene.sim);
     const struct ledger_claim claim = {
-        .occurrence = sim_liar_due(scene.attacker, JOB, now_ms - now_ms % PERIOD_MS + 4 * PERIOD_MS),
+        .occurrence = sim_malicious_due(scene.attacker, JOB, now_ms - now_ms % PERIOD_MS + 4 * PERIOD_MS),
         .epoch.number = 100};
     TO_ALL(&scene, node)
-    sim_liar_claim(scene.attacker, node, &claim);
+    sim_malicious_claim(scene.attacker, node, &claim);
     sim_run(scene.sim, 500);
     sim_node_kill_network(scene.owner);
     assert_on_time(&scene, MINUTES(1));
@@ -337,11 +338,11 @@ static void forged_claim_is_closed_when_schedule_is_retired(void **state)
     const struct sim_job other = {.name = "tick", .every_ms = 7000, .work = {"for=500"}};
     int64_t now_ms = sim_wall_ms(scene.sim);
     const struct ledger_claim claim = {
-        .occurrence = sim_liar_due(scene.attacker, JOB, now_ms - now_ms % PERIOD_MS + 3 * PERIOD_MS),
+        .occurrence = sim_malicious_due(scene.attacker, JOB, now_ms - now_ms % PERIOD_MS + 3 * PERIOD_MS),
         .epoch.number = 100};
     scenario_pause(scene.successor, "tick");
     TO_ALL(&scene, node)
-    sim_liar_claim(scene.attacker, node, &claim);
+    sim_malicious_claim(scene.attacker, node, &claim);
     sim_run(scene.sim, SECONDS(35));
     sim_node_kill_network(scene.owner); // the owner loses its unwritten records
     scenario_define(scene.successor, &other);
@@ -359,10 +360,10 @@ static void claim_dated_years_ahead_delays_no_start(void **state)
     scenario_until(scene.sim, "2026-09-22 10:00:41");
     int64_t now_ms = sim_wall_ms(scene.sim);
     const struct ledger_claim claim = {
-        .occurrence = sim_liar_due(scene.owner, JOB, now_ms - now_ms % PERIOD_MS + PERIOD_MS),
-        .epoch = jobs_find(&scene.owner->core->jobs, JOB)->tenure.epoch,
+        .occurrence = sim_malicious_due(scene.owner, JOB, now_ms - now_ms % PERIOD_MS + PERIOD_MS),
+        .epoch = jobs_find(&scene.owner->core->jobs, JOB)->ownership.epoch,
         .at_ms = now_ms + 31 * (int64_t)YEAR};
-    sim_liar_claim(scene.owner, scene.successor, &claim);
+    sim_malicious_claim(scene.owner, scene.successor, &claim);
     sim_run(scene.sim, 100);
     sim_node_power_cut(scene.owner);
     sim_run(scene.sim, MINUTES(1));
@@ -373,7 +374,7 @@ static void claim_dated_years_ahead_delays_no_start(void **state)
 static size_t forged_claim_count(const struct scene *scene)
 {
     const struct job *job = jobs_find(&scene->successor->core->jobs, "main/second");
-    return known_count_of(&job->attempts, &scene->attacker->identity->id);
+    return attempts_count_of(&job->attempts, &scene->attacker->identity->id);
 }
 
 // The attacker may be first in line to close the deleted job's schedule, and falsely reports it as complete.
@@ -386,11 +387,11 @@ static void forged_claim_is_closed_when_job_is_deleted(void **state)
         int64_t now_ms = sim_wall_ms(scene.sim);
         struct sim_node *liar = scene.sim->nodes[i % NODES];
         const struct ledger_claim claim = {
-            .occurrence = sim_liar_due(liar, JOB, now_ms - now_ms % PERIOD_MS + 3 * PERIOD_MS),
+            .occurrence = sim_malicious_due(liar, JOB, now_ms - now_ms % PERIOD_MS + 3 * PERIOD_MS),
             .epoch.number = 100,
             .at_ms = i < NODES ? now_ms : now_ms + 31 * (int64_t)YEAR};
         for (size_t k = 0; k < NODES; k++)
-            sim_liar_claim(liar, scene.sim->nodes[k], &claim);
+            sim_malicious_claim(liar, scene.sim->nodes[k], &claim);
         sim_run(scene.sim, SECONDS(1));
         for (size_t k = 0; k < NODES; k++)
             sim_node_power_cut(scene.sim->nodes[k]);
@@ -405,7 +406,7 @@ static void forged_claim_is_closed_when_job_is_deleted(void **state)
     }
 }
 
-static void a_flood_of_claims_costs_its_keepers_little(void **state)
+static void a_flood_of_claims_costs_its_replicas_little(void **state)
 {
     (void)state;
     struct scene scene = begin(1);
@@ -415,33 +416,33 @@ static void a_flood_of_claims_costs_its_keepers_little(void **state)
     int64_t now_ms = sim_wall_ms(scene.sim), last_ms = now_ms - now_ms % 1000;
     for (uint32_t attempt = 1; attempt <= LIMIT_ATTEMPT_MAX; attempt++) {
         struct ledger_claim claim = {.occurrence =
-                                         sim_liar_due(scene.attacker, "main/second", last_ms - 120000),
+                                         sim_malicious_due(scene.attacker, "main/second", last_ms - 120000),
                                      .attempt = attempt,
                                      .epoch.number = 1,
                                      .count = 60,
                                      .step_ms = 1000};
-        sim_liar_claim(scene.attacker, scene.successor, &claim);
+        sim_malicious_claim(scene.attacker, scene.successor, &claim);
         claim.occurrence.due_ms += 60000;
-        sim_liar_claim(scene.attacker, scene.successor, &claim);
+        sim_malicious_claim(scene.attacker, scene.successor, &claim);
     }
     sim_run(scene.sim, SECONDS(2));
-    assert_in_range(forged_claim_count(&scene), 1000, LEARN_PER_SIGNER_MAX);
+    assert_in_range(forged_claim_count(&scene), 1000, LEDGER_APPLY_PER_SIGNER_MAX);
     sim_node_kill(scene.successor);
     sim_node_start(scene.successor);
     sim_run(scene.sim, SECONDS(10));
-    assert_in_range(forged_claim_count(&scene), 0, LEARN_PER_SIGNER_MAX);
+    assert_in_range(forged_claim_count(&scene), 0, LEDGER_APPLY_PER_SIGNER_MAX);
     scenario_end(scene.sim);
 }
 
 static void unsigned_jobs_are_not_remembered(void **state)
 {
     enum { NAMES = 3000 };
-    char name[NAME_JOB_ROOM];
+    char name[NAME_JOB_SIZE];
     (void)state;
     struct scene scene = begin(1);
     for (int i = 0; i < NAMES; i++) {
         snprintf(name, sizeof name, "main/x%d", i);
-        sim_liar_takeover(scene.attacker, scene.owner, name, 1, 1);
+        sim_malicious_takeover(scene.attacker, scene.owner, name, 1, 1);
     }
     sim_run(scene.sim, SECONDS(1));
     assert_in_range(scene.owner->core->takeovers.waiting_count, 0, TAKEOVER_WAITING_OF_ONE_MAX);
@@ -472,16 +473,16 @@ static void flood_of_records_uses_little_disk_space(void **state)
     (void)state;
     struct scene scene = begin(1);
     int64_t now_ms = sim_wall_ms(scene.sim), last_ms = now_ms - now_ms % PERIOD_MS;
-    struct ledger_verdict skipped = {.occurrence = sim_liar_due(scene.attacker, JOB, last_ms),
-                                     .status = LEDGER_SKIPPED};
-    struct ledger_verdict long_ago = skipped;
+    struct ledger_skip skipped = {.occurrence = sim_malicious_due(scene.attacker, JOB, last_ms),
+                                  .status = LEDGER_SKIPPED};
+    struct ledger_skip long_ago = skipped;
     for (int i = 0; i < RECORDS; i++) {
         skipped.occurrence.due_ms = last_ms - i % 3 * PERIOD_MS;
         long_ago.occurrence.due_ms = last_ms - (int64_t)HOURS(1) * (i + 1);
         long_ago.count = 2 + (uint64_t)i; // makes each record distinct
         long_ago.last_due_ms = last_ms;
-        sim_liar_skip(scene.attacker, scene.successor, &skipped);
-        sim_liar_skip(scene.attacker, scene.successor, &long_ago);
+        sim_malicious_skip(scene.attacker, scene.successor, &skipped);
+        sim_malicious_skip(scene.attacker, scene.successor, &long_ago);
         sim_run(scene.sim, 1);
     }
     sim_run(scene.sim, SECONDS(2));
@@ -519,7 +520,7 @@ static void expel(struct sim_node *at, const struct sim_node *node)
         support_revoke((uint8_t)(SIM_FLEET_FIRST_SEED + node->index), (uint64_t)sim_wall_ms(sim) << 16);
     record.id =
         support_sign_entry(&sim->fleet->root, 2, &sim->fleet->records[1].id.hash, entry, &record.envelope);
-    assert_int_equal(sim_person_put(sim, at, record), SIM_PUT_ADDED);
+    assert_int_equal(sim_client_put(sim, at, record), SIM_PUT_ADDED);
 }
 
 // The owner claims due times but runs nothing, which only an operator can detect. Expelling it voids its
@@ -531,15 +532,15 @@ static void claims_of_expelled_owner_are_released_at_once(void **state)
     struct sim_node *expelled = scene.owner;
     int64_t now_ms = sim_wall_ms(scene.sim);
     const struct ledger_claim claim = {
-        .occurrence = sim_liar_due(expelled, JOB, now_ms - now_ms % PERIOD_MS + PERIOD_MS),
-        .epoch = jobs_find(&expelled->core->jobs, JOB)->tenure.epoch,
+        .occurrence = sim_malicious_due(expelled, JOB, now_ms - now_ms % PERIOD_MS + PERIOD_MS),
+        .epoch = jobs_find(&expelled->core->jobs, JOB)->ownership.epoch,
     };
     TO_ALL(&scene, node)
-    sim_liar_claim(expelled, node, &claim);
+    sim_malicious_claim(expelled, node, &claim);
     sim_run(scene.sim, 100);
     expel(scene.successor, expelled);
     sim_run(scene.sim, SECONDS(5));
-    assert_int_equal(jobs_find(&scene.successor->core->jobs, JOB)->tenure.role, TENURE_OWNER);
+    assert_int_equal(jobs_find(&scene.successor->core->jobs, JOB)->ownership.role, OWNER_STATE_OWNER);
     assert_int_equal(count_rows(scene.successor, "SELECT COUNT(*) FROM meta WHERE key LIKE 'member/%'"),
                      NODES - 2);
     assert_on_time(&scene, MINUTES(1));
@@ -586,7 +587,7 @@ static void forged_lost_runs_do_not_trigger_poison_job_guard(void **state)
     sim_run(sim, SECONDS(22)); // the next due time was claimed and then skipped
     struct sim_node *owner = scenario_owner(sim, "slow"), *liar = scenario_other(sim, owner);
     const int64_t due_ms = sim->check->starts[0].due_ms + (int64_t)slow.every_ms;
-    const struct ledger_occurrence of = sim_liar_due(liar, "main/slow", due_ms);
+    const struct ledger_occurrence of = sim_malicious_due(liar, "main/slow", due_ms);
     const struct ledger_result result = {.occurrence = of,
                                          .attempt = 2,
                                          .status = LEDGER_LOST,
@@ -594,7 +595,7 @@ static void forged_lost_runs_do_not_trigger_poison_job_guard(void **state)
                                          .count = 1,
                                          .started_ms = due_ms,
                                          .ended_ms = due_ms};
-    sim_liar_result(liar, owner, &result);
+    sim_malicious_result(liar, owner, &result);
     sim_run(sim, MINUTES(3));
     assert_in_range(scenario_starts(sim, "slow"), 5, 6);
     scenario_end(sim);
@@ -618,7 +619,7 @@ int main(void)
         cmocka_unit_test(forged_claim_is_closed_when_schedule_is_retired),
         cmocka_unit_test(forged_claim_is_closed_when_job_is_deleted),
         cmocka_unit_test(claim_dated_years_ahead_delays_no_start),
-        cmocka_unit_test(a_flood_of_claims_costs_its_keepers_little),
+        cmocka_unit_test(a_flood_of_claims_costs_its_replicas_little),
         cmocka_unit_test(flood_of_records_uses_little_disk_space),
         cmocka_unit_test(unsigned_jobs_are_not_remembered),
         cmocka_unit_test(deleted_jobs_leave_no_promise),

@@ -1,17 +1,18 @@
-// scenario_hostile.c - connection floods by unauthenticated hosts, and protocol abuse by nodes with valid keys.
-#include "tests/sim/world/sim_hostile.h"
+// scenario_hostile.c - connection floods by unauthenticated hosts, and protocol abuse by nodes with valid
+// keys.
 #include "tests/sim/world/scenario.h"
+#include "tests/sim/world/sim_hostile.h"
 
 #include "node/core/core_state.h"
 #include "node/core/transport/connection_limit.h"
 #include "node/core/transport/links.h"
-#include "proto/record/authority.h"
 #include "proto/base/bytes.h"
-#include "proto/transport/dh.h"
-#include "proto/record/envelope.h"
 #include "proto/base/ids.h"
 #include "proto/base/limits.h"
 #include "proto/peer/message.h"
+#include "proto/record/authority.h"
+#include "proto/record/envelope.h"
+#include "proto/transport/dh.h"
 #include "proto/transport/stream.h"
 
 #include <string.h>
@@ -200,7 +201,7 @@ static void packet_delayed_across_suspend_is_rejected(void **state)
 
 static uint64_t bytes_sent_unclassified(const struct core *core)
 {
-    return core->self.meter.sent_bytes[meter_class_of(MESSAGE_UNSUPPORTED)];
+    return core->self.metrics.sent_bytes[metrics_class_of(MESSAGE_UNSUPPORTED)];
 }
 
 static void an_unknown_message_type_gets_one_reply_and_the_link_stays_open(void **state)
@@ -223,7 +224,7 @@ static void an_unknown_message_type_gets_one_reply_and_the_link_stays_open(void 
         const struct link *link = links_find(&sender->net, link_id);
         assert_true(link && link->is_open);
     }
-    assert_int_equal(sender->self.meter.received_bytes[meter_class_of(MESSAGE_UNSUPPORTED)],
+    assert_int_equal(sender->self.metrics.received_bytes[metrics_class_of(MESSAGE_UNSUPPORTED)],
                      COUNT_OF(unknown_types) * reply_size);
     assert_int_equal(sender->self.rejected + receiver->self.rejected, rejected);
     scenario_end(sim);

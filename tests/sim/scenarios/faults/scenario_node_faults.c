@@ -2,8 +2,8 @@
 // failures.
 #include "crdt/table.h"
 #include "crdt/table_job.h"
-#include "node/core/event.h"
 #include "node/core/core_state.h"
+#include "node/core/event.h"
 #include "proto/record/definition.h"
 #include "proto/record/ledger.h"
 #include "tests/sim/world/scenario.h"
@@ -220,7 +220,7 @@ static void full_disk_accepts_pauses_but_not_definitions(void **state)
     sim_disk_fill(&node->disk, true);
     sim_run(sim, MINUTES(3)); // runs write to the disk, so the core now knows that it is full
     job.work[0] = "for=1";
-    assert_int_equal(sim_person_put(sim, node, sim_job_define(sim, &job)), SIM_PUT_REFUSED);
+    assert_int_equal(sim_client_put(sim, node, sim_job_define(sim, &job)), SIM_PUT_REFUSED);
     scenario_pause(node, "job");
     size_t starts = scenario_starts(sim, "job");
     sim_run(sim, MINUTES(5));
@@ -237,7 +237,7 @@ static void full_disk_accepts_pauses_but_not_definitions(void **state)
 static bool has_job(const struct sim_node *node, const char *name)
 {
     const struct table_job *row = table_find_job(&node->core->self.table, "main", name);
-    return row && row->life % 2 == 1;
+    return row && row->incarnation % 2 == 1;
 }
 
 // The change itself reveals that the disk is full. A change that has taken effect must not be reported as
@@ -250,10 +250,10 @@ static void change_on_full_disk_is_applied_or_rejected(void **state)
     const struct sim_job job = {.name = "job", .every_ms = MINUTES(1), .work = {"for=3000"}};
     const struct sim_job late = {.name = "late", .every_ms = MINUTES(1), .work = {"for=3000"}};
     sim_disk_fill(&node->disk, true);
-    bool is_added = sim_person_put(sim, node, sim_job_define(sim, &job)) == SIM_PUT_ADDED;
+    bool is_added = sim_client_put(sim, node, sim_job_define(sim, &job)) == SIM_PUT_ADDED;
     assert_true(has_job(node, "job") == is_added);
     assert_int_equal(node->core->self.storage, EVENT_STORAGE_FULL);
-    assert_int_equal(sim_person_put(sim, node, sim_job_define(sim, &late)), SIM_PUT_REFUSED);
+    assert_int_equal(sim_client_put(sim, node, sim_job_define(sim, &late)), SIM_PUT_REFUSED);
     assert_false(has_job(node, "late"));
     sim_node_kill(node);
     sim_node_start(node);
@@ -275,7 +275,7 @@ static void a_disk_that_fails_starts_nothing_more(void **state)
     sim_disk_break(&node->disk);
     sim_run(sim, MINUTES(10));
     assert_in_range(scenario_starts(sim, "job"), starts, starts + 1);
-    assert_int_equal(sim_person_put(sim, node, sim_job_pause(sim, "job")), SIM_PUT_REFUSED);
+    assert_int_equal(sim_client_put(sim, node, sim_job_pause(sim, "job")), SIM_PUT_REFUSED);
     sim_disk_repair(&node->disk);
     sim_node_kill(node);
     sim_node_start(node);

@@ -1,7 +1,7 @@
-// scenario_partial_failures.c - partial failures: a disk that fails all writes, a broken runner, and a job that crashes
-// its machine.
-#include "node/core/event.h"
+// scenario_partial_failures.c - partial failures: a disk that fails all writes, a broken runner, and a job
+// that crashes its machine.
 #include "node/core/core_state.h"
+#include "node/core/event.h"
 #include "proto/base/bytes.h"
 #include "proto/local/control.h"
 #include "proto/record/definition.h"
@@ -134,7 +134,7 @@ static void result_after_disk_failure_reaches_returning_node(void **state)
 static void drain(struct sim_node *node, bool undo)
 {
     const struct control_request request = {.kind = CONTROL_DRAIN, .undo = undo};
-    sim_answer_free(sim_person_request(node->sim, node, &request));
+    sim_answer_free(sim_client_request(node->sim, node, &request));
 }
 
 // The disk breaks during catch-up. Only the run survives, in the runner's journal, and the new node receives
@@ -182,10 +182,10 @@ static void resubmitted_record_is_confirmed_only_when_stored(void **state)
     struct sim_record record = sim_job_delete(sim, "job"), again = {.id = record.id};
     buffer_add(&again.envelope, record.envelope.data, record.envelope.size);
     sim_node_stop(node);
-    assert_int_equal(sim_person_put(sim, node, record), SIM_PUT_UNANSWERED);
+    assert_int_equal(sim_client_put(sim, node, record), SIM_PUT_UNANSWERED);
     sim_disk_break(&node->disk);
     sim_node_continue(node);
-    assert_int_equal(sim_person_put(sim, node, again), SIM_PUT_UNANSWERED);
+    assert_int_equal(sim_client_put(sim, node, again), SIM_PUT_UNANSWERED);
     scenario_end(sim);
 }
 
@@ -199,7 +199,7 @@ static void client_gets_error_when_disk_breaks(void **state)
     struct bytes envelope = buffer_view(&record.envelope);
     const struct control_request request = {.kind = CONTROL_PUT, .records = &envelope, .record_count = 1};
     sim_disk_break(&node->disk);
-    struct sim_answer *answer = sim_person_request(sim, node, &request);
+    struct sim_answer *answer = sim_client_request(sim, node, &request);
     assert_true(answer->is_done);
     assert_int_equal(answer->exit_status, 5);
     assert_non_null(strstr(answer->text, "check on another node"));

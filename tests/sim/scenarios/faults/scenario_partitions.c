@@ -2,16 +2,16 @@
 #include "tests/sim/world/scenario.h"
 
 #include "crdt/table_job.h"
+#include "node/core/core_state.h"
 #include "node/core/handlers/link_loss.h"
 #include "node/core/job/jobs.h"
 #include "node/core/membership/fleet.h"
-#include "node/core/core_state.h"
 #include "node/core/transport/links.h"
 #include "proto/base/bytes.h"
-#include "proto/local/control.h"
 #include "proto/base/ids.h"
-#include "proto/record/ledger.h"
+#include "proto/local/control.h"
 #include "proto/peer/message.h"
+#include "proto/record/ledger.h"
 
 #include <string.h>
 
@@ -248,7 +248,7 @@ static void a_pause_beats_the_resume_of_an_older_one(void **state)
     scenario_partition(sim, 3, 12);
     sim_run(sim, SECONDS(20));
     scenario_pause(sim->nodes[0], "tick");
-    assert_int_equal(sim_person_put(sim, sim->nodes[2], sim_job_resume(sim, "tick", &older)), SIM_PUT_ADDED);
+    assert_int_equal(sim_client_put(sim, sim->nodes[2], sim_job_resume(sim, "tick", &older)), SIM_PUT_ADDED);
     sim_run(sim, SECONDS(20));
     assert_true(is_paused_at(sim->nodes[0], "main/tick"));
     assert_false(is_paused_at(sim->nodes[2], "main/tick"));
@@ -281,7 +281,7 @@ static void delete_beats_edit_of_same_incarnation(void **state)
     sim_run(sim, MINUTES(2));
     assert_int_equal(scenario_starts(sim, "tick"), starts);
     for (size_t i = 0; i < 4; i++)
-        assert_int_equal(jobs_row(&sim->nodes[i]->core->jobs, "main/tick")->life, 2);
+        assert_int_equal(jobs_row(&sim->nodes[i]->core->jobs, "main/tick")->incarnation, 2);
     scenario_end(sim);
 }
 

@@ -1,19 +1,19 @@
 // scenario_regressions.c - regression tests for failures that random runs have found.
 #include "tests/sim/world/scenario.h"
 
+#include "node/core/core_state.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/owner.h"
 #include "node/core/membership/fleet.h"
 #include "node/core/ownership/takeover.h"
-#include "node/core/core_state.h"
 #include "proto/base/bytes.h"
-#include "proto/local/control.h"
-#include "proto/record/definition.h"
 #include "proto/base/ids.h"
-#include "proto/record/ledger.h"
+#include "proto/local/control.h"
 #include "proto/peer/message.h"
-#include "tests/sim/world/sim_malicious.h"
+#include "proto/record/definition.h"
+#include "proto/record/ledger.h"
 #include "tests/sim/random/random_run.h"
+#include "tests/sim/world/sim_malicious.h"
 
 #include <string.h>
 
@@ -159,7 +159,7 @@ static void restarted_node_is_asked_before_runs_count_as_lost(void **state)
 static void drain(struct sim_node *node, bool undo)
 {
     const struct control_request request = {.kind = CONTROL_DRAIN, .undo = undo};
-    struct sim_answer *answer = sim_person_request(node->sim, node, &request);
+    struct sim_answer *answer = sim_client_request(node->sim, node, &request);
     assert_int_equal(answer->exit_status, 0);
     sim_answer_free(answer);
 }
@@ -179,16 +179,16 @@ static void claim_and_result_on_different_replicas_are_merged(void **state)
         struct sim_node *first = scenario_owner(sim, "tick");
         drain(first, false); // the drained node stops being a replica
         scenario_until(sim, "2026-09-22 10:00:59");
-        struct sim_node *second = scenario_owner(sim, "tick"), *keeper = NULL;
+        struct sim_node *second = scenario_owner(sim, "tick"), *replica = NULL;
         for (size_t i = 0; i < 4; i++)
             if (sim->nodes[i] != first && sim->nodes[i] != second)
-                keeper = sim->nodes[i];
+                replica = sim->nodes[i];
         assert_non_null(second);
-        sim_node_kill(keeper); // this replica has the claim; the first node becomes a replica again
+        sim_node_kill(replica); // this replica has the claim; the first node becomes a replica again
         scenario_until(sim, "2026-09-22 10:01:18");
         drain(first, true);
         sim_run(sim, SECONDS(3));
-        sim_node_start(keeper);
+        sim_node_start(replica);
         sim_run(sim, SECONDS(20));
         assert_ptr_equal(scenario_owner(sim, "tick"), first);
         assert_int_equal(scenario_starts(sim, "tick"), scenario_due_count(first, "tick"));
@@ -242,7 +242,8 @@ static void send_takeover(struct sim *sim, struct sim_node *asked, size_t taker,
                           uint64_t epoch)
 {
     struct buffer body = {0};
-    struct message_takeover_job job = {.job = "main/later", .life = incarnation, .epoch_number = epoch};
+    struct message_takeover_job job = {
+        .job = "main/later", .incarnation = incarnation, .epoch_number = epoch};
     assert_int_equal(message_takeover_encode(&job, 1, &body), 1);
     assert_true(
         takeover_on_request(&asked->core->takeovers, &sim->fleet->identities[taker].id, buffer_view(&body)));
@@ -260,7 +261,7 @@ static void takeover_of_unknown_job_is_answered_once_it_arrives(void **state)
     send_takeover(sim, node, 0, 1, 7);
     assert_int_equal(node->core->takeovers.waiting_count, 2);
     scenario_define(node, &later);
-    assert_int_equal(jobs_find(&node->core->jobs, "main/later")->tenure.promised.number, 7);
+    assert_int_equal(jobs_find(&node->core->jobs, "main/later")->ownership.promised.number, 7);
     sim_run(sim, SECONDS(2));
     assert_int_equal(node->core->takeovers.waiting_count, 0);
     assert_int_equal(node->core->takeovers.promise_count, 0);
@@ -293,16 +294,16 @@ static void replica_gets_missed_results_soon_after_power_cut(void **state)
         const struct sim_job tick = {.name = "tick", .every_ms = SECONDS(30), .work = {"for=300"}};
         scenario_define(sim->nodes[0], &tick);
         scenario_until(sim, "2026-09-22 10:00:55");
-        struct sim_node *owner = scenario_owner(sim, "tick"), *keeper = scenario_other(sim, owner);
-        sim_node_power_cut(keeper); // the owner cannot detect that its messages are now lost
+        struct sim_node *owner = scenario_owner(sim, "tick"), *replica = scenario_other(sim, owner);
+        sim_node_power_cut(replica); // the owner cannot detect that its messages are now lost
         scenario_until(sim, "2026-09-22 10:01:02");
-        sim_node_switch_on(keeper);
+        sim_node_switch_on(replica);
         scenario_wait(sim, scenario_all_connected, NULL, SECONDS(10));
         sim_run(sim, SECONDS(5));
-        assert_int_equal(status_of(keeper, "main/tick", scenario_time("2026-09-22 10:01:00")), LEDGER_OK);
+        assert_int_equal(status_of(replica, "main/tick", scenario_time("2026-09-22 10:01:00")), LEDGER_OK);
         sim_node_power_cut(owner);
         sim_run(sim, SECONDS(10));
-        assert_ptr_equal(scenario_owner(sim, "tick"), keeper);
+        assert_ptr_equal(scenario_owner(sim, "tick"), replica);
         assert_int_equal(scenario_starts(sim, "tick"), 2);
         scenario_end(sim);
     }
@@ -332,14 +333,14 @@ static void forged_cursor_skips_no_due_time(void **state)
         for (size_t i = 0; i < 5; i++)
             if (!is_among(&sim->nodes[i]->identity->id, &rank))
                 liar = sim->nodes[i];
-        struct ledger_cursor cursor = {.life = 1,
+        struct ledger_cursor cursor = {.incarnation = 1,
                                        .schedule_version =
-                                           sim_liar_due(liar, "main/tick", 0).schedule_version,
+                                           sim_malicious_due(liar, "main/tick", 0).schedule_version,
                                        .decided_ms = sim_wall_ms(sim) + 55000,
                                        .epoch.number = 1};
         memcpy(cursor.job, "main/tick", sizeof "main/tick");
         for (size_t i = 0; i < 5; i++)
-            sim_liar_cursor(liar, sim->nodes[i], &cursor);
+            sim_malicious_cursor(liar, sim->nodes[i], &cursor);
         sim_run(sim, SECONDS(2));
         for (size_t i = 0; i < 5; i++)
             sim_node_power_cut(sim->nodes[i]);
@@ -372,7 +373,7 @@ static void node_that_crashes_while_leaving_returns_as_member(void **state)
         sim_run(sim, SECONDS(20));
         struct sim_node *owner = scenario_owner(sim, "tick");
         sim_after(sim, 300, loses_power, owner, 0);
-        sim_answer_free(sim_person_request(sim, owner, &leave));
+        sim_answer_free(sim_client_request(sim, owner, &leave));
         sim_node_switch_on(owner);
         sim_run(sim, SECONDS(30));
         for (size_t i = 0; i < 3; i++)
@@ -448,7 +449,7 @@ static void queued_run_is_handled_when_edit_races_with_run_end(void **state)
         scenario_until(sim, "2026-09-22 10:00:32");
         sim_node_stop(sim->nodes[1]);
         sim_run(sim, SECONDS(31));
-        enum sim_put outcome = sim_person_put(sim, sim->nodes[1], sim_job_define(sim, &daily));
+        enum sim_put outcome = sim_client_put(sim, sim->nodes[1], sim_job_define(sim, &daily));
         assert_int_equal(outcome, SIM_PUT_UNANSWERED); // the node handles this record first when it resumes
         sim_node_continue(sim->nodes[1]);
         sim_run(sim, MINUTES(1));
@@ -489,16 +490,16 @@ static void retired_schedule_does_not_wait_for_later_joiners(void **state)
     while (!first->core || !first->core->self.is_loaded)
         sim_run(sim, 1);
     for (size_t i = 0; i < COUNT_OF(names); i++)
-        assert_int_equal(sim_person_put(sim, first, deletes[i]), SIM_PUT_ADDED);
+        assert_int_equal(sim_client_put(sim, first, deletes[i]), SIM_PUT_ADDED);
     for (size_t i = 1; i < sim->node_count; i++) {
         sim_fleet_sign_joining(sim->fleet, i, sim_wall_ms(sim), joining);
         for (size_t k = 0; k < COUNT_OF(joining); k++)
-            assert_int_equal(sim_person_put(sim, first, joining[k]), SIM_PUT_ADDED);
+            assert_int_equal(sim_client_put(sim, first, joining[k]), SIM_PUT_ADDED);
         scenario_admit(first, i);
         sim_node_switch_on(sim->nodes[i]);
     }
     sim_run(sim, MINUTES(4));
-    assert_int_equal(first->core->intake.retired.count, 0);
+    assert_int_equal(first->core->ingest.retired.count, 0);
     scenario_end(sim);
 }
 
@@ -514,7 +515,7 @@ static void last_node_with_a_change_warns_when_leaving(void **state)
     scenario_define(sim->nodes[0], &(struct sim_job){.name = "pulse", .every_ms = HOURS(5)});
     for (size_t i = 0; i < 2; i++) {
         sim_run(sim, SECONDS(20));
-        struct sim_answer *answer = sim_person_request(sim, sim->nodes[i], &request);
+        struct sim_answer *answer = sim_client_request(sim, sim->nodes[i], &request);
         assert_true(answer->is_done);
         assert_int_equal(strstr(answer->text, "may not have reached any peer") != NULL, i == 1);
         sim_answer_free(answer);

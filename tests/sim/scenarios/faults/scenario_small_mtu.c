@@ -1,7 +1,7 @@
-// scenario_small_mtu.c - links with a small MTU that silently drop large datagrams, as some modems and tunnels
-// do.
-#include "gossip/gossip.h"
+// scenario_small_mtu.c - links with a small MTU that silently drop large datagrams, as some modems and
+// tunnels do.
 #include "gossip/failure_detector.h"
+#include "gossip/gossip.h"
 #include "gossip/members.h"
 #include "node/core/core_state.h"
 #include "proto/base/limits.h"
@@ -72,7 +72,7 @@ static void larger_mtu_is_detected(void **state)
     }
     assert_int_not_equal(node->small_mtu_ms, 0);
     sim->net->datagram_max = LIMIT_DATAGRAM_SIZE_MAX;
-    sim_run(sim, JUDGE_SMALL_MTU_MS + SECONDS(30));
+    sim_run(sim, DETECTOR_SMALL_MTU_MS + SECONDS(30));
     assert_int_equal(node->small_mtu_ms, 0);
     assert_all_alive(sim);
     scenario_end(sim);

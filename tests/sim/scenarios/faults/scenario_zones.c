@@ -1,15 +1,15 @@
 // scenario_zones.c - nodes with different time zone data: outdated names, outdated rules, or no data at all.
+#include "node/core/core_state.h"
 #include "node/core/job/owner.h"
 #include "node/core/replication/replication.h"
-#include "node/core/core_state.h"
-#include "proto/local/control.h"
-#include "proto/record/definition.h"
 #include "proto/base/ids.h"
-#include "proto/record/ledger.h"
+#include "proto/local/control.h"
 #include "proto/reason/reason.h"
-#include "tests/sim/world/sim_malicious.h"
-#include "tests/sim/world/sim_clone.h"
+#include "proto/record/definition.h"
+#include "proto/record/ledger.h"
 #include "tests/sim/world/scenario.h"
+#include "tests/sim/world/sim_clone.h"
+#include "tests/sim/world/sim_malicious.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -123,12 +123,12 @@ static void node_with_broken_disk_is_last_choice_as_replica(void **state)
     scenario_define(sim->nodes[0], &job);
     sim_run(sim, MINUTES(2));
     struct sim_node *owner = scenario_owner(sim, "j0");
-    assert_true(replication_find_keepers(&owner->core->ledger, "main/j0", &rank));
+    assert_true(replication_find_replicas(&owner->core->ledger, "main/j0", &rank));
     for (size_t i = 0; i < sim->node_count; i++) {
-        bool is_keeper = false;
+        bool is_replica = false;
         for (size_t k = 0; k < rank.count; k++)
-            is_keeper |= node_id_equal(&rank.nodes[k], &sim->nodes[i]->identity->id);
-        if (!is_keeper)
+            is_replica |= node_id_equal(&rank.nodes[k], &sim->nodes[i]->identity->id);
+        if (!is_replica)
             sim_runner_set_zones(&sim->nodes[i]->runner, "");
         else if (sim->nodes[i] != owner)
             sim_disk_break(&sim->nodes[i]->disk);
@@ -141,9 +141,9 @@ static void node_with_broken_disk_is_last_choice_as_replica(void **state)
     sim_run(sim, SECONDS(2));
     sim_node_power_cut(owner);
     for (size_t k = 1; k < rank.count; k++) {
-        struct sim_node *keeper = sim_twin_find(sim, &rank.nodes[k]);
-        sim_disk_repair(&keeper->disk);
-        sim_node_kill_network(keeper);
+        struct sim_node *replica = sim_clone_find(sim, &rank.nodes[k]);
+        sim_disk_repair(&replica->disk);
+        sim_node_kill_network(replica);
     }
     sim_run(sim, SECONDS(20));
     assert_int_equal(scenario_starts(sim, "j0"), starts + 1);
@@ -173,9 +173,9 @@ static void untargeted_claim_settles_no_per_node_run(void **state)
     scenario_until(sim, "2026-09-22 12:02:30");
     sim_runner_set_zones(&no_zone->runner, "");
     const struct ledger_claim claim = {
-        .occurrence = sim_liar_due(attacker, "main/j0", scenario_time("2026-09-22 12:04:00")),
+        .occurrence = sim_malicious_due(attacker, "main/j0", scenario_time("2026-09-22 12:04:00")),
         .epoch.number = 2};
-    sim_liar_claim(attacker, no_zone, &claim);
+    sim_malicious_claim(attacker, no_zone, &claim);
     scenario_until(sim, "2026-09-22 12:05:30");
     scenario_define(attacker, &other);
     sim_run(sim, SECONDS(5));
@@ -257,11 +257,11 @@ static void due_time_before_claim_is_not_skipped_during_zone_load(void **state)
     scenario_until(sim, "2026-09-22 10:02:10");
     struct sim_node *owner = scenario_owner(sim, "job"), *attacker = scenario_other(sim, owner);
     const struct ledger_claim claim = {
-        .occurrence = sim_liar_due(attacker, "main/job", scenario_time("2026-09-22 10:03:00")),
+        .occurrence = sim_malicious_due(attacker, "main/job", scenario_time("2026-09-22 10:03:00")),
         .epoch.number = 1};
     sim_node_step_clock(attacker, 45000); // makes the forged claim look timely
     for (size_t i = 0; i < 4; i++)
-        sim_liar_claim(attacker, sim->nodes[i], &claim);
+        sim_malicious_claim(attacker, sim->nodes[i], &claim);
     sim_node_step_clock(attacker, -45000);
     sim_run(sim, 500);
     sim_node_kill_network(owner);

@@ -1,4 +1,5 @@
-// scenario_alerts.c - alert channels: each alert is sent once, and is sent despite node deaths and partitions.
+// scenario_alerts.c - alert channels: each alert is sent once, and is sent despite node deaths and
+// partitions.
 #include "node/core/alerts/alert_policy.h"
 #include "tests/sim/world/scenario.h"
 
@@ -22,9 +23,9 @@ static const char *alerts_about(const struct sim *sim, const struct node_id *sub
     size_t count = 0;
     for (size_t i = 0; i < sim->check->start_count && count + 1 < sizeof letters; i++) {
         const struct sim_start *start = &sim->check->starts[i];
-        struct news news;
+        struct alert news;
         if (strcmp(start->job, "main/phone") == 0 && start->status == LEDGER_OK &&
-            news_decode(&start->cause, &news) && node_id_equal(&news.subject, subject))
+            alert_decode(&start->cause, &news) && node_id_equal(&news.subject, subject))
             letters[count++] = " BSWP"[news.kind];
     }
     letters[count] = 0;
@@ -34,7 +35,7 @@ static const char *alerts_about(const struct sim *sim, const struct node_id *sub
 static const char *job_alerts(const struct sim *sim, const char *name)
 {
     const struct sim_name *job = sim_jobs_find(sim, name);
-    const struct node_id subject = news_subject(job->full, job->life);
+    const struct node_id subject = alert_subject(job->full, job->incarnation);
     return alerts_about(sim, &subject);
 }
 

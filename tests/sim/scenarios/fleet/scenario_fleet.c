@@ -2,8 +2,8 @@
 // handoff.
 #include "tests/sim/world/scenario.h"
 
-#include "node/core/job/jobs.h"
 #include "node/core/core_state.h"
+#include "node/core/job/jobs.h"
 #include "proto/local/control.h"
 #include "proto/record/definition.h"
 #include "proto/record/ledger.h"
@@ -163,7 +163,7 @@ static void a_returning_node_gets_its_job_back(void **state)
 static void drain(struct sim_node *node, bool undo)
 {
     const struct control_request request = {.kind = CONTROL_DRAIN, .undo = undo};
-    struct sim_answer *answer = sim_person_request(node->sim, node, &request);
+    struct sim_answer *answer = sim_client_request(node->sim, node, &request);
     assert_true(answer->is_done);
     assert_int_equal(answer->exit_status, 0);
     sim_answer_free(answer);
@@ -265,11 +265,11 @@ static void owner_repeats_takeover_when_peer_restarts(void **state)
         sim_run(sim, SECONDS(30));
         struct sim_node *owner = scenario_owner(sim, "digest"), *other = scenario_other(sim, owner);
         const struct job *job = jobs_find(&owner->core->jobs, "main/digest");
-        uint64_t before = job->tenure.epoch.number;
+        uint64_t before = job->ownership.epoch.number;
         sim_node_kill_network(other);
         sim_run(sim, SECONDS(20));
         assert_ptr_equal(scenario_owner(sim, "digest"), owner);
-        assert_true(job->tenure.epoch.number > before);
+        assert_true(job->ownership.epoch.number > before);
         scenario_end(sim);
     }
 }
@@ -314,7 +314,7 @@ static void change_made_on_leaving_node_survives(void **state)
         scenario_partition(sim, 1, 6);
         scenario_define(sim->nodes[0], &digest);
         sim_after(sim, seed * 400, heal_network, sim, 0);
-        sim_answer_free(sim_person_request(sim, sim->nodes[0], &leave));
+        sim_answer_free(sim_client_request(sim, sim->nodes[0], &leave));
         sim_run(sim, SECONDS(20));
         assert_false(sim_node_is_up(sim->nodes[0]));
         assert_non_null(jobs_find(&sim->nodes[1]->core->jobs, "main/digest"));

@@ -1,19 +1,19 @@
 // scenario_history.c - pruned history causes no reruns, and a replica with a failed disk is not relied on.
-#include "tests/sim/world/scenario.h"
 #include "node/core/core_state.h"
 #include "node/io/store/prune.h"
+#include "tests/sim/world/scenario.h"
 
 #include <stdio.h>
 
 // Prunes history as the real store does. The simulated disk never prunes on its own.
 static void drop_history(struct sim_node *node, const char *job, uint32_t keep_runs)
 {
-    struct retain_task task;
+    struct prune_task task;
     if (!sim_node_is_up(node))
         return;
-    assert_int_equal(retain_plan(&node->disk.database, job, 0, keep_runs, &task), 0);
-    while (!retain_is_done(&task))
-        assert_int_equal(retain_step(&node->disk.database, &task), 0);
+    assert_int_equal(prune_plan(&node->disk.database, job, 0, keep_runs, &task), 0);
+    while (!prune_is_done(&task))
+        assert_int_equal(prune_step(&node->disk.database, &task), 0);
 }
 
 // The owner loses power during a run, and another node reruns it successfully. By the time the first node

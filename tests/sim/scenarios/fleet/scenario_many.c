@@ -125,7 +125,7 @@ static void two_thousand_jobs_reach_twenty_nodes_quickly(void **state)
 }
 
 struct listing {
-    char last[NAME_JOB_ROOM];
+    char last[NAME_JOB_SIZE];
     size_t count;
 };
 

@@ -1,5 +1,5 @@
-// scenario_metrics.c - every node reports the same fleet metrics, counts each outcome once, and keeps the last
-// success.
+// scenario_metrics.c - every node reports the same fleet metrics, counts each outcome once, and keeps the
+// last success.
 #include "node/core/core_state.h"
 #include "proto/local/metrics.h"
 #include "tests/sim/world/scenario.h"
@@ -11,28 +11,29 @@ static const struct sim_job nightly = {.name = "backup", .every_ms = HOURS(24), 
 struct scrape {
     size_t node_count, answered_count, job_count, known_count;
     uint32_t owned_count;
-    struct meter sum;
+    struct metrics sum;
     struct control_job_health backup;
 };
 
-static void add_meter(struct scrape *scrape, const struct control_meter *meter)
+static void add_metrics(struct scrape *scrape, const struct control_metrics *metrics)
 {
     scrape->node_count++;
-    scrape->answered_count += meter->answered;
-    scrape->owned_count += meter->jobs_owned;
-    scrape->sum.takeovers += meter->takeovers;
-    for (size_t i = 0; i < meter->outcome_count; i++)
-        scrape->sum.outcomes[meter_reason_index(meter->outcomes[i].outcome, meter->outcomes[i].reason)] +=
-            meter->outcomes[i].count;
-    for (size_t i = 0; i < meter->late_bucket_count; i++)
-        scrape->sum.late_counts[i] += meter->late_counts[i];
+    scrape->answered_count += metrics->answered;
+    scrape->owned_count += metrics->jobs_owned;
+    scrape->sum.takeovers += metrics->takeovers;
+    for (size_t i = 0; i < metrics->outcome_count; i++)
+        scrape->sum
+            .outcomes[metrics_reason_index(metrics->outcomes[i].outcome, metrics->outcomes[i].reason)] +=
+            metrics->outcomes[i].count;
+    for (size_t i = 0; i < metrics->late_bucket_count; i++)
+        scrape->sum.late_counts[i] += metrics->late_counts[i];
 }
 
 static void collect_reply(const struct control_reply *reply, void *context)
 {
     struct scrape *scrape = context;
-    if (reply->kind == CONTROL_REPLY_METER)
-        add_meter(scrape, &reply->is.meter);
+    if (reply->kind == CONTROL_REPLY_METRICS)
+        add_metrics(scrape, &reply->is.metrics);
     if (reply->kind != CONTROL_REPLY_STANDING)
         return;
     scrape->job_count++;
@@ -51,7 +52,7 @@ static struct scrape scrape(struct sim_node *node)
 
 static uint64_t counted(struct sim_node *node, enum ledger_status outcome, const char *reason)
 {
-    return scrape(node).sum.outcomes[meter_reason_index(outcome, reason)];
+    return scrape(node).sum.outcomes[metrics_reason_index(outcome, reason)];
 }
 
 static void restart_all(struct sim *sim, uint64_t off_ms)
@@ -78,7 +79,7 @@ static void the_last_success_outlives_restarts_and_its_owner(void **state)
     for (size_t i = 0; i < sim->node_count; i++)
         assert_int_equal(scrape(sim->nodes[i]).backup.last_success_ms, success_ms);
     struct sim_node *owner = scenario_owner(sim, "backup"), *other = scenario_other(sim, owner);
-    const uint64_t takeovers = scrape(other).sum.takeovers - owner->core->self.meter.takeovers;
+    const uint64_t takeovers = scrape(other).sum.takeovers - owner->core->self.metrics.takeovers;
     sim_node_power_cut(owner);
     for (int i = 0; i < 30; i++, sim_run(sim, SECONDS(1))) {
         const struct scrape told = scrape(other);
@@ -151,10 +152,10 @@ static void each_due_time_is_counted_once(void **state)
     sim_run(sim, SECONDS(20));
     const struct scrape told = scrape(sim->nodes[1]);
     uint64_t start_count = 0;
-    for (size_t i = 0; i < METER_BUCKET_COUNT; i++)
+    for (size_t i = 0; i < METRICS_BUCKET_COUNT; i++)
         start_count += told.sum.late_counts[i];
     assert_int_equal(start_count, scenario_starts(sim, "backup"));
-    assert_int_equal(told.sum.outcomes[meter_reason_index(LEDGER_OK, "")], start_count);
+    assert_int_equal(told.sum.outcomes[metrics_reason_index(LEDGER_OK, "")], start_count);
     assert_int_equal(told.sum.takeovers + told.job_count, 0);
     scenario_end(sim);
 }

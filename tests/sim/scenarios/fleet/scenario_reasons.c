@@ -32,27 +32,27 @@ static const struct sim_job JOBS[] = {
     {.name = "punctual", .every_ms = SECONDS(10), .catch_up = DEFINITION_CATCH_UP_NONE},
 };
 
-static void add_meter(const struct control_reply *reply, void *context)
+static void add_metrics(const struct control_reply *reply, void *context)
 {
-    struct meter *sum = context;
-    const struct control_meter *meter = &reply->is.meter;
-    for (size_t i = 0; reply->kind == CONTROL_REPLY_METER && i < meter->outcome_count; i++)
-        sum->outcomes[meter_reason_index(meter->outcomes[i].outcome, meter->outcomes[i].reason)] +=
-            meter->outcomes[i].count;
+    struct metrics *sum = context;
+    const struct control_metrics *metrics = &reply->is.metrics;
+    for (size_t i = 0; reply->kind == CONTROL_REPLY_METRICS && i < metrics->outcome_count; i++)
+        sum->outcomes[metrics_reason_index(metrics->outcomes[i].outcome, metrics->outcomes[i].reason)] +=
+            metrics->outcomes[i].count;
 }
 
-static struct meter scrape(struct sim_node *node)
+static struct metrics scrape(struct sim_node *node)
 {
-    struct meter sum = {0};
+    struct metrics sum = {0};
     scenario_request(node, &(struct control_request){.kind = CONTROL_METRICS, .job = "", .run = ""},
-                     add_meter, &sum);
+                     add_metrics, &sum);
     return sum;
 }
 
 static void drain(struct sim_node *node, bool undo)
 {
     const struct control_request request = {.kind = CONTROL_DRAIN, .now = !undo, .undo = undo};
-    sim_answer_free(sim_person_request(node->sim, node, &request));
+    sim_answer_free(sim_client_request(node->sim, node, &request));
 }
 
 static void note_problem(const struct control_reply *reply, void *context)
@@ -62,7 +62,7 @@ static void note_problem(const struct control_reply *reply, void *context)
 }
 
 struct report {
-    struct meter meter;
+    struct metrics metrics;
     struct reason breaker;           // the problem of the job that pauses itself
     struct reason_text breaker_text; // as it was rendered
     size_t start_count;
@@ -96,7 +96,7 @@ static struct report run_all_jobs(bool is_scrambled)
     sim_run(sim, MINUTES(2));
     drain(node, true);
     sim_run(sim, MINUTES(1));
-    report.meter = scrape(node);
+    report.metrics = scrape(node);
     scenario_request(node, &(struct control_request){.kind = CONTROL_JOBS, .job = "main/breaker", .run = ""},
                      note_problem, &report.breaker);
     report.breaker_text = reason_text(report.breaker.packed);
@@ -107,17 +107,17 @@ static struct report run_all_jobs(bool is_scrambled)
     return report;
 }
 
-// A label that is added to meter_reasons fails here until a job above raises it.
+// A label that is added to metrics_reasons fails here until a job above raises it.
 static void every_outcome_label_rises_above_zero(void **state)
 {
     (void)state;
     const struct report report = run_all_jobs(false);
     size_t zero_count = 0;
-    for (size_t i = 0; i < METER_REASON_COUNT; i++) {
-        if (!report.meter.outcomes[i])
+    for (size_t i = 0; i < METRICS_REASON_COUNT; i++) {
+        if (!report.metrics.outcomes[i])
             print_error("never counted: outcome=\"%s\" reason=\"%s\"\n",
-                        ledger_status_text(meter_reasons[i].outcome), meter_reasons[i].name);
-        zero_count += !report.meter.outcomes[i];
+                        ledger_status_text(metrics_reasons[i].outcome), metrics_reasons[i].name);
+        zero_count += !report.metrics.outcomes[i];
     }
     assert_int_equal(zero_count, 0);
 }
@@ -130,7 +130,7 @@ static void scrambled_wording_changes_no_outcome_label_or_self_pause(void **stat
     assert_non_null(strstr(plain.breaker_text.text, "paused itself"));
     assert_null(strstr(scrambled.breaker_text.text, "paused"));
     assert_string_equal(plain.breaker.packed, scrambled.breaker.packed);
-    assert_memory_equal(plain.meter.outcomes, scrambled.meter.outcomes, sizeof plain.meter.outcomes);
+    assert_memory_equal(plain.metrics.outcomes, scrambled.metrics.outcomes, sizeof plain.metrics.outcomes);
     assert_int_equal(plain.start_count, scrambled.start_count);
 }
 #endif
@@ -172,9 +172,9 @@ static void a_pause_during_a_drain_is_recorded_for_its_own_due_times_only(void *
         count_skipped, &skipped);
     assert_int_equal(skipped.paused_count, 3);
     assert_int_equal(skipped.drained_count, 6 + 15);
-    const struct meter meter = scrape(node);
-    assert_int_equal(meter.outcomes[meter_reason_index(LEDGER_SKIPPED, "paused")], 3);
-    assert_int_equal(meter.outcomes[meter_reason_index(LEDGER_SKIPPED, "drained")], 6 + 15);
+    const struct metrics metrics = scrape(node);
+    assert_int_equal(metrics.outcomes[metrics_reason_index(LEDGER_SKIPPED, "paused")], 3);
+    assert_int_equal(metrics.outcomes[metrics_reason_index(LEDGER_SKIPPED, "drained")], 6 + 15);
     scenario_end(sim);
 }
 

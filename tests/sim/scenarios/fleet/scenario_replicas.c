@@ -2,14 +2,14 @@
 #include "tests/sim/invariants/sim_replicas.h"
 #include "tests/sim/world/scenario.h"
 
+#include "node/core/core_state.h"
 #include "node/core/job/owner.h"
 #include "node/core/replication/replication.h"
 #include "node/core/run/local_runs.h"
-#include "node/core/core_state.h"
 #include "node/io/store/prune.h"
+#include "proto/base/ids.h"
 #include "proto/local/control.h"
 #include "proto/record/definition.h"
-#include "proto/base/ids.h"
 #include "proto/record/ledger.h"
 
 #include <sqlite3.h>
@@ -21,17 +21,17 @@ static void assert_replicated(struct sim *sim, const char *job)
 {
     for (size_t i = 0; i < sim->node_count; i++)
         if (sim_node_is_up(sim->nodes[i]))
-            sim_copies_check(sim, sim->nodes[i], job);
+            sim_replicas_check(sim, sim->nodes[i], job);
     assert_string_equal(sim->failure, "");
 }
 
-static struct sim_node *keeper(struct sim *sim, const char *job, size_t place)
+static struct sim_node *replica(struct sim *sim, const char *job, size_t place)
 {
     struct owner_rank rank;
     for (size_t up = 0; up < sim->node_count; up++) {
         if (!sim_node_is_up(sim->nodes[up]))
             continue;
-        assert_true(replication_find_keepers(&sim->nodes[up]->core->ledger, job, &rank));
+        assert_true(replication_find_replicas(&sim->nodes[up]->core->ledger, job, &rank));
         for (size_t i = 0; i < sim->node_count; i++)
             if (node_id_equal(&sim->fleet->identities[i].id, &rank.nodes[place]))
                 return sim->nodes[i];
@@ -48,11 +48,11 @@ static void successor_of_dead_replica_gets_history(void **state)
         sim_run(sim, MINUTES(3));
         assert_replicated(sim, "main/beat");
         for (size_t deaths = 0; deaths < 3; deaths++) { // eventually none of the original replicas is left
-            sim_node_power_cut(keeper(sim, "main/beat", 1 + deaths % 2));
+            sim_node_power_cut(replica(sim, "main/beat", 1 + deaths % 2));
             sim_run(sim, MINUTES(1));
             assert_replicated(sim, "main/beat");
         }
-        scenario_all(keeper(sim, "main/beat", 0), "beat", LEDGER_OK);
+        scenario_all(replica(sim, "main/beat", 0), "beat", LEDGER_OK);
         scenario_end(sim);
     }
 }
@@ -64,10 +64,10 @@ static void successor_of_departed_replica_gets_history(void **state)
     struct sim *sim = scenario_begin(4, 5, "2026-09-22 10:00:00");
     scenario_define(sim->nodes[0], &beat);
     sim_run(sim, MINUTES(3));
-    sim_answer_free(sim_person_request(sim, keeper(sim, "main/beat", 1), &leave));
+    sim_answer_free(sim_client_request(sim, replica(sim, "main/beat", 1), &leave));
     sim_run(sim, MINUTES(1));
     assert_replicated(sim, "main/beat");
-    sim_answer_free(sim_person_request(sim, keeper(sim, "main/beat", 0), &leave));
+    sim_answer_free(sim_client_request(sim, replica(sim, "main/beat", 0), &leave));
     sim_run(sim, MINUTES(1));
     assert_replicated(sim, "main/beat");
     scenario_end(sim);
@@ -85,7 +85,7 @@ static void leaving_node_transfers_its_history(void **state)
     sim_run(sim, MINUTES(2));
     sim_node_switch_on(sim->nodes[1]);
     sim_run(sim, SECONDS(1));
-    sim_answer_free(sim_person_request(sim, sim->nodes[0], &leave));
+    sim_answer_free(sim_client_request(sim, sim->nodes[0], &leave));
     sim_run(sim, SECONDS(30));
     assert_false(sim_node_is_up(sim->nodes[0]) && sim->nodes[0]->core);
     scenario_all(sim->nodes[1], "beat", LEDGER_OK);
@@ -118,7 +118,7 @@ static void result_after_job_deletion_is_replicated(void **state)
     scenario_define(sim->nodes[0], &slow);
     scenario_until(sim, "2026-09-22 10:10:20");
     scenario_delete(sim->nodes[0], "slow");
-    struct sim_node *gone = keeper(sim, "main/slow", 1);
+    struct sim_node *gone = replica(sim, "main/slow", 1);
     sim_run(sim, SECONDS(20));
     sim_node_power_cut(gone);
     sim_run(sim, MINUTES(3));
@@ -169,9 +169,9 @@ static void nodes_agree_on_replicas_of_deleted_job(void **state)
     sim_node_switch_on(sim->nodes[3]);
     sim_run(sim, MINUTES(1));
     struct owner_rank first, other;
-    assert_true(replication_find_keepers(&sim->nodes[0]->core->ledger, "main/pinned", &first));
+    assert_true(replication_find_replicas(&sim->nodes[0]->core->ledger, "main/pinned", &first));
     for (size_t i = 1; i < sim->node_count; i++) {
-        assert_true(replication_find_keepers(&sim->nodes[i]->core->ledger, "main/pinned", &other));
+        assert_true(replication_find_replicas(&sim->nodes[i]->core->ledger, "main/pinned", &other));
         assert_memory_equal(other.nodes, first.nodes, first.count * sizeof *first.nodes);
     }
     assert_replicated(sim, "main/pinned");
@@ -224,7 +224,7 @@ static void history_query_needs_few_messages(void **state)
 static void drain(struct sim_node *node, bool undo)
 {
     const struct control_request request = {.kind = CONTROL_DRAIN, .undo = undo, .now = true};
-    sim_answer_free(sim_person_request(node->sim, node, &request));
+    sim_answer_free(sim_client_request(node->sim, node, &request));
 }
 
 static void briefly_removed_replica_catches_up(void **state)
@@ -234,7 +234,7 @@ static void briefly_removed_replica_catches_up(void **state)
     const struct sim_job tick = {.name = "tick", .every_ms = SECONDS(10), .work = {"for=300"}};
     scenario_define(sim->nodes[0], &tick);
     scenario_until(sim, "2026-09-22 10:00:36");
-    struct sim_node *other = keeper(sim, "main/tick", 1);
+    struct sim_node *other = replica(sim, "main/tick", 1);
     for (size_t i = 0; i < 6; i++) {
         sim_run(sim, 1200); // due times are claimed two seconds ahead
         drain(other, false);
@@ -243,7 +243,7 @@ static void briefly_removed_replica_catches_up(void **state)
         sim_run(sim, SECONDS(10) - 2500);
     }
     sim_run(sim, MINUTES(1));
-    assert_ptr_equal(keeper(sim, "main/tick", 1), other);
+    assert_ptr_equal(replica(sim, "main/tick", 1), other);
     assert_replicated(sim, "main/tick");
     scenario_end(sim);
 }
@@ -257,13 +257,13 @@ static void record_sent_to_one_replica_reaches_the_others(void **state)
     struct sim *sim = scenario_begin(7, 5, "2026-09-22 10:59:50");
     scenario_define(sim->nodes[0], &slow);
     sim_run(sim, SECONDS(30));
-    struct sim_node *executor = keeper(sim, "main/slow", 0);
+    struct sim_node *executor = replica(sim, "main/slow", 0);
     assert_int_equal(executor->started_count, 1);
     drain(executor, false);
     sim_run(sim, SECONDS(15));
     unsigned others = 0;
     for (size_t i = 0; i < sim->node_count; i++)
-        if (sim->nodes[i] != executor && sim->nodes[i] != keeper(sim, "main/slow", 0))
+        if (sim->nodes[i] != executor && sim->nodes[i] != replica(sim, "main/slow", 0))
             others |= 1u << i;
     scenario_partition(sim, 1u << executor->index, others);
     while (executor->core->runs.count)
@@ -272,7 +272,7 @@ static void record_sent_to_one_replica_reaches_the_others(void **state)
     sim_node_power_cut(executor);
     sim_run(sim, MINUTES(2));
     assert_replicated(sim, "main/slow");
-    scenario_all(keeper(sim, "main/slow", 1), "slow", LEDGER_OK);
+    scenario_all(replica(sim, "main/slow", 1), "slow", LEDGER_OK);
     scenario_end(sim);
 }
 
@@ -339,10 +339,10 @@ static int count_records(struct sim_node *node)
 // Prunes a job's history as the real store does. The simulated disk never prunes on its own.
 static void drop_history(struct sim_node *node, const char *job, uint32_t keep_runs)
 {
-    struct retain_task task;
-    assert_int_equal(retain_plan(&node->disk.database, job, 0, keep_runs, &task), 0);
-    while (!retain_is_done(&task))
-        assert_int_equal(retain_step(&node->disk.database, &task), 0);
+    struct prune_task task;
+    assert_int_equal(prune_plan(&node->disk.database, job, 0, keep_runs, &task), 0);
+    while (!prune_is_done(&task))
+        assert_int_equal(prune_step(&node->disk.database, &task), 0);
 }
 
 static void pruned_history_is_not_fetched_again(void **state)

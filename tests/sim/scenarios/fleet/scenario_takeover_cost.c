@@ -1,4 +1,5 @@
-// scenario_takeover_cost.c - takeovers: their cost in messages and bytes with a thousand jobs, and their races.
+// scenario_takeover_cost.c - takeovers: their cost in messages and bytes with a thousand jobs, and their
+// races.
 #include "tests/sim/world/scenario.h"
 
 #include <stdio.h>
@@ -194,7 +195,7 @@ static void run_by_fast_clock_is_not_repeated(void **state)
         while (owner->started_count == starts)
             sim_run(sim, 10);
         sim_run(sim, wait_ms);
-        sim_answer_free(sim_person_request(sim, owner, &drain));
+        sim_answer_free(sim_client_request(sim, owner, &drain));
         sim_node_kill_network(owner);
         sim_run(sim, SECONDS(15));
         assert_int_equal(sim->check->duplicate_count, 0);

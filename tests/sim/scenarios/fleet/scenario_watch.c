@@ -1,5 +1,5 @@
-// scenario_watch.c - a client that watches one node gets events from all nodes, and causes no traffic after it
-// leaves.
+// scenario_watch.c - a client that watches one node gets events from all nodes, and causes no traffic after
+// it leaves.
 #include "node/core/core_state.h"
 #include "tests/sim/world/scenario.h"
 
@@ -21,7 +21,7 @@ static struct event_counts count_events(const struct sim_answer *answer)
         if (reply.kind == CONTROL_REPLY_RUN)
             event_counts.runs[reply.is.run.status] += reply.is.run.count;
         if (reply.kind == CONTROL_REPLY_JOB)
-            ++*(reply.is.job.life % 2 ? &event_counts.jobs : &event_counts.deletions);
+            ++*(reply.is.job.incarnation % 2 ? &event_counts.jobs : &event_counts.deletions);
         event_counts.deaths += reply.kind == CONTROL_REPLY_MEMBER && reply.is.member.state == CONTROL_DEAD;
         arena_deinit(&arena);
     }
@@ -30,7 +30,7 @@ static struct event_counts count_events(const struct sim_answer *answer)
 
 static struct sim_answer *watch(struct sim_node *node)
 {
-    return sim_person_send(node->sim, node, &(struct control_request){.kind = CONTROL_WATCH});
+    return sim_client_send(node->sim, node, &(struct control_request){.kind = CONTROL_WATCH});
 }
 
 static size_t count_leases(const struct sim *sim)
@@ -63,7 +63,7 @@ static void watcher_gets_runs_jobs_and_deaths_from_all_nodes(void **state)
     sim_run(sim, SECONDS(30));
     assert_int_equal(count_events(answer).deletions, 1);
     assert_int_equal(count_events(answer).deaths, 1);
-    sim_person_hang_up(sim, answer);
+    sim_client_hang_up(sim, answer);
     scenario_end(sim);
 }
 
@@ -72,19 +72,19 @@ static void no_events_are_sent_without_a_watcher(void **state)
     (void)state;
     struct sim *sim = scenario_begin(2, 3, "2026-09-22 10:00:10");
     struct sim_answer *first = watch(sim->nodes[0]), *second = watch(sim->nodes[0]);
-    sim_person_hang_up(sim, first);
+    sim_client_hang_up(sim, first);
     sim_run(sim, SECONDS(1));
     assert_int_equal(count_leases(sim), 2);
-    sim_person_hang_up(sim, second);
+    sim_client_hang_up(sim, second);
     sim_run(sim, SECONDS(1));
     assert_int_equal(count_leases(sim), 0);
     first = watch(sim->nodes[0]);
     sim_run(sim, SECONDS(1));
     assert_int_equal(count_leases(sim), 2);
     sim_node_power_cut(sim->nodes[0]);
-    sim_run(sim, WATCH_LEASE_MS + SECONDS(1));
+    sim_run(sim, SUBSCRIPTIONS_LEASE_MS + SECONDS(1));
     assert_int_equal(count_leases(sim), 0);
-    sim_person_hang_up(sim, first);
+    sim_client_hang_up(sim, first);
     scenario_end(sim);
 }
 

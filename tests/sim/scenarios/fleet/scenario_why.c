@@ -23,7 +23,7 @@ static void collect_reply(const struct control_reply *reply, void *context)
         report->after_ms = reply->is.why.after_ms;
         report->status = reply->is.why.status;
         reason_copy(report->reason, sizeof report->reason, reason_text(reply->is.why.reason).text);
-    } else if (reply->kind == CONTROL_REPLY_STORY) {
+    } else if (reply->kind == CONTROL_REPLY_EVENT_LOG) {
         size_t used = strlen(report->lines);
         snprintf(report->lines + used, sizeof report->lines - used, "%s: %s\n", reply->is.story.node,
                  reason_text(reply->is.story.what).text);

@@ -1,5 +1,5 @@
-// scenario_blackouts.c - blackouts and time bounds of jobs without a calendar. Triggers in those periods start no
-// run and are recorded as one range.
+// scenario_blackouts.c - blackouts and time bounds of jobs without a calendar. Triggers in those periods
+// start no run and are recorded as one range.
 #include "proto/reason/reason.h"
 #include "tests/sim/world/scenario.h"
 
@@ -15,7 +15,7 @@ static const struct definition_trigger ON_BOOT = {.kind = DEFINITION_BOOT};
 
 static void emit(struct sim_node *node)
 {
-    assert_int_equal(sim_person_put(node->sim, node, sim_job_emit(node->sim, "deploy", HOURS(2))),
+    assert_int_equal(sim_client_put(node->sim, node, sim_job_emit(node->sim, "deploy", HOURS(2))),
                      SIM_PUT_ADDED);
     sim_run(node->sim, SECONDS(5));
 }

@@ -46,7 +46,7 @@ static void two_pauses_need_two_resumes(void **state)
     scenario_define(node, &digest);
     struct hash first = scenario_pause(node, "digest");
     scenario_pause(node, "digest");
-    assert_int_equal(sim_person_put(sim, node, sim_job_resume(sim, "digest", &first)), SIM_PUT_ADDED);
+    assert_int_equal(sim_client_put(sim, node, sim_job_resume(sim, "digest", &first)), SIM_PUT_ADDED);
     sim_run(sim, MINUTES(5));
     assert_int_equal(scenario_starts(sim, "digest"), 0);
     scenario_resume(node, "digest");
@@ -108,7 +108,7 @@ static void recreated_job_gets_new_incarnation(void **state)
     scenario_define(node, &digest);
     scenario_until(sim, "2026-09-22 10:15:30");
     assert_int_equal(scenario_starts(sim, "digest"), 10);
-    assert_int_equal(sim_jobs_find(sim, "digest")->life, 3);
+    assert_int_equal(sim_jobs_find(sim, "digest")->incarnation, 3);
     scenario_all(node, "digest", LEDGER_OK);
     scenario_end(sim);
 }

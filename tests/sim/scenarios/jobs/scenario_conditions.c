@@ -48,7 +48,7 @@ static void collect_reply(const struct control_reply *reply, void *context)
     struct report *report = context;
     if (reply->kind == CONTROL_REPLY_WHY)
         reason_copy(report->reason, sizeof report->reason, reason_text(reply->is.why.reason).text);
-    if (reply->kind == CONTROL_REPLY_STORY)
+    if (reply->kind == CONTROL_REPLY_EVENT_LOG)
         report->wait_count += strstr(reason_text(reply->is.story.what).text,
                                      "waiting up to 10m for a condition: " READING) != NULL;
 }
@@ -178,7 +178,7 @@ static void new_owner_starts_waiting_run_once(void **state)
     for (size_t i = 0; i < COUNT_OF(WAITS); i++) {
         struct sim *sim = begin(3, &backup, WAITS[i]);
         struct sim_node *owner = scenario_owner(sim, "backup");
-        sim_answer_free(sim_person_request(sim, owner, &(struct control_request){.kind = CONTROL_DRAIN}));
+        sim_answer_free(sim_client_request(sim, owner, &(struct control_request){.kind = CONTROL_DRAIN}));
         sim_run(sim, SECONDS(20));
         set_condition(sim, 0);
         sim_run(sim, SECONDS(20));

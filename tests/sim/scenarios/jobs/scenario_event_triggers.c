@@ -1,12 +1,12 @@
 // scenario_event_triggers.c - event-triggered jobs: boot, custom events and membership changes.
 #include "crdt/event_set.h"
-#include "node/core/job/jobs.h"
 #include "node/core/core_state.h"
+#include "node/core/job/jobs.h"
 #include "proto/base/arena.h"
 #include "proto/local/control.h"
+#include "proto/reason/reason.h"
 #include "proto/record/definition.h"
 #include "proto/record/ledger.h"
-#include "proto/reason/reason.h"
 #include "tests/sim/world/scenario.h"
 
 #include <string.h>
@@ -84,7 +84,7 @@ static void boot_job_is_reported_as_due_after_boot(void **state)
     sim_run(sim, MINUTES(2));
     assert_int_equal(scenario_starts(sim, "late"), 1);
     const struct control_request request = {.kind = CONTROL_RUNS, .job = "main/late", .run = "", .limit = 9};
-    struct sim_answer *answer = sim_person_request(sim, node, &request);
+    struct sim_answer *answer = sim_client_request(sim, node, &request);
     struct arena arena = {0};
     struct control_reply reply;
     sim_answer_get(answer, 0, &arena, &reply);
@@ -122,7 +122,7 @@ static const struct definition_trigger ON_DEPLOY = {.kind = DEFINITION_EVENT, .n
 static void emit(struct sim_node *node, const char *event)
 {
     struct sim_record record = sim_job_emit(node->sim, event, HOURS(1));
-    assert_int_equal(sim_person_put(node->sim, node, record), SIM_PUT_ADDED);
+    assert_int_equal(sim_client_put(node->sim, node, record), SIM_PUT_ADDED);
 }
 
 static void event_runs_job_once_wherever_it_is_emitted(void **state)
@@ -326,7 +326,7 @@ static void a_storm_of_events_is_refused_at_little_cost(void **state)
     size_t taken = 0, refused = 0;
     scenario_define(node, &job);
     for (int i = 0; i < EVENT_SET_SIGNER_COUNT_MAX + 500; i++) {
-        enum sim_put outcome = sim_person_put(sim, node, sim_job_emit(sim, "storm", HOURS(1)));
+        enum sim_put outcome = sim_client_put(sim, node, sim_job_emit(sim, "storm", HOURS(1)));
         taken += outcome == SIM_PUT_ADDED;
         refused += outcome == SIM_PUT_REFUSED;
     }

@@ -1,5 +1,5 @@
-// scenario_failure_policy.c - a job's failure policy (retries, limits, patterns, auto-pause) holds across owner
-// changes.
+// scenario_failure_policy.c - a job's failure policy (retries, limits, patterns, auto-pause) holds across
+// owner changes.
 #include "proto/reason/reason.h"
 #include "tests/sim/world/scenario.h"
 

@@ -56,7 +56,7 @@ static size_t starts_on(const struct sim *sim, size_t node)
 static void shards_spread_evenly_and_run_is_ok_when_all_are(void **state)
 {
     (void)state;
-    struct sim *sim = begin(3, (struct sim_job){.parts = {.kind = PARTS_SHARDS, .count = 6},
+    struct sim *sim = begin(3, (struct sim_job){.parts = {.kind = SPREAD_SHARDS, .count = 6},
                                                 .work = {"for=5000", "spread=20000"}});
     scenario_until(sim, "2026-09-22 10:01:01");
     for (size_t i = 0; i < 3; i++)
@@ -74,7 +74,7 @@ static void shard_of_any_dead_node_runs_elsewhere(void **state)
     (void)state;
     for (size_t i = 0; i < 4; i++) {
         struct sim *sim =
-            begin(4, (struct sim_job){.parts = {.kind = PARTS_SHARDS, .count = 4}, .work = {"for=30000"}});
+            begin(4, (struct sim_job){.parts = {.kind = SPREAD_SHARDS, .count = 4}, .work = {"for=30000"}});
         scenario_until(sim, "2026-09-22 10:01:05");
         sim_node_power_cut(sim->nodes[i]);
         scenario_until(sim, "2026-09-22 10:03:00");
@@ -87,7 +87,7 @@ static void shard_of_any_dead_node_runs_elsewhere(void **state)
 static void shards_are_retried_but_fanout_run_is_not(void **state)
 {
     (void)state;
-    struct sim *sim = begin(2, (struct sim_job){.parts = {.kind = PARTS_SHARDS, .count = 3},
+    struct sim *sim = begin(2, (struct sim_job){.parts = {.kind = SPREAD_SHARDS, .count = 3},
                                                 .retry_times = 1,
                                                 .retry_delay_ms = 4000,
                                                 .work = {"exit=1"}});
@@ -105,11 +105,11 @@ static void downstream_job_runs_once_after_all_shards(void **state)
     static const char *const upstream[] = {"main/work"};
     static const struct definition_trigger after = {
         .kind = DEFINITION_AFTER, .jobs = upstream, .job_count = 1};
-    struct sim *sim = begin(4, (struct sim_job){.parts = {.kind = PARTS_SHARDS, .count = 4},
+    struct sim *sim = begin(4, (struct sim_job){.parts = {.kind = SPREAD_SHARDS, .count = 4},
                                                 .work = {"for=1000", "spread=9000"}});
     scenario_define(
         sim->nodes[0],
-        &(struct sim_job){.name = "next", .waits = &after, .parts = {.kind = PARTS_NODES, .count = 4}});
+        &(struct sim_job){.name = "next", .waits = &after, .parts = {.kind = SPREAD_NODES, .count = 4}});
     scenario_until(sim, "2026-09-22 10:02:00");
     assert_int_equal(scenario_starts(sim, "next"), 4);
     for (size_t i = 0; i < 4; i++)
@@ -121,7 +121,7 @@ static void job_is_busy_while_tasks_run(void **state)
 {
     (void)state;
     struct sim *sim = begin(3, (struct sim_job){.every_ms = MINUTES(1),
-                                                .parts = {.kind = PARTS_NODES, .count = 2},
+                                                .parts = {.kind = SPREAD_NODES, .count = 2},
                                                 .work = {"for=90000"}});
     scenario_until(sim, "2026-09-22 10:04:50");
     assert_int_equal(scenario_starts(sim, "work"), 4);
@@ -133,7 +133,7 @@ static void run_on_n_nodes_reports_shortfall(void **state)
 {
     (void)state;
     struct sim *sim =
-        begin(3, (struct sim_job){.every_ms = MINUTES(1), .parts = {.kind = PARTS_NODES, .count = 3}});
+        begin(3, (struct sim_job){.every_ms = MINUTES(1), .parts = {.kind = SPREAD_NODES, .count = 3}});
     scenario_until(sim, "2026-09-22 10:01:10");
     assert_fanout(sim, LEDGER_OK, "3 of 3 nodes ok");
     sim_node_power_cut(sim->nodes[2]);
@@ -148,7 +148,7 @@ static void cancel_ends_all_tasks(void **state)
 {
     (void)state;
     struct sim *sim =
-        begin(3, (struct sim_job){.parts = {.kind = PARTS_SHARDS, .count = 5}, .work = {"for=600000"}});
+        begin(3, (struct sim_job){.parts = {.kind = SPREAD_SHARDS, .count = 5}, .work = {"for=600000"}});
     scenario_until(sim, "2026-09-22 10:01:10");
     scenario_cancel(sim->nodes[0], "work");
     sim_run(sim, SECONDS(10));
@@ -160,7 +160,7 @@ static void cancel_ends_all_tasks(void **state)
 static void retry_dropped_by_new_schedule_blocks_no_fanout(void **state)
 {
     (void)state;
-    struct sim *sim = begin(2, (struct sim_job){.parts = {.kind = PARTS_SHARDS, .count = 2},
+    struct sim *sim = begin(2, (struct sim_job){.parts = {.kind = SPREAD_SHARDS, .count = 2},
                                                 .retry_times = 1,
                                                 .work = {"for=20000", "exit=1"}});
     scenario_until(sim, "2026-09-22 10:01:05");
@@ -176,7 +176,7 @@ static void retry_dropped_by_new_schedule_blocks_no_fanout(void **state)
 static void restored_node_runs_its_task(void **state)
 {
     (void)state;
-    struct sim *sim = begin(2, (struct sim_job){.parts = {.kind = PARTS_NODES, .count = 2}});
+    struct sim *sim = begin(2, (struct sim_job){.parts = {.kind = SPREAD_NODES, .count = 2}});
     struct sim_node *node = scenario_other(sim, scenario_owner(sim, "work"));
     sim_node_power_cut(node);
     sim_disk_save(&node->disk);
@@ -195,8 +195,8 @@ static void restored_node_runs_its_task(void **state)
 
 // --- rolling ---
 
-static const struct parts ROLLING = {
-    .kind = PARTS_ROLLING, .canary_count = 1, .batch_count = 2, .wait_ms = 30000};
+static const struct spread ROLLING = {
+    .kind = SPREAD_ROLLING, .canary_count = 1, .batch_count = 2, .wait_ms = 30000};
 
 // Asserts that the batches n1, n2 and n3, n4 and n5 each ran once, in that order, with the wait between them.
 static void assert_rolled(struct sim *sim)
@@ -238,7 +238,7 @@ static void rollout_survives_owner_restart_at_any_time(void **state)
 static void rollout_survives_owner_death(void **state)
 {
     (void)state;
-    struct sim *sim = begin(4, (struct sim_job){.parts = {.kind = PARTS_ROLLING, .wait_ms = 60000}});
+    struct sim *sim = begin(4, (struct sim_job){.parts = {.kind = SPREAD_ROLLING, .wait_ms = 60000}});
     struct sim_node *owner = scenario_owner(sim, "work");
     assert_true(owner->index < 3);
     scenario_until(sim, "2026-09-22 10:01:20");
@@ -254,7 +254,7 @@ static void rollout_survives_owner_death(void **state)
 static void old_tasks_are_not_repeated_after_fleet_power_cut(void **state)
 {
     (void)state;
-    struct sim *sim = begin(3, (struct sim_job){.parts = {.kind = PARTS_ROLLING, .wait_ms = HOURS(2)}});
+    struct sim *sim = begin(3, (struct sim_job){.parts = {.kind = SPREAD_ROLLING, .wait_ms = HOURS(2)}});
     scenario_define(sim->nodes[0], &(struct sim_job){.name = "noise", .every_ms = 15000});
     scenario_until(sim, "2026-09-22 13:50:00");
     for (size_t i = 0; i < 3; i++)
@@ -272,7 +272,7 @@ static void old_tasks_are_not_repeated_after_fleet_power_cut(void **state)
 static void failed_canary_stops_rollout_until_resumed_on_new_owner(void **state)
 {
     (void)state;
-    struct parts parts = ROLLING;
+    struct spread parts = ROLLING;
     parts.failed_percent = 100;
     struct sim *sim = begin(5, (struct sim_job){.parts = parts, .work = {"fails=1"}});
     scenario_until(sim, "2026-09-22 10:30:00");
@@ -296,9 +296,9 @@ static void failed_canary_stops_rollout_until_resumed_on_new_owner(void **state)
 static void rollout_stops_at_failure_limit_and_resume_retries(void **state)
 {
     (void)state;
-    struct sim *sim =
-        begin(5, (struct sim_job){.parts = {.kind = PARTS_ROLLING, .batch_percent = 40, .failed_percent = 40},
-                                  .work = {"exit=1"}});
+    struct sim *sim = begin(
+        5, (struct sim_job){.parts = {.kind = SPREAD_ROLLING, .batch_percent = 40, .failed_percent = 40},
+                            .work = {"exit=1"}});
     scenario_until(sim, "2026-09-22 10:05:00");
     assert_int_equal(scenario_starts(sim, "work"), 4);
     struct sim_job mended = sim_jobs_find(sim, "work")->job;
@@ -333,7 +333,7 @@ static void two_rollouts_do_not_overlap_on_one_node(void **state)
     (void)state;
     struct sim *sim = begin(2, (struct sim_job){.every_ms = HOURS(24),
                                                 .max_parallel = 1,
-                                                .parts = {.kind = PARTS_ROLLING},
+                                                .parts = {.kind = SPREAD_ROLLING},
                                                 .work = {"for=100000"}});
     scenario_partition(sim, 1, 2);
     for (size_t i = 0; i < 2; i++) {

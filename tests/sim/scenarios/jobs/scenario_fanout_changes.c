@@ -1,5 +1,5 @@
-// scenario_fanout_changes.c - a fan-out run in progress has its job edited or deleted, or its outcome decided by
-// another node.
+// scenario_fanout_changes.c - a fan-out run in progress has its job edited or deleted, or its outcome decided
+// by another node.
 #include "tests/sim/world/scenario.h"
 
 #include "node/core/core_state.h"
@@ -9,7 +9,7 @@
 #include <stdio.h>
 #include <string.h>
 
-static const struct parts ROLLING = {.kind = PARTS_ROLLING, .wait_ms = 5000};
+static const struct spread ROLLING = {.kind = SPREAD_ROLLING, .wait_ms = 5000};
 static const struct definition_trigger ON_DEPLOY = {.kind = DEFINITION_EVENT, .name = "main/deploy"};
 
 // Starts a fleet with the job, which is due at 10:01 unless it has its own trigger.
@@ -23,7 +23,7 @@ static struct sim *begin(size_t node_count, struct sim_job job)
     return sim;
 }
 
-static void spread(struct sim *sim, enum definition_spread how, struct parts parts)
+static void spread(struct sim *sim, enum definition_spread how, struct spread parts)
 {
     struct sim_job job = sim_jobs_find(sim, "work")->job;
     job.spread = how;
@@ -65,7 +65,7 @@ static size_t starts_of(const struct sim *sim, const char *due)
 }
 
 // Changes how the job fans out during a rollout: once during each task, and once between tasks.
-static void edit_during_rollout(enum definition_spread how, struct parts parts, size_t start_count)
+static void edit_during_rollout(enum definition_spread how, struct spread parts, size_t start_count)
 {
     for (uint64_t after_ms = 2000; after_ms < 30000; after_ms += 5000) {
         struct sim *sim =
@@ -83,19 +83,19 @@ static void edit_during_rollout(enum definition_spread how, struct parts parts, 
 static void rollout_ends_when_job_is_changed_to_one_node(void **state)
 {
     (void)state;
-    edit_during_rollout(DEFINITION_SPREAD_ONE, (struct parts){0}, 1);
+    edit_during_rollout(DEFINITION_SPREAD_ONE, (struct spread){0}, 1);
 }
 
 static void rollout_ends_when_job_is_changed_to_all_nodes(void **state)
 {
     (void)state;
-    edit_during_rollout(DEFINITION_SPREAD_ALL, (struct parts){0}, 3);
+    edit_during_rollout(DEFINITION_SPREAD_ALL, (struct spread){0}, 3);
 }
 
 static void rollout_ends_when_job_is_changed_to_shards(void **state)
 {
     (void)state;
-    edit_during_rollout(DEFINITION_SPREAD_ONE, (struct parts){.kind = PARTS_SHARDS, .count = 4}, 4);
+    edit_during_rollout(DEFINITION_SPREAD_ONE, (struct spread){.kind = SPREAD_SHARDS, .count = 4}, 4);
 }
 
 static void per_node_job_changed_to_rolling_has_one_owner(void **state)
@@ -117,13 +117,13 @@ static void started_run_keeps_its_shard_count(void **state)
     (void)state;
     for (int is_manual = 0; is_manual < 2; is_manual++) {
         struct sim *sim = begin(3, (struct sim_job){.every_ms = is_manual ? HOURS(24) : 0,
-                                                    .parts = {.kind = PARTS_SHARDS, .count = 2},
+                                                    .parts = {.kind = SPREAD_SHARDS, .count = 2},
                                                     .work = {"for=20000"}});
         scenario_until(sim, "2026-09-22 10:01:00");
         if (is_manual)
             scenario_run_now(sim->nodes[0], "work");
         sim_run(sim, SECONDS(5));
-        spread(sim, DEFINITION_SPREAD_ONE, (struct parts){.kind = PARTS_SHARDS, .count = 3});
+        spread(sim, DEFINITION_SPREAD_ONE, (struct spread){.kind = SPREAD_SHARDS, .count = 3});
         sim_run(sim, MINUTES(1));
         assert_int_equal(scenario_starts(sim, "work"), 2);
         assert_first(sim, LEDGER_OK, "2 of 2 tasks ok");
@@ -136,10 +136,10 @@ static void remote_manual_run_does_not_block_job_changed_to_per_node(void **stat
     (void)state;
     struct sim *sim = begin(3, (struct sim_job){.every_ms = MINUTES(1), .work = {"for=20000"}});
     struct sim_node *other = scenario_other(sim, scenario_owner(sim, "work"));
-    assert_int_equal(sim_person_put(sim, other, sim_job_run_on(sim, "work", &other->identity->id)),
+    assert_int_equal(sim_client_put(sim, other, sim_job_run_on(sim, "work", &other->identity->id)),
                      SIM_PUT_ADDED);
     sim_run(sim, SECONDS(5));
-    spread(sim, DEFINITION_SPREAD_ALL, (struct parts){0});
+    spread(sim, DEFINITION_SPREAD_ALL, (struct spread){0});
     scenario_until(sim, "2026-09-22 10:02:30");
     assert_int_equal(starts_of(sim, "2026-09-22 10:02:00"), 3);
     scenario_end(sim);
@@ -169,21 +169,21 @@ static void max_shards_run_once_each_despite_owner_restart(void **state)
     scenario_define(sim->nodes[0],
                     &(struct sim_job){.name = "work",
                                       .at_ms = scenario_time("2026-09-22 10:01:00"),
-                                      .parts = {.kind = PARTS_SHARDS, .count = PARTS_COUNT_MAX},
+                                      .parts = {.kind = SPREAD_SHARDS, .count = SPREAD_COUNT_MAX},
                                       .work = {"for=10000", "spread=10000"}});
     scenario_until(sim, "2026-09-22 10:01:25");
     sim_node_kill_network(scenario_owner(sim, "work"));
     sim_run(sim, SECONDS(25));
     sim_node_kill_network(scenario_owner(sim, "work"));
     sim_run(sim, MINUTES(3));
-    assert_int_equal(scenario_starts(sim, "work"), PARTS_COUNT_MAX);
+    assert_int_equal(scenario_starts(sim, "work"), SPREAD_COUNT_MAX);
     assert_first(sim, LEDGER_OK, "256 of 256 shards ok");
     scenario_end(sim);
 }
 
 static void emit(struct sim *sim)
 {
-    assert_int_equal(sim_person_put(sim, sim->nodes[0], sim_job_emit(sim, "deploy", HOURS(1))),
+    assert_int_equal(sim_client_put(sim, sim->nodes[0], sim_job_emit(sim, "deploy", HOURS(1))),
                      SIM_PUT_ADDED);
 }
 
@@ -191,7 +191,7 @@ static void shards_do_not_count_as_events(void **state)
 {
     (void)state;
     struct sim *sim = begin(3, (struct sim_job){.waits = &ON_DEPLOY,
-                                                .parts = {.kind = PARTS_SHARDS, .count = 64},
+                                                .parts = {.kind = SPREAD_SHARDS, .count = 64},
                                                 .work = {"for=20000"}});
     emit(sim);
     sim_run(sim, SECONDS(5));
@@ -205,7 +205,7 @@ static void rollout_outlasts_its_run_request(void **state)
 {
     (void)state;
     struct sim *sim = begin(
-        3, (struct sim_job){.every_ms = HOURS(24), .parts = {.kind = PARTS_ROLLING, .wait_ms = HOURS(1)}});
+        3, (struct sim_job){.every_ms = HOURS(24), .parts = {.kind = SPREAD_ROLLING, .wait_ms = HOURS(1)}});
     scenario_run_now(sim->nodes[0], "work");
     sim_run(sim, MINUTES(125));
     assert_first(sim, LEDGER_OK, "3 of 3 nodes ok");
@@ -216,14 +216,14 @@ static void rollout_outlasts_its_run_request(void **state)
 static void tasks_start_once_despite_outcome_from_another_node(void **state)
 {
     (void)state;
-    struct sim *sim = begin(3, (struct sim_job){.parts = {.kind = PARTS_SHARDS, .count = 3},
+    struct sim *sim = begin(3, (struct sim_job){.parts = {.kind = SPREAD_SHARDS, .count = 3},
                                                 .work = {"for=5000", "spread=20000"}});
     struct sim_node *owner = scenario_owner(sim, "work"), *other = scenario_other(sim, owner);
     scenario_until(sim, "2026-09-22 10:01:02");
-    const struct ledger_verdict verdict = {
-        .occurrence = sim_liar_due(other, "main/work", scenario_time("2026-09-22 10:01:00")),
+    const struct ledger_skip skip = {
+        .occurrence = sim_malicious_due(other, "main/work", scenario_time("2026-09-22 10:01:00")),
         .status = LEDGER_MISSED};
-    sim_liar_skip(other, owner, &verdict);
+    sim_malicious_skip(other, owner, &skip);
     sim_run(sim, MINUTES(2));
     assert_int_equal(scenario_starts(sim, "work"), 3);
     assert_first(sim, LEDGER_OK, "3 of 3 shards ok");
@@ -237,9 +237,9 @@ static void forged_fanout_claim_blocks_no_rollout(void **state)
     struct sim_node *owner = scenario_owner(sim, "work"), *attacker = scenario_other(sim, owner);
     scenario_until(sim, "2026-09-22 10:01:02");
     const struct ledger_claim claim = {
-        .occurrence = sim_liar_due(attacker, "main/work", scenario_time("2026-09-22 10:01:00")),
+        .occurrence = sim_malicious_due(attacker, "main/work", scenario_time("2026-09-22 10:01:00")),
         .epoch.number = 999};
-    sim_liar_claim(attacker, owner, &claim);
+    sim_malicious_claim(attacker, owner, &claim);
     sim_run(sim, MINUTES(2));
     assert_int_equal(scenario_starts(sim, "work"), 3);
     assert_first(sim, LEDGER_OK, "3 of 3 nodes ok");
@@ -251,16 +251,16 @@ static void late_claims_do_not_reopen_failed_shards(void **state)
 {
     (void)state;
     struct sim *sim =
-        begin(3, (struct sim_job){.parts = {.kind = PARTS_SHARDS, .count = 2}, .work = {"exit=1"}});
+        begin(3, (struct sim_job){.parts = {.kind = SPREAD_SHARDS, .count = 2}, .work = {"exit=1"}});
     struct sim_node *other = scenario_other(sim, scenario_owner(sim, "work"));
     scenario_until(sim, "2026-09-22 10:01:10");
-    struct ledger_claim claim = {.occurrence =
-                                     sim_liar_due(other, "main/work", scenario_time("2026-09-22 10:01:00")),
-                                 .attempt = 2,
-                                 .epoch.number = 1};
+    struct ledger_claim claim = {
+        .occurrence = sim_malicious_due(other, "main/work", scenario_time("2026-09-22 10:01:00")),
+        .attempt = 2,
+        .epoch.number = 1};
     for (size_t i = 0; i < 2; i++) {
-        sim_liar_claim(other, scenario_owner(sim, "work"), &claim);
-        claim.occurrence.target = parts_target((struct parts_place){.number = 1, .count = 2});
+        sim_malicious_claim(other, scenario_owner(sim, "work"), &claim);
+        claim.occurrence.target = spread_target((struct spread_place){.number = 1, .count = 2});
     }
     sim_run(sim, MINUTES(2));
     assert_first(sim, LEDGER_FAILED, "2 of 2 shards failed");

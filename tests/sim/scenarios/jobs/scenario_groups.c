@@ -174,7 +174,7 @@ static void shards_request_permits_on_their_executor(void **state)
     struct scene scene = begin();
     scenario_define(scene.a, &(struct sim_job){.name = "shards",
                                                .at_ms = sim_wall_ms(scene.sim) + 3000,
-                                               .parts = {.kind = PARTS_SHARDS, .count = 6},
+                                               .parts = {.kind = SPREAD_SHARDS, .count = 6},
                                                .group = {"backups", 2, ""},
                                                .work = {"for=30000"}});
     sim_run(scene.sim, MINUTES(2));
@@ -202,7 +202,7 @@ static void put_on_site(struct sim_node *node, const char *site)
     signed_.id =
         envelope_sign(&node->sim->fleet->operator_, ENVELOPE_NODE, buffer_view(&body), &signed_.envelope);
     buffer_deinit(&body);
-    assert_int_equal(sim_person_put(node->sim, node, signed_), SIM_PUT_ADDED);
+    assert_int_equal(sim_client_put(node->sim, node, signed_), SIM_PUT_ADDED);
 }
 
 // Two nodes have no site label, and together count as one more site.
@@ -355,7 +355,7 @@ static void forge(struct sim_node *liar, struct sim_node *to, enum message_type 
 {
     struct buffer body = {0};
     permit_list_encode(list, &body);
-    sim_liar_send(liar, to, type, buffer_view(&body));
+    sim_malicious_send(liar, to, type, buffer_view(&body));
     buffer_deinit(&body);
 }
 
@@ -372,7 +372,7 @@ static void forged_grants_and_unknown_groups_are_ignored(void **state)
         forge(scene.c, scene.owner, MESSAGE_PERMITS, &list);
     }
     permit_list_deinit(&list);
-    sim_liar_send(scene.c, scene.owner, MESSAGE_PERMITS, bytes_of_text("no list at all"));
+    sim_malicious_send(scene.c, scene.owner, MESSAGE_PERMITS, bytes_of_text("no list at all"));
     sim_run(scene.sim, SECONDS(2));
     assert_int_equal(scene.owner->core->groups.count, 1);
     assert_int_equal(scene.owner->core->self.rejected, 1);
@@ -411,7 +411,7 @@ static void permits_of_expelled_node_are_released(void **state)
         support_revoke((uint8_t)(SIM_FLEET_FIRST_SEED + scene.c->index), (uint64_t)sim_wall_ms(sim) << 16);
     record.id =
         support_sign_entry(&sim->fleet->root, 2, &sim->fleet->records[1].id.hash, entry, &record.envelope);
-    assert_int_equal(sim_person_put(sim, scene.b, record), SIM_PUT_ADDED);
+    assert_int_equal(sim_client_put(sim, scene.b, record), SIM_PUT_ADDED);
     sim_run(sim, SECONDS(5));
     assert_int_equal(scenario_starts(sim, "second"), 1);
     scenario_end(sim);

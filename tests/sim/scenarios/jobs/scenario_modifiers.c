@@ -53,7 +53,7 @@ static void jitter_is_reported_separately_from_due_time(void **state)
     sim_run(sim, MINUTES(9));
     const struct control_request request = {
         .kind = CONTROL_RUNS, .job = "main/digest", .run = "", .limit = 9};
-    struct sim_answer *answer = sim_person_request(sim, sim->nodes[1], &request);
+    struct sim_answer *answer = sim_client_request(sim, sim->nodes[1], &request);
     struct arena arena = {0};
     struct control_reply reply;
     sim_answer_get(answer, 0, &arena, &reply);
@@ -402,7 +402,7 @@ static void a_failed_run_is_tried_again_before_the_interval_begins(void **state)
 static void backfill(struct sim_node *node, const char *name, const char *from, const char *until)
 {
     struct sim_record request = sim_job_backfill(node->sim, name, scenario_time(from), scenario_time(until));
-    assert_int_equal(sim_person_put(node->sim, node, request), SIM_PUT_ADDED);
+    assert_int_equal(sim_client_put(node->sim, node, request), SIM_PUT_ADDED);
 }
 
 static const struct sim_job each_minute = {.name = "digest", .every_ms = MINUTES(1), .work = {"for=3000"}};
@@ -483,7 +483,7 @@ static void a_backfill_may_be_cancelled(void **state)
 static void pause_until(struct sim_node *node, const char *name, const char *until)
 {
     struct sim_record pause = sim_job_pause_until(node->sim, name, scenario_time(until));
-    assert_int_equal(sim_person_put(node->sim, node, pause), SIM_PUT_ADDED);
+    assert_int_equal(sim_client_put(node->sim, node, pause), SIM_PUT_ADDED);
 }
 
 static void a_pause_ends_by_itself_at_its_time(void **state)
@@ -529,7 +529,7 @@ static size_t zone_problems(struct sim_node *node, char text[256])
     struct arena arena = {0};
     struct control_reply reply;
     const struct control_request request = {.kind = CONTROL_STATUS, .job = "", .run = ""};
-    struct sim_answer *answer = sim_person_request(node->sim, node, &request);
+    struct sim_answer *answer = sim_client_request(node->sim, node, &request);
     size_t count = 0;
     sim_answer_get(answer, 0, &arena, &reply);
     for (size_t i = 0; i < reply.is.status.problem_count; i++) {

@@ -101,7 +101,7 @@ static void task_goes_to_preferred_node_first(void **state)
     for (size_t i = 0; i < NODE_COUNT; i++)
         scenario_define(sim->nodes[0], &(struct sim_job){.name = NAMES[i],
                                                          .prefer = NAMES[i],
-                                                         .parts = {.kind = PARTS_NODES, .count = 2},
+                                                         .parts = {.kind = SPREAD_NODES, .count = 2},
                                                          .at_ms = scenario_time("2026-09-22 10:00:30")});
     scenario_until(sim, "2026-09-22 10:00:40");
     for (size_t i = 0; i < NODE_COUNT; i++) {
@@ -118,9 +118,9 @@ static void nothing_runs_on_excluded_node(void **state)
     const struct sim_job jobs[] = {
         {.name = "each", .spread = DEFINITION_SPREAD_ALL},
         {.name = "shards",
-         .parts = {.kind = PARTS_SHARDS, .count = 6},
+         .parts = {.kind = SPREAD_SHARDS, .count = 6},
          .work = {"for=2000"}}, // some shards wait although the excluded n2 is idle
-        {.name = "rolls", .parts = {.kind = PARTS_ROLLING}},
+        {.name = "rolls", .parts = {.kind = SPREAD_ROLLING}},
         {.name = "retried", .retry_times = 3, .retry_on = DEFINITION_RETRY_ON_OTHER, .work = {"exit=1"}},
     };
     const size_t start_counts[] = {3, 6, 3, 4};

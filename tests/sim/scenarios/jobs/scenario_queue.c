@@ -34,7 +34,7 @@ struct report {
     struct control_queue_entry turn;
     struct control_run run;
     char text[256]; // the job that blocks the run, or the run's reason
-    char discipline[DISCIPLINE_TEXT_ROOM];
+    char discipline[DISCIPLINE_TEXT_SIZE];
     size_t count;
 };
 

@@ -67,7 +67,7 @@ static struct world begin(struct sim_job job)
 
 struct report {
     struct control_run run;
-    char node[NAME_ROOM], owner[NAME_ROOM], reason[256];
+    char node[NAME_SIZE], owner[NAME_SIZE], reason[256];
     size_t count;
 };
 
@@ -95,13 +95,14 @@ enum moment { OFFERED, CLAIMED, DISPATCHED, ACCEPTED, STARTED, ENDED, MOMENT_COU
 
 static bool has_reached(const struct world *world, enum moment moment)
 {
-    static const enum handover_state states[] = {HANDOVER_OFFERED, HANDOVER_CLAIMED, HANDOVER_SENT};
-    const struct handover *handover = &world->owner->core->schedule.handover;
+    static const enum remote_dispatch_state states[] = {REMOTE_DISPATCH_OFFERED, REMOTE_DISPATCH_CLAIMED,
+                                                        REMOTE_DISPATCH_SENT};
+    const struct remote_dispatch *handover = &world->owner->core->schedule.handover;
     const struct sim_start *start = sim_check_last_start(world->sim, "work");
     if (moment <= DISPATCHED)
         return handover->count && handover->items[handover->count - 1].state == states[moment];
     if (moment == ACCEPTED)
-        return jobs_find(&world->executor->core->jobs, "main/work")->tenure.is_executor;
+        return jobs_find(&world->executor->core->jobs, "main/work")->ownership.is_executor;
     return start && (moment == STARTED || start->ended_ms);
 }
 
@@ -151,7 +152,7 @@ static void busy_owner_dispatches_to_idle_node(void **state)
     assert_int_equal(report.run.attempt, 1);
     assert_string_equal(report.node, world.executor->identity->name);
     assert_string_equal(report.owner, world.owner->identity->name);
-    assert_in_range(report.run.started_ms - report.run.due_ms, HANDOVER_WAITED_MS, 2000);
+    assert_in_range(report.run.started_ms - report.run.due_ms, REMOTE_DISPATCH_WAITED_MS, 2000);
     assert_ptr_equal(scenario_owner(world.sim, "work"), world.owner);
     scenario_end(world.sim);
 }
@@ -291,14 +292,14 @@ static void dispatch_waits_until_replicas_have_claim(void **state)
 {
     (void)state;
     const struct world world = begin((struct sim_job){0});
-    struct sim_node *keeper = world.sim->nodes[0];
-    while (keeper == world.owner || !is_replica(world.owner, keeper))
-        keeper = world.sim->nodes[keeper->index + 1];
+    struct sim_node *replica = world.sim->nodes[0];
+    while (replica == world.owner || !is_replica(world.owner, replica))
+        replica = world.sim->nodes[replica->index + 1];
     go_to(&world, OFFERED);
-    sim_node_stop(keeper);
+    sim_node_stop(replica);
     sim_run(world.sim, 1000);
     assert_true(has_reached(&world, CLAIMED));
-    sim_node_continue(keeper);
+    sim_node_continue(replica);
     sim_run(world.sim, 500);
     assert_true(has_reached(&world, STARTED));
     scenario_end(world.sim);
@@ -401,7 +402,7 @@ static void manual_run_uses_named_node_or_reports_it_offline(void **state)
     sim_run(sim, SECONDS(5));
     for (size_t i = 0; i < 3; i++) {
         assert_int_equal(
-            sim_person_put(sim, sim->nodes[0], sim_job_run_on(sim, "work", &sim->nodes[i]->identity->id)),
+            sim_client_put(sim, sim->nodes[0], sim_job_run_on(sim, "work", &sim->nodes[i]->identity->id)),
             SIM_PUT_ADDED);
         sim_run(sim, SECONDS(5));
         assert_int_equal(scenario_starts(sim, "work"), i + 1);
@@ -410,7 +411,7 @@ static void manual_run_uses_named_node_or_reports_it_offline(void **state)
     struct sim_node *owner = scenario_owner(sim, "work"), *away = scenario_other(sim, owner);
     sim_node_power_cut(away);
     sim_run(sim, SECONDS(30));
-    assert_int_equal(sim_person_put(sim, owner, sim_job_run_on(sim, "work", &away->identity->id)),
+    assert_int_equal(sim_client_put(sim, owner, sim_job_run_on(sim, "work", &away->identity->id)),
                      SIM_PUT_ADDED);
     sim_run(sim, SECONDS(5));
     assert_int_equal(query(sim).run.status, LEDGER_MISSED);

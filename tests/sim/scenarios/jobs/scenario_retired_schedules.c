@@ -1,4 +1,5 @@
-// scenario_retired_schedules.c - retired schedules: jobs that are deleted or rescheduled while their owner is dead.
+// scenario_retired_schedules.c - retired schedules: jobs that are deleted or rescheduled while their owner is
+// dead.
 #include "tests/sim/world/scenario.h"
 
 #include "node/core/core_state.h"
@@ -113,7 +114,7 @@ static void rescheduled_then_deleted_while_its_owner_is_dead(void **state)
     scenario_end(sim);
 }
 
-static void the_next_keeper_settles_when_the_first_dies_too(void **state)
+static void the_next_replica_settles_when_the_first_dies_too(void **state)
 {
     (void)state;
     for (uint64_t seed = 31; seed <= 34; seed++) {
@@ -181,7 +182,7 @@ static void delete_with_live_owner_writes_no_extra_records(void **state)
     sim_run(sim, MINUTES(4));
     for (size_t i = 0; i < 3; i++) {
         scenario_all(sim->nodes[i], "tick", LEDGER_OK);
-        assert_int_equal(sim->nodes[i]->core->intake.retired.count, 0);
+        assert_int_equal(sim->nodes[i]->core->ingest.retired.count, 0);
     }
     assert_int_equal(scenario_starts(sim, "tick"), starts);
     scenario_end(sim);
@@ -194,7 +195,7 @@ int main(void)
         cmocka_unit_test(rescheduled_while_its_owner_is_dead),
         cmocka_unit_test(deleted_and_recreated_while_its_owner_is_dead),
         cmocka_unit_test(rescheduled_then_deleted_while_its_owner_is_dead),
-        cmocka_unit_test(the_next_keeper_settles_when_the_first_dies_too),
+        cmocka_unit_test(the_next_replica_settles_when_the_first_dies_too),
         cmocka_unit_test(fleet_offline_after_delete_settles_it_later),
         cmocka_unit_test(returning_node_closes_its_per_node_due_times),
         cmocka_unit_test(delete_with_live_owner_writes_no_extra_records),

@@ -112,7 +112,7 @@ static void pending_retry_moves_with_drain(void **state)
     scenario_until(sim, "2026-09-22 10:01:20");
     struct sim_node *owner = scenario_owner(sim, "flaky");
     assert_non_null(owner);
-    sim_answer_free(sim_person_request(sim, owner, &request));
+    sim_answer_free(sim_client_request(sim, owner, &request));
     scenario_until(sim, "2026-09-22 10:10:00");
     expect_attempts(sim, 3);
     expect_delay(sim, 2, 60000, 60100);

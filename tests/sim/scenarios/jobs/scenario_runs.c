@@ -174,7 +174,7 @@ struct log_summary {
 static struct log_summary logs(struct sim_node *node, const char *job)
 {
     const struct control_request request = {.kind = CONTROL_LOGS, .job = job};
-    struct sim_answer *answer = sim_person_request(node->sim, node, &request);
+    struct sim_answer *answer = sim_client_request(node->sim, node, &request);
     struct log_summary log_summary = {.is_in_order = true};
     assert_true(answer->is_done);
     assert_int_equal(answer->exit_status, 0);

@@ -1,11 +1,12 @@
-// scenario_suspension.c - suspended jobs: each due time gets a reason, and each range of them one skip record.
+// scenario_suspension.c - suspended jobs: each due time gets a reason, and each range of them one skip
+// record.
 #include "tests/sim/world/scenario.h"
 
 #include "node/core/core_state.h"
 #include "proto/local/control.h"
+#include "proto/reason/reason.h"
 #include "proto/record/definition.h"
 #include "proto/record/ledger.h"
-#include "proto/reason/reason.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -203,10 +204,10 @@ static void drained_node_skips_its_per_node_runs(void **state)
     struct control_request request = {.kind = CONTROL_DRAIN, .now = true};
     scenario_define(sim->nodes[0], &each);
     scenario_until(sim, "2026-09-22 10:02:05");
-    sim_answer_free(sim_person_request(sim, sim->nodes[1], &request));
+    sim_answer_free(sim_client_request(sim, sim->nodes[1], &request));
     scenario_until(sim, "2026-09-22 10:12:05");
     request.undo = true;
-    sim_answer_free(sim_person_request(sim, sim->nodes[1], &request));
+    sim_answer_free(sim_client_request(sim, sim->nodes[1], &request));
     sim_run(sim, MINUTES(2));
     assert_in_range(scenario_count(sim->nodes[1], "each", LEDGER_SKIPPED), 29, 31);
     assert_int_equal(scenario_count(sim->nodes[0], "each", LEDGER_SKIPPED), 0);

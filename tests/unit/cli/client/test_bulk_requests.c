@@ -1,4 +1,5 @@
-// test_bulk_requests.c - tests that commands batch their requests for many jobs and cache verified signatures.
+// test_bulk_requests.c - tests that commands batch their requests for many jobs and cache verified
+// signatures.
 #include "tests/unit/support/support_world.h"
 
 #include "node/cli/command.h"

@@ -215,7 +215,7 @@ static void new_job_is_signed_with_all_its_options(void **state)
     assert_string_equal(labels_find(&definition.where, "role"), "x");
     assert_int_equal(definition.retry_times, 3);
     assert_int_equal(definition.retry_delay_ms, 10000);
-    assert_true(definition.life == 1 && definition.version == 1 && definition.schedule_version == 1);
+    assert_true(definition.incarnation == 1 && definition.version == 1 && definition.schedule_version == 1);
     arena_deinit(&arena);
     buffer_deinit(&put);
 }

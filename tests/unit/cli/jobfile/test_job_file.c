@@ -95,14 +95,14 @@ static void the_example_of_the_manual_is_read(void **state)
     job_set_deinit(&set);
 }
 
-static struct parts parts_of(const char *text, const char *printed)
+static struct spread parts_of(const char *text, const char *printed)
 {
     struct job_set set, again;
     struct buffer out = {0};
     read_text(text, &set);
     const struct definition *definition = &set.jobs[0].definition;
-    const struct parts parts = definition->parts;
-    assert_true(definition->spread == DEFINITION_SPREAD_ONE && parts_are_valid(&parts));
+    const struct spread parts = definition->parts;
+    assert_true(definition->spread == DEFINITION_SPREAD_ONE && spread_are_valid(&parts));
     buffer_add_text(&out, HEAD);
     job_yaml_print(definition, "a", &out);
     buffer_add_u8(&out, 0);
@@ -123,17 +123,17 @@ static struct parts parts_of(const char *text, const char *printed)
 static void fan_out_options_round_trip(void **state)
 {
     (void)state;
-    struct parts parts = parts_of(SPREAD("spread: 3, retry: 1, retry_on: other"), "spread: 3\n");
-    assert_true(parts.kind == PARTS_NODES && parts.count == 3);
+    struct spread parts = parts_of(SPREAD("spread: 3, retry: 1, retry_on: other"), "spread: 3\n");
+    assert_true(parts.kind == SPREAD_NODES && parts.count == 3);
     parts = parts_of(SPREAD("spread: shards 256, node: nas"), "spread: shards 256\n");
-    assert_true(parts.kind == PARTS_SHARDS && parts.count == 256);
-    assert_int_equal(parts_of(SPREAD("spread: 1"), "").kind, PARTS_NONE);
-    assert_int_equal(parts_of(SPREAD("spread: shards 1"), "").kind, PARTS_NONE);
+    assert_true(parts.kind == SPREAD_SHARDS && parts.count == 256);
+    assert_int_equal(parts_of(SPREAD("spread: 1"), "").kind, SPREAD_NONE);
+    assert_int_equal(parts_of(SPREAD("spread: shards 1"), "").kind, SPREAD_NONE);
     assert_int_equal(parts_of(SPREAD("rolling: 2"), "spread: all\n    rolling: {batch: 2}\n").batch_count, 2);
     assert_int_equal(parts_of(SPREAD("rolling: {canary: 2}"), "{batch: 1, canary: 2}").canary_count, 2);
     parts = parts_of(SPREAD("spread: all, rolling: {batch: 25%, wait: 30s, max_failures: 10%}"),
                      "max_failures: 10%}");
-    assert_true(parts.kind == PARTS_ROLLING && parts.batch_percent == 25 && parts.wait_ms == 30000 &&
+    assert_true(parts.kind == SPREAD_ROLLING && parts.batch_percent == 25 && parts.wait_ms == 30000 &&
                 parts.failed_percent == 10);
 }
 
@@ -555,10 +555,11 @@ static void only_a_schedule_change_bumps_schedule_version(void **state)
     struct definition *base = &first.jobs[0].definition, *a = &command.jobs[0].definition,
                       *b = &time.jobs[0].definition;
     job_change_set_first(base, 3, 100);
-    assert_true(base->life == 3 && base->version == 1 && base->schedule_version == 1 && base->since == 100);
+    assert_true(base->incarnation == 3 && base->version == 1 && base->schedule_version == 1 &&
+                base->since == 100);
     const struct job_change_base from = {.definition = base, .id = id, .settles = {{{8}}}, .settle_count = 1};
     job_change_set_next(a, &from, 200);
-    assert_true(a->life == 3 && a->version == 2 && a->schedule_version == 1 && a->since == 100 &&
+    assert_true(a->incarnation == 3 && a->version == 2 && a->schedule_version == 1 && a->since == 100 &&
                 a->stamp == 200);
     assert_true(hash_equal(&a->edited_from, &id));
     assert_true(a->settle_count == 1 && a->settles[0].b[0] == 8);

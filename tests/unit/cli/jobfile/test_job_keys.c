@@ -41,7 +41,7 @@ static void documented_defaults_match_the_constants(void **state)
     assert_int_equal(job->output_limit_bytes, LIMIT_OUTPUT_SIZE_DEFAULT);
     assert_int_equal(job->priority - 1, DEFINITION_PRIORITY_DEFAULT);
     assert_int_equal(job->wait_limit_ms, DEFINITION_WAIT_LIMIT_MS_MAX);
-    assert_int_equal(job->triggers[0].delay_ms, NEWS_GRACE_MS_DEFAULT);
+    assert_int_equal(job->triggers[0].delay_ms, ALERT_GRACE_MS_DEFAULT);
     buffer_deinit(&text);
     job_set_deinit(&set);
 }

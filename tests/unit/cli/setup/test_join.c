@@ -94,7 +94,7 @@ static void both_signatures_cover_connection_key_and_name(void **state)
 // A joining node and the fake server that answers it.
 struct server {
     struct stream stream;
-    struct joiner joiner;
+    struct join_client joiner;
     struct token token;
     struct agent_keys keys;
 };
@@ -109,25 +109,25 @@ static struct dh_secret secret_of(uint8_t number)
 static void start(struct server *server, uint8_t identity)
 {
     struct dh_secret inviter = secret_of(5);
-    *server = (struct server){.token = {.redeemer_key = dh_public_of(&inviter), .seed = {1}}};
+    *server = (struct server){.token = {.inviter_key = dh_public_of(&inviter), .seed = {1}}};
     server->keys = (struct agent_keys){.signing_seed = {2}, .datagram_secret = {3}};
-    struct joiner_options options = {
+    struct join_client_options options = {
         .token = &server->token, .keys = &server->keys, .name = "gateway", .one_time = secret_of(6)};
     struct stream_options stream = {.identity = secret_of(identity), .one_time = secret_of(7)};
-    joiner_init(&server->joiner, &options);
+    join_client_init(&server->joiner, &options);
     stream_init(&server->stream, &stream);
 }
 
 static void finish(struct server *server)
 {
     stream_deinit(&server->stream);
-    joiner_deinit(&server->joiner);
+    join_client_deinit(&server->joiner);
 }
 
 static int deliver(struct server *server)
 {
     struct buffer *output = stream_output(&server->stream);
-    int outcome = joiner_receive(&server->joiner, buffer_view(output));
+    int outcome = join_client_receive(&server->joiner, buffer_view(output));
     buffer_clear(output);
     return outcome;
 }
@@ -136,15 +136,15 @@ static int deliver(struct server *server)
 static int handshake(struct server *server, struct join_request *ret_request)
 {
     struct stream_event event;
-    stream_receive(&server->stream, buffer_view(joiner_output(&server->joiner)));
-    buffer_clear(joiner_output(&server->joiner));
+    stream_receive(&server->stream, buffer_view(join_client_output(&server->joiner)));
+    buffer_clear(join_client_output(&server->joiner));
     assert_true(stream_next(&server->stream, &event));
     assert_int_equal(event.purpose, STREAM_JOIN);
     assert_int_equal(stream_accept(&server->stream), 0);
     int outcome = deliver(server);
     if (outcome)
         return outcome;
-    stream_receive(&server->stream, buffer_view(joiner_output(&server->joiner)));
+    stream_receive(&server->stream, buffer_view(join_client_output(&server->joiner)));
     assert_true(stream_next(&server->stream, &event));
     assert_int_equal(event.kind, STREAM_EVENT_OPEN);
     assert_int_equal(event.payload.size, 0);
@@ -175,8 +175,8 @@ static void impostor_gets_neither_identity_nor_request(void **state)
     struct server server;
     struct join_request request;
     start(&server, 8);
-    assert_int_equal(handshake(&server, &request), JOINER_IMPOSTOR);
-    assert_int_equal(joiner_output(&server.joiner)->size, 0);
+    assert_int_equal(handshake(&server, &request), JOIN_CLIENT_IMPOSTOR);
+    assert_int_equal(join_client_output(&server.joiner)->size, 0);
     finish(&server);
 }
 
@@ -188,7 +188,7 @@ static int outcome_of_frame(uint8_t type, struct bytes body)
     assert_int_equal(handshake(&server, &request), 0);
     assert_int_equal(stream_send(&server.stream, type, body), 0);
     int outcome = deliver(&server);
-    if (outcome == JOINER_REFUSED)
+    if (outcome == JOIN_CLIENT_REFUSED)
         assert_string_equal(server.joiner.refusal, "because");
     finish(&server);
     return outcome;
@@ -201,14 +201,15 @@ static void invalid_replies_end_the_session(void **state)
     struct buffer list = {0};
     message_list_encode(&(struct bytes){id, 5}, 1, &list);
     assert_int_equal(outcome_of_frame(JOIN_RECORDS, buffer_view(&list)), 0);
-    assert_int_equal(outcome_of_frame(JOIN_ADMITTED, bytes_of(id, sizeof id)), JOINER_ADMITTED);
-    assert_int_equal(outcome_of_frame(JOIN_REFUSED, bytes_of_text("because")), JOINER_REFUSED);
-    assert_int_equal(outcome_of_frame(JOIN_RECORDS, bytes_of(list.data, list.size - 1)), JOINER_MALFORMED);
-    assert_int_equal(outcome_of_frame(JOIN_ADMITTED, bytes_of(id, sizeof id - 1)), JOINER_MALFORMED);
-    assert_int_equal(outcome_of_frame(JOIN_REFUSED, bytes_of_text("")), JOINER_MALFORMED);
-    assert_int_equal(outcome_of_frame(JOIN_REFUSED, bytes_of("\xff\xfe", 2)), JOINER_MALFORMED);
-    assert_int_equal(outcome_of_frame(JOIN_REQUEST, bytes_of(id, sizeof id)), JOINER_MALFORMED);
-    assert_int_equal(outcome_of_frame(99, bytes_of(id, sizeof id)), JOINER_MALFORMED);
+    assert_int_equal(outcome_of_frame(JOIN_ADMITTED, bytes_of(id, sizeof id)), JOIN_CLIENT_ADMITTED);
+    assert_int_equal(outcome_of_frame(JOIN_REFUSED, bytes_of_text("because")), JOIN_CLIENT_REFUSED);
+    assert_int_equal(outcome_of_frame(JOIN_RECORDS, bytes_of(list.data, list.size - 1)),
+                     JOIN_CLIENT_MALFORMED);
+    assert_int_equal(outcome_of_frame(JOIN_ADMITTED, bytes_of(id, sizeof id - 1)), JOIN_CLIENT_MALFORMED);
+    assert_int_equal(outcome_of_frame(JOIN_REFUSED, bytes_of_text("")), JOIN_CLIENT_MALFORMED);
+    assert_int_equal(outcome_of_frame(JOIN_REFUSED, bytes_of("\xff\xfe", 2)), JOIN_CLIENT_MALFORMED);
+    assert_int_equal(outcome_of_frame(JOIN_REQUEST, bytes_of(id, sizeof id)), JOIN_CLIENT_MALFORMED);
+    assert_int_equal(outcome_of_frame(99, bytes_of(id, sizeof id)), JOIN_CLIENT_MALFORMED);
     buffer_deinit(&list);
 }
 
@@ -217,9 +218,9 @@ static void garbage_reply_breaks_the_session(void **state)
     (void)state;
     struct server server;
     start(&server, 5);
-    assert_int_equal(joiner_receive(&server.joiner, bytes_of_text("HTTP/1.1 400 Bad Request\r\n")),
-                     JOINER_BROKEN);
-    assert_int_equal(joiner_receive(&server.joiner, bytes_of_text("more")), JOINER_BROKEN);
+    assert_int_equal(join_client_receive(&server.joiner, bytes_of_text("HTTP/1.1 400 Bad Request\r\n")),
+                     JOIN_CLIENT_BROKEN);
+    assert_int_equal(join_client_receive(&server.joiner, bytes_of_text("more")), JOIN_CLIENT_BROKEN);
     finish(&server);
 }
 

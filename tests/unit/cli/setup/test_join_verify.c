@@ -16,7 +16,7 @@ enum { GATEWAY = 150, CAMERA, SIZE_MAX_OF_TEST = 64 };
 // The state after a successful join with an honest inviting node.
 static struct inviter inviter;
 static struct agent_keys gateway;
-static struct joiner joiner;
+static struct join_client joiner;
 static struct bytes records[SIZE_MAX_OF_TEST]; // views into the joiner's record buffer
 static size_t record_count;
 
@@ -26,11 +26,11 @@ static int setup(void **state)
     inviter_init(&inviter, NULL);
     gateway = inviter_machine_keys(GATEWAY);
     inviter_connect(&inviter, &joiner, &gateway, "gateway");
-    if (inviter_exchange(&inviter, &joiner) != JOINER_ADMITTED)
+    if (inviter_exchange(&inviter, &joiner) != JOIN_CLIENT_ADMITTED)
         return -1;
     record_count = 0;
     struct reader reader = reader_of(buffer_view(&joiner.records));
-    while (parcel_next(&reader, &records[record_count]))
+    while (record_batch_next(&reader, &records[record_count]))
         record_count++;
     return reader_is_done(&reader) ? 0 : -1;
 }
@@ -38,7 +38,7 @@ static int setup(void **state)
 static int teardown(void **state)
 {
     (void)state;
-    joiner_deinit(&joiner);
+    join_client_deinit(&joiner);
     inviter_deinit(&inviter);
     return 0;
 }
@@ -48,31 +48,31 @@ static struct buffer pack(void)
     struct buffer parcel = {0};
     for (size_t i = 0; i < record_count; i++)
         if (records[i].size)
-            parcel_add(&parcel, records[i]);
+            record_batch_add(&parcel, records[i]);
     return parcel;
 }
 
-static struct newcomer_claim claim_of(const struct buffer *parcel)
+static struct join_verify_claim claim_of(const struct buffer *parcel)
 {
-    return (struct newcomer_claim){.token = &inviter.token,
-                                   .node_key = agent_keys_node_key(&gateway),
-                                   .admission = joiner.admission,
-                                   .records = buffer_view(parcel)};
+    return (struct join_verify_claim){.token = &inviter.token,
+                                      .node_key = agent_keys_node_key(&gateway),
+                                      .admission = joiner.admission,
+                                      .records = buffer_view(parcel)};
 }
 
-static int verify(const struct newcomer_claim *claim)
+static int verify(const struct join_verify_claim *claim)
 {
-    struct newcomer newcomer;
-    int outcome = newcomer_init(&newcomer, claim);
-    assert_non_null(newcomer_outcome_text(outcome));
-    newcomer_deinit(&newcomer);
+    struct join_verify newcomer;
+    int outcome = join_verify_init(&newcomer, claim);
+    assert_non_null(join_verify_outcome_text(outcome));
+    join_verify_deinit(&newcomer);
     return outcome;
 }
 
 static int verify_records(void)
 {
     struct buffer parcel = pack();
-    struct newcomer_claim claim = claim_of(&parcel);
+    struct join_verify_claim claim = claim_of(&parcel);
     int outcome = verify(&claim);
     buffer_deinit(&parcel);
     return outcome;
@@ -117,12 +117,12 @@ static void missing_record_is_detected(void **state)
     static const struct {
         enum envelope_kind kind;
         int outcome;
-    } pieces[] = {{ENVELOPE_GENESIS, NEWCOMER_OTHER_FLEET},
-                  {ENVELOPE_AUTHORITY, NEWCOMER_OLD_LOG},
-                  {ENVELOPE_INVITE, NEWCOMER_NOT_ADMITTED},
-                  {ENVELOPE_ADMISSION, NEWCOMER_NOT_ADMITTED},
-                  {ENVELOPE_KEYS, NEWCOMER_OTHER_INVITER},
-                  {ENVELOPE_NODE, NEWCOMER_NOT_ADMITTED},
+    } pieces[] = {{ENVELOPE_GENESIS, JOIN_VERIFY_OTHER_FLEET},
+                  {ENVELOPE_AUTHORITY, JOIN_VERIFY_OLD_LOG},
+                  {ENVELOPE_INVITE, JOIN_VERIFY_NOT_ADMITTED},
+                  {ENVELOPE_ADMISSION, JOIN_VERIFY_NOT_ADMITTED},
+                  {ENVELOPE_KEYS, JOIN_VERIFY_OTHER_INVITER},
+                  {ENVELOPE_NODE, JOIN_VERIFY_NOT_ADMITTED},
                   {ENVELOPE_ALIVE, 0}};
     struct bytes original[SIZE_MAX_OF_TEST];
     memcpy(original, records, sizeof original);
@@ -158,16 +158,16 @@ static void another_fleet_or_an_older_log_is_refused(void **state)
     (void)state;
     struct buffer parcel = pack();
     struct token token = inviter.token;
-    struct newcomer_claim claim = claim_of(&parcel);
+    struct join_verify_claim claim = claim_of(&parcel);
     claim.token = &token;
     token.fleet.hash.b[0] ^= 1;
-    assert_int_equal(verify(&claim), NEWCOMER_OTHER_FLEET);
+    assert_int_equal(verify(&claim), JOIN_VERIFY_OTHER_FLEET);
     token = inviter.token;
     token.authority_number++;
-    assert_int_equal(verify(&claim), NEWCOMER_OLD_LOG);
+    assert_int_equal(verify(&claim), JOIN_VERIFY_OLD_LOG);
     token = inviter.token;
     token.authority_head.b[5] ^= 1;
-    assert_int_equal(verify(&claim), NEWCOMER_OLD_LOG);
+    assert_int_equal(verify(&claim), JOIN_VERIFY_OLD_LOG);
     buffer_deinit(&parcel);
 }
 
@@ -180,7 +180,7 @@ static void a_log_of_another_root_is_refused(void **state)
     struct authority_log_head head = authority_log_get_head(&inviter.trust.log);
     support_sign_entry(&mallory, 2, &head.id.hash, support_operator(SUPPORT_BOB, &all), &entry);
     records[record_count++] = buffer_view(&entry);
-    assert_int_equal(verify_records(), NEWCOMER_BAD_LOG);
+    assert_int_equal(verify_records(), JOIN_VERIFY_BAD_LOG);
     buffer_deinit(&entry);
 }
 
@@ -189,13 +189,13 @@ static void another_inviter_or_token_is_refused(void **state)
     (void)state;
     struct buffer parcel = pack();
     struct token token = inviter.token;
-    struct newcomer_claim claim = claim_of(&parcel);
+    struct join_verify_claim claim = claim_of(&parcel);
     claim.token = &token;
-    token.redeemer_key.b[0] ^= 1;
-    assert_int_equal(verify(&claim), NEWCOMER_OTHER_INVITER);
+    token.inviter_key.b[0] ^= 1;
+    assert_int_equal(verify(&claim), JOIN_VERIFY_OTHER_INVITER);
     token = inviter.token;
     token.seed[0] ^= 1;
-    assert_int_equal(verify(&claim), NEWCOMER_NOT_OUR_INVITE);
+    assert_int_equal(verify(&claim), JOIN_VERIFY_NOT_OUR_INVITE);
     buffer_deinit(&parcel);
 }
 
@@ -205,14 +205,14 @@ static void admission_of_another_node_is_rejected(void **state)
     (void)state;
     struct agent_keys camera = inviter_machine_keys(CAMERA);
     struct buffer parcel = pack();
-    struct newcomer_claim claim = claim_of(&parcel);
+    struct join_verify_claim claim = claim_of(&parcel);
     claim.node_key = agent_keys_node_key(&camera);
-    assert_int_equal(verify(&claim), NEWCOMER_NOT_ADMITTED);
+    assert_int_equal(verify(&claim), JOIN_VERIFY_NOT_ADMITTED);
     claim = claim_of(&parcel);
     claim.admission = inviter.node_record.id; // a valid record that admits a different node
-    assert_int_equal(verify(&claim), NEWCOMER_NOT_ADMITTED);
+    assert_int_equal(verify(&claim), JOIN_VERIFY_NOT_ADMITTED);
     memset(&claim.admission, 7, sizeof claim.admission);
-    assert_int_equal(verify(&claim), NEWCOMER_NOT_ADMITTED);
+    assert_int_equal(verify(&claim), JOIN_VERIFY_NOT_ADMITTED);
     buffer_deinit(&parcel);
 }
 
@@ -233,7 +233,7 @@ static int verify_admission_by(const struct envelope_signer *signer, const struc
     records[record_count++] = buffer_view(&invited.bytes);
     records[record_count++] = buffer_view(&admitted.bytes);
     struct buffer parcel = pack();
-    struct newcomer_claim claim = claim_of(&parcel);
+    struct join_verify_claim claim = claim_of(&parcel);
     claim.admission = admitted.id;
     int outcome = verify(&claim);
     memcpy(records, original, sizeof original);
@@ -251,10 +251,10 @@ static void admission_not_signed_by_the_inviter_is_rejected(void **state)
     struct envelope_signer self = agent_keys_signer(&gateway);
     self.fleet = inviter.trust.fleet;
     assert_int_equal(verify_admission_by(&inviter.node, &invite), 0);
-    assert_int_equal(verify_admission_by(&self, &invite), NEWCOMER_NOT_ADMITTED);
-    assert_int_equal(verify_admission_by(&inviter.alice, &invite), NEWCOMER_NOT_ADMITTED);
-    invite.redeemer = node_id_of(&self.key);
-    assert_int_equal(verify_admission_by(&inviter.node, &invite), NEWCOMER_NOT_ADMITTED);
+    assert_int_equal(verify_admission_by(&self, &invite), JOIN_VERIFY_NOT_ADMITTED);
+    assert_int_equal(verify_admission_by(&inviter.alice, &invite), JOIN_VERIFY_NOT_ADMITTED);
+    invite.inviter = node_id_of(&self.key);
+    assert_int_equal(verify_admission_by(&inviter.node, &invite), JOIN_VERIFY_NOT_ADMITTED);
 }
 
 static void invite_by_unauthorized_signer_is_rejected(void **state)
@@ -262,7 +262,7 @@ static void invite_by_unauthorized_signer_is_rejected(void **state)
     (void)state;
     struct invite invite = inviter_invite(&inviter);
     inviter.alice = support_signer(&inviter.trust.fleet, SUPPORT_BOB); // Bob is not an operator
-    assert_int_equal(verify_admission_by(&inviter.node, &invite), NEWCOMER_NOT_ADMITTED);
+    assert_int_equal(verify_admission_by(&inviter.node, &invite), JOIN_VERIFY_NOT_ADMITTED);
 }
 
 static void alive_record_needs_a_valid_signature(void **state)
@@ -273,7 +273,7 @@ static void alive_record_needs_a_valid_signature(void **state)
     buffer_add(&corrupt, records[at].data, records[at].size);
     corrupt.data[corrupt.size - 1] ^= 1;
     records[at] = buffer_view(&corrupt);
-    assert_int_equal(verify_records(), NEWCOMER_FORGED);
+    assert_int_equal(verify_records(), JOIN_VERIFY_FORGED);
     buffer_deinit(&corrupt);
 }
 
@@ -283,19 +283,19 @@ static void parcel_truncated_inside_a_record_is_malformed(void **state)
     struct buffer parcel = pack();
     size_t original = parcel.size;
     for (size_t size = 0; size < original; size++) {
-        struct newcomer_claim claim = claim_of(&parcel);
+        struct join_verify_claim claim = claim_of(&parcel);
         claim.records.size = size;
         struct bytes record;
         struct reader reader = reader_of(claim.records);
-        while (parcel_next(&reader, &record))
+        while (record_batch_next(&reader, &record))
             ;
         if (!reader_is_done(&reader))
-            assert_int_equal(verify(&claim), NEWCOMER_MALFORMED);
+            assert_int_equal(verify(&claim), JOIN_VERIFY_MALFORMED);
     }
     uint8_t huge[] = {0xff, 0xff, 0xff, 0x7f, 1};
-    struct newcomer_claim claim = claim_of(&parcel);
+    struct join_verify_claim claim = claim_of(&parcel);
     claim.records = bytes_of(huge, sizeof huge);
-    assert_int_equal(verify(&claim), NEWCOMER_MALFORMED);
+    assert_int_equal(verify(&claim), JOIN_VERIFY_MALFORMED);
     buffer_deinit(&parcel);
 }
 

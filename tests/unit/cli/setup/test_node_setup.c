@@ -1,8 +1,8 @@
 // test_node_setup.c - tests the files that `init` and `join` create for a new node.
 #include "node/io/listen.h"
 #include "node/os/reserve_file.h"
-#include "tests/unit/support/support_setup.h"
 #include "tests/unit/support/store/support_store.h"
+#include "tests/unit/support/support_setup.h"
 
 #include <fcntl.h>
 #include <ftw.h>
@@ -15,7 +15,7 @@
 #include <cmocka.h>
 
 static struct support_store fixture;
-static struct support_birth setup;
+static struct support_setup setup;
 static struct agent_dir dir;
 
 static int set_up(void **state)
@@ -23,7 +23,7 @@ static int set_up(void **state)
     (void)state;
     char path[512];
     support_store_init(&fixture);
-    support_birth_init(&setup);
+    support_setup_init(&setup);
     snprintf(path, sizeof path, "%s/node", fixture.directory);
     return agent_dir_create(&dir, path);
 }
@@ -39,18 +39,18 @@ static int tear_down(void **state)
     (void)state;
     nftw(dir.path, remove_one, 8, FTW_DEPTH | FTW_PHYS);
     agent_dir_close(&dir);
-    support_birth_deinit(&setup);
+    support_setup_deinit(&setup);
     support_store_deinit(&fixture);
     return 0;
 }
 
 static void create_node(void)
 {
-    const struct birth birth = {
+    const struct node_setup birth = {
         .keys = &setup.keys,
         .records = &setup.records,
         .runner = {.pin = {.node_name = "here"}, .genesis = buffer_view(&setup.trust.genesis)}};
-    assert_int_equal(birth_save(&dir, &birth), 0);
+    assert_int_equal(node_setup_save(&dir, &birth), 0);
 }
 
 static struct stat stat_at(int directory, const char *name)
@@ -64,7 +64,7 @@ static void the_store_has_records_and_members_in_one_file(void **state)
 {
     (void)state;
     struct support_rows rows;
-    support_birth_add_alive(&setup, "127.0.0.9:5289");
+    support_setup_add_alive(&setup, "127.0.0.9:5289");
     create_node();
     assert_int_equal(renameat(dir.net, STORE_FILE, AT_FDCWD, fixture.path), 0);
     assert_int_equal(store_open(fixture.path, &fixture.options, &fixture.store), 0);
@@ -86,8 +86,8 @@ static void network_process_owns_its_files(void **state)
     create_node();
     assert_int_equal(stat_at(dir.net, STORE_FILE).st_uid, dir.network_user);
     assert_int_equal(stat_at(dir.net, STORE_FILE).st_mode & 0777, 0600);
-    assert_int_equal(stat_at(dir.net, BALLAST_FILE).st_uid, dir.network_user);
-    assert_int_equal(stat_at(dir.runner, BALLAST_FILE).st_size, BALLAST_SIZE);
+    assert_int_equal(stat_at(dir.net, RESERVE_FILE_FILE).st_uid, dir.network_user);
+    assert_int_equal(stat_at(dir.runner, RESERVE_FILE_FILE).st_size, RESERVE_FILE_SIZE);
     assert_int_equal(faccessat(dir.runner, STORE_FILE, F_OK, 0), -1);
 }
 

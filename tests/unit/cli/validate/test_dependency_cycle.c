@@ -9,7 +9,7 @@
 #include <cmocka.h>
 
 static struct cycle cycle;
-static char text[CYCLE_TEXT_ROOM];
+static char text[CYCLE_TEXT_SIZE];
 
 static int tear_down(void **state)
 {
@@ -112,7 +112,7 @@ static void changing_or_removing_a_job_breaks_the_cycle(void **state)
 static void long_cycle_is_abbreviated(void **state)
 {
     (void)state;
-    char name[NAME_ROOM], before[NAME_JOB_ROOM];
+    char name[NAME_SIZE], before[NAME_JOB_SIZE];
     for (int i = 0; i < 300; i++) {
         snprintf(name, sizeof name, "job-with-a-long-name-%d", i);
         snprintf(before, sizeof before, "main/job-with-a-long-name-%d", (i + 299) % 300);

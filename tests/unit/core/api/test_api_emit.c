@@ -11,7 +11,7 @@
 
 #include <cmocka.h>
 
-static struct support_room *const core = &support_room_fixture;
+static struct support_core *const core = &support_core_fixture;
 
 static void emit(const char *name, struct bytes data)
 {
@@ -78,10 +78,10 @@ static void event_name_and_data_size_are_validated(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        SUPPORT_ROOM_TEST(event_is_durable_before_the_reply),
-        SUPPORT_ROOM_TEST(identical_events_are_not_merged),
-        SUPPORT_ROOM_TEST(bad_clock_or_disk_refuses_events),
-        SUPPORT_ROOM_TEST(event_name_and_data_size_are_validated),
+        SUPPORT_CORE_TEST(event_is_durable_before_the_reply),
+        SUPPORT_CORE_TEST(identical_events_are_not_merged),
+        SUPPORT_CORE_TEST(bad_clock_or_disk_refuses_events),
+        SUPPORT_CORE_TEST(event_name_and_data_size_are_validated),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

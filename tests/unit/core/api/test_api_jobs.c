@@ -1,6 +1,6 @@
 // test_api_jobs.c - tests the job status that clients see: owner, last outcome and next due time.
-#include "node/core/query/pending_answer.h"
 #include "node/core/ingest/ingest.h"
+#include "node/core/query/pending_answer.h"
 #include "proto/peer/message.h"
 #include "tests/unit/support/support_client.h"
 #include "tests/unit/support/support_core.h"
@@ -15,22 +15,22 @@
 
 enum { OTHER = SUPPORT_NODE + 1 };
 
-static struct support_room *const core = &support_room_fixture;
+static struct support_core *const core = &support_core_fixture;
 
 static struct job *add_job(const char *name)
 {
     const struct definition definition = support_definition(name);
-    return support_room_job(core, &definition);
+    return support_core_job(core, &definition);
 }
 
 static void delete_job(const char *name)
 {
-    struct intake_result note;
+    struct ingest_result note;
     struct support_record record = support_delete(&core->keys, &core->keys.alice, name, 2, 1000);
-    assert_int_equal(intake_record(&core->intake, buffer_view(&record.envelope), INTAKE_PEER, &note), 0);
-    intake_apply_changes(&core->intake);
+    assert_int_equal(ingest_record(&core->ingest, buffer_view(&record.envelope), INGEST_PEER, &note), 0);
+    ingest_apply_changes(&core->ingest);
     support_record_deinit(&record);
-    support_room_drain(core);
+    support_core_drain(core);
 }
 
 static const struct support_replies *query(struct control_request request)
@@ -55,7 +55,7 @@ static void named_jobs_come_in_order_without_peer_queries(void **state)
 {
     (void)state;
     static const char *const names[] = {"main/c", "main/a", "main/nowhere"};
-    const struct node_id other = support_room_add_peer(core, OTHER, NULL);
+    const struct node_id other = support_core_add_peer(core, OTHER, NULL);
     (void)add_job("a");
     (void)add_job("b");
     (void)add_job("c");
@@ -64,7 +64,7 @@ static void named_jobs_come_in_order_without_peer_queries(void **state)
     assert_string_equal(got->replies[0].is.job.job, "main/c");
     assert_string_equal(got->replies[1].is.job.job, "main/a");
     assert_int_equal(got->last.exit_status, 0);
-    assert_int_equal(support_room_count_sent(core, &other, MESSAGE_QUERY_STATUS), 0);
+    assert_int_equal(support_core_count_sent(core, &other, MESSAGE_QUERY_STATUS), 0);
 }
 
 static void deleted_job_reports_only_its_incarnation(void **state)
@@ -75,7 +75,7 @@ static void deleted_job_reports_only_its_incarnation(void **state)
     delete_job("backup");
     const struct support_replies *got = query_names(names, 1);
     assert_int_equal(got->count, 1);
-    assert_int_equal(got->replies[0].is.job.life, 2); // a new definition must use a higher incarnation
+    assert_int_equal(got->replies[0].is.job.incarnation, 2); // a new definition must use a higher incarnation
     assert_int_equal(got->replies[0].is.job.definition.size, 0);
     got = query((struct control_request){.kind = CONTROL_JOB, .job = "main/backup"});
     assert_int_equal(got->last.exit_status, 4);
@@ -96,7 +96,7 @@ static void next_due_time_skips_blackouts(void **state)
     definition.triggers = &hourly;
     definition.blackouts = &night;
     definition.blackout_count = 1;
-    (void)support_room_job(core, &definition);
+    (void)support_core_job(core, &definition);
     assert_int_equal(get_job("main/backup")->next_ms, SUPPORT_WALL_MS + 3 * HOUR_MS);
 }
 
@@ -123,21 +123,21 @@ static void query_all(void)
 static void last_outcome_comes_from_the_owner(void **state)
 {
     (void)state;
-    (void)support_room_add_peer(core, OTHER, NULL);
+    (void)support_core_add_peer(core, OTHER, NULL);
     struct job *job = add_job("backup");
     jobs_update_last(&job->outcomes.last, LEDGER_OK, SUPPORT_WALL_MS);
     query_all();
     report_latest(LEDGER_FAILED, 2000);
     report_latest(LEDGER_OK, 1000); // an older result from the previous owner
     assert_int_equal(last_status(), LEDGER_OK);
-    job->tenure.role = TENURE_NOT_MINE;
+    job->ownership.role = OWNER_STATE_NOT_MINE;
     assert_int_equal(last_status(), LEDGER_FAILED);
 }
 
 static void per_node_job_reports_a_failure_on_any_node(void **state)
 {
     (void)state;
-    (void)support_room_add_peer(core, OTHER, NULL);
+    (void)support_core_add_peer(core, OTHER, NULL);
     struct job *job = add_job("backup");
     job->spec.is_per_node = true;
     jobs_update_last(&job->outcomes.last, LEDGER_OK, SUPPORT_WALL_MS);
@@ -152,7 +152,7 @@ static void per_node_job_reports_a_failure_on_any_node(void **state)
 static void owner_without_a_given_node_is_predicted(void **state)
 {
     (void)state;
-    (void)support_room_add_peer(core, OTHER, NULL);
+    (void)support_core_add_peer(core, OTHER, NULL);
     (void)add_job("backup");
     const char *owner = query((struct control_request){.kind = CONTROL_OWNER, .job = "main/backup"})
                             ->replies[0]
@@ -162,7 +162,7 @@ static void owner_without_a_given_node_is_predicted(void **state)
     const struct support_replies *got = query((struct control_request){
         .kind = CONTROL_OWNER, .job = "main/backup", .names = first, .name_count = 1});
     assert_string_equal(got->replies[0].is.owner.owner, second);
-    assert_int_equal(got->replies[0].is.owner.keeper_count, 1);
+    assert_int_equal(got->replies[0].is.owner.replica_count, 1);
     static const char *const unknown[] = {"typo"};
     got = query((struct control_request){
         .kind = CONTROL_OWNER, .job = "main/backup", .names = unknown, .name_count = 1});
@@ -173,12 +173,12 @@ static void owner_without_a_given_node_is_predicted(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        SUPPORT_ROOM_TEST(named_jobs_come_in_order_without_peer_queries),
-        SUPPORT_ROOM_TEST(deleted_job_reports_only_its_incarnation),
-        SUPPORT_ROOM_TEST(next_due_time_skips_blackouts),
-        SUPPORT_ROOM_TEST(last_outcome_comes_from_the_owner),
-        SUPPORT_ROOM_TEST(per_node_job_reports_a_failure_on_any_node),
-        SUPPORT_ROOM_TEST(owner_without_a_given_node_is_predicted),
+        SUPPORT_CORE_TEST(named_jobs_come_in_order_without_peer_queries),
+        SUPPORT_CORE_TEST(deleted_job_reports_only_its_incarnation),
+        SUPPORT_CORE_TEST(next_due_time_skips_blackouts),
+        SUPPORT_CORE_TEST(last_outcome_comes_from_the_owner),
+        SUPPORT_CORE_TEST(per_node_job_reports_a_failure_on_any_node),
+        SUPPORT_CORE_TEST(owner_without_a_given_node_is_predicted),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -11,17 +11,17 @@
 
 enum { OTHER = SUPPORT_NODE + 1, POLL_MS = 100 };
 
-static struct support_room *const core = &support_room_fixture;
+static struct support_core *const core = &support_core_fixture;
 
 static struct job *add_job(const char *name)
 {
     const struct definition definition = support_definition(name);
-    return support_room_job(core, &definition);
+    return support_core_job(core, &definition);
 }
 
 static void tick_after(int64_t after_ms)
 {
-    support_room_advance(core, after_ms);
+    support_core_advance(core, after_ms);
     api_tick(&core->api);
 }
 
@@ -37,12 +37,12 @@ static void drain(struct control_request request)
 static void drain_ends_when_no_jobs_or_runs_remain(void **state)
 {
     (void)state;
-    (void)support_room_add_peer(core, OTHER, NULL);
+    (void)support_core_add_peer(core, OTHER, NULL);
     struct job *job = add_job("backup");
     drain((struct control_request){0});
     assert_true(core->self.drained);
     assert_false(support_client_read(core)->is_over);
-    job->tenure.role = TENURE_NOT_MINE; // another node took over the job
+    job->ownership.role = OWNER_STATE_NOT_MINE; // another node took over the job
     const struct run_id id = {{1}};
     struct run *run = runs_add(&core->runs, &id, job);
     tick_after(POLL_MS);
@@ -67,12 +67,12 @@ static void drain_and_undo_are_persisted(void **state)
 {
     (void)state;
     drain((struct control_request){.now = true});
-    const struct effect *effect = support_room_next(core, EFFECT_STORE);
+    const struct effect *effect = support_core_next(core, EFFECT_STORE);
     assert_string_equal(effect->is.write.key, "drained");
     assert_int_equal(effect->is.write.value.size, 1);
-    support_room_drain(core);
+    support_core_drain(core);
     drain((struct control_request){.undo = true});
-    effect = support_room_next(core, EFFECT_STORE);
+    effect = support_core_next(core, EFFECT_STORE);
     assert_string_equal(effect->is.write.key, "drained");
     assert_int_equal(effect->is.write.value.size, 0);
     assert_int_equal(core->answers.count, 0); // neither request waits for the drain
@@ -81,11 +81,11 @@ static void drain_and_undo_are_persisted(void **state)
 static void undo_fails_a_waiting_drain_request(void **state)
 {
     (void)state;
-    (void)support_room_add_peer(core, OTHER, NULL);
+    (void)support_core_add_peer(core, OTHER, NULL);
     (void)add_job("backup");
     drain((struct control_request){0});
     core->self.drained = false;
-    support_room_drain(core);
+    support_core_drain(core);
     tick_after(POLL_MS);
     assert_int_equal(support_client_read(core)->last.exit_status, 1);
     assert_int_equal(core->answers.count, 0);
@@ -110,23 +110,23 @@ static void the_only_node_leaves_at_once(void **state)
     (void)state;
     leave();
     assert_int_equal(stage(), ANSWER_LEAVING);
-    support_room_drain(core);
+    support_core_drain(core);
     tick_after(1500);
     assert_int_equal(core->answers.count, 0);
-    assert_non_null(support_room_next(core, EFFECT_EXIT));
+    assert_non_null(support_core_next(core, EFFECT_EXIT));
 }
 
 static void leave_waits_for_a_peer_with_a_timeout(void **state)
 {
     (void)state;
-    (void)support_room_add_peer(core, OTHER, NULL);
+    (void)support_core_add_peer(core, OTHER, NULL);
     leave();
     assert_int_equal(stage(), ANSWER_FINDING_PEER);
     tick_after(5000 - POLL_MS);
     assert_int_equal(stage(), ANSWER_FINDING_PEER);
     tick_after(POLL_MS);
     assert_int_equal(stage(), ANSWER_LEAVING);
-    support_room_drain(core);
+    support_core_drain(core);
     tick_after(1500);
     assert_non_null(strstr(support_client_read(core)->last.text, "may not have reached any peer"));
 }
@@ -134,7 +134,7 @@ static void leave_waits_for_a_peer_with_a_timeout(void **state)
 static void leave_replicates_local_records_first(void **state)
 {
     (void)state;
-    (void)support_room_add_peer(core, OTHER, NULL);
+    (void)support_core_add_peer(core, OTHER, NULL);
     anti_entropy_recheck(&core->ledger); // this node may hold the only copy of some records
     leave();
     tick_after(5000);
@@ -159,21 +159,21 @@ static void leave_completes_after_client_disconnects(void **state)
     leave();
     answer_client_gone(&core->answers, SUPPORT_CLIENT);
     tick_after(1500);
-    assert_non_null(support_room_next(core, EFFECT_EXIT));
+    assert_non_null(support_core_next(core, EFFECT_EXIT));
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        SUPPORT_ROOM_TEST(drain_ends_when_no_jobs_or_runs_remain),
-        SUPPORT_ROOM_TEST(drain_counts_jobs_that_cannot_move),
-        SUPPORT_ROOM_TEST(drain_and_undo_are_persisted),
-        SUPPORT_ROOM_TEST(undo_fails_a_waiting_drain_request),
-        SUPPORT_ROOM_TEST(the_only_node_leaves_at_once),
-        SUPPORT_ROOM_TEST(leave_waits_for_a_peer_with_a_timeout),
-        SUPPORT_ROOM_TEST(leave_replicates_local_records_first),
-        SUPPORT_ROOM_TEST(leaving_node_refuses_events),
-        SUPPORT_ROOM_TEST(leave_completes_after_client_disconnects),
+        SUPPORT_CORE_TEST(drain_ends_when_no_jobs_or_runs_remain),
+        SUPPORT_CORE_TEST(drain_counts_jobs_that_cannot_move),
+        SUPPORT_CORE_TEST(drain_and_undo_are_persisted),
+        SUPPORT_CORE_TEST(undo_fails_a_waiting_drain_request),
+        SUPPORT_CORE_TEST(the_only_node_leaves_at_once),
+        SUPPORT_CORE_TEST(leave_waits_for_a_peer_with_a_timeout),
+        SUPPORT_CORE_TEST(leave_replicates_local_records_first),
+        SUPPORT_CORE_TEST(leaving_node_refuses_events),
+        SUPPORT_CORE_TEST(leave_completes_after_client_disconnects),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -11,7 +11,7 @@
 
 enum { OTHER = SUPPORT_NODE + 1 };
 
-static struct support_room *const core = &support_room_fixture;
+static struct support_core *const core = &support_core_fixture;
 static const struct support_replies *got;
 static struct control_tally tally;
 static size_t step_count;
@@ -22,7 +22,7 @@ static struct job *job_every(const char *name, uint64_t period_ms)
         .kind = DEFINITION_EVERY, .period_ms = period_ms, .anchor_ms = SUPPORT_WALL_MS};
     struct definition definition = support_definition(name);
     definition.triggers = &every;
-    return support_room_job(core, &definition);
+    return support_core_job(core, &definition);
 }
 
 static void add_jobs(int count)
@@ -106,9 +106,9 @@ static void jobs_of_a_node_list_their_next_owner(void **state)
     static const char *const dead[] = {"node-101"};
     struct definition pinned = support_definition("pinned");
     size_t owned_count = 0;
-    (void)support_room_add_peer(core, OTHER, NULL);
+    (void)support_core_add_peer(core, OTHER, NULL);
     strcpy(pinned.node, dead[0]);
-    (void)support_room_job(core, &pinned);
+    (void)support_core_job(core, &pinned);
     add_jobs(20);
     (void)LIST(.limit = 0);
     for (size_t i = 0; i < got->count; i++)
@@ -140,7 +140,7 @@ static void job_details_include_next_times_and_zone(void **state)
     struct definition definition = support_definition("backup");
     definition.triggers = two;
     definition.trigger_count = 2;
-    (void)support_room_job(core, &definition);
+    (void)support_core_job(core, &definition);
     (void)LIST(.kind = CONTROL_JOB, .job = "main/backup");
     const struct control_job *job = &got->replies[0].is.job;
     assert_string_equal(job->when, "02:05 mon-fri; every 1s (UTC)");
@@ -151,11 +151,11 @@ static void job_details_include_next_times_and_zone(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        SUPPORT_ROOM_TEST(page_is_returned_with_total_match_count),
-        SUPPORT_ROOM_TEST(failing_and_conflicting_jobs_are_found),
-        SUPPORT_ROOM_TEST(jobs_are_sorted_by_due_time_across_steps),
-        SUPPORT_ROOM_TEST(jobs_of_a_node_list_their_next_owner),
-        SUPPORT_ROOM_TEST(job_details_include_next_times_and_zone),
+        SUPPORT_CORE_TEST(page_is_returned_with_total_match_count),
+        SUPPORT_CORE_TEST(failing_and_conflicting_jobs_are_found),
+        SUPPORT_CORE_TEST(jobs_are_sorted_by_due_time_across_steps),
+        SUPPORT_CORE_TEST(jobs_of_a_node_list_their_next_owner),
+        SUPPORT_CORE_TEST(job_details_include_next_times_and_zone),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,6 +1,6 @@
 // test_api_logs.c - tests fetching a run's output: run selection, ordering, deduplication and backpressure.
-#include "node/core/query/pending_answer.h"
 #include "node/core/event.h"
+#include "node/core/query/pending_answer.h"
 #include "tests/unit/support/support_client.h"
 #include "tests/unit/support/support_core.h"
 
@@ -14,16 +14,16 @@
 
 enum { OTHER = SUPPORT_NODE + 1, NOW = 60 };
 
-static struct support_room *const core = &support_room_fixture;
+static struct support_core *const core = &support_core_fixture;
 static struct node_id other;
 
 static int set_up(void **state)
 {
     const struct definition definition = support_definition("backup");
-    support_room_set_up(state);
-    other = support_room_add_peer(core, OTHER, NULL);
-    (void)support_room_job(core, &definition);
-    support_room_advance(core, NOW * MINUTE_MS);
+    support_core_set_up(state);
+    other = support_core_add_peer(core, OTHER, NULL);
+    (void)support_core_job(core, &definition);
+    support_core_advance(core, NOW * MINUTE_MS);
     return 0;
 }
 
@@ -37,7 +37,7 @@ static void give_run(uint8_t run, int64_t minute, uint64_t output_bytes)
 {
     struct event_row row = {.kind = EVENT_ROW_RESULT, .signer = other};
     row.is.result = (struct ledger_result){.occurrence = {.job = "main/backup",
-                                                          .life = 1,
+                                                          .incarnation = 1,
                                                           .schedule_version = 1,
                                                           .due_ms = SUPPORT_WALL_MS + minute * MINUTE_MS},
                                            .run = {{run}},
@@ -102,13 +102,13 @@ static void next_page_waits_until_the_client_has_read(void **state)
     support_client_rows_done(core);
     for (uint32_t i = 0; i < ANSWER_LOGS_PAGE; i++)
         give_segment(1, i, bytes_of(piece, sizeof piece));
-    support_room_drain(core);
+    support_core_drain(core);
     support_client_rows_done(core);
-    assert_null(support_room_next(core, EFFECT_QUERY));
+    assert_null(support_core_next(core, EFFECT_QUERY));
     api_drained(&core->api, SUPPORT_CLIENT + 1); // a different client
-    assert_null(support_room_next(core, EFFECT_QUERY));
+    assert_null(support_core_next(core, EFFECT_QUERY));
     api_drained(&core->api, SUPPORT_CLIENT);
-    assert_int_equal(support_room_next(core, EFFECT_QUERY)->is.query.from, ANSWER_LOGS_PAGE);
+    assert_int_equal(support_core_next(core, EFFECT_QUERY)->is.query.from, ANSWER_LOGS_PAGE);
 }
 
 static void discarded_output_is_reported(void **state)
@@ -136,7 +136,7 @@ static void missing_run_is_an_error(void **state)
     assert_int_equal(core->answers.count, 0);
 }
 
-#define TEST(test) cmocka_unit_test_setup_teardown(test, set_up, support_room_tear_down)
+#define TEST(test) cmocka_unit_test_setup_teardown(test, set_up, support_core_tear_down)
 
 int main(void)
 {

@@ -1,9 +1,9 @@
 // test_api_put.c - tests submitting records: each is either refused with a reason or durable before the
 // reply.
 #include "node/core/api/api.h"
-#include "node/core/query/pending_answer.h"
 #include "node/core/ingest/ingest.h"
 #include "node/core/ownership/takeover.h"
+#include "node/core/query/pending_answer.h"
 #include "proto/base/arena.h"
 #include "tests/unit/support/support_core.h"
 
@@ -16,7 +16,7 @@
 
 enum { CLIENT = 7 };
 
-static struct support_room *const core = &support_room_fixture;
+static struct support_core *const core = &support_core_fixture;
 
 static void put_batch(const struct support_record *record, bool follow)
 {
@@ -48,7 +48,7 @@ static int outcome(char reason[256])
 {
     int outcome = -1;
     const struct effect *effect;
-    while ((effect = support_room_next(core, EFFECT_REPLY))) {
+    while ((effect = support_core_next(core, EFFECT_REPLY))) {
         struct control_reply reply;
         struct arena arena = {0};
         assert_int_equal(control_reply_decode(effect->is.reply.message, &arena, &reply), 0);
@@ -159,7 +159,7 @@ static void disk_failure_ends_pending_requests(void **state)
     struct support_record record = definition_by(&core->keys.alice, "backup");
     put(&record);
     api_disk_failed(&core->api);
-    const struct effect *last = support_room_next(core, EFFECT_REPLY);
+    const struct effect *last = support_core_next(core, EFFECT_REPLY);
     assert_true(last->is.reply.last);
     assert_int_equal(core->answers.count, 0);
     support_record_deinit(&record);
@@ -171,7 +171,7 @@ static void requests_are_refused_while_loading(void **state)
     struct support_record record = definition_by(&core->keys.alice, "backup");
     core->self.is_loaded = false;
     put(&record);
-    assert_true(support_room_next(core, EFFECT_REPLY)->is.reply.last);
+    assert_true(support_core_next(core, EFFECT_REPLY)->is.reply.last);
     assert_null(jobs_find(&core->jobs, "main/backup"));
     support_record_deinit(&record);
 }
@@ -190,14 +190,14 @@ static void leaving_node_refuses_records(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        SUPPORT_ROOM_TEST(definition_is_durable_before_the_reply),
-        SUPPORT_ROOM_TEST(batch_waits_for_the_disk_only_once),
-        SUPPORT_ROOM_TEST(unknown_signer_is_refused_without_a_write),
-        SUPPORT_ROOM_TEST(full_disk_accepts_only_records_that_stop_jobs),
-        SUPPORT_ROOM_TEST(bad_clock_or_failed_disk_refuses_changes),
-        SUPPORT_ROOM_TEST(disk_failure_ends_pending_requests),
-        SUPPORT_ROOM_TEST(requests_are_refused_while_loading),
-        SUPPORT_ROOM_TEST(leaving_node_refuses_records),
+        SUPPORT_CORE_TEST(definition_is_durable_before_the_reply),
+        SUPPORT_CORE_TEST(batch_waits_for_the_disk_only_once),
+        SUPPORT_CORE_TEST(unknown_signer_is_refused_without_a_write),
+        SUPPORT_CORE_TEST(full_disk_accepts_only_records_that_stop_jobs),
+        SUPPORT_CORE_TEST(bad_clock_or_failed_disk_refuses_changes),
+        SUPPORT_CORE_TEST(disk_failure_ends_pending_requests),
+        SUPPORT_CORE_TEST(requests_are_refused_while_loading),
+        SUPPORT_CORE_TEST(leaving_node_refuses_records),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -11,7 +11,7 @@
 
 enum { OTHER = SUPPORT_NODE + 1, POLL_MS = 250, TIMEOUT_MS = 8000 };
 
-static struct support_room *const core = &support_room_fixture;
+static struct support_core *const core = &support_core_fixture;
 
 static void rejoin(const char *const *addresses, size_t count)
 {
@@ -21,14 +21,14 @@ static void rejoin(const char *const *addresses, size_t count)
 
 static void tick_after(int64_t after_ms)
 {
-    support_room_advance(core, after_ms);
+    support_core_advance(core, after_ms);
     api_tick(&core->api);
 }
 
 static size_t count_datagrams(void)
 {
     size_t count = 0;
-    while (support_room_next(core, EFFECT_DATAGRAM))
+    while (support_core_next(core, EFFECT_DATAGRAM))
         count++;
     return count;
 }
@@ -64,8 +64,8 @@ static void responding_node_is_reported(void **state)
 {
     (void)state;
     static const char *const addresses[] = {"192.0.2.9:5289", "192.0.2.101:5289"};
-    (void)support_room_add_peer(core, OTHER, NULL);
-    support_room_gossip(core, 5000, 0);
+    (void)support_core_add_peer(core, OTHER, NULL);
+    support_core_gossip(core, 5000, 0);
     rejoin(addresses, COUNT_OF(addresses));
     tick_after(0);
     const struct support_replies *got = support_client_read(core);
@@ -77,9 +77,9 @@ static void responding_node_is_reported(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        SUPPORT_ROOM_TEST(invalid_and_non_unicast_addresses_are_refused),
-        SUPPORT_ROOM_TEST(each_address_is_retried_until_the_timeout),
-        SUPPORT_ROOM_TEST(responding_node_is_reported),
+        SUPPORT_CORE_TEST(invalid_and_non_unicast_addresses_are_refused),
+        SUPPORT_CORE_TEST(each_address_is_retried_until_the_timeout),
+        SUPPORT_CORE_TEST(responding_node_is_reported),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -14,23 +14,23 @@
 
 enum { OTHER = SUPPORT_NODE + 1, NOW = 60 }; // minutes after SUPPORT_WALL_MS
 
-static struct support_room *const core = &support_room_fixture;
+static struct support_core *const core = &support_core_fixture;
 static struct node_id other;
 
 static int set_up(void **state)
 {
     const struct definition definition = support_definition("backup");
-    support_room_set_up(state);
-    other = support_room_add_peer(core, OTHER, NULL);
-    (void)support_room_job(core, &definition);
-    support_room_advance(core, NOW * MINUTE_MS);
+    support_core_set_up(state);
+    other = support_core_add_peer(core, OTHER, NULL);
+    (void)support_core_job(core, &definition);
+    support_core_advance(core, NOW * MINUTE_MS);
     return 0;
 }
 
 static struct ledger_occurrence at_minute(int64_t minute)
 {
     return (struct ledger_occurrence){.job = "main/backup",
-                                      .life = 1,
+                                      .incarnation = 1,
                                       .schedule_version = 1,
                                       .due_ms = SUPPORT_WALL_MS + minute * MINUTE_MS};
 }
@@ -143,13 +143,13 @@ static void claim_of_expelled_node_becomes_lost(void **state)
 {
     (void)state;
     const struct ledger_occurrence of = at_minute(NOW);
-    support_room_expel(core, OTHER);
+    support_core_expel(core, OTHER);
     query_runs((struct control_request){0});
     give_row(claimed(&of, 1));
     const struct support_replies *got = expect_runs((const int64_t[]){NOW}, 1);
     // The next owner may still recover the run
     assert_int_equal(got->replies[0].is.run.status, LEDGER_OPEN);
-    support_room_advance(core, MINUTE_MS + 1);
+    support_core_advance(core, MINUTE_MS + 1);
     query_runs((struct control_request){0});
     give_row(claimed(&of, 1));
     got = expect_runs((const int64_t[]){NOW}, 1);
@@ -158,7 +158,7 @@ static void claim_of_expelled_node_becomes_lost(void **state)
 
 static struct ledger_occurrence shard_of(struct ledger_occurrence parent, uint16_t number)
 {
-    parent.target = parts_target((struct parts_place){number, 2});
+    parent.target = spread_target((struct spread_place){number, 2});
     return parent;
 }
 
@@ -220,17 +220,17 @@ static struct ledger_occurrence wait_for_manual_run(void)
 {
     struct support_record order = support_order(&core->keys, &core->keys.alice, "backup", NOW * MINUTE_MS);
     struct ledger_occurrence of = {
-        .job = "main/backup", .life = 1, .trigger = OCCURRENCE_ORDER, .cause = order.id.hash};
+        .job = "main/backup", .incarnation = 1, .trigger = OCCURRENCE_RUN_REQUEST, .cause = order.id.hash};
     char id[2 * HASH_SIZE + 1];
     hex_encode(order.id.hash.b, HASH_SIZE, id);
-    support_room_add_record(core, order);
+    support_core_add_record(core, order);
     support_client_send(core, (struct control_request){.kind = CONTROL_WAIT, .run = id, .local = true});
     return of;
 }
 
 static void poll_again(void)
 {
-    support_room_advance(core, 500);
+    support_core_advance(core, 500);
     api_tick(&core->api);
 }
 
@@ -260,7 +260,7 @@ static void wait_for_fanout_returns_the_overall_result(void **state)
     const struct ledger_occurrence parent = wait_for_manual_run(), part = shard_of(parent, 1);
     struct event_row first = claimed(&parent, 1), stopped = ended(&parent, 1, LEDGER_FAILED);
     stopped.is.result.run = first.is.claim.run;
-    support_room_advance(core, 100);
+    support_core_advance(core, 100);
     const struct event_row failed = ended(&part, 1, LEDGER_FAILED);
     give_row(first);
     give_row(failed);
@@ -281,7 +281,7 @@ static void wait_ends_when_unclaimed_request_expires(void **state)
 {
     (void)state;
     (void)wait_for_manual_run();
-    support_room_advance(core, 10 * MINUTE_MS + 15000);
+    support_core_advance(core, 10 * MINUTE_MS + 15000);
     support_client_rows_done(core);
     assert_false(support_client_read(core)->is_over);
     poll_again();
@@ -332,7 +332,7 @@ static void delayed_manual_run_is_paged_by_claim_time(void **state)
 {
     (void)state;
     const struct ledger_occurrence order = {
-        .job = "main/backup", .life = 1, .trigger = OCCURRENCE_ORDER, .cause = {{1}}};
+        .job = "main/backup", .incarnation = 1, .trigger = OCCURRENCE_RUN_REQUEST, .cause = {{1}}};
     struct event_row claim = claimed(&order, 1), result = ended(&order, 1, LEDGER_OK);
     claim.is.claim.at_ms = at_minute(2).due_ms;
     result.is.result.run = claim.is.claim.run;
@@ -345,7 +345,7 @@ static void delayed_manual_run_is_paged_by_claim_time(void **state)
     (void)page((const int64_t[]){8}, 1, 7);
 }
 
-#define TEST(test) cmocka_unit_test_setup_teardown(test, set_up, support_room_tear_down)
+#define TEST(test) cmocka_unit_test_setup_teardown(test, set_up, support_core_tear_down)
 
 int main(void)
 {

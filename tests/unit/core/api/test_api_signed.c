@@ -1,7 +1,7 @@
 // test_api_signed.c - tests listing a signer's effective records and the open invites.
 #include "tests/unit/support/support_client.h"
-#include "tests/unit/support/support_nodes.h"
 #include "tests/unit/support/support_core.h"
+#include "tests/unit/support/support_nodes.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -9,7 +9,7 @@
 
 #include <cmocka.h>
 
-static struct support_room *const core = &support_room_fixture;
+static struct support_core *const core = &support_core_fixture;
 
 static const struct support_replies *query_signed_by(const struct envelope_signer *signer)
 {
@@ -35,11 +35,11 @@ static void effective_records_of_a_signer_are_listed(void **state)
     struct support_record first = support_define(&core->keys, bob, "backup", 1, 1);
     struct support_record replaced = support_define(&core->keys, bob, "report", 1, 1);
     const struct record_id first_id = first.id, replaced_id = replaced.id;
-    support_room_add_record(core, first);
-    support_room_add_record(core, replaced);
+    support_core_add_record(core, first);
+    support_core_add_record(core, replaced);
     struct support_record deletion = support_delete(&core->keys, alice, "report", 2, 1000);
     const struct record_id deletion_id = deletion.id;
-    support_room_add_record(core, deletion);
+    support_core_add_record(core, deletion);
     const struct support_replies *got = query_signed_by(bob);
     assert_int_equal(got->count, 1);
     assert_true(has(got, &first_id) && !has(got, &replaced_id));
@@ -58,7 +58,7 @@ static void malformed_signer_id_is_refused(void **state)
 static void add_invite(uint8_t token, uint32_t uses, int64_t expires_ms)
 {
     const struct invite invite = {.token_key = {{token}},
-                                  .redeemer = core->self.id,
+                                  .inviter = core->self.id,
                                   .uses = uses,
                                   .expires_ms = expires_ms,
                                   .name_pattern = "*",
@@ -81,7 +81,7 @@ static void invite_is_open_until_expired_or_revoked(void **state)
     add_invite(1, 1, SUPPORT_WALL_MS + 1000);
     add_invite(2, 1, SUPPORT_WALL_MS + 9000);
     assert_int_equal(count_invites(), 2);
-    support_room_advance(core, 1000);
+    support_core_advance(core, 1000);
     assert_int_equal(count_invites(), 1);
     add_invite(2, 0, SUPPORT_WALL_MS + 9000);
     assert_int_equal(count_invites(), 0);
@@ -90,9 +90,9 @@ static void invite_is_open_until_expired_or_revoked(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        SUPPORT_ROOM_TEST(effective_records_of_a_signer_are_listed),
-        SUPPORT_ROOM_TEST(malformed_signer_id_is_refused),
-        SUPPORT_ROOM_TEST(invite_is_open_until_expired_or_revoked),
+        SUPPORT_CORE_TEST(effective_records_of_a_signer_are_listed),
+        SUPPORT_CORE_TEST(malformed_signer_id_is_refused),
+        SUPPORT_CORE_TEST(invite_is_open_until_expired_or_revoked),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

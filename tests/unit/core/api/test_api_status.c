@@ -11,7 +11,7 @@
 
 enum { OTHER = SUPPORT_NODE + 1 };
 
-static struct support_room *const core = &support_room_fixture;
+static struct support_core *const core = &support_core_fixture;
 
 static const struct support_replies *query(struct control_request request)
 {
@@ -22,7 +22,7 @@ static const struct support_replies *query(struct control_request request)
 static struct job *add_job(const char *name)
 {
     const struct definition definition = support_definition(name);
-    return support_room_job(core, &definition);
+    return support_core_job(core, &definition);
 }
 
 static void status_counts_jobs_runs_and_members(void **state)
@@ -32,7 +32,7 @@ static void status_counts_jobs_runs_and_members(void **state)
     struct job *job = add_job("a");
     (void)add_job("b");
     add_job("c")->spec.is_paused = true;
-    jobs_find(&core->jobs, "main/b")->tenure.role = TENURE_NOT_MINE;
+    jobs_find(&core->jobs, "main/b")->ownership.role = OWNER_STATE_NOT_MINE;
     jobs_add_pending(job, &(struct jobs_pending){.attempt = 1, .cause = FRAME_QUEUED});
     jobs_add_pending(job, &(struct jobs_pending){.attempt = 1, .cause = FRAME_SCHEDULED});
     runs_add(&core->runs, &id, job)->state = RUN_RUNNING;
@@ -60,10 +60,10 @@ static void unhealthy_node_gives_failure_exit_status(void **state)
 static void expelled_node_is_not_listed_as_member(void **state)
 {
     (void)state;
-    (void)support_room_add_peer(core, OTHER, NULL);
-    (void)support_room_add_peer(core, OTHER + 1, NULL);
+    (void)support_core_add_peer(core, OTHER, NULL);
+    (void)support_core_add_peer(core, OTHER + 1, NULL);
     assert_int_equal(query((struct control_request){.kind = CONTROL_MEMBERS})->count, 3);
-    support_room_expel(core, OTHER);
+    support_core_expel(core, OTHER);
     const struct support_replies *got = query((struct control_request){.kind = CONTROL_MEMBERS});
     assert_int_equal(got->count, 2);
     for (size_t i = 0; i < got->count; i++)
@@ -96,11 +96,11 @@ static void clock_trust_is_durable_before_the_reply(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        SUPPORT_ROOM_TEST(status_counts_jobs_runs_and_members),
-        SUPPORT_ROOM_TEST(unhealthy_node_gives_failure_exit_status),
-        SUPPORT_ROOM_TEST(expelled_node_is_not_listed_as_member),
-        SUPPORT_ROOM_TEST(authority_log_is_listed_from_a_given_number),
-        SUPPORT_ROOM_TEST(clock_trust_is_durable_before_the_reply),
+        SUPPORT_CORE_TEST(status_counts_jobs_runs_and_members),
+        SUPPORT_CORE_TEST(unhealthy_node_gives_failure_exit_status),
+        SUPPORT_CORE_TEST(expelled_node_is_not_listed_as_member),
+        SUPPORT_CORE_TEST(authority_log_is_listed_from_a_given_number),
+        SUPPORT_CORE_TEST(clock_trust_is_durable_before_the_reply),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

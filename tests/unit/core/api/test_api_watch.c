@@ -9,7 +9,7 @@
 
 #include <cmocka.h>
 
-static struct support_room *const core = &support_room_fixture;
+static struct support_core *const core = &support_core_fixture;
 
 struct counts {
     uint64_t runs[LEDGER_OK + 1], left_out;
@@ -18,7 +18,7 @@ struct counts {
 static void count_updates(struct counts *got)
 {
     api_watch_tick(&core->api);
-    for (const struct effect *effect; (effect = support_room_next(core, EFFECT_REPLY));) {
+    for (const struct effect *effect; (effect = support_core_next(core, EFFECT_REPLY));) {
         struct arena arena = {0};
         struct control_reply reply;
         assert_int_equal(control_reply_decode(effect->is.reply.message, &arena, &reply), 0);
@@ -32,8 +32,9 @@ static void count_updates(struct counts *got)
 
 static void end_run(enum ledger_status status)
 {
-    watch_result(&core->answers.watch, NULL,
-                 &(struct ledger_result){.occurrence.job = "main/backup", .status = status, .reason = ""});
+    subscriptions_result(
+        &core->answers.watch, NULL,
+        &(struct ledger_result){.occurrence.job = "main/backup", .status = status, .reason = ""});
 }
 
 static void flood_keeps_failures_and_counts_dropped_runs(void **state)
@@ -47,15 +48,15 @@ static void flood_keeps_failures_and_counts_dropped_runs(void **state)
     for (int i = 1; i <= 1000; i++) {
         end_run(i % 100 ? LEDGER_OK : LEDGER_FAILED);
         if (i % 50 == 0)
-            support_room_advance(core, 40);
+            support_core_advance(core, 40);
         count_updates(&got);
     }
     for (int i = 0; i < 2; i++) {
-        support_room_advance(core, WATCH_DROPS_MS);
+        support_core_advance(core, SUBSCRIPTIONS_DROPS_MS);
         count_updates(&got);
     }
     assert_int_equal(got.runs[LEDGER_FAILED], 10);
-    assert_in_range(got.runs[LEDGER_OK], WATCH_UPDATES_PER_S - 10, WATCH_UPDATES_PER_S);
+    assert_in_range(got.runs[LEDGER_OK], SUBSCRIPTIONS_UPDATES_PER_S - 10, SUBSCRIPTIONS_UPDATES_PER_S);
     assert_int_equal(got.left_out, 990 - got.runs[LEDGER_OK]);
     assert_int_equal(api_watch_deadline_ms(&core->api), UINT64_MAX);
 }
@@ -73,7 +74,7 @@ static void send_updates(const struct node_id *from, struct control_reply reply,
 static void peer_can_report_only_its_own_runs(void **state)
 {
     (void)state;
-    const struct node_id other = support_room_add_peer(core, SUPPORT_NODE + 1, NULL);
+    const struct node_id other = support_core_add_peer(core, SUPPORT_NODE + 1, NULL);
     const struct control_reply run = {
         .kind = CONTROL_REPLY_RUN, .last = true, .is.run = {.job = "main/backup", .node = "node-100"}};
     struct counts flood = {0};
@@ -87,18 +88,18 @@ static void peer_can_report_only_its_own_runs(void **state)
     assert_false(got->is_over);
     assert_string_equal(got->replies[0].is.run.node, "node-101");
     assert_int_equal(core->self.rejected, 1);
-    send_updates(&other, run, 2 * WATCH_RECEIVED_PER_S);
+    send_updates(&other, run, 2 * SUBSCRIPTIONS_RECEIVED_PER_S);
     count_updates(&flood);
-    assert_int_equal(flood.runs[LEDGER_OPEN], WATCH_RECEIVED_PER_S - 1);
-    assert_int_equal(flood.left_out, WATCH_RECEIVED_PER_S + 1);
+    assert_int_equal(flood.runs[LEDGER_OPEN], SUBSCRIPTIONS_RECEIVED_PER_S - 1);
+    assert_int_equal(flood.left_out, SUBSCRIPTIONS_RECEIVED_PER_S + 1);
 }
 
 static void records_are_pushed_to_watchers_up_to_a_limit(void **state)
 {
     (void)state;
-    const struct node_id other = support_room_add_peer(core, SUPPORT_NODE + 1, NULL);
-    watch_lease(&core->answers.watch, &other, core->self.now_ms + WATCH_LEASE_MS);
-    for (int i = 0; i < 2 * WATCH_RECORDS_PER_S; i++) {
+    const struct node_id other = support_core_add_peer(core, SUPPORT_NODE + 1, NULL);
+    subscriptions_lease(&core->answers.watch, &other, core->self.now_ms + SUBSCRIPTIONS_LEASE_MS);
+    for (int i = 0; i < 2 * SUBSCRIPTIONS_RECORDS_PER_S; i++) {
         struct definition definition = support_definition((char[]){(char)('a' + i), 0});
         struct buffer envelope = {0};
         definition.authority_number = authority_log_get_head(&core->self.authority).number;
@@ -108,15 +109,15 @@ static void records_are_pushed_to_watchers_up_to_a_limit(void **state)
             core, (struct control_request){.kind = CONTROL_PUT, .records = &record, .record_count = 1});
         buffer_deinit(&envelope);
     }
-    assert_int_equal(support_room_count_sent(core, &other, MESSAGE_RECORDS), WATCH_RECORDS_PER_S);
+    assert_int_equal(support_core_count_sent(core, &other, MESSAGE_RECORDS), SUBSCRIPTIONS_RECORDS_PER_S);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        SUPPORT_ROOM_TEST(flood_keeps_failures_and_counts_dropped_runs),
-        SUPPORT_ROOM_TEST(peer_can_report_only_its_own_runs),
-        SUPPORT_ROOM_TEST(records_are_pushed_to_watchers_up_to_a_limit),
+        SUPPORT_CORE_TEST(flood_keeps_failures_and_counts_dropped_runs),
+        SUPPORT_CORE_TEST(peer_can_report_only_its_own_runs),
+        SUPPORT_CORE_TEST(records_are_pushed_to_watchers_up_to_a_limit),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,8 +1,8 @@
 // test_api_why.c - tests `why`, which explains whether a due time ran and lists the relevant event-log
 // entries in order.
+#include "node/core/event.h"
 #include "node/core/query/peer_reply.h"
 #include "node/core/query/pending_answer.h"
-#include "node/core/event.h"
 #include "proto/peer/message.h"
 #include "proto/reason/reason.h"
 #include "tests/unit/support/support_client.h"
@@ -19,7 +19,7 @@
 
 enum { OTHER = SUPPORT_NODE + 1, NOW = 60 }; // minutes after SUPPORT_WALL_MS
 
-static struct support_room *const core = &support_room_fixture;
+static struct support_core *const core = &support_core_fixture;
 static struct node_id other;
 static struct job *job; // due at every full minute
 
@@ -29,10 +29,10 @@ static int set_up(void **state)
         .kind = DEFINITION_EVERY, .period_ms = MINUTE_MS, .anchor_ms = SUPPORT_WALL_MS};
     struct definition definition = support_definition("backup");
     definition.triggers = &every_minute;
-    support_room_set_up(state);
-    other = support_room_add_peer(core, OTHER, NULL);
-    job = support_room_job(core, &definition);
-    support_room_advance(core, NOW * MINUTE_MS);
+    support_core_set_up(state);
+    other = support_core_add_peer(core, OTHER, NULL);
+    job = support_core_job(core, &definition);
+    support_core_advance(core, NOW * MINUTE_MS);
     return 0;
 }
 
@@ -82,7 +82,7 @@ static void time_without_records_is_explained_by_schedule(void **state)
 static void newest_due_time_is_the_default(void **state)
 {
     (void)state;
-    support_room_advance(core, 10000);
+    support_core_advance(core, 10000);
     assert_int_equal(why(0)->due_ms, minute(NOW));
 }
 
@@ -97,8 +97,8 @@ static void unknown_job_is_an_error(void **state)
 
 static void give_entry(const struct node_id *node, const char *about, int64_t at_ms, const char *what)
 {
-    struct event_row row = {.kind = EVENT_ROW_STORY};
-    row.is.story = (struct event_story){.stamp = (uint64_t)at_ms << 16, .node = *node, .what = what};
+    struct event_row row = {.kind = EVENT_ROW_LOG_ENTRY};
+    row.is.story = (struct event_log_entry){.stamp = (uint64_t)at_ms << 16, .node = *node, .what = what};
     snprintf(row.is.story.job, sizeof row.is.story.job, "%s", about);
     support_client_row(core, &row, node);
 }
@@ -107,7 +107,7 @@ static void begin_query(void)
 {
     struct event_row row = {.kind = EVENT_ROW_RESULT, .signer = core->self.id};
     row.is.result = (struct ledger_result){
-        .occurrence = {.job = "main/backup", .life = 1, .schedule_version = 1, .due_ms = minute(5)},
+        .occurrence = {.job = "main/backup", .incarnation = 1, .schedule_version = 1, .due_ms = minute(5)},
         .run = {{0xab}},
         .attempt = 1,
         .status = LEDGER_FAILED,
@@ -133,13 +133,15 @@ static void run_id_selects_among_simultaneous_runs(void **state)
                                                            .local = true});
         for (uint8_t i = 1; i <= 2; i++) {
             struct event_row row = {.kind = EVENT_ROW_RESULT, .signer = i == 1 ? core->self.id : other};
-            row.is.result = (struct ledger_result){
-                .occurrence = {.job = "main/backup", .life = 1, .target = row.signer, .due_ms = minute(5)},
-                .run = {{i}},
-                .attempt = 1,
-                .status = LEDGER_OK,
-                .reason = "",
-                .count = 1};
+            row.is.result = (struct ledger_result){.occurrence = {.job = "main/backup",
+                                                                  .incarnation = 1,
+                                                                  .target = row.signer,
+                                                                  .due_ms = minute(5)},
+                                                   .run = {{i}},
+                                                   .attempt = 1,
+                                                   .status = LEDGER_OK,
+                                                   .reason = "",
+                                                   .count = 1};
             support_client_row(core, &row, &row.signer);
         }
         support_client_rows_done(core);
@@ -187,13 +189,13 @@ static void entries_of_other_due_times_are_omitted(void **state)
     (void)state;
     static const char *const lines[] = {"started run ab000000", "failed: exit 3; no output",
                                         "replicas 1/2: node-100"};
-    struct event_row row = {.kind = EVENT_ROW_STORY};
+    struct event_row row = {.kind = EVENT_ROW_LOG_ENTRY};
     begin_query();
-    row.is.story = (struct event_story){.job = "main/backup",
-                                        .occurrence = {{1}},
-                                        .stamp = (uint64_t)minute(5) << 16,
-                                        .node = core->self.id,
-                                        .what = "attempt 2 will follow attempt 1"};
+    row.is.story = (struct event_log_entry){.job = "main/backup",
+                                            .occurrence = {{1}},
+                                            .stamp = (uint64_t)minute(5) << 16,
+                                            .node = core->self.id,
+                                            .what = "attempt 2 will follow attempt 1"};
     support_client_row(core, &row, &core->self.id);
     expect_entries(lines, COUNT_OF(lines));
 }
@@ -213,17 +215,17 @@ static void forged_and_malformed_peer_entries_are_dropped(void **state)
 {
     (void)state;
     struct buffer body = {0};
-    struct message_story stories[] = {
+    struct message_log_entry stories[] = {
         {.job = "main/backup", .stamp = 1, .node = core->self.id, .what = "forged"},
         {.job = "backup", .stamp = 2, .node = other, .what = "no reply holds it"},
         {.job = "main/backup", .stamp = 3, .node = other, .what = "its own"}};
-    support_client_send(core, (struct control_request){.kind = CONTROL_STORY});
+    support_client_send(core, (struct control_request){.kind = CONTROL_EVENT_LOG});
     message_reply_encode(&(struct message_reply){.number = core->answers.items[0]->query,
                                                  .done = true,
                                                  .log_entries = stories,
                                                  .log_entry_count = COUNT_OF(stories)},
                          &body);
-    assert_true(told_received(&core->api, &other, buffer_view(&body)));
+    assert_true(peer_reply_received(&core->api, &other, buffer_view(&body)));
     buffer_deinit(&body);
     support_client_rows_done(core);
     const struct support_replies *got = support_client_read(core);
@@ -231,21 +233,21 @@ static void forged_and_malformed_peer_entries_are_dropped(void **state)
     assert_string_equal(got->replies[0].is.story.what, "its own");
 }
 
-#define TEST(test) cmocka_unit_test_setup_teardown(test, set_up, support_room_tear_down)
+#define TEST(test) cmocka_unit_test_setup_teardown(test, set_up, support_core_tear_down)
 
 static void claim_in_skipped_range_reports_the_skip(void **state)
 {
     (void)state;
     const struct event_row claim = {.kind = EVENT_ROW_CLAIM,
                                     .signer = other,
-                                    .is.claim = support_room_claim(core, job, minute(5), &other)};
-    struct event_row range = {.kind = EVENT_ROW_VERDICT, .signer = other};
-    range.is.verdict = (struct ledger_verdict){.occurrence = claim.is.claim.occurrence,
-                                               .last_due_ms = minute(6),
-                                               .count = 3,
-                                               .status = LEDGER_SKIPPED,
-                                               .reason = "paused by ann"};
-    range.is.verdict.occurrence.due_ms = minute(4);
+                                    .is.claim = support_core_claim(core, job, minute(5), &other)};
+    struct event_row range = {.kind = EVENT_ROW_SKIP, .signer = other};
+    range.is.skip = (struct ledger_skip){.occurrence = claim.is.claim.occurrence,
+                                         .last_due_ms = minute(6),
+                                         .count = 3,
+                                         .status = LEDGER_SKIPPED,
+                                         .reason = "paused by ann"};
+    range.is.skip.occurrence.due_ms = minute(4);
     query_why(minute(5));
     support_client_row(core, &claim, &other);
     support_client_row(core, &range, &other);

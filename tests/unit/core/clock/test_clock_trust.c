@@ -1,7 +1,7 @@
 // test_clock_trust.c - tests when a node trusts its clock, and which time it uses when it does not.
 #include "node/core/clock/clock_jump.h"
-#include "node/core/ingest/ingest.h"
 #include "node/core/clock/clock_trust.h"
+#include "node/core/ingest/ingest.h"
 #include "proto/reason/reason.h"
 #include "tests/unit/support/support_core.h"
 
@@ -16,32 +16,32 @@
 
 enum { OTHER = SUPPORT_NODE + 1 };
 
-static struct support_room *const core = &support_room_fixture;
+static struct support_core *const core = &support_core_fixture;
 
 static int set_up(void **state)
 {
-    support_room_set_up(state);
-    clock_advance(&core->intake, SUPPORT_WALL_MS);
+    support_core_set_up(state);
+    clock_advance(&core->ingest, SUPPORT_WALL_MS);
     return 0;
 }
 
 // Sets the system clock to `shown_ms` and reevaluates whether it is trusted.
 static void set_clock(int64_t shown_ms)
 {
-    clock_advance(&core->intake, shown_ms);
-    clock_evaluate(&core->intake);
+    clock_advance(&core->ingest, shown_ms);
+    clock_evaluate(&core->ingest);
 }
 
 static void add_peers(size_t count)
 {
     for (uint8_t i = 0; i < count; i++)
-        (void)support_room_add_peer(core, (uint8_t)(OTHER + i), NULL);
+        (void)support_core_add_peer(core, (uint8_t)(OTHER + i), NULL);
 }
 
 // Lets all members report clocks that are `ahead_ms` ahead of ours, then reevaluates our clock.
 static void compare(int64_t ahead_ms)
 {
-    support_room_gossip(core, 10000, ahead_ms);
+    support_core_gossip(core, 10000, ahead_ms);
     set_clock(core->self.clock.system_ms);
 }
 
@@ -61,7 +61,7 @@ static void time_before_the_build_is_distrusted(void **state)
     set_clock(SUPPORT_WALL_MS);
     assert_false(clock_is_trusted(&core->self));
     assert_int_equal(reason_code(core->self.clock.reason), REASON_CLOCK_BEFORE_BUILD);
-    assert_non_null(support_room_next(core, EFFECT_NOTICE));
+    assert_non_null(support_core_next(core, EFFECT_NOTICE));
 }
 
 static void boot_in_the_past_resumes_from_stored_time(void **state)
@@ -71,7 +71,7 @@ static void boot_in_the_past_resumes_from_stored_time(void **state)
     set_clock(SUPPORT_WALL_MS);
     assert_false(clock_is_trusted(&core->self));
     assert_int_equal(core->self.wall_ms, SUPPORT_WALL_MS + 10 * HOUR_MS);
-    support_room_advance(core, 11 * HOUR_MS); // passing the stored time does not restore trust
+    support_core_advance(core, 11 * HOUR_MS); // passing the stored time does not restore trust
     set_clock(core->self.clock.system_ms);
     assert_false(clock_is_trusted(&core->self));
     assert_int_equal(core->self.wall_ms, SUPPORT_WALL_MS + 21 * HOUR_MS);
@@ -112,9 +112,9 @@ static void correction_is_kept_after_losing_all_peers(void **state)
     for (uint8_t i = 0; i < 3; i++) {
         const struct envelope_signer signer = support_signer(&core->self.fleet, (uint8_t)(OTHER + i));
         const struct node_id id = node_id_of(&signer.key);
-        support_room_lose(core, &id);
+        support_core_lose(core, &id);
     }
-    support_room_advance(core, HOUR_MS);
+    support_core_advance(core, HOUR_MS);
     set_clock(core->self.clock.system_ms);
     assert_false(clock_is_trusted(&core->self));
     assert_int_equal(core->self.clock.correction_ms, correction_ms);
@@ -135,10 +135,10 @@ static void user_trust_overrides_disk_but_not_peers(void **state)
     (void)state;
     core->self.clock.stored_ms = SUPPORT_WALL_MS + 10 * HOUR_MS;
     set_clock(SUPPORT_WALL_MS);
-    support_room_drain(core);
-    const uint64_t ticket = clock_vouch(&core->intake, true);
+    support_core_drain(core);
+    const uint64_t ticket = clock_vouch(&core->ingest, true);
     assert_trusted_at(SUPPORT_WALL_MS);
-    const struct effect *vouched = support_room_next(core, EFFECT_STORE);
+    const struct effect *vouched = support_core_next(core, EFFECT_STORE);
     assert_string_equal(vouched->is.write.key, CLOCK_VOUCHED_KEY);
     assert_true(vouched->is.write.ticket <= ticket);
     add_peers(3);
@@ -155,9 +155,9 @@ static void clock_jump_is_checked_against_peers(void **state)
     set_clock(core->self.clock.system_ms + 2 * HOUR_MS);
     assert_true(clock_is_in_doubt(&core->self));
     assert_int_equal(core->self.wall_ms, before_ms); // the jump is ignored until peers have been consulted
-    support_room_gossip(core, 5000, -2 * HOUR_MS);
-    clock_advance(&core->intake, core->self.clock.system_ms);
-    clock_tick(&core->intake);
+    support_core_gossip(core, 5000, -2 * HOUR_MS);
+    clock_advance(&core->ingest, core->self.clock.system_ms);
+    clock_tick(&core->ingest);
     assert_false(clock_is_in_doubt(&core->self));
     assert_false(clock_is_trusted(&core->self));
     assert_true(llabs(core->self.wall_ms - before_ms - 5000) <= CLOCK_CORRECT_MS);
@@ -175,10 +175,10 @@ static void time_is_stored_once_the_clock_is_stable(void **state)
 {
     (void)state;
     core->self.clock.set_ms = core->self.now_ms;
-    support_room_advance(core, CLOCK_PROVEN_MS - 1);
+    support_core_advance(core, CLOCK_PROVEN_MS - 1);
     set_clock(core->self.clock.system_ms);
     assert_int_equal(core->self.clock.stored_ms, 0);
-    support_room_advance(core, 1);
+    support_core_advance(core, 1);
     set_clock(core->self.clock.system_ms);
     assert_int_equal(core->self.clock.stored_ms, core->self.clock.system_ms);
 }
@@ -187,11 +187,11 @@ static void forward_jump_does_not_age_records(void **state)
 {
     (void)state;
     core->self.clock.aged_ms = core->self.now_ms;
-    support_room_advance(core, 1000);
+    support_core_advance(core, 1000);
     set_clock(SUPPORT_WALL_MS + 365 * 24 * HOUR_MS);
     assert_int_equal(clock_aging_ms(&core->self), SUPPORT_WALL_MS + 1000 + CLOCK_AGING_SPEED * 1000);
     // A synchronized clock lifts the speed limit
-    clock_kernel(&core->intake, &(struct event_clock){.is_synchronised = true});
+    clock_kernel(&core->ingest, &(struct event_clock){.is_synchronised = true});
     set_clock(core->self.clock.system_ms);
     assert_int_equal(clock_aging_ms(&core->self), core->self.wall_ms);
 }
@@ -201,14 +201,14 @@ static void reported_error_shrinks_with_hysteresis(void **state)
     (void)state;
     const struct event_clock good = {.is_synchronised = true, .error_ms = 90},
                              bad = {.is_synchronised = true, .error_ms = 101};
-    clock_kernel(&core->intake, &bad);
+    clock_kernel(&core->ingest, &bad);
     assert_int_equal(clock_error_ms(&core->self), 1000);
-    clock_kernel(&core->intake, &good);
+    clock_kernel(&core->ingest, &good);
     assert_int_equal(clock_error_ms(&core->self), 1000);
-    support_room_advance(core, CLOCK_BETTER_MS);
-    clock_kernel(&core->intake, &good);
+    support_core_advance(core, CLOCK_BETTER_MS);
+    clock_kernel(&core->ingest, &good);
     assert_int_equal(clock_error_ms(&core->self), 100);
-    clock_kernel(&core->intake, &bad);
+    clock_kernel(&core->ingest, &bad);
     assert_int_equal(clock_error_ms(&core->self), 1000);
 }
 
@@ -217,36 +217,36 @@ static void writes_made_with_a_wrong_clock_are_undone(void **state)
 {
     (void)state;
     const struct definition definition = support_definition("backup");
-    struct job *job = support_room_job(core, &definition);
-    clock_begin(&core->intake);
-    clock_handle_jump(&core->intake);
+    struct job *job = support_core_job(core, &definition);
+    clock_begin(&core->ingest);
+    clock_handle_jump(&core->ingest);
     set_clock(SUPPORT_WALL_MS + 24 * HOUR_MS);
-    clock_handle_jump(&core->intake);
+    clock_handle_jump(&core->ingest);
     job->triggers[0].cursor.decided_ms = core->self.wall_ms;
     assert_false(core->self.clock.must_restart);
     set_clock(SUPPORT_WALL_MS);
-    clock_handle_jump(&core->intake);
+    clock_handle_jump(&core->ingest);
     assert_true(core->self.clock.must_restart);
-    support_room_drain(core);
-    clock_end(&core->intake);
-    const struct effect *undo = support_room_next(core, EFFECT_STORE);
+    support_core_drain(core);
+    clock_end(&core->ingest);
+    const struct effect *undo = support_core_next(core, EFFECT_STORE);
     assert_int_equal(undo->is.write.kind, EFFECT_WRITE_UNDO);
     assert_int_equal(undo->is.write.after_ms, SUPPORT_WALL_MS);
     assert_string_equal(undo->is.write.job, ""); // an empty name means all jobs
-    assert_non_null(support_room_next(core, EFFECT_RESTART));
-    clock_end(&core->intake);
-    assert_null(support_room_next(core, EFFECT_RESTART));
+    assert_non_null(support_core_next(core, EFFECT_RESTART));
+    clock_end(&core->ingest);
+    assert_null(support_core_next(core, EFFECT_RESTART));
 }
 
 static void small_backward_step_undoes_nothing(void **state)
 {
     (void)state;
-    clock_begin(&core->intake);
-    clock_handle_jump(&core->intake);
-    support_room_advance(core, CLOCK_BACK_MS - 1);
+    clock_begin(&core->ingest);
+    clock_handle_jump(&core->ingest);
+    support_core_advance(core, CLOCK_BACK_MS - 1);
     set_clock(core->self.clock.system_ms);
     set_clock(SUPPORT_WALL_MS);
-    clock_handle_jump(&core->intake);
+    clock_handle_jump(&core->ingest);
     assert_false(core->self.clock.must_restart);
     assert_trusted_at(SUPPORT_WALL_MS);
 }
@@ -264,7 +264,7 @@ static void horizon_allows_for_a_wrong_clock_while_loading(void **state)
     assert_true(clock_horizon_ms(&core->self) == INT64_MAX);
 }
 
-#define TEST(test) cmocka_unit_test_setup_teardown(test, set_up, support_room_tear_down)
+#define TEST(test) cmocka_unit_test_setup_teardown(test, set_up, support_core_tear_down)
 
 int main(void)
 {

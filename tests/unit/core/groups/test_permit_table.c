@@ -1,5 +1,5 @@
-// test_permit_table.c - tests a concurrency group's permit table: which nodes the owner polls and which runs get
-// permits.
+// test_permit_table.c - tests a concurrency group's permit table: which nodes the owner polls and which runs
+// get permits.
 #include "node/core/groups/permit_table.h"
 
 #include <setjmp.h>
@@ -9,7 +9,7 @@
 #include <cmocka.h>
 
 static const struct node_id NODES[] = {{{1}}, {{2}}, {{3}}};
-static struct book book;
+static struct permit_table book;
 static uint64_t now_ms, serial;
 
 #define WANTS(number, max, name, ...)                                                                        \
@@ -24,13 +24,13 @@ static void report(size_t node, struct permit_list list)
 {
     list.generation = list.generation ? list.generation : 1;
     list.serial = list.serial ? list.serial : ++serial;
-    book_receive(&book.rows[node], &list, now_ms);
+    permit_table_receive(&book.rows[node], &list, now_ms);
 }
 
 // Answers the pending poll of `node` by repeating its previous permit list.
 static void answer(size_t node)
 {
-    struct permit_list list = book_reply(&book, &book.rows[node]);
+    struct permit_list list = permit_table_reply(&book, &book.rows[node]);
     assert_true(list.challenge);
     list.serial = 0;
     report(node, list);
@@ -39,8 +39,8 @@ static void answer(size_t node)
 
 static void decide(void)
 {
-    now_ms += BOOK_GATHER_MS;
-    (void)book_decide(&book, SIZE_MAX, now_ms);
+    now_ms += PERMIT_TABLE_GATHER_MS;
+    (void)permit_table_decide(&book, SIZE_MAX, now_ms);
 }
 
 static bool holds(size_t node, size_t line)
@@ -51,22 +51,22 @@ static bool holds(size_t node, size_t line)
 static int set_up(void **state)
 {
     (void)state;
-    book = (struct book){.group = "main/backups"};
-    book_set_members(&book, NODES, 2);
+    book = (struct permit_table){.group = "main/backups"};
+    permit_table_set_members(&book, NODES, 2);
     return 0;
 }
 
 static int set_up_synced(void **state)
 {
     set_up(state);
-    book.rows[0].stage = book.rows[1].stage = BOOK_SYNCED;
+    book.rows[0].stage = book.rows[1].stage = PERMIT_TABLE_SYNCED;
     return 0;
 }
 
 static int tear_down(void **state)
 {
     (void)state;
-    book_deinit(&book);
+    permit_table_deinit(&book);
     return 0;
 }
 
@@ -82,7 +82,7 @@ static void no_grant_before_two_complete_poll_rounds(void **state)
         decide();
         assert_false(book.rows[0].query);
         assert_false(holds(0, 0));
-        assert_ptr_equal(book_find_awaited(&book), &book.rows[1]);
+        assert_ptr_equal(permit_table_find_awaited(&book), &book.rows[1]);
         report(1, (struct permit_list){.challenge = book.rows[1].query + 100});
         answer(1);
     }
@@ -94,9 +94,9 @@ static void polls_are_limited_and_retried(void **state)
 {
     (void)state;
     REPORT(0, WANTS(1, 1, "a", .due_ms = 0));
-    now_ms += BOOK_GATHER_MS;
-    assert_int_equal(book_decide(&book, 1, now_ms), now_ms + BOOK_RETRY_MS);
-    (void)book_decide(&book, 1, now_ms += BOOK_RETRY_MS);
+    now_ms += PERMIT_TABLE_GATHER_MS;
+    assert_int_equal(permit_table_decide(&book, 1, now_ms), now_ms + PERMIT_TABLE_RETRY_MS);
+    (void)permit_table_decide(&book, 1, now_ms += PERMIT_TABLE_RETRY_MS);
     assert_int_equal(book.rows[0].tries, 1);
     assert_false(book.rows[1].query);
 }
@@ -106,7 +106,7 @@ static void new_node_is_polled_and_departed_frees_permits(void **state)
     (void)state;
     REPORT(0, WANTS(1, 1, "a", .is_held = true));
     REPORT(1, WANTS(1, 1, "b", .due_ms = 0));
-    book_set_members(&book, NODES + 1, 2);
+    permit_table_set_members(&book, NODES + 1, 2);
     for (int round = 0; round < 2; round++) {
         decide();
         assert_false(holds(0, 0) || book.rows[0].query);
@@ -120,7 +120,7 @@ static void grants_go_by_priority_then_due_time_then_name(void **state)
 {
     (void)state;
     REPORT(0, WANTS(1, 3, "c", .due_ms = 5), WANTS(2, 3, "z", .due_ms = 4));
-    assert_int_equal(book_decide(&book, SIZE_MAX, now_ms), now_ms + BOOK_GATHER_MS);
+    assert_int_equal(permit_table_decide(&book, SIZE_MAX, now_ms), now_ms + PERMIT_TABLE_GATHER_MS);
     REPORT(1, WANTS(1, 3, "b", .due_ms = 5), WANTS(2, 3, "y", .due_ms = 9, .priority = 1),
            WANTS(3, 3, "a", .due_ms = 6));
     decide();
@@ -167,7 +167,7 @@ static void restarted_and_silent_nodes_are_polled(void **state)
     report(0, (struct permit_list){.generation = 2, .serial = 1, .challenge = book.rows[0].query});
     assert_int_equal(book.rows[0].count, 0);
     assert_false(book.rows[1].query);
-    now_ms += BOOK_SILENT_MS;
+    now_ms += PERMIT_TABLE_SILENT_MS;
     decide();
     assert_true(book.rows[1].query && !book.rows[0].query);
 }
@@ -182,7 +182,7 @@ static void list_round_trips_and_truncation_is_refused(void **state)
     for (size_t size = 0; size < body.size; size++)
         assert_int_equal(permit_list_decode(bytes_of(body.data, size), &read), PERMIT_LIST_MALFORMED);
     assert_int_equal(permit_list_decode(buffer_view(&body), &read), 0);
-    assert_true(read.serial == 3 && read.count == 1 && book_compare(read.items, &item) == 0);
+    assert_true(read.serial == 3 && read.count == 1 && permit_table_compare(read.items, &item) == 0);
     permit_list_deinit(&read);
     buffer_clear(&body);
     item.limit = 0;

@@ -2,8 +2,8 @@
 #include "crdt/permission.h"
 #include "gossip/gossip.h"
 #include "proto/peer/message.h"
-#include "tests/unit/support/support_nodes.h"
 #include "tests/unit/support/support_core.h"
+#include "tests/unit/support/support_nodes.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -13,11 +13,11 @@
 
 enum { OTHER = SUPPORT_NODE + 1, NEWCOMER };
 
-static struct support_room *const core = &support_room_fixture;
+static struct support_core *const core = &support_core_fixture;
 
-static int ingest(struct support_record record, enum intake_origin origin, struct intake_result *ret_note)
+static int ingest(struct support_record record, enum ingest_origin origin, struct ingest_result *ret_note)
 {
-    int outcome = intake_record(&core->intake, buffer_view(&record.envelope), origin, ret_note);
+    int outcome = ingest_record(&core->ingest, buffer_view(&record.envelope), origin, ret_note);
     support_record_deinit(&record);
     return outcome;
 }
@@ -32,34 +32,34 @@ static struct support_record definition(const char *name, uint64_t version)
 static void accepted_record_is_stored_once(void **state)
 {
     (void)state;
-    struct intake_result note;
-    assert_int_equal(ingest(definition("backup", 1), INTAKE_PEER, &note), 0);
-    const struct effect *effect = support_room_next(core, EFFECT_STORE);
+    struct ingest_result note;
+    assert_int_equal(ingest(definition("backup", 1), INGEST_PEER, &note), 0);
+    const struct effect *effect = support_core_next(core, EFFECT_STORE);
     assert_int_equal(effect->is.write.kind, EFFECT_WRITE_RECORD);
     assert_memory_equal(&effect->is.write.record, &note.id.hash, HASH_SIZE);
     assert_int_equal(effect->is.write.class, EFFECT_WRITE_MAY); // the peer also has a copy
     assert_int_equal(note.ticket, core->self.outbox.ticket);
-    assert_int_equal(ingest(definition("backup", 1), INTAKE_PEER, &note), INTAKE_KNOWN);
-    assert_null(support_room_next(core, EFFECT_STORE));
+    assert_int_equal(ingest(definition("backup", 1), INGEST_PEER, &note), INGEST_KNOWN);
+    assert_null(support_core_next(core, EFFECT_STORE));
     assert_int_equal(note.ticket, 0);
-    assert_int_equal(ingest(definition("report", 1), INTAKE_CLIENT, &note), 0);
+    assert_int_equal(ingest(definition("report", 1), INGEST_CLIENT, &note), 0);
     // This node has the only copy
-    assert_int_equal(support_room_next(core, EFFECT_STORE)->is.write.class, EFFECT_WRITE_MUST);
+    assert_int_equal(support_core_next(core, EFFECT_STORE)->is.write.class, EFFECT_WRITE_MUST);
 }
 
 static void a_record_is_dropped_by_the_stamp_it_was_written_with(void **state)
 {
     (void)state;
-    struct intake_result note;
-    assert_int_equal(ingest(definition("backup", 1), INTAKE_PEER, &note), 0);
-    const struct effect_write first = support_room_next(core, EFFECT_STORE)->is.write;
+    struct ingest_result note;
+    assert_int_equal(ingest(definition("backup", 1), INGEST_PEER, &note), 0);
+    const struct effect_write first = support_core_next(core, EFFECT_STORE)->is.write;
     assert_int_not_equal(first.stamp, 0);
     for (uint64_t version = 2; table_find_record(&core->self.table, &(struct record_id){first.record});
          version++)
-        assert_int_equal(ingest(definition("backup", version), INTAKE_PEER, &note), 0);
-    intake_apply_changes(&core->intake);
+        assert_int_equal(ingest(definition("backup", version), INGEST_PEER, &note), 0);
+    ingest_apply_changes(&core->ingest);
     size_t count = 0;
-    for (const struct effect *effect; (effect = support_room_next(core, EFFECT_STORE));) {
+    for (const struct effect *effect; (effect = support_core_next(core, EFFECT_STORE));) {
         const struct effect_write *write = &effect->is.write;
         count += write->kind == EFFECT_WRITE_RECORD_DROP && hash_equal(&write->record, &first.record) &&
                  write->stamp == first.stamp;
@@ -70,48 +70,48 @@ static void a_record_is_dropped_by_the_stamp_it_was_written_with(void **state)
 static void record_from_disk_is_not_written_back(void **state)
 {
     (void)state;
-    struct intake_result note;
-    assert_int_equal(ingest(definition("backup", 1), INTAKE_DISK, &note), 0);
-    assert_null(support_room_next(core, EFFECT_STORE));
+    struct ingest_result note;
+    assert_int_equal(ingest(definition("backup", 1), INGEST_DISK, &note), 0);
+    assert_null(support_core_next(core, EFFECT_STORE));
 }
 
 static void edits_and_pauses_are_sent_to_the_runner_at_once(void **state)
 {
     (void)state;
-    struct intake_result note;
-    assert_int_equal(ingest(definition("backup", 1), INTAKE_PEER, &note), 0);
-    assert_null(support_room_next_frame(core, FRAME_RECORD)); // the runner requests the first version itself
-    assert_int_equal(ingest(definition("backup", 2), INTAKE_PEER, &note), 0);
-    assert_non_null(support_room_next_frame(core, FRAME_RECORD));
+    struct ingest_result note;
+    assert_int_equal(ingest(definition("backup", 1), INGEST_PEER, &note), 0);
+    assert_null(support_core_next_frame(core, FRAME_RECORD)); // the runner requests the first version itself
+    assert_int_equal(ingest(definition("backup", 2), INGEST_PEER, &note), 0);
+    assert_non_null(support_core_next_frame(core, FRAME_RECORD));
     assert_int_equal(
-        ingest(support_pause(&core->keys, &core->keys.alice, "backup", 1, 9), INTAKE_PEER, &note), 0);
-    assert_non_null(support_room_next_frame(core, FRAME_RECORD));
+        ingest(support_pause(&core->keys, &core->keys.alice, "backup", 1, 9), INGEST_PEER, &note), 0);
+    assert_non_null(support_core_next_frame(core, FRAME_RECORD));
 }
 
 static void malformed_or_forged_record_is_counted_and_explained(void **state)
 {
     (void)state;
-    struct intake_result note;
+    struct ingest_result note;
     struct support_record forged = definition("backup", 1);
     forged.envelope.data[forged.envelope.size - 1] ^= 1;
-    assert_int_equal(ingest(forged, INTAKE_PEER, &note), INTAKE_REFUSED);
+    assert_int_equal(ingest(forged, INGEST_PEER, &note), INGEST_REFUSED);
     assert_true(note.text[0]);
-    assert_int_equal(intake_record(&core->intake, bytes_of_text("nonsense"), INTAKE_PEER, &note),
-                     INTAKE_REFUSED);
+    assert_int_equal(ingest_record(&core->ingest, bytes_of_text("nonsense"), INGEST_PEER, &note),
+                     INGEST_REFUSED);
     assert_true(note.text[0]);
     assert_int_equal(core->self.rejected, 2);
-    assert_null(support_room_next(core, EFFECT_STORE));
+    assert_null(support_core_next(core, EFFECT_STORE));
 }
 
 static void ledger_records_are_rejected(void **state)
 {
     (void)state;
-    struct intake_result note;
+    struct ingest_result note;
     struct buffer body = {0}, envelope = {0};
     support_body(ENVELOPE_RESULT, &body);
     envelope_sign(&core->self.signer, ENVELOPE_RESULT, buffer_view(&body), &envelope);
-    assert_int_equal(intake_record(&core->intake, buffer_view(&envelope), INTAKE_PEER, &note),
-                     INTAKE_REFUSED);
+    assert_int_equal(ingest_record(&core->ingest, buffer_view(&envelope), INGEST_PEER, &note),
+                     INGEST_REFUSED);
     buffer_deinit(&envelope);
     buffer_deinit(&body);
 }
@@ -121,7 +121,7 @@ static void ledger_records_are_rejected(void **state)
 static struct record_id receive_record(const struct node_id *from, struct support_record record)
 {
     const struct record_id id = record.id;
-    intake_peer_record(&core->intake, from, buffer_view(&record.envelope));
+    ingest_peer_record(&core->ingest, from, buffer_view(&record.envelope));
     support_record_deinit(&record);
     return id;
 }
@@ -138,12 +138,12 @@ static struct support_envelope keys_of_newcomer(struct support_envelope *ret_nod
 static void record_of_unknown_signer_is_deferred(void **state)
 {
     (void)state;
-    const struct node_id other = support_room_add_peer(core, OTHER, NULL), newcomer = support_id(NEWCOMER);
+    const struct node_id other = support_core_add_peer(core, OTHER, NULL), newcomer = support_id(NEWCOMER);
     struct support_envelope node, keys = keys_of_newcomer(&node);
-    intake_peer_record(&core->intake, &other, buffer_view(&keys.bytes));
+    ingest_peer_record(&core->ingest, &other, buffer_view(&keys.bytes));
     assert_int_equal(core->net.sync.waiting_count, 1);
     assert_int_equal(core->self.rejected, 0);
-    intake_peer_record(&core->intake, &other, buffer_view(&node.bytes));
+    ingest_peer_record(&core->ingest, &other, buffer_view(&node.bytes));
     assert_int_equal(core->net.sync.waiting_count, 0);
     assert_true(peers_update(&core->net));
     assert_non_null(peers_find(&core->net.peers, &newcomer)); // both records were accepted
@@ -154,7 +154,7 @@ static void record_of_unknown_signer_is_deferred(void **state)
 static void job_from_a_peer_takes_effect(void **state)
 {
     (void)state;
-    const struct node_id other = support_room_add_peer(core, OTHER, NULL);
+    const struct node_id other = support_core_add_peer(core, OTHER, NULL);
     (void)receive_record(&other, definition("backup", 1));
     assert_non_null(jobs_find(&core->jobs, "main/backup"));
 }
@@ -162,15 +162,15 @@ static void job_from_a_peer_takes_effect(void **state)
 static void valid_items_of_a_list_are_accepted(void **state)
 {
     (void)state;
-    const struct node_id other = support_room_add_peer(core, OTHER, NULL);
+    const struct node_id other = support_core_add_peer(core, OTHER, NULL);
     struct support_record good = definition("backup", 1);
     const struct bytes items[] = {bytes_of_text("nonsense"), buffer_view(&good.envelope)};
     struct buffer body = {0};
     message_list_encode(items, COUNT_OF(items), &body);
-    assert_true(intake_peer_list(&core->intake, &other, buffer_view(&body)));
+    assert_true(ingest_peer_list(&core->ingest, &other, buffer_view(&body)));
     assert_non_null(jobs_find(&core->jobs, "main/backup"));
     assert_int_equal(core->self.rejected, 1);
-    assert_false(intake_peer_list(&core->intake, &other, bytes_of_text("nonsense")));
+    assert_false(ingest_peer_list(&core->ingest, &other, bytes_of_text("nonsense")));
     buffer_deinit(&body);
     support_record_deinit(&good);
 }
@@ -185,7 +185,7 @@ static void unknown_peer_may_only_send_identity_records(void **state)
     const struct node_id newcomer = support_id(NEWCOMER);
     struct buffer body = {0};
     message_list_encode(items, COUNT_OF(items), &body);
-    intake_peer_introduction(&core->intake, buffer_view(&body));
+    ingest_peer_introduction(&core->ingest, buffer_view(&body));
     assert_null(jobs_find(&core->jobs, "main/backup"));
     assert_int_equal(core->self.rejected, 1);
     (void)peers_update(&core->net);
@@ -198,10 +198,10 @@ static void unknown_peer_may_only_send_identity_records(void **state)
 
 static bool leads_to_purge(struct buffer envelope)
 {
-    struct intake_result note;
-    support_room_drain(core);
-    assert_int_equal(ingest((struct support_record){.envelope = envelope}, INTAKE_PEER, &note), 0);
-    return support_room_next(core, EFFECT_STORE)->is.write.kind == EFFECT_WRITE_PURGE;
+    struct ingest_result note;
+    support_core_drain(core);
+    assert_int_equal(ingest((struct support_record){.envelope = envelope}, INGEST_PEER, &note), 0);
+    return support_core_next(core, EFFECT_STORE)->is.write.kind == EFFECT_WRITE_PURGE;
 }
 
 // Alice moved the node into Carol's scope, but that record arrives after Carol's purge.
@@ -220,7 +220,7 @@ static void purge_is_applied_when_it_becomes_valid(void **state)
                                        .authority_number = 3,
                                        .is_expelled = true,
                                        .is_purged = true};
-    (void)support_room_add_peer(core, OTHER, NULL);
+    (void)support_core_add_peer(core, OTHER, NULL);
     support_trust_entry(&core->keys.trust, support_operator(SUPPORT_CAROL, &scope), &grant);
     assert_false(leads_to_purge(grant));
     node_record_encode(&record, &body);
@@ -233,17 +233,17 @@ static void purge_is_applied_when_it_becomes_valid(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        SUPPORT_ROOM_TEST(accepted_record_is_stored_once),
-        SUPPORT_ROOM_TEST(a_record_is_dropped_by_the_stamp_it_was_written_with),
-        SUPPORT_ROOM_TEST(record_from_disk_is_not_written_back),
-        SUPPORT_ROOM_TEST(edits_and_pauses_are_sent_to_the_runner_at_once),
-        SUPPORT_ROOM_TEST(malformed_or_forged_record_is_counted_and_explained),
-        SUPPORT_ROOM_TEST(ledger_records_are_rejected),
-        SUPPORT_ROOM_TEST(record_of_unknown_signer_is_deferred),
-        SUPPORT_ROOM_TEST(job_from_a_peer_takes_effect),
-        SUPPORT_ROOM_TEST(valid_items_of_a_list_are_accepted),
-        SUPPORT_ROOM_TEST(unknown_peer_may_only_send_identity_records),
-        SUPPORT_ROOM_TEST(purge_is_applied_when_it_becomes_valid),
+        SUPPORT_CORE_TEST(accepted_record_is_stored_once),
+        SUPPORT_CORE_TEST(a_record_is_dropped_by_the_stamp_it_was_written_with),
+        SUPPORT_CORE_TEST(record_from_disk_is_not_written_back),
+        SUPPORT_CORE_TEST(edits_and_pauses_are_sent_to_the_runner_at_once),
+        SUPPORT_CORE_TEST(malformed_or_forged_record_is_counted_and_explained),
+        SUPPORT_CORE_TEST(ledger_records_are_rejected),
+        SUPPORT_CORE_TEST(record_of_unknown_signer_is_deferred),
+        SUPPORT_CORE_TEST(job_from_a_peer_takes_effect),
+        SUPPORT_CORE_TEST(valid_items_of_a_list_are_accepted),
+        SUPPORT_CORE_TEST(unknown_peer_may_only_send_identity_records),
+        SUPPORT_CORE_TEST(purge_is_applied_when_it_becomes_valid),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -15,16 +15,16 @@
 #define MINUTE_MS 60000LL
 #define HOUR_MS   (60 * MINUTE_MS)
 
-static struct support_room *const core = &support_room_fixture;
+static struct support_core *const core = &support_core_fixture;
 static const struct definition_trigger every_minute = {
     .kind = DEFINITION_EVERY, .period_ms = MINUTE_MS, .anchor_ms = SUPPORT_WALL_MS};
 
 static struct job *ingest(struct support_record record)
 {
-    struct intake_result note;
-    assert_int_equal(intake_record(&core->intake, buffer_view(&record.envelope), INTAKE_PEER, &note), 0);
+    struct ingest_result note;
+    assert_int_equal(ingest_record(&core->ingest, buffer_view(&record.envelope), INGEST_PEER, &note), 0);
     support_record_deinit(&record);
-    intake_apply_changes(&core->intake);
+    ingest_apply_changes(&core->ingest);
     return jobs_find(&core->jobs, "main/backup");
 }
 
@@ -49,9 +49,9 @@ static struct job *defined_and_claimed(void)
 {
     const struct definition definition = version(1);
     struct job *job = define(&definition);
-    job->tenure.role = TENURE_OWNER;
-    job->tenure.epoch = job->tenure.promised = (struct ledger_epoch){1, core->self.id};
-    support_room_advance(core, MINUTE_MS - SCHEDULE_AHEAD_MS);
+    job->ownership.role = OWNER_STATE_OWNER;
+    job->ownership.epoch = job->ownership.promised = (struct ledger_epoch){1, core->self.id};
+    support_core_advance(core, MINUTE_MS - SCHEDULE_AHEAD_MS);
     schedule_wake(&core->schedule, job);
     assert_int_equal(job->pending.count, 1);
     return job;
@@ -81,7 +81,7 @@ static void edit_without_schedule_change_keeps_cursor_and_claims(void **state)
     assert_memory_not_equal(&job->spec.definition_id, &before, sizeof before);
     assert_int_equal(job->pending.count, 1);
     assert_int_equal(job->triggers[0].cursor.decided_ms, SUPPORT_WALL_MS + MINUTE_MS);
-    assert_int_equal(job->tenure.role, TENURE_OWNER);
+    assert_int_equal(job->ownership.role, OWNER_STATE_OWNER);
 }
 
 static void new_schedule_starts_at_its_signing_time(void **state)
@@ -94,7 +94,7 @@ static void new_schedule_starts_at_its_signing_time(void **state)
     (void)define(&edited);
     assert_int_equal(job->triggers[0].cursor.decided_ms, SUPPORT_WALL_MS + 30000);
     // The old schedule is retired so that its missed runs get handled
-    assert_int_equal(core->intake.retired.count, 1);
+    assert_int_equal(core->ingest.retired.count, 1);
 }
 
 static void future_signing_time_does_not_delay_the_schedule(void **state)
@@ -158,14 +158,14 @@ static void deleting_a_job_skips_its_pending_starts(void **state)
     (void)defined_and_claimed();
     assert_null(ingest(support_delete(&core->keys, &core->keys.alice, "backup", 2, 1000)));
     const struct ledger_writer *writer = &core->ledger.writer;
-    assert_int_equal(writer->verdict_count, 1);
-    assert_int_equal(writer->verdicts[0].status, LEDGER_SKIPPED);
-    assert_string_equal(reason_text(writer->verdicts[0].reason).text, "the job was deleted");
+    assert_int_equal(writer->skip_count, 1);
+    assert_int_equal(writer->skips[0].status, LEDGER_SKIPPED);
+    assert_string_equal(reason_text(writer->skips[0].reason).text, "the job was deleted");
     struct definition again = version(1);
-    again.life = 3;
+    again.incarnation = 3;
     const struct job *job = define(&again);
     assert_int_equal(job->attempts.count, 0);
-    assert_int_equal(job->tenure.role, TENURE_NOT_MINE);
+    assert_int_equal(job->ownership.role, OWNER_STATE_NOT_MINE);
 }
 
 static void new_incarnation_inherits_no_state(void **state)
@@ -173,12 +173,12 @@ static void new_incarnation_inherits_no_state(void **state)
     (void)state;
     struct job *job = defined_and_claimed();
     struct definition again = version(1);
-    again.life = 3; // the deletion record has not arrived yet
+    again.incarnation = 3; // the deletion record has not arrived yet
     assert_ptr_equal(define(&again), job);
     assert_int_equal(job->attempts.count, 0);
     assert_int_equal(job->pending.count, 0);
-    assert_int_equal(job->tenure.role, TENURE_NOT_MINE);
-    assert_int_equal(job->tenure.promised.number, 0);
+    assert_int_equal(job->ownership.role, OWNER_STATE_NOT_MINE);
+    assert_int_equal(job->ownership.promised.number, 0);
 }
 
 static void restored_incarnation_regains_its_active_runs(void **state)
@@ -186,17 +186,17 @@ static void restored_incarnation_regains_its_active_runs(void **state)
     (void)state;
     const struct run_id id = {{1}};
     struct buffer revocation = {0};
-    struct intake_result note;
+    struct ingest_result note;
     struct job *job = defined_and_claimed();
     runs_add(&core->runs, &id, job)->state = RUN_RUNNING;
     (void)ingest(support_delete(&core->keys, &core->keys.bob, "backup", 2, 1000));
     job = ingest(support_define(&core->keys, &core->keys.bob, "backup", 3, 1));
     assert_int_equal(job->run_count, 0); // the run belongs to the previous incarnation
     support_trust_entry(&core->keys.trust, support_revoke(SUPPORT_BOB, SUPPORT_STAMP), &revocation);
-    assert_int_equal(intake_record(&core->intake, buffer_view(&revocation), INTAKE_PEER, &note), 0);
-    intake_apply_changes(&core->intake);
+    assert_int_equal(ingest_record(&core->ingest, buffer_view(&revocation), INGEST_PEER, &note), 0);
+    ingest_apply_changes(&core->ingest);
     job = jobs_find(&core->jobs, "main/backup");
-    assert_int_equal(job->life, 1);
+    assert_int_equal(job->incarnation, 1);
     assert_int_equal(job->run_count, 1); // otherwise the next run would overlap it
     buffer_deinit(&revocation);
 }
@@ -204,15 +204,15 @@ static void restored_incarnation_regains_its_active_runs(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        SUPPORT_ROOM_TEST(new_job_is_queued_for_owner_selection),
-        SUPPORT_ROOM_TEST(edit_without_schedule_change_keeps_cursor_and_claims),
-        SUPPORT_ROOM_TEST(new_schedule_starts_at_its_signing_time),
-        SUPPORT_ROOM_TEST(future_signing_time_does_not_delay_the_schedule),
-        SUPPORT_ROOM_TEST(unsupported_features_are_denied),
-        SUPPORT_ROOM_TEST(paused_job_is_suspended_until_resumed),
-        SUPPORT_ROOM_TEST(deleting_a_job_skips_its_pending_starts),
-        SUPPORT_ROOM_TEST(new_incarnation_inherits_no_state),
-        SUPPORT_ROOM_TEST(restored_incarnation_regains_its_active_runs),
+        SUPPORT_CORE_TEST(new_job_is_queued_for_owner_selection),
+        SUPPORT_CORE_TEST(edit_without_schedule_change_keeps_cursor_and_claims),
+        SUPPORT_CORE_TEST(new_schedule_starts_at_its_signing_time),
+        SUPPORT_CORE_TEST(future_signing_time_does_not_delay_the_schedule),
+        SUPPORT_CORE_TEST(unsupported_features_are_denied),
+        SUPPORT_CORE_TEST(paused_job_is_suspended_until_resumed),
+        SUPPORT_CORE_TEST(deleting_a_job_skips_its_pending_starts),
+        SUPPORT_CORE_TEST(new_incarnation_inherits_no_state),
+        SUPPORT_CORE_TEST(restored_incarnation_regains_its_active_runs),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

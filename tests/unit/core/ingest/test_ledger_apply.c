@@ -1,9 +1,9 @@
-// test_ledger_apply.c - tests that ledger records from other nodes are applied only if they are plausible at the
-// current time.
+// test_ledger_apply.c - tests that ledger records from other nodes are applied only if they are plausible at
+// the current time.
 #include "node/core/ingest/ingest.h"
 #include "node/core/ingest/ledger_apply.h"
-#include "node/ledger/occurrence.h"
 #include "node/core/ownership/takeover.h"
+#include "node/ledger/occurrence.h"
 #include "tests/unit/support/support_core.h"
 
 #include <setjmp.h>
@@ -17,7 +17,7 @@
 
 enum { HOLDER = SUPPORT_NODE + 1, OTHER };
 
-static struct support_room *const core = &support_room_fixture;
+static struct support_core *const core = &support_core_fixture;
 static struct node_id owner_id, other;
 static struct job *job; // runs every minute; owned by another node
 
@@ -26,15 +26,15 @@ static int set_up(void **state)
     static const struct definition_trigger every_minute = {
         .kind = DEFINITION_EVERY, .period_ms = MINUTE_MS, .anchor_ms = SUPPORT_WALL_MS};
     struct definition definition = support_definition("backup");
-    support_room_set_up(state);
-    owner_id = support_room_add_peer(core, HOLDER, NULL);
-    other = support_room_add_peer(core, OTHER, NULL);
+    support_core_set_up(state);
+    owner_id = support_core_add_peer(core, HOLDER, NULL);
+    other = support_core_add_peer(core, OTHER, NULL);
     definition.triggers = &every_minute;
-    job = support_room_job(core, &definition);
-    job->tenure.role = TENURE_NOT_MINE;
-    job->tenure.epoch = (struct ledger_epoch){0};
-    job->tenure.promised = (struct ledger_epoch){3, owner_id};
-    support_room_advance(core, HOUR_MS);
+    job = support_core_job(core, &definition);
+    job->ownership.role = OWNER_STATE_NOT_MINE;
+    job->ownership.epoch = (struct ledger_epoch){0};
+    job->ownership.promised = (struct ledger_epoch){3, owner_id};
+    support_core_advance(core, HOUR_MS);
     return 0;
 }
 
@@ -52,7 +52,7 @@ static void set_run_id(struct ledger_claim *claim)
 // Returns a valid claim by `signer` for the due time at minute `due`.
 static struct event_row claim_by(const struct node_id *signer, int64_t due)
 {
-    const struct known_key key = schedule_key(&core->schedule, job, &job->triggers[0], minute(due));
+    const struct attempts_key key = schedule_key(&core->schedule, job, &job->triggers[0], minute(due));
     struct event_row row = {.kind = EVENT_ROW_CLAIM, .signer = *signer};
     row.is.claim = schedule_claim_of(&core->schedule, job, &key, 1);
     row.is.claim.executor = *signer;
@@ -77,10 +77,10 @@ static struct event_row result_of(const struct event_row *claim, enum ledger_sta
     return row;
 }
 
-static const struct known_due *known_at(int64_t due)
+static const struct attempts_due *known_at(int64_t due)
 {
-    const struct known_key key = schedule_key(&core->schedule, job, &job->triggers[0], minute(due));
-    return known_find(&job->attempts, &key);
+    const struct attempts_key key = schedule_key(&core->schedule, job, &job->triggers[0], minute(due));
+    return attempts_find(&job->attempts, &key);
 }
 
 // Regression test for seed 8000153. The next claim of a departed owner arrived, but the skip record for the
@@ -89,15 +89,15 @@ static void only_owner_claims_advance_the_cursor(void **state)
 {
     (void)state;
     const struct event_row row = claim_by(&owner_id, 61);
-    learn_row(&core->intake, &row);
+    ledger_apply_row(&core->ingest, &row);
     assert_non_null(known_at(61));
     assert_int_equal(job->triggers[0].cursor.decided_ms,
                      SUPPORT_WALL_MS); // the due times in between have not been reported yet
     const struct event_row before = claim_by(&owner_id, 60);
-    learn_row(&core->intake, &before);
+    ledger_apply_row(&core->ingest, &before);
     assert_int_equal(job->triggers[0].cursor.decided_ms,
                      minute(60)); // a claim whose due time has arrived also covers all earlier ones
-    learn_row(&core->intake, &row);
+    ledger_apply_row(&core->ingest, &row);
     assert_int_equal(job->triggers[0].cursor.decided_ms, minute(61));
 }
 
@@ -110,10 +110,10 @@ static void claim_from_old_epoch_does_not_advance_the_cursor(void **state)
     const struct event_row now = claim_by(&owner_id, 50);
     early.is.claim.epoch.number = 1;
     core->self.is_ready = false;
-    learn_row(&core->intake, &early);
+    ledger_apply_row(&core->ingest, &early);
     assert_non_null(known_at(50));
     assert_int_equal(job->triggers[0].cursor.decided_ms, SUPPORT_WALL_MS);
-    learn_row(&core->intake, &now);
+    ledger_apply_row(&core->ingest, &now);
     assert_int_equal(job->triggers[0].cursor.decided_ms, minute(50));
 }
 
@@ -121,12 +121,12 @@ static void non_owner_claims_apply_only_to_the_past(void **state)
 {
     (void)state;
     const struct event_row ahead = claim_by(&other, 61), past = claim_by(&other, 59);
-    learn_row(&core->intake, &ahead);
+    ledger_apply_row(&core->ingest, &ahead);
     assert_null(known_at(61));
-    learn_row(&core->intake, &past);
+    ledger_apply_row(&core->ingest, &past);
     assert_non_null(known_at(59));
     assert_int_equal(job->triggers[0].cursor.decided_ms, SUPPORT_WALL_MS);
-    assert_memory_equal(&job->tenure.promised.node, &owner_id,
+    assert_memory_equal(&job->ownership.promised.node, &owner_id,
                         sizeof owner_id); // a claim does not transfer ownership
 }
 
@@ -136,19 +136,19 @@ static void forged_claim_is_ignored(void **state)
     struct event_row rows[6];
     for (size_t i = 0; i < COUNT_OF(rows); i++)
         rows[i] = claim_by(&owner_id, 50);
-    rows[0].is.claim.executor = other;                // the run id does not match the executor
-    rows[1].is.claim.epoch.number = 0;                // the signer never took over the job
-    rows[2].is.claim.epoch.node = other;              // the epoch belongs to another node
-    rows[3].is.claim.occurrence.due_ms++;             // not a due time of the schedule
-    rows[4].is.claim.at_ms -= HOUR_MS;                // claimed far too early
-    rows[5].is.claim.occurrence.life = job->life + 2; // wrong incarnation
+    rows[0].is.claim.executor = other;                              // the run id does not match the executor
+    rows[1].is.claim.epoch.number = 0;                              // the signer never took over the job
+    rows[2].is.claim.epoch.node = other;                            // the epoch belongs to another node
+    rows[3].is.claim.occurrence.due_ms++;                           // not a due time of the schedule
+    rows[4].is.claim.at_ms -= HOUR_MS;                              // claimed far too early
+    rows[5].is.claim.occurrence.incarnation = job->incarnation + 2; // wrong incarnation
     set_run_id(&rows[3].is.claim);
     for (size_t i = 0; i < COUNT_OF(rows); i++) {
-        learn_row(&core->intake, &rows[i]);
+        ledger_apply_row(&core->ingest, &rows[i]);
         assert_int_equal(job->attempts.count, 0);
     }
     const struct event_row honest = claim_by(&owner_id, 50);
-    learn_row(&core->intake, &honest);
+    ledger_apply_row(&core->ingest, &honest);
     assert_int_equal(job->attempts.count, 1);
 }
 
@@ -156,10 +156,10 @@ static void far_future_claim_is_attributed_to_a_wrong_clock(void **state)
 {
     (void)state;
     const struct event_row near = claim_by(&owner_id, 61), far = claim_by(&owner_id, 62);
-    learn_row(&core->intake, &near);
+    ledger_apply_row(&core->ingest, &near);
     assert_false(core->self.clock.has_future);
     // Two minutes ahead: more than the claim lead (seconds) plus clock skew (a minute)
-    learn_row(&core->intake, &far);
+    ledger_apply_row(&core->ingest, &far);
     assert_null(known_at(62));
     assert_true(core->self.clock.has_future);
 }
@@ -168,21 +168,21 @@ static void timestamp_is_rejected_only_if_the_time_is_certain(void **state)
 {
     (void)state;
     const struct event_row near = claim_by(&owner_id, 90), far = claim_by(&owner_id, 91);
-    assert_false(learn_is_from_future(&core->intake, &near));
-    assert_true(learn_is_from_future(&core->intake, &far));
+    assert_false(ledger_apply_is_from_future(&core->ingest, &near));
+    assert_true(ledger_apply_is_from_future(&core->ingest, &far));
     core->self.clock.apart_ms = 2 * HOUR_MS; // when two clocks disagree, either one may be right
-    assert_false(learn_is_from_future(&core->intake, &far));
+    assert_false(ledger_apply_is_from_future(&core->ingest, &far));
     core->self.clock.apart_ms = 0;
     core->self.clock.was_checked = false;
-    assert_false(learn_is_from_future(&core->intake, &far));
+    assert_false(ledger_apply_is_from_future(&core->ingest, &far));
 }
 
 static void future_claim_of_expelled_node_is_ignored(void **state)
 {
     (void)state;
     const struct event_row row = claim_by(&owner_id, 61);
-    support_room_expel(core, HOLDER);
-    learn_row(&core->intake, &row);
+    support_core_expel(core, HOLDER);
+    ledger_apply_row(&core->ingest, &row);
     assert_int_equal(job->attempts.count, 0);
 }
 
@@ -192,12 +192,12 @@ static void past_runs_of_expelled_node_are_kept(void **state)
     struct event_row claim = claim_by(&other, 60);
     claim.is.claim.epoch.number += 5;
     const struct event_row result = result_of(&claim, LEDGER_OK);
-    const struct tenure before = job->tenure;
-    support_room_expel(core, OTHER);
-    learn_row(&core->intake, &claim);
-    learn_row(&core->intake, &result);
+    const struct owner_state before = job->ownership;
+    support_core_expel(core, OTHER);
+    ledger_apply_row(&core->ingest, &claim);
+    ledger_apply_row(&core->ingest, &result);
     assert_int_equal(known_at(60)->attempts[0].status, LEDGER_OK);
-    assert_memory_equal(&job->tenure, &before, sizeof before);
+    assert_memory_equal(&job->ownership, &before, sizeof before);
 }
 
 static void entries_per_signer_are_limited(void **state)
@@ -205,14 +205,14 @@ static void entries_per_signer_are_limited(void **state)
     (void)state;
     struct event_row row = claim_by(&other, 1);
     row.is.claim.occurrence.schedule_version = 9; // an unknown schedule, so its due times cannot be checked
-    for (int64_t i = 1; i <= LEARN_PER_SIGNER_MAX + 5; i++) {
+    for (int64_t i = 1; i <= LEDGER_APPLY_PER_SIGNER_MAX + 5; i++) {
         row.is.claim.occurrence.due_ms = SUPPORT_WALL_MS + i;
         set_run_id(&row.is.claim);
-        learn_row(&core->intake, &row);
+        ledger_apply_row(&core->ingest, &row);
     }
-    assert_int_equal(job->attempts.count, LEARN_PER_SIGNER_MAX);
+    assert_int_equal(job->attempts.count, LEDGER_APPLY_PER_SIGNER_MAX);
     const struct event_row owner_row = claim_by(&owner_id, 50);
-    learn_row(&core->intake, &owner_row);
+    ledger_apply_row(&core->ingest, &owner_row);
     assert_non_null(known_at(50));
 }
 
@@ -221,9 +221,9 @@ static void result_for_future_due_time_is_ignored(void **state)
     (void)state;
     const struct event_row ahead = claim_by(&other, 61), past = claim_by(&other, 60);
     const struct event_row later = result_of(&ahead, LEDGER_OK), now = result_of(&past, LEDGER_OK);
-    learn_row(&core->intake, &later);
+    ledger_apply_row(&core->ingest, &later);
     assert_null(known_at(61));
-    learn_row(&core->intake, &now);
+    ledger_apply_row(&core->ingest, &now);
     assert_int_equal(known_at(60)->status, LEDGER_OK);
     assert_int_equal(job->outcomes.last.due_ms, minute(60));
 }
@@ -233,16 +233,16 @@ static void owner_retries_after_a_remote_failure(void **state)
     (void)state;
     struct definition definition = support_definition("retried");
     definition.retry_times = 1;
-    job = support_room_job(core, &definition);
+    job = support_core_job(core, &definition);
     job->triggers[0].cursor.decided_ms = core->self.wall_ms;
     int64_t due_ms = core->self.wall_ms - 20000; // on a minute boundary
-    const struct ledger_claim claim = support_room_claim(core, job, due_ms, &other);
+    const struct ledger_claim claim = support_core_claim(core, job, due_ms, &other);
     // This node has since taken over the job and learned that the run is active on the other node
     job->attempts.takeover++;
-    known_mark_running(&job->attempts, &claim.run, &job->tenure.epoch);
+    attempts_mark_running(&job->attempts, &claim.run, &job->ownership.epoch);
     const struct event_row claimed = {.kind = EVENT_ROW_CLAIM, .signer = other, .is.claim = claim};
     const struct event_row failed = result_of(&claimed, LEDGER_FAILED);
-    learn_row(&core->intake, &failed);
+    ledger_apply_row(&core->ingest, &failed);
     assert_int_equal(core->ledger.writer.claim_count, 1);
     assert_int_equal(core->ledger.writer.claims[0].attempt, 2);
 }
@@ -252,19 +252,19 @@ static void cursor_is_accepted_from_owner_or_own_disk(void **state)
     (void)state;
     struct event_row row = {.kind = EVENT_ROW_CURSOR, .signer = other};
     row.is.cursor = (struct ledger_cursor){.job = "main/backup",
-                                           .life = 1,
+                                           .incarnation = 1,
                                            .schedule_version = 1,
                                            .decided_ms = minute(50),
                                            .epoch = {3, owner_id}};
-    learn_row(&core->intake, &row);
+    ledger_apply_row(&core->ingest, &row);
     assert_int_equal(job->triggers[0].cursor.decided_ms,
                      SUPPORT_WALL_MS); // a cursor is accepted only from the owner
     row.signer = owner_id;
-    learn_row(&core->intake, &row);
+    ledger_apply_row(&core->ingest, &row);
     assert_int_equal(job->triggers[0].cursor.decided_ms, minute(50) - LEARN_AHEAD_MS);
     row.signer = core->self.id;
     core->self.is_ready = false; // at startup, this node's own cursor is accepted from disk
-    learn_row(&core->intake, &row);
+    ledger_apply_row(&core->ingest, &row);
     assert_int_equal(job->triggers[0].cursor.decided_ms, minute(50));
 }
 
@@ -275,45 +275,45 @@ static void per_node_runs_of_other_nodes_are_ignored(void **state)
     struct event_row row = claim_by(&other, 50);
     row.is.claim.occurrence.target = other;
     set_run_id(&row.is.claim);
-    learn_row(&core->intake, &row);
+    ledger_apply_row(&core->ingest, &row);
     assert_int_equal(job->attempts.count, 0);
     row = claim_by(&core->self.id, 50);
     assert_memory_equal(&row.is.claim.occurrence.target, &core->self.id, sizeof other);
-    learn_row(&core->intake, &row);
+    ledger_apply_row(&core->ingest, &row);
     assert_int_equal(job->attempts.count, 1);
 }
 
-#define TEST(test) cmocka_unit_test_setup_teardown(test, set_up, support_room_tear_down)
+#define TEST(test) cmocka_unit_test_setup_teardown(test, set_up, support_core_tear_down)
 
 // The owner's clock is ahead, so its record for the earlier due times extends into the future and no node
 // applies it. The owner's later records must not advance the cursor past those due times.
 static void late_record_does_not_advance_the_cursor(void **state)
 {
     (void)state;
-    const struct event_row stray = claim_by(&other, 50);
+    const struct event_row orphan = claim_by(&other, 50);
     struct event_row again = claim_by(&owner_id, 50), caught_up = claim_by(&owner_id, 20);
-    const struct event_row closed = {.kind = EVENT_ROW_VERDICT,
+    const struct event_row closed = {.kind = EVENT_ROW_SKIP,
                                      .signer = owner_id,
-                                     .is.verdict = {.occurrence = stray.is.claim.occurrence,
-                                                    .last_due_ms = minute(50),
-                                                    .count = 1,
-                                                    .status = LEDGER_MISSED,
-                                                    .at_ms = minute(180)}};
+                                     .is.skip = {.occurrence = orphan.is.claim.occurrence,
+                                                 .last_due_ms = minute(50),
+                                                 .count = 1,
+                                                 .status = LEDGER_MISSED,
+                                                 .at_ms = minute(180)}};
     again.is.claim.at_ms = minute(180);
-    learn_row(&core->intake, &stray);
-    learn_row(&core->intake, &again);
+    ledger_apply_row(&core->ingest, &orphan);
+    ledger_apply_row(&core->ingest, &again);
     assert_int_equal(job->triggers[0].cursor.decided_ms, SUPPORT_WALL_MS);
-    learn_row(&core->intake, &closed);
+    ledger_apply_row(&core->ingest, &closed);
     assert_int_equal(job->triggers[0].cursor.decided_ms, SUPPORT_WALL_MS);
     struct event_row first = claim_by(&owner_id, 40); // regression test for seed 1070002279
     first.is.claim.at_ms = minute(180);
-    learn_row(&core->intake, &first);
+    ledger_apply_row(&core->ingest, &first);
     assert_int_equal(job->triggers[0].cursor.decided_ms, SUPPORT_WALL_MS);
     caught_up.is.claim.at_ms = minute(60); // seed 1080009481: the reading node's clock may be wrong too
-    learn_row(&core->intake, &caught_up);
+    ledger_apply_row(&core->ingest, &caught_up);
     assert_int_equal(job->triggers[0].cursor.decided_ms, SUPPORT_WALL_MS);
     job->triggers[0].cursor.decided_ms = minute(19); // the claim counts if it directly follows the cursor
-    learn_row(&core->intake, &caught_up);
+    ledger_apply_row(&core->ingest, &caught_up);
     assert_int_equal(job->triggers[0].cursor.decided_ms, minute(20));
 }
 
@@ -322,14 +322,14 @@ static void cursor_from_old_epoch_does_not_cover_recent_times(void **state)
     (void)state;
     struct event_row row = {.kind = EVENT_ROW_CURSOR, .signer = owner_id};
     row.is.cursor = (struct ledger_cursor){.job = "main/backup",
-                                           .life = 1,
+                                           .incarnation = 1,
                                            .schedule_version = 1,
                                            .decided_ms = minute(50),
                                            .epoch = {1, owner_id}};
-    learn_row(&core->intake, &row);
+    ledger_apply_row(&core->ingest, &row);
     assert_int_equal(job->triggers[0].cursor.decided_ms, SUPPORT_WALL_MS);
-    support_room_advance(core, LEARN_OLD_CURSOR_MS);
-    learn_row(&core->intake, &row);
+    support_core_advance(core, LEDGER_APPLY_OLD_CURSOR_MS);
+    ledger_apply_row(&core->ingest, &row);
     assert_int_equal(job->triggers[0].cursor.decided_ms, minute(50) - LEARN_AHEAD_MS);
 }
 
@@ -339,7 +339,7 @@ static void lone_result_does_not_advance_the_cursor(void **state)
 {
     (void)state;
     const struct event_row claim = claim_by(&owner_id, 30), result = result_of(&claim, LEDGER_OK);
-    learn_row(&core->intake, &result);
+    ledger_apply_row(&core->ingest, &result);
     assert_non_null(known_at(30));
     assert_int_equal(job->triggers[0].cursor.decided_ms, SUPPORT_WALL_MS);
 }
@@ -352,7 +352,7 @@ static void own_early_claim_does_not_advance_the_cursor(void **state)
     struct event_row early = claim_by(&core->self.id, 50);
     early.is.claim.at_ms = minute(49);
     core->self.is_ready = false;
-    learn_row(&core->intake, &early);
+    ledger_apply_row(&core->ingest, &early);
     assert_non_null(known_at(50));
     assert_int_equal(job->triggers[0].cursor.decided_ms, SUPPORT_WALL_MS);
 }

@@ -15,27 +15,27 @@
 
 enum { OTHER = SUPPORT_NODE + 1 };
 
-static struct support_room *const core = &support_room_fixture;
+static struct support_core *const core = &support_core_fixture;
 static struct node_id other;
 static struct job *job;
 
 static int set_up(void **state)
 {
     const struct definition definition = support_definition("backup");
-    support_room_set_up(state);
-    other = support_room_add_peer(core, OTHER, NULL);
-    job = support_room_job(core, &definition);
-    job->tenure.role = TENURE_NOT_MINE;
-    job->tenure.promised.node = other;
-    support_room_advance(core, HOUR_MS);
-    support_room_drain(core);
+    support_core_set_up(state);
+    other = support_core_add_peer(core, OTHER, NULL);
+    job = support_core_job(core, &definition);
+    job->ownership.role = OWNER_STATE_NOT_MINE;
+    job->ownership.promised.node = other;
+    support_core_advance(core, HOUR_MS);
+    support_core_drain(core);
     return 0;
 }
 
 static struct ledger_result result_at(int64_t due_ms)
 {
     return (struct ledger_result){
-        .occurrence = {.job = "main/backup", .life = 1, .schedule_version = 1, .due_ms = due_ms},
+        .occurrence = {.job = "main/backup", .incarnation = 1, .schedule_version = 1, .due_ms = due_ms},
         .run = {{1}},
         .attempt = 1,
         .status = LEDGER_OK,
@@ -62,7 +62,7 @@ static struct buffer message_by(uint8_t signer_number, const struct ledger_resul
 static void receive(uint8_t signer, const struct ledger_result *result)
 {
     struct buffer message = message_by(signer, result);
-    assert_true(ledger_receive(&core->intake, &other, buffer_view(&message)));
+    assert_true(ledger_receive(&core->ingest, &other, buffer_view(&message)));
     buffer_deinit(&message);
 }
 
@@ -70,7 +70,7 @@ static size_t count_written(void)
 {
     size_t count = 0;
     const struct effect *effect;
-    while ((effect = support_room_next(core, EFFECT_STORE)))
+    while ((effect = support_core_next(core, EFFECT_STORE)))
         count += effect->is.write.kind == EFFECT_WRITE_LEDGER;
     return count;
 }
@@ -83,10 +83,10 @@ static void a_record_is_acknowledged_when_it_is_durable(void **state)
     assert_int_equal(job->attempts.items[0].status, LEDGER_OK);
     assert_int_equal(count_written(), 1);
     replication_settled(&core->ledger);
-    assert_int_equal(support_room_count_sent(core, &other, MESSAGE_STORED), 0);
+    assert_int_equal(support_core_count_sent(core, &other, MESSAGE_STORED), 0);
     core->self.settled_ticket = core->self.outbox.ticket;
     replication_settled(&core->ledger);
-    assert_int_equal(support_room_count_sent(core, &other, MESSAGE_STORED), 1);
+    assert_int_equal(support_core_count_sent(core, &other, MESSAGE_STORED), 1);
 }
 
 static void record_not_signed_by_a_fleet_node_is_rejected(void **state)
@@ -96,7 +96,7 @@ static void record_not_signed_by_a_fleet_node_is_rejected(void **state)
     struct buffer message = message_by(OTHER, &result);
     receive(77, &result);
     message.data[message.size - 1] ^= 1; // corrupt the signature
-    (void)ledger_receive(&core->intake, &other, buffer_view(&message));
+    (void)ledger_receive(&core->ingest, &other, buffer_view(&message));
     buffer_deinit(&message);
     assert_int_equal(core->self.rejected, 2);
     assert_int_equal(count_written(), 0);
@@ -139,21 +139,21 @@ static void provisional_result_is_applied_but_not_written(void **state)
     const struct ledger_result result = result_at(SUPPORT_WALL_MS + 40000);
     struct buffer by_other = message_by(OTHER, &result), by_self = message_by(SUPPORT_NODE, &result);
     // A peer may send only its own provisional results
-    assert_true(ledger_receive_provisional(&core->intake, &other, buffer_view(&by_self)));
+    assert_true(ledger_receive_provisional(&core->ingest, &other, buffer_view(&by_self)));
     assert_int_equal(core->ledger.provisional.count, 0);
-    assert_true(ledger_receive_provisional(&core->intake, &other, buffer_view(&by_other)));
+    assert_true(ledger_receive_provisional(&core->ingest, &other, buffer_view(&by_other)));
     assert_int_equal(core->ledger.provisional.count, 1);
     assert_int_equal(job->attempts.items[0].status, LEDGER_OK);
     assert_int_equal(count_written(), 0);
     // The durable record replaces the provisional one
-    assert_true(ledger_receive(&core->intake, &other, buffer_view(&by_other)));
+    assert_true(ledger_receive(&core->ingest, &other, buffer_view(&by_other)));
     assert_int_equal(core->ledger.provisional.count, 0);
-    assert_false(ledger_receive(&core->intake, &other, bytes_of_text("nonsense")));
+    assert_false(ledger_receive(&core->ingest, &other, bytes_of_text("nonsense")));
     buffer_deinit(&by_other);
     buffer_deinit(&by_self);
 }
 
-#define TEST(test) cmocka_unit_test_setup_teardown(test, set_up, support_room_tear_down)
+#define TEST(test) cmocka_unit_test_setup_teardown(test, set_up, support_core_tear_down)
 
 static void sender_is_throttled_to_disk_speed(void **state)
 {
@@ -172,7 +172,7 @@ static void record_of_distant_incarnation_is_not_stored(void **state)
 {
     (void)state;
     struct ledger_result result = result_at(core->self.wall_ms - 1000);
-    result.occurrence.life = 101;
+    result.occurrence.incarnation = 101;
     receive(OTHER, &result);
     assert_int_equal(count_written(), 0);
 }

@@ -9,14 +9,14 @@
 
 enum { PERIOD_MS = 10 * 60 * 1000 };
 
-static struct support_room *const core = &support_room_fixture;
+static struct support_core *const core = &support_core_fixture;
 static const struct definition_trigger from_end = {
     .kind = DEFINITION_EVERY, .period_ms = PERIOD_MS, .from_end = true};
 
 static struct job *job_of(struct definition definition)
 {
     definition.triggers = &from_end;
-    return support_room_job(core, &definition);
+    return support_core_job(core, &definition);
 }
 
 static void assert_due_at(const struct job *job, int64_t expected_ms)
@@ -45,10 +45,10 @@ static void the_period_counts_from_the_end_of_the_last_run_of_any_node(void **st
     (void)state;
     const struct node_id other = {{1}};
     struct job *job = job_of(support_definition("sync"));
-    const struct ledger_claim claim = support_room_claim(core, job, SUPPORT_WALL_MS + PERIOD_MS, &other);
+    const struct ledger_claim claim = support_core_claim(core, job, SUPPORT_WALL_MS + PERIOD_MS, &other);
     assert_not_due(job); // nothing is due while the run is active
-    support_room_advance(core, 3 * PERIOD_MS);
-    support_room_end(core, job, &claim, LEDGER_FAILED);
+    support_core_advance(core, 3 * PERIOD_MS);
+    support_core_end(core, job, &claim, LEDGER_FAILED);
     assert_due_at(job, SUPPORT_WALL_MS + 4 * PERIOD_MS);
 }
 
@@ -58,14 +58,14 @@ static void nothing_is_due_before_the_last_retry_has_ended(void **state)
     struct definition definition = support_definition("sync");
     definition.retry_times = 1;
     struct job *job = job_of(definition);
-    struct ledger_claim claim = support_room_claim(core, job, SUPPORT_WALL_MS + PERIOD_MS, &core->self.id);
-    support_room_advance(core, 2 * PERIOD_MS);
-    support_room_end(core, job, &claim, LEDGER_FAILED);
+    struct ledger_claim claim = support_core_claim(core, job, SUPPORT_WALL_MS + PERIOD_MS, &core->self.id);
+    support_core_advance(core, 2 * PERIOD_MS);
+    support_core_end(core, job, &claim, LEDGER_FAILED);
     assert_not_due(job);
     claim.attempt = 2;
     claim.run.b[0] ^= 1;
-    known_claim(&job->attempts, &claim);
-    support_room_end(core, job, &claim, LEDGER_FAILED);
+    attempts_claim(&job->attempts, &claim);
+    support_core_end(core, job, &claim, LEDGER_FAILED);
     assert_due_at(job, SUPPORT_WALL_MS + 3 * PERIOD_MS);
 }
 
@@ -74,14 +74,14 @@ static void missed_run_restarts_the_interval(void **state)
     (void)state;
     struct job *job = job_of(support_definition("sync"));
     const struct ledger_claim claim =
-        support_room_claim(core, job, SUPPORT_WALL_MS + PERIOD_MS, &core->self.id);
-    const struct ledger_verdict verdict = {.occurrence = claim.occurrence,
-                                           .last_due_ms = claim.occurrence.due_ms,
-                                           .count = 1,
-                                           .status = LEDGER_MISSED,
-                                           .reason = "",
-                                           .at_ms = SUPPORT_WALL_MS + 2 * PERIOD_MS};
-    known_verdict(&job->attempts, &verdict);
+        support_core_claim(core, job, SUPPORT_WALL_MS + PERIOD_MS, &core->self.id);
+    const struct ledger_skip skip = {.occurrence = claim.occurrence,
+                                     .last_due_ms = claim.occurrence.due_ms,
+                                     .count = 1,
+                                     .status = LEDGER_MISSED,
+                                     .reason = "",
+                                     .at_ms = SUPPORT_WALL_MS + 2 * PERIOD_MS};
+    attempts_skip(&job->attempts, &skip);
     assert_due_at(job, SUPPORT_WALL_MS + 3 * PERIOD_MS);
 }
 
@@ -102,11 +102,11 @@ static void time_bounds_apply_to_fixed_delays(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        SUPPORT_ROOM_TEST(the_first_is_due_a_period_after_the_schedule_began),
-        SUPPORT_ROOM_TEST(the_period_counts_from_the_end_of_the_last_run_of_any_node),
-        SUPPORT_ROOM_TEST(nothing_is_due_before_the_last_retry_has_ended),
-        SUPPORT_ROOM_TEST(missed_run_restarts_the_interval),
-        SUPPORT_ROOM_TEST(time_bounds_apply_to_fixed_delays),
+        SUPPORT_CORE_TEST(the_first_is_due_a_period_after_the_schedule_began),
+        SUPPORT_CORE_TEST(the_period_counts_from_the_end_of_the_last_run_of_any_node),
+        SUPPORT_CORE_TEST(nothing_is_due_before_the_last_retry_has_ended),
+        SUPPORT_CORE_TEST(missed_run_restarts_the_interval),
+        SUPPORT_CORE_TEST(time_bounds_apply_to_fixed_delays),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

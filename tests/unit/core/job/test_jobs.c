@@ -10,17 +10,17 @@
 
 enum { OTHER = SUPPORT_NODE + 1 };
 
-static struct support_room *const core = &support_room_fixture;
+static struct support_core *const core = &support_core_fixture;
 static const struct label berlin[] = {{"site", "berlin"}}, hamburg[] = {{"site", "hamburg"}};
 
 static void job_runs_on_nodes_matching_its_labels_and_name(void **state)
 {
     (void)state;
-    const struct node_id there = support_room_add_peer(core, OTHER, &(struct labels){berlin, 1});
-    const struct node_id elsewhere = support_room_add_peer(core, OTHER + 1, &(struct labels){hamburg, 1});
+    const struct node_id there = support_core_add_peer(core, OTHER, &(struct labels){berlin, 1});
+    const struct node_id elsewhere = support_core_add_peer(core, OTHER + 1, &(struct labels){hamburg, 1});
     struct definition definition = support_definition("backup");
     definition.where = (struct labels){berlin, 1};
-    const struct job *job = support_room_job(core, &definition);
+    const struct job *job = support_core_job(core, &definition);
     assert_true(jobs_runs_on(&core->jobs, job, &there));
     assert_false(jobs_runs_on(&core->jobs, job, &elsewhere));
     assert_false(jobs_runs_on(&core->jobs, job, &core->self.id));
@@ -28,7 +28,7 @@ static void job_runs_on_nodes_matching_its_labels_and_name(void **state)
 
     definition = support_definition("report");
     strcpy(definition.node, "node-102");
-    job = support_room_job(core, &definition);
+    job = support_core_job(core, &definition);
     assert_true(jobs_runs_on(&core->jobs, job, &elsewhere));
     assert_false(jobs_runs_on(&core->jobs, job, &there));
 }
@@ -36,11 +36,11 @@ static void job_runs_on_nodes_matching_its_labels_and_name(void **state)
 static void passive_clone_runs_nothing(void **state)
 {
     (void)state;
-    const struct node_id other = support_room_add_peer(core, OTHER, NULL);
+    const struct node_id other = support_core_add_peer(core, OTHER, NULL);
     const struct definition definition = support_definition("backup");
-    const struct job *job = support_room_job(core, &definition);
+    const struct job *job = support_core_job(core, &definition);
     assert_true(jobs_runs_on(&core->jobs, job, &core->self.id));
-    core->fleet.twin.is_passive = true;
+    core->fleet.clone.is_passive = true;
     assert_false(jobs_runs_on(&core->jobs, job, &core->self.id));
     assert_true(jobs_runs_on(&core->jobs, job, &other));
 }
@@ -49,13 +49,13 @@ static void deleted_job_runs_nowhere_and_is_freed_after_last_run(void **state)
 {
     (void)state;
     const struct definition first = support_definition("a"), second = support_definition("b");
-    struct job *job = support_room_job(core, &first);
-    const struct job *stays = support_room_job(core, &second);
+    struct job *job = support_core_job(core, &first);
+    const struct job *stays = support_core_job(core, &second);
     const uint32_t index = job->index;
     heap_set(&core->jobs.due, job->index, SUPPORT_WALL_MS);
     jobs_free_if_deleted(&core->jobs, job);
     assert_ptr_equal(jobs_find(&core->jobs, "main/a"), job); // kept, because the job is not deleted
-    support_room_add_record(core, support_delete(&core->keys, &core->keys.alice, "a", 2, 1000));
+    support_core_add_record(core, support_delete(&core->keys, &core->keys.alice, "a", 2, 1000));
     assert_false(jobs_runs_on(&core->jobs, job, &core->self.id));
     job->row = NULL;
     job->run_count = 1;
@@ -87,12 +87,12 @@ static void brief_time_zone_loading_raises_no_warning(void **state)
 {
     (void)state;
     const struct definition definition = support_definition("backup");
-    struct job *job = support_room_job(core, &definition);
+    struct job *job = support_core_job(core, &definition);
     assert_null(jobs_diagnostic(&core->jobs, job));
     jobs_set_problem(job, REASON_CONST(ZONE_LOADING));
     job->spec.zone_requested_ms = core->self.now_ms;
     assert_null(jobs_diagnostic(&core->jobs, job));
-    support_room_advance(core, JOBS_ZONE_MS);
+    support_core_advance(core, JOBS_ZONE_MS);
     assert_non_null(jobs_diagnostic(&core->jobs, job));
     jobs_set_problem(job, "denied: signer revoked");
     job->spec.zone_requested_ms = core->self.now_ms;
@@ -103,7 +103,7 @@ static void trigger_problem_is_reported_once_and_not_while_paused(void **state)
 {
     (void)state;
     const struct definition definition = support_definition("backup");
-    struct job *job = support_room_job(core, &definition);
+    struct job *job = support_core_job(core, &definition);
     assert_false(jobs_set_warning(&job->triggers[0], ""));
     assert_true(jobs_set_warning(&job->triggers[0], "cannot look at /spool"));
     assert_false(jobs_set_warning(&job->triggers[0], "cannot look at /spool"));
@@ -138,14 +138,14 @@ static void history_retention_follows_the_definition(void **state)
 {
     (void)state;
     struct definition definition = support_definition("backup");
-    const struct job *job = support_room_job(core, &definition);
+    const struct job *job = support_core_job(core, &definition);
     struct jobs_retention history = jobs_retention(&core->jobs, job->name);
     assert_int_equal(history.since_ms, SUPPORT_WALL_MS - DEFINITION_KEEP_MS_DEFAULT);
     assert_int_equal(history.keep_runs, DEFINITION_KEEP_RUNS_DEFAULT);
     definition = support_definition("report");
     definition.keep_ms = 5000;
     definition.keep_runs = 7;
-    job = support_room_job(core, &definition);
+    job = support_core_job(core, &definition);
     core->self.wall_ms += 365LL * 24 * 3600 * 1000; // a clock set a year ahead must not expire history
     history = jobs_retention(&core->jobs, job->name);
     assert_int_equal(history.since_ms, SUPPORT_WALL_MS - 5000);
@@ -156,14 +156,14 @@ static void history_retention_follows_the_definition(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        SUPPORT_ROOM_TEST(job_runs_on_nodes_matching_its_labels_and_name),
-        SUPPORT_ROOM_TEST(passive_clone_runs_nothing),
-        SUPPORT_ROOM_TEST(deleted_job_runs_nowhere_and_is_freed_after_last_run),
-        SUPPORT_ROOM_TEST(pending_starts_are_sorted_by_time),
-        SUPPORT_ROOM_TEST(brief_time_zone_loading_raises_no_warning),
-        SUPPORT_ROOM_TEST(trigger_problem_is_reported_once_and_not_while_paused),
-        SUPPORT_ROOM_TEST(last_outcome_is_that_of_the_latest_due_time),
-        SUPPORT_ROOM_TEST(history_retention_follows_the_definition),
+        SUPPORT_CORE_TEST(job_runs_on_nodes_matching_its_labels_and_name),
+        SUPPORT_CORE_TEST(passive_clone_runs_nothing),
+        SUPPORT_CORE_TEST(deleted_job_runs_nowhere_and_is_freed_after_last_run),
+        SUPPORT_CORE_TEST(pending_starts_are_sorted_by_time),
+        SUPPORT_CORE_TEST(brief_time_zone_loading_raises_no_warning),
+        SUPPORT_CORE_TEST(trigger_problem_is_reported_once_and_not_while_paused),
+        SUPPORT_CORE_TEST(last_outcome_is_that_of_the_latest_due_time),
+        SUPPORT_CORE_TEST(history_retention_follows_the_definition),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

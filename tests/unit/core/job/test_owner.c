@@ -12,14 +12,14 @@
 
 enum { OTHER = SUPPORT_NODE + 1, LIFE_COUNT = 32 };
 
-static struct support_room *const core = &support_room_fixture;
+static struct support_core *const core = &support_core_fixture;
 static const struct label storage[] = {{"role", "storage"}};
 static const struct member_alive willing = {
     .incarnation = 2, .slots = 4, .takes_work = true, .clock_trusted = true};
 
 static struct job *job_of(const struct definition *definition)
 {
-    return support_room_job(core, definition);
+    return support_core_job(core, definition);
 }
 
 static struct job *any_job(void)
@@ -40,12 +40,12 @@ static struct owner_rank rank_of(const struct job *job)
 static size_t count_owned(struct job *job, const struct node_id *id)
 {
     size_t count = 0;
-    const uint64_t life = job->life;
-    for (job->life = 1; job->life < 2 * LIFE_COUNT; job->life += 2) {
+    const uint64_t incarnation = job->incarnation;
+    for (job->incarnation = 1; job->incarnation < 2 * LIFE_COUNT; job->incarnation += 2) {
         struct owner_rank rank = rank_of(job);
         count += node_id_equal(&rank.nodes[0], id);
     }
-    job->life = life;
+    job->incarnation = incarnation;
     return count;
 }
 
@@ -56,13 +56,13 @@ static void fast_owner_check_agrees_with_full_ranking(void **state)
     static const struct label unmatched[] = {{"role", "none"}};
     const struct labels selectors[] = {{0}, {storage, 1}, {unmatched, 1}};
     for (uint8_t i = 0; i < 12; i++)
-        (void)support_room_add_peer(core, (uint8_t)(OTHER + i), i % 2 ? &selectors[1] : NULL);
+        (void)support_core_add_peer(core, (uint8_t)(OTHER + i), i % 2 ? &selectors[1] : NULL);
     for (size_t i = 0; i < COUNT_OF(selectors); i++) {
         struct definition definition = support_definition((const char *[]){"any", "some", "none"}[i]);
         definition.where = selectors[i];
         struct job *job = job_of(&definition);
         size_t others = 0;
-        for (job->life = 1; job->life < 400; job->life += 2) {
+        for (job->incarnation = 1; job->incarnation < 400; job->incarnation += 2) {
             const struct owner_rank rank = rank_of(job);
             bool is_another = !rank.none_eligible && !node_id_equal(&rank.nodes[0], &core->self.id);
             assert_int_equal(owner_is_another(&core->jobs, job), is_another);
@@ -89,8 +89,8 @@ static void jobs_are_distributed_with_three_replicas_each(void **state)
     struct node_id ids[5] = {core->self.id};
     size_t sum = 0;
     for (uint8_t i = 1; i < COUNT_OF(ids); i++)
-        ids[i] = support_room_add_peer(core, (uint8_t)(SUPPORT_NODE + i), NULL);
-    assert_int_equal(rank_of(job).count, OWNER_KEEPER_COUNT);
+        ids[i] = support_core_add_peer(core, (uint8_t)(SUPPORT_NODE + i), NULL);
+    assert_int_equal(rank_of(job).count, OWNER_REPLICA_COUNT);
     for (size_t i = 0; i < COUNT_OF(ids); i++) {
         size_t count = count_owned(job, &ids[i]);
         assert_in_range(count, 1, LIFE_COUNT / 2);
@@ -104,8 +104,8 @@ static void removing_a_node_promotes_only_its_successors(void **state)
     (void)state;
     struct job *job = any_job();
     for (uint8_t i = 1; i < 5; i++)
-        (void)support_room_add_peer(core, (uint8_t)(SUPPORT_NODE + i), NULL);
-    for (job->life = 1; job->life < 2 * LIFE_COUNT; job->life += 2) {
+        (void)support_core_add_peer(core, (uint8_t)(SUPPORT_NODE + i), NULL);
+    for (job->incarnation = 1; job->incarnation < 2 * LIFE_COUNT; job->incarnation += 2) {
         struct owner_rank before = rank_of(job), after;
         owner_rank(&core->jobs, job, &before.nodes[0], 1, &after);
         assert_memory_equal(&after.nodes[0], &before.nodes[1], sizeof after.nodes[0]);
@@ -123,7 +123,7 @@ static void ineligible_node_can_only_be_a_replica(void **state)
     struct job *job = job_of(&definition);
     assert_true(rank_of(job).none_eligible);
     assert_int_equal(rank_of(job).count, 1); // one node must still record that the job is suspended
-    const struct node_id nas = support_room_add_peer(core, OTHER, &(struct labels){storage, 1});
+    const struct node_id nas = support_core_add_peer(core, OTHER, &(struct labels){storage, 1});
     assert_int_equal(count_owned(job, &nas), LIFE_COUNT);
     assert_false(rank_of(job).none_eligible);
     assert_int_equal(rank_of(job).count, 2);
@@ -140,7 +140,7 @@ static void node_with_wrong_clock_is_last_resort_and_owns_no_cron_job(void **sta
     core->self.clock.is_distrusted = true;
     assert_false(rank_of(interval).none_eligible);
     assert_true(rank_of(calendar).none_eligible);
-    const struct node_id other = support_room_add_peer(core, OTHER, NULL);
+    const struct node_id other = support_core_add_peer(core, OTHER, NULL);
     assert_int_equal(count_owned(interval, &other), LIFE_COUNT);
     assert_int_equal(count_owned(calendar, &other), LIFE_COUNT);
 }
@@ -165,8 +165,8 @@ static void node_without_the_time_zone_is_not_the_owner(void **state)
     struct job *job = any_job();
     struct member_alive lacking = willing;
     job->spec.zone_tag = lacking.zones.unknown[0] = 42;
-    (void)support_room_add_peer(core, OTHER, NULL);
-    (void)support_room_alive(core, OTHER, lacking);
+    (void)support_core_add_peer(core, OTHER, NULL);
+    (void)support_core_alive(core, OTHER, lacking);
     assert_int_equal(count_owned(job, &core->self.id), LIFE_COUNT);
     assert_int_equal(rank_of(job).count, 2);
 }
@@ -178,9 +178,9 @@ static void node_with_broken_disk_is_the_last_choice_as_replica(void **state)
     struct member_alive broken = willing;
     broken.storage = MEMBER_STORAGE_FAILED;
     for (uint8_t i = 0; i < 3; i++)
-        (void)support_room_add_peer(core, (uint8_t)(OTHER + i), NULL);
-    const struct node_id forgetful = support_room_alive(core, OTHER, broken);
-    for (job->life = 1; job->life < 2 * LIFE_COUNT; job->life += 2) {
+        (void)support_core_add_peer(core, (uint8_t)(OTHER + i), NULL);
+    const struct node_id forgetful = support_core_alive(core, OTHER, broken);
+    for (job->incarnation = 1; job->incarnation < 2 * LIFE_COUNT; job->incarnation += 2) {
         struct owner_rank rank = rank_of(job);
         for (size_t i = 0; i < rank.count; i++)
             assert_memory_not_equal(&rank.nodes[i], &forgetful, sizeof forgetful);
@@ -191,13 +191,13 @@ static void returning_node_is_replica_at_once_and_owner_later(void **state)
 {
     (void)state;
     struct job *job = any_job();
-    support_room_advance(core, OWNER_SETTLE_MS + 1);
+    support_core_advance(core, OWNER_SETTLE_MS + 1);
     gossip_advance(core->fleet.gossip, core->self.now_ms, core->self.wall_ms, 0);
-    const struct node_id other = support_room_add_peer(core, OTHER, NULL);
+    const struct node_id other = support_core_add_peer(core, OTHER, NULL);
     assert_int_equal(count_owned(job, &other), 0);
     assert_int_equal(rank_of(job).count, 2);
     assert_true(core->fleet.recheck_ms > core->self.now_ms && core->fleet.recheck_ms != UINT64_MAX);
-    support_room_advance(core, (int64_t)(core->fleet.recheck_ms - core->self.now_ms));
+    support_core_advance(core, (int64_t)(core->fleet.recheck_ms - core->self.now_ms));
     assert_in_range(count_owned(job, &other), LIFE_COUNT / 4, 3 * LIFE_COUNT / 4);
 }
 
@@ -205,13 +205,13 @@ static void offline_node_may_hold_records(void **state)
 {
     (void)state;
     const struct job *job = any_job();
-    const struct node_id away = support_room_add_peer(core, OTHER, NULL), nobody = {{1}};
+    const struct node_id away = support_core_add_peer(core, OTHER, NULL), nobody = {{1}};
     assert_true(owner_may_store(&core->jobs, job, &away));
     // With so few known nodes, any node may be a replica
     assert_true(owner_may_store(&core->jobs, job, &nobody));
-    (void)support_room_add_peer(core, OTHER + 1, NULL);
+    (void)support_core_add_peer(core, OTHER + 1, NULL);
     assert_false(owner_may_store(&core->jobs, job, &nobody));
-    support_room_lose(core, &away);
+    support_core_lose(core, &away);
     assert_true(owner_may_store(&core->jobs, job, &nobody));
 }
 
@@ -226,12 +226,12 @@ static void reason_is_given_when_no_node_is_eligible(void **state)
     struct definition definition = support_definition("backup");
     definition.where = (struct labels){storage, 1};
     struct job *job = job_of(&definition);
-    const struct node_id nas = support_room_add_peer(core, OTHER, &(struct labels){storage, 1});
+    const struct node_id nas = support_core_add_peer(core, OTHER, &(struct labels){storage, 1});
     struct member_alive drained = willing;
     drained.takes_work = false;
-    (void)support_room_alive(core, OTHER, drained);
+    (void)support_core_alive(core, OTHER, drained);
     assert_reason(job, "node-101 accepts no work; node-100 does not have role=storage");
-    support_room_lose(core, &nas);
+    support_core_lose(core, &nas);
     assert_reason(job, "no node has role=storage");
     core->self.drained = true;
     definition = support_definition("sync");
@@ -257,19 +257,19 @@ static void job_is_queued_for_ranking_once(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        SUPPORT_ROOM_TEST(single_node_owns_and_stores_everything),
-        SUPPORT_ROOM_TEST(fast_owner_check_agrees_with_full_ranking),
-        SUPPORT_ROOM_TEST(jobs_are_distributed_with_three_replicas_each),
-        SUPPORT_ROOM_TEST(removing_a_node_promotes_only_its_successors),
-        SUPPORT_ROOM_TEST(ineligible_node_can_only_be_a_replica),
-        SUPPORT_ROOM_TEST(node_with_wrong_clock_is_last_resort_and_owns_no_cron_job),
-        SUPPORT_ROOM_TEST(job_can_require_a_bounded_clock_error),
-        SUPPORT_ROOM_TEST(node_without_the_time_zone_is_not_the_owner),
-        SUPPORT_ROOM_TEST(node_with_broken_disk_is_the_last_choice_as_replica),
-        SUPPORT_ROOM_TEST(returning_node_is_replica_at_once_and_owner_later),
-        SUPPORT_ROOM_TEST(offline_node_may_hold_records),
-        SUPPORT_ROOM_TEST(reason_is_given_when_no_node_is_eligible),
-        SUPPORT_ROOM_TEST(job_is_queued_for_ranking_once),
+        SUPPORT_CORE_TEST(single_node_owns_and_stores_everything),
+        SUPPORT_CORE_TEST(fast_owner_check_agrees_with_full_ranking),
+        SUPPORT_CORE_TEST(jobs_are_distributed_with_three_replicas_each),
+        SUPPORT_CORE_TEST(removing_a_node_promotes_only_its_successors),
+        SUPPORT_CORE_TEST(ineligible_node_can_only_be_a_replica),
+        SUPPORT_CORE_TEST(node_with_wrong_clock_is_last_resort_and_owns_no_cron_job),
+        SUPPORT_CORE_TEST(job_can_require_a_bounded_clock_error),
+        SUPPORT_CORE_TEST(node_without_the_time_zone_is_not_the_owner),
+        SUPPORT_CORE_TEST(node_with_broken_disk_is_the_last_choice_as_replica),
+        SUPPORT_CORE_TEST(returning_node_is_replica_at_once_and_owner_later),
+        SUPPORT_CORE_TEST(offline_node_may_hold_records),
+        SUPPORT_CORE_TEST(reason_is_given_when_no_node_is_eligible),
+        SUPPORT_CORE_TEST(job_is_queued_for_ranking_once),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,5 +1,5 @@
-// test_join_server.c - tests joining a real node with an invite token: the new node is admitted once or given a
-// reason for refusal.
+// test_join_server.c - tests joining a real node with an invite token: the new node is admitted once or given
+// a reason for refusal.
 #include "node/cli/setup/join_verify.h"
 #include "proto/peer/message.h"
 #include "tests/unit/support/support_inviter.h"
@@ -41,15 +41,15 @@ static void start_with(struct invite *invite)
 // otherwise a refusal, whose text is copied there.
 static struct record_id join(const struct agent_keys *keys, const char *name, char *ret_refusal)
 {
-    struct joiner joiner;
+    struct join_client joiner;
     inviter_connect(&inviter, &joiner, keys, name);
     int outcome = inviter_exchange(&inviter, &joiner);
-    assert_int_equal(outcome, ret_refusal ? JOINER_REFUSED : JOINER_ADMITTED);
+    assert_int_equal(outcome, ret_refusal ? JOIN_CLIENT_REFUSED : JOIN_CLIENT_ADMITTED);
     if (ret_refusal)
         strcpy(ret_refusal, joiner.refusal);
     struct record_id admission = joiner.admission;
     inviter_hang_up(&inviter);
-    joiner_deinit(&joiner);
+    join_client_deinit(&joiner);
     return admission;
 }
 
@@ -65,21 +65,21 @@ static void assert_refused(const struct agent_keys *keys, const char *name, cons
 static void valid_token_gives_a_verifiable_admission(void **state)
 {
     (void)state;
-    struct joiner joiner;
-    struct newcomer newcomer;
+    struct join_client joiner;
+    struct join_verify newcomer;
     inviter_connect(&inviter, &joiner, &gateway, "gateway");
-    assert_int_equal(inviter_exchange(&inviter, &joiner), JOINER_ADMITTED);
-    const struct newcomer_claim claim = {.token = &inviter.token,
-                                         .node_key = agent_keys_node_key(&gateway),
-                                         .admission = joiner.admission,
-                                         .records = buffer_view(&joiner.records)};
-    assert_int_equal(newcomer_init(&newcomer, &claim), 0);
+    assert_int_equal(inviter_exchange(&inviter, &joiner), JOIN_CLIENT_ADMITTED);
+    const struct join_verify_claim claim = {.token = &inviter.token,
+                                            .node_key = agent_keys_node_key(&gateway),
+                                            .admission = joiner.admission,
+                                            .records = buffer_view(&joiner.records)};
+    assert_int_equal(join_verify_init(&newcomer, &claim), 0);
     assert_string_equal(newcomer.self->name, "gateway");
     assert_int_equal(newcomer.self->labels.count, 1);
     assert_string_equal(labels_find(&newcomer.self->labels, "site"), "berlin");
     assert_int_equal(newcomer.member_count, 1); // the inviting node, with its address
-    newcomer_deinit(&newcomer);
-    joiner_deinit(&joiner);
+    join_verify_deinit(&newcomer);
+    join_client_deinit(&joiner);
 }
 
 static void used_token_is_refused_with_node_and_time(void **state)
@@ -105,26 +105,26 @@ static void repeated_join_is_idempotent(void **state)
 static void admission_is_durable_before_the_reply(void **state)
 {
     (void)state;
-    struct joiner joiner, again;
+    struct join_client joiner, again;
     inviter.is_disk_slow = true;
     inviter_connect(&inviter, &joiner, &gateway, "gateway");
     assert_int_equal(inviter_exchange(&inviter, &joiner), 0);
     assert_int_equal(inviter.record_writes, 1);
     inviter_hang_up(&inviter); // the connection drops before the reply
-    joiner_deinit(&joiner);
+    join_client_deinit(&joiner);
 
     inviter_connect(&inviter, &again, &gateway, "gateway");
     assert_int_equal(inviter_exchange(&inviter, &again), 0);
     inviter_flush(&inviter);
-    assert_int_equal(inviter_exchange(&inviter, &again), JOINER_ADMITTED);
+    assert_int_equal(inviter_exchange(&inviter, &again), JOIN_CLIENT_ADMITTED);
     assert_int_equal(inviter.record_writes, 1);
-    joiner_deinit(&again);
+    join_client_deinit(&again);
 }
 
 static void only_one_of_two_concurrent_joins_succeeds(void **state)
 {
     (void)state;
-    struct joiner first;
+    struct join_client first;
     inviter.is_disk_slow = true;
     inviter_connect(&inviter, &first, &gateway, "gateway");
     assert_int_equal(inviter_exchange(&inviter, &first), 0);
@@ -132,8 +132,8 @@ static void only_one_of_two_concurrent_joins_succeeds(void **state)
     assert_refused(&camera, "camera", "used by gateway");
     inviter.caller = caller;
     inviter_flush(&inviter);
-    assert_int_equal(inviter_exchange(&inviter, &first), JOINER_ADMITTED);
-    joiner_deinit(&first);
+    assert_int_equal(inviter_exchange(&inviter, &first), JOIN_CLIENT_ADMITTED);
+    join_client_deinit(&first);
 }
 
 static void multi_use_invite_admits_up_to_its_limit(void **state)
@@ -204,12 +204,12 @@ static void invite_of_a_revoked_operator_is_refused(void **state)
 static void unknown_token_gets_no_reply(void **state)
 {
     (void)state;
-    struct joiner joiner;
+    struct join_client joiner;
     inviter.token.seed[0] ^= 1;
     inviter_connect(&inviter, &joiner, &gateway, "gateway");
     assert_int_equal(inviter_exchange(&inviter, &joiner), 0);
     assert_true(inviter.has_closed);
-    joiner_deinit(&joiner);
+    join_client_deinit(&joiner);
 }
 
 // The inviting node accepts the new node's keys record, to publish it before the new agent runs. It rejects
@@ -218,10 +218,10 @@ static void only_the_new_nodes_own_keys_are_accepted(void **state)
 {
     (void)state;
     for (int is_own = 0; is_own < 2; is_own++) {
-        struct joiner joiner;
+        struct join_client joiner;
         struct buffer body = {0}, envelope = {0};
         inviter_connect(&inviter, &joiner, &gateway, "gateway");
-        assert_int_equal(inviter_exchange(&inviter, &joiner), JOINER_ADMITTED);
+        assert_int_equal(inviter_exchange(&inviter, &joiner), JOIN_CLIENT_ADMITTED);
         size_t writes = inviter.record_writes;
         struct agent_keys keys = is_own ? gateway : inviter.keys;
         struct node_keys record = {.datagram_key = agent_keys_datagram_key(&gateway),
@@ -232,13 +232,13 @@ static void only_the_new_nodes_own_keys_are_accepted(void **state)
         struct envelope_signer signer = agent_keys_signer(&keys);
         node_keys_encode(&record, &body);
         envelope_sign(&signer, ENVELOPE_KEYS, buffer_view(&body), &envelope);
-        joiner_send_keys(&joiner, buffer_view(&envelope));
+        join_client_send_keys(&joiner, buffer_view(&envelope));
         inviter_exchange(&inviter, &joiner);
         assert_true(inviter.has_closed);
         assert_int_equal(inviter.record_writes, writes + (size_t)is_own);
         buffer_deinit(&body);
         buffer_deinit(&envelope);
-        joiner_deinit(&joiner);
+        join_client_deinit(&joiner);
     }
 }
 
@@ -246,7 +246,7 @@ static void only_the_new_nodes_own_keys_are_accepted(void **state)
 // with an admission.
 static bool is_answered(uint8_t type, struct bytes body)
 {
-    struct joiner joiner;
+    struct join_client joiner;
     inviter_connect(&inviter, &joiner, &gateway, "gateway");
     struct stream_event event;
     inviter_receive(&inviter, &joiner);
@@ -257,8 +257,8 @@ static bool is_answered(uint8_t type, struct bytes body)
     buffer_deinit(&replies);
     assert_int_equal(stream_send(&joiner.stream, type, body), 0);
     int outcome = inviter_exchange(&inviter, &joiner);
-    joiner_deinit(&joiner);
-    return outcome == JOINER_ADMITTED;
+    join_client_deinit(&joiner);
+    return outcome == JOIN_CLIENT_ADMITTED;
 }
 
 static struct buffer sign_request(struct bytes stream_hash, const uint8_t token_seed[32],

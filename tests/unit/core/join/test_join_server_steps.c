@@ -1,12 +1,12 @@
-// test_join_server_steps.c - tests the join server in isolation: its reply to each step of a join, and the state
-// that it changes.
+// test_join_server_steps.c - tests the join server in isolation: its reply to each step of a join, and the
+// state that it changes.
 //
 // test_join_server.c tests complete joins against a real core.
 #include "gossip/gossip.h"
 #include "node/cli/setup/join_client.h"
 #include "node/core/join/join_server.h"
-#include "tests/unit/support/support_nodes.h"
 #include "tests/unit/support/support_core.h"
+#include "tests/unit/support/support_nodes.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -16,15 +16,15 @@
 
 enum { JOINER_SEED = SUPPORT_NODE + 50, LINK = 2, EXPIRES_MS = 60000, TOKEN = 0xd4 };
 
-static struct support_room *const core = &support_room_fixture;
+static struct support_core *const core = &support_core_fixture;
 static struct token token;
 static struct agent_keys joiner_keys;
-static struct joiner joiner;
+static struct join_client joiner;
 static struct link *join_link;
 
 static void add_invite(uint32_t uses)
 {
-    struct invite invite = {.redeemer = core->self.id,
+    struct invite invite = {.inviter = core->self.id,
                             .uses = uses,
                             .expires_ms = SUPPORT_WALL_MS + EXPIRES_MS,
                             .name_pattern = "*",
@@ -40,9 +40,9 @@ static void add_invite(uint32_t uses)
 static int set_up(void **state)
 {
     struct agent_keys own = {0};
-    support_room_set_up(state);
+    support_core_set_up(state);
     memcpy(own.datagram_secret, core->self.datagram_secret, sizeof own.datagram_secret);
-    token = (struct token){.fleet = core->self.fleet, .redeemer_key = agent_keys_datagram_key(&own)};
+    token = (struct token){.fleet = core->self.fleet, .inviter_key = agent_keys_datagram_key(&own)};
     memset(token.seed, TOKEN, sizeof token.seed);
     joiner_keys = (struct agent_keys){0};
     memset(joiner_keys.signing_seed, JOINER_SEED, sizeof joiner_keys.signing_seed);
@@ -53,24 +53,24 @@ static int set_up(void **state)
 
 static int tear_down(void **state)
 {
-    joiner_deinit(&joiner);
-    joiner = (struct joiner){0};
-    return support_room_tear_down(state);
+    join_client_deinit(&joiner);
+    joiner = (struct join_client){0};
+    return support_core_tear_down(state);
 }
 
 static bool handle(const struct stream_event *event)
 {
     if (event->kind == STREAM_EVENT_CALLED)
-        return door_accept(&core->intake, join_link, event->tag);
+        return join_server_accept(&core->ingest, join_link, event->tag);
     if (event->kind == STREAM_EVENT_FRAME)
-        return door_frame(&core->intake, join_link, event->type, event->payload);
+        return join_server_frame(&core->ingest, join_link, event->type, event->payload);
     return event->kind == STREAM_EVENT_OPEN;
 }
 
 // Exchanges messages until both sides are idle. Returns false if the server closed the connection.
 static bool exchange(void)
 {
-    struct buffer *output = joiner_output(&joiner), *answer = stream_output(&join_link->stream);
+    struct buffer *output = join_client_output(&joiner), *answer = stream_output(&join_link->stream);
     bool is_open = true;
     while (is_open && (output->size || answer->size)) {
         struct stream_event event;
@@ -78,7 +78,7 @@ static bool exchange(void)
         buffer_clear(output);
         while (is_open && stream_next(&join_link->stream, &event))
             is_open = handle(&event);
-        (void)joiner_receive(&joiner, buffer_view(answer));
+        (void)join_client_receive(&joiner, buffer_view(answer));
         buffer_clear(answer);
     }
     return is_open;
@@ -86,9 +86,9 @@ static bool exchange(void)
 
 static bool start_join(const char *name)
 {
-    const struct joiner_options options = {
+    const struct join_client_options options = {
         .token = &token, .keys = &joiner_keys, .name = name, .one_time = {{1}}};
-    joiner_init(&joiner, &options);
+    join_client_init(&joiner, &options);
     join_link = links_add(&core->net, LINK, false);
     return exchange();
 }
@@ -96,7 +96,7 @@ static bool start_join(const char *name)
 static void flush_writes(void)
 {
     core->self.settled_ticket = core->self.outbox.ticket;
-    door_settled(&core->intake);
+    join_server_settled(&core->ingest);
     (void)exchange();
 }
 
@@ -104,7 +104,7 @@ static void assert_refused(const char *name, const char *why)
 {
     const uint64_t ticket = core->self.outbox.ticket;
     (void)start_join(name);
-    assert_int_equal(joiner.outcome, JOINER_REFUSED);
+    assert_int_equal(joiner.outcome, JOIN_CLIENT_REFUSED);
     assert_non_null(strstr(joiner.refusal, why));
     assert_int_equal(core->self.outbox.ticket, ticket); // nothing was written
     assert_int_equal(core->net.joins.count, 0);
@@ -116,13 +116,13 @@ static void admission_is_not_deferred_during_startup(void **state)
     gossip_set_admitted(core->fleet.gossip, 100);
     assert_true(fleet_is_starting(&core->fleet));
     assert_true(start_join("guest"));
-    const struct effect *admission = support_room_next(core, EFFECT_STORE);
+    const struct effect *admission = support_core_next(core, EFFECT_STORE);
     assert_int_equal(admission->is.write.record_kind, ENVELOPE_ADMISSION);
     assert_false(admission->is.write.can_wait);
     const uint64_t ticket = core->self.outbox.ticket;
     fleet_write_member(&core->fleet, &core->self.id, EFFECT_WRITE_MUST,
                        bytes_of(&(uint8_t){ENVELOPE_ALIVE}, 1));
-    assert_true(support_room_next(core, EFFECT_STORE)->is.write.can_wait);
+    assert_true(support_core_next(core, EFFECT_STORE)->is.write.can_wait);
     assert_int_equal(core->self.outbox.ticket, ticket);
 }
 
@@ -133,7 +133,7 @@ static void node_is_admitted_once_the_write_is_durable(void **state)
     assert_int_equal(joiner.outcome, 0);
     assert_int_equal(core->net.joins.count, 1);
     flush_writes();
-    assert_int_equal(joiner.outcome, JOINER_ADMITTED);
+    assert_int_equal(joiner.outcome, JOIN_CLIENT_ADMITTED);
     const struct directory_record *admission =
         directory_find_record(&core->self.directory, &joiner.admission);
     assert_string_equal(admission->body.admission.name, "camera");
@@ -147,8 +147,8 @@ static void second_request_and_foreign_keys_are_rejected(void **state)
     assert_true(start_join("camera"));
     flush_writes();
     const uint64_t rejected = core->self.rejected;
-    assert_false(door_frame(&core->intake, join_link, JOIN_REQUEST, bytes_of_text("again")));
-    assert_false(door_frame(&core->intake, join_link, JOIN_KEYS, buffer_view(&keys.bytes)));
+    assert_false(join_server_frame(&core->ingest, join_link, JOIN_REQUEST, bytes_of_text("again")));
+    assert_false(join_server_frame(&core->ingest, join_link, JOIN_KEYS, buffer_view(&keys.bytes)));
     assert_int_equal(core->self.rejected, rejected + 2);
     support_envelope_deinit(&keys);
 }
@@ -178,7 +178,7 @@ static void untrusted_clock_refuses_joins(void **state)
 static void invite_is_refused_just_after_it_expires(void **state)
 {
     (void)state;
-    support_room_advance(core, EXPIRES_MS + 1);
+    support_core_advance(core, EXPIRES_MS + 1);
     assert_refused("camera", "has expired");
 }
 

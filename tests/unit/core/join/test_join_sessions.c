@@ -1,8 +1,8 @@
 // test_join_sessions.c - tests the tracking of open invites, their use counts and active join sessions.
 #include "crdt/directory.h"
 #include "crdt/directory_record.h"
-#include "tests/unit/support/support_nodes.h"
 #include "tests/unit/support/support_core.h"
+#include "tests/unit/support/support_nodes.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -13,7 +13,7 @@
 
 enum { GUEST = SUPPORT_NODE + 1, EXPIRES_MS = 60000 };
 
-static struct support_room *const core = &support_room_fixture;
+static struct support_core *const core = &support_core_fixture;
 
 static struct record_id add(struct support_envelope record)
 {
@@ -27,7 +27,7 @@ static struct record_id add(struct support_envelope record)
 static struct record_id invite(uint8_t token, uint32_t uses)
 {
     const struct invite invite = {.token_key = {{token}},
-                                  .redeemer = core->self.id,
+                                  .inviter = core->self.id,
                                   .uses = uses,
                                   .expires_ms = SUPPORT_WALL_MS + EXPIRES_MS,
                                   .name_pattern = "*",
@@ -49,7 +49,7 @@ static void admit(const struct record_id *by, uint32_t use, uint8_t guest)
 static size_t count_open(void)
 {
     size_t count = 0;
-    for (const struct directory_record *open = NULL; (open = door_guests_next_open(&core->net, open));)
+    for (const struct directory_record *open = NULL; (open = join_sessions_next_open(&core->net, open));)
         count++;
     return count;
 }
@@ -72,14 +72,14 @@ static void returning_node_finds_its_own_admission(void **state)
     const struct public_key guest = support_signer(&core->self.fleet, GUEST).key,
                             stranger = support_signer(&core->self.fleet, GUEST + 1).key;
     admit(&id, 0, GUEST);
-    struct invite_uses uses = door_guests_count_uses(&core->net, &id, &guest);
+    struct invite_uses uses = join_sessions_count_uses(&core->net, &id, &guest);
     assert_int_equal(uses.next, 1);
     assert_non_null(uses.own);
-    uses = door_guests_count_uses(&core->net, &id, &stranger);
+    uses = join_sessions_count_uses(&core->net, &id, &stranger);
     assert_int_equal(uses.next, 1);
     assert_null(uses.own);
     assert_non_null(uses.last);
-    assert_int_equal(door_guests_count_uses(&core->net, &another, &guest).next, 0);
+    assert_int_equal(join_sessions_count_uses(&core->net, &another, &guest).next, 0);
 }
 
 static void expired_or_revoked_invite_is_not_open(void **state)
@@ -88,11 +88,11 @@ static void expired_or_revoked_invite_is_not_open(void **state)
     const struct record_id first = invite(1, 1);
     (void)invite(2, 1);
     const struct directory_record *record = directory_find_record(&core->self.directory, &first);
-    assert_null(door_guests_find_revocation(&core->net, &record->body.invite));
+    assert_null(join_sessions_find_revocation(&core->net, &record->body.invite));
     (void)invite(1, 0);
-    assert_non_null(door_guests_find_revocation(&core->net, &record->body.invite));
+    assert_non_null(join_sessions_find_revocation(&core->net, &record->body.invite));
     assert_int_equal(count_open(), 1);
-    support_room_advance(core, EXPIRES_MS);
+    support_core_advance(core, EXPIRES_MS);
     assert_int_equal(count_open(), 0);
 }
 
@@ -100,22 +100,22 @@ static void session_is_found_by_link_until_closed(void **state)
 {
     (void)state;
     for (uint64_t link = 1; link <= 3; link++)
-        door_guests_add(&core->net, &(struct join_session){.link = link, .ticket = 10 * link});
-    door_guests_remove(&core->net, 1);
-    door_guests_remove(&core->net, 9); // an unknown link is ignored
-    assert_null(door_guests_find(&core->net, 1));
-    assert_int_equal(door_guests_find(&core->net, 2)->ticket, 20);
-    assert_int_equal(door_guests_find(&core->net, 3)->ticket, 30);
+        join_sessions_add(&core->net, &(struct join_session){.link = link, .ticket = 10 * link});
+    join_sessions_remove(&core->net, 1);
+    join_sessions_remove(&core->net, 9); // an unknown link is ignored
+    assert_null(join_sessions_find(&core->net, 1));
+    assert_int_equal(join_sessions_find(&core->net, 2)->ticket, 20);
+    assert_int_equal(join_sessions_find(&core->net, 3)->ticket, 30);
     assert_int_equal(core->net.joins.count, 2);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        SUPPORT_ROOM_TEST(invite_is_open_while_uses_remain),
-        SUPPORT_ROOM_TEST(returning_node_finds_its_own_admission),
-        SUPPORT_ROOM_TEST(expired_or_revoked_invite_is_not_open),
-        SUPPORT_ROOM_TEST(session_is_found_by_link_until_closed),
+        SUPPORT_CORE_TEST(invite_is_open_while_uses_remain),
+        SUPPORT_CORE_TEST(returning_node_finds_its_own_admission),
+        SUPPORT_CORE_TEST(expired_or_revoked_invite_is_not_open),
+        SUPPORT_CORE_TEST(session_is_found_by_link_until_closed),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -3,8 +3,8 @@
 #include "crdt/directory_node.h"
 #include "gossip/gossip.h"
 #include "proto/local/control.h"
-#include "tests/unit/support/support_nodes.h"
 #include "tests/unit/support/support_core.h"
+#include "tests/unit/support/support_nodes.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -14,7 +14,7 @@
 
 enum { OTHER = SUPPORT_NODE + 1, THIRD };
 
-static struct support_room *const core = &support_room_fixture;
+static struct support_core *const core = &support_core_fixture;
 static const struct member_alive healthy = {
     .incarnation = 2, .slots = 4, .takes_work = true, .clock_trusted = true, .clock_error_ms = 20};
 
@@ -23,12 +23,12 @@ static const struct member_alive healthy = {
 static void state_goes_from_unheard_to_alive_to_left(void **state)
 {
     (void)state;
-    const struct node_id other = support_room_add_peer(core, OTHER, NULL);
+    const struct node_id other = support_core_add_peer(core, OTHER, NULL);
     const struct node_id nobody = {{9}};
     assert_int_equal(fleet_state_of(&core->fleet, &nobody), FLEET_UNHEARD);
     assert_int_equal(fleet_state_of(&core->fleet, &other), FLEET_ALIVE);
     assert_true(fleet_is_counted(&core->fleet, &other) && !fleet_is_gone(&core->fleet, &other));
-    support_room_expel(core, OTHER); // expulsion overrides the node's own alive record
+    support_core_expel(core, OTHER); // expulsion overrides the node's own alive record
     assert_int_equal(fleet_state_of(&core->fleet, &other), FLEET_LEFT);
     assert_false(fleet_is_counted(&core->fleet, &other));
     assert_true(fleet_is_gone(&core->fleet, &other));
@@ -37,8 +37,8 @@ static void state_goes_from_unheard_to_alive_to_left(void **state)
 static void unresponsive_member_is_declared_dead(void **state)
 {
     (void)state;
-    const struct node_id other = support_room_add_peer(core, OTHER, NULL);
-    support_room_wait(core, &other);
+    const struct node_id other = support_core_add_peer(core, OTHER, NULL);
+    support_core_wait(core, &other);
     assert_int_equal(fleet_state_of(&core->fleet, &other), FLEET_DEAD);
     assert_true(fleet_is_gone(&core->fleet, &other));
     assert_true(fleet_is_alone(&core->fleet));
@@ -51,7 +51,7 @@ static void full_disk_declines_work_unless_alone(void **state)
     (void)state;
     core->self.storage = EVENT_STORAGE_FULL;
     assert_true(fleet_takes_work(&core->fleet));
-    (void)support_room_add_peer(core, OTHER, NULL);
+    (void)support_core_add_peer(core, OTHER, NULL);
     assert_false(fleet_takes_work(&core->fleet));
     assert_true(
         fleet_can_store(&core->fleet, &core->self.id)); // the reserve file still leaves space for records
@@ -73,24 +73,24 @@ static void any_one_condition_makes_the_node_decline_work(void **state)
     core->self.is_expelled = true;
     assert_false(fleet_takes_work(&core->fleet));
     core->self.is_expelled = false;
-    core->fleet.twin.is_passive = true;
+    core->fleet.clone.is_passive = true;
     assert_false(fleet_takes_work(&core->fleet));
-    core->fleet.twin.is_passive = false;
+    core->fleet.clone.is_passive = false;
     assert_true(fleet_takes_work(&core->fleet));
 }
 
 static void clock_is_trusted_within_its_reported_error(void **state)
 {
     (void)state;
-    const struct node_id other = support_room_add_peer(core, OTHER, NULL);
+    const struct node_id other = support_core_add_peer(core, OTHER, NULL);
     assert_true(fleet_trusts_clock(&core->fleet, &other, 0));
-    (void)support_room_alive(core, OTHER, healthy);
+    (void)support_core_alive(core, OTHER, healthy);
     assert_true(fleet_trusts_clock(&core->fleet, &other, 20));
     assert_false(fleet_trusts_clock(&core->fleet, &other, 19));
     struct member_alive unsure = healthy;
     unsure.incarnation++;
     unsure.clock_error_ms = CLOCK_ERROR_UNKNOWN;
-    (void)support_room_alive(core, OTHER, unsure);
+    (void)support_core_alive(core, OTHER, unsure);
     assert_true(fleet_trusts_clock(&core->fleet, &other, 0));
     assert_false(fleet_trusts_clock(&core->fleet, &other, UINT32_MAX - 1));
 }
@@ -99,8 +99,8 @@ static void member_list_respects_its_capacity(void **state)
 {
     (void)state;
     struct node_id ids[3] = {{{0}}};
-    (void)support_room_add_peer(core, OTHER, NULL);
-    (void)support_room_add_peer(core, THIRD, NULL);
+    (void)support_core_add_peer(core, OTHER, NULL);
+    (void)support_core_add_peer(core, THIRD, NULL);
     assert_int_equal(fleet_list(&core->fleet, UINT64_MAX, ids, 1), 1);
     assert_true(node_id_is_zero(&ids[1]));
     assert_int_equal(fleet_list(&core->fleet, UINT64_MAX, ids, 3), 2); // this node is not listed
@@ -111,7 +111,7 @@ static void member_list_respects_its_capacity(void **state)
 static void names_and_ids_resolve_both_ways(void **state)
 {
     (void)state;
-    const struct node_id other = support_room_add_peer(core, OTHER, NULL), nobody = {{0}}, stranger = {{9}};
+    const struct node_id other = support_core_add_peer(core, OTHER, NULL), nobody = {{0}}, stranger = {{9}};
     struct node_id found;
     assert_string_equal(fleet_node_name(&core->fleet, &other), "node-101");
     assert_string_equal(fleet_node_name(&core->fleet, &nobody), "");
@@ -134,7 +134,7 @@ static void admitted_node_is_expected_for_a_day(void **state)
     assert_false(fleet_is_obsolete(&core->fleet, node));
     core->self.wall_ms++;
     assert_true(fleet_is_obsolete(&core->fleet, node));
-    (void)support_room_alive(core, OTHER, healthy); // the node comes online after all
+    (void)support_core_alive(core, OTHER, healthy); // the node comes online after all
     assert_false(fleet_is_obsolete(&core->fleet, node));
     support_envelope_deinit(&record);
 }
@@ -144,11 +144,11 @@ static void a_member_is_shown_as_it_last_described_itself(void **state)
     (void)state;
     struct member_alive idle = healthy;
     struct control_member member;
-    char address[ADDRESS_TEXT_ROOM];
+    char address[ADDRESS_TEXT_SIZE];
     idle.takes_work = false;
-    (void)support_room_add_peer(core, OTHER, NULL);
-    const struct node_id other = support_room_alive(core, OTHER, idle);
-    support_room_advance(core, 700);
+    (void)support_core_add_peer(core, OTHER, NULL);
+    const struct node_id other = support_core_alive(core, OTHER, idle);
+    support_core_advance(core, 700);
     fleet_show_member(&core->fleet, directory_find(&core->self.directory, &other), &member, address);
     assert_string_equal(member.name, "node-101");
     assert_string_equal(member.address, "192.0.2.101:5289");
@@ -192,7 +192,7 @@ static uint64_t incarnation_of(const struct node_id *id)
 static void unknown_signer_is_deferred_and_forgery_refused(void **state)
 {
     (void)state;
-    const struct node_id other = support_room_add_peer(core, OTHER, NULL);
+    const struct node_id other = support_core_add_peer(core, OTHER, NULL);
     struct buffer stranger = alive_record(THIRD, 5), forged = alive_record(OTHER, 5);
     forged.data[forged.size - 1] ^= 1;
     assert_false(receive_alive(buffer_view(&stranger), &other));
@@ -208,7 +208,7 @@ static void unknown_signer_is_deferred_and_forgery_refused(void **state)
 static void known_or_older_record_skips_verification(void **state)
 {
     (void)state;
-    const struct node_id other = support_room_add_peer(core, OTHER, NULL);
+    const struct node_id other = support_core_add_peer(core, OTHER, NULL);
     struct buffer newer = alive_record(OTHER, 7), older = alive_record(OTHER, 6);
     assert_true(receive_alive(buffer_view(&newer), &other));
     assert_int_equal(core->self.effort.signatures, 1);
@@ -224,9 +224,9 @@ static void known_or_older_record_skips_verification(void **state)
 static void record_of_expelled_node_is_rejected(void **state)
 {
     (void)state;
-    const struct node_id other = support_room_add_peer(core, OTHER, NULL);
+    const struct node_id other = support_core_add_peer(core, OTHER, NULL);
     struct buffer record = alive_record(OTHER, 7);
-    support_room_expel(core, OTHER);
+    support_core_expel(core, OTHER);
     assert_true(receive_alive(buffer_view(&record), &other));
     assert_int_equal(core->self.rejected, 1);
     assert_int_equal(incarnation_of(&other), 1);
@@ -251,11 +251,11 @@ static void member_record_is_stored_and_deleted_by_id(void **state)
     (void)state;
     const struct node_id other = {{0xab, 0xcd}};
     fleet_write_member(&core->fleet, &other, EFFECT_WRITE_MAY, bytes_of_text("word"));
-    const struct effect *effect = support_room_next(core, EFFECT_STORE);
+    const struct effect *effect = support_core_next(core, EFFECT_STORE);
     assert_memory_equal(effect->is.write.key, "member/abcd00", 13);
     assert_int_equal(effect->is.write.value.size, 4);
     fleet_write_member(&core->fleet, &other, EFFECT_WRITE_MUST, (struct bytes){0});
-    effect = support_room_next(core, EFFECT_STORE);
+    effect = support_core_next(core, EFFECT_STORE);
     assert_memory_equal(effect->is.write.key, "member/abcd00", 13);
     assert_int_equal(effect->is.write.value.size, 0);
     assert_int_equal(effect->is.write.class, EFFECT_WRITE_MUST);
@@ -264,20 +264,20 @@ static void member_record_is_stored_and_deleted_by_id(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        SUPPORT_ROOM_TEST(state_goes_from_unheard_to_alive_to_left),
-        SUPPORT_ROOM_TEST(unresponsive_member_is_declared_dead),
-        SUPPORT_ROOM_TEST(full_disk_declines_work_unless_alone),
-        SUPPORT_ROOM_TEST(any_one_condition_makes_the_node_decline_work),
-        SUPPORT_ROOM_TEST(clock_is_trusted_within_its_reported_error),
-        SUPPORT_ROOM_TEST(member_list_respects_its_capacity),
-        SUPPORT_ROOM_TEST(names_and_ids_resolve_both_ways),
-        SUPPORT_ROOM_TEST(admitted_node_is_expected_for_a_day),
-        SUPPORT_ROOM_TEST(a_member_is_shown_as_it_last_described_itself),
-        SUPPORT_ROOM_TEST(unknown_signer_is_deferred_and_forgery_refused),
-        SUPPORT_ROOM_TEST(known_or_older_record_skips_verification),
-        SUPPORT_ROOM_TEST(record_of_expelled_node_is_rejected),
-        SUPPORT_ROOM_TEST(own_alive_record_reflects_local_state),
-        SUPPORT_ROOM_TEST(member_record_is_stored_and_deleted_by_id),
+        SUPPORT_CORE_TEST(state_goes_from_unheard_to_alive_to_left),
+        SUPPORT_CORE_TEST(unresponsive_member_is_declared_dead),
+        SUPPORT_CORE_TEST(full_disk_declines_work_unless_alone),
+        SUPPORT_CORE_TEST(any_one_condition_makes_the_node_decline_work),
+        SUPPORT_CORE_TEST(clock_is_trusted_within_its_reported_error),
+        SUPPORT_CORE_TEST(member_list_respects_its_capacity),
+        SUPPORT_CORE_TEST(names_and_ids_resolve_both_ways),
+        SUPPORT_CORE_TEST(admitted_node_is_expected_for_a_day),
+        SUPPORT_CORE_TEST(a_member_is_shown_as_it_last_described_itself),
+        SUPPORT_CORE_TEST(unknown_signer_is_deferred_and_forgery_refused),
+        SUPPORT_CORE_TEST(known_or_older_record_skips_verification),
+        SUPPORT_CORE_TEST(record_of_expelled_node_is_rejected),
+        SUPPORT_CORE_TEST(own_alive_record_reflects_local_state),
+        SUPPORT_CORE_TEST(member_record_is_stored_and_deleted_by_id),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

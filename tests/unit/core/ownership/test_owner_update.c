@@ -13,20 +13,20 @@
 
 enum { OTHER = SUPPORT_NODE + 1 };
 
-static struct support_room *const core = &support_room_fixture;
+static struct support_core *const core = &support_core_fixture;
 
 static int set_up(void **state)
 {
-    support_room_set_up(state);
-    support_room_wait(core, NULL);
+    support_core_set_up(state);
+    support_core_wait(core, NULL);
     return 0;
 }
 
 static struct job *fresh(const struct definition *definition)
 {
-    struct job *job = support_room_job(core, definition);
-    job->tenure.role = TENURE_NOT_MINE;
-    job->tenure.epoch = job->tenure.promised = (struct ledger_epoch){0};
+    struct job *job = support_core_job(core, definition);
+    job->ownership.role = OWNER_STATE_NOT_MINE;
+    job->ownership.epoch = job->ownership.promised = (struct ledger_epoch){0};
     return job;
 }
 
@@ -45,7 +45,7 @@ static void first_ranked_node_takes_over_the_job(void **state)
     const struct definition definition = support_definition("backup");
     const struct job *job = fresh(&definition);
     update_owners();
-    assert_int_equal(job->tenure.role, TENURE_OWNER); // a single node needs no takeover replies
+    assert_int_equal(job->ownership.role, OWNER_STATE_OWNER); // a single node needs no takeover replies
     struct heap_entry entry;
     assert_true(heap_first(&core->jobs.due, &entry)); // the job's timer is set
 }
@@ -53,15 +53,15 @@ static void first_ranked_node_takes_over_the_job(void **state)
 static void no_takeover_before_the_fleet_has_settled(void **state)
 {
     (void)state;
-    support_room_tear_down(state);
-    support_room_set_up(state);
+    support_core_tear_down(state);
+    support_core_set_up(state);
     const struct definition definition = support_definition("backup");
     const struct job *job = fresh(&definition);
     update_owners();
-    assert_int_equal(job->tenure.role, TENURE_NOT_MINE);
-    support_room_wait(core, NULL);
+    assert_int_equal(job->ownership.role, OWNER_STATE_NOT_MINE);
+    support_core_wait(core, NULL);
     update_owners();
-    assert_int_equal(job->tenure.role, TENURE_OWNER);
+    assert_int_equal(job->ownership.role, OWNER_STATE_OWNER);
 }
 
 static void first_replica_records_skips_if_no_node_is_eligible(void **state)
@@ -72,10 +72,10 @@ static void first_replica_records_skips_if_no_node_is_eligible(void **state)
     definition.where = (struct labels){storage, 1};
     const struct job *job = fresh(&definition);
     update_owners();
-    assert_int_equal(job->tenure.role, TENURE_NOT_MINE);
+    assert_int_equal(job->ownership.role, OWNER_STATE_NOT_MINE);
     assert_true(job->ranking.records_skips);
     assert_string_equal(reason_text(job->problem).text, "no eligible node: no node has role=storage");
-    (void)support_room_add_peer(core, OTHER, &(struct labels){storage, 1});
+    (void)support_core_add_peer(core, OTHER, &(struct labels){storage, 1});
     update_owners();
     assert_false(job->ranking.records_skips);
     assert_null(job->problem);
@@ -87,16 +87,16 @@ static void per_node_job_is_owned_without_takeover(void **state)
     struct definition definition = support_definition("backup");
     definition.spread = DEFINITION_SPREAD_ALL;
     struct job *job = fresh(&definition);
-    (void)support_room_add_peer(core, OTHER, NULL);
-    job->tenure.promised.number = 41;
+    (void)support_core_add_peer(core, OTHER, NULL);
+    job->ownership.promised.number = 41;
     update_owners();
-    assert_int_equal(job->tenure.role, TENURE_OWNER);
+    assert_int_equal(job->ownership.role, OWNER_STATE_OWNER);
     // The higher epoch shows that earlier claims were abandoned
-    assert_int_equal(job->tenure.epoch.number, 42);
+    assert_int_equal(job->ownership.epoch.number, 42);
     job->spec.needs_clock = true;
     core->self.clock.is_distrusted = true;
     update_owners();
-    assert_int_equal(job->tenure.role, TENURE_NOT_MINE);
+    assert_int_equal(job->ownership.role, OWNER_STATE_NOT_MINE);
 }
 
 static void returning_node_delays_takeover_from_a_live_owner(void **state)
@@ -104,34 +104,35 @@ static void returning_node_delays_takeover_from_a_live_owner(void **state)
     (void)state;
     const struct definition definition = support_definition("backup");
     struct job *job = fresh(&definition);
-    const struct node_id other = support_room_add_peer(core, OTHER, NULL);
+    const struct node_id other = support_core_add_peer(core, OTHER, NULL);
     struct owner_rank rank;
-    for (job->life = 1;; job->life += 2) { // find an incarnation for which this node ranks first
+    for (job->incarnation = 1;;
+         job->incarnation += 2) { // find an incarnation for which this node ranks first
         owner_rank(&core->jobs, job, NULL, 0, &rank);
         if (node_id_equal(&rank.nodes[0], &core->self.id))
             break;
     }
-    job->tenure.promised = (struct ledger_epoch){5, other};
+    job->ownership.promised = (struct ledger_epoch){5, other};
     core->fleet.returned_ms = core->self.now_ms;
     update_owners();
-    assert_int_equal(job->tenure.role, TENURE_NOT_MINE);
+    assert_int_equal(job->ownership.role, OWNER_STATE_NOT_MINE);
     assert_int_equal(core->fleet.recheck_ms, core->self.now_ms + fleet_returning_ms(&core->fleet));
-    support_room_advance(core, (int64_t)fleet_returning_ms(&core->fleet));
+    support_core_advance(core, (int64_t)fleet_returning_ms(&core->fleet));
     update_owners();
-    assert_int_equal(job->tenure.role, TENURE_TAKING);
+    assert_int_equal(job->ownership.role, OWNER_STATE_TAKING);
 }
 
 static void only_changes_that_affect_jobs_trigger_reranking(void **state)
 {
     (void)state;
     struct member_alive alive = {.incarnation = 2, .slots = 4, .takes_work = true, .clock_trusted = true};
-    (void)support_room_add_peer(core, OTHER, NULL);
+    (void)support_core_add_peer(core, OTHER, NULL);
     assert_true(owner_has_changed(&core->takeovers));
-    (void)support_room_alive(core, OTHER, alive); // an update with unchanged contents
+    (void)support_core_alive(core, OTHER, alive); // an update with unchanged contents
     assert_false(owner_has_changed(&core->takeovers));
     alive.incarnation++;
     alive.takes_work = false;
-    (void)support_room_alive(core, OTHER, alive);
+    (void)support_core_alive(core, OTHER, alive);
     assert_true(owner_has_changed(&core->takeovers));
 }
 
@@ -141,9 +142,9 @@ static void ranking_work_per_step_is_bounded(void **state)
     enum { JOB_COUNT = 600, NODE_COUNT = 30 };
     size_t steps = 0;
     for (uint8_t i = 0; i < NODE_COUNT; i++)
-        (void)support_room_add_peer(core, (uint8_t)(OTHER + i), NULL);
+        (void)support_core_add_peer(core, (uint8_t)(OTHER + i), NULL);
     for (int i = 0; i < JOB_COUNT; i++) {
-        char name[NAME_ROOM];
+        char name[NAME_SIZE];
         snprintf(name, sizeof name, "job-%d", i);
         const struct definition definition = support_definition(name);
         (void)fresh(&definition);
@@ -157,7 +158,7 @@ static void ranking_work_per_step_is_bounded(void **state)
     assert_true(steps > 1);
 }
 
-#define TEST(test) cmocka_unit_test_setup_teardown(test, set_up, support_room_tear_down)
+#define TEST(test) cmocka_unit_test_setup_teardown(test, set_up, support_core_tear_down)
 
 int main(void)
 {

@@ -1,7 +1,7 @@
-// test_remote_executor.c - tests the executor's side of remote dispatch: which messages it obeys, and the limits on
-// their cost.
-#include "node/ledger/occurrence.h"
+// test_remote_executor.c - tests the executor's side of remote dispatch: which messages it obeys, and the
+// limits on their cost.
 #include "node/core/ownership/remote_executor.h"
+#include "node/ledger/occurrence.h"
 #include "tests/unit/support/support_core.h"
 
 #include <setjmp.h>
@@ -11,7 +11,7 @@
 
 #include <cmocka.h>
 
-static struct support_room *const core = &support_room_fixture;
+static struct support_core *const core = &support_core_fixture;
 
 struct scene { // test state in which another node owns the job in epoch 2
     struct job *job;
@@ -22,14 +22,14 @@ struct scene { // test state in which another node owns the job in epoch 2
 static struct scene make_scene(void)
 {
     const struct definition definition = support_definition("work");
-    struct scene scene = {.owner = support_room_add_executor(core, SUPPORT_NODE + 1, 0),
-                          .job = support_room_job(core, &definition)};
-    const struct known_key key =
+    struct scene scene = {.owner = support_core_add_executor(core, SUPPORT_NODE + 1, 0),
+                          .job = support_core_job(core, &definition)};
+    const struct attempts_key key =
         schedule_key(&core->schedule, scene.job, scene.job->triggers, SUPPORT_WALL_MS);
     scene.tell.claim = schedule_claim_of(&core->schedule, scene.job, &key, 1);
     scene.tell.claim.epoch = (struct ledger_epoch){2, scene.owner};
-    tenure_begin(&scene.job->tenure, &scene.tell.claim.epoch);
-    support_room_advance(core, EXECUTOR_AWAKE_MS);
+    owner_state_begin(&scene.job->ownership, &scene.tell.claim.epoch);
+    support_core_advance(core, EXECUTOR_AWAKE_MS);
     return scene;
 }
 
@@ -63,14 +63,14 @@ static void stale_epoch_and_wrong_sender_are_rejected(void **state)
 {
     (void)state;
     struct scene scene = make_scene();
-    const struct node_id third = support_room_add_peer(core, SUPPORT_NODE + 2, NULL);
+    const struct node_id third = support_core_add_peer(core, SUPPORT_NODE + 2, NULL);
     struct message_dispatch answer;
     receive(&scene, &third, MESSAGE_DISPATCH_START);
     scene.tell.claim.epoch.number--;
     receive(&scene, &scene.owner, MESSAGE_DISPATCH_START);
     assert_int_equal(scene.job->pending.count, 0);
     assert_int_equal(
-        message_dispatch_decode(support_room_last_sent(core, &scene.owner, MESSAGE_DISPATCH), &answer), 0);
+        message_dispatch_decode(support_core_last_sent(core, &scene.owner, MESSAGE_DISPATCH), &answer), 0);
     assert_int_equal(answer.kind, MESSAGE_DISPATCH_REFUSED);
 }
 
@@ -89,17 +89,17 @@ static void takeover_always_queries_the_previous_owner(void **state)
 {
     (void)state;
     struct scene scene = make_scene();
-    const struct node_id before = support_room_add_peer(core, SUPPORT_NODE + 2, NULL);
+    const struct node_id before = support_core_add_peer(core, SUPPORT_NODE + 2, NULL);
     struct message_promise_job taken = {
-        .job = "main/work", .life = scene.job->life, .previous_owner = {{0xee}}};
+        .job = "main/work", .incarnation = scene.job->incarnation, .previous_owner = {{0xee}}};
     struct buffer body = {0};
     for (uint8_t i = 1; i <= JOBS_ASKED_MAX; i++) {
         scene.tell.claim.executor = (struct node_id){{i}};
         scene.tell.claim.run = (struct run_id){{i}};
-        known_claim(&scene.job->attempts, &scene.tell.claim);
+        attempts_claim(&scene.job->attempts, &scene.tell.claim);
     }
     takeover_start(&core->takeovers, scene.job);
-    taken.asked_number = taken.epoch_number = scene.job->tenure.epoch.number;
+    taken.asked_number = taken.epoch_number = scene.job->ownership.epoch.number;
     taken.epoch_node = core->self.id;
     message_promise_encode(&taken, 1, &body);
     assert_true(takeover_on_reply(&core->takeovers, &before, buffer_view(&body)));
@@ -110,10 +110,10 @@ static void takeover_always_queries_the_previous_owner(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        SUPPORT_ROOM_TEST(dispatch_is_idempotent_and_cancel_is_final),
-        SUPPORT_ROOM_TEST(stale_epoch_and_wrong_sender_are_rejected),
-        SUPPORT_ROOM_TEST(results_for_unstarted_runs_are_limited),
-        SUPPORT_ROOM_TEST(takeover_always_queries_the_previous_owner),
+        SUPPORT_CORE_TEST(dispatch_is_idempotent_and_cancel_is_final),
+        SUPPORT_CORE_TEST(stale_epoch_and_wrong_sender_are_rejected),
+        SUPPORT_CORE_TEST(results_for_unstarted_runs_are_limited),
+        SUPPORT_CORE_TEST(takeover_always_queries_the_previous_owner),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -19,17 +19,17 @@
 
 enum { OTHER = SUPPORT_NODE + 1 };
 
-static struct support_room *const core = &support_room_fixture;
+static struct support_core *const core = &support_core_fixture;
 static struct node_id other;
 static struct job *job;
 
 static int set_up(void **state)
 {
     const struct definition definition = support_definition("backup");
-    support_room_set_up(state);
-    other = support_room_add_peer(core, OTHER, NULL);
-    job = support_room_job(core, &definition);
-    support_room_drain(core);
+    support_core_set_up(state);
+    other = support_core_add_peer(core, OTHER, NULL);
+    job = support_core_job(core, &definition);
+    support_core_drain(core);
     return 0;
 }
 
@@ -37,8 +37,8 @@ static int set_up(void **state)
 
 static void start_takeover(void)
 {
-    job->tenure.role = TENURE_NOT_MINE;
-    job->tenure.promised = (struct ledger_epoch){7, other};
+    job->ownership.role = OWNER_STATE_NOT_MINE;
+    job->ownership.promised = (struct ledger_epoch){7, other};
     takeover_start(&core->takeovers, job);
     takeover_flush(&core->takeovers);
 }
@@ -46,7 +46,7 @@ static void start_takeover(void)
 static struct message_promise_job promise(void)
 {
     return (struct message_promise_job){.job = "main/backup",
-                                        .life = 1,
+                                        .incarnation = 1,
                                         .asked_number = 8,
                                         .epoch_number = 8,
                                         .epoch_node = core->self.id,
@@ -67,18 +67,18 @@ static void replicas_are_asked_before_ownership_begins(void **state)
     struct arena arena = {0};
     struct message_takeover asked;
     start_takeover();
-    assert_int_equal(job->tenure.role, TENURE_TAKING);
-    assert_string_equal(support_room_next(core, EFFECT_STORE)->is.write.key, "epoch/main/backup");
+    assert_int_equal(job->ownership.role, OWNER_STATE_TAKING);
+    assert_string_equal(support_core_next(core, EFFECT_STORE)->is.write.key, "epoch/main/backup");
     assert_int_equal(
-        message_takeover_decode(support_room_last_sent(core, &other, MESSAGE_TAKEOVER), &arena, &asked), 0);
+        message_takeover_decode(support_core_last_sent(core, &other, MESSAGE_TAKEOVER), &arena, &asked), 0);
     assert_int_equal(asked.count, 1);
     assert_int_equal(asked.jobs[0].epoch_number, 8); // higher than any epoch that this node has seen
     assert_int_equal(asked.jobs[0].decided_ms, job->triggers[0].cursor.decided_ms);
     arena_deinit(&arena);
     const struct message_promise_job answer = promise();
     receive_reply(&other, &answer);
-    assert_int_equal(job->tenure.role, TENURE_OWNER);
-    assert_int_equal(job->tenure.epoch.number, 8);
+    assert_int_equal(job->ownership.role, OWNER_STATE_OWNER);
+    assert_int_equal(job->ownership.epoch.number, 8);
 }
 
 static void takeover_waits_until_a_silent_peer_is_gone(void **state)
@@ -86,15 +86,15 @@ static void takeover_waits_until_a_silent_peer_is_gone(void **state)
     (void)state;
     start_takeover();
     for (int i = 0; i < 10; i++) {
-        support_room_advance(core, TAKEOVER_RESEND_MS);
+        support_core_advance(core, TAKEOVER_RESEND_MS);
         takeover_tick_job(&core->takeovers, job);
         takeover_flush(&core->takeovers);
-        assert_int_equal(job->tenure.role, TENURE_TAKING);
+        assert_int_equal(job->ownership.role, OWNER_STATE_TAKING);
     }
-    assert_int_equal(support_room_count_sent(core, &other, MESSAGE_TAKEOVER), 11);
-    support_room_lose(core, &other);
+    assert_int_equal(support_core_count_sent(core, &other, MESSAGE_TAKEOVER), 11);
+    support_core_lose(core, &other);
     takeover_check(&core->takeovers, job);
-    assert_int_equal(job->tenure.role, TENURE_OWNER);
+    assert_int_equal(job->ownership.role, OWNER_STATE_OWNER);
 }
 
 static void reply_to_another_takeover_is_ignored(void **state)
@@ -104,11 +104,11 @@ static void reply_to_another_takeover_is_ignored(void **state)
     const struct node_id stranger = {{1}};
     start_takeover();
     answers[0].asked_number = answers[0].epoch_number = 7;
-    answers[1].life = 3;
+    answers[1].incarnation = 3;
     for (size_t i = 0; i < 2; i++)
         receive_reply(&other, &answers[i]);
     receive_reply(&stranger, &answers[2]);
-    assert_int_equal(job->tenure.role, TENURE_TAKING);
+    assert_int_equal(job->ownership.role, OWNER_STATE_TAKING);
 }
 
 static void refused_takeover_is_retried_with_a_higher_epoch(void **state)
@@ -119,8 +119,8 @@ static void refused_takeover_is_retried_with_a_higher_epoch(void **state)
     refusal.epoch_node = other;
     start_takeover();
     receive_reply(&other, &refusal);
-    assert_int_equal(job->tenure.role, TENURE_NOT_MINE);
-    assert_int_equal(job->tenure.promised.number, 20);
+    assert_int_equal(job->ownership.role, OWNER_STATE_NOT_MINE);
+    assert_int_equal(job->ownership.promised.number, 20);
     assert_in_range(job->takeover.retry_ms, core->self.now_ms + 1000, core->self.now_ms + 2000);
 }
 
@@ -132,13 +132,13 @@ static void epoch_increase_from_a_malicious_reply_is_bounded(void **state)
     refusal.epoch_node = other;
     start_takeover();
     receive_reply(&other, &refusal);
-    assert_int_equal(job->tenure.promised.number, 8 + TAKEOVER_LEAP_MAX);
+    assert_int_equal(job->ownership.promised.number, 8 + TAKEOVER_LEAP_MAX);
 }
 
 static void previous_owner_named_in_a_reply_is_asked_too(void **state)
 {
     (void)state;
-    const struct node_id before = support_room_add_peer(core, OTHER + 1, NULL);
+    const struct node_id before = support_core_add_peer(core, OTHER + 1, NULL);
     struct message_promise_job answer = promise();
     start_takeover();
     // Remove the earlier owner, as if this node had not known of it
@@ -147,31 +147,31 @@ static void previous_owner_named_in_a_reply_is_asked_too(void **state)
             job->takeover.peers[i] = job->takeover.peers[--job->takeover.peer_count];
     answer.previous_owner = before;
     receive_reply(&other, &answer);
-    assert_int_equal(job->tenure.role, TENURE_TAKING);
+    assert_int_equal(job->ownership.role, OWNER_STATE_TAKING);
     assert_true(takeover_is_queried(job, &before));
     answer.previous_owner = other;
     takeover_flush(&core->takeovers);
     receive_reply(&before, &answer);
-    assert_int_equal(job->tenure.role, TENURE_OWNER);
+    assert_int_equal(job->ownership.role, OWNER_STATE_OWNER);
 }
 
 static void reply_conveys_active_runs_and_cursors(void **state)
 {
     (void)state;
-    const struct ledger_claim claim = support_room_claim(core, job, SUPPORT_WALL_MS + 40000, &other);
+    const struct ledger_claim claim = support_core_claim(core, job, SUPPORT_WALL_MS + 40000, &other);
     struct message_cursor cursor = {.schedule_version = 1, .decided_ms = SUPPORT_WALL_MS + 10 * MINUTE_MS};
     struct message_promise_job answer = promise();
-    support_room_advance(core, 10 * MINUTE_MS - 1);
+    support_core_advance(core, 10 * MINUTE_MS - 1);
     start_takeover();
     answer.cursors = &cursor;
     answer.cursor_count = 1;
     answer.running = &claim.run;
     answer.running_count = 1;
     receive_reply(&other, &answer);
-    assert_int_equal(job->tenure.role, TENURE_OWNER);
+    assert_int_equal(job->ownership.role, OWNER_STATE_OWNER);
     assert_int_equal(job->triggers[0].cursor.decided_ms,
                      core->self.wall_ms); // the reported cursor is clamped to the local clock
-    assert_true(known_was_running(&job->attempts, &claim.run, &job->tenure.epoch));
+    assert_true(attempts_was_running(&job->attempts, &claim.run, &job->ownership.epoch));
     assert_int_equal(job->pending.count, 0); // the run continues on the other node
 }
 
@@ -181,24 +181,26 @@ static void newly_learned_open_claims_cause_another_round(void **state)
     struct message_promise_job answer = promise();
     start_takeover();
     // This claim arrives together with the reply
-    (void)support_room_claim(core, job, SUPPORT_WALL_MS + 40000, &other);
+    (void)support_core_claim(core, job, SUPPORT_WALL_MS + 40000, &other);
     job->attempts.items[0].attempts[0].epoch.number = 7;
     receive_reply(&other, &answer);
-    assert_int_equal(job->tenure.role, TENURE_TAKING);
+    assert_int_equal(job->ownership.role, OWNER_STATE_TAKING);
     assert_int_equal(job->takeover.round, 1);
-    assert_int_equal(job->tenure.epoch.number, 9);
+    assert_int_equal(job->ownership.epoch.number, 9);
     answer.asked_number = answer.epoch_number = 9;
     takeover_flush(&core->takeovers);
     receive_reply(&other, &answer);
-    assert_int_equal(job->tenure.role, TENURE_OWNER);
+    assert_int_equal(job->ownership.role, OWNER_STATE_OWNER);
 }
 
 // --- the node that is asked ---
 
-static void receive_request(uint64_t epoch, uint64_t life)
+static void receive_request(uint64_t epoch, uint64_t incarnation)
 {
-    const struct message_takeover_job asked = {
-        .job = "main/backup", .life = life, .epoch_number = epoch, .decided_ms = SUPPORT_WALL_MS};
+    const struct message_takeover_job asked = {.job = "main/backup",
+                                               .incarnation = incarnation,
+                                               .epoch_number = epoch,
+                                               .decided_ms = SUPPORT_WALL_MS};
     struct buffer body = {0};
     message_takeover_encode(&asked, 1, &body);
     assert_true(takeover_on_request(&core->takeovers, &other, buffer_view(&body)));
@@ -209,9 +211,9 @@ static struct message_promise_job answer_to(size_t number)
 {
     struct arena arena = {0};
     struct message_promise taken;
-    assert_int_equal(support_room_count_sent(core, &other, MESSAGE_TAKEOVER_REPLY), number);
+    assert_int_equal(support_core_count_sent(core, &other, MESSAGE_TAKEOVER_REPLY), number);
     assert_int_equal(
-        message_promise_decode(support_room_last_sent(core, &other, MESSAGE_TAKEOVER_REPLY), &arena, &taken),
+        message_promise_decode(support_core_last_sent(core, &other, MESSAGE_TAKEOVER_REPLY), &arena, &taken),
         0);
     const struct message_promise_job job_taken = taken.jobs[0];
     arena_deinit(&arena);
@@ -241,15 +243,15 @@ static void settle(void)
 static void a_promise_is_durable_before_it_is_given(void **state)
 {
     (void)state;
-    support_room_advance(core, MINUTE_MS);
+    support_core_advance(core, MINUTE_MS);
     schedule_wake(&core->schedule, job);
     receive_request(2, 1);
-    assert_int_equal(job->tenure.role, TENURE_NOT_MINE); // the node gives up ownership immediately
+    assert_int_equal(job->ownership.role, OWNER_STATE_NOT_MINE); // the node gives up ownership immediately
     assert_int_equal(job->pending.count, 0);
-    assert_int_equal(support_room_count_sent(core, &other, MESSAGE_TAKEOVER_REPLY), 0);
+    assert_int_equal(support_core_count_sent(core, &other, MESSAGE_TAKEOVER_REPLY), 0);
     receive_request(2, 1); // a repeated request while the first is pending
     end_queries();
-    assert_int_equal(support_room_count_sent(core, &other, MESSAGE_TAKEOVER_REPLY), 0);
+    assert_int_equal(support_core_count_sent(core, &other, MESSAGE_TAKEOVER_REPLY), 0);
     become_durable();
     const struct message_promise_job answer = answer_to(1);
     assert_int_equal(answer.epoch_number, 2);
@@ -271,15 +273,15 @@ static void reply_lists_local_runs(void **state)
 static void a_lower_epoch_is_refused_at_once(void **state)
 {
     (void)state;
-    job->tenure.promised = (struct ledger_epoch){5, core->self.id};
+    job->ownership.promised = (struct ledger_epoch){5, core->self.id};
     receive_request(4, 1);
     assert_int_equal(answer_to(1).epoch_number, 5);
     receive_request(5, 1); // an epoch number is promised only to the first requester, regardless of node id
     assert_int_equal(answer_to(2).epoch_number, 5);
-    job->tenure.promised.node = (struct node_id){{0, 1}};
+    job->ownership.promised.node = (struct node_id){{0, 1}};
     receive_request(5, 1);
     assert_int_equal(answer_to(3).epoch_number, 5);
-    assert_int_equal(job->tenure.role, TENURE_OWNER);
+    assert_int_equal(job->ownership.role, OWNER_STATE_OWNER);
     receive_request(6 + TAKEOVER_LEAP_MAX, 1);
     assert_int_equal(answer_to(4).epoch_number, 5);
 }
@@ -289,12 +291,12 @@ static void request_for_unknown_incarnation_waits_for_the_definition(void **stat
     (void)state;
     receive_request(1, 3);
     assert_int_equal(core->takeovers.waiting_count, 1);
-    support_room_add_record(core, support_delete(&core->keys, &core->keys.alice, "backup", 2, 1000));
+    support_core_add_record(core, support_delete(&core->keys, &core->keys.alice, "backup", 2, 1000));
     struct definition definition = support_definition("backup");
-    definition.life = 3;
-    job = support_room_job(core, &definition);
-    job->tenure.role = TENURE_NOT_MINE;
-    job->tenure.promised = job->tenure.epoch = (struct ledger_epoch){0};
+    definition.incarnation = 3;
+    job = support_core_job(core, &definition);
+    job->ownership.role = OWNER_STATE_NOT_MINE;
+    job->ownership.promised = job->ownership.epoch = (struct ledger_epoch){0};
     takeover_flush(&core->takeovers); // as at the end of a step
     settle();
     assert_int_equal(core->takeovers.waiting_count, 0);
@@ -308,12 +310,16 @@ static void a_job_whose_records_do_not_fit_is_not_answered(void **state)
     static const uint8_t filling[60000];
     const struct definition definition = support_definition("report");
     struct message_takeover_job asked[] = {
-        {.job = "main/backup", .life = 1, .epoch_number = 2, .decided_ms = SUPPORT_WALL_MS, .open_count = 1},
-        {.job = "main/report", .life = 1, .epoch_number = 2, .decided_ms = SUPPORT_WALL_MS}};
+        {.job = "main/backup",
+         .incarnation = 1,
+         .epoch_number = 2,
+         .decided_ms = SUPPORT_WALL_MS,
+         .open_count = 1},
+        {.job = "main/report", .incarnation = 1, .epoch_number = 2, .decided_ms = SUPPORT_WALL_MS}};
     struct buffer body = {0};
-    asked[0].open[0] = (struct message_stretch){SUPPORT_WALL_MS - MINUTE_MS, SUPPORT_WALL_MS};
-    (void)support_room_job(core, &definition);
-    support_room_add_record(core, support_order(&core->keys, &core->keys.alice, "report", 10));
+    asked[0].open[0] = (struct message_range){SUPPORT_WALL_MS - MINUTE_MS, SUPPORT_WALL_MS};
+    (void)support_core_job(core, &definition);
+    support_core_add_record(core, support_order(&core->keys, &core->keys.alice, "report", 10));
     message_takeover_encode(asked, COUNT_OF(asked), &body);
     assert_true(takeover_on_request(&core->takeovers, &other, buffer_view(&body)));
     buffer_deinit(&body);
@@ -334,8 +340,8 @@ static void per_node_jobs_are_never_taken_over(void **state)
     job->spec.is_per_node = true;
     receive_request(2, 1);
     settle();
-    assert_int_equal(support_room_count_sent(core, &other, MESSAGE_TAKEOVER_REPLY), 0);
-    assert_int_equal(job->tenure.role, TENURE_OWNER);
+    assert_int_equal(support_core_count_sent(core, &other, MESSAGE_TAKEOVER_REPLY), 0);
+    assert_int_equal(job->ownership.role, OWNER_STATE_OWNER);
     assert_false(takeover_on_request(&core->takeovers, &other, bytes_of_text("nonsense")));
 }
 
@@ -355,8 +361,8 @@ static void a_node_is_asked_about_more_jobs_as_it_answers(void **state)
     for (int i = 0; i < TAKEOVER_UNANSWERED_MAX + 2; i++) {
         snprintf(name, sizeof name, "job-%d", i);
         const struct definition definition = support_definition(name);
-        struct job *more = support_room_job(core, &definition);
-        more->tenure.role = TENURE_NOT_MINE;
+        struct job *more = support_core_job(core, &definition);
+        more->ownership.role = OWNER_STATE_NOT_MINE;
         takeover_start(&core->takeovers, more);
     }
     takeover_flush(&core->takeovers);
@@ -364,11 +370,11 @@ static void a_node_is_asked_about_more_jobs_as_it_answers(void **state)
     const struct message_promise_job answer = promise();
     receive_reply(&other, &answer);
     assert_int_equal(count_asked(), TAKEOVER_UNANSWERED_MAX - 1);
-    support_room_advance(core, TAKEOVER_GATHER_MS);
+    support_core_advance(core, TAKEOVER_GATHER_MS);
     takeover_flush(&core->takeovers);
     assert_int_equal(count_asked(), TAKEOVER_UNANSWERED_MAX);
     // Unanswered requests time out, so they do not block the remaining jobs forever
-    support_room_advance(core, TAKEOVER_RESEND_MS);
+    support_core_advance(core, TAKEOVER_RESEND_MS);
     takeover_flush(&core->takeovers);
     assert_int_equal(count_asked(), TAKEOVER_UNANSWERED_MAX + 2);
     assert_int_equal(core->takeovers.resume_ms, 0);
@@ -377,11 +383,14 @@ static void a_node_is_asked_about_more_jobs_as_it_answers(void **state)
 static void reply_omits_claims_that_the_requester_already_has(void **state)
 {
     (void)state;
-    struct message_takeover_job asked = {
-        .job = "main/backup", .life = 1, .epoch_number = 2, .decided_ms = SUPPORT_WALL_MS, .open_count = 1};
+    struct message_takeover_job asked = {.job = "main/backup",
+                                         .incarnation = 1,
+                                         .epoch_number = 2,
+                                         .decided_ms = SUPPORT_WALL_MS,
+                                         .open_count = 1};
     struct event_row row = {.kind = EVENT_ROW_CLAIM, .envelope = bytes_of_text("claim"), .signer = other};
     struct buffer body = {0};
-    asked.open[0] = (struct message_stretch){SUPPORT_WALL_MS, SUPPORT_WALL_MS};
+    asked.open[0] = (struct message_range){SUPPORT_WALL_MS, SUPPORT_WALL_MS};
     message_takeover_encode(&asked, 1, &body);
     assert_true(takeover_on_request(&core->takeovers, &other, buffer_view(&body)));
     buffer_deinit(&body);
@@ -401,7 +410,7 @@ static void reply_omits_claims_that_the_requester_already_has(void **state)
     }
 }
 
-#define TEST(test) cmocka_unit_test_setup_teardown(test, set_up, support_room_tear_down)
+#define TEST(test) cmocka_unit_test_setup_teardown(test, set_up, support_core_tear_down)
 
 int main(void)
 {

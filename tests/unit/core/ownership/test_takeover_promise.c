@@ -11,23 +11,23 @@
 
 enum { OTHER = SUPPORT_NODE + 1, LIFE_COUNT = 32 };
 
-static struct support_room *const core = &support_room_fixture;
+static struct support_core *const core = &support_core_fixture;
 
 static struct job *any_job(void)
 {
     const struct definition definition = support_definition("backup");
-    return support_room_job(core, &definition);
+    return support_core_job(core, &definition);
 }
 
 // Writes the job's promise for the given incarnation and loads it back, as a restarted process would.
 static void write_and_load(struct job *job, uint64_t incarnation)
 {
-    const uint64_t saved = job->life;
-    support_room_drain(core);
-    job->life = incarnation;
+    const uint64_t saved = job->incarnation;
+    support_core_drain(core);
+    job->incarnation = incarnation;
     takeover_write_promise(&core->takeovers, job);
-    job->life = saved;
-    const struct effect_write *write = &support_room_next(core, EFFECT_STORE)->is.write;
+    job->incarnation = saved;
+    const struct effect_write *write = &support_core_next(core, EFFECT_STORE)->is.write;
     assert_string_equal(write->key, "epoch/main/backup");
     takeover_load(&core->takeovers, write->key, write->value);
 }
@@ -35,18 +35,18 @@ static void write_and_load(struct job *job, uint64_t incarnation)
 static void promise_survives_a_restart(void **state)
 {
     (void)state;
-    const struct node_id other = support_room_add_peer(core, OTHER, NULL);
+    const struct node_id other = support_core_add_peer(core, OTHER, NULL);
     struct job *job = any_job();
-    const struct ledger_epoch promised = job->tenure.promised = (struct ledger_epoch){9, other};
-    support_room_drain(core);
+    const struct ledger_epoch promised = job->ownership.promised = (struct ledger_epoch){9, other};
+    support_core_drain(core);
     takeover_write_promise(&core->takeovers, job);
-    const struct effect_write *write = &support_room_next(core, EFFECT_STORE)->is.write;
-    job->tenure.promised = (struct ledger_epoch){8, other}; // a lower epoch, as learned from a claim
+    const struct effect_write *write = &support_core_next(core, EFFECT_STORE)->is.write;
+    job->ownership.promised = (struct ledger_epoch){8, other}; // a lower epoch, as learned from a claim
     takeover_load(&core->takeovers, write->key, write->value);
-    assert_int_equal(ledger_epoch_compare(&job->tenure.promised, &promised), 0);
-    job->tenure.promised.number = 10;
+    assert_int_equal(ledger_epoch_compare(&job->ownership.promised, &promised), 0);
+    job->ownership.promised.number = 10;
     takeover_load(&core->takeovers, write->key, write->value);
-    assert_int_equal(job->tenure.promised.number, 10);
+    assert_int_equal(job->ownership.promised.number, 10);
     takeover_load(&core->takeovers, write->key, bytes_of(write->value.data, write->value.size - 1));
 }
 
@@ -54,14 +54,14 @@ static void promise_loaded_before_its_job_is_kept(void **state)
 {
     (void)state;
     struct job *job = any_job();
-    job->tenure.promised.number = 9;
+    job->ownership.promised.number = 9;
     write_and_load(job, 3); // incarnation 3 has not been loaded into the table yet
     assert_int_equal(core->takeovers.promise_count, 1);
     takeover_remember(&core->takeovers, job);
-    assert_int_equal(job->tenure.promised.number, 0);
-    job->life = 3;
+    assert_int_equal(job->ownership.promised.number, 0);
+    job->incarnation = 3;
     takeover_remember(&core->takeovers, job);
-    assert_int_equal(job->tenure.promised.number, 9);
+    assert_int_equal(job->ownership.promised.number, 9);
     assert_int_equal(core->takeovers.promise_count, 0);
 }
 
@@ -69,9 +69,9 @@ static void promise_for_old_incarnation_is_deleted(void **state)
 {
     (void)state;
     struct job *job = any_job();
-    support_room_add_record(core, support_delete(&core->keys, &core->keys.alice, "backup", 2, 1000));
+    support_core_add_record(core, support_delete(&core->keys, &core->keys.alice, "backup", 2, 1000));
     write_and_load(job, 1);
-    const struct effect_write *write = &support_room_next(core, EFFECT_STORE)->is.write;
+    const struct effect_write *write = &support_core_next(core, EFFECT_STORE)->is.write;
     assert_string_equal(write->key, "epoch/main/backup");
     assert_int_equal(write->value.size, 0);
     assert_int_equal(core->takeovers.promise_count, 0);
@@ -81,7 +81,7 @@ static void promise_for_old_incarnation_is_deleted(void **state)
 static void find_incarnation(struct job *job, const struct node_id *first)
 {
     struct owner_rank rank;
-    for (job->life = 1; job->life < 2 * LIFE_COUNT; job->life += 2) {
+    for (job->incarnation = 1; job->incarnation < 2 * LIFE_COUNT; job->incarnation += 2) {
         owner_rank(&core->jobs, job, NULL, 0, &rank);
         if (node_id_equal(&rank.nodes[0], first))
             return;
@@ -92,29 +92,29 @@ static void find_incarnation(struct job *job, const struct node_id *first)
 static void first_ranked_node_has_priority_while_the_owner_lives(void **state)
 {
     (void)state;
-    const struct node_id first = support_room_add_peer(core, OTHER, NULL);
-    const struct node_id second = support_room_add_peer(core, OTHER + 1, NULL);
+    const struct node_id first = support_core_add_peer(core, OTHER, NULL);
+    const struct node_id second = support_core_add_peer(core, OTHER + 1, NULL);
     struct job *job = any_job();
     find_incarnation(job, &first);
     assert_true(takeover_is_turn(&core->takeovers, job, &first));
     assert_null(job->takeover.early);
     // Tolerated briefly, because the requester's view of the fleet may differ
     assert_true(takeover_is_turn(&core->takeovers, job, &second));
-    assert_int_equal(job->tenure.promised.number, 1);
-    support_room_advance(core, TAKEOVER_EARLY_MS);
+    assert_int_equal(job->ownership.promised.number, 1);
+    support_core_advance(core, TAKEOVER_EARLY_MS);
     assert_false(takeover_is_turn(&core->takeovers, job, &second));
     assert_true(takeover_is_turn(&core->takeovers, job, &first));
-    support_room_advance(core, TAKEOVER_EARLY_AGAIN_MS - TAKEOVER_EARLY_MS - 1);
+    support_core_advance(core, TAKEOVER_EARLY_AGAIN_MS - TAKEOVER_EARLY_MS - 1);
     assert_false(takeover_is_turn(&core->takeovers, job, &second));
-    support_room_advance(core, 1);
+    support_core_advance(core, 1);
     assert_true(takeover_is_turn(&core->takeovers, job, &second));
 }
 
 static void out_of_turn_requests_are_limited(void **state)
 {
     (void)state;
-    const struct node_id first = support_room_add_peer(core, OTHER, NULL);
-    const struct node_id second = support_room_add_peer(core, OTHER + 1, NULL);
+    const struct node_id first = support_core_add_peer(core, OTHER, NULL);
+    const struct node_id second = support_core_add_peer(core, OTHER + 1, NULL);
     struct job *job = any_job();
     find_incarnation(job, &first);
     for (int i = 0; i < TAKEOVER_EARLY_COUNT_MAX; i++)
@@ -125,66 +125,67 @@ static void out_of_turn_requests_are_limited(void **state)
 static void any_live_node_may_take_over_from_a_departed_owner(void **state)
 {
     (void)state;
-    const struct node_id owner = support_room_add_peer(core, OTHER, NULL);
-    const struct node_id requester = support_room_add_peer(core, OTHER + 1, NULL);
+    const struct node_id owner = support_core_add_peer(core, OTHER, NULL);
+    const struct node_id requester = support_core_add_peer(core, OTHER + 1, NULL);
     const struct member_alive drained = {.incarnation = 2, .slots = 4, .clock_trusted = true};
     struct job *job = any_job();
-    job->tenure.promised.node = owner;
-    (void)support_room_alive(core, OTHER + 1, drained);
+    job->ownership.promised.node = owner;
+    (void)support_core_alive(core, OTHER + 1, drained);
     assert_false(takeover_is_turn(&core->takeovers, job, &requester));
-    support_room_lose(core, &owner);
+    support_core_lose(core, &owner);
     assert_true(takeover_is_turn(&core->takeovers, job, &requester));
-    support_room_wait(core, &requester);
+    support_core_wait(core, &requester);
     assert_false(takeover_is_turn(&core->takeovers, job, &requester));
 }
 
 static void claim_raises_the_known_epoch_by_a_bounded_amount(void **state)
 {
     (void)state;
-    const struct node_id owner = support_room_add_peer(core, OTHER, NULL);
-    const struct node_id forger = support_room_add_peer(core, OTHER + 1, NULL);
+    const struct node_id owner = support_core_add_peer(core, OTHER, NULL);
+    const struct node_id forger = support_core_add_peer(core, OTHER + 1, NULL);
     struct job *job = any_job();
     find_incarnation(job, &owner);
-    job->tenure.role = TENURE_NOT_MINE;
-    job->tenure.promised = (struct ledger_epoch){5, owner};
+    job->ownership.role = OWNER_STATE_NOT_MINE;
+    job->ownership.promised = (struct ledger_epoch){5, owner};
     takeover_note_epoch(&core->takeovers, job, &(struct ledger_epoch){6, forger});
     // ignored: the owner is alive and the other node does not rank first
-    assert_int_equal(job->tenure.promised.number, 5);
+    assert_int_equal(job->ownership.promised.number, 5);
     takeover_note_epoch(&core->takeovers, job,
                         &(struct ledger_epoch){5 + TAKEOVER_CLAIM_LEAP_MAX + 1, owner});
-    assert_int_equal(job->tenure.promised.number, 5);
+    assert_int_equal(job->ownership.promised.number, 5);
     takeover_note_epoch(&core->takeovers, job, &(struct ledger_epoch){5 + TAKEOVER_CLAIM_LEAP_MAX, owner});
-    assert_int_equal(job->tenure.promised.number, 5 + TAKEOVER_CLAIM_LEAP_MAX);
-    job->tenure.role = TENURE_OWNER; // an owner accepts a higher epoch only from a takeover request
+    assert_int_equal(job->ownership.promised.number, 5 + TAKEOVER_CLAIM_LEAP_MAX);
+    job->ownership.role = OWNER_STATE_OWNER; // an owner accepts a higher epoch only from a takeover request
     takeover_note_epoch(&core->takeovers, job, &(struct ledger_epoch){6 + TAKEOVER_CLAIM_LEAP_MAX, owner});
-    assert_int_equal(job->tenure.promised.number, 5 + TAKEOVER_CLAIM_LEAP_MAX);
+    assert_int_equal(job->ownership.promised.number, 5 + TAKEOVER_CLAIM_LEAP_MAX);
 }
 
 static void expelled_owner_is_cleared_and_its_epoch_not_reused(void **state)
 {
     (void)state;
-    const struct node_id owner = support_room_add_peer(core, OTHER, NULL);
+    const struct node_id owner = support_core_add_peer(core, OTHER, NULL);
     struct job *job = any_job();
-    job->tenure.promised = (struct ledger_epoch){5, owner};
+    job->ownership.promised = (struct ledger_epoch){5, owner};
     takeover_recheck(&core->takeovers);
-    assert_memory_equal(&job->tenure.promised.node, &owner, sizeof owner);
-    support_room_expel(core, OTHER);
+    assert_memory_equal(&job->ownership.promised.node, &owner, sizeof owner);
+    support_core_expel(core, OTHER);
     takeover_recheck(&core->takeovers);
-    assert_true(node_id_is_zero(&job->tenure.promised.node));
-    assert_int_equal(job->tenure.promised.number, 6); // higher than any epoch promised to the expelled node
+    assert_true(node_id_is_zero(&job->ownership.promised.node));
+    assert_int_equal(job->ownership.promised.number,
+                     6); // higher than any epoch promised to the expelled node
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        SUPPORT_ROOM_TEST(promise_survives_a_restart),
-        SUPPORT_ROOM_TEST(promise_loaded_before_its_job_is_kept),
-        SUPPORT_ROOM_TEST(promise_for_old_incarnation_is_deleted),
-        SUPPORT_ROOM_TEST(first_ranked_node_has_priority_while_the_owner_lives),
-        SUPPORT_ROOM_TEST(out_of_turn_requests_are_limited),
-        SUPPORT_ROOM_TEST(any_live_node_may_take_over_from_a_departed_owner),
-        SUPPORT_ROOM_TEST(claim_raises_the_known_epoch_by_a_bounded_amount),
-        SUPPORT_ROOM_TEST(expelled_owner_is_cleared_and_its_epoch_not_reused),
+        SUPPORT_CORE_TEST(promise_survives_a_restart),
+        SUPPORT_CORE_TEST(promise_loaded_before_its_job_is_kept),
+        SUPPORT_CORE_TEST(promise_for_old_incarnation_is_deleted),
+        SUPPORT_CORE_TEST(first_ranked_node_has_priority_while_the_owner_lives),
+        SUPPORT_CORE_TEST(out_of_turn_requests_are_limited),
+        SUPPORT_CORE_TEST(any_live_node_may_take_over_from_a_departed_owner),
+        SUPPORT_CORE_TEST(claim_raises_the_known_epoch_by_a_bounded_amount),
+        SUPPORT_CORE_TEST(expelled_owner_is_cleared_and_its_epoch_not_reused),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

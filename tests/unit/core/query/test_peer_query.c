@@ -1,9 +1,9 @@
-// test_peer_query.c - tests history queries between nodes: which nodes are queried, their replies, and unreachable
-// nodes.
+// test_peer_query.c - tests history queries between nodes: which nodes are queried, their replies, and
+// unreachable nodes.
 #include "node/core/api/api.h"
-#include "node/core/query/peer_reply.h"
-#include "node/core/query/peer_query.h"
 #include "node/core/ingest/ingest.h"
+#include "node/core/query/peer_query.h"
+#include "node/core/query/peer_reply.h"
 #include "proto/base/arena.h"
 #include "tests/unit/support/support_client.h"
 #include "tests/unit/support/support_core.h"
@@ -17,16 +17,16 @@
 
 enum { OTHER = SUPPORT_NODE + 1, CLIENT = 7 };
 
-static struct support_room *const core = &support_room_fixture;
+static struct support_core *const core = &support_core_fixture;
 static struct node_id other;
 
 static int set_up(void **state)
 {
     const struct definition definition = support_definition("backup");
-    support_room_set_up(state);
-    other = support_room_add_peer(core, OTHER, NULL);
-    (void)support_room_job(core, &definition);
-    support_room_drain(core);
+    support_core_set_up(state);
+    other = support_core_add_peer(core, OTHER, NULL);
+    (void)support_core_job(core, &definition);
+    support_core_drain(core);
     return 0;
 }
 
@@ -43,12 +43,12 @@ static void quick_query_goes_only_to_replicas(void **state)
 {
     (void)state;
     const struct control_request request = {
-        .kind = CONTROL_RUNS, .job = "main/backup", .run = "", .keepers = true};
+        .kind = CONTROL_RUNS, .job = "main/backup", .run = "", .replicas = true};
     for (uint8_t i = 1; i < 6; i++)
-        (void)support_room_add_peer(core, OTHER + i, NULL);
+        (void)support_core_add_peer(core, OTHER + i, NULL);
     api_request(&core->api, CLIENT, &request);
     size_t count = core->answers.peer_count;
-    assert_in_range(count, OWNER_KEEPER_COUNT - 1, OWNER_KEEPER_COUNT);
+    assert_in_range(count, OWNER_REPLICA_COUNT - 1, OWNER_REPLICA_COUNT);
     (void)ask_for_runs();
     assert_int_equal(core->answers.peer_count, count + 6);
 }
@@ -58,7 +58,7 @@ static void peer_replies(uint64_t query, int64_t second, bool is_done)
 {
     const struct envelope_signer signer = support_signer(&core->self.fleet, OTHER);
     const struct ledger_result result = {.occurrence = {.job = "main/backup",
-                                                        .life = 1,
+                                                        .incarnation = 1,
                                                         .schedule_version = 1,
                                                         .due_ms = SUPPORT_WALL_MS + second * 1000},
                                          .run = {{(uint8_t)second}},
@@ -75,7 +75,7 @@ static void peer_replies(uint64_t query, int64_t second, bool is_done)
     struct bytes item = buffer_view(&envelope);
     const struct message_reply reply = {.number = query, .envelopes = {&item, 1}, .done = is_done};
     message_reply_encode(&reply, &message);
-    assert_true(told_received(&core->api, &other, buffer_view(&message)));
+    assert_true(peer_reply_received(&core->api, &other, buffer_view(&message)));
     buffer_deinit(&message);
     buffer_deinit(&envelope);
     buffer_deinit(&body);
@@ -84,14 +84,14 @@ static void peer_replies(uint64_t query, int64_t second, bool is_done)
 struct summary {
     size_t runs;
     uint32_t exit_status;
-    char missing[NAME_ROOM];
+    char missing[NAME_SIZE];
 };
 
 static struct summary read_replies(void)
 {
     struct summary got = {.exit_status = UINT32_MAX};
     const struct effect *effect;
-    while ((effect = support_room_next(core, EFFECT_REPLY))) {
+    while ((effect = support_core_next(core, EFFECT_REPLY))) {
         struct control_reply reply;
         struct arena arena = {0};
         assert_int_equal(control_reply_decode(effect->is.reply.message, &arena, &reply), 0);
@@ -108,9 +108,9 @@ static struct summary read_replies(void)
 static void answer_merges_replies_of_all_nodes(void **state)
 {
     (void)state;
-    support_room_advance(core, 60000);
+    support_core_advance(core, 60000);
     const uint64_t query = ask_for_runs();
-    assert_int_equal(support_room_count_sent(core, &other, MESSAGE_QUERY_RUNS), 1);
+    assert_int_equal(support_core_count_sent(core, &other, MESSAGE_QUERY_RUNS), 1);
     api_rows_done(&core->api, query, false);
     assert_int_equal(read_replies().exit_status, UINT32_MAX); // the other node has not replied yet
     peer_replies(query, 1, false);
@@ -126,11 +126,11 @@ static void node_that_times_out_is_reported(void **state)
     (void)state;
     const uint64_t query = ask_for_runs();
     api_rows_done(&core->api, query, false);
-    support_room_advance(core, ASK_TIMEOUT_MS - 1);
-    told_tick(&core->api);
+    support_core_advance(core, ASK_TIMEOUT_MS - 1);
+    peer_reply_tick(&core->api);
     assert_int_equal(core->answers.count, 1);
-    support_room_advance(core, 1);
-    told_tick(&core->api);
+    support_core_advance(core, 1);
+    peer_reply_tick(&core->api);
     const struct summary got = read_replies();
     assert_int_equal(got.exit_status, 5);
     assert_string_equal(got.missing, "node-101");
@@ -141,7 +141,7 @@ static void broken_link_ends_the_wait_for_a_node(void **state)
 {
     (void)state;
     api_rows_done(&core->api, ask_for_runs(), false);
-    told_disconnected(&core->api, &other);
+    peer_reply_disconnected(&core->api, &other);
     assert_string_equal(read_replies().missing, "node-101");
 }
 
@@ -149,7 +149,7 @@ static void receive_unsupported(enum message_type type, struct bytes rejected)
 {
     struct buffer body = {0};
     message_unsupported_encode((uint8_t)type, rejected, &body);
-    assert_true(told_unsupported(&core->api, &other, buffer_view(&body)));
+    assert_true(peer_reply_unsupported(&core->api, &other, buffer_view(&body)));
     buffer_deinit(&body);
 }
 
@@ -157,7 +157,7 @@ static void an_unsupported_query_ends_at_once_as_incomplete(void **state)
 {
     (void)state;
     api_rows_done(&core->api, ask_for_runs(), false);
-    const struct bytes query = support_room_last_sent(core, &other, MESSAGE_QUERY_RUNS);
+    const struct bytes query = support_core_last_sent(core, &other, MESSAGE_QUERY_RUNS);
     receive_unsupported(MESSAGE_QUERY_QUEUE, query);
     receive_unsupported(MESSAGE_QUERY_RUNS, bytes_of_text("another query"));
     assert_int_equal(core->answers.count, 1);
@@ -173,7 +173,7 @@ static void unknown_job_has_no_history(void **state)
     const struct control_request request = {.kind = CONTROL_RUNS, .job = "main/typo", .run = ""};
     api_request(&core->api, CLIENT, &request);
     assert_int_equal(read_replies().exit_status, 4);
-    assert_int_equal(support_room_count_sent(core, &other, MESSAGE_QUERY_RUNS), 0);
+    assert_int_equal(support_core_count_sent(core, &other, MESSAGE_QUERY_RUNS), 0);
 }
 
 // --- queries from another node ---
@@ -184,7 +184,7 @@ static void receive_query_for(enum message_type type, const char *job)
     struct buffer body = {0};
     strcpy(query.job, job);
     message_query_encode(&query, &body);
-    assert_true(ask_received(&core->intake, &other, type, buffer_view(&body)));
+    assert_true(peer_query_received(&core->ingest, &other, type, buffer_view(&body)));
     buffer_deinit(&body);
 }
 
@@ -196,7 +196,7 @@ static void receive_query(enum message_type type)
 static struct message_reply last_reply(struct arena *arena)
 {
     struct message_reply reply;
-    const struct bytes body = support_room_last_sent(core, &other, MESSAGE_REPLY);
+    const struct bytes body = support_core_last_sent(core, &other, MESSAGE_REPLY);
     assert_int_equal(message_reply_decode(body, arena, &reply), 0);
     assert_int_equal(reply.number, 5);
     return reply;
@@ -207,24 +207,24 @@ static void record_with_many_rows_is_sent_once(void **state)
     (void)state;
     struct arena arena = {0};
     receive_query(MESSAGE_QUERY_RUNS);
-    const uint64_t query = support_room_next(core, EFFECT_QUERY)->is.query.query;
+    const uint64_t query = support_core_next(core, EFFECT_QUERY)->is.query.query;
     struct event_row row = {.kind = EVENT_ROW_CLAIM, .record = {{1}}, .envelope = bytes_of_text("one")};
-    assert_true(ask_row(&core->intake, query, &row));
+    assert_true(peer_query_row(&core->ingest, query, &row));
     row.index = 1;
-    assert_true(ask_row(&core->intake, query, &row));
+    assert_true(peer_query_row(&core->ingest, query, &row));
     row.record.b[0] = 2;
-    assert_true(ask_row(&core->intake, query, &row));
-    assert_true(ask_rows_done(&core->intake, query, false));
+    assert_true(peer_query_row(&core->ingest, query, &row));
+    assert_true(peer_query_rows_done(&core->ingest, query, false));
     // One message with the rows and one that ends the reply
-    assert_int_equal(support_room_count_sent(core, &other, MESSAGE_REPLY), 2);
+    assert_int_equal(support_core_count_sent(core, &other, MESSAGE_REPLY), 2);
     assert_true(last_reply(&arena).done);
     arena_deinit(&arena);
     struct message_reply rows;
-    const struct bytes first = support_room_sent(core, &other, MESSAGE_REPLY, 0);
+    const struct bytes first = support_core_sent(core, &other, MESSAGE_REPLY, 0);
     assert_int_equal(message_reply_decode(first, &arena, &rows), 0);
     assert_int_equal(rows.envelopes.count, 2);
     arena_deinit(&arena);
-    assert_false(ask_row(&core->intake, query, &row)); // the query has finished
+    assert_false(peer_query_row(&core->ingest, query, &row)); // the query has finished
 }
 
 static void only_the_owner_reports_the_last_outcome(void **state)
@@ -238,7 +238,7 @@ static void only_the_owner_reports_the_last_outcome(void **state)
     assert_int_equal(reply.latest_count, 1);
     assert_int_equal(reply.latest[0].status, LEDGER_FAILED);
     arena_deinit(&arena);
-    job->tenure.role = TENURE_NOT_MINE;
+    job->ownership.role = OWNER_STATE_NOT_MINE;
     receive_query(MESSAGE_QUERY_STATUS);
     assert_int_equal(last_reply(&arena).latest_count, 0);
     arena_deinit(&arena);
@@ -252,10 +252,10 @@ static void an_owner_that_lacks_a_feature_is_named_on_a_node_that_has_it(void **
     struct arena arena = {0};
     definition.needs = needs;
     definition.need_count = 1;
-    support_room_job(core, &definition)->spec.is_denied = true;
+    support_core_job(core, &definition)->spec.is_denied = true;
     receive_query_for(MESSAGE_QUERY_STATUS, "main/newer");
     struct message_reply reply;
-    assert_int_equal(message_reply_decode(support_room_sent(core, &other, MESSAGE_REPLY, 0), &arena, &reply),
+    assert_int_equal(message_reply_decode(support_core_sent(core, &other, MESSAGE_REPLY, 0), &arena, &reply),
                      0);
     assert_int_equal(reply.latest_count, 1);
     assert_non_null(strstr(reply.latest[0].problem, "teleport"));
@@ -263,7 +263,7 @@ static void an_owner_that_lacks_a_feature_is_named_on_a_node_that_has_it(void **
 
     // The requester's side: the same report arrives for a job that this node could run.
     struct job *job = jobs_find(&core->jobs, "main/backup");
-    job->tenure.role = TENURE_NOT_MINE;
+    job->ownership.role = OWNER_STATE_NOT_MINE;
     strcpy(reply.latest[0].job, job->name);
     support_client_send(core, (struct control_request){.kind = CONTROL_JOBS});
     api_latest(&core->api, core->answers.items[0]->query, &reply.latest[0]);
@@ -274,15 +274,15 @@ static void an_owner_that_lacks_a_feature_is_named_on_a_node_that_has_it(void **
 static void concurrent_queries_per_node_are_limited(void **state)
 {
     (void)state;
-    for (int i = 0; i < ASK_OF_NODE_MAX; i++) {
-        assert_false(ask_is_busy(&core->intake, &other));
+    for (int i = 0; i < PEER_QUERY_OF_NODE_MAX; i++) {
+        assert_false(peer_query_is_busy(&core->ingest, &other));
         receive_query(MESSAGE_QUERY_RUNS);
     }
-    assert_true(ask_is_busy(&core->intake, &other));
-    assert_false(ask_is_busy(&core->intake, &core->self.id));
+    assert_true(peer_query_is_busy(&core->ingest, &other));
+    assert_false(peer_query_is_busy(&core->ingest, &core->self.id));
 }
 
-#define TEST(test) cmocka_unit_test_setup_teardown(test, set_up, support_room_tear_down)
+#define TEST(test) cmocka_unit_test_setup_teardown(test, set_up, support_core_tear_down)
 
 int main(void)
 {

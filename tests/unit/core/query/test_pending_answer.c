@@ -1,4 +1,5 @@
-// test_pending_answer.c - tests pending client requests: which client gets each reply, and when a request ends.
+// test_pending_answer.c - tests pending client requests: which client gets each reply, and when a request
+// ends.
 #include "node/core/query/pending_answer.h"
 #include "proto/base/arena.h"
 #include "tests/unit/support/support_core.h"
@@ -11,7 +12,7 @@
 
 enum { ANNA = 1, BERT };
 
-static struct support_room *const core = &support_room_fixture;
+static struct support_core *const core = &support_core_fixture;
 static const struct control_request request = {.kind = CONTROL_RUNS, .job = "main/backup", .run = ""};
 
 static struct answer *new_answer(uint64_t client, uint64_t query)
@@ -25,7 +26,7 @@ static void assert_final_reply(uint64_t client, uint32_t exit_status, size_t unr
 {
     struct control_reply reply;
     struct arena arena = {0};
-    const struct effect *effect = support_room_next(core, EFFECT_REPLY);
+    const struct effect *effect = support_core_next(core, EFFECT_REPLY);
     assert_non_null(effect);
     assert_int_equal(effect->is.reply.client, client);
     assert_true(effect->is.reply.last);
@@ -77,7 +78,7 @@ static void answer_is_late_after_deadline_or_if_unknown(void **state)
     new_answer(ANNA, 1)->deadline_ms = core->self.now_ms + ASK_TIMEOUT_MS;
     assert_false(answer_is_late(&core->answers, 1));
     assert_true(answer_is_late(&core->answers, 2));
-    support_room_advance(core, ASK_TIMEOUT_MS);
+    support_core_advance(core, ASK_TIMEOUT_MS);
     assert_true(answer_is_late(&core->answers, 1));
 }
 
@@ -105,7 +106,7 @@ static struct ledger_segment segment_of(const struct run_id *run, uint32_t index
 static size_t count_replies(void)
 {
     size_t count = 0;
-    while (support_room_next(core, EFFECT_REPLY))
+    while (support_core_next(core, EFFECT_REPLY))
         count++;
     return count;
 }
@@ -166,13 +167,13 @@ static void following_a_log_ends_with_the_run(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        SUPPORT_ROOM_TEST(unreachable_nodes_make_answer_incomplete),
-        SUPPORT_ROOM_TEST(disconnect_drops_only_that_clients_requests),
-        SUPPORT_ROOM_TEST(answer_is_late_after_deadline_or_if_unknown),
-        SUPPORT_ROOM_TEST(finished_manual_run_wakes_its_waiter),
-        SUPPORT_ROOM_TEST(log_segments_are_sorted_and_deduplicated),
-        SUPPORT_ROOM_TEST(slow_reader_gets_backpressure_without_loss),
-        SUPPORT_ROOM_TEST(following_a_log_ends_with_the_run),
+        SUPPORT_CORE_TEST(unreachable_nodes_make_answer_incomplete),
+        SUPPORT_CORE_TEST(disconnect_drops_only_that_clients_requests),
+        SUPPORT_CORE_TEST(answer_is_late_after_deadline_or_if_unknown),
+        SUPPORT_CORE_TEST(finished_manual_run_wakes_its_waiter),
+        SUPPORT_CORE_TEST(log_segments_are_sorted_and_deduplicated),
+        SUPPORT_CORE_TEST(slow_reader_gets_backpressure_without_loss),
+        SUPPORT_CORE_TEST(following_a_log_ends_with_the_run),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -420,7 +420,7 @@ static void discipline_text_round_trips(void **state)
     (void)state;
     for (size_t i = 0; i < COUNT_OF(TEXTS); i++) {
         struct discipline_choice choice, again;
-        char text[DISCIPLINE_TEXT_ROOM];
+        char text[DISCIPLINE_TEXT_SIZE];
         assert_null(discipline_parse(TEXTS[i][0], &choice));
         discipline_print(&choice, text);
         assert_string_equal(text, TEXTS[i][1]);

@@ -12,8 +12,8 @@
 
 enum { OTHER = SUPPORT_NODE + 1 };
 
-static struct support_room *const core = &support_room_fixture;
-static struct ledger *const ledger = &support_room_fixture.ledger;
+static struct support_core *const core = &support_core_fixture;
+static struct ledger *const ledger = &support_core_fixture.ledger;
 static struct node_id replica;
 static const struct message_windows here = {.from_ms = 1000, .digests = {[1] = {5}, [3] = {6}}};
 static const struct hash records[] = {{{1}}, {{2}}, {{3}}};
@@ -21,17 +21,17 @@ static const struct hash records[] = {{{1}}, {{2}}, {{3}}};
 static int set_up(void **state)
 {
     const struct definition definition = support_definition("backup");
-    support_room_set_up(state);
-    support_room_wait(core, NULL);
-    replica = support_room_add_peer(core, OTHER, NULL);
-    (void)support_room_job(core, &definition);
+    support_core_set_up(state);
+    support_core_wait(core, NULL);
+    replica = support_core_add_peer(core, OTHER, NULL);
+    (void)support_core_job(core, &definition);
     return 0;
 }
 
 // Asserts that the next store query is of this kind, answers it with `list`, and returns the query.
 static struct effect_query answer_query(enum effect_query_kind kind, struct bytes list)
 {
-    const struct effect *effect = support_room_next(core, EFFECT_QUERY);
+    const struct effect *effect = support_core_next(core, EFFECT_QUERY);
     assert_non_null(effect);
     assert_int_equal(effect->is.query.kind, kind);
     const struct effect_query query = effect->is.query;
@@ -53,7 +53,7 @@ static void digest_of(const struct message_windows *windows, uint8_t out[MESSAGE
 static uint64_t compare(void)
 {
     anti_entropy_changed(ledger, &replica);
-    support_room_advance(core, 2 * ANTI_ENTROPY_SETTLE_MS);
+    support_core_advance(core, 2 * ANTI_ENTROPY_SETTLE_MS);
     anti_entropy_tick(ledger);
     answer_query(EFFECT_QUERY_JOBS, bytes_of("main/backup", sizeof "main/backup"));
     answer_query(EFFECT_QUERY_DIGESTS, bytes_of(&here, sizeof here));
@@ -62,7 +62,7 @@ static uint64_t compare(void)
     uint8_t digest[MESSAGE_DIGEST_SIZE];
     digest_of(&here, digest);
     assert_int_equal(
-        message_compare_decode(support_room_last_sent(core, &replica, MESSAGE_COMPARE), &arena, &asked), 0);
+        message_compare_decode(support_core_last_sent(core, &replica, MESSAGE_COMPARE), &arena, &asked), 0);
     assert_int_equal(asked.count, 1);
     assert_memory_equal(asked.jobs[0].digest, digest, sizeof digest);
     assert_int_equal(asked.jobs[0].from_ms, here.from_ms);
@@ -99,11 +99,11 @@ static void matching_digests_end_the_exchange(void **state)
     reply_compared(compare(), NULL);
     assert_true(anti_entropy_is_synced(ledger));
     anti_entropy_recheck(ledger); // recheck the replica sets, which are unchanged
-    support_room_advance(core, 2 * ANTI_ENTROPY_SETTLE_MS);
+    support_core_advance(core, 2 * ANTI_ENTROPY_SETTLE_MS);
     anti_entropy_tick(ledger);
     answer_query(EFFECT_QUERY_JOBS, bytes_of("main/backup", sizeof "main/backup"));
-    assert_null(support_room_next(core, EFFECT_QUERY));
-    assert_int_equal(support_room_count_sent(core, &replica, MESSAGE_COMPARE), 1);
+    assert_null(support_core_next(core, EFFECT_QUERY));
+    assert_int_equal(support_core_count_sent(core, &replica, MESSAGE_COMPARE), 1);
     assert_true(anti_entropy_is_synced(ledger));
 }
 
@@ -114,11 +114,11 @@ static void missing_records_are_sent_and_compared_again(void **state)
     reply_compared(number, &(struct message_windows){0});
     answer_query(EFFECT_QUERY_IDS, bytes_of(records, sizeof records));
     struct message_offer offer;
-    assert_int_equal(message_offer_decode(support_room_last_sent(core, &replica, MESSAGE_OFFER), &offer), 0);
+    assert_int_equal(message_offer_decode(support_core_last_sent(core, &replica, MESSAGE_OFFER), &offer), 0);
     assert_int_equal(offer.count, COUNT_OF(records));
     reply_missing(number, 1);
     answer_query(EFFECT_QUERY_RECORDS, bytes_of_text("envelope"));
-    assert_int_equal(support_room_count_sent(core, &replica, MESSAGE_STORE), 1);
+    assert_int_equal(support_core_count_sent(core, &replica, MESSAGE_STORE), 1);
     assert_false(anti_entropy_is_synced(ledger)); // not done until the replica is missing nothing
 }
 
@@ -138,7 +138,7 @@ static void window_that_is_empty_here_is_not_offered(void **state)
     struct message_windows there = here;
     there.digests[0][0] = 7;
     reply_compared(compare(), &there);
-    assert_null(support_room_next(core, EFFECT_QUERY));
+    assert_null(support_core_next(core, EFFECT_QUERY));
     assert_true(anti_entropy_is_synced(ledger));
 }
 
@@ -160,11 +160,11 @@ static void unresponsive_replica_is_retried_with_backoff(void **state)
     uint64_t again_ms = ANTI_ENTROPY_RETRY_MS;
     (void)compare();
     for (int i = 0; i < 4; i++, again_ms *= 2) {
-        support_room_advance(core, ANTI_ENTROPY_TIMEOUT_MS);
+        support_core_advance(core, ANTI_ENTROPY_TIMEOUT_MS);
         anti_entropy_tick(ledger);
         assert_false(ledger->anti_entropy.is_walking);
         assert_int_equal(ledger->anti_entropy.start_ms, core->self.now_ms + again_ms);
-        support_room_advance(core, (int64_t)again_ms);
+        support_core_advance(core, (int64_t)again_ms);
         anti_entropy_tick(ledger);
         answer_query(EFFECT_QUERY_JOBS, bytes_of("main/backup", sizeof "main/backup"));
         answer_query(EFFECT_QUERY_DIGESTS, bytes_of(&here, sizeof here));
@@ -195,7 +195,7 @@ static size_t count_differing(const struct message_windows *there)
     buffer_deinit(&body);
     answer_query(EFFECT_QUERY_DIGESTS, bytes_of(&here, sizeof here));
     assert_int_equal(
-        message_compared_decode(support_room_last_sent(core, &replica, MESSAGE_COMPARED), &compared), 0);
+        message_compared_decode(support_core_last_sent(core, &replica, MESSAGE_COMPARED), &compared), 0);
     assert_int_equal(compared.number, 3);
     assert_true(!compared.count || compared.differing[0].index == 7);
     return compared.count;
@@ -214,11 +214,11 @@ static void record_from_departed_node_unsettles_the_job(void **state)
 {
     (void)state;
     struct anti_entropy_settled *settled = &ledger->anti_entropy.settled;
-    const struct anti_entropy_settled_keepers each = {.keys = {1}, .is_per_node = true};
+    const struct anti_entropy_settled_replicas each = {.keys = {1}, .is_per_node = true};
     anti_entropy_settled_add(settled, "main/backup", &each);
     anti_entropy_received(ledger, "main/backup", &replica);
     assert_true(anti_entropy_settled_has(settled, "main/backup", &each));
-    support_room_lose(core, &replica);
+    support_core_lose(core, &replica);
     anti_entropy_received(ledger, "main/backup", &replica);
     assert_false(anti_entropy_settled_has(settled, "main/backup", &each));
 }
@@ -232,18 +232,18 @@ static void only_missing_records_of_an_offer_are_requested(void **state)
     message_offer_encode(&offer, &body);
     core->self.storage = EVENT_STORAGE_FULL; // a node with a full disk requests no records
     assert_true(anti_entropy_on_offer(ledger, &replica, buffer_view(&body)));
-    assert_null(support_room_next(core, EFFECT_QUERY));
+    assert_null(support_core_next(core, EFFECT_QUERY));
     core->self.storage = EVENT_STORAGE_OK;
     assert_true(anti_entropy_on_offer(ledger, &replica, buffer_view(&body)));
     answer_query(EFFECT_QUERY_MISSING, bytes_of(records[1].b, sizeof records[1]));
-    assert_int_equal(message_offer_decode(support_room_last_sent(core, &replica, MESSAGE_MISSING), &lack), 0);
+    assert_int_equal(message_offer_decode(support_core_last_sent(core, &replica, MESSAGE_MISSING), &lack), 0);
     assert_int_equal(lack.number, 9);
     assert_int_equal(lack.count, 1);
     assert_memory_equal(lack.ids, &records[1], sizeof records[1]);
     buffer_deinit(&body);
 }
 
-#define TEST(test) cmocka_unit_test_setup_teardown(test, set_up, support_room_tear_down)
+#define TEST(test) cmocka_unit_test_setup_teardown(test, set_up, support_core_tear_down)
 
 int main(void)
 {

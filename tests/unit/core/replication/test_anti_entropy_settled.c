@@ -9,20 +9,20 @@
 
 static const struct node_id anna = {{1}}, bert = {{2}}, carl = {{3}}, dora = {{4}};
 
-static struct anti_entropy_settled_keepers keepers(const struct node_id *first, const struct node_id *second,
-                                                   bool is_each)
+static struct anti_entropy_settled_replicas replicas(const struct node_id *first,
+                                                     const struct node_id *second, bool is_each)
 {
     const struct owner_rank rank = {.nodes = {*first, *second}, .count = 2};
-    return anti_entropy_settled_keepers_of(&rank, is_each);
+    return anti_entropy_settled_replicas_of(&rank, is_each);
 }
 
 static void replica_sets_are_compared_ignoring_order(void **state)
 {
     (void)state;
     struct anti_entropy_settled settled = {0};
-    const struct anti_entropy_settled_keepers one = keepers(&anna, &bert, false),
-                                              swapped = keepers(&bert, &anna, false),
-                                              other = keepers(&anna, &carl, false);
+    const struct anti_entropy_settled_replicas one = replicas(&anna, &bert, false),
+                                               swapped = replicas(&bert, &anna, false),
+                                               other = replicas(&anna, &carl, false);
     anti_entropy_settled_add(&settled, "main/a", &one);
     assert_true(anti_entropy_settled_has(&settled, "main/a", &swapped));
     assert_false(anti_entropy_settled_has(&settled, "main/a", &other));
@@ -37,8 +37,8 @@ static void settling_again_replaces_the_replica_set(void **state)
 {
     (void)state;
     struct anti_entropy_settled settled = {0};
-    const struct anti_entropy_settled_keepers before = keepers(&anna, &bert, false),
-                                              after = keepers(&carl, &bert, false);
+    const struct anti_entropy_settled_replicas before = replicas(&anna, &bert, false),
+                                               after = replicas(&carl, &bert, false);
     anti_entropy_settled_add(&settled, "main/a", &before);
     anti_entropy_settled_add(&settled, "main/a", &after);
     assert_int_equal(settled.count, 1);
@@ -51,8 +51,8 @@ static void record_from_non_replica_invalidates_the_job(void **state)
 {
     (void)state;
     struct anti_entropy_settled settled = {0};
-    const struct anti_entropy_settled_keepers two = keepers(&anna, &bert, false),
-                                              all = keepers(&anna, &bert, true);
+    const struct anti_entropy_settled_replicas two = replicas(&anna, &bert, false),
+                                               all = replicas(&anna, &bert, true);
     anti_entropy_settled_add(&settled, "main/a", &two);
     anti_entropy_settled_add(&settled, "main/each", &all);
     assert_false(anti_entropy_settled_forget_of_other(&settled, "main/a", &bert));
@@ -67,10 +67,10 @@ static void membership_change_invalidates_the_nodes_jobs(void **state)
 {
     (void)state;
     struct anti_entropy_settled settled = {0};
-    const struct anti_entropy_settled_keepers of_dora = keepers(&anna, &dora, false),
-                                              of_others = keepers(&anna, &bert, false),
-                                              each_here = keepers(&anna, &bert, true),
-                                              each_there = keepers(&carl, &bert, true);
+    const struct anti_entropy_settled_replicas of_dora = replicas(&anna, &dora, false),
+                                               of_others = replicas(&anna, &bert, false),
+                                               each_here = replicas(&anna, &bert, true),
+                                               each_there = replicas(&carl, &bert, true);
     anti_entropy_settled_add(&settled, "main/a", &of_dora);
     anti_entropy_settled_add(&settled, "main/b", &of_others);
     // This node may hold the only copy of dora's records

@@ -1,5 +1,5 @@
-// test_provisional_results.c - tests provisional results, which the executor has not written yet: replicas hold them
-// in memory and write them when needed.
+// test_provisional_results.c - tests provisional results, which the executor has not written yet: replicas
+// hold them in memory and write them when needed.
 #include "node/core/replication/provisional_results.h"
 #include "tests/unit/support/support_core.h"
 
@@ -13,13 +13,13 @@
 
 enum { OTHER = SUPPORT_NODE + 1 };
 
-static struct support_room *const core = &support_room_fixture;
+static struct support_core *const core = &support_core_fixture;
 
 static struct ledger_result result_at(const char *job, int64_t second)
 {
     int64_t due_ms = SUPPORT_WALL_MS + second * SECOND_MS;
     struct ledger_result result = {
-        .occurrence = {.life = 1, .schedule_version = 1, .due_ms = due_ms},
+        .occurrence = {.incarnation = 1, .schedule_version = 1, .due_ms = due_ms},
         .run = {{(uint8_t)second, (uint8_t)(second >> 8)}},
         .attempt = 1,
         .status = LEDGER_OK,
@@ -46,14 +46,14 @@ static void forget(void *ledger, const struct event_row *row)
 static void receive(uint8_t number, const struct ledger_result *result,
                     void (*each)(void *ledger, const struct event_row *row))
 {
-    support_room_read(core, number, result, each, &core->ledger);
+    support_core_read(core, number, result, each, &core->ledger);
 }
 
 static size_t count_written(void)
 {
     const struct effect *effect;
     size_t count = 0;
-    while ((effect = support_room_next(core, EFFECT_STORE)))
+    while ((effect = support_core_next(core, EFFECT_STORE)))
         count += effect->is.write.kind == EFFECT_WRITE_LEDGER && effect->is.write.is_foreign;
     return count;
 }
@@ -62,7 +62,7 @@ static void range_result_replaces_the_provisional_ones_it_covers(void **state)
 {
     (void)state;
     static const uint32_t late_ms[3] = {0}, took_ms[3] = {0};
-    (void)support_room_add_peer(core, OTHER, NULL);
+    (void)support_core_add_peer(core, OTHER, NULL);
     for (int64_t second = 1; second <= 5; second++) {
         const struct ledger_result result = result_at("main/poll", second);
         receive(OTHER, &result, add);
@@ -76,7 +76,7 @@ static void range_result_replaces_the_provisional_ones_it_covers(void **state)
     range.took_ms = took_ms;
     receive(OTHER, &range, forget);
     assert_int_equal(core->ledger.provisional.count, 1);
-    support_room_advance(core, PROVISIONAL_MS);
+    support_core_advance(core, PROVISIONAL_MS);
     provisional_tick(&core->ledger);
     assert_int_equal(count_written(), 1);
     assert_int_equal(core->ledger.provisional.count, 0);
@@ -85,8 +85,8 @@ static void range_result_replaces_the_provisional_ones_it_covers(void **state)
 static void only_an_equivalent_result_by_the_same_signer_replaces_one(void **state)
 {
     (void)state;
-    (void)support_room_add_peer(core, OTHER, NULL);
-    (void)support_room_add_peer(core, OTHER + 1, NULL);
+    (void)support_core_add_peer(core, OTHER, NULL);
+    (void)support_core_add_peer(core, OTHER + 1, NULL);
     const struct ledger_result result = result_at("main/poll", 1), other = result_at("main/other", 1);
     struct ledger_result lost = result;
     receive(OTHER, &result, add);
@@ -103,12 +103,12 @@ static void only_an_equivalent_result_by_the_same_signer_replaces_one(void **sta
 static void results_of_a_departed_node_are_written_at_once(void **state)
 {
     (void)state;
-    const struct node_id other = support_room_add_peer(core, OTHER, NULL);
+    const struct node_id other = support_core_add_peer(core, OTHER, NULL);
     const struct ledger_result result = result_at("main/poll", 1);
     receive(OTHER, &result, add);
     provisional_tick(&core->ledger);
     assert_int_equal(count_written(), 0);
-    support_room_lose(core, &other);
+    support_core_lose(core, &other);
     provisional_tick(&core->ledger);
     assert_int_equal(count_written(), 1);
 }
@@ -116,7 +116,7 @@ static void results_of_a_departed_node_are_written_at_once(void **state)
 static void takeover_writes_the_provisional_results_of_the_job(void **state)
 {
     (void)state;
-    (void)support_room_add_peer(core, OTHER, NULL);
+    (void)support_core_add_peer(core, OTHER, NULL);
     for (int64_t second = 1; second <= 3; second++) {
         const struct ledger_result poll = result_at("main/poll", second), other = result_at("main/b", second);
         receive(OTHER, &poll, add);
@@ -130,14 +130,14 @@ static void takeover_writes_the_provisional_results_of_the_job(void **state)
 static void oldest_result_is_written_when_the_table_is_full(void **state)
 {
     (void)state;
-    (void)support_room_add_peer(core, OTHER, NULL);
-    struct event_row row = {.kind = EVENT_ROW_VERDICT, .envelope = bytes_of_text("x")};
+    (void)support_core_add_peer(core, OTHER, NULL);
+    struct event_row row = {.kind = EVENT_ROW_SKIP, .envelope = bytes_of_text("x")};
     for (uint32_t i = 0; i <= PROVISIONAL_COUNT_MAX; i++) {
         memcpy(row.record.b, &i, sizeof i);
         provisional_add(&core->ledger, &row);
     }
     assert_int_equal(core->ledger.provisional.count, PROVISIONAL_COUNT_MAX);
-    const struct effect *effect = support_room_next(core, EFFECT_STORE);
+    const struct effect *effect = support_core_next(core, EFFECT_STORE);
     assert_memory_equal(&effect->is.write.record, &(struct hash){{0}}, sizeof(struct hash));
 }
 
@@ -145,21 +145,21 @@ static void provisional_results_are_sent_only_to_replicas(void **state)
 {
     (void)state;
     const struct definition definition = support_definition("poll");
-    const struct job *job = support_room_job(core, &definition);
+    const struct job *job = support_core_job(core, &definition);
     struct node_id others[4];
     struct owner_rank rank;
     size_t sent = 0;
     // No other node exists yet
     provisional_send(&core->ledger, ENVELOPE_RESULT, bytes_of_text("x"), job->name);
     for (uint8_t i = 0; i < COUNT_OF(others); i++)
-        others[i] = support_room_add_peer(core, (uint8_t)(OTHER + i), NULL);
+        others[i] = support_core_add_peer(core, (uint8_t)(OTHER + i), NULL);
     provisional_send(&core->ledger, ENVELOPE_RESULT, bytes_of_text("x"), job->name);
     owner_rank(&core->jobs, job, NULL, 0, &rank);
     for (size_t i = 0; i < COUNT_OF(others); i++)
-        sent += support_room_count_sent(core, &others[i], MESSAGE_PROVISIONAL);
+        sent += support_core_count_sent(core, &others[i], MESSAGE_PROVISIONAL);
     for (size_t i = 0; i < rank.count; i++)
         if (!node_id_equal(&rank.nodes[i], &core->self.id)) {
-            assert_int_equal(support_room_count_sent(core, &rank.nodes[i], MESSAGE_PROVISIONAL), 1);
+            assert_int_equal(support_core_count_sent(core, &rank.nodes[i], MESSAGE_PROVISIONAL), 1);
             sent--;
         }
     assert_int_equal(sent, 0);
@@ -168,12 +168,12 @@ static void provisional_results_are_sent_only_to_replicas(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        SUPPORT_ROOM_TEST(range_result_replaces_the_provisional_ones_it_covers),
-        SUPPORT_ROOM_TEST(only_an_equivalent_result_by_the_same_signer_replaces_one),
-        SUPPORT_ROOM_TEST(results_of_a_departed_node_are_written_at_once),
-        SUPPORT_ROOM_TEST(takeover_writes_the_provisional_results_of_the_job),
-        SUPPORT_ROOM_TEST(oldest_result_is_written_when_the_table_is_full),
-        SUPPORT_ROOM_TEST(provisional_results_are_sent_only_to_replicas),
+        SUPPORT_CORE_TEST(range_result_replaces_the_provisional_ones_it_covers),
+        SUPPORT_CORE_TEST(only_an_equivalent_result_by_the_same_signer_replaces_one),
+        SUPPORT_CORE_TEST(results_of_a_departed_node_are_written_at_once),
+        SUPPORT_CORE_TEST(takeover_writes_the_provisional_results_of_the_job),
+        SUPPORT_CORE_TEST(oldest_result_is_written_when_the_table_is_full),
+        SUPPORT_CORE_TEST(provisional_results_are_sent_only_to_replicas),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -12,14 +12,14 @@
 
 enum { OTHER = SUPPORT_NODE + 1 };
 
-static struct support_room *const core = &support_room_fixture;
+static struct support_core *const core = &support_core_fixture;
 static const struct hash record = {{1}}, second_record = {{2}};
 static const char *const backup = "main/backup";
 
 static struct job *any_job(void)
 {
     const struct definition definition = support_definition("backup");
-    return support_room_job(core, &definition);
+    return support_core_job(core, &definition);
 }
 
 // Writes a record locally and sends it to the replicas.
@@ -40,23 +40,23 @@ static void acknowledge(const struct node_id *from, const struct hash *id)
 
 static size_t count_sent(const struct node_id *to)
 {
-    return support_room_count_sent(core, to, MESSAGE_STORE);
+    return support_core_count_sent(core, to, MESSAGE_STORE);
 }
 
 static void record_is_resent_to_a_silent_replica(void **state)
 {
     (void)state;
-    const struct node_id first = support_room_add_peer(core, OTHER, NULL);
-    const struct node_id second = support_room_add_peer(core, OTHER + 1, NULL);
+    const struct node_id first = support_core_add_peer(core, OTHER, NULL);
+    const struct node_id second = support_core_add_peer(core, OTHER + 1, NULL);
     (void)any_job();
     write_record(&record);
     assert_int_equal(count_sent(&first), 1);
     assert_int_equal(count_sent(&second), 1);
     acknowledge(&first, &record);
-    support_room_advance(core, REPLICATION_RETRY_MS - 1);
+    support_core_advance(core, REPLICATION_RETRY_MS - 1);
     replication_tick(&core->ledger);
     assert_int_equal(count_sent(&second), 1);
-    support_room_advance(core, 1);
+    support_core_advance(core, 1);
     replication_tick(&core->ledger);
     assert_int_equal(count_sent(&first), 1);
     assert_int_equal(count_sent(&second), 2);
@@ -75,7 +75,7 @@ static void record_is_resent_to_a_silent_replica(void **state)
 static void record_not_durable_here_is_handed_over_despite_acks(void **state)
 {
     (void)state;
-    const struct node_id first = support_room_add_peer(core, OTHER, NULL);
+    const struct node_id first = support_core_add_peer(core, OTHER, NULL);
     (void)any_job();
     write_record(&record);
     acknowledge(&first, &record);
@@ -86,10 +86,10 @@ static void record_not_durable_here_is_handed_over_despite_acks(void **state)
 static void departed_replica_is_not_waited_for(void **state)
 {
     (void)state;
-    const struct node_id other = support_room_add_peer(core, OTHER, NULL);
+    const struct node_id other = support_core_add_peer(core, OTHER, NULL);
     (void)any_job();
     write_record(&record);
-    support_room_lose(core, &other);
+    support_core_lose(core, &other);
     assert_false(replication_is_pending(&core->ledger));
     assert_int_equal(core->ledger.replication.count, 1); // the record is kept in case the replica returns
 }
@@ -99,7 +99,7 @@ static void replica_connecting_before_local_sync_gets_the_record(void **state)
     (void)state;
     (void)any_job();
     write_record(&record);
-    const struct node_id other = support_room_add_peer(core, OTHER, NULL);
+    const struct node_id other = support_core_add_peer(core, OTHER, NULL);
     replication_connected(&core->ledger, &other);
     assert_int_equal(count_sent(&other), 1);
     core->self.settled_ticket = core->self.outbox.ticket;
@@ -112,7 +112,7 @@ static void replica_connecting_before_local_sync_gets_the_record(void **state)
 static void record_is_resent_after_a_link_failure(void **state)
 {
     (void)state;
-    const struct node_id replica = support_room_add_peer(core, OTHER, NULL);
+    const struct node_id replica = support_core_add_peer(core, OTHER, NULL);
     (void)any_job();
     write_record(&record);
     links_close(&core->net, links_find_node(&core->net, &replica));
@@ -128,7 +128,7 @@ static void node_taking_over_the_job_also_gets_the_record(void **state)
     struct owner_rank rank;
     struct node_id others[4], new_owner = {{0}};
     for (uint8_t i = 0; i < COUNT_OF(others); i++)
-        others[i] = support_room_add_peer(core, (uint8_t)(OTHER + i), NULL);
+        others[i] = support_core_add_peer(core, (uint8_t)(OTHER + i), NULL);
     owner_rank(&core->jobs, job, NULL, 0, &rank);
     for (size_t i = 0; i < COUNT_OF(others); i++) {
         bool keeps = false;
@@ -138,7 +138,7 @@ static void node_taking_over_the_job_also_gets_the_record(void **state)
     }
     write_record(&record);
     assert_int_equal(count_sent(&new_owner), 0);
-    job->tenure.promised = (struct ledger_epoch){2, new_owner};
+    job->ownership.promised = (struct ledger_epoch){2, new_owner};
     write_record(&second_record);
     assert_int_equal(count_sent(&new_owner), 1);
 }
@@ -146,10 +146,10 @@ static void node_taking_over_the_job_also_gets_the_record(void **state)
 static void record_is_sent_once_to_a_node_listed_twice(void **state)
 {
     (void)state;
-    const struct node_id replica = support_room_add_peer(core, OTHER, NULL);
-    const struct node_id both[] = {replica, support_room_add_peer(core, OTHER + 1, NULL)};
+    const struct node_id replica = support_core_add_peer(core, OTHER, NULL);
+    const struct node_id both[] = {replica, support_core_add_peer(core, OTHER + 1, NULL)};
     struct definition definition = support_definition("backup");
-    (void)support_room_job(core, &definition);
+    (void)support_core_job(core, &definition);
     replication_record_at(&core->ledger, &record, bytes_of_text("envelope"), &replica, 1);
     replication_record_at(&core->ledger, &record, bytes_of_text("envelope"), both, 2);
     assert_int_equal(count_sent(&both[0]), 1);
@@ -159,8 +159,8 @@ static void record_is_sent_once_to_a_node_listed_twice(void **state)
 static void acks_of_one_sync_are_batched_per_node(void **state)
 {
     (void)state;
-    const struct node_id first = support_room_add_peer(core, OTHER, NULL);
-    const struct node_id second = support_room_add_peer(core, OTHER + 1, NULL);
+    const struct node_id first = support_core_add_peer(core, OTHER, NULL);
+    const struct node_id second = support_core_add_peer(core, OTHER + 1, NULL);
     const struct replication_receipt receipts[] = {
         {.to = first, .ticket = 1}, {.to = second, .ticket = 2}, {.to = first, .ticket = 2},
         {.to = first, .ticket = 5}, {.to = first, .ticket = 1},
@@ -172,8 +172,8 @@ static void acks_of_one_sync_are_batched_per_node(void **state)
     replication_settled(&core->ledger);
     assert_int_equal(keep->receipt_count, 1);
     assert_int_equal(keep->receipts[0].ticket, 5);
-    assert_int_equal(support_room_count_sent(core, &first, MESSAGE_STORED), 1);
-    assert_int_equal(support_room_count_sent(core, &second, MESSAGE_STORED), 1);
+    assert_int_equal(support_core_count_sent(core, &first, MESSAGE_STORED), 1);
+    assert_int_equal(support_core_count_sent(core, &second, MESSAGE_STORED), 1);
 }
 
 static void overflow_leaves_the_oldest_record_to_anti_entropy(void **state)
@@ -205,7 +205,7 @@ static void write_large(enum envelope_kind kind, uint8_t number)
 static void flood_of_claims_is_paced_by_the_link(void **state)
 {
     (void)state;
-    const struct node_id other = support_room_add_peer(core, OTHER, NULL);
+    const struct node_id other = support_core_add_peer(core, OTHER, NULL);
     (void)any_job();
     for (uint8_t i = 0; i < 200; i++)
         write_large(ENVELOPE_CLAIM, i);
@@ -229,7 +229,7 @@ static void flood_of_claims_is_paced_by_the_link(void **state)
 static void awaited_record_is_not_evicted_by_a_flood(void **state)
 {
     (void)state;
-    const struct node_id replica = support_room_add_peer(core, OTHER, NULL);
+    const struct node_id replica = support_core_add_peer(core, OTHER, NULL);
     struct node_id awaited;
     (void)any_job();
     write_record(&record);
@@ -246,17 +246,17 @@ static void awaited_record_is_not_evicted_by_a_flood(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        SUPPORT_ROOM_TEST(record_is_resent_to_a_silent_replica),
-        SUPPORT_ROOM_TEST(awaited_record_is_not_evicted_by_a_flood),
-        SUPPORT_ROOM_TEST(record_not_durable_here_is_handed_over_despite_acks),
-        SUPPORT_ROOM_TEST(departed_replica_is_not_waited_for),
-        SUPPORT_ROOM_TEST(replica_connecting_before_local_sync_gets_the_record),
-        SUPPORT_ROOM_TEST(record_is_resent_after_a_link_failure),
-        SUPPORT_ROOM_TEST(node_taking_over_the_job_also_gets_the_record),
-        SUPPORT_ROOM_TEST(record_is_sent_once_to_a_node_listed_twice),
-        SUPPORT_ROOM_TEST(acks_of_one_sync_are_batched_per_node),
-        SUPPORT_ROOM_TEST(overflow_leaves_the_oldest_record_to_anti_entropy),
-        SUPPORT_ROOM_TEST(flood_of_claims_is_paced_by_the_link),
+        SUPPORT_CORE_TEST(record_is_resent_to_a_silent_replica),
+        SUPPORT_CORE_TEST(awaited_record_is_not_evicted_by_a_flood),
+        SUPPORT_CORE_TEST(record_not_durable_here_is_handed_over_despite_acks),
+        SUPPORT_CORE_TEST(departed_replica_is_not_waited_for),
+        SUPPORT_CORE_TEST(replica_connecting_before_local_sync_gets_the_record),
+        SUPPORT_CORE_TEST(record_is_resent_after_a_link_failure),
+        SUPPORT_CORE_TEST(node_taking_over_the_job_also_gets_the_record),
+        SUPPORT_CORE_TEST(record_is_sent_once_to_a_node_listed_twice),
+        SUPPORT_CORE_TEST(acks_of_one_sync_are_batched_per_node),
+        SUPPORT_CORE_TEST(overflow_leaves_the_oldest_record_to_anti_entropy),
+        SUPPORT_CORE_TEST(flood_of_claims_is_paced_by_the_link),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

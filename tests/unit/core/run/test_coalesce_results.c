@@ -1,4 +1,5 @@
-// test_coalesce_results.c - tests that results of short-period jobs are buffered briefly and written as ranges.
+// test_coalesce_results.c - tests that results of short-period jobs are buffered briefly and written as
+// ranges.
 #include "node/core/run/coalesce_results.h"
 #include "node/core/scheduler/launch.h"
 #include "tests/unit/support/support_core.h"
@@ -11,7 +12,7 @@
 
 #define SECOND_MS 1000LL
 
-static struct support_room *const core = &support_room_fixture;
+static struct support_core *const core = &support_core_fixture;
 
 static struct job *job_every(int64_t period_ms)
 {
@@ -20,7 +21,7 @@ static struct job *job_every(int64_t period_ms)
     struct definition definition = support_definition("poll");
     definition.triggers = &trigger;
     definition.busy = DEFINITION_BUSY_ALLOW;
-    return support_room_job(core, &definition);
+    return support_core_job(core, &definition);
 }
 
 // Starts the run that is due at `second`, and returns a result for it that began 5 ms late and took 7 ms.
@@ -87,10 +88,10 @@ static void buffer_is_flushed_after_ten_seconds(void **state)
     assert_true(coalesce_deadline_ms(&core->runs) == UINT64_MAX);
     assert_true(end_at(job, 1));
     assert_int_equal(coalesce_deadline_ms(&core->runs), core->self.now_ms + COALESCE_MS);
-    support_room_advance(core, COALESCE_MS - 1);
+    support_core_advance(core, COALESCE_MS - 1);
     coalesce_tick(&core->runs);
     assert_int_equal(core->ledger.writer.result_count, 0);
-    support_room_advance(core, 1);
+    support_core_advance(core, 1);
     coalesce_tick(&core->runs);
     assert_int_equal(core->ledger.writer.result_count, 1);
     assert_true(coalesce_deadline_ms(&core->runs) == UINT64_MAX);
@@ -129,36 +130,36 @@ static void only_owners_buffer_and_only_short_periods(void **state)
     (void)state;
     struct job *job = job_every(SECOND_MS);
     const struct ledger_result result = run_at(job, 1);
-    job->tenure.role = TENURE_NOT_MINE; // another node took over the job during the run
+    job->ownership.role = OWNER_STATE_NOT_MINE; // another node took over the job during the run
     assert_false(coalesce_result(&core->runs, job, &result));
-    job->tenure.role = TENURE_OWNER;
+    job->ownership.role = OWNER_STATE_OWNER;
     assert_true(end_at(job, 2));
     jobs_free_triggers(job);
     struct definition definition = support_definition("slow");
-    assert_false(end_at(support_room_job(core, &definition), 60));
+    assert_false(end_at(support_core_job(core, &definition), 60));
 }
 
 static void replica_gets_provisional_results(void **state)
 {
     (void)state;
     struct job *job = job_every(SECOND_MS);
-    const struct node_id replica = support_room_add_peer(core, SUPPORT_NODE + 1, NULL);
+    const struct node_id replica = support_core_add_peer(core, SUPPORT_NODE + 1, NULL);
     assert_true(end_at(job, 1));
     assert_true(end_at(job, 2));
-    assert_int_equal(support_room_count_sent(core, &replica, MESSAGE_PROVISIONAL), 2);
+    assert_int_equal(support_core_count_sent(core, &replica, MESSAGE_PROVISIONAL), 2);
 }
 
 static void skip_at(struct job *job, int64_t second, const char *reason)
 {
     int64_t due_ms = SUPPORT_WALL_MS + second * SECOND_MS;
-    const struct known_key key = schedule_key(&core->schedule, job, &job->triggers[0], due_ms);
-    const struct ledger_verdict verdict = {.occurrence = jobs_occurrence(job, &key),
-                                           .last_due_ms = due_ms,
-                                           .count = 1,
-                                           .status = LEDGER_SKIPPED,
-                                           .reason = reason,
-                                           .at_ms = core->self.wall_ms};
-    coalesce_verdict(&core->runs, &verdict, coalesce_step_ms(job, &key));
+    const struct attempts_key key = schedule_key(&core->schedule, job, &job->triggers[0], due_ms);
+    const struct ledger_skip skip = {.occurrence = jobs_occurrence(job, &key),
+                                     .last_due_ms = due_ms,
+                                     .count = 1,
+                                     .status = LEDGER_SKIPPED,
+                                     .reason = reason,
+                                     .at_ms = core->self.wall_ms};
+    coalesce_skip(&core->runs, &skip, coalesce_step_ms(job, &key));
 }
 
 static void adjacent_skips_with_the_same_reason_merge(void **state)
@@ -169,12 +170,12 @@ static void adjacent_skips_with_the_same_reason_merge(void **state)
     skip_at(job, 2, "busy");
     skip_at(job, 3, "paused");
     skip_at(job, 5, "busy");
-    assert_int_equal(core->ledger.writer.verdict_count, 0);
+    assert_int_equal(core->ledger.writer.skip_count, 0);
     coalesce_write_all(&core->runs);
-    assert_int_equal(core->ledger.writer.verdict_count, 3);
+    assert_int_equal(core->ledger.writer.skip_count, 3);
     uint64_t count = 0;
     for (size_t i = 0; i < 3; i++)
-        count += core->ledger.writer.verdicts[i].count;
+        count += core->ledger.writer.skips[i].count;
     assert_int_equal(count, 4);
 }
 
@@ -182,20 +183,20 @@ static void skip_of_a_long_period_is_written_at_once(void **state)
 {
     (void)state;
     skip_at(job_every(60 * SECOND_MS), 60, "busy");
-    assert_int_equal(core->ledger.writer.verdict_count, 1);
+    assert_int_equal(core->ledger.writer.skip_count, 1);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        SUPPORT_ROOM_TEST(adjacent_results_merge_in_any_order),
-        SUPPORT_ROOM_TEST(buffer_is_flushed_after_ten_seconds),
-        SUPPORT_ROOM_TEST(full_buffer_is_flushed_at_once),
-        SUPPORT_ROOM_TEST(notable_result_flushes_its_jobs_buffer),
-        SUPPORT_ROOM_TEST(only_owners_buffer_and_only_short_periods),
-        SUPPORT_ROOM_TEST(replica_gets_provisional_results),
-        SUPPORT_ROOM_TEST(adjacent_skips_with_the_same_reason_merge),
-        SUPPORT_ROOM_TEST(skip_of_a_long_period_is_written_at_once),
+        SUPPORT_CORE_TEST(adjacent_results_merge_in_any_order),
+        SUPPORT_CORE_TEST(buffer_is_flushed_after_ten_seconds),
+        SUPPORT_CORE_TEST(full_buffer_is_flushed_at_once),
+        SUPPORT_CORE_TEST(notable_result_flushes_its_jobs_buffer),
+        SUPPORT_CORE_TEST(only_owners_buffer_and_only_short_periods),
+        SUPPORT_CORE_TEST(replica_gets_provisional_results),
+        SUPPORT_CORE_TEST(adjacent_skips_with_the_same_reason_merge),
+        SUPPORT_CORE_TEST(skip_of_a_long_period_is_written_at_once),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

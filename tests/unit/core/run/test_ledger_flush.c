@@ -14,17 +14,17 @@
 
 #define MINUTE_MS 60000LL
 
-static struct support_room *const core = &support_room_fixture;
+static struct support_core *const core = &support_core_fixture;
 
 static struct job *job_called(const char *name)
 {
     const struct definition definition = support_definition(name);
-    return support_room_job(core, &definition);
+    return support_core_job(core, &definition);
 }
 
 static struct ledger_claim claim_of(struct job *job, int64_t minute)
 {
-    const struct known_key key =
+    const struct attempts_key key =
         schedule_key(&core->schedule, job, &job->triggers[0], SUPPORT_WALL_MS + minute * MINUTE_MS);
     return schedule_claim_of(&core->schedule, job, &key, 1);
 }
@@ -45,7 +45,7 @@ static struct ledger_result result_of(const struct ledger_claim *claim, const ch
 static const struct effect_write *next_write(enum envelope_kind kind)
 {
     const struct effect *effect;
-    while ((effect = support_room_next(core, EFFECT_STORE)))
+    while ((effect = support_core_next(core, EFFECT_STORE)))
         if (effect->is.write.kind == EFFECT_WRITE_LEDGER && effect->is.write.record_kind == kind)
             return &effect->is.write;
     return NULL;
@@ -58,7 +58,7 @@ static void a_claim_is_known_as_soon_as_it_is_written(void **state)
     const struct ledger_claim claim = claim_of(job, 1);
     ledger_writer_claim(&core->ledger, job, &claim);
     assert_int_equal(job->attempts.count, 1);
-    assert_null(support_room_next(core, EFFECT_STORE));
+    assert_null(support_core_next(core, EFFECT_STORE));
 }
 
 static void writer_copies_borrowed_data(void **state)
@@ -127,7 +127,7 @@ static void result_is_acknowledged_with_the_write_containing_it(void **state)
     (void)state;
     struct job *job = job_called("backup");
     const struct ledger_claim claim = claim_of(job, 1);
-    const struct known_key key = known_key_of(&claim.occurrence, claim.occurrence.due_ms);
+    const struct attempts_key key = attempts_key_of(&claim.occurrence, claim.occurrence.due_ms);
     const struct jobs_pending pending = {.key = key, .attempt = 1};
     launch_run(&core->schedule, job, &pending);
     runs_end(&core->runs, runs_find(&core->runs, &claim.run));
@@ -148,7 +148,7 @@ static void records_are_sent_to_every_replica_of_each_job(void **state)
     struct node_id nodes[NODE_COUNT];
     size_t expected = 0, sent = 0, records = 0;
     for (uint8_t i = 0; i < NODE_COUNT; i++)
-        nodes[i] = support_room_add_peer(core, (uint8_t)(SUPPORT_NODE + 1 + i), NULL);
+        nodes[i] = support_core_add_peer(core, (uint8_t)(SUPPORT_NODE + 1 + i), NULL);
     for (size_t i = 0; i < JOB_COUNT; i++) {
         char name[8];
         snprintf(name, sizeof name, "job-%zu", i);
@@ -162,7 +162,7 @@ static void records_are_sent_to_every_replica_of_each_job(void **state)
         assert_in_range(core->ledger.replication.items[i].holder_count, 2, REPLICATION_HOLDER_MAX);
     }
     for (size_t i = 0; i < NODE_COUNT; i++)
-        sent += support_room_count_sent(core, &nodes[i], MESSAGE_STORE);
+        sent += support_core_count_sent(core, &nodes[i], MESSAGE_STORE);
     assert_int_equal(sent, expected);
     while (next_write(ENVELOPE_CLAIM))
         records++;
@@ -172,7 +172,7 @@ static void records_are_sent_to_every_replica_of_each_job(void **state)
         struct node_id holders[REPLICATION_HOLDER_MAX];
         size_t count = replication_find_holders(&core->ledger, &name, 1, holders);
         for (size_t k = 0; k < count; k++)
-            assert_true(support_room_count_sent(core, &holders[k], MESSAGE_STORE) > 0);
+            assert_true(support_core_count_sent(core, &holders[k], MESSAGE_STORE) > 0);
     }
 }
 
@@ -189,7 +189,7 @@ static bool end_run(struct job *job, int64_t minute)
 
 static void queue_one_run(struct job *job)
 {
-    schedule_order(&core->schedule, job, &(struct hash){{7}}, 0);
+    schedule_run_request(&core->schedule, job, &(struct hash){{7}}, 0);
     schedule_wake(&core->schedule, job);
     ledger_flush_step(&core->runs);
 }
@@ -205,11 +205,11 @@ static void consecutive_results_are_batched_while_runs_are_queued(void **state)
         count += end_run(job, 3 + i);
     assert_int_equal(count, 2);
     assert_int_equal(ledger_flush_deadline_ms(&core->runs), core->self.now_ms + LEDGER_FLUSH_GATHER_MS);
-    support_room_advance(core, LEDGER_FLUSH_GATHER_MS);
+    support_core_advance(core, LEDGER_FLUSH_GATHER_MS);
     ledger_flush_step(&core->runs);
     assert_non_null(next_write(ENVELOPE_RESULT));
     assert_true(ledger_flush_deadline_ms(&core->runs) == UINT64_MAX);
-    support_room_advance(core, LEDGER_FLUSH_GATHER_MS);
+    support_core_advance(core, LEDGER_FLUSH_GATHER_MS);
     assert_true(end_run(job, 1000)); // no recent result precedes this one, so it is signed at once
 }
 
@@ -222,21 +222,21 @@ static void needed_results_are_not_delayed(void **state)
     coalesce_write_all(&core->runs); // as at agent shutdown
     ledger_flush_step(&core->runs);
     assert_non_null(next_write(ENVELOPE_RESULT));
-    job->tenure.role = TENURE_NOT_MINE;
+    job->ownership.role = OWNER_STATE_NOT_MINE;
     assert_true(end_run(job, 3));
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        SUPPORT_ROOM_TEST(a_claim_is_known_as_soon_as_it_is_written),
-        SUPPORT_ROOM_TEST(writer_copies_borrowed_data),
-        SUPPORT_ROOM_TEST(claims_of_one_step_form_one_valid_record),
-        SUPPORT_ROOM_TEST(large_batch_is_split_into_several_records),
-        SUPPORT_ROOM_TEST(result_is_acknowledged_with_the_write_containing_it),
-        SUPPORT_ROOM_TEST(records_are_sent_to_every_replica_of_each_job),
-        SUPPORT_ROOM_TEST(consecutive_results_are_batched_while_runs_are_queued),
-        SUPPORT_ROOM_TEST(needed_results_are_not_delayed),
+        SUPPORT_CORE_TEST(a_claim_is_known_as_soon_as_it_is_written),
+        SUPPORT_CORE_TEST(writer_copies_borrowed_data),
+        SUPPORT_CORE_TEST(claims_of_one_step_form_one_valid_record),
+        SUPPORT_CORE_TEST(large_batch_is_split_into_several_records),
+        SUPPORT_CORE_TEST(result_is_acknowledged_with_the_write_containing_it),
+        SUPPORT_CORE_TEST(records_are_sent_to_every_replica_of_each_job),
+        SUPPORT_CORE_TEST(consecutive_results_are_batched_while_runs_are_queued),
+        SUPPORT_CORE_TEST(needed_results_are_not_delayed),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,7 +1,7 @@
 // test_local_runs.c - tests the table of local runs: how long runs are kept, and which ones a cancel stops.
+#include "node/core/clock/clock_trust.h"
 #include "node/core/run/local_runs.h"
 #include "node/core/scheduler/launch.h"
-#include "node/core/clock/clock_trust.h"
 #include "tests/unit/support/support_core.h"
 
 #include <setjmp.h>
@@ -13,7 +13,7 @@
 
 #define MINUTE_MS 60000LL
 
-static struct support_room *const core = &support_room_fixture;
+static struct support_core *const core = &support_core_fixture;
 
 static struct run *start(struct job *job, int64_t minute)
 {
@@ -31,7 +31,7 @@ static struct run *start(struct job *job, int64_t minute)
 static struct job *job_called(const char *name)
 {
     const struct definition definition = support_definition(name);
-    return support_room_job(core, &definition);
+    return support_core_job(core, &definition);
 }
 
 static struct run_id end(struct job *job, int64_t minute)
@@ -49,7 +49,7 @@ static int by_id(const void *a, const void *b)
 
 static void assert_acknowledged(const struct run_id *ids, size_t count)
 {
-    const struct frame *ack = support_room_next_frame(core, FRAME_ENDED_ACK);
+    const struct frame *ack = support_core_next_frame(core, FRAME_ENDED_ACK);
     assert_non_null(ack);
     assert_int_equal(ack->data.size, count * sizeof *ids);
     assert_memory_equal(ack->data.data, ids, ack->data.size);
@@ -66,7 +66,7 @@ static void run_end_is_acknowledged_once_durable(void **state)
     runs_results_written(&core->runs, 7);
     core->self.settled_ticket = 6;
     runs_settled(&core->runs);
-    assert_null(support_room_next_frame(core, FRAME_ENDED_ACK));
+    assert_null(support_core_next_frame(core, FRAME_ENDED_ACK));
     assert_null(runs_find(&core->runs, &id));
     assert_true(runs_has(&core->runs, &id));
     core->self.settled_ticket = 7;
@@ -87,7 +87,7 @@ static void acks_of_one_sync_are_batched(void **state)
     }
     runs_results_written(&core->runs, 1);
     core->self.settled_ticket = 1;
-    support_room_drain(core);
+    support_core_drain(core);
     runs_settled(&core->runs);
     qsort(ids, COUNT, sizeof ids[0], by_id);
     assert_acknowledged(ids, FRAME_ACK_COUNT_MAX);
@@ -129,9 +129,9 @@ static void cancel_stops_only_the_active_runs_of_the_job(void **state)
     struct job *backup = job_called("backup"), *report = job_called("report");
     struct run *first = start(backup, 1), *over = start(backup, 2), *other = start(report, 1);
     over->state = RUN_ENDED;
-    support_room_drain(core);
+    support_core_drain(core);
     assert_int_equal(runs_cancel(&core->runs, "main/backup", NULL), 1);
-    assert_memory_equal(&support_room_next_frame(core, FRAME_SIGNAL)->run, &first->id, sizeof first->id);
+    assert_memory_equal(&support_core_next_frame(core, FRAME_SIGNAL)->run, &first->id, sizeof first->id);
     assert_true(first->is_cancelled && !over->is_cancelled && !other->is_cancelled);
     assert_int_equal(runs_cancel(&core->runs, "", &other->id), 1);
     assert_true(other->is_cancelled);
@@ -152,7 +152,7 @@ static void timer_is_set_only_while_a_run_needs_it(void **state)
 static void far_future_due_time_is_attributed_to_a_wrong_clock(void **state)
 {
     (void)state;
-    struct known_key key = {.due_ms = SUPPORT_WALL_MS + CLOCK_BACK_MS};
+    struct attempts_key key = {.due_ms = SUPPORT_WALL_MS + CLOCK_BACK_MS};
     assert_false(runs_is_future(&core->runs, &key));
     key.due_ms++;
     assert_true(runs_is_future(&core->runs, &key));
@@ -163,13 +163,13 @@ static void far_future_due_time_is_attributed_to_a_wrong_clock(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        SUPPORT_ROOM_TEST(run_end_is_acknowledged_once_durable),
-        SUPPORT_ROOM_TEST(acks_of_one_sync_are_batched),
-        SUPPORT_ROOM_TEST(write_covers_only_results_booked_since_the_last_one),
-        SUPPORT_ROOM_TEST(duplicate_launch_creates_one_run),
-        SUPPORT_ROOM_TEST(cancel_stops_only_the_active_runs_of_the_job),
-        SUPPORT_ROOM_TEST(timer_is_set_only_while_a_run_needs_it),
-        SUPPORT_ROOM_TEST(far_future_due_time_is_attributed_to_a_wrong_clock),
+        SUPPORT_CORE_TEST(run_end_is_acknowledged_once_durable),
+        SUPPORT_CORE_TEST(acks_of_one_sync_are_batched),
+        SUPPORT_CORE_TEST(write_covers_only_results_booked_since_the_last_one),
+        SUPPORT_CORE_TEST(duplicate_launch_creates_one_run),
+        SUPPORT_CORE_TEST(cancel_stops_only_the_active_runs_of_the_job),
+        SUPPORT_CORE_TEST(timer_is_set_only_while_a_run_needs_it),
+        SUPPORT_CORE_TEST(far_future_due_time_is_attributed_to_a_wrong_clock),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,5 +1,5 @@
-// test_output_log.c - tests run output: it is hash-chained, size-limited, and released from the pipes only once
-// durable.
+// test_output_log.c - tests run output: it is hash-chained, size-limited, and released from the pipes only
+// once durable.
 #include "node/core/run/output_log.h"
 #include "proto/base/arena.h"
 #include "tests/unit/support/support_core.h"
@@ -14,7 +14,7 @@
 
 enum { KILOBYTE = 1024, LIMIT = 256 * KILOBYTE, FLOOD = 1024 * KILOBYTE };
 
-static struct support_room *const core = &support_room_fixture;
+static struct support_core *const core = &support_core_fixture;
 static const struct run_id run = {{9}};
 
 struct disk { // the run's output as written to disk, in order
@@ -47,7 +47,7 @@ static void read_record(struct disk *disk, struct bytes bytes)
 static void read_disk(struct disk *disk)
 {
     const struct effect *effect;
-    while ((effect = support_room_next(core, EFFECT_STORE)))
+    while ((effect = support_core_next(core, EFFECT_STORE)))
         if (effect->is.write.kind == EFFECT_WRITE_SEGMENT)
             read_record(disk, effect->is.write.envelope);
 }
@@ -118,7 +118,7 @@ static void oversized_output_keeps_head_and_tail(void **state)
 static const struct frame *release(struct log *log)
 {
     log_release(&core->runs, log, 1);
-    return support_room_next_frame(core, FRAME_SAVED);
+    return support_core_next_frame(core, FRAME_SAVED);
 }
 
 static void output_stays_in_the_pipes_until_it_is_durable(void **state)
@@ -188,7 +188,7 @@ static void log_resumes_from_disk_after_process_restart(void **state)
     disk.last = written.hash = ledger_segment_hash(&written);
     log_init(&log, &run, "main/backup", LIMIT);
     log_resume(&core->runs, &log, taken);
-    const struct effect *query = support_room_next(core, EFFECT_QUERY);
+    const struct effect *query = support_core_next(core, EFFECT_QUERY);
     assert_int_equal(query->is.query.query, log.query);
     feed(&log, 1, "llo you"); // the bytes still in the pipe are read again
     assert_false(log_is_waiting(&log));
@@ -224,14 +224,14 @@ static void matched_output_stays_in_pipe_until_match_is_durable(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        SUPPORT_ROOM_TEST(stdout_and_stderr_form_one_chain),
-        SUPPORT_ROOM_TEST(oversized_output_keeps_head_and_tail),
-        SUPPORT_ROOM_TEST(output_stays_in_the_pipes_until_it_is_durable),
-        SUPPORT_ROOM_TEST(tail_buffered_in_memory_is_released_from_the_pipes),
-        SUPPORT_ROOM_TEST(broken_disk_does_not_block_the_job),
-        SUPPORT_ROOM_TEST(output_read_twice_is_stored_once),
-        SUPPORT_ROOM_TEST(log_resumes_from_disk_after_process_restart),
-        SUPPORT_ROOM_TEST(matched_output_stays_in_pipe_until_match_is_durable),
+        SUPPORT_CORE_TEST(stdout_and_stderr_form_one_chain),
+        SUPPORT_CORE_TEST(oversized_output_keeps_head_and_tail),
+        SUPPORT_CORE_TEST(output_stays_in_the_pipes_until_it_is_durable),
+        SUPPORT_CORE_TEST(tail_buffered_in_memory_is_released_from_the_pipes),
+        SUPPORT_CORE_TEST(broken_disk_does_not_block_the_job),
+        SUPPORT_CORE_TEST(output_read_twice_is_stored_once),
+        SUPPORT_CORE_TEST(log_resumes_from_disk_after_process_restart),
+        SUPPORT_CORE_TEST(matched_output_stays_in_pipe_until_match_is_durable),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,6 +1,7 @@
-// test_attempt_recovery.c - tests recovery of due times whose claim was abandoned: they are claimed again or closed.
-#include "node/core/scheduler/launch.h"
+// test_attempt_recovery.c - tests recovery of due times whose claim was abandoned: they are claimed again or
+// closed.
 #include "node/core/scheduler/attempt_recovery.h"
+#include "node/core/scheduler/launch.h"
 #include "proto/reason/reason.h"
 #include "tests/unit/support/support_core.h"
 
@@ -14,7 +15,7 @@
 
 enum { OTHER = SUPPORT_NODE + 1 };
 
-static struct support_room *const core = &support_room_fixture;
+static struct support_core *const core = &support_core_fixture;
 static const struct definition_trigger every_hour = {
     .kind = DEFINITION_EVERY, .period_ms = 60 * MINUTE_MS, .anchor_ms = SUPPORT_WALL_MS};
 static const int64_t due_ms = SUPPORT_WALL_MS + 60 * MINUTE_MS;
@@ -27,13 +28,13 @@ struct scenario { // a due time that another node claimed before this node took 
 
 static struct scenario scenario_of(struct definition definition)
 {
-    struct scenario scenario = {.other = support_room_add_peer(core, OTHER, NULL)};
+    struct scenario scenario = {.other = support_core_add_peer(core, OTHER, NULL)};
     definition.triggers = &every_hour;
-    scenario.job = support_room_job(core, &definition);
-    scenario.claim = support_room_claim(core, scenario.job, due_ms, &scenario.other);
+    scenario.job = support_core_job(core, &definition);
+    scenario.claim = support_core_claim(core, scenario.job, due_ms, &scenario.other);
     scenario.job->triggers[0].cursor.decided_ms = due_ms;
     scenario.job->attempts.takeover++;
-    scenario.job->tenure.epoch.number++;
+    scenario.job->ownership.epoch.number++;
     return scenario;
 }
 
@@ -44,15 +45,15 @@ static struct scenario any_scenario(void)
 
 static void recover_at(const struct scenario *scenario, int64_t ms_after_due)
 {
-    const struct known_key key =
+    const struct attempts_key key =
         schedule_key(&core->schedule, scenario->job, &scenario->job->triggers[0], due_ms);
-    support_room_advance(core, due_ms + ms_after_due - core->self.wall_ms);
+    support_core_advance(core, due_ms + ms_after_due - core->self.wall_ms);
     assert_true(recovery_known(&core->schedule, scenario->job, &key));
 }
 
 static void assert_reclaimed(const struct scenario *scenario, uint32_t attempt, enum frame_cause cause)
 {
-    assert_int_equal(core->ledger.writer.verdict_count, 0);
+    assert_int_equal(core->ledger.writer.skip_count, 0);
     assert_int_equal(core->ledger.writer.claim_count, 1);
     const struct ledger_claim *claim = &core->ledger.writer.claims[0];
     assert_int_equal(claim->attempt, attempt);
@@ -64,9 +65,9 @@ static void assert_reclaimed(const struct scenario *scenario, uint32_t attempt, 
 static void assert_closed(enum ledger_status status, const char *reason)
 {
     assert_int_equal(core->ledger.writer.claim_count, 0);
-    assert_int_equal(core->ledger.writer.verdict_count, 1);
-    assert_int_equal(core->ledger.writer.verdicts[0].status, status);
-    assert_non_null(strstr(reason_text(core->ledger.writer.verdicts[0].reason).text, reason));
+    assert_int_equal(core->ledger.writer.skip_count, 1);
+    assert_int_equal(core->ledger.writer.skips[0].status, status);
+    assert_non_null(strstr(reason_text(core->ledger.writer.skips[0].reason).text, reason));
 }
 
 static void claim_abandoned_before_due_time_starts_on_time(void **state)
@@ -92,7 +93,7 @@ static void executor_death_after_due_time_causes_a_retry(void **state)
 {
     (void)state;
     const struct scenario scenario = any_scenario();
-    support_room_lose(core, &scenario.other);
+    support_core_lose(core, &scenario.other);
     recover_at(&scenario, 10000);
     assert_reclaimed(&scenario, 2, FRAME_RETRY);
 }
@@ -101,7 +102,7 @@ static void executor_death_before_due_time_is_not_a_retry(void **state)
 {
     (void)state;
     const struct scenario scenario = any_scenario();
-    support_room_lose(core, &scenario.other);
+    support_core_lose(core, &scenario.other);
     recover_at(&scenario, -1000);
     assert_reclaimed(&scenario, 1, FRAME_SCHEDULED);
 }
@@ -112,7 +113,7 @@ static void a_job_that_only_reports_losses_is_not_run_again(void **state)
     struct definition definition = support_definition("backup");
     definition.on_lost = DEFINITION_ON_LOST_REPORT;
     const struct scenario scenario = scenario_of(definition);
-    support_room_lose(core, &scenario.other);
+    support_core_lose(core, &scenario.other);
     recover_at(&scenario, 10000);
     assert_closed(LEDGER_LOST, "node-101 died after claiming");
 }
@@ -121,10 +122,10 @@ static void reported_run_is_left_alone_until_its_node_is_lost(void **state)
 {
     (void)state;
     const struct scenario scenario = any_scenario();
-    known_mark_running(&scenario.job->attempts, &scenario.claim.run, &scenario.job->tenure.epoch);
+    attempts_mark_running(&scenario.job->attempts, &scenario.claim.run, &scenario.job->ownership.epoch);
     recover_at(&scenario, 10000);
     assert_int_equal(core->ledger.writer.claim_count, 0);
-    support_room_lose(core, &scenario.other);
+    support_core_lose(core, &scenario.other);
     recover_at(&scenario, 10000);
     assert_reclaimed(&scenario, 2, FRAME_RETRY);
 }
@@ -175,18 +176,18 @@ static void cancelled_run_stays_cancelled(void **state)
     (void)state;
     const struct scenario scenario = any_scenario();
     struct support_record record = {0};
-    struct order order = {.random = {1},
-                          .action = ORDER_CANCEL,
-                          .namespace_name = "main",
-                          .name = "backup",
-                          .life = 1,
-                          .run = scenario.claim.run,
-                          .not_before_ms = due_ms,
-                          .not_after_ms = due_ms + MINUTE_MS,
-                          .stamp = stamp_of_wall_ms(due_ms),
-                          .authority_number = 2};
+    struct run_request order = {.random = {1},
+                                .action = RUN_REQUEST_CANCEL,
+                                .namespace_name = "main",
+                                .name = "backup",
+                                .incarnation = 1,
+                                .run = scenario.claim.run,
+                                .not_before_ms = due_ms,
+                                .not_after_ms = due_ms + MINUTE_MS,
+                                .stamp = stamp_of_wall_ms(due_ms),
+                                .authority_number = 2};
     record.id = support_sign_order(&core->keys.alice, &order, &record.envelope);
-    support_room_add_record(core, record);
+    support_core_add_record(core, record);
     recover_at(&scenario, 10000);
     assert_closed(LEDGER_CANCELLED, "cancelled before attempt 1 started");
 }
@@ -195,17 +196,17 @@ static void run_is_not_retried_after_two_nodes_died(void **state)
 {
     (void)state;
     struct scenario scenario = any_scenario();
-    const struct node_id third = support_room_add_peer(core, OTHER + 1, NULL);
+    const struct node_id third = support_core_add_peer(core, OTHER + 1, NULL);
     struct ledger_claim second = scenario.claim;
     second.attempt = 2;
     second.run.b[0] ^= 1;
     second.executor = third;
     second.epoch = (struct ledger_epoch){2, third};
-    known_claim(&scenario.job->attempts, &second);
-    scenario.job->tenure.epoch.number = 3;
+    attempts_claim(&scenario.job->attempts, &second);
+    scenario.job->ownership.epoch.number = 3;
     scenario.job->attempts.takeover++;
-    support_room_lose(core, &scenario.other);
-    support_room_lose(core, &third);
+    support_core_lose(core, &scenario.other);
+    support_core_lose(core, &third);
     recover_at(&scenario, 10000);
     assert_closed(LEDGER_LOST, "node-101 and node-102 went down while the job ran");
 }
@@ -217,8 +218,8 @@ static void a_failed_run_is_tried_again_after_its_delay(void **state)
     definition.retry_times = 1;
     definition.retry_delay_ms = 30000;
     const struct scenario scenario = scenario_of(definition);
-    support_room_advance(core, due_ms + 1000 - core->self.wall_ms);
-    support_room_end(core, scenario.job, &scenario.claim, LEDGER_FAILED);
+    support_core_advance(core, due_ms + 1000 - core->self.wall_ms);
+    support_core_end(core, scenario.job, &scenario.claim, LEDGER_FAILED);
     recover_at(&scenario, 2000);
     assert_reclaimed(&scenario, 2, FRAME_RETRY);
     assert_int_equal(scenario.job->pending.items[0].start_ms, due_ms + 1000 + 30000);
@@ -230,8 +231,8 @@ static void paused_job_is_not_retried(void **state)
     struct definition definition = support_definition("backup");
     definition.retry_times = 1;
     const struct scenario scenario = scenario_of(definition);
-    support_room_advance(core, due_ms + 1000 - core->self.wall_ms);
-    support_room_end(core, scenario.job, &scenario.claim, LEDGER_FAILED);
+    support_core_advance(core, due_ms + 1000 - core->self.wall_ms);
+    support_core_end(core, scenario.job, &scenario.claim, LEDGER_FAILED);
     scenario.job->spec.is_paused = true;
     recover_at(&scenario, 2000);
     assert_int_equal(core->ledger.writer.claim_count, 0);
@@ -247,7 +248,7 @@ static void claim_learned_after_takeover_waits_for_the_next_takeover(void **stat
     // The claim arrived after this takeover began
     scenario.job->attempts.items[0].attempts[0].takeover = scenario.job->attempts.takeover;
     recover_at(&scenario, 10000);
-    assert_int_equal(core->ledger.writer.claim_count + core->ledger.writer.verdict_count, 0);
+    assert_int_equal(core->ledger.writer.claim_count + core->ledger.writer.skip_count, 0);
     assert_true(scenario.job->ranking.recheck_ms > core->self.now_ms);
 }
 
@@ -255,7 +256,7 @@ static void unclaimed_due_time_needs_no_recovery(void **state)
 {
     (void)state;
     const struct scenario scenario = any_scenario();
-    const struct known_key key =
+    const struct attempts_key key =
         schedule_key(&core->schedule, scenario.job, &scenario.job->triggers[0], due_ms + 60 * MINUTE_MS);
     assert_false(recovery_known(&core->schedule, scenario.job, &key));
 }
@@ -263,22 +264,22 @@ static void unclaimed_due_time_needs_no_recovery(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        SUPPORT_ROOM_TEST(claim_abandoned_before_due_time_starts_on_time),
-        SUPPORT_ROOM_TEST(claim_abandoned_by_a_live_node_is_caught_up),
-        SUPPORT_ROOM_TEST(executor_death_after_due_time_causes_a_retry),
-        SUPPORT_ROOM_TEST(executor_death_before_due_time_is_not_a_retry),
-        SUPPORT_ROOM_TEST(a_job_that_only_reports_losses_is_not_run_again),
-        SUPPORT_ROOM_TEST(reported_run_is_left_alone_until_its_node_is_lost),
-        SUPPORT_ROOM_TEST(due_time_past_its_window_is_missed),
-        SUPPORT_ROOM_TEST(due_time_within_its_window_is_caught_up),
-        SUPPORT_ROOM_TEST(older_of_two_overdue_occurrences_is_missed),
-        SUPPORT_ROOM_TEST(a_job_that_catches_up_on_all_runs_both),
-        SUPPORT_ROOM_TEST(cancelled_run_stays_cancelled),
-        SUPPORT_ROOM_TEST(run_is_not_retried_after_two_nodes_died),
-        SUPPORT_ROOM_TEST(a_failed_run_is_tried_again_after_its_delay),
-        SUPPORT_ROOM_TEST(paused_job_is_not_retried),
-        SUPPORT_ROOM_TEST(claim_learned_after_takeover_waits_for_the_next_takeover),
-        SUPPORT_ROOM_TEST(unclaimed_due_time_needs_no_recovery),
+        SUPPORT_CORE_TEST(claim_abandoned_before_due_time_starts_on_time),
+        SUPPORT_CORE_TEST(claim_abandoned_by_a_live_node_is_caught_up),
+        SUPPORT_CORE_TEST(executor_death_after_due_time_causes_a_retry),
+        SUPPORT_CORE_TEST(executor_death_before_due_time_is_not_a_retry),
+        SUPPORT_CORE_TEST(a_job_that_only_reports_losses_is_not_run_again),
+        SUPPORT_CORE_TEST(reported_run_is_left_alone_until_its_node_is_lost),
+        SUPPORT_CORE_TEST(due_time_past_its_window_is_missed),
+        SUPPORT_CORE_TEST(due_time_within_its_window_is_caught_up),
+        SUPPORT_CORE_TEST(older_of_two_overdue_occurrences_is_missed),
+        SUPPORT_CORE_TEST(a_job_that_catches_up_on_all_runs_both),
+        SUPPORT_CORE_TEST(cancelled_run_stays_cancelled),
+        SUPPORT_CORE_TEST(run_is_not_retried_after_two_nodes_died),
+        SUPPORT_CORE_TEST(a_failed_run_is_tried_again_after_its_delay),
+        SUPPORT_CORE_TEST(paused_job_is_not_retried),
+        SUPPORT_CORE_TEST(claim_learned_after_takeover_waits_for_the_next_takeover),
+        SUPPORT_CORE_TEST(unclaimed_due_time_needs_no_recovery),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

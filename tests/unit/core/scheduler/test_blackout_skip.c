@@ -1,4 +1,5 @@
-// test_blackout_skip.c - tests that events during a blackout start no runs and are recorded as one skipped range.
+// test_blackout_skip.c - tests that events during a blackout start no runs and are recorded as one skipped
+// range.
 #include "node/core/scheduler/blackout_skip.h"
 #include "node/core/scheduler/suspension.h"
 #include "proto/reason/reason.h"
@@ -13,7 +14,7 @@
 #define MINUTE_MS 60000LL
 #define HOUR_MS   (60 * MINUTE_MS)
 
-static struct support_room *const core = &support_room_fixture;
+static struct support_core *const core = &support_core_fixture;
 
 // Adds a file-triggered job that may not run before minute 10 or during minutes 20 to 80.
 static struct job *add_job(void)
@@ -27,25 +28,25 @@ static struct job *add_job(void)
     definition.blackouts = &blackout;
     definition.blackout_count = 1;
     definition.not_before_ms = SUPPORT_WALL_MS + 10 * MINUTE_MS;
-    return support_room_job(core, &definition);
+    return support_core_job(core, &definition);
 }
 
 static bool is_skipped_at(struct job *job, int64_t minute)
 {
     int64_t at_ms = SUPPORT_WALL_MS + minute * MINUTE_MS;
-    support_room_advance(core, at_ms - core->self.wall_ms);
-    return barred_check(&core->schedule, job, 0, at_ms);
+    support_core_advance(core, at_ms - core->self.wall_ms);
+    return blackout_skip_check(&core->schedule, job, 0, at_ms);
 }
 
 static void assert_range(size_t at, const char *reason, int64_t first, int64_t last, uint64_t count)
 {
-    assert_int_equal(core->ledger.writer.verdict_count, at + 1);
-    const struct ledger_verdict *verdict = &core->ledger.writer.verdicts[at];
-    assert_int_equal(verdict->status, LEDGER_SKIPPED);
-    assert_string_equal(verdict->reason, reason);
-    assert_int_equal(verdict->occurrence.due_ms, SUPPORT_WALL_MS + first * MINUTE_MS);
-    assert_int_equal(verdict->last_due_ms, SUPPORT_WALL_MS + last * MINUTE_MS);
-    assert_int_equal(verdict->count, count);
+    assert_int_equal(core->ledger.writer.skip_count, at + 1);
+    const struct ledger_skip *skip = &core->ledger.writer.skips[at];
+    assert_int_equal(skip->status, LEDGER_SKIPPED);
+    assert_string_equal(skip->reason, reason);
+    assert_int_equal(skip->occurrence.due_ms, SUPPORT_WALL_MS + first * MINUTE_MS);
+    assert_int_equal(skip->last_due_ms, SUPPORT_WALL_MS + last * MINUTE_MS);
+    assert_int_equal(skip->count, count);
 }
 
 static void events_outside_blackouts_are_not_skipped(void **state)
@@ -63,22 +64,22 @@ static void range_is_written_after_a_minute_and_at_its_end(void **state)
     struct job *job = add_job();
     assert_true(is_skipped_at(job, 20));
     assert_true(is_skipped_at(job, 20)); // the same event again
-    barred_tick(&core->schedule, job);
-    assert_int_equal(core->ledger.writer.verdict_count, 0);
+    blackout_skip_tick(&core->schedule, job);
+    assert_int_equal(core->ledger.writer.skip_count, 0);
     assert_true(is_skipped_at(job, 21));
-    barred_tick(&core->schedule, job);
+    blackout_skip_tick(&core->schedule, job);
     assert_range(0, REASON_CONST(BLACKOUT), 20, 21, 2);
     assert_int_equal(job->triggers[0].cursor.decided_ms, SUPPORT_WALL_MS + 21 * MINUTE_MS);
     assert_true(is_skipped_at(job, 22));
-    barred_tick(&core->schedule, job);
+    blackout_skip_tick(&core->schedule, job);
     // A growing range is rewritten at increasing intervals
-    assert_int_equal(core->ledger.writer.verdict_count, 1);
-    support_room_advance(core, HOUR_MS);
-    barred_tick(&core->schedule, job);
+    assert_int_equal(core->ledger.writer.skip_count, 1);
+    support_core_advance(core, HOUR_MS);
+    blackout_skip_tick(&core->schedule, job);
     assert_range(1, REASON_CONST(BLACKOUT), 20, 22, 3);
-    support_room_advance(core, HOUR_MS);
-    barred_tick(&core->schedule, job);
-    assert_int_equal(core->ledger.writer.verdict_count, 2);
+    support_core_advance(core, HOUR_MS);
+    blackout_skip_tick(&core->schedule, job);
+    assert_int_equal(core->ledger.writer.skip_count, 2);
 }
 
 static void different_reason_starts_a_new_range(void **state)
@@ -88,8 +89,8 @@ static void different_reason_starts_a_new_range(void **state)
     assert_true(is_skipped_at(job, 5));
     assert_true(is_skipped_at(job, 25));
     assert_range(0, REASON_CONST(BEFORE_NOT_BEFORE), 5, 5, 1);
-    support_room_advance(core, HOUR_MS);
-    barred_tick(&core->schedule, job);
+    support_core_advance(core, HOUR_MS);
+    blackout_skip_tick(&core->schedule, job);
     assert_range(1, REASON_CONST(BLACKOUT), 25, 25, 1);
 }
 
@@ -99,9 +100,9 @@ static void skips_of_previous_owner_are_not_recounted(void **state)
     struct job *job = add_job();
     job->triggers[0].cursor.decided_ms = SUPPORT_WALL_MS + 25 * MINUTE_MS;
     assert_true(is_skipped_at(job, 25));
-    support_room_advance(core, HOUR_MS);
-    barred_tick(&core->schedule, job);
-    assert_int_equal(core->ledger.writer.verdict_count, 0);
+    support_core_advance(core, HOUR_MS);
+    blackout_skip_tick(&core->schedule, job);
+    assert_int_equal(core->ledger.writer.skip_count, 0);
 }
 
 static void former_owner_writes_no_skip_record(void **state)
@@ -109,22 +110,22 @@ static void former_owner_writes_no_skip_record(void **state)
     (void)state;
     struct job *job = add_job();
     assert_true(is_skipped_at(job, 25));
-    job->tenure.role = TENURE_NOT_MINE;
-    support_room_advance(core, HOUR_MS);
-    barred_tick(&core->schedule, job);
-    job->tenure.role = TENURE_OWNER;
-    barred_tick(&core->schedule, job);
-    assert_int_equal(core->ledger.writer.verdict_count, 0);
+    job->ownership.role = OWNER_STATE_NOT_MINE;
+    support_core_advance(core, HOUR_MS);
+    blackout_skip_tick(&core->schedule, job);
+    job->ownership.role = OWNER_STATE_OWNER;
+    blackout_skip_tick(&core->schedule, job);
+    assert_int_equal(core->ledger.writer.skip_count, 0);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        SUPPORT_ROOM_TEST(events_outside_blackouts_are_not_skipped),
-        SUPPORT_ROOM_TEST(range_is_written_after_a_minute_and_at_its_end),
-        SUPPORT_ROOM_TEST(different_reason_starts_a_new_range),
-        SUPPORT_ROOM_TEST(skips_of_previous_owner_are_not_recounted),
-        SUPPORT_ROOM_TEST(former_owner_writes_no_skip_record),
+        SUPPORT_CORE_TEST(events_outside_blackouts_are_not_skipped),
+        SUPPORT_CORE_TEST(range_is_written_after_a_minute_and_at_its_end),
+        SUPPORT_CORE_TEST(different_reason_starts_a_new_range),
+        SUPPORT_CORE_TEST(skips_of_previous_owner_are_not_recounted),
+        SUPPORT_CORE_TEST(former_owner_writes_no_skip_record),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,5 +1,5 @@
-// test_concurrency_policy.c - tests the concurrency policy for a run that is due while a previous run is still
-// active.
+// test_concurrency_policy.c - tests the concurrency policy for a run that is due while a previous run is
+// still active.
 #include "node/core/scheduler/concurrency_policy.h"
 #include "node/core/scheduler/launch.h"
 #include "tests/unit/support/support_core.h"
@@ -14,13 +14,13 @@
 
 enum { OTHER = SUPPORT_NODE + 1 };
 
-static struct support_room *const core = &support_room_fixture;
+static struct support_core *const core = &support_core_fixture;
 
 static struct job *add_job(enum definition_busy busy)
 {
     struct definition definition = support_definition("backup");
     definition.busy = busy;
-    return support_room_job(core, &definition);
+    return support_core_job(core, &definition);
 }
 
 static struct jobs_pending due(const struct job *job, int64_t minute, enum frame_cause cause)
@@ -39,7 +39,7 @@ static void start_first(struct job *job)
     core->self.wall_ms = pending.start_ms;
     launch_run(&core->schedule, job, &pending);
     assert_int_equal(job->run_count, 1);
-    support_room_drain(core);
+    support_core_drain(core);
 }
 
 // Returns the policy's decision for the run that is due at minute 2.
@@ -61,7 +61,7 @@ static void run_starts_when_the_job_is_idle(void **state)
     for (size_t i = 0; i < COUNT_OF(policies); i++) {
         struct definition definition = support_definition((const char *[]){"a", "b", "c", "d"}[i]);
         definition.busy = policies[i];
-        assert_int_equal(decide(support_room_job(core, &definition), FRAME_SCHEDULED), START_NOW);
+        assert_int_equal(decide(support_core_job(core, &definition), FRAME_SCHEDULED), START_NOW);
     }
 }
 
@@ -71,9 +71,9 @@ static void scheduled_run_is_skipped_by_default(void **state)
     struct job *job = add_job(DEFINITION_BUSY_DEFAULT);
     start_first(job);
     assert_int_equal(decide(job, FRAME_SCHEDULED), START_NEVER);
-    assert_int_equal(core->ledger.writer.verdict_count, 1);
-    assert_int_equal(core->ledger.writer.verdicts[0].status, LEDGER_SKIPPED);
-    assert_int_equal(core->ledger.writer.verdicts[0].occurrence.due_ms, SUPPORT_WALL_MS + 2 * MINUTE_MS);
+    assert_int_equal(core->ledger.writer.skip_count, 1);
+    assert_int_equal(core->ledger.writer.skips[0].status, LEDGER_SKIPPED);
+    assert_int_equal(core->ledger.writer.skips[0].occurrence.due_ms, SUPPORT_WALL_MS + 2 * MINUTE_MS);
 }
 
 static void catch_up_run_waits_despite_skip_policy(void **state)
@@ -82,7 +82,7 @@ static void catch_up_run_waits_despite_skip_policy(void **state)
     struct job *job = add_job(DEFINITION_BUSY_SKIP);
     start_first(job);
     assert_int_equal(decide(job, FRAME_CATCH_UP), START_LATER);
-    assert_int_equal(core->ledger.writer.verdict_count, 0);
+    assert_int_equal(core->ledger.writer.skip_count, 0);
 }
 
 static void event_run_is_queued_by_default(void **state)
@@ -94,7 +94,7 @@ static void event_run_is_queued_by_default(void **state)
     assert_int_equal(concurrency_decide(&core->schedule, job, &event), START_LATER);
     struct definition definition = support_definition("report");
     definition.busy = DEFINITION_BUSY_SKIP;
-    job = support_room_job(core, &definition);
+    job = support_core_job(core, &definition);
     start_first(job);
     event.cause = FRAME_SCHEDULED;
     assert_int_equal(concurrency_decide(&core->schedule, job, &event), START_NEVER);
@@ -106,7 +106,7 @@ static void replace_terminates_the_run_and_waits(void **state)
     struct job *job = add_job(DEFINITION_BUSY_REPLACE);
     start_first(job);
     assert_int_equal(decide(job, FRAME_SCHEDULED), START_LATER);
-    const struct frame *signal = support_room_next_frame(core, FRAME_SIGNAL);
+    const struct frame *signal = support_core_next_frame(core, FRAME_SIGNAL);
     assert_non_null(signal);
     assert_int_equal(signal->action, FRAME_TERM);
     assert_memory_equal(&signal->run, &core->runs.items[0]->id, sizeof signal->run);
@@ -139,15 +139,15 @@ static void full_queue_rejects_runs(void **state)
 static void remote_run_counts_while_its_node_is_alive(void **state)
 {
     (void)state;
-    const struct node_id other = support_room_add_peer(core, OTHER, NULL);
+    const struct node_id other = support_core_add_peer(core, OTHER, NULL);
     struct job *job = add_job(DEFINITION_BUSY_DEFAULT);
-    const struct ledger_claim claim = support_room_claim(core, job, SUPPORT_WALL_MS + MINUTE_MS, &other);
-    job->tenure.epoch.number++;
+    const struct ledger_claim claim = support_core_claim(core, job, SUPPORT_WALL_MS + MINUTE_MS, &other);
+    job->ownership.epoch.number++;
     // The other node did not report the run as active at takeover
     assert_int_equal(decide(job, FRAME_CATCH_UP), START_NOW);
-    known_mark_running(&job->attempts, &claim.run, &job->tenure.epoch);
+    attempts_mark_running(&job->attempts, &claim.run, &job->ownership.epoch);
     assert_int_equal(decide(job, FRAME_CATCH_UP), START_LATER);
-    support_room_lose(core, &other);
+    support_core_lose(core, &other);
     assert_int_equal(decide(job, FRAME_CATCH_UP), START_NOW);
 }
 
@@ -169,15 +169,15 @@ static void manual_rerun_yields_to_scheduled_runs(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        SUPPORT_ROOM_TEST(run_starts_when_the_job_is_idle),
-        SUPPORT_ROOM_TEST(scheduled_run_is_skipped_by_default),
-        SUPPORT_ROOM_TEST(catch_up_run_waits_despite_skip_policy),
-        SUPPORT_ROOM_TEST(event_run_is_queued_by_default),
-        SUPPORT_ROOM_TEST(replace_terminates_the_run_and_waits),
-        SUPPORT_ROOM_TEST(parallel_runs_are_allowed_up_to_a_limit),
-        SUPPORT_ROOM_TEST(full_queue_rejects_runs),
-        SUPPORT_ROOM_TEST(remote_run_counts_while_its_node_is_alive),
-        SUPPORT_ROOM_TEST(manual_rerun_yields_to_scheduled_runs),
+        SUPPORT_CORE_TEST(run_starts_when_the_job_is_idle),
+        SUPPORT_CORE_TEST(scheduled_run_is_skipped_by_default),
+        SUPPORT_CORE_TEST(catch_up_run_waits_despite_skip_policy),
+        SUPPORT_CORE_TEST(event_run_is_queued_by_default),
+        SUPPORT_CORE_TEST(replace_terminates_the_run_and_waits),
+        SUPPORT_CORE_TEST(parallel_runs_are_allowed_up_to_a_limit),
+        SUPPORT_CORE_TEST(full_queue_rejects_runs),
+        SUPPORT_CORE_TEST(remote_run_counts_while_its_node_is_alive),
+        SUPPORT_CORE_TEST(manual_rerun_yields_to_scheduled_runs),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -11,26 +11,26 @@
 
 #include <cmocka.h>
 
-static struct support_room *const core = &support_room_fixture;
+static struct support_core *const core = &support_core_fixture;
 
 // Starts a fan-out run and returns its job. This is the only node, so all tasks are queued here.
-static struct job *begin(struct parts parts)
+static struct job *begin(struct spread parts)
 {
     struct definition definition = support_definition("work");
     definition.parts = parts;
-    struct job *job = support_room_job(core, &definition);
-    const struct ledger_claim claim = support_room_claim(core, job, SUPPORT_WALL_MS, &core->self.id);
-    const struct known_key key = known_key_of(&claim.occurrence, SUPPORT_WALL_MS);
-    whole_begin(job, &key);
-    whole_advance(&core->schedule, job);
+    struct job *job = support_core_job(core, &definition);
+    const struct ledger_claim claim = support_core_claim(core, job, SUPPORT_WALL_MS, &core->self.id);
+    const struct attempts_key key = attempts_key_of(&claim.occurrence, SUPPORT_WALL_MS);
+    fanout_begin(job, &key);
+    fanout_advance(&core->schedule, job);
     return job;
 }
 
 static void end_task(struct job *job, size_t index, enum ledger_status status)
 {
     assert_int_equal(core->ledger.writer.result_count, 0);
-    support_room_end(core, job, &core->ledger.writer.claims[index], status);
-    whole_advance(&core->schedule, job);
+    support_core_end(core, job, &core->ledger.writer.claims[index], status);
+    fanout_advance(&core->schedule, job);
 }
 
 static void assert_result(enum ledger_status status, const char *reason)
@@ -43,7 +43,7 @@ static void assert_result(enum ledger_status status, const char *reason)
 static void shards_are_claimed_once_and_the_last_one_ends_the_run(void **state)
 {
     (void)state;
-    struct job *job = begin((struct parts){.kind = PARTS_SHARDS, .count = 3});
+    struct job *job = begin((struct spread){.kind = SPREAD_SHARDS, .count = 3});
     end_task(job, 0, LEDGER_FAILED);
     end_task(job, 2, LEDGER_OK);
     end_task(job, 1, LEDGER_SKIPPED);
@@ -54,7 +54,7 @@ static void shards_are_claimed_once_and_the_last_one_ends_the_run(void **state)
 static void task_without_an_available_node_is_missed(void **state)
 {
     (void)state;
-    end_task(begin((struct parts){.kind = PARTS_NODES, .count = 2}), 0, LEDGER_OK);
+    end_task(begin((struct spread){.kind = SPREAD_NODES, .count = 2}), 0, LEDGER_OK);
     assert_result(LEDGER_MISSED, "1 of 2 nodes did not finish");
 }
 
@@ -62,18 +62,18 @@ static void takeover_reply_cannot_turn_own_claim_into_a_fan_out_run(void **state
 {
     (void)state;
     const struct definition definition = support_definition("work");
-    struct job *job = support_room_job(core, &definition);
-    const struct ledger_claim claim = support_room_claim(core, job, SUPPORT_WALL_MS, &core->self.id);
-    known_mark_running(&job->attempts, &claim.run, &job->tenure.epoch);
+    struct job *job = support_core_job(core, &definition);
+    const struct ledger_claim claim = support_core_claim(core, job, SUPPORT_WALL_MS, &core->self.id);
+    attempts_mark_running(&job->attempts, &claim.run, &job->ownership.epoch);
     assert_int_equal(schedule_count_active(&core->schedule, job), 0);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        SUPPORT_ROOM_TEST(shards_are_claimed_once_and_the_last_one_ends_the_run),
-        SUPPORT_ROOM_TEST(task_without_an_available_node_is_missed),
-        SUPPORT_ROOM_TEST(takeover_reply_cannot_turn_own_claim_into_a_fan_out_run),
+        SUPPORT_CORE_TEST(shards_are_claimed_once_and_the_last_one_ends_the_run),
+        SUPPORT_CORE_TEST(task_without_an_available_node_is_missed),
+        SUPPORT_CORE_TEST(takeover_reply_cannot_turn_own_claim_into_a_fan_out_run),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

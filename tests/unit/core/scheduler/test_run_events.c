@@ -1,6 +1,6 @@
 // test_run_events.c - tests how the core handles the runner's reports about runs.
-#include "node/ledger/retry.h"
 #include "node/core/scheduler/run_events.h"
+#include "node/ledger/retry.h"
 #include "tests/unit/support/support_core.h"
 
 #include <setjmp.h>
@@ -11,7 +11,7 @@
 
 #define MINUTE_MS 60000LL
 
-static struct support_room *const core = &support_room_fixture;
+static struct support_core *const core = &support_core_fixture;
 static const struct definition_trigger every_minute = {
     .kind = DEFINITION_EVERY, .period_ms = MINUTE_MS, .anchor_ms = SUPPORT_WALL_MS};
 static struct job *job;
@@ -20,12 +20,12 @@ static struct job *job;
 static struct run *start(struct definition definition)
 {
     definition.triggers = &every_minute;
-    job = support_room_job(core, &definition);
-    support_room_advance(core, MINUTE_MS);
+    job = support_core_job(core, &definition);
+    support_core_advance(core, MINUTE_MS);
     schedule_wake(&core->schedule, job);
     dispatch_run(&core->schedule);
     assert_int_equal(core->runs.count, 1);
-    support_room_drain(core);
+    support_core_drain(core);
     return core->runs.items[0];
 }
 
@@ -67,7 +67,7 @@ static void result_waits_for_the_end_of_output(void **state)
     report(&ended, (struct frame){.kind = FRAME_ENDED, .status = LEDGER_FAILED, .exit_code = 3});
     assert_int_equal(result()->status, LEDGER_FAILED);
     assert_int_equal(core->runs.count, 0);
-    assert_null(support_room_next_frame(core, FRAME_ENDED_ACK)); // the result is not durable yet
+    assert_null(support_core_next_frame(core, FRAME_ENDED_ACK)); // the result is not durable yet
 }
 
 static void cancelled_run_is_not_a_failure(void **state)
@@ -96,7 +96,7 @@ static void start_denied_after_its_window_is_missed(void **state)
 {
     (void)state;
     struct run *run = start(support_definition("backup"));
-    support_room_advance(core, MINUTE_MS + 1);
+    support_core_advance(core, MINUTE_MS + 1);
     report(run, (struct frame){.kind = FRAME_DENIED, .rule = 4, .reason = "beyond its window"});
     assert_int_equal(core->ledger.writer.result_count, 0);
     assert_int_equal(job->attempts.items[0].status, LEDGER_MISSED);
@@ -108,10 +108,10 @@ static void waiting_runner_is_resumed_and_the_start_resent(void **state)
     struct run *run = start(support_definition("backup"));
     report(run, (struct frame){.kind = FRAME_DENIED, .rule = 0});
     assert_int_equal(core->ledger.writer.result_count, 0);
-    support_room_advance(core, 10000);
+    support_core_advance(core, 10000);
     run_events_tick(&core->schedule);
-    assert_non_null(support_room_next_frame(core, FRAME_RESUME));
-    assert_memory_equal(&support_room_next_frame(core, FRAME_START)->run, &run->id, sizeof run->id);
+    assert_non_null(support_core_next_frame(core, FRAME_RESUME));
+    assert_memory_equal(&support_core_next_frame(core, FRAME_START)->run, &run->id, sizeof run->id);
 }
 
 static void unanswered_start_of_paused_job_is_not_resent(void **state)
@@ -119,10 +119,10 @@ static void unanswered_start_of_paused_job_is_not_resent(void **state)
     (void)state;
     (void)start(support_definition("backup"));
     job->suspension = base_alloc(1, sizeof *job->suspension);
-    *job->suspension = (struct jobs_stall){.status = LEDGER_SKIPPED, .reason = "paused by ann"};
-    support_room_advance(core, 30000);
+    *job->suspension = (struct jobs_suspension){.status = LEDGER_SKIPPED, .reason = "paused by ann"};
+    support_core_advance(core, 30000);
     run_events_tick(&core->schedule);
-    assert_null(support_room_next_frame(core, FRAME_START));
+    assert_null(support_core_next_frame(core, FRAME_START));
     assert_int_equal(result()->status, LEDGER_SKIPPED);
     assert_string_equal(result()->reason, "paused by ann");
     assert_int_equal(core->runs.count, 0);
@@ -132,8 +132,8 @@ static void unanswered_start_is_reported_lost_after_takeover(void **state)
 {
     (void)state;
     (void)start(support_definition("backup"));
-    job->tenure.role = TENURE_NOT_MINE;
-    support_room_advance(core, 30000);
+    job->ownership.role = OWNER_STATE_NOT_MINE;
+    support_core_advance(core, 30000);
     run_events_tick(&core->schedule);
     assert_int_equal(result()->status, LEDGER_LOST);
     assert_int_equal(core->runs.count, 0);
@@ -145,18 +145,18 @@ static void unstarted_run_does_not_trip_the_poison_job_guard(void **state)
     unanswered_start_is_reported_lost_after_takeover(state);
     const struct node_id other = {{7}};
     struct retry_crashes ended = {0};
-    struct known there = {0};
+    struct attempt_table there = {0};
     struct ledger_result died = *result();
     died.run.b[0] ^= 1;
     died.attempt = 2;
     died.started_ms = died.ended_ms;
-    known_result(&there, result(), &core->self.id);
-    known_result(&there, &died, &other);
+    attempts_result(&there, result(), &core->self.id);
+    attempts_result(&there, &died, &other);
     assert_false(retry_is_poison_job(&there, 0, &ended));
     // The local table must agree, in case this node owns the job again
-    known_result(&job->attempts, &died, &other);
+    attempts_result(&job->attempts, &died, &other);
     assert_false(retry_is_poison_job(&job->attempts, 0, &ended));
-    known_deinit(&there);
+    attempts_deinit(&there);
 }
 
 static void a_failed_run_is_followed_by_its_retry(void **state)
@@ -169,7 +169,7 @@ static void a_failed_run_is_followed_by_its_retry(void **state)
     close_output(run);
     report(run, (struct frame){.kind = FRAME_ENDED, .status = LEDGER_FAILED, .exit_code = 1});
     dispatch_run(&core->schedule);
-    const struct frame *again = support_room_next_frame(core, FRAME_START);
+    const struct frame *again = support_core_next_frame(core, FRAME_START);
     assert_int_equal(again->start.attempt, 2);
     assert_int_equal(again->start.cause, FRAME_RETRY);
 }
@@ -180,7 +180,7 @@ static void output_of_unknown_run_is_released(void **state)
     const struct event_output output = {
         .run = {{1}}, .stream = 2, .position = 10, .data = bytes_of_text("hello")};
     run_events_output(&core->schedule, &output);
-    assert_int_equal(support_room_next_frame(core, FRAME_SAVED)->consumed[1], 15);
+    assert_int_equal(support_core_next_frame(core, FRAME_SAVED)->consumed[1], 15);
 }
 
 // --- runs started before this network process ---
@@ -188,7 +188,7 @@ static void output_of_unknown_run_is_released(void **state)
 // Returns the RUNNING frame that a restarted network process receives for a previously claimed due time.
 static struct frame running(const struct job *of)
 {
-    const struct known_key key =
+    const struct attempts_key key =
         schedule_key(&core->schedule, of, &of->triggers[0], SUPPORT_WALL_MS + MINUTE_MS);
     return (struct frame){.kind = FRAME_RUNNING,
                           .run = schedule_claim_of(&core->schedule, of, &key, 1).run,
@@ -201,15 +201,15 @@ static void run_is_adopted_after_network_process_restart(void **state)
     (void)state;
     struct definition definition = support_definition("backup");
     definition.triggers = &every_minute;
-    job = support_room_job(core, &definition);
+    job = support_core_job(core, &definition);
     const struct frame frame = running(job);
-    support_room_advance(core, 2 * MINUTE_MS);
+    support_core_advance(core, 2 * MINUTE_MS);
     run_events_frame(&core->schedule, &frame);
     run_events_frame(&core->schedule, &frame);
     assert_int_equal(core->runs.count, 1);
     assert_int_equal(job->run_count, 1);
     assert_int_equal(job->attempts.count, 1); // prevents this node from claiming the due time again
-    assert_non_null(support_room_next(core, EFFECT_QUERY)); // queries the output stored so far
+    assert_non_null(support_core_next(core, EFFECT_QUERY)); // queries the output stored so far
 }
 
 // The decoy job has an attempt with the same run id, which a search through all jobs would find first.
@@ -217,12 +217,12 @@ static void adoption_searches_only_the_job_of_the_reported_definition(void **sta
 {
     (void)state;
     struct definition definition = support_definition("archive");
-    struct job *decoy = support_room_job(core, &definition);
+    struct job *decoy = support_core_job(core, &definition);
     definition = support_definition("backup");
-    job = support_room_job(core, &definition);
+    job = support_core_job(core, &definition);
     struct frame frame = running(job);
-    frame.run = support_room_claim(core, decoy, frame.start.due_ms, &core->self.id).run;
-    support_room_advance(core, 2 * MINUTE_MS);
+    frame.run = support_core_claim(core, decoy, frame.start.due_ms, &core->self.id).run;
+    support_core_advance(core, 2 * MINUTE_MS);
     run_events_frame(&core->schedule, &frame);
     assert_int_equal(decoy->run_count, 0);
     assert_int_equal(job->run_count, 1);
@@ -232,9 +232,9 @@ static void a_run_with_an_unknown_definition_is_adopted_by_its_claim(void **stat
 {
     (void)state;
     struct definition definition = support_definition("backup");
-    job = support_room_job(core, &definition);
+    job = support_core_job(core, &definition);
     struct frame frame = running(job);
-    frame.run = support_room_claim(core, job, frame.start.due_ms, &core->self.id).run;
+    frame.run = support_core_claim(core, job, frame.start.due_ms, &core->self.id).run;
     frame.start.definition.b[0] ^= 1;
     run_events_frame(&core->schedule, &frame);
     assert_int_equal(job->run_count, 1);
@@ -244,28 +244,28 @@ static void a_run_of_a_job_that_is_not_known_yet_waits_for_it(void **state)
 {
     (void)state;
     struct definition definition = support_definition("backup");
-    struct frame frame = running(support_room_job(core, &definition));
+    struct frame frame = running(support_core_job(core, &definition));
     const struct hash id = frame.start.definition;
     frame.start.definition.b[0] ^= 1;
     frame.kind = FRAME_ENDED;
     run_events_frame(&core->schedule, &frame);
     run_events_frame(&core->schedule, &frame); // the runner repeats the report
-    assert_int_equal(core->schedule.strays.count, 1);
-    assert_null(support_room_next_frame(core, FRAME_ENDED_ACK));
-    core->schedule.strays.items[0].start.definition = id; // simulate the definition arriving from a peer
-    strays_on_job(&core->schedule, jobs_find(&core->jobs, "main/backup"));
+    assert_int_equal(core->schedule.orphans.count, 1);
+    assert_null(support_core_next_frame(core, FRAME_ENDED_ACK));
+    core->schedule.orphans.items[0].start.definition = id; // simulate the definition arriving from a peer
+    orphans_on_job(&core->schedule, jobs_find(&core->jobs, "main/backup"));
     assert_int_equal(core->runs.count, 1);
-    assert_int_equal(core->schedule.strays.count, 0);
+    assert_int_equal(core->schedule.orphans.count, 0);
 }
 
 static void orphan_of_unknown_job_is_dropped_after_a_timeout(void **state)
 {
     (void)state;
     const struct frame frame = {.kind = FRAME_ENDED, .run = {{1}}, .start.definition = {{1}}};
-    support_room_advance(core, STRAYS_WAIT_MS);
+    support_core_advance(core, ORPHANS_WAIT_MS);
     run_events_frame(&core->schedule, &frame);
-    assert_non_null(support_room_next_frame(core, FRAME_ENDED_ACK));
-    assert_int_equal(core->schedule.strays.count, 0);
+    assert_non_null(support_core_next_frame(core, FRAME_ENDED_ACK));
+    assert_int_equal(core->schedule.orphans.count, 0);
 }
 
 // Regression test for seed 1120005580. While the core checks a clock jump with its peers it keeps using the
@@ -275,31 +275,31 @@ static void calendar_start_is_not_resent_during_a_clock_jump(void **state)
     (void)state;
     (void)start(support_definition("backup"));
     job->spec.needs_clock = true;
-    support_room_advance(core, 10000);
+    support_core_advance(core, 10000);
     core->self.clock.correction_ms = 3600000;
     run_events_tick(&core->schedule);
-    assert_null(support_room_next_frame(core, FRAME_START));
+    assert_null(support_core_next_frame(core, FRAME_START));
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        SUPPORT_ROOM_TEST(result_waits_for_the_end_of_output),
-        SUPPORT_ROOM_TEST(cancelled_run_is_not_a_failure),
-        SUPPORT_ROOM_TEST(a_denial_is_a_result_with_its_reason),
-        SUPPORT_ROOM_TEST(start_denied_after_its_window_is_missed),
-        SUPPORT_ROOM_TEST(waiting_runner_is_resumed_and_the_start_resent),
-        SUPPORT_ROOM_TEST(unanswered_start_of_paused_job_is_not_resent),
-        SUPPORT_ROOM_TEST(unanswered_start_is_reported_lost_after_takeover),
-        SUPPORT_ROOM_TEST(unstarted_run_does_not_trip_the_poison_job_guard),
-        SUPPORT_ROOM_TEST(a_failed_run_is_followed_by_its_retry),
-        SUPPORT_ROOM_TEST(output_of_unknown_run_is_released),
-        SUPPORT_ROOM_TEST(run_is_adopted_after_network_process_restart),
-        SUPPORT_ROOM_TEST(adoption_searches_only_the_job_of_the_reported_definition),
-        SUPPORT_ROOM_TEST(a_run_with_an_unknown_definition_is_adopted_by_its_claim),
-        SUPPORT_ROOM_TEST(a_run_of_a_job_that_is_not_known_yet_waits_for_it),
-        SUPPORT_ROOM_TEST(orphan_of_unknown_job_is_dropped_after_a_timeout),
-        SUPPORT_ROOM_TEST(calendar_start_is_not_resent_during_a_clock_jump),
+        SUPPORT_CORE_TEST(result_waits_for_the_end_of_output),
+        SUPPORT_CORE_TEST(cancelled_run_is_not_a_failure),
+        SUPPORT_CORE_TEST(a_denial_is_a_result_with_its_reason),
+        SUPPORT_CORE_TEST(start_denied_after_its_window_is_missed),
+        SUPPORT_CORE_TEST(waiting_runner_is_resumed_and_the_start_resent),
+        SUPPORT_CORE_TEST(unanswered_start_of_paused_job_is_not_resent),
+        SUPPORT_CORE_TEST(unanswered_start_is_reported_lost_after_takeover),
+        SUPPORT_CORE_TEST(unstarted_run_does_not_trip_the_poison_job_guard),
+        SUPPORT_CORE_TEST(a_failed_run_is_followed_by_its_retry),
+        SUPPORT_CORE_TEST(output_of_unknown_run_is_released),
+        SUPPORT_CORE_TEST(run_is_adopted_after_network_process_restart),
+        SUPPORT_CORE_TEST(adoption_searches_only_the_job_of_the_reported_definition),
+        SUPPORT_CORE_TEST(a_run_with_an_unknown_definition_is_adopted_by_its_claim),
+        SUPPORT_CORE_TEST(a_run_of_a_job_that_is_not_known_yet_waits_for_it),
+        SUPPORT_CORE_TEST(orphan_of_unknown_job_is_dropped_after_a_timeout),
+        SUPPORT_CORE_TEST(calendar_start_is_not_resent_during_a_clock_jump),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

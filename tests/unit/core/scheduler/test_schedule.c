@@ -16,7 +16,7 @@
 
 enum { OTHER = SUPPORT_NODE + 1 };
 
-static struct support_room *const core = &support_room_fixture;
+static struct support_core *const core = &support_core_fixture;
 static const struct definition_trigger every_minute = {
     .kind = DEFINITION_EVERY, .period_ms = MINUTE_MS, .anchor_ms = SUPPORT_WALL_MS};
 static const struct definition_trigger every_second = {
@@ -26,12 +26,12 @@ static struct job *job_at(const struct definition_trigger *trigger)
 {
     struct definition definition = support_definition("backup");
     definition.triggers = trigger;
-    return support_room_job(core, &definition);
+    return support_core_job(core, &definition);
 }
 
 static void wake_at(struct job *job, int64_t ms)
 {
-    support_room_advance(core, SUPPORT_WALL_MS + ms - core->self.wall_ms);
+    support_core_advance(core, SUPPORT_WALL_MS + ms - core->self.wall_ms);
     schedule_wake(&core->schedule, job);
     dispatch_run(&core->schedule);
 }
@@ -62,7 +62,7 @@ static void due_time_is_claimed_two_seconds_ahead(void **state)
     assert_int_equal(core->runs.count, 0); // nothing starts early
     assert_int_equal(next_wake_ms(), MINUTE_MS);
     wake_at(job, MINUTE_MS);
-    const struct frame *start = support_room_next_frame(core, FRAME_START);
+    const struct frame *start = support_core_next_frame(core, FRAME_START);
     assert_non_null(start);
     assert_memory_equal(&start->run, &claim_at(0)->run, sizeof start->run);
     assert_int_equal(start->start.cause, FRAME_SCHEDULED);
@@ -73,9 +73,9 @@ static void only_an_owner_that_can_run_the_job_claims(void **state)
 {
     (void)state;
     struct job *job = job_at(&every_minute);
-    job->tenure.role = TENURE_TAKING;
+    job->ownership.role = OWNER_STATE_TAKING;
     wake_at(job, MINUTE_MS);
-    job->tenure.role = TENURE_OWNER;
+    job->ownership.role = OWNER_STATE_OWNER;
     core->self.storage = EVENT_STORAGE_FAILED;
     wake_at(job, MINUTE_MS);
     core->self.storage = EVENT_STORAGE_OK;
@@ -116,23 +116,23 @@ static void a_block_ends_where_a_blackout_begins(void **state)
     definition.triggers = &every_second;
     definition.blackouts = &blackout;
     definition.blackout_count = 1;
-    struct job *job = support_room_job(core, &definition);
+    struct job *job = support_core_job(core, &definition);
     wake_at(job, 0);
     assert_int_equal(claim_at(0)->count, 3);
     wake_at(job, 7 * SECOND_MS);
     assert_int_equal(claim_at(1)->occurrence.due_ms, SUPPORT_WALL_MS + 7 * SECOND_MS);
-    assert_int_equal(core->ledger.writer.verdicts[0].count, 3);
-    assert_string_equal(core->ledger.writer.verdicts[0].reason, REASON_CONST(BLACKOUT));
+    assert_int_equal(core->ledger.writer.skips[0].count, 3);
+    assert_string_equal(core->ledger.writer.skips[0].reason, REASON_CONST(BLACKOUT));
 }
 
 static void block_excludes_due_times_claimed_by_other_nodes(void **state)
 {
     (void)state;
-    const struct node_id other = support_room_add_peer(core, OTHER, NULL);
+    const struct node_id other = support_core_add_peer(core, OTHER, NULL);
     struct job *job = job_at(&every_second);
-    const struct ledger_claim theirs = support_room_claim(core, job, SUPPORT_WALL_MS + 3 * SECOND_MS, &other);
-    known_mark_running(&job->attempts, &theirs.run,
-                       &job->tenure.epoch); // as the other node reported during the takeover
+    const struct ledger_claim theirs = support_core_claim(core, job, SUPPORT_WALL_MS + 3 * SECOND_MS, &other);
+    attempts_mark_running(&job->attempts, &theirs.run,
+                          &job->ownership.epoch); // as the other node reported during the takeover
     wake_at(job, 0);
     assert_int_equal(claim_at(0)->count, 2);
     wake_at(job, 2 * SECOND_MS);
@@ -143,10 +143,10 @@ static void node_at_its_process_limit_starts_no_more(void **state)
 {
     (void)state;
     struct definition definition = support_definition("other");
-    struct job *busy = support_room_job(core, &definition), *job = job_at(&every_minute);
+    struct job *busy = support_core_job(core, &definition), *job = job_at(&every_minute);
     const struct hash order = {{7}};
     queue_set_processes(&core->jobs.queue, 1);
-    schedule_order(&core->schedule, busy, &order, 0);
+    schedule_run_request(&core->schedule, busy, &order, 0);
     wake_at(busy, 0);
     wake_at(job, MINUTE_MS);
     assert_int_equal(core->runs.count, 1);
@@ -164,9 +164,9 @@ static void more_jobs_than_a_step_can_wake_stay_due(void **state)
         snprintf(name, sizeof name, "job-%d", i);
         struct definition definition = support_definition(name);
         definition.triggers = &every_minute;
-        schedule_job(&core->schedule, support_room_job(core, &definition));
+        schedule_job(&core->schedule, support_core_job(core, &definition));
     }
-    support_room_advance(core, MINUTE_MS);
+    support_core_advance(core, MINUTE_MS);
     schedule_run_due(&core->schedule);
     assert_int_equal(core->jobs.queue.waiting_count, SCHEDULE_STEP_JOBS);
     schedule_run_due(&core->schedule);
@@ -179,13 +179,13 @@ static void start_queued_past_its_window_is_missed(void **state)
     struct job *job = job_at(&every_minute);
     wake_at(job, MINUTE_MS - SCHEDULE_AHEAD_MS);
     // Advance to the end of the one-minute catch-up window
-    support_room_advance(core, SCHEDULE_AHEAD_MS + MINUTE_MS);
+    support_core_advance(core, SCHEDULE_AHEAD_MS + MINUTE_MS);
     schedule_expire(&core->schedule, job);
     assert_int_equal(job->pending.count, 1);
-    support_room_advance(core, 1);
+    support_core_advance(core, 1);
     schedule_expire(&core->schedule, job);
     assert_int_equal(job->pending.count, 0);
-    assert_int_equal(core->ledger.writer.verdicts[0].status, LEDGER_MISSED);
+    assert_int_equal(core->ledger.writer.skips[0].status, LEDGER_MISSED);
 }
 
 static void repeated_run_request_starts_once(void **state)
@@ -193,15 +193,15 @@ static void repeated_run_request_starts_once(void **state)
     (void)state;
     struct job *job = job_at(&every_minute);
     const struct hash order = {{7}};
-    schedule_order(&core->schedule, job, &order, 0);
-    schedule_order(&core->schedule, job, &order, 0);
+    schedule_run_request(&core->schedule, job, &order, 0);
+    schedule_run_request(&core->schedule, job, &order, 0);
     assert_int_equal(core->ledger.writer.claim_count, 1);
     schedule_run_due(&core->schedule);
     dispatch_run(&core->schedule);
-    const struct frame *start = support_room_next_frame(core, FRAME_START);
+    const struct frame *start = support_core_next_frame(core, FRAME_START);
     assert_int_equal(start->start.cause, FRAME_MANUAL);
     assert_memory_equal(&start->start.cause_record, &order, sizeof order);
-    schedule_order(&core->schedule, job, &order, 0);
+    schedule_run_request(&core->schedule, job, &order, 0);
     assert_int_equal(core->ledger.writer.claim_count, 1);
 }
 
@@ -211,15 +211,15 @@ static void cancel_spares_runs_that_are_not_due_yet(void **state)
     struct job *job = job_at(&every_minute);
     const struct hash order = {{7}};
     wake_at(job, MINUTE_MS - SCHEDULE_AHEAD_MS);
-    schedule_order(&core->schedule, job, &order, 0);
+    schedule_run_request(&core->schedule, job, &order, 0);
     schedule_cancel(&core->schedule, job, NULL);
     assert_int_equal(job->pending.count, 1);
-    assert_int_equal(core->ledger.writer.verdict_count, 1);
-    assert_memory_equal(&core->ledger.writer.verdicts[0].occurrence.cause, &order, sizeof order);
+    assert_int_equal(core->ledger.writer.skip_count, 1);
+    assert_memory_equal(&core->ledger.writer.skips[0].occurrence.cause, &order, sizeof order);
     const struct run_id run = claim_at(0)->run; // a future run is cancelled only if named by its id
     schedule_cancel(&core->schedule, job, &run);
     assert_int_equal(job->pending.count, 0);
-    assert_int_equal(core->ledger.writer.verdicts[1].status, LEDGER_CANCELLED);
+    assert_int_equal(core->ledger.writer.skips[1].status, LEDGER_CANCELLED);
 }
 
 static void claim_for_an_old_schedule_is_skipped(void **state)
@@ -231,13 +231,13 @@ static void claim_for_an_old_schedule_is_skipped(void **state)
     job->triggers[0].cursor.decided_ms = SUPPORT_WALL_MS + MINUTE_MS;
     wake_at(job, MINUTE_MS);
     assert_int_equal(core->runs.count, 0);
-    assert_int_equal(core->ledger.writer.verdicts[0].status, LEDGER_SKIPPED);
+    assert_int_equal(core->ledger.writer.skips[0].status, LEDGER_SKIPPED);
 }
 
 static size_t count_sent(void)
 {
     size_t count = 0;
-    while (support_room_next_frame(core, FRAME_RECORD))
+    while (support_core_next_frame(core, FRAME_RECORD))
         count++;
     return count;
 }
@@ -250,14 +250,14 @@ static void definitions_sent_to_the_runner_are_rate_limited(void **state)
     for (int i = 0; i < SCHEDULE_SENT_COUNT_MAX + 2; i++) {
         snprintf(name, sizeof name, "job-%d", i);
         const struct definition definition = support_definition(name);
-        late[i % 2] = support_room_job(core, &definition);
-        schedule_order(&core->schedule, late[i % 2], &(struct hash){{7}}, 0);
+        late[i % 2] = support_core_job(core, &definition);
+        schedule_run_request(&core->schedule, late[i % 2], &(struct hash){{7}}, 0);
     }
     assert_int_equal(count_sent(), SCHEDULE_SENT_COUNT_MAX);
     wake_at(late[0], 0); // the definition of a starting job bypasses the rate limit
     schedule_send_definition(&core->schedule, late[1]);
     assert_int_equal(count_sent(), 1);
-    support_room_advance(core, SECOND_MS);
+    support_core_advance(core, SECOND_MS);
     schedule_send_definition(&core->schedule, late[0]);
     schedule_send_definition(&core->schedule, late[1]);
     assert_int_equal(count_sent(), 1);
@@ -266,18 +266,18 @@ static void definitions_sent_to_the_runner_are_rate_limited(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        SUPPORT_ROOM_TEST(due_time_is_claimed_two_seconds_ahead),
-        SUPPORT_ROOM_TEST(only_an_owner_that_can_run_the_job_claims),
-        SUPPORT_ROOM_TEST(due_times_a_second_apart_are_claimed_as_one_block),
-        SUPPORT_ROOM_TEST(a_block_ends_where_a_blackout_begins),
-        SUPPORT_ROOM_TEST(block_excludes_due_times_claimed_by_other_nodes),
-        SUPPORT_ROOM_TEST(node_at_its_process_limit_starts_no_more),
-        SUPPORT_ROOM_TEST(more_jobs_than_a_step_can_wake_stay_due),
-        SUPPORT_ROOM_TEST(start_queued_past_its_window_is_missed),
-        SUPPORT_ROOM_TEST(repeated_run_request_starts_once),
-        SUPPORT_ROOM_TEST(cancel_spares_runs_that_are_not_due_yet),
-        SUPPORT_ROOM_TEST(claim_for_an_old_schedule_is_skipped),
-        SUPPORT_ROOM_TEST(definitions_sent_to_the_runner_are_rate_limited),
+        SUPPORT_CORE_TEST(due_time_is_claimed_two_seconds_ahead),
+        SUPPORT_CORE_TEST(only_an_owner_that_can_run_the_job_claims),
+        SUPPORT_CORE_TEST(due_times_a_second_apart_are_claimed_as_one_block),
+        SUPPORT_CORE_TEST(a_block_ends_where_a_blackout_begins),
+        SUPPORT_CORE_TEST(block_excludes_due_times_claimed_by_other_nodes),
+        SUPPORT_CORE_TEST(node_at_its_process_limit_starts_no_more),
+        SUPPORT_CORE_TEST(more_jobs_than_a_step_can_wake_stay_due),
+        SUPPORT_CORE_TEST(start_queued_past_its_window_is_missed),
+        SUPPORT_CORE_TEST(repeated_run_request_starts_once),
+        SUPPORT_CORE_TEST(cancel_spares_runs_that_are_not_due_yet),
+        SUPPORT_CORE_TEST(claim_for_an_old_schedule_is_skipped),
+        SUPPORT_CORE_TEST(definitions_sent_to_the_runner_are_rate_limited),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,5 +1,5 @@
-// test_suspension.c - tests suspended jobs: the status that their due times get, and that few skip records are
-// written.
+// test_suspension.c - tests suspended jobs: the status that their due times get, and that few skip records
+// are written.
 #include "node/core/scheduler/suspension.h"
 #include "proto/reason/reason.h"
 #include "tests/unit/support/support_core.h"
@@ -13,7 +13,7 @@
 #define MINUTE_MS 60000LL
 #define HOUR_MS   (60 * MINUTE_MS)
 
-static struct support_room *const core = &support_room_fixture;
+static struct support_core *const core = &support_core_fixture;
 static const struct definition_trigger every_minute = {
     .kind = DEFINITION_EVERY, .period_ms = MINUTE_MS, .anchor_ms = SUPPORT_WALL_MS};
 
@@ -21,43 +21,43 @@ static struct job *any_job(void)
 {
     struct definition definition = support_definition("backup");
     definition.triggers = &every_minute;
-    return support_room_job(core, &definition);
+    return support_core_job(core, &definition);
 }
 
 static void pause(struct job *job)
 {
     struct pause pause = {.namespace_name = "main",
                           .name = "backup",
-                          .life = 1,
+                          .incarnation = 1,
                           .stamp = stamp_of_wall_ms(core->self.wall_ms),
                           .authority_number = 2,
                           .note = "the disk is being replaced"};
     struct support_record record = {0};
     record.id = support_sign_pause(&core->keys.alice, &pause, &record.envelope);
-    support_room_add_record(core, record);
+    support_core_add_record(core, record);
     job->spec.is_paused = true;
-    stall_update(&core->schedule, job);
+    suspension_update(&core->schedule, job);
 }
 
 static void resume(struct job *job)
 {
     job->spec.is_paused = false;
-    stall_update(&core->schedule, job);
+    suspension_update(&core->schedule, job);
 }
 
-static const struct ledger_verdict *last_skip(void)
+static const struct ledger_skip *last_skip(void)
 {
-    assert_true(core->ledger.writer.verdict_count > 0);
-    return &core->ledger.writer.verdicts[core->ledger.writer.verdict_count - 1];
+    assert_true(core->ledger.writer.skip_count > 0);
+    return &core->ledger.writer.skips[core->ledger.writer.skip_count - 1];
 }
 
 static void assert_skip_range(enum ledger_status status, int64_t first, int64_t last)
 {
-    const struct ledger_verdict *verdict = last_skip();
-    assert_int_equal(verdict->status, status);
-    assert_int_equal(verdict->occurrence.due_ms, SUPPORT_WALL_MS + first * MINUTE_MS);
-    assert_int_equal(verdict->last_due_ms, SUPPORT_WALL_MS + last * MINUTE_MS);
-    assert_int_equal(verdict->count, last - first + 1);
+    const struct ledger_skip *skip = last_skip();
+    assert_int_equal(skip->status, status);
+    assert_int_equal(skip->occurrence.due_ms, SUPPORT_WALL_MS + first * MINUTE_MS);
+    assert_int_equal(skip->last_due_ms, SUPPORT_WALL_MS + last * MINUTE_MS);
+    assert_int_equal(skip->count, last - first + 1);
 }
 
 static void pause_is_recorded_with_user_note_and_skipped_range(void **state)
@@ -68,7 +68,7 @@ static void pause_is_recorded_with_user_note_and_skipped_range(void **state)
     assert_int_equal(job->suspension->status, LEDGER_SKIPPED);
     assert_string_equal(reason_text(job->suspension->reason).text,
                         "paused by operator-2: the disk is being replaced");
-    support_room_advance(core, 5 * MINUTE_MS);
+    support_core_advance(core, 5 * MINUTE_MS);
     resume(job);
     assert_skip_range(LEDGER_SKIPPED, 1, 5);
     assert_string_equal(reason_text(last_skip()->reason).text,
@@ -83,34 +83,34 @@ static void long_pause_writes_few_cumulative_records(void **state)
     struct job *job = any_job();
     pause(job);
     for (int64_t minute = 1, next = 1; minute <= 24 * 60; minute++) {
-        size_t before = core->ledger.writer.verdict_count;
-        support_room_advance(core, MINUTE_MS);
-        stall_tick(&core->schedule, job);
-        assert_int_equal(core->ledger.writer.verdict_count, before + (minute == next));
+        size_t before = core->ledger.writer.skip_count;
+        support_core_advance(core, MINUTE_MS);
+        suspension_tick(&core->schedule, job);
+        assert_int_equal(core->ledger.writer.skip_count, before + (minute == next));
         if (minute != next)
             continue;
         assert_skip_range(LEDGER_SKIPPED, 1, minute);
-        next *= STALL_GROWTH;
+        next *= SUSPENSION_GROWTH;
     }
-    assert_int_equal(core->ledger.writer.verdict_count, 4);
+    assert_int_equal(core->ledger.writer.skip_count, 4);
     for (int64_t day = 0; day < 30; day++) {
-        support_room_advance(core, STALL_LONGEST_MS);
-        stall_tick(&core->schedule, job);
+        support_core_advance(core, SUSPENSION_LONGEST_MS);
+        suspension_tick(&core->schedule, job);
     }
-    assert_in_range(core->ledger.writer.verdict_count, 4 + 29, 4 + 30); // then about one record per day
+    assert_in_range(core->ledger.writer.skip_count, 4 + 29, 4 + 30); // then about one record per day
 }
 
 static void due_times_before_the_pause_are_missed(void **state)
 {
     (void)state;
     struct job *job = any_job();
-    support_room_advance(core, 3 * MINUTE_MS); // three due times pass unhandled
+    support_core_advance(core, 3 * MINUTE_MS); // three due times pass unhandled
     pause(job);
-    support_room_advance(core, 2 * MINUTE_MS);
-    stall_tick(&core->schedule, job);
-    assert_int_equal(core->ledger.writer.verdict_count, 2);
-    assert_int_equal(core->ledger.writer.verdicts[0].status, LEDGER_MISSED);
-    assert_int_equal(core->ledger.writer.verdicts[0].count, 3);
+    support_core_advance(core, 2 * MINUTE_MS);
+    suspension_tick(&core->schedule, job);
+    assert_int_equal(core->ledger.writer.skip_count, 2);
+    assert_int_equal(core->ledger.writer.skips[0].status, LEDGER_MISSED);
+    assert_int_equal(core->ledger.writer.skips[0].count, 3);
     assert_skip_range(LEDGER_SKIPPED, 4, 5);
 }
 
@@ -121,14 +121,14 @@ static void a_new_cause_of_blocking_starts_a_new_skip_record(void **state)
     const struct reason no_label = reason_make(REASON_NO_NODE_HAS_LABEL, "role=db");
     const struct reason drained = reason_make(REASON_NODE_DRAINED, "one");
     jobs_set_problem(job, no_label.packed);
-    stall_update(&core->schedule, job);
-    support_room_advance(core, 5 * MINUTE_MS);
-    stall_tick(&core->schedule, job);
+    suspension_update(&core->schedule, job);
+    support_core_advance(core, 5 * MINUTE_MS);
+    suspension_tick(&core->schedule, job);
     assert_string_equal(last_skip()->reason, no_label.packed);
     jobs_set_problem(job, drained.packed);
-    stall_update(&core->schedule, job);
-    support_room_advance(core, HOUR_MS);
-    stall_tick(&core->schedule, job);
+    suspension_update(&core->schedule, job);
+    support_core_advance(core, HOUR_MS);
+    suspension_tick(&core->schedule, job);
     assert_string_equal(last_skip()->reason, drained.packed);
     assert_skip_range(LEDGER_BLOCKED, 5, 64);
 }
@@ -139,9 +139,9 @@ static void a_drifting_clock_error_does_not_split_the_skip_record(void **state)
     struct job *job = any_job();
     for (int error_ms = 200; error_ms < 210; error_ms++) {
         jobs_set_problem(job, reason_make(REASON_NODE_CLOCK_IMPRECISE, "one", error_ms, 100).packed);
-        stall_update(&core->schedule, job);
-        support_room_advance(core, HOUR_MS);
-        stall_tick(&core->schedule, job);
+        suspension_update(&core->schedule, job);
+        support_core_advance(core, HOUR_MS);
+        suspension_tick(&core->schedule, job);
     }
     assert_int_equal(last_skip()->occurrence.due_ms, SUPPORT_WALL_MS + MINUTE_MS);
 }
@@ -151,10 +151,10 @@ static void blocked_due_time_can_still_be_caught_up(void **state)
     (void)state;
     struct job *job = any_job();
     jobs_set_problem(job, "no node has role=storage");
-    stall_update(&core->schedule, job);
+    suspension_update(&core->schedule, job);
     assert_int_equal(job->suspension->status, LEDGER_BLOCKED);
-    support_room_advance(core, 5 * MINUTE_MS);
-    stall_tick(&core->schedule, job);
+    support_core_advance(core, 5 * MINUTE_MS);
+    suspension_tick(&core->schedule, job);
     assert_skip_range(LEDGER_BLOCKED, 1, 4); // the last due time can still be caught up
 }
 
@@ -162,13 +162,13 @@ static void claim_made_before_a_pause_is_not_started(void **state)
 {
     (void)state;
     struct job *job = any_job();
-    support_room_advance(core, MINUTE_MS - SCHEDULE_AHEAD_MS);
+    support_core_advance(core, MINUTE_MS - SCHEDULE_AHEAD_MS);
     schedule_wake(&core->schedule, job);
     pause(job);
-    stall_tick(&core->schedule, job);
+    suspension_tick(&core->schedule, job);
     assert_int_equal(job->pending.count, 1); // the job may still be resumed before the due time
-    support_room_advance(core, SCHEDULE_AHEAD_MS);
-    stall_tick(&core->schedule, job);
+    support_core_advance(core, SCHEDULE_AHEAD_MS);
+    suspension_tick(&core->schedule, job);
     assert_int_equal(job->pending.count, 0);
     assert_skip_range(LEDGER_SKIPPED, 1, 1);
 }
@@ -177,14 +177,14 @@ static void only_first_replica_records_skips_of_ownerless_job(void **state)
 {
     (void)state;
     struct job *job = any_job();
-    job->tenure.role = TENURE_NOT_MINE;
+    job->ownership.role = OWNER_STATE_NOT_MINE;
     jobs_set_problem(job, "no node has role=storage");
-    stall_update(&core->schedule, job);
-    support_room_advance(core, HOUR_MS);
-    stall_tick(&core->schedule, job);
-    assert_int_equal(core->ledger.writer.verdict_count, 0);
+    suspension_update(&core->schedule, job);
+    support_core_advance(core, HOUR_MS);
+    suspension_tick(&core->schedule, job);
+    assert_int_equal(core->ledger.writer.skip_count, 0);
     job->ranking.records_skips = true;
-    stall_tick(&core->schedule, job);
+    suspension_tick(&core->schedule, job);
     assert_skip_range(LEDGER_BLOCKED, 1, 59);
 }
 
@@ -195,11 +195,11 @@ static void node_with_wrong_clock_records_no_calendar_skips(void **state)
     pause(job);
     job->spec.needs_clock = true;
     core->self.clock.is_distrusted = true;
-    support_room_advance(core, HOUR_MS);
-    stall_tick(&core->schedule, job);
-    assert_int_equal(core->ledger.writer.verdict_count, 0);
+    support_core_advance(core, HOUR_MS);
+    suspension_tick(&core->schedule, job);
+    assert_int_equal(core->ledger.writer.skip_count, 0);
     job->spec.needs_clock = false;
-    stall_tick(&core->schedule, job);
+    suspension_tick(&core->schedule, job);
     assert_skip_range(LEDGER_SKIPPED, 1, 60);
 }
 
@@ -208,8 +208,8 @@ static void skipped_range_is_written_before_a_takeover(void **state)
     (void)state;
     struct job *job = any_job();
     pause(job);
-    support_room_advance(core, 5 * MINUTE_MS);
-    stall_flush(&core->schedule, job);
+    support_core_advance(core, 5 * MINUTE_MS);
+    suspension_flush(&core->schedule, job);
     assert_skip_range(LEDGER_SKIPPED, 1, 5);
     assert_non_null(job->suspension);
 }
@@ -219,8 +219,8 @@ static void skips_are_recorded_up_to_the_end_of_the_schedule(void **state)
     (void)state;
     struct job *job = any_job();
     pause(job);
-    support_room_advance(core, 5 * MINUTE_MS);
-    stall_end(&core->schedule, job, SUPPORT_WALL_MS + 3 * MINUTE_MS);
+    support_core_advance(core, 5 * MINUTE_MS);
+    suspension_end(&core->schedule, job, SUPPORT_WALL_MS + 3 * MINUTE_MS);
     assert_skip_range(LEDGER_SKIPPED, 1, 3);
     assert_null(job->suspension);
 }
@@ -230,25 +230,25 @@ static void loading_a_time_zone_does_not_suspend_the_job(void **state)
     (void)state;
     struct job *job = any_job();
     jobs_set_problem(job, REASON_CONST(ZONE_LOADING));
-    stall_update(&core->schedule, job);
+    suspension_update(&core->schedule, job);
     assert_null(job->suspension);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        SUPPORT_ROOM_TEST(pause_is_recorded_with_user_note_and_skipped_range),
-        SUPPORT_ROOM_TEST(long_pause_writes_few_cumulative_records),
-        SUPPORT_ROOM_TEST(due_times_before_the_pause_are_missed),
-        SUPPORT_ROOM_TEST(a_new_cause_of_blocking_starts_a_new_skip_record),
-        SUPPORT_ROOM_TEST(a_drifting_clock_error_does_not_split_the_skip_record),
-        SUPPORT_ROOM_TEST(blocked_due_time_can_still_be_caught_up),
-        SUPPORT_ROOM_TEST(claim_made_before_a_pause_is_not_started),
-        SUPPORT_ROOM_TEST(only_first_replica_records_skips_of_ownerless_job),
-        SUPPORT_ROOM_TEST(node_with_wrong_clock_records_no_calendar_skips),
-        SUPPORT_ROOM_TEST(skipped_range_is_written_before_a_takeover),
-        SUPPORT_ROOM_TEST(skips_are_recorded_up_to_the_end_of_the_schedule),
-        SUPPORT_ROOM_TEST(loading_a_time_zone_does_not_suspend_the_job),
+        SUPPORT_CORE_TEST(pause_is_recorded_with_user_note_and_skipped_range),
+        SUPPORT_CORE_TEST(long_pause_writes_few_cumulative_records),
+        SUPPORT_CORE_TEST(due_times_before_the_pause_are_missed),
+        SUPPORT_CORE_TEST(a_new_cause_of_blocking_starts_a_new_skip_record),
+        SUPPORT_CORE_TEST(a_drifting_clock_error_does_not_split_the_skip_record),
+        SUPPORT_CORE_TEST(blocked_due_time_can_still_be_caught_up),
+        SUPPORT_CORE_TEST(claim_made_before_a_pause_is_not_started),
+        SUPPORT_CORE_TEST(only_first_replica_records_skips_of_ownerless_job),
+        SUPPORT_CORE_TEST(node_with_wrong_clock_records_no_calendar_skips),
+        SUPPORT_CORE_TEST(skipped_range_is_written_before_a_takeover),
+        SUPPORT_CORE_TEST(skips_are_recorded_up_to_the_end_of_the_schedule),
+        SUPPORT_CORE_TEST(loading_a_time_zone_does_not_suspend_the_job),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -68,7 +68,7 @@ static void only_writes_get_tickets(void **state)
     (void)state;
     struct outbox outbox = {0};
     struct effect effect;
-    const struct effect_write line = {.kind = EFFECT_WRITE_STORY, .story.what = "started"};
+    const struct effect_write line = {.kind = EFFECT_WRITE_EVENT_LOG, .story.what = "started"};
     assert_int_equal(outbox_write(&outbox, &line), 1);
     outbox_exit(&outbox);
     assert_int_equal(outbox_write(&outbox, &line), 2);

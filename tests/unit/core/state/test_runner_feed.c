@@ -2,8 +2,8 @@
 // and every pause and deletion.
 #include "node/core/state/runner_feed.h"
 #include "proto/record/change.h"
-#include "tests/unit/support/support_nodes.h"
 #include "tests/unit/support/support_core.h"
+#include "tests/unit/support/support_nodes.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -11,7 +11,7 @@
 
 #include <cmocka.h>
 
-static struct support_room *const core = &support_room_fixture;
+static struct support_core *const core = &support_core_fixture;
 
 // Asserts that the runner was sent exactly these kinds of records, in this order.
 static void assert_sent(const enum envelope_kind *kinds, size_t count)
@@ -19,18 +19,18 @@ static void assert_sent(const enum envelope_kind *kinds, size_t count)
     const struct frame *frame;
     struct envelope envelope;
     for (size_t i = 0; i < count; i++) {
-        frame = support_room_next_frame(core, FRAME_RECORD);
+        frame = support_core_next_frame(core, FRAME_RECORD);
         assert_non_null(frame);
         assert_int_equal(envelope_parse(frame->data, &envelope), 0);
         assert_int_equal(envelope.kind, kinds[i]);
     }
-    assert_null(support_room_next_frame(core, FRAME_RECORD));
+    assert_null(support_core_next_frame(core, FRAME_RECORD));
 }
 
 static struct hash ingest(struct support_record record)
 {
     const struct hash id = record.id.hash;
-    support_room_add_record(core, record);
+    support_core_add_record(core, record);
     return id;
 }
 
@@ -81,11 +81,11 @@ static void node_event_is_sent_after_the_node_identity(void **state)
                                  .namespace_name = "main",
                                  .name = "deploy"};
     struct buffer body = {0}, envelope = {0};
-    struct intake_result note;
+    struct ingest_result note;
     event_record_encode(&event, &body);
     envelope_sign(&core->self.signer, ENVELOPE_EVENT, buffer_view(&body), &envelope);
-    assert_int_equal(intake_record(&core->intake, buffer_view(&envelope), INTAKE_CLIENT, &note), 0);
-    support_room_drain(core);
+    assert_int_equal(ingest_record(&core->ingest, buffer_view(&envelope), INGEST_CLIENT, &note), 0);
+    support_core_drain(core);
     runner_feed_record(&core->self, &note.id.hash);
     assert_sent(proven, COUNT_OF(proven));
     buffer_deinit(&envelope);
@@ -95,10 +95,10 @@ static void node_event_is_sent_after_the_node_identity(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        SUPPORT_ROOM_TEST(pauses_and_deletions_are_sent_but_not_definitions),
-        SUPPORT_ROOM_TEST(authority_log_is_sent_first_at_startup),
-        SUPPORT_ROOM_TEST(definition_is_sent_on_request),
-        SUPPORT_ROOM_TEST(node_event_is_sent_after_the_node_identity),
+        SUPPORT_CORE_TEST(pauses_and_deletions_are_sent_but_not_definitions),
+        SUPPORT_CORE_TEST(authority_log_is_sent_first_at_startup),
+        SUPPORT_CORE_TEST(definition_is_sent_on_request),
+        SUPPORT_CORE_TEST(node_event_is_sent_after_the_node_identity),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

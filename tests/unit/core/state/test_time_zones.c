@@ -1,5 +1,5 @@
-// test_time_zones.c - tests the core's time zone cache: each zone is requested from the runner once, and jobs are
-// updated when it arrives.
+// test_time_zones.c - tests the core's time zone cache: each zone is requested from the runner once, and jobs
+// are updated when it arrives.
 #include "node/calendar/due.h"
 #include "node/calendar/zone.h"
 #include "node/core/ingest/ingest.h"
@@ -16,13 +16,13 @@
 
 #include <cmocka.h>
 
-static struct support_room *const core = &support_room_fixture;
+static struct support_core *const core = &support_core_fixture;
 
 static void answer(const char *name, struct bytes data)
 {
     struct frame frame = {.kind = FRAME_ZONE, .data = data};
     snprintf(frame.zone, sizeof frame.zone, "%s", name);
-    jobs_on_zone(&core->intake, &frame);
+    jobs_on_zone(&core->ingest, &frame);
 }
 
 static void answer_with_file(const char *name)
@@ -38,12 +38,12 @@ static void a_zone_is_asked_for_once(void **state)
     (void)state;
     const char *problem;
     assert_ptr_equal(zones_find(&core->self, "UTC", &problem), zone_utc());
-    assert_null(support_room_next_frame(core, FRAME_ZONE_REQUEST));
+    assert_null(support_core_next_frame(core, FRAME_ZONE_REQUEST));
     assert_null(zones_find(&core->self, "Europe/Berlin", &problem));
     assert_string_equal(problem, ""); // no problem is reported while the zone is loading
-    assert_string_equal(support_room_next_frame(core, FRAME_ZONE_REQUEST)->zone, "Europe/Berlin");
+    assert_string_equal(support_core_next_frame(core, FRAME_ZONE_REQUEST)->zone, "Europe/Berlin");
     assert_null(zones_find(&core->self, "Europe/Berlin", &problem));
-    assert_null(support_room_next_frame(core, FRAME_ZONE_REQUEST));
+    assert_null(support_core_next_frame(core, FRAME_ZONE_REQUEST));
     answer_with_file("Europe/Berlin");
     assert_non_null(zones_find(&core->self, "Europe/Berlin", &problem));
     assert_null(zones_problem(&core->self.zones, "Europe/Berlin"));
@@ -89,7 +89,7 @@ static void jobs_use_the_zone_as_soon_as_it_is_loaded(void **state)
     struct definition definition = support_definition("backup");
     definition.triggers = &daily;
     definition.zone = "Europe/Berlin";
-    struct job *job = support_room_job(core, &definition);
+    struct job *job = support_core_job(core, &definition);
     int64_t before_ms, due_ms;
     assert_true(due_next(job->triggers[0].compiled, SUPPORT_WALL_MS, &before_ms)); // computed in UTC for now
     (void)zones_find(&core->self, "Europe/Berlin", &problem);
@@ -104,7 +104,7 @@ static void tzdata_version_is_parsed(void **state)
 {
     (void)state;
     zones_want_version(&core->self);
-    assert_string_equal(support_room_next_frame(core, FRAME_ZONE_REQUEST)->zone, FRAME_ZONE_VERSION);
+    assert_string_equal(support_core_next_frame(core, FRAME_ZONE_REQUEST)->zone, FRAME_ZONE_VERSION);
     answer(FRAME_ZONE_VERSION, bytes_of_text("# version 2026a\n# more"));
     assert_string_equal(core->self.zones.version, "2026a");
     answer(FRAME_ZONE_VERSION, bytes_of_text("something else"));
@@ -114,11 +114,11 @@ static void tzdata_version_is_parsed(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        SUPPORT_ROOM_TEST(a_zone_is_asked_for_once),
-        SUPPORT_ROOM_TEST(unknown_zones_are_advertised_to_peers),
-        SUPPORT_ROOM_TEST(invalid_zone_file_is_a_problem),
-        SUPPORT_ROOM_TEST(jobs_use_the_zone_as_soon_as_it_is_loaded),
-        SUPPORT_ROOM_TEST(tzdata_version_is_parsed),
+        SUPPORT_CORE_TEST(a_zone_is_asked_for_once),
+        SUPPORT_CORE_TEST(unknown_zones_are_advertised_to_peers),
+        SUPPORT_CORE_TEST(invalid_zone_file_is_a_problem),
+        SUPPORT_CORE_TEST(jobs_use_the_zone_as_soon_as_it_is_loaded),
+        SUPPORT_CORE_TEST(tzdata_version_is_parsed),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -10,7 +10,7 @@
 
 enum { OTHER = SUPPORT_NODE + 1 };
 
-static struct support_room *const core = &support_room_fixture;
+static struct support_core *const core = &support_core_fixture;
 static uint64_t last_id;
 
 static struct link *accept_from(struct address peer)
@@ -36,7 +36,7 @@ static struct link *authenticate(const struct node_id *node)
     struct link *link = links_add(&core->net, last_id += 2, false);
     link->is_open = true;
     link->node = *node;
-    support_room_advance(core, 1);
+    support_core_advance(core, 1);
     link->used_ms = core->self.now_ms;
     connection_limit_proved(&core->net, link);
     return link;
@@ -53,7 +53,7 @@ static void per_source_limit_evicts_the_oldest(void **state)
     assert_null(links_find(&core->net, first));
     assert_non_null(links_find(&core->net, newest));
     assert_non_null(links_find(&core->net, other));
-    assert_int_equal(support_room_next(core, EFFECT_STREAM_CLOSE)->is.stream.stream, first);
+    assert_int_equal(support_core_next(core, EFFECT_STREAM_CLOSE)->is.stream.stream, first);
 }
 
 static void ipv6_network_counts_as_one_source(void **state)
@@ -69,7 +69,7 @@ static void ipv6_network_counts_as_one_source(void **state)
 static void unknown_addresses_are_evicted_first(void **state)
 {
     (void)state;
-    (void)support_room_add_peer(core, OTHER, NULL);
+    (void)support_core_add_peer(core, OTHER, NULL);
     const struct address member = {.ip = {192, 0, 2, OTHER}, .ip_size = 4, .port = 4711};
     const uint64_t first = accept_from(member)->id;
     for (int i = 0; i < 3 * CONNECTION_LIMIT_UNPROVED; i++)
@@ -121,12 +121,12 @@ static void authenticated_limit_evicts_the_idlest(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        SUPPORT_ROOM_TEST(per_source_limit_evicts_the_oldest),
-        SUPPORT_ROOM_TEST(ipv6_network_counts_as_one_source),
-        SUPPORT_ROOM_TEST(unknown_addresses_are_evicted_first),
-        SUPPORT_ROOM_TEST(outgoing_connections_are_not_counted),
-        SUPPORT_ROOM_TEST(per_node_limit_evicts_least_recently_used),
-        SUPPORT_ROOM_TEST(authenticated_limit_evicts_the_idlest),
+        SUPPORT_CORE_TEST(per_source_limit_evicts_the_oldest),
+        SUPPORT_CORE_TEST(ipv6_network_counts_as_one_source),
+        SUPPORT_CORE_TEST(unknown_addresses_are_evicted_first),
+        SUPPORT_CORE_TEST(outgoing_connections_are_not_counted),
+        SUPPORT_CORE_TEST(per_node_limit_evicts_least_recently_used),
+        SUPPORT_CORE_TEST(authenticated_limit_evicts_the_idlest),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

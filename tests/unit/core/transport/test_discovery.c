@@ -10,7 +10,7 @@
 
 enum { OTHER = SUPPORT_NODE + 1 };
 
-static struct support_room *const core = &support_room_fixture;
+static struct support_core *const core = &support_core_fixture;
 
 struct calls {
     size_t to_links, to_places, lonely;
@@ -20,9 +20,9 @@ static struct calls tick(void)
 {
     struct calls calls = {0};
     const struct effect *effect;
-    support_room_drain(core);
+    support_core_drain(core);
     discovery_tick(&core->net);
-    while ((effect = support_room_next(core, EFFECT_DATAGRAM))) {
+    while ((effect = support_core_next(core, EFFECT_DATAGRAM))) {
         struct beacon beacon;
         assert_true(beacon_open(effect->is.datagram.data, core->net.discovery.key, &beacon));
         assert_memory_equal(&beacon.sender, &core->self.id, sizeof beacon.sender);
@@ -37,16 +37,16 @@ static struct calls tick(void)
 static struct calls next(uint64_t *ret_waited_ms)
 {
     *ret_waited_ms = discovery_deadline_ms(&core->net) - core->self.now_ms;
-    support_room_advance(core, (int64_t)*ret_waited_ms);
+    support_core_advance(core, (int64_t)*ret_waited_ms);
     return tick();
 }
 
 static void isolated_node_sends_beacons_with_backoff(void **state)
 {
     (void)state;
-    const struct node_id other = support_room_add_peer(core, OTHER, NULL);
+    const struct node_id other = support_core_add_peer(core, OTHER, NULL);
     uint64_t waited_ms, before_ms = DISCOVERY_WAIT_MS_MIN / 2;
-    support_room_wait(core, &other);
+    support_core_wait(core, &other);
     discovery_start(&core->net);
     discovery_lost(&core->net);
     struct calls calls = next(&waited_ms);
@@ -64,10 +64,10 @@ static void isolated_node_sends_beacons_with_backoff(void **state)
 static void isolation_for_a_minute_is_reported(void **state)
 {
     (void)state;
-    const struct node_id other = support_room_add_peer(core, OTHER, NULL);
+    const struct node_id other = support_core_add_peer(core, OTHER, NULL);
     const struct member_alive again = {.incarnation = 5, .slots = 4, .takes_work = true};
     uint64_t waited_ms, alone_ms = 0;
-    support_room_wait(core, &other);
+    support_core_wait(core, &other);
     discovery_start(&core->net);
     for (uint64_t begun_ms = 0; alone_ms < DISCOVERY_WARN_MS; alone_ms = core->self.now_ms - begun_ms) {
         assert_false(discovery_has_failed(&core->net));
@@ -75,7 +75,7 @@ static void isolation_for_a_minute_is_reported(void **state)
         begun_ms = begun_ms ? begun_ms : core->self.now_ms;
     }
     assert_true(discovery_has_failed(&core->net));
-    (void)support_room_alive(core, OTHER, again);
+    (void)support_core_alive(core, OTHER, again);
     assert_false(discovery_has_failed(&core->net));
 }
 
@@ -83,7 +83,7 @@ static void no_beacons_while_all_members_are_alive(void **state)
 {
     (void)state;
     uint64_t waited_ms;
-    (void)support_room_add_peer(core, OTHER, NULL);
+    (void)support_core_add_peer(core, OTHER, NULL);
     discovery_start(&core->net);
     for (int i = 0; i < 5; i++) {
         const struct calls calls = next(&waited_ms);
@@ -99,9 +99,9 @@ static void nodes_share_the_search_for_a_dead_member(void **state)
     (void)state;
     uint64_t waited_ms;
     size_t called = 0;
-    const struct node_id lost = support_room_add_peer(core, OTHER, NULL);
-    support_room_wait(core, &lost);
-    (void)support_room_add_peer(core, OTHER + 1, NULL);
+    const struct node_id lost = support_core_add_peer(core, OTHER, NULL);
+    support_core_wait(core, &lost);
+    (void)support_core_add_peer(core, OTHER + 1, NULL);
     discovery_start(&core->net);
     for (int i = 0; i < 30; i++) {
         const struct calls calls = next(&waited_ms);
@@ -117,8 +117,8 @@ static void no_beacons_for_a_member_that_left(void **state)
 {
     (void)state;
     uint64_t waited_ms;
-    const struct node_id other = support_room_add_peer(core, OTHER, NULL);
-    support_room_lose(core, &other);
+    const struct node_id other = support_core_add_peer(core, OTHER, NULL);
+    support_core_lose(core, &other);
     discovery_start(&core->net);
     const struct calls calls = next(&waited_ms);
     assert_int_equal(calls.to_places + calls.lonely, 0);
@@ -128,11 +128,11 @@ static void no_beacons_for_a_member_that_left(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        SUPPORT_ROOM_TEST(isolated_node_sends_beacons_with_backoff),
-        SUPPORT_ROOM_TEST(isolation_for_a_minute_is_reported),
-        SUPPORT_ROOM_TEST(no_beacons_while_all_members_are_alive),
-        SUPPORT_ROOM_TEST(nodes_share_the_search_for_a_dead_member),
-        SUPPORT_ROOM_TEST(no_beacons_for_a_member_that_left),
+        SUPPORT_CORE_TEST(isolated_node_sends_beacons_with_backoff),
+        SUPPORT_CORE_TEST(isolation_for_a_minute_is_reported),
+        SUPPORT_CORE_TEST(no_beacons_while_all_members_are_alive),
+        SUPPORT_CORE_TEST(nodes_share_the_search_for_a_dead_member),
+        SUPPORT_CORE_TEST(no_beacons_for_a_member_that_left),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -11,22 +11,22 @@
 
 enum { OTHER = SUPPORT_NODE + 1 };
 
-static struct support_room *const core = &support_room_fixture;
+static struct support_core *const core = &support_core_fixture;
 static const struct address there = {.ip = {192, 0, 2, OTHER}, .ip_size = 4, .port = 5289};
 static struct node_id other;
 
 static int set_up(void **state)
 {
-    support_room_set_up(state);
-    other = support_room_add_peer(core, OTHER, NULL);
-    support_room_drain(core);
+    support_core_set_up(state);
+    other = support_core_add_peer(core, OTHER, NULL);
+    support_core_drain(core);
     return 0;
 }
 
 static size_t count_datagrams(void)
 {
     size_t count = 0;
-    while (support_room_next(core, EFFECT_DATAGRAM))
+    while (support_core_next(core, EFFECT_DATAGRAM))
         count++;
     return count;
 }
@@ -42,7 +42,7 @@ static void peers_are_the_members_that_are_not_expelled(void **state)
     assert_non_null(peers_find(&core->net.peers, &other));
     assert_null(peers_find(&core->net.peers, &core->self.id));
     assert_false(peers_update(&core->net)); // nothing changed
-    support_room_expel(core, OTHER);
+    support_core_expel(core, OTHER);
     assert_true(peers_update(&core->net));
     assert_null(peers_find(&core->net.peers, &other));
     send();
@@ -57,10 +57,10 @@ static void send_queue_is_bounded_and_session_requests_are_throttled(void **stat
     const struct peers_peer *peer = peers_find(&core->net.peers, &other);
     assert_int_equal(peer->waiting_count, PEERS_WAITING_COUNT_MAX);
     assert_int_equal(count_datagrams(), 1); // a single session request
-    support_room_advance(core, PEERS_RETRY_MS - 1);
+    support_core_advance(core, PEERS_RETRY_MS - 1);
     send();
     assert_int_equal(count_datagrams(), 0);
-    support_room_advance(core, 1);
+    support_core_advance(core, 1);
     send();
     assert_int_equal(count_datagrams(), 1);
 }
@@ -81,13 +81,13 @@ static void starting_node_retries_until_a_peer_answers(void **state)
     send();
     (void)count_datagrams();
     for (int i = 0; i < 3; i++) {
-        support_room_advance(core, PEERS_RETRY_MS + PEERS_RETRY_PER_NODE_MS);
+        support_core_advance(core, PEERS_RETRY_MS + PEERS_RETRY_PER_NODE_MS);
         assert_true(peers_deadline_ms(&core->net) <= core->self.now_ms);
         peers_advance(&core->net);
         assert_int_equal(count_datagrams(), 1);
     }
     core->net.peers.is_known = true;
-    support_room_advance(core, PEERS_RETRY_MS);
+    support_core_advance(core, PEERS_RETRY_MS);
     peers_advance(&core->net);
     assert_int_equal(count_datagrams(), 0);
     assert_true(peers_deadline_ms(&core->net) == UINT64_MAX);
@@ -104,7 +104,7 @@ static void expelled_node_sends_nothing(void **state)
     assert_true(peers_deadline_ms(&core->net) == UINT64_MAX);
 }
 
-#define TEST(test) cmocka_unit_test_setup_teardown(test, set_up, support_room_tear_down)
+#define TEST(test) cmocka_unit_test_setup_teardown(test, set_up, support_core_tear_down)
 
 int main(void)
 {

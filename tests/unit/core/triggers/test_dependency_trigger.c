@@ -1,7 +1,7 @@
 // test_dependency_trigger.c - tests that a downstream job becomes due once for each upstream result, within
 // age and rate limits.
-#include "node/core/triggers/sources/job_completions.h"
 #include "node/core/triggers/dependency_trigger.h"
+#include "node/core/triggers/sources/job_completions.h"
 #include "tests/unit/support/support_core.h"
 
 #include <setjmp.h>
@@ -13,7 +13,7 @@
 #define MINUTE_MS 60000LL
 #define HOUR_MS   (60 * MINUTE_MS)
 
-static struct support_room *const core = &support_room_fixture;
+static struct support_core *const core = &support_core_fixture;
 static const char *const backup[] = {"main/backup"}, *const both[] = {"main/backup", "main/scrub"};
 static const struct definition_trigger after_backup = {
     .kind = DEFINITION_AFTER, .jobs = backup, .job_count = 1};
@@ -21,8 +21,8 @@ static const struct definition_trigger after_backup = {
 static struct job *job_with(struct definition definition, const struct definition_trigger *trigger)
 {
     definition.triggers = trigger;
-    support_room_advance(core, 1000);
-    struct job *job = support_room_job(core, &definition);
+    support_core_advance(core, 1000);
+    struct job *job = support_core_job(core, &definition);
     job->spec.has_dependencies = true;
     core->causes.completions.is_stale = true;
     return job;
@@ -30,14 +30,16 @@ static struct job *job_with(struct definition definition, const struct definitio
 
 static void on_result(void *causes, const struct event_row *row)
 {
-    ends_add(causes, row);
+    completions_add(causes, row);
 }
 
 // Records a successful result of `job` for the due time at `minute`, which ended `ago_ms` ago.
 static void add_result(const char *job, int64_t minute, int64_t ago_ms)
 {
     struct ledger_result result = {
-        .occurrence = {.life = 1, .schedule_version = 1, .due_ms = SUPPORT_WALL_MS + minute * MINUTE_MS},
+        .occurrence = {.incarnation = 1,
+                       .schedule_version = 1,
+                       .due_ms = SUPPORT_WALL_MS + minute * MINUTE_MS},
         .attempt = 1,
         .status = LEDGER_OK,
         .reason = "",
@@ -48,7 +50,7 @@ static void add_result(const char *job, int64_t minute, int64_t ago_ms)
     };
     memcpy(result.run.b, &minute, sizeof minute);
     strcpy(result.occurrence.job, job);
-    support_room_read(core, SUPPORT_NODE, &result, on_result, &core->causes);
+    support_core_read(core, SUPPORT_NODE, &result, on_result, &core->causes);
 }
 
 static size_t count_due(const struct job *job)
@@ -92,7 +94,7 @@ static void old_result_makes_nothing_due(void **state)
     strcpy(definition.name, "slow");
     definition.catch_up_within_ms = 3 * HOUR_MS;
     struct job *slow = job_with(definition, &after_backup);
-    support_room_advance(core, 4 * HOUR_MS);
+    support_core_advance(core, 4 * HOUR_MS);
     add_result("main/backup", 1, 2 * HOUR_MS);
     add_result("main/backup", 2, 3 * HOUR_MS + 1);
     assert_int_equal(count_due(job), 0);
@@ -105,24 +107,24 @@ static void rate_limit_applies_per_upstream_job(void **state)
     static const char *const any[] = {"main/*"};
     const struct definition_trigger after_any = {.kind = DEFINITION_AFTER, .jobs = any, .job_count = 1};
     struct job *job = job_with(support_definition("report"), &after_any);
-    for (int64_t i = 1; i <= ENDS_PER_HOUR + 5; i++)
+    for (int64_t i = 1; i <= COMPLETIONS_PER_HOUR + 5; i++)
         add_result("main/poll", i, 0);
-    assert_int_equal(count_due(job), ENDS_PER_HOUR);
+    assert_int_equal(count_due(job), COMPLETIONS_PER_HOUR);
     // One skip record covers all results over the limit
-    assert_int_equal(core->ledger.writer.verdict_count, 1);
-    assert_int_equal(core->ledger.writer.verdicts[0].status, LEDGER_SKIPPED);
+    assert_int_equal(core->ledger.writer.skip_count, 1);
+    assert_int_equal(core->ledger.writer.skips[0].status, LEDGER_SKIPPED);
     add_result("main/backup", 1, 0);
-    assert_int_equal(count_due(job), ENDS_PER_HOUR + 1);
+    assert_int_equal(count_due(job), COMPLETIONS_PER_HOUR + 1);
 }
 
 static void only_owner_triggers_and_new_owner_catches_up(void **state)
 {
     (void)state;
     struct job *job = job_with(support_definition("report"), &after_backup);
-    job->tenure.role = TENURE_NOT_MINE;
+    job->ownership.role = OWNER_STATE_NOT_MINE;
     add_result("main/backup", 1, 0);
     assert_int_equal(count_due(job), 0);
-    job->tenure.role = TENURE_OWNER;
+    job->ownership.role = OWNER_STATE_OWNER;
     dependency_trigger_scan(&core->schedule, job);
     assert_int_equal(job->pending.count, 1);
 }
@@ -130,11 +132,11 @@ static void only_owner_triggers_and_new_owner_catches_up(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        SUPPORT_ROOM_TEST(each_result_makes_the_job_due_once),
-        SUPPORT_ROOM_TEST(fan_in_needs_results_of_the_same_due_time),
-        SUPPORT_ROOM_TEST(old_result_makes_nothing_due),
-        SUPPORT_ROOM_TEST(rate_limit_applies_per_upstream_job),
-        SUPPORT_ROOM_TEST(only_owner_triggers_and_new_owner_catches_up),
+        SUPPORT_CORE_TEST(each_result_makes_the_job_due_once),
+        SUPPORT_CORE_TEST(fan_in_needs_results_of_the_same_due_time),
+        SUPPORT_CORE_TEST(old_result_makes_nothing_due),
+        SUPPORT_CORE_TEST(rate_limit_applies_per_upstream_job),
+        SUPPORT_CORE_TEST(only_owner_triggers_and_new_owner_catches_up),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

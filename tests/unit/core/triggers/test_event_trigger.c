@@ -1,8 +1,8 @@
 // test_event_trigger.c - tests event triggers: which events start runs, the rate limits, and the records for
 // dropped events.
+#include "node/core/triggers/event_trigger.h"
 #include "node/core/triggers/sources/custom_events.h"
 #include "node/core/triggers/sources/event_throttle.h"
-#include "node/core/triggers/event_trigger.h"
 #include "proto/reason/reason.h"
 #include "tests/unit/support/support_core.h"
 
@@ -18,7 +18,7 @@
 
 enum { OTHER = SUPPORT_NODE + 1 };
 
-static struct support_room *const core = &support_room_fixture;
+static struct support_core *const core = &support_core_fixture;
 
 static struct definition_trigger on(const char *pattern)
 {
@@ -30,8 +30,8 @@ static struct job *job_with(const struct definition_trigger *trigger)
 {
     struct definition definition = support_definition("import");
     definition.triggers = trigger;
-    support_room_advance(core, SECOND_MS); // only events after the schedule's start count
-    return support_room_job(core, &definition);
+    support_core_advance(core, SECOND_MS); // only events after the schedule's start count
+    return support_core_job(core, &definition);
 }
 
 static struct hash emit(const struct envelope_signer *signer, const char *name, int64_t ttl_ms)
@@ -43,13 +43,13 @@ static struct hash emit(const struct envelope_signer *signer, const char *name, 
                                  .expires_ms = core->self.wall_ms + ttl_ms,
                                  .authority_number = is_operator ? 2 : 0};
     struct buffer body = {0}, envelope = {0};
-    struct intake_result note;
+    struct ingest_result note;
     number++;
     memcpy(event.random, &number, sizeof number);
     snprintf(event.name, sizeof event.name, "%s", name);
     event_record_encode(&event, &body);
     envelope_sign(signer, ENVELOPE_EVENT, buffer_view(&body), &envelope);
-    assert_int_equal(emissions_add(&core->causes, buffer_view(&envelope), INTAKE_PEER, &note), 0);
+    assert_int_equal(custom_events_add(&core->causes, buffer_view(&envelope), INGEST_PEER, &note), 0);
     buffer_deinit(&envelope);
     buffer_deinit(&body);
     return note.id.hash;
@@ -89,7 +89,7 @@ static void trigger_filters_events_by_emitter(void **state)
     static const struct label berlin[] = {{"site", "berlin"}};
     const struct envelope_signer there = support_signer(&core->self.fleet, OTHER);
     struct definition_trigger trigger = on("main/*");
-    (void)support_room_add_peer(core, OTHER, &(struct labels){berlin, 1});
+    (void)support_core_add_peer(core, OTHER, &(struct labels){berlin, 1});
     trigger.from = DEFINITION_FROM_NODES;
     trigger.where = (struct labels){berlin, 1};
     struct job *job = job_with(&trigger);
@@ -108,16 +108,16 @@ static void debounce_starts_the_last_of_a_burst(void **state)
     struct job *job = job_with(&trigger);
     struct hash last = {{0}};
     for (int i = 0; i < 4; i++) {
-        support_room_advance(core, SECOND_MS);
+        support_core_advance(core, SECOND_MS);
         last = emit(&core->keys.alice, "usb", MINUTE_MS);
         assert_int_equal(evaluate(job), 0);
     }
-    uint64_t again_ms = causes_deadline_ms(&core->causes);
+    uint64_t again_ms = sources_deadline_ms(&core->causes);
     core->causes.check.check_ms = 0;
     assert_int_equal(evaluate(job), 0);
-    again_ms = causes_deadline_ms(&core->causes); // the trigger schedules its own next evaluation
+    again_ms = sources_deadline_ms(&core->causes); // the trigger schedules its own next evaluation
     assert_in_range(again_ms - core->self.now_ms, 5 * SECOND_MS, 5 * SECOND_MS + 1);
-    support_room_advance(core, (int64_t)(again_ms - core->self.now_ms));
+    support_core_advance(core, (int64_t)(again_ms - core->self.now_ms));
     assert_int_equal(evaluate(job), 1);
     assert_memory_equal(&job->pending.items[0].key.cause, &last, sizeof last);
 }
@@ -131,19 +131,19 @@ static void throttled_events_form_one_skipped_range(void **state)
     for (int i = 0; i < 5; i++) {
         (void)emit(&core->keys.alice, "usb", 60 * MINUTE_MS);
         assert_int_equal(evaluate(job), 1);
-        support_room_advance(core, 2 * SECOND_MS);
+        support_core_advance(core, 2 * SECOND_MS);
     }
     // Written at once, then rewritten as the range grows
-    assert_int_equal(core->ledger.writer.verdict_count, 1);
-    support_room_advance(core, EMISSIONS_REPORT_MS);
+    assert_int_equal(core->ledger.writer.skip_count, 1);
+    support_core_advance(core, CUSTOM_EVENTS_REPORT_MS);
     assert_int_equal(evaluate(job), 1);
-    assert_int_equal(core->ledger.writer.verdict_count, 2);
-    const struct ledger_verdict *verdict = &core->ledger.writer.verdicts[1];
-    assert_int_equal(verdict->status, LEDGER_SKIPPED);
-    assert_int_equal(verdict->count, 4);
-    assert_string_equal(reason_text(verdict->reason).text, "throttled: at most one event in 10m");
+    assert_int_equal(core->ledger.writer.skip_count, 2);
+    const struct ledger_skip *skip = &core->ledger.writer.skips[1];
+    assert_int_equal(skip->status, LEDGER_SKIPPED);
+    assert_int_equal(skip->count, 4);
+    assert_string_equal(reason_text(skip->reason).text, "throttled: at most one event in 10m");
     assert_int_equal(evaluate(job), 1);
-    assert_int_equal(core->ledger.writer.verdict_count, 2);
+    assert_int_equal(core->ledger.writer.skip_count, 2);
 }
 
 static void events_over_the_hourly_cap_wait_or_expire(void **state)
@@ -151,16 +151,16 @@ static void events_over_the_hourly_cap_wait_or_expire(void **state)
     (void)state;
     const struct definition_trigger trigger = on("main/*");
     struct job *job = job_with(&trigger);
-    for (int i = 0; i < EVENT_FATE_PER_HOUR + 3; i++)
+    for (int i = 0; i < EVENT_THROTTLE_PER_HOUR + 3; i++)
         (void)emit(&core->keys.alice, "usb", 10 * MINUTE_MS);
-    assert_int_equal(evaluate(job), EVENT_FATE_PER_HOUR);
+    assert_int_equal(evaluate(job), EVENT_THROTTLE_PER_HOUR);
     assert_non_null(jobs_warning(job));
-    assert_int_equal(core->ledger.writer.verdict_count, 0);
-    support_room_advance(core, 10 * MINUTE_MS - SECOND_MS);
-    assert_int_equal(evaluate(job), EVENT_FATE_PER_HOUR);
-    assert_int_equal(core->ledger.writer.verdicts[0].status, LEDGER_MISSED);
-    support_room_advance(core, SECOND_MS);
-    assert_int_equal(evaluate(job), EVENT_FATE_PER_HOUR);
+    assert_int_equal(core->ledger.writer.skip_count, 0);
+    support_core_advance(core, 10 * MINUTE_MS - SECOND_MS);
+    assert_int_equal(evaluate(job), EVENT_THROTTLE_PER_HOUR);
+    assert_int_equal(core->ledger.writer.skips[0].status, LEDGER_MISSED);
+    support_core_advance(core, SECOND_MS);
+    assert_int_equal(evaluate(job), EVENT_THROTTLE_PER_HOUR);
     assert_null(jobs_warning(job));
 }
 
@@ -169,23 +169,23 @@ static void only_the_owner_starts_runs_for_events(void **state)
     (void)state;
     const struct definition_trigger trigger = on("main/*");
     struct job *job = job_with(&trigger);
-    job->tenure.role = TENURE_NOT_MINE;
+    job->ownership.role = OWNER_STATE_NOT_MINE;
     (void)emit(&core->keys.alice, "usb", MINUTE_MS);
     assert_int_equal(evaluate(job), 0);
-    job->tenure.role = TENURE_OWNER; // the next owner still finds the event
+    job->ownership.role = OWNER_STATE_OWNER; // the next owner still finds the event
     assert_int_equal(evaluate(job), 1);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        SUPPORT_ROOM_TEST(matching_event_starts_one_run),
-        SUPPORT_ROOM_TEST(an_event_from_before_the_schedule_starts_nothing),
-        SUPPORT_ROOM_TEST(trigger_filters_events_by_emitter),
-        SUPPORT_ROOM_TEST(debounce_starts_the_last_of_a_burst),
-        SUPPORT_ROOM_TEST(throttled_events_form_one_skipped_range),
-        SUPPORT_ROOM_TEST(events_over_the_hourly_cap_wait_or_expire),
-        SUPPORT_ROOM_TEST(only_the_owner_starts_runs_for_events),
+        SUPPORT_CORE_TEST(matching_event_starts_one_run),
+        SUPPORT_CORE_TEST(an_event_from_before_the_schedule_starts_nothing),
+        SUPPORT_CORE_TEST(trigger_filters_events_by_emitter),
+        SUPPORT_CORE_TEST(debounce_starts_the_last_of_a_burst),
+        SUPPORT_CORE_TEST(throttled_events_form_one_skipped_range),
+        SUPPORT_CORE_TEST(events_over_the_hourly_cap_wait_or_expire),
+        SUPPORT_CORE_TEST(only_the_owner_starts_runs_for_events),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

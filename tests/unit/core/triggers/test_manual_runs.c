@@ -1,4 +1,5 @@
-// test_manual_runs.c - tests run requests (run, backfill, cancel): each is executed once or recorded as missed.
+// test_manual_runs.c - tests run requests (run, backfill, cancel): each is executed once or recorded as
+// missed.
 #include "node/core/triggers/backfill.h"
 #include "node/core/triggers/manual_runs.h"
 #include "tests/unit/support/support_core.h"
@@ -11,7 +12,7 @@
 
 #define MINUTE_MS 60000LL
 
-static struct support_room *const core = &support_room_fixture;
+static struct support_core *const core = &support_core_fixture;
 static struct job *job;
 
 static int set_up(void **state)
@@ -19,40 +20,40 @@ static int set_up(void **state)
     static const struct definition_trigger every_minute = {
         .kind = DEFINITION_EVERY, .period_ms = MINUTE_MS, .anchor_ms = SUPPORT_WALL_MS};
     struct definition definition = support_definition("backup");
-    support_room_set_up(state);
+    support_core_set_up(state);
     definition.triggers = &every_minute;
-    job = support_room_job(core, &definition);
+    job = support_core_job(core, &definition);
     return 0;
 }
 
 // Returns a run request that is valid for the next ten minutes.
-static struct order request_of(enum order_action action)
+static struct run_request request_of(enum run_request_action action)
 {
-    return (struct order){.random = {1},
-                          .action = action,
-                          .namespace_name = "main",
-                          .name = "backup",
-                          .life = 1,
-                          .not_before_ms = core->self.wall_ms,
-                          .not_after_ms = core->self.wall_ms + 10 * MINUTE_MS,
-                          .stamp = stamp_of_wall_ms(core->self.wall_ms),
-                          .authority_number = 2};
+    return (struct run_request){.random = {1},
+                                .action = action,
+                                .namespace_name = "main",
+                                .name = "backup",
+                                .incarnation = 1,
+                                .not_before_ms = core->self.wall_ms,
+                                .not_after_ms = core->self.wall_ms + 10 * MINUTE_MS,
+                                .stamp = stamp_of_wall_ms(core->self.wall_ms),
+                                .authority_number = 2};
 }
 
-static void submit(const struct order *order)
+static void submit(const struct run_request *order)
 {
     struct support_record record = {0};
     record.id = support_sign_order(&core->keys.alice, order, &record.envelope);
-    support_room_add_record(core, record);
-    orders_resume(&core->schedule, "main/backup");
+    support_core_add_record(core, record);
+    manual_runs_resume(&core->schedule, "main/backup");
 }
 
 static void run_request_is_executed_once(void **state)
 {
     (void)state;
-    const struct order order = request_of(ORDER_RUN);
+    const struct run_request order = request_of(RUN_REQUEST_RUN);
     submit(&order);
-    orders_resume(&core->schedule, "main/backup"); // every new owner does this again
+    manual_runs_resume(&core->schedule, "main/backup"); // every new owner does this again
     assert_int_equal(job->pending.count, 1);
     assert_int_equal(job->pending.items[0].cause, FRAME_MANUAL);
 }
@@ -61,13 +62,13 @@ static void run_request_is_executed_once(void **state)
 static void runs_requested_in_one_millisecond_get_different_times(void **state)
 {
     (void)state;
-    struct order order = request_of(ORDER_RUN);
+    struct run_request order = request_of(RUN_REQUEST_RUN);
     submit(&order);
     order.random[0] = 2;
     submit(&order);
     assert_int_equal(job->pending.count, 2);
     for (size_t i = 0; i < 2; i++) {
-        const struct known_due *due = known_find(&job->attempts, &job->pending.items[i].key);
+        const struct attempts_due *due = attempts_find(&job->attempts, &job->pending.items[i].key);
         assert_int_equal(due->attempts[0].claimed_ms, core->self.wall_ms + (int64_t)i);
         assert_int_equal(job->pending.items[i].start_ms, due->attempts[0].claimed_ms);
     }
@@ -77,16 +78,16 @@ static void request_for_other_node_or_incarnation_is_ignored(void **state)
 {
     (void)state;
     const struct node_id other = {{1}};
-    struct order for_other = request_of(ORDER_RUN), for_life = request_of(ORDER_RUN);
+    struct run_request for_other = request_of(RUN_REQUEST_RUN), for_life = request_of(RUN_REQUEST_RUN);
     for_other.targets = &other;
     for_other.target_count = 1;
-    for_life.life = 3;
+    for_life.incarnation = 3;
     for_life.random[0] = 2;
     submit(&for_life);
     job->spec.is_per_node = true; // otherwise the owner would dispatch the run to the target
     submit(&for_other);
-    job->tenure.role = TENURE_NOT_MINE;
-    const struct order order = request_of(ORDER_RUN);
+    job->ownership.role = OWNER_STATE_NOT_MINE;
+    const struct run_request order = request_of(RUN_REQUEST_RUN);
     submit(&order);
     assert_int_equal(job->pending.count, 0);
 }
@@ -94,43 +95,43 @@ static void request_for_other_node_or_incarnation_is_ignored(void **state)
 static void expired_request_is_recorded_as_missed(void **state)
 {
     (void)state;
-    const struct order order = request_of(ORDER_RUN);
-    job->tenure.role = TENURE_NOT_MINE;
+    const struct run_request order = request_of(RUN_REQUEST_RUN);
+    job->ownership.role = OWNER_STATE_NOT_MINE;
     submit(&order);
-    job->tenure.role = TENURE_OWNER;
-    support_room_advance(core, 10 * MINUTE_MS + 1999);
-    orders_tick(&core->schedule);
-    assert_int_equal(core->ledger.writer.verdict_count, 0);
-    support_room_advance(core, 1);
-    orders_tick(&core->schedule);
-    orders_tick(&core->schedule);
-    assert_int_equal(core->ledger.writer.verdict_count, 1);
-    assert_int_equal(core->ledger.writer.verdicts[0].status, LEDGER_MISSED);
+    job->ownership.role = OWNER_STATE_OWNER;
+    support_core_advance(core, 10 * MINUTE_MS + 1999);
+    manual_runs_tick(&core->schedule);
+    assert_int_equal(core->ledger.writer.skip_count, 0);
+    support_core_advance(core, 1);
+    manual_runs_tick(&core->schedule);
+    manual_runs_tick(&core->schedule);
+    assert_int_equal(core->ledger.writer.skip_count, 1);
+    assert_int_equal(core->ledger.writer.skips[0].status, LEDGER_MISSED);
 }
 
 static void backfill_runs_the_requested_due_times(void **state)
 {
     (void)state;
-    support_room_advance(core, 60 * MINUTE_MS);
+    support_core_advance(core, 60 * MINUTE_MS);
     job->triggers[0].cursor.decided_ms = core->self.wall_ms;
-    struct order order = request_of(ORDER_RUN);
+    struct run_request order = request_of(RUN_REQUEST_RUN);
     order.from_ms = SUPPORT_WALL_MS + 10 * MINUTE_MS;
     order.until_ms = SUPPORT_WALL_MS + 12 * MINUTE_MS;
     submit(&order);
     assert_int_equal(job->pending.count, 3); // the range includes both ends
     for (int64_t i = 0; i < 3; i++) {
         assert_int_equal(job->pending.items[i].key.due_ms, order.from_ms + i * MINUTE_MS);
-        assert_true(known_is_backfill(&job->pending.items[i].key));
+        assert_true(attempts_is_backfill(&job->pending.items[i].key));
     }
-    orders_resume(&core->schedule, "main/backup");
+    manual_runs_resume(&core->schedule, "main/backup");
     assert_int_equal(job->pending.count, 3);
 }
 
 static void oversized_backfill_is_not_started(void **state)
 {
     (void)state;
-    support_room_advance(core, (BACKFILL_COUNT_MAX + 10) * MINUTE_MS);
-    struct order order = request_of(ORDER_RUN);
+    support_core_advance(core, (BACKFILL_COUNT_MAX + 10) * MINUTE_MS);
+    struct run_request order = request_of(RUN_REQUEST_RUN);
     order.from_ms = SUPPORT_WALL_MS + MINUTE_MS;
     order.until_ms = SUPPORT_WALL_MS + (BACKFILL_COUNT_MAX + 1) * MINUTE_MS;
     submit(&order);
@@ -140,28 +141,28 @@ static void oversized_backfill_is_not_started(void **state)
 static void cancel_ends_active_and_pending_runs(void **state)
 {
     (void)state;
-    support_room_advance(core, MINUTE_MS);
+    support_core_advance(core, MINUTE_MS);
     schedule_wake(&core->schedule, job);
     dispatch_run(&core->schedule);
     assert_int_equal(core->runs.count, 1);
-    const struct order run = request_of(ORDER_RUN);
+    const struct run_request run = request_of(RUN_REQUEST_RUN);
     submit(&run);
     assert_int_equal(job->pending.count, 1);
-    struct order cancel = request_of(ORDER_CANCEL);
+    struct run_request cancel = request_of(RUN_REQUEST_CANCEL);
     cancel.random[0] = 2;
     struct support_record record = {0};
     record.id = support_sign_order(&core->keys.alice, &cancel, &record.envelope);
     const struct record_id id = record.id;
-    support_room_add_record(core, record);
-    for (const struct table_order *row = NULL; (row = table_next_order(&core->self.table, row));)
+    support_core_add_record(core, record);
+    for (const struct table_run_request *row = NULL; (row = table_next_run_request(&core->self.table, row));)
         if (hash_equal(&row->record->id.hash, &id.hash))
-            orders_execute(&core->schedule, row);
+            manual_runs_execute(&core->schedule, row);
     assert_true(core->runs.items[0]->is_cancelled);
     assert_int_equal(job->pending.count, 0);
-    assert_int_equal(core->ledger.writer.verdicts[0].status, LEDGER_CANCELLED);
+    assert_int_equal(core->ledger.writer.skips[0].status, LEDGER_CANCELLED);
 }
 
-#define TEST(test) cmocka_unit_test_setup_teardown(test, set_up, support_room_tear_down)
+#define TEST(test) cmocka_unit_test_setup_teardown(test, set_up, support_core_tear_down)
 
 int main(void)
 {

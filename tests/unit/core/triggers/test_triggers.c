@@ -15,14 +15,14 @@
 
 enum { OTHER = SUPPORT_NODE + 1 };
 
-static struct support_room *const core = &support_room_fixture;
+static struct support_core *const core = &support_core_fixture;
 
 static struct job *job_with(const struct definition_trigger *trigger, enum definition_spread spread)
 {
     struct definition definition = support_definition("job");
     definition.triggers = trigger;
     definition.spread = spread;
-    return support_room_job(core, &definition);
+    return support_core_job(core, &definition);
 }
 
 // --- boot triggers ---
@@ -32,7 +32,7 @@ static const struct definition_trigger after_boot = {.kind = DEFINITION_BOOT, .d
 static const struct effect_write *next_boot_done(void)
 {
     const struct effect *effect;
-    while ((effect = support_room_next(core, EFFECT_STORE)))
+    while ((effect = support_core_next(core, EFFECT_STORE)))
         if (effect->is.write.kind == EFFECT_WRITE_META && strcmp(effect->is.write.key, "boot") == 0)
             return &effect->is.write;
     return NULL;
@@ -51,17 +51,17 @@ static void a_boot_starts_each_job_once_after_its_delay(void **state)
     core->causes.check.boot[0] = 7;
     triggers_ready(&core->schedule);
     assert_true(job->events.awaits_boot);
-    support_room_advance(core, 5 * MINUTE_MS - 1);
+    support_core_advance(core, 5 * MINUTE_MS - 1);
     tick(job);
     assert_int_equal(job->pending.count, 0);
     assert_null(next_boot_done()); // not marked done yet, so a restarted process would still run the job
-    support_room_advance(core, 1);
+    support_core_advance(core, 1);
     tick(job);
     assert_int_equal(job->pending.count, 1);
     assert_int_equal(job->pending.items[0].cause, FRAME_BOOT);
     const struct effect_write *done = next_boot_done();
     assert_int_equal(done->value.data[0], 7);
-    causes_load(&core->causes, done->value); // simulate a process restart within the same boot
+    sources_load(&core->causes, done->value); // simulate a process restart within the same boot
     triggers_ready(&core->schedule);
     assert_false(job->events.awaits_boot);
 }
@@ -70,13 +70,13 @@ static void boot_job_that_cannot_run_waits_an_hour(void **state)
 {
     (void)state;
     struct job *job = job_with(&after_boot, DEFINITION_SPREAD_ALL);
-    job->tenure.role = TENURE_NOT_MINE;
+    job->ownership.role = OWNER_STATE_NOT_MINE;
     core->causes.check.boot[0] = 7;
     triggers_ready(&core->schedule);
-    support_room_advance(core, 5 * MINUTE_MS + CAUSE_BOOT_MS - 1);
+    support_core_advance(core, 5 * MINUTE_MS + CAUSE_BOOT_MS - 1);
     tick(job);
     assert_true(job->events.awaits_boot);
-    support_room_advance(core, 1);
+    support_core_advance(core, 1);
     tick(job);
     assert_false(job->events.awaits_boot);
     assert_non_null(next_boot_done());
@@ -99,10 +99,10 @@ static void a_file_that_changed_starts_its_job_once(void **state)
     static const struct definition_trigger on_file = {
         .kind = DEFINITION_FILE, .path = "/spool", .changes = DEFINITION_FILE_CREATE};
     struct job *job = job_with(&on_file, DEFINITION_SPREAD_ONE);
-    support_room_drain(core);
+    support_core_drain(core);
     triggers_watch_files(&core->schedule, job);
     // The runner starts watching once it has the definition
-    assert_non_null(support_room_next_frame(core, FRAME_RECORD));
+    assert_non_null(support_core_next_frame(core, FRAME_RECORD));
     struct frame seen = {.kind = FRAME_FILE_CHANGED, .file_change = "a.csv"};
     seen.start.definition = job->spec.definition_id;
     seen.start.cause_record.b[0] = 1;
@@ -123,13 +123,13 @@ static void watch_error_is_reported_once(void **state)
     struct job *job = job_with(&on_file, DEFINITION_SPREAD_ONE);
     struct frame frame = {.kind = FRAME_WATCH, .reason = "/spool is no folder"};
     frame.start.definition = job->spec.definition_id;
-    support_room_drain(core);
+    support_core_drain(core);
     triggers_on_watch(&core->schedule, &frame);
     triggers_on_watch(&core->schedule, &frame);
     assert_string_equal(jobs_warning(job), "/spool is no folder");
-    assert_string_equal(support_room_next(core, EFFECT_NOTICE)->is.notice.text,
+    assert_string_equal(support_core_next(core, EFFECT_NOTICE)->is.notice.text,
                         "job main/job: /spool is no folder");
-    assert_null(support_room_next(core, EFFECT_NOTICE));
+    assert_null(support_core_next(core, EFFECT_NOTICE));
     frame.reason[0] = 0;
     triggers_on_watch(&core->schedule, &frame);
     assert_null(jobs_warning(job));
@@ -142,9 +142,9 @@ static const struct definition_trigger on_leave = {.kind = DEFINITION_MEMBER,
 
 static void leave(const struct node_id *id)
 {
-    comings_on_change(&core->causes, id);
-    support_room_lose(core, id);
-    comings_on_change(&core->causes, id);
+    member_events_on_change(&core->causes, id);
+    support_core_lose(core, id);
+    member_events_on_change(&core->causes, id);
 }
 
 static void leaving_member_triggers_matching_jobs(void **state)
@@ -152,11 +152,11 @@ static void leaving_member_triggers_matching_jobs(void **state)
     (void)state;
     static const struct label berlin[] = {{"site", "berlin"}};
     struct definition_trigger trigger = on_leave;
-    const struct node_id there = support_room_add_peer(core, OTHER, &(struct labels){berlin, 1});
-    const struct node_id elsewhere = support_room_add_peer(core, OTHER + 1, NULL);
+    const struct node_id there = support_core_add_peer(core, OTHER, &(struct labels){berlin, 1});
+    const struct node_id elsewhere = support_core_add_peer(core, OTHER + 1, NULL);
     trigger.where = (struct labels){berlin, 1};
     struct job *job = job_with(&trigger, DEFINITION_SPREAD_ONE);
-    support_room_advance(core, 1000);
+    support_core_advance(core, 1000);
     leave(&elsewhere);
     triggers_tick(&core->schedule);
     assert_int_equal(job->pending.count, 0);
@@ -170,14 +170,14 @@ static void leaving_member_triggers_matching_jobs(void **state)
 static void old_membership_event_does_not_trigger(void **state)
 {
     (void)state;
-    const struct node_id first = support_room_add_peer(core, OTHER, NULL);
-    const struct node_id second = support_room_add_peer(core, OTHER + 1, NULL);
+    const struct node_id first = support_core_add_peer(core, OTHER, NULL);
+    const struct node_id second = support_core_add_peer(core, OTHER + 1, NULL);
     struct job *job = job_with(&on_leave, DEFINITION_SPREAD_ONE);
-    support_room_advance(core, 1000);
+    support_core_advance(core, 1000);
     leave(&first);
-    support_room_advance(core, 1);
+    support_core_advance(core, 1);
     leave(&second);
-    support_room_advance(core, COMINGS_NEW_MS);
+    support_core_advance(core, MEMBER_EVENTS_NEW_MS);
     triggers_tick(&core->schedule);
     assert_int_equal(job->pending.count, 1);
 }
@@ -185,28 +185,28 @@ static void old_membership_event_does_not_trigger(void **state)
 static void membership_starts_are_rate_limited_per_hour(void **state)
 {
     (void)state;
-    struct node_id ids[EVENT_FATE_PER_HOUR + 2];
+    struct node_id ids[EVENT_THROTTLE_PER_HOUR + 2];
     for (uint8_t i = 0; i < COUNT_OF(ids); i++)
-        ids[i] = support_room_add_peer(core, (uint8_t)(OTHER + i), NULL);
+        ids[i] = support_core_add_peer(core, (uint8_t)(OTHER + i), NULL);
     struct job *job = job_with(&on_leave, DEFINITION_SPREAD_ONE);
-    support_room_advance(core, 1000);
+    support_core_advance(core, 1000);
     for (size_t i = 0; i < COUNT_OF(ids); i++)
         leave(&ids[i]);
     triggers_tick(&core->schedule);
-    assert_int_equal(job->pending.count, EVENT_FATE_PER_HOUR);
+    assert_int_equal(job->pending.count, EVENT_THROTTLE_PER_HOUR);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        SUPPORT_ROOM_TEST(a_boot_starts_each_job_once_after_its_delay),
-        SUPPORT_ROOM_TEST(boot_job_that_cannot_run_waits_an_hour),
-        SUPPORT_ROOM_TEST(boot_trigger_needs_a_job_tied_to_a_node),
-        SUPPORT_ROOM_TEST(a_file_that_changed_starts_its_job_once),
-        SUPPORT_ROOM_TEST(watch_error_is_reported_once),
-        SUPPORT_ROOM_TEST(leaving_member_triggers_matching_jobs),
-        SUPPORT_ROOM_TEST(old_membership_event_does_not_trigger),
-        SUPPORT_ROOM_TEST(membership_starts_are_rate_limited_per_hour),
+        SUPPORT_CORE_TEST(a_boot_starts_each_job_once_after_its_delay),
+        SUPPORT_CORE_TEST(boot_job_that_cannot_run_waits_an_hour),
+        SUPPORT_CORE_TEST(boot_trigger_needs_a_job_tied_to_a_node),
+        SUPPORT_CORE_TEST(a_file_that_changed_starts_its_job_once),
+        SUPPORT_CORE_TEST(watch_error_is_reported_once),
+        SUPPORT_CORE_TEST(leaving_member_triggers_matching_jobs),
+        SUPPORT_CORE_TEST(old_membership_event_does_not_trigger),
+        SUPPORT_CORE_TEST(membership_starts_are_rate_limited_per_hour),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -45,7 +45,7 @@ static int set_up(void **state)
     struct address address;
     (void)state;
     server = (struct http){.admit = admit, .serve = serve};
-    return uv_loop_init(&loop) || !gate_parse_address("0", &address) || http_open(&server, &loop, &address);
+    return uv_loop_init(&loop) || !auth_parse_address("0", &address) || http_open(&server, &loop, &address);
 }
 
 static int tear_down(void **state)
@@ -263,14 +263,14 @@ static int connect_to_mute_agent(void *count)
 
 static void abandoned_queries_keep_their_slots(void **state)
 {
-    static struct site site; // static, because the loop closes it after the test returns
+    static struct router site; // static, because the loop closes it after the test returns
     size_t query_count = 0;
     const uint64_t begun_ms = uv_now(&loop);
     struct address address;
     (void)state;
     site.gateway = (struct gateway){.connect = connect_to_mute_agent, .context = &query_count};
-    gate_make_token(site.gate.token);
-    assert_true(gate_parse_address("0", &address) && site_open(&site, &loop, &address) == 0);
+    auth_make_token(site.gate.token);
+    assert_true(auth_parse_address("0", &address) && router_open(&site, &loop, &address) == 0);
     for (int i = 0; i < 3 * GATEWAY_ACTIVE_COUNT_MAX; i++) {
         int client = connect_to(&site.http);
         dprintf(client,
@@ -282,15 +282,15 @@ static void abandoned_queries_keep_their_slots(void **state)
             uv_run(&loop, UV_RUN_NOWAIT);
         }
     }
-    site_close(&site);
+    router_close(&site);
     assert_in_range(query_count, 1,
                     GATEWAY_ACTIVE_COUNT_MAX * (1 + (uv_now(&loop) - begun_ms) / GATEWAY_ABANDONED_MS));
 }
 
 static void metrics_replies_are_capped_at_fleet_size(void **state)
 {
-    const struct control_reply reply = {.kind = CONTROL_REPLY_METER,
-                                        .is.meter = {.node = "a", .version = ""}};
+    const struct control_reply reply = {.kind = CONTROL_REPLY_METRICS,
+                                        .is.metrics = {.node = "a", .version = ""}};
     struct format_body body = {0};
     size_t count = 0;
     (void)state;

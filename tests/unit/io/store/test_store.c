@@ -327,7 +327,7 @@ static void segments_are_returned_in_index_order(void **state)
 
 static void put_log_entry(const char *job, uint64_t second, const char *what)
 {
-    struct effect_write write = {.kind = EFFECT_WRITE_STORY, .story = {.what = what}};
+    struct effect_write write = {.kind = EFFECT_WRITE_EVENT_LOG, .story = {.what = what}};
     snprintf(write.story.job, sizeof write.story.job, "%s", job);
     write.story.stamp = ((uint64_t)SUPPORT_WALL_MS + second * 1000) << 16;
     support_store_write(fixture, &write);
@@ -343,7 +343,7 @@ static void job_event_log_includes_node_entries(void **state)
     put_log_entry("", 2, "second");
     struct effect_query query = {
         .query = 1,
-        .kind = EFFECT_QUERY_STORY,
+        .kind = EFFECT_QUERY_EVENT_LOG,
         .job = "main/a",
         .since_ms = SUPPORT_WALL_MS,
         .until_ms = SUPPORT_WALL_MS + 3000,
@@ -449,7 +449,7 @@ static void skip_range_is_pruned_only_when_entirely_old(void **state)
     (void)state;
     const int64_t week_ms = 7 * 24 * 60 * MINUTE_MS;
     struct buffer body = {0};
-    struct ledger_verdict verdict = {
+    struct ledger_skip skip = {
         .occurrence = support_due("a", SUPPORT_WALL_MS),
         .last_due_ms = SUPPORT_WALL_MS + week_ms,
         .count = 7 * 24,
@@ -457,8 +457,8 @@ static void skip_range_is_pruned_only_when_entirely_old(void **state)
         .reason = "no node up",
         .at_ms = SUPPORT_WALL_MS + week_ms,
     };
-    ledger_verdicts_encode(&verdict, 1, &body);
-    support_store_sign(fixture, 1, ENVELOPE_VERDICT, &body);
+    ledger_skips_encode(&skip, 1, &body);
+    support_store_sign(fixture, 1, ENVELOPE_SKIP, &body);
     struct ledger_occurrence within = support_due("a", SUPPORT_WALL_MS + week_ms / 2);
     // A claim without a result, covered by the skip record
     struct ledger_claim claim = support_claim(&within);
@@ -562,7 +562,7 @@ static void query_sees_all_earlier_writes(void **state)
     for (uint64_t round = 1; round <= 20; round++) {
         struct support_rows rows;
         put_log_entry("main/a", round, "line");
-        struct effect_query query = {.query = round, .kind = EFFECT_QUERY_STORY, .job = "main/a"};
+        struct effect_query query = {.query = round, .kind = EFFECT_QUERY_EVENT_LOG, .job = "main/a"};
         support_store_query(fixture, &query, &rows);
         assert_int_equal(rows.count, round);
         support_rows_deinit(&rows);

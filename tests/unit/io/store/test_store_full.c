@@ -17,7 +17,7 @@
 // Tests of the store on a full disk. Each test mounts a small tmpfs in a private mount namespace.
 static bool has_disks;
 static struct support_store fixture;
-static char filler[SUPPORT_DIR_ROOM + 16];
+static char filler[SUPPORT_DIR_SIZE + 16];
 
 static bool write_text(const char *path, const char *text)
 {
@@ -89,7 +89,7 @@ static void fill_disk_except(size_t size_bytes)
 
 static bool has_ballast(void)
 {
-    char path[SUPPORT_DIR_ROOM + 16];
+    char path[SUPPORT_DIR_SIZE + 16];
     snprintf(path, sizeof path, "%s/ballast", fixture.directory);
     return access(path, F_OK) == 0;
 }
@@ -271,7 +271,7 @@ static void mandatory_writes_wait_for_space(void **state)
         put_output(10000 + index, EFFECT_WRITE_MUST);
     put_output(20000, EFFECT_WRITE_MAY); // its refusal is reported after the earlier writes
     struct support_rows rows;
-    struct effect_query query = {.query = 1, .kind = EFFECT_QUERY_STORY, .job = ""};
+    struct effect_query query = {.query = 1, .kind = EFFECT_QUERY_EVENT_LOG, .job = ""};
     support_store_query(&fixture, &query, &rows); // the reply means that all those writes were attempted
     support_rows_deinit(&rows);
     assert_true(fixture.settled < fixture.ticket - 1);
@@ -329,7 +329,7 @@ static void full_disk_is_reported_at_startup(void **state)
     put_pause(1);
     support_store_settle(&fixture);
     support_store_close(&fixture);
-    char path[SUPPORT_DIR_ROOM + 16];
+    char path[SUPPORT_DIR_SIZE + 16];
     snprintf(path, sizeof path, "%s/ballast", fixture.directory);
     unlink(path);
     fill_disk();

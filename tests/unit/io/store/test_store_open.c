@@ -62,7 +62,7 @@ static void generation_increases_on_every_start(void **state)
 static void generation_survives_loss_of_either_file(void **state)
 {
     (void)state;
-    char path[SUPPORT_DIR_ROOM + 16];
+    char path[SUPPORT_DIR_SIZE + 16];
     uint64_t generation = 0;
     snprintf(path, sizeof path, "%s/generation", fixture->directory);
     support_store_close(fixture);
@@ -156,7 +156,7 @@ static void two_processes_do_not_share_a_store(void **state)
 static void wal_index_creates_no_shm_file(void **state)
 {
     (void)state;
-    char path[SUPPORT_DIR_ROOM + 32];
+    char path[SUPPORT_DIR_SIZE + 32];
     put_record(1);
     support_store_settle(fixture);
     snprintf(path, sizeof path, "%s-shm", fixture->path);

@@ -13,7 +13,7 @@
 enum { WRITE_COUNT = 40 };
 
 static struct support_store fixture;
-static char replayed[SUPPORT_DIR_ROOM];
+static char replayed[SUPPORT_DIR_SIZE];
 
 static int set_up(void **state)
 {
@@ -92,7 +92,7 @@ static const char everything[] = "(SELECT CAST(key AS INTEGER) n FROM meta UNION
 // Returns true if the replayed database contains all acknowledged writes, and its writes have no gaps.
 static bool is_consistent(uint64_t acknowledged)
 {
-    char path[SUPPORT_DIR_ROOM + 16], sql[256];
+    char path[SUPPORT_DIR_SIZE + 16], sql[256];
     sqlite3 *connection;
     snprintf(path, sizeof path, "%s/katydid.db", replayed);
     int result = sqlite3_open_v2(path, &connection, SQLITE_OPEN_READWRITE, NULL);
@@ -178,7 +178,7 @@ static void expect_failed(void)
 static void wait_for_writes(void)
 {
     struct support_rows rows;
-    struct effect_query query = {.query = 99, .kind = EFFECT_QUERY_STORY, .job = ""};
+    struct effect_query query = {.query = 99, .kind = EFFECT_QUERY_EVENT_LOG, .job = ""};
     store_query(fixture.store, &query);
     support_store_gather(&fixture, 99, &rows);
     support_rows_deinit(&rows);

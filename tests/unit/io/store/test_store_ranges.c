@@ -72,7 +72,7 @@ static void range_is_returned_with_the_items_it_covers(void **state)
 static struct run_id run_in_block(uint32_t index, const struct node_id *executor)
 {
     const struct ledger_occurrence occurrence = {.job = "main/block",
-                                                 .life = 1,
+                                                 .incarnation = 1,
                                                  .schedule_version = 1,
                                                  .due_ms = SUPPORT_WALL_MS + 1000 * (int64_t)index};
     struct occurrence_id id = occurrence_id_of(&occurrence);

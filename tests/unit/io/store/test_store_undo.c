@@ -18,19 +18,19 @@ static void early_skip_by_correct_clock_is_not_undone(void **state)
     (void)state;
     const struct effect_query all = {.query = 1, .kind = EFFECT_QUERY_RUNS, .job = "main/a", .limit = 100};
     struct effect_write write = {.kind = EFFECT_WRITE_UNDO, .job = "", .after_ms = SUPPORT_WALL_MS};
-    struct ledger_verdict verdicts[3];
+    struct ledger_skip skips[3];
     struct support_rows rows;
     struct buffer body = {0};
     for (int i = 0; i < 3; i++)
-        verdicts[i] = (struct ledger_verdict){.occurrence = support_due("a", SUPPORT_WALL_MS + i * 500),
-                                              .last_due_ms = SUPPORT_WALL_MS + i * 500,
-                                              .count = 1,
-                                              .status = LEDGER_MISSED,
-                                              .reason = "given up",
-                                              .at_ms = SUPPORT_WALL_MS};
-    verdicts[2].at_ms += 60 * MINUTE_MS; // written by a clock that is an hour ahead
-    ledger_verdicts_encode(verdicts, 3, &body);
-    support_store_sign(fixture, 1, ENVELOPE_VERDICT, &body);
+        skips[i] = (struct ledger_skip){.occurrence = support_due("a", SUPPORT_WALL_MS + i * 500),
+                                        .last_due_ms = SUPPORT_WALL_MS + i * 500,
+                                        .count = 1,
+                                        .status = LEDGER_MISSED,
+                                        .reason = "given up",
+                                        .at_ms = SUPPORT_WALL_MS};
+    skips[2].at_ms += 60 * MINUTE_MS; // written by a clock that is an hour ahead
+    ledger_skips_encode(skips, 3, &body);
+    support_store_sign(fixture, 1, ENVELOPE_SKIP, &body);
     support_store_write(fixture, &write);
     support_store_query(fixture, &all, &rows);
     assert_int_equal(rows.count, 2);
@@ -40,17 +40,17 @@ static void early_skip_by_correct_clock_is_not_undone(void **state)
 // Writes a skip record for the same due time in each schedule version from `first` to `last`.
 static void skip_each(uint8_t signer, uint64_t first, uint64_t last)
 {
-    struct ledger_verdict verdict = {.occurrence = support_due("a", SUPPORT_WALL_MS),
-                                     .last_due_ms = SUPPORT_WALL_MS,
-                                     .count = 1,
-                                     .status = LEDGER_SKIPPED,
-                                     .reason = "a lie",
-                                     .at_ms = SUPPORT_WALL_MS};
+    struct ledger_skip skip = {.occurrence = support_due("a", SUPPORT_WALL_MS),
+                               .last_due_ms = SUPPORT_WALL_MS,
+                               .count = 1,
+                               .status = LEDGER_SKIPPED,
+                               .reason = "a lie",
+                               .at_ms = SUPPORT_WALL_MS};
     for (uint64_t version = first; version <= last; version++) {
         struct buffer body = {0};
-        verdict.occurrence.schedule_version = version;
-        ledger_verdicts_encode(&verdict, 1, &body);
-        support_store_sign(fixture, signer, ENVELOPE_VERDICT, &body);
+        skip.occurrence.schedule_version = version;
+        ledger_skips_encode(&skip, 1, &body);
+        support_store_sign(fixture, signer, ENVELOPE_SKIP, &body);
     }
 }
 
@@ -140,7 +140,7 @@ static void undo_removes_cursor_that_covers_undone_items(void **state)
     (void)state;
     struct buffer body = {0};
     struct support_rows rows;
-    const struct ledger_verdict missed = {
+    const struct ledger_skip missed = {
         .occurrence = support_due("a", SUPPORT_WALL_MS),
         .last_due_ms = SUPPORT_WALL_MS + 100 * MINUTE_MS, // most of the range is in the future
         .count = 101,
@@ -150,12 +150,12 @@ static void undo_removes_cursor_that_covers_undone_items(void **state)
     };
     struct effect_write write = {
         .kind = EFFECT_WRITE_UNDO, .job = "", .after_ms = SUPPORT_WALL_MS + 40 * MINUTE_MS};
-    ledger_verdicts_encode(&missed, 1, &body);
-    support_store_sign(fixture, 1, ENVELOPE_VERDICT, &body);
+    ledger_skips_encode(&missed, 1, &body);
+    support_store_sign(fixture, 1, ENVELOPE_SKIP, &body);
     support_store_cursor(fixture, 1, SUPPORT_WALL_MS + MINUTE_MS, 2);
     support_store_cursor(fixture, 2, SUPPORT_WALL_MS - MINUTE_MS, 1);
     struct ledger_occurrence next = support_due("a", SUPPORT_WALL_MS);
-    next.life = 3; // the job was deleted and created again
+    next.incarnation = 3; // the job was deleted and created again
     struct ledger_result result = support_result(&next, LEDGER_OK);
     support_store_result(fixture, &result);
     support_store_write(fixture, &write);

@@ -44,7 +44,7 @@ static void addresses_are_read_and_written(void **state)
     };
     for (size_t i = 0; i < COUNT_OF(cases); i++) {
         struct address address;
-        char printed[ADDRESS_TEXT_ROOM];
+        char printed[ADDRESS_TEXT_SIZE];
         if (!address_parse(cases[i].text, 77, &address))
             fail_msg("%s is refused", cases[i].text);
         address_print(&address, printed);
@@ -127,7 +127,7 @@ static void ipv6_agrees_with_the_c_library(void **state)
             address.ip[j] = number & 3 ? 0 : (uint8_t)(number >> 8);
             address.ip[j + 1] = number & 12 ? 0 : (uint8_t)(number >> 16);
         }
-        char printed[ADDRESS_TEXT_ROOM], theirs[INET6_ADDRSTRLEN], wanted[ADDRESS_TEXT_ROOM];
+        char printed[ADDRESS_TEXT_SIZE], theirs[INET6_ADDRSTRLEN], wanted[ADDRESS_TEXT_SIZE];
         static const uint8_t zero[12];
         address_print(&address, printed);
         assert_true(address_parse(printed, 0, &again) && address_equal(&address, &again));
@@ -192,7 +192,7 @@ static void unicast_reaches_one_machine(void **state)
 static void empty_address_prints_as_none(void **state)
 {
     (void)state;
-    char printed[ADDRESS_TEXT_ROOM];
+    char printed[ADDRESS_TEXT_SIZE];
     address_print(&(struct address){0}, printed);
     assert_string_equal(printed, "none");
 }

@@ -101,7 +101,7 @@ static void text_size_is_limited(void **state)
 static void job_names_are_split_and_joined(void **state)
 {
     (void)state;
-    char space[NAME_ROOM] = "kept", name[NAME_ROOM] = "kept", job[NAME_JOB_ROOM];
+    char space[NAME_SIZE] = "kept", name[NAME_SIZE] = "kept", job[NAME_JOB_SIZE];
     static const char *const bad[] = {"", "/", "a/", "/a", "a/b/c", "a//b", "a /b", "main/.b"};
     for (size_t i = 0; i < COUNT_OF(bad); i++)
         assert_false(name_split_job(bad[i], space, name));
@@ -118,7 +118,7 @@ static void job_names_are_split_and_joined(void **state)
 static void the_longest_job_name_fits(void **state)
 {
     (void)state;
-    char space[NAME_ROOM], name[NAME_ROOM], job[NAME_JOB_ROOM], text[2 * 64 + 1];
+    char space[NAME_SIZE], name[NAME_SIZE], job[NAME_JOB_SIZE], text[2 * 64 + 1];
     memset(text, 'a', sizeof text);
     text[63] = '/';
     text[127] = 0;

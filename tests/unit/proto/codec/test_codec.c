@@ -6,7 +6,8 @@
 
 #include <cmocka.h>
 
-// Descriptor of a repeated message. Declared here because only proto/record/ledger.c includes the generated header.
+// Descriptor of a repeated message. Declared here because only proto/record/ledger.c includes the generated
+// header.
 extern const ProtobufCMessageDescriptor katydid__ledger__cursors__descriptor;
 
 static void remember_reading(struct codec *codec, void *out)

@@ -187,17 +187,17 @@ static void a_job_reply_keeps_envelopes_intact(void **state)
     struct arena arena = {0};
     static const uint8_t ENVELOPE[] = {0x20, 0, 0xff, 0};
     struct bytes conflict = bytes_of(ENVELOPE, 2);
-    const char *keepers[] = {"a", "b"};
+    const char *replicas[] = {"a", "b"};
     struct control_reply reply = {.kind = CONTROL_REPLY_JOB,
                                   .is.job = {
                                       .job = "main/x",
-                                      .life = 3,
+                                      .incarnation = 3,
                                       .version = 2,
                                       .paused = true,
                                       .definition = bytes_of(ENVELOPE, sizeof ENVELOPE),
                                       .owner = "a",
-                                      .keepers = keepers,
-                                      .keeper_count = 2,
+                                      .replicas = replicas,
+                                      .replica_count = 2,
                                       .next_ms = 5,
                                       .last_status = LEDGER_FAILED,
                                       .conflicts = &conflict,
@@ -207,7 +207,7 @@ static void a_job_reply_keeps_envelopes_intact(void **state)
     struct control_reply back = reply_again(&reply, &arena);
     assert_true(bytes_equal(back.is.job.definition, reply.is.job.definition));
     assert_true(bytes_equal(back.is.job.conflicts[0], conflict));
-    assert_string_equal(back.is.job.keepers[1], "b");
+    assert_string_equal(back.is.job.replicas[1], "b");
     assert_int_equal(back.is.job.last_status, LEDGER_FAILED);
     assert_int_equal(back.is.job.pause_count, 0);
     arena_deinit(&arena);
@@ -268,24 +268,24 @@ static void the_small_replies_round_trip(void **state)
 {
     (void)state;
     struct arena arena = {0};
-    const char *keepers[] = {"gw-2"};
+    const char *replicas[] = {"gw-2"};
     struct control_reply why = {
         .kind = CONTROL_REPLY_WHY,
         .is.why = {
             .job = "main/x", .before_ms = 1, .after_ms = 2, .status = LEDGER_MISSED, .reason = "no node up"}};
-    struct control_reply story = {.kind = CONTROL_REPLY_STORY,
+    struct control_reply story = {.kind = CONTROL_REPLY_EVENT_LOG,
                                   .is.story = {.at_ms = 8, .stamp = 9, .what = "took over"}};
     struct control_reply put = {
         .kind = CONTROL_REPLY_PUT,
         .is.put = {.record = {{1}}, .outcome = CONTROL_PUT_REFUSED, .text = "disk full"}};
     struct control_reply owner = {
         .kind = CONTROL_REPLY_OWNER,
-        .is.owner = {.job = "main/x", .owner = "nas", .keepers = keepers, .keeper_count = 1}};
+        .is.owner = {.job = "main/x", .owner = "nas", .replicas = replicas, .replica_count = 1}};
     struct control_reply record = {.kind = CONTROL_REPLY_RECORD, .is.record = bytes_of_text("envelope")};
     assert_int_equal(reply_again(&why, &arena).is.why.after_ms, 2);
     assert_string_equal(reply_again(&story, &arena).is.story.what, "took over");
     assert_string_equal(reply_again(&put, &arena).is.put.text, "disk full");
-    assert_string_equal(reply_again(&owner, &arena).is.owner.keepers[0], "gw-2");
+    assert_string_equal(reply_again(&owner, &arena).is.owner.replicas[0], "gw-2");
     assert_true(bytes_equal(reply_again(&record, &arena).is.record, record.is.record));
     put.is.put.outcome = 0;
     assert_true(is_refused(&put));

@@ -1,5 +1,5 @@
-// test_runner_frame.c - tests that frames between the runner and the network process round-trip, and that malformed
-// ones are rejected.
+// test_runner_frame.c - tests that frames between the runner and the network process round-trip, and that
+// malformed ones are rejected.
 #include "proto/local/runner_frame.h"
 
 #include <setjmp.h>
@@ -164,15 +164,15 @@ static void task_number_round_trips_and_is_range_checked(void **state)
     struct frame frame = full_frame(FRAME_RUNNING), decoded;
     struct buffer out = {0};
     frame.start.targeted = false;
-    frame.start.part = (struct parts_place){3, PARTS_COUNT_MAX};
+    frame.start.part = (struct spread_place){3, SPREAD_COUNT_MAX};
     frame_encode(&frame, &out);
     assert_int_equal(frame_decode(buffer_view(&out), &decoded), 0);
-    assert_true(decoded.start.part.number == 3 && decoded.start.part.count == PARTS_COUNT_MAX);
+    assert_true(decoded.start.part.number == 3 && decoded.start.part.count == SPREAD_COUNT_MAX);
     assert_false(decoded.start.targeted);
     buffer_deinit(&out);
-    frame.start.part = (struct parts_place){3, 2};
+    frame.start.part = (struct spread_place){3, 2};
     assert_int_equal(decode_start(&frame.start), FRAME_MALFORMED);
-    frame.start.part = (struct parts_place){3, PARTS_COUNT_MAX + 1};
+    frame.start.part = (struct spread_place){3, SPREAD_COUNT_MAX + 1};
     assert_int_equal(decode_start(&frame.start), FRAME_MALFORMED);
 }
 
@@ -205,10 +205,10 @@ static void a_name_with_a_zero_byte_or_too_long_is_malformed(void **state)
     assert_int_equal(frame_decode(bytes_of(text, 5), &decoded), 0);
     assert_string_equal(decoded.zone, "UTC");
     memset(text + 2, 'a', sizeof text - 2);
-    text[1] = FRAME_NAME_ROOM;
-    assert_int_equal(frame_decode(bytes_of(text, 2 + FRAME_NAME_ROOM), &decoded), FRAME_MALFORMED);
-    text[1] = FRAME_NAME_ROOM - 1;
-    assert_int_equal(frame_decode(bytes_of(text, 1 + FRAME_NAME_ROOM), &decoded), 0);
+    text[1] = FRAME_NAME_SIZE;
+    assert_int_equal(frame_decode(bytes_of(text, 2 + FRAME_NAME_SIZE), &decoded), FRAME_MALFORMED);
+    text[1] = FRAME_NAME_SIZE - 1;
+    assert_int_equal(frame_decode(bytes_of(text, 1 + FRAME_NAME_SIZE), &decoded), 0);
 }
 
 int main(void)

@@ -1,6 +1,6 @@
 // test_invite_token.c - invite tokens that were retyped, wrapped, truncated or pasted twice.
-#include "proto/transport/stream.h"
 #include "proto/peer/invite_token.h"
+#include "proto/transport/stream.h"
 
 #include <ctype.h>
 #include <setjmp.h>
@@ -14,7 +14,7 @@ static struct token sample(void)
     struct token token = {.authority_number = 258, .address_count = 3};
     memset(token.fleet.hash.b, 0xa1, HASH_SIZE);
     memset(token.authority_head.b, 0xb2, HASH_SIZE);
-    memset(token.redeemer_key.b, 0xc3, PUBLIC_KEY_SIZE);
+    memset(token.inviter_key.b, 0xc3, PUBLIC_KEY_SIZE);
     memset(token.seed, 0xd4, TOKEN_SEED_SIZE);
     assert_true(address_parse("192.0.2.7:5289", 0, &token.addresses[0]));
     assert_true(address_parse("[2001:db8::1]:99", 0, &token.addresses[1]));
@@ -27,7 +27,7 @@ static void assert_same(const struct token *a, const struct token *b)
     assert_memory_equal(&a->fleet, &b->fleet, sizeof a->fleet);
     assert_int_equal(a->authority_number, b->authority_number);
     assert_memory_equal(&a->authority_head, &b->authority_head, sizeof a->authority_head);
-    assert_memory_equal(&a->redeemer_key, &b->redeemer_key, sizeof a->redeemer_key);
+    assert_memory_equal(&a->inviter_key, &b->inviter_key, sizeof a->inviter_key);
     assert_memory_equal(a->seed, b->seed, sizeof a->seed);
     assert_int_equal(a->address_count, b->address_count);
     for (size_t i = 0; i < a->address_count; i++)

@@ -45,7 +45,7 @@ static struct buffer full_taken(void)
     static const struct message_cursor cursors[2] = {{1, 0, 1000}, {2, 3, INT64_MAX}};
     static const struct run_id running[1] = {{{7, 8}}};
     struct message_promise_job taken = {.job = "main/a",
-                                        .life = 3,
+                                        .incarnation = 3,
                                         .asked_number = 9,
                                         .epoch_number = 10,
                                         .epoch_node = {{1}},
@@ -103,10 +103,10 @@ static void takeover_of_many_jobs_is_split_into_messages(void **state)
     size_t at = 0, messages = 0;
     for (size_t i = 0; i < JOBS; i++) {
         jobs[i] = (struct message_takeover_job){
-            .life = 1, .epoch_number = i, .decided_ms = -5, .open_count = i % (MESSAGE_STRETCH_MAX + 1)};
+            .incarnation = 1, .epoch_number = i, .decided_ms = -5, .open_count = i % (MESSAGE_RANGE_MAX + 1)};
         snprintf(jobs[i].job, sizeof jobs[i].job, "main/job-%zu", i);
         for (size_t k = 0; k < jobs[i].open_count; k++)
-            jobs[i].open[k] = (struct message_stretch){.first_ms = (int64_t)k, .last_ms = (int64_t)(i + k)};
+            jobs[i].open[k] = (struct message_range){.first_ms = (int64_t)k, .last_ms = (int64_t)(i + k)};
     }
     for (; at < JOBS; messages++) {
         struct buffer body = {0};
@@ -129,13 +129,13 @@ static void takeover_of_many_jobs_is_split_into_messages(void **state)
 static void too_many_open_ranges_are_rejected(void **state)
 {
     (void)state;
-    struct message_takeover_job job = {.job = "main/a", .life = 1, .open_count = MESSAGE_STRETCH_MAX};
+    struct message_takeover_job job = {.job = "main/a", .incarnation = 1, .open_count = MESSAGE_RANGE_MAX};
     struct buffer body = {0};
     struct arena arena = {0};
     struct message_takeover take;
     message_takeover_encode(&job, 1, &body);
     size_t open_count_at = body.size - sizeof job.open - 1;
-    assert_int_equal(body.data[open_count_at], MESSAGE_STRETCH_MAX);
+    assert_int_equal(body.data[open_count_at], MESSAGE_RANGE_MAX);
     body.data[open_count_at]++;
     for (size_t i = 0; i < sizeof job.open[0]; i++)
         buffer_add_u8(&body, 0);
@@ -172,7 +172,7 @@ static void names_of_jobs_are_checked(void **state)
     (void)state;
     static const char *const bad[] = {"", "a", "main/", "main/a\n", "../x", "main/a/b"};
     for (size_t i = 0; i < COUNT_OF(bad); i++) {
-        struct message_takeover_job job = {.life = 1, .epoch_number = 1};
+        struct message_takeover_job job = {.incarnation = 1, .epoch_number = 1};
         struct buffer body = {0};
         struct arena arena = {0};
         struct message_takeover take;
@@ -189,8 +189,8 @@ static void query_reply_carries_records_event_logs_and_live_runs(void **state)
     (void)state;
     static const struct run_id live[2] = {{{1}}, {{2}}};
     static const int64_t started_ms[2] = {5, 6};
-    struct message_story stories[2] = {{.job = "main/a", .stamp = 99, .what = "took over"},
-                                       {.job = "", .stamp = 100, .what = "slept"}};
+    struct message_log_entry stories[2] = {{.job = "main/a", .stamp = 99, .what = "took over"},
+                                           {.job = "", .stamp = 100, .what = "slept"}};
     struct bytes records[2] = {bytes_of_text("record"), bytes_of_text("another")};
     struct message_reply told = {.number = 4,
                                  .done = true,

@@ -279,7 +279,7 @@ static void unknown_fields_are_refused(void **state)
 static struct invite good_invite(void)
 {
     return (struct invite){.token_key = keys[0],
-                           .redeemer = {{1}},
+                           .inviter = {{1}},
                            .labels = {labels, COUNT_OF(labels)},
                            .uses = 2,
                            .expires_ms = SUPPORT_WALL_MS,
@@ -294,7 +294,7 @@ static void invites_round_trip(void **state)
     invite_encode(&invite, &fixture->body);
     assert_int_equal(invite_decode(buffer_view(&fixture->body), &fixture->arena, &decoded), 0);
     assert_memory_equal(&decoded.token_key, &invite.token_key, sizeof decoded.token_key);
-    assert_true(node_id_equal(&decoded.redeemer, &invite.redeemer));
+    assert_true(node_id_equal(&decoded.inviter, &invite.inviter));
     assert_int_equal(decoded.labels.count, COUNT_OF(labels));
     assert_memory_equal(decoded.labels.items, labels, sizeof labels);
     assert_true(decoded.uses == 2 && decoded.expires_ms == SUPPORT_WALL_MS && decoded.authority_number == 9);

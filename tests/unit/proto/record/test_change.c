@@ -11,11 +11,11 @@
 
 ROUND(pause, pause)
 ROUND(removal, removal)
-ROUND(order, order)
+ROUND(run_request, run_request)
 ROUND(event_record, event_record)
 ROUND_ACCEPTS(pause, pause)
 ROUND_ACCEPTS(removal, removal)
-ROUND_ACCEPTS(order, order)
+ROUND_ACCEPTS(run_request, run_request)
 ROUND_ACCEPTS(event_record, event_record)
 
 static const struct hash hashes[LIMIT_LIFTED_PAUSE_COUNT_MAX + 1] = {{{1}}, {{2}}};
@@ -25,7 +25,7 @@ static struct pause good_pause(void)
 {
     return (struct pause){.namespace_name = "ops",
                           .name = "backup",
-                          .life = 3,
+                          .incarnation = 3,
                           .stamp = 4,
                           .until_ms = SUPPORT_WALL_MS,
                           .lifts = hashes,
@@ -44,7 +44,7 @@ static void pauses_round_trip(void **state)
     assert_int_equal(pause_decode(buffer_view(&body), &arena, &decoded), 0);
     assert_string_equal(decoded.namespace_name, "ops");
     assert_string_equal(decoded.name, "backup");
-    assert_true(decoded.life == 3 && decoded.stamp == 4 && decoded.authority_number == 5);
+    assert_true(decoded.incarnation == 3 && decoded.stamp == 4 && decoded.authority_number == 5);
     assert_int_equal(decoded.until_ms, SUPPORT_WALL_MS);
     assert_int_equal(decoded.lift_count, 2);
     assert_memory_equal(decoded.lifts, hashes, 2 * sizeof *hashes);
@@ -63,7 +63,7 @@ static void pauses_have_bounds(void **state)
     pause.lift_count++;
     assert_false(accepts_pause(&pause));
     pause = good_pause();
-    pause.life = 4; // an even incarnation is a deleted job, which cannot be paused
+    pause.incarnation = 4; // an even incarnation is a deleted job, which cannot be paused
     assert_false(accepts_pause(&pause));
     pause = good_pause();
     pause.stamp = ((uint64_t)LIMIT_WALL_MS_MAX << 16) + 1;
@@ -85,36 +85,37 @@ static void deletions_round_trip_with_even_incarnations(void **state)
     struct buffer body = {0};
     struct arena arena = {0};
     struct removal decoded,
-        removal = {.namespace_name = "ops", .name = "backup", .life = 4, .stamp = 5, .authority_number = 6};
+        removal = {
+            .namespace_name = "ops", .name = "backup", .incarnation = 4, .stamp = 5, .authority_number = 6};
     removal_encode(&removal, &body);
     assert_int_equal(removal_decode(buffer_view(&body), &arena, &decoded), 0);
     assert_string_equal(decoded.namespace_name, "ops");
     assert_string_equal(decoded.name, "backup");
-    assert_true(decoded.life == 4 && decoded.stamp == 5 && decoded.authority_number == 6);
+    assert_true(decoded.incarnation == 4 && decoded.stamp == 5 && decoded.authority_number == 6);
     buffer_deinit(&body);
     arena_deinit(&arena);
-    removal.life = 3;
+    removal.incarnation = 3;
     assert_false(accepts_removal(&removal));
-    removal.life = 0;
+    removal.incarnation = 0;
     assert_false(accepts_removal(&removal));
-    removal.life = (uint64_t)INT64_MAX + 1;
+    removal.incarnation = (uint64_t)INT64_MAX + 1;
     assert_false(accepts_removal(&removal));
 }
 
-static struct order good_order(void)
+static struct run_request good_order(void)
 {
-    return (struct order){.random = {1, [15] = 2},
-                          .action = ORDER_CANCEL,
-                          .namespace_name = "ops",
-                          .name = "backup",
-                          .life = 3,
-                          .run = {{4}},
-                          .targets = targets,
-                          .target_count = 2,
-                          .not_before_ms = SUPPORT_WALL_MS,
-                          .not_after_ms = SUPPORT_WALL_MS + LIMIT_ORDER_MS_MAX,
-                          .stamp = 5,
-                          .authority_number = 6};
+    return (struct run_request){.random = {1, [15] = 2},
+                                .action = RUN_REQUEST_CANCEL,
+                                .namespace_name = "ops",
+                                .name = "backup",
+                                .incarnation = 3,
+                                .run = {{4}},
+                                .targets = targets,
+                                .target_count = 2,
+                                .not_before_ms = SUPPORT_WALL_MS,
+                                .not_after_ms = SUPPORT_WALL_MS + LIMIT_RUN_REQUEST_MS_MAX,
+                                .stamp = 5,
+                                .authority_number = 6};
 }
 
 static void run_requests_round_trip(void **state)
@@ -122,19 +123,19 @@ static void run_requests_round_trip(void **state)
     (void)state;
     struct buffer body = {0};
     struct arena arena = {0};
-    struct order order = good_order(), decoded;
-    order_encode(&order, &body);
-    assert_int_equal(order_decode(buffer_view(&body), &arena, &decoded), 0);
+    struct run_request order = good_order(), decoded;
+    run_request_encode(&order, &body);
+    assert_int_equal(run_request_decode(buffer_view(&body), &arena, &decoded), 0);
     assert_memory_equal(decoded.random, order.random, sizeof order.random);
-    assert_int_equal(decoded.action, ORDER_CANCEL);
+    assert_int_equal(decoded.action, RUN_REQUEST_CANCEL);
     assert_string_equal(decoded.namespace_name, "ops");
     assert_string_equal(decoded.name, "backup");
-    assert_true(decoded.life == 3 && decoded.stamp == 5 && decoded.authority_number == 6);
+    assert_true(decoded.incarnation == 3 && decoded.stamp == 5 && decoded.authority_number == 6);
     assert_true(run_id_equal(&decoded.run, &order.run));
     assert_int_equal(decoded.target_count, 2);
     assert_memory_equal(decoded.targets, targets, 2 * sizeof *targets);
     assert_int_equal(decoded.not_before_ms, SUPPORT_WALL_MS);
-    assert_int_equal(decoded.not_after_ms, SUPPORT_WALL_MS + LIMIT_ORDER_MS_MAX);
+    assert_int_equal(decoded.not_after_ms, SUPPORT_WALL_MS + LIMIT_RUN_REQUEST_MS_MAX);
     buffer_deinit(&body);
     arena_deinit(&arena);
 }
@@ -142,59 +143,59 @@ static void run_requests_round_trip(void **state)
 static void run_requests_are_valid_for_at_most_seven_days(void **state)
 {
     (void)state;
-    struct order order = good_order();
+    struct run_request order = good_order();
     order.not_after_ms++;
-    assert_false(accepts_order(&order));
+    assert_false(accepts_run_request(&order));
     order.not_after_ms = order.not_before_ms;
-    assert_true(accepts_order(&order));
+    assert_true(accepts_run_request(&order));
     order.not_after_ms--;
-    assert_false(accepts_order(&order));
+    assert_false(accepts_run_request(&order));
     order.not_before_ms = INT64_MIN;
     order.not_after_ms = INT64_MAX;
-    assert_false(accepts_order(&order));
+    assert_false(accepts_run_request(&order));
 }
 
 static void due_time_range_needs_both_ends_and_run_action(void **state)
 {
     (void)state;
-    struct order order = good_order();
-    order.action = ORDER_RUN;
+    struct run_request order = good_order();
+    order.action = RUN_REQUEST_RUN;
     order.run = (struct run_id){{0}};
     order.from_ms = SUPPORT_WALL_MS;
-    assert_false(accepts_order(&order));
+    assert_false(accepts_run_request(&order));
     order.until_ms = SUPPORT_WALL_MS - 1;
-    assert_false(accepts_order(&order));
+    assert_false(accepts_run_request(&order));
     order.until_ms = SUPPORT_WALL_MS;
-    assert_true(accepts_order(&order));
-    order.action = ORDER_CANCEL;
-    assert_false(accepts_order(&order));
+    assert_true(accepts_run_request(&order));
+    order.action = RUN_REQUEST_CANCEL;
+    assert_false(accepts_run_request(&order));
     order.from_ms = order.until_ms = 0;
-    assert_true(accepts_order(&order));
+    assert_true(accepts_run_request(&order));
 }
 
 static void run_requests_have_bounds(void **state)
 {
     (void)state;
-    struct order order = good_order();
+    struct run_request order = good_order();
     order.target_count = LIMIT_TARGET_COUNT_MAX;
-    assert_true(accepts_order(&order));
+    assert_true(accepts_run_request(&order));
     order.target_count++;
-    assert_false(accepts_order(&order));
+    assert_false(accepts_run_request(&order));
     order = good_order();
-    order.action = (enum order_action)0;
-    assert_false(accepts_order(&order));
-    order.action = ORDER_EMIT + 1;
-    assert_false(accepts_order(&order));
-    order.action = ORDER_RUN; // invalid while the request still names an existing run
-    assert_false(accepts_order(&order));
+    order.action = (enum run_request_action)0;
+    assert_false(accepts_run_request(&order));
+    order.action = RUN_REQUEST_EMIT + 1;
+    assert_false(accepts_run_request(&order));
+    order.action = RUN_REQUEST_RUN; // invalid while the request still names an existing run
+    assert_false(accepts_run_request(&order));
     order.run = (struct run_id){{0}};
-    assert_true(accepts_order(&order));
-    order.life = 2;
-    assert_false(accepts_order(&order));
-    order.action = ORDER_EMIT;
-    assert_false(accepts_order(&order));
-    order.life = 0;
-    assert_true(accepts_order(&order));
+    assert_true(accepts_run_request(&order));
+    order.incarnation = 2;
+    assert_false(accepts_run_request(&order));
+    order.action = RUN_REQUEST_EMIT;
+    assert_false(accepts_run_request(&order));
+    order.incarnation = 0;
+    assert_true(accepts_run_request(&order));
 }
 
 static void events_round_trip_with_binary_data(void **state)
@@ -235,7 +236,7 @@ static void bombs_of_empty_ids_are_refused(void **state)
     while (body.size < LIMIT_RECORD_SIZE_MAX)
         buffer_add(&body, "\x32\x00", 2); // field 6: `lifts` of a pause, `targets` of a run request
     assert_false(round_pause(buffer_view(&body)));
-    assert_false(round_order(buffer_view(&body)));
+    assert_false(round_run_request(buffer_view(&body)));
     buffer_deinit(&body);
 }
 

@@ -10,7 +10,7 @@ static bool round_trips(const struct conditions_item *items, size_t count)
 {
     const struct definition sent = {.namespace_name = "main",
                                     .name = "backup",
-                                    .life = 1,
+                                    .incarnation = 1,
                                     .version = 1,
                                     .zone = "UTC",
                                     .user = "ada",
@@ -54,7 +54,7 @@ static void printed_limits_parse_back(void **state)
     (void)state;
     for (uint32_t centi = 1; centi <= 20000; centi++) {
         struct conditions_item item = {.kind = CONDITIONS_TEMPERATURE, .limit_centi = centi};
-        char buffer[CONDITIONS_NUMBER_ROOM];
+        char buffer[CONDITIONS_NUMBER_SIZE];
         assert_null(conditions_parse(item.kind, conditions_print(&item, buffer), &item));
         assert_int_equal(item.limit_centi, centi);
     }

@@ -54,7 +54,7 @@ static struct definition full_definition(void)
     struct definition definition = {
         .namespace_name = "ops",
         .name = "backup",
-        .life = 3,
+        .incarnation = 3,
         .version = 4,
         .stamp = 5,
         .edited_from = {{6}},
@@ -116,14 +116,14 @@ static bool is_accepted(const struct definition *definition)
 {
     struct buffer body = {0}, again = {0};
     struct arena arena = {0};
-    struct definition decoded = {.life = 77};
+    struct definition decoded = {.incarnation = 77};
     definition_encode(definition, &body);
     bool accepted = decode_body(&body, &arena, &decoded) == 0;
     if (accepted) {
         definition_encode(&decoded, &again);
         assert_true(bytes_equal(buffer_view(&body), buffer_view(&again)));
     } else {
-        assert_int_equal(decoded.life, 77); // a failed decode leaves the output untouched
+        assert_int_equal(decoded.incarnation, 77); // a failed decode leaves the output untouched
     }
     buffer_deinit(&body);
     buffer_deinit(&again);
@@ -189,7 +189,7 @@ static void every_field_round_trips(void **state)
     assert_int_equal(decode_body(&body, &arena, &decoded), 0);
     assert_string_equal(decoded.namespace_name, "ops");
     assert_string_equal(decoded.name, "backup");
-    assert_true(decoded.life == 3 && decoded.version == 4 && decoded.stamp == 5 && decoded.since == 8);
+    assert_true(decoded.incarnation == 3 && decoded.version == 4 && decoded.stamp == 5 && decoded.since == 8);
     assert_true(decoded.schedule_version == 7 && decoded.authority_number == 9);
     assert_true(hash_equal(&decoded.edited_from, &definition.edited_from));
     assert_int_equal(decoded.need_count, 2);
@@ -225,13 +225,13 @@ static void incarnations_are_odd_and_versions_start_at_one(void **state)
 {
     (void)state;
     struct definition definition = support_definition("job");
-    definition.life = 2;
+    definition.incarnation = 2;
     assert_false(is_accepted(&definition));
-    definition.life = 0;
+    definition.incarnation = 0;
     assert_false(is_accepted(&definition));
-    definition.life = UINT64_MAX; // odd, and out of range
+    definition.incarnation = UINT64_MAX; // odd, and out of range
     assert_false(is_accepted(&definition));
-    definition.life = INT64_MAX;
+    definition.incarnation = INT64_MAX;
     assert_true(is_accepted(&definition));
     definition.version = 0;
     assert_false(is_accepted(&definition));
@@ -602,7 +602,7 @@ static void content_hash_ignores_version_metadata(void **state)
 {
     (void)state;
     struct definition a = full_definition(), b = a;
-    b.life = 99, b.version = 98, b.stamp = 97, b.edited_from.b[0] = 96;
+    b.incarnation = 99, b.version = 98, b.stamp = 97, b.edited_from.b[0] = 96;
     b.schedule_version = 95, b.since = 94, b.authority_number = 93;
     assert_true(same_content(&a, &b));
     b.keep_runs++;

@@ -11,17 +11,17 @@
 
 ROUND_LIST(ledger_claim, ledger_claims)
 ROUND_LIST(ledger_result, ledger_results)
-ROUND_LIST(ledger_verdict, ledger_verdicts)
+ROUND_LIST(ledger_skip, ledger_skips)
 ROUND_LIST(ledger_cursor, ledger_cursors)
 ROUND_LIST(ledger_segment, ledger_segments)
 ROUND_LIST_ACCEPTS(ledger_claim, ledger_claims)
 ROUND_LIST_ACCEPTS(ledger_result, ledger_results)
-ROUND_LIST_ACCEPTS(ledger_verdict, ledger_verdicts)
+ROUND_LIST_ACCEPTS(ledger_skip, ledger_skips)
 ROUND_LIST_ACCEPTS(ledger_cursor, ledger_cursors)
 ROUND_LIST_ACCEPTS(ledger_segment, ledger_segments)
 
 static const struct ledger_occurrence full_occurrence = {.job = "ops/backup",
-                                                         .life = 3,
+                                                         .incarnation = 3,
                                                          .schedule_version = 4,
                                                          .trigger = 5,
                                                          .target = {{6}},
@@ -60,20 +60,20 @@ static struct ledger_result good_result(void)
                                   .definition = {{8}}};
 }
 
-static struct ledger_verdict good_verdict(void)
+static struct ledger_skip good_skip(void)
 {
-    return (struct ledger_verdict){.occurrence = full_occurrence,
-                                   .last_due_ms = SUPPORT_WALL_MS + 1000,
-                                   .count = 2,
-                                   .status = LEDGER_MISSED,
-                                   .reason = "no node up",
-                                   .at_ms = SUPPORT_WALL_MS + 5};
+    return (struct ledger_skip){.occurrence = full_occurrence,
+                                .last_due_ms = SUPPORT_WALL_MS + 1000,
+                                .count = 2,
+                                .status = LEDGER_MISSED,
+                                .reason = "no node up",
+                                .at_ms = SUPPORT_WALL_MS + 5};
 }
 
 static struct ledger_cursor good_cursor(void)
 {
     return (struct ledger_cursor){.job = "ops/backup",
-                                  .life = 3,
+                                  .incarnation = 3,
                                   .schedule_version = 4,
                                   .trigger = UINT16_MAX,
                                   .target = {{6}},
@@ -97,7 +97,8 @@ static struct ledger_segment good_segment(void)
 static void assert_same_occurrence(const struct ledger_occurrence *a, const struct ledger_occurrence *b)
 {
     assert_string_equal(a->job, b->job);
-    assert_true(a->life == b->life && a->schedule_version == b->schedule_version && a->trigger == b->trigger);
+    assert_true(a->incarnation == b->incarnation && a->schedule_version == b->schedule_version &&
+                a->trigger == b->trigger);
     assert_true(node_id_equal(&a->target, &b->target));
     assert_int_equal(a->due_ms, b->due_ms);
     assert_true(hash_equal(&a->cause, &b->cause));
@@ -110,7 +111,7 @@ static void claims_round_trip(void **state)
     struct arena arena = {0};
     struct ledger_claim claims[2] = {good_claim(), good_claim()}, *decoded;
     size_t count;
-    claims[1].occurrence = (struct ledger_occurrence){.job = "main/x", .life = 1, .cause = {{9}}};
+    claims[1].occurrence = (struct ledger_occurrence){.job = "main/x", .incarnation = 1, .cause = {{9}}};
     claims[1].follows = (struct ledger_epoch){0};
     claims[1].count = 1;
     claims[1].step_ms = 0;
@@ -160,21 +161,22 @@ static void skip_records_and_cursors_round_trip(void **state)
     (void)state;
     struct buffer body = {0};
     struct arena arena = {0};
-    struct ledger_verdict verdict = good_verdict(), *verdicts;
+    struct ledger_skip skip = good_skip(), *skips;
     struct ledger_cursor cursor = good_cursor(), *cursors;
     size_t count;
-    ledger_verdicts_encode(&verdict, 1, &body);
-    assert_int_equal(ledger_verdicts_decode(buffer_view(&body), &arena, &verdicts, &count), 0);
-    assert_same_occurrence(&verdicts->occurrence, &verdict.occurrence);
-    assert_true(verdicts->last_due_ms == SUPPORT_WALL_MS + 1000 && verdicts->count == 2);
-    assert_true(verdicts->status == LEDGER_MISSED && verdicts->at_ms == SUPPORT_WALL_MS + 5);
-    assert_string_equal(verdicts->reason, "no node up");
+    ledger_skips_encode(&skip, 1, &body);
+    assert_int_equal(ledger_skips_decode(buffer_view(&body), &arena, &skips, &count), 0);
+    assert_same_occurrence(&skips->occurrence, &skip.occurrence);
+    assert_true(skips->last_due_ms == SUPPORT_WALL_MS + 1000 && skips->count == 2);
+    assert_true(skips->status == LEDGER_MISSED && skips->at_ms == SUPPORT_WALL_MS + 5);
+    assert_string_equal(skips->reason, "no node up");
 
     buffer_clear(&body);
     ledger_cursors_encode(&cursor, 1, &body);
     assert_int_equal(ledger_cursors_decode(buffer_view(&body), &arena, &cursors, &count), 0);
     assert_string_equal(cursors->job, "ops/backup");
-    assert_true(cursors->life == 3 && cursors->schedule_version == 4 && cursors->trigger == UINT16_MAX);
+    assert_true(cursors->incarnation == 3 && cursors->schedule_version == 4 &&
+                cursors->trigger == UINT16_MAX);
     assert_true(node_id_equal(&cursors->target, &cursor.target));
     assert_int_equal(cursors->decided_ms, SUPPORT_WALL_MS);
     assert_int_equal(ledger_epoch_compare(&cursors->epoch, &cursor.epoch), 0);
@@ -204,12 +206,12 @@ static void segments_round_trip(void **state)
 static bool occurrence_is_accepted(struct ledger_occurrence occurrence)
 {
     struct ledger_result result = good_result();
-    struct ledger_verdict verdict = good_verdict();
-    result.occurrence = verdict.occurrence = occurrence;
-    verdict.last_due_ms = occurrence.due_ms;
-    verdict.count = 1;
+    struct ledger_skip skip = good_skip();
+    result.occurrence = skip.occurrence = occurrence;
+    skip.last_due_ms = occurrence.due_ms;
+    skip.count = 1;
     bool accepted = accepts_ledger_results(&result, 1);
-    assert_int_equal(accepts_ledger_verdicts(&verdict, 1), accepted);
+    assert_int_equal(accepts_ledger_skips(&skip, 1), accepted);
     return accepted;
 }
 
@@ -227,7 +229,7 @@ static void occurrences_have_bounds(void **state)
     occurrence.job[63] = '/';
     occurrence.job[127] = 0;
     assert_true(occurrence_is_accepted(occurrence));
-    occurrence.life = 4;
+    occurrence.incarnation = 4;
     assert_false(occurrence_is_accepted(occurrence));
     occurrence = full_occurrence;
     occurrence.due_ms = LIMIT_WALL_MS_MAX + 1;
@@ -409,32 +411,32 @@ static void range_records_start_and_end_of_each_run(void **state)
 static void skip_record_count_must_fit_its_range(void **state)
 {
     (void)state;
-    struct ledger_verdict verdict = good_verdict();
-    verdict.count = 1001; // one due time per millisecond
-    assert_true(accepts_ledger_verdicts(&verdict, 1));
-    verdict.count++;
-    assert_false(accepts_ledger_verdicts(&verdict, 1));
-    verdict.count = 1;
-    assert_false(accepts_ledger_verdicts(&verdict, 1));
-    verdict.last_due_ms = SUPPORT_WALL_MS;
-    assert_true(accepts_ledger_verdicts(&verdict, 1));
-    verdict.count = 2;
-    assert_false(accepts_ledger_verdicts(&verdict, 1));
-    verdict.last_due_ms--;
-    assert_false(accepts_ledger_verdicts(&verdict, 1));
-    verdict.occurrence.due_ms = INT64_MIN;
-    verdict.last_due_ms = INT64_MAX;
-    assert_false(accepts_ledger_verdicts(&verdict, 1));
+    struct ledger_skip skip = good_skip();
+    skip.count = 1001; // one due time per millisecond
+    assert_true(accepts_ledger_skips(&skip, 1));
+    skip.count++;
+    assert_false(accepts_ledger_skips(&skip, 1));
+    skip.count = 1;
+    assert_false(accepts_ledger_skips(&skip, 1));
+    skip.last_due_ms = SUPPORT_WALL_MS;
+    assert_true(accepts_ledger_skips(&skip, 1));
+    skip.count = 2;
+    assert_false(accepts_ledger_skips(&skip, 1));
+    skip.last_due_ms--;
+    assert_false(accepts_ledger_skips(&skip, 1));
+    skip.occurrence.due_ms = INT64_MIN;
+    skip.last_due_ms = INT64_MAX;
+    assert_false(accepts_ledger_skips(&skip, 1));
 }
 
 static void skip_record_cannot_have_a_run_status(void **state)
 {
     (void)state;
     for (int status = LEDGER_OPEN; status <= LEDGER_OK + 1; status++) {
-        struct ledger_verdict verdict = good_verdict();
-        verdict.status = (enum ledger_status)status;
+        struct ledger_skip skip = good_skip();
+        skip.status = (enum ledger_status)status;
         bool is_allowed = status >= LEDGER_DENIED && status <= LEDGER_CANCELLED;
-        assert_int_equal(accepts_ledger_verdicts(&verdict, 1), is_allowed);
+        assert_int_equal(accepts_ledger_skips(&skip, 1), is_allowed);
     }
 }
 
@@ -494,18 +496,18 @@ static void a_body_has_1_to_64_items(void **state)
 {
     (void)state;
     enum { MAX = LIMIT_LEDGER_ITEM_COUNT_MAX };
-    struct ledger_occurrence least = {.job = "a/b", .life = 1};
+    struct ledger_occurrence least = {.job = "a/b", .incarnation = 1};
     struct ledger_claim claims[MAX + 1];
     struct ledger_result results[MAX + 1];
-    struct ledger_verdict verdicts[MAX + 1];
+    struct ledger_skip skips[MAX + 1];
     struct ledger_cursor cursors[MAX + 1];
     struct ledger_segment segments[MAX + 1];
     for (size_t i = 0; i <= MAX; i++) {
         claims[i] = (struct ledger_claim){.occurrence = least, .attempt = 1, .count = 1};
         results[i] =
             (struct ledger_result){.occurrence = least, .attempt = 1, .status = LEDGER_DENIED, .count = 1};
-        verdicts[i] = (struct ledger_verdict){.occurrence = least, .count = 1, .status = LEDGER_DENIED};
-        cursors[i] = (struct ledger_cursor){.job = "a/b", .life = 1};
+        skips[i] = (struct ledger_skip){.occurrence = least, .count = 1, .status = LEDGER_DENIED};
+        cursors[i] = (struct ledger_cursor){.job = "a/b", .incarnation = 1};
         segments[i] = (struct ledger_segment){.index = 1};
         segments[i].hash = ledger_segment_hash(&segments[i]);
     }
@@ -515,7 +517,7 @@ static void a_body_has_1_to_64_items(void **state)
         bool is_allowed = count >= 1 && count <= MAX;
         assert_int_equal(accepts_ledger_claims(claims, count), is_allowed);
         assert_int_equal(accepts_ledger_results(results, count), is_allowed);
-        assert_int_equal(accepts_ledger_verdicts(verdicts, count), is_allowed);
+        assert_int_equal(accepts_ledger_skips(skips, count), is_allowed);
         assert_int_equal(accepts_ledger_cursors(cursors, count), is_allowed);
         assert_int_equal(accepts_ledger_segments(segments, count), is_allowed);
     }
@@ -529,7 +531,7 @@ static void flood_of_empty_items_is_rejected(void **state)
         buffer_add(&body, "\x0a\x00", 2);
     assert_false(round_ledger_claims(buffer_view(&body)));
     assert_false(round_ledger_results(buffer_view(&body)));
-    assert_false(round_ledger_verdicts(buffer_view(&body)));
+    assert_false(round_ledger_skips(buffer_view(&body)));
     assert_false(round_ledger_cursors(buffer_view(&body)));
     assert_false(round_ledger_segments(buffer_view(&body)));
     buffer_deinit(&body);
@@ -541,7 +543,7 @@ static void missing_required_fields_are_rejected(void **state)
     static const uint8_t empty_item[] = {0x0a, 0};
     assert_false(round_ledger_claims(bytes_of(empty_item, 2)));
     assert_false(round_ledger_results(bytes_of(empty_item, 2)));
-    assert_false(round_ledger_verdicts(bytes_of(empty_item, 2)));
+    assert_false(round_ledger_skips(bytes_of(empty_item, 2)));
     assert_false(round_ledger_cursors(bytes_of(empty_item, 2)));
     // An encoded cursor for job a/b, incarnation 1, with an empty epoch. `without` omits the epoch entirely.
     static const uint8_t cursor[] = {0x0a, 9, 0x0a, 3, 'a', '/', 'b', 0x10, 1, 0x3a, 0};

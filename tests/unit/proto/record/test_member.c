@@ -187,7 +187,7 @@ static void largest_alive_record_fits_in_a_rumor(void **state)
     member_alive_encode(&alive, &body);
     assert_true(round_member_alive(buffer_view(&body)));
     envelope_sign(&signer, ENVELOPE_ALIVE, buffer_view(&body), &record);
-    assert_true(record.size <= LIMIT_RUMOUR_RECORD_SIZE_MAX);
+    assert_true(record.size <= LIMIT_RUMOR_RECORD_SIZE_MAX);
     assert_int_equal(envelope_parse(buffer_view(&record), &envelope), 0);
     buffer_deinit(&body);
     buffer_deinit(&record);

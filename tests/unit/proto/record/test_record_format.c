@@ -1,5 +1,5 @@
-// test_record_format.c - golden test of the encoding of every record kind, so that signed formats do not change by
-// accident.
+// test_record_format.c - golden test of the encoding of every record kind, so that signed formats do not
+// change by accident.
 //
 // Change an entry only for a deliberate format change, and only before the first release.
 #include "tests/unit/support/support_records.h"
@@ -19,11 +19,11 @@ static const struct {
     {ENVELOPE_INVITE, 86, "0b7a4d9ac0d36fcf"},     {ENVELOPE_ADMISSION, 103, "18e08b070ada7d9d"},
     {ENVELOPE_KEYS, 77, "445bd3cd80e64176"},       {ENVELOPE_NODE, 80, "282fd367a8f22db6"},
     {ENVELOPE_DEFINITION, 78, "19e712bb68c1ec78"}, {ENVELOPE_PAUSE, 120, "2da4d271944075f3"},
-    {ENVELOPE_DELETE, 28, "08b11abfaa83bae5"},     {ENVELOPE_ORDER, 98, "13381ee329f82545"},
+    {ENVELOPE_DELETE, 28, "08b11abfaa83bae5"},     {ENVELOPE_RUN_REQUEST, 98, "13381ee329f82545"},
     {ENVELOPE_EVENT, 52, "71e6dea357ab3164"},      {ENVELOPE_ALIVE, 110, "1abbcfb97961d929"},
     {ENVELOPE_LEAVE, 4, "fabf172dc842d945"},       {ENVELOPE_SUSPICION, 24, "a7022bc8413a0897"},
     {ENVELOPE_CLAIM, 159, "ad580d80c77d04ca"},     {ENVELOPE_RESULT, 147, "77aa086a323e86c4"},
-    {ENVELOPE_VERDICT, 58, "cca9ea7679b45ef9"},    {ENVELOPE_CURSOR, 66, "4d6d02614d252acd"},
+    {ENVELOPE_SKIP, 58, "cca9ea7679b45ef9"},       {ENVELOPE_CURSOR, 66, "4d6d02614d252acd"},
     {ENVELOPE_SEGMENT, 109, "1ed552fa9c3d48d6"},
 };
 

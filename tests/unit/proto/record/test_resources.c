@@ -30,7 +30,7 @@ static void amounts_are_read_and_printed(void **state)
     (void)state;
     for (size_t i = 0; i < COUNT_OF(ROWS); i++) {
         struct resources_item item;
-        char text[RESOURCES_TEXT_ROOM];
+        char text[RESOURCES_TEXT_SIZE];
         assert_null(resources_parse(ROWS[i].name, ROWS[i].text, &item));
         assert_string_equal(item.name, ROWS[i].name);
         assert_int_equal(item.amount, ROWS[i].amount);
@@ -44,7 +44,7 @@ static void amounts_are_read_and_printed(void **state)
 static void assert_round_trip(struct resources_item item)
 {
     struct resources_item again;
-    char text[RESOURCES_TEXT_ROOM];
+    char text[RESOURCES_TEXT_SIZE];
     resources_print(&item, false, text);
     assert_null(resources_parse(item.name, text, &again));
     assert_int_equal(again.amount, item.amount);

@@ -25,12 +25,12 @@
 static const uint8_t BOOT[BOOT_ID_SIZE] = {0xb0};
 
 struct world {
-    char path[SUPPORT_DIR_ROOM];
+    char path[SUPPORT_DIR_SIZE];
     int directory;
     struct support_trust trust;
-    struct evidence evidence;
+    struct verified_records evidence;
     struct zone_files zones;
-    struct seen seen;
+    struct replay_guard seen;
     struct processes processes;
     struct policy policies[2];
     struct account_cache accounts;
@@ -44,10 +44,10 @@ static void feed_job(struct world *world, const char *user)
     struct envelope_signer alice = support_signer(&world->trust.fleet, SUPPORT_ALICE);
     struct definition definition = support_definition("job"); // every minute
     struct buffer envelope = {0};
-    struct evidence_answer answer;
+    struct verified_answer answer;
     snprintf(definition.user, sizeof definition.user, "%s", user);
     struct hash id = support_sign_definition(&alice, &definition, &envelope).hash;
-    assert_int_equal(evidence_feed(&world->evidence, buffer_view(&envelope), &answer), 0);
+    assert_int_equal(verified_feed(&world->evidence, buffer_view(&envelope), &answer), 0);
     assert_true(answer.ok);
     world->start = (struct frame_start){.definition = id,
                                         .due_ms = NOW_MS / 60000 * 60000,
@@ -69,7 +69,7 @@ static int set_up(void **state)
     struct support_envelope node = support_sign_node(&alice, SUPPORT_NODE, NULL, 1, 1);
     const struct bytes entry = buffer_view(&world->trust.log.entries[0]->envelope);
     const struct bytes record = buffer_view(&node.bytes);
-    struct evidence_initial first = {.pin = {.fleet = world->trust.fleet,
+    struct verified_initial first = {.pin = {.fleet = world->trust.fleet,
                                              .node_key = support_signer(NULL, SUPPORT_NODE).key,
                                              .node_name = "nas"},
                                      .genesis = buffer_view(&world->trust.genesis),
@@ -77,8 +77,8 @@ static int set_up(void **state)
                                      .authority_count = 1,
                                      .node = &record,
                                      .node_count = 1};
-    assert_int_equal(evidence_create(world->directory, &first), 0);
-    assert_true(evidence_open(&world->evidence, world->directory, &reason));
+    assert_int_equal(verified_create(world->directory, &first), 0);
+    assert_true(verified_open(&world->evidence, world->directory, &reason));
     support_envelope_deinit(&node);
     zone_files_init(&world->zones);
     world->tokens = 1000000;
@@ -101,9 +101,9 @@ static int set_up(void **state)
 static int tear_down(void **state)
 {
     struct world *world = *state;
-    evidence_close(&world->evidence);
+    verified_close(&world->evidence);
     zone_files_deinit(&world->zones);
-    seen_deinit(&world->seen);
+    replay_guard_deinit(&world->seen);
     processes_deinit(&world->processes);
     account_cache_deinit(&world->accounts);
     support_trust_deinit(&world->trust);
@@ -193,9 +193,9 @@ static void verified_records_survive_a_restart(void **state)
     struct world *world = *state;
     struct reason reason;
     struct check check;
-    evidence_close(&world->evidence);
-    assert_true(evidence_open(&world->evidence, world->directory, &reason));
-    assert_string_equal(evidence_self(&world->evidence)->name, "node-100");
+    verified_close(&world->evidence);
+    assert_true(verified_open(&world->evidence, world->directory, &reason));
+    assert_string_equal(verified_self(&world->evidence)->name, "node-100");
     assert_int_equal(check_start(&check, &world->check, &world->start), CHECK_NEED);
     assert_memory_equal(&check.needed, &world->start.definition, sizeof check.needed);
     check_deinit(&check);
@@ -207,18 +207,18 @@ static void open_fails_without_matching_pin_and_genesis(void **state)
 {
     struct world *world = *state;
     struct reason reason;
-    evidence_close(&world->evidence);
+    verified_close(&world->evidence);
     assert_int_equal(renameat(world->directory, "authority", world->directory, "away"), 0);
-    assert_false(evidence_open(&world->evidence, world->directory, &reason));
+    assert_false(verified_open(&world->evidence, world->directory, &reason));
     assert_non_null(strstr(reason_text(reason.packed).text, "runner/authority"));
     assert_int_equal(renameat(world->directory, "away", world->directory, "authority"), 0);
     assert_int_equal(unlinkat(world->directory, "pin", 0), 0);
-    assert_false(evidence_open(&world->evidence, world->directory, &reason));
+    assert_false(verified_open(&world->evidence, world->directory, &reason));
     assert_non_null(strstr(reason_text(reason.packed).text, "runner/pin"));
     struct pin other = {.node_name = "nas", .fleet = {{{9}}}};
     assert_int_equal(pin_save(world->directory, &other), 0);
     // The pin belongs to another fleet
-    assert_false(evidence_open(&world->evidence, world->directory, &reason));
+    assert_false(verified_open(&world->evidence, world->directory, &reason));
 }
 
 int main(void)

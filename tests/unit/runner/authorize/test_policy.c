@@ -16,8 +16,8 @@
 #include "tests/unit/support/support_records.h"
 
 struct fixture {
-    char top[SUPPORT_DIR_ROOM];
-    char path[SUPPORT_DIR_ROOM + 16];
+    char top[SUPPORT_DIR_SIZE];
+    char path[SUPPORT_DIR_SIZE + 16];
     struct policy policy;
     struct reason reason;
 };
@@ -43,7 +43,7 @@ static int tear_down(void **state)
 
 static void write_policy(struct fixture *fixture, const char *text)
 {
-    char beside[SUPPORT_DIR_ROOM + 32];
+    char beside[SUPPORT_DIR_SIZE + 32];
     snprintf(beside, sizeof beside, "%s.new", fixture->path);
     FILE *file = fopen(beside, "w");
     fputs(text, file);

@@ -13,8 +13,8 @@
 #include <cmocka.h>
 
 #include "crdt/hlc_stamp.h"
-#include "node/os/clock.h"
 #include "node/io/daemon.h"
+#include "node/os/clock.h"
 #include "node/runner/disk/agent_dir.h"
 #include "node/runner/sandbox/network_child.h"
 #include "tests/unit/support/runner/support_attack.h"
@@ -53,7 +53,7 @@ static void deleted_job_and_old_incarnation_are_denied(void **state)
     struct frame_start first = support_attack_define(runner, &definition);
     assert_true(support_attack_delete(runner, &runner->alice, "job", 2));
     support_attack_denied(runner, &first, 1, "deleted");
-    definition.life = 3;
+    definition.incarnation = 3;
     struct frame_start second = support_attack_define(runner, &definition);
     support_attack_denied(runner, &first, 1, "another definition");
     support_attack_started(runner, &second);
@@ -70,7 +70,7 @@ static void paused_job_is_denied_until_each_pause_is_lifted(void **state)
     struct frame_start start = support_attack_define_plain(runner, "job");
     struct pause pause = {.namespace_name = "main",
                           .name = "job",
-                          .life = 1,
+                          .incarnation = 1,
                           .stamp = support_attack_stamp(),
                           .authority_number = 2};
     struct hash first, second, resume;
@@ -99,7 +99,7 @@ static void pause_arriving_after_its_resume_has_no_effect(void **state)
     struct frame_start start = support_attack_define_plain(runner, "job");
     struct pause pause = {.namespace_name = "main",
                           .name = "job",
-                          .life = 1,
+                          .incarnation = 1,
                           .stamp = support_attack_stamp(),
                           .authority_number = 1};
     struct pause lift = pause;
@@ -239,7 +239,7 @@ static void user_namespace_or_action_out_of_scope_is_denied(void **state)
     support_attack_denied(runner, &start, 2, "scope");
     struct pause pause = {.namespace_name = "www",
                           .name = "job",
-                          .life = 1,
+                          .incarnation = 1,
                           .stamp = support_attack_stamp(),
                           .authority_number = 4};
     assert_false(support_attack_pause(runner, &carol, &pause, &id));

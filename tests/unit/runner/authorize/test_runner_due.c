@@ -30,7 +30,7 @@ static void wrong_selector_node_or_target_is_denied(void **state)
     start = support_attack_define(runner, &definition);
     support_attack_denied(runner, &start, 3, "gw-1");
     definition = support_runner_definition(runner, "ruled-out", "true");
-    char own[NAME_ROOM];
+    char own[NAME_SIZE];
     snprintf(own, sizeof own, "node-%d", SUPPORT_RUNNER_NODE);
     definition.not_nodes = (const char *[]){"gw-1", own};
     definition.not_node_count = 2;
@@ -57,7 +57,7 @@ static void node_cannot_relabel_itself(void **state)
     static const struct label web[] = {{"role", "web"}};
     const struct labels labels = {web, 1};
     struct invite invite = {.token_key = runner->node.key,
-                            .redeemer = runner->self,
+                            .inviter = runner->self,
                             .labels = labels,
                             .uses = 5,
                             .expires_ms = clock_wall_ms() + 3600000,
@@ -290,21 +290,21 @@ static void unknown_zone_and_unpinned_local_zone_are_denied(void **state)
     support_attack_denied(runner, &start, 4, "local");
 }
 
-static struct order some_request(const char *name)
+static struct run_request some_request(const char *name)
 {
-    struct order order = {.action = ORDER_RUN,
-                          .namespace_name = "main",
-                          .life = 1,
-                          .not_before_ms = clock_wall_ms() - 1000,
-                          .not_after_ms = clock_wall_ms() + 600000,
-                          .stamp = support_attack_stamp(),
-                          .authority_number = 1};
+    struct run_request order = {.action = RUN_REQUEST_RUN,
+                                .namespace_name = "main",
+                                .incarnation = 1,
+                                .not_before_ms = clock_wall_ms() - 1000,
+                                .not_after_ms = clock_wall_ms() + 600000,
+                                .stamp = support_attack_stamp(),
+                                .authority_number = 1};
     snprintf(order.name, sizeof order.name, "%s", name);
     clock_entropy(order.random, sizeof order.random);
     return order;
 }
 
-static struct frame_start request_start(struct support_runner *runner, const struct order *order,
+static struct frame_start request_start(struct support_runner *runner, const struct run_request *order,
                                         const struct hash *definition)
 {
     struct buffer envelope = {0};
@@ -325,7 +325,7 @@ static void run_request_is_bound_to_job_nodes_and_window(void **state)
     struct definition definition = support_runner_definition(runner, "job", "true");
     struct hash job = support_attack_define(runner, &definition).definition,
                 other = support_attack_define_plain(runner, "other").definition;
-    struct order order = some_request("job");
+    struct run_request order = some_request("job");
     struct frame_start start = request_start(runner, &order, &job);
     start.due_ms = 1000;
     support_attack_denied(runner, &start, 4, "cannot have a due time");
@@ -360,7 +360,7 @@ static void run_request_is_bound_to_job_nodes_and_window(void **state)
     start = request_start(runner, &order, &job);
     support_attack_denied(runner, &start, 4, "request has expired");
     order = some_request("job");
-    order.life = 3;
+    order.incarnation = 3;
     start = request_start(runner, &order, &job);
     support_attack_denied(runner, &start, 4, "another incarnation");
     start.cause_record.b[0] ^= 1; // a run request that was never signed
@@ -375,7 +375,7 @@ static void a_backfill_starts_the_due_times_of_its_range_once(void **state)
     definition.triggers = &minutely;
     struct hash job = support_attack_define(runner, &definition).definition;
     int64_t last_ms = clock_wall_ms() / 60000 * 60000;
-    struct order order = some_request("job");
+    struct run_request order = some_request("job");
     order.from_ms = last_ms - 200 * 60000LL; // before the job was created
     order.until_ms = last_ms - 100 * 60000LL;
     struct frame_start start = request_start(runner, &order, &job);
@@ -470,7 +470,7 @@ static void a_busy_job_runs_once_at_a_time_unless_it_may_overlap(void **state)
 // --- fan-out tasks ---
 
 static struct frame_start define_parts(struct support_runner *runner, const char *name, const char *text,
-                                       struct parts parts)
+                                       struct spread parts)
 {
     struct definition definition = support_runner_definition(runner, name, text);
     definition.parts = parts;
@@ -481,14 +481,14 @@ static void only_defined_tasks_start_and_each_only_once(void **state)
 {
     struct support_runner *runner = *state;
     struct frame_start start = support_attack_define_plain(runner, "plain");
-    start.part = (struct parts_place){1, 2};
+    start.part = (struct spread_place){1, 2};
     support_attack_denied(runner, &start, 3, "0 numbered tasks");
     start = define_parts(runner, "job", "echo $KATYDID_SHARD/$KATYDID_SHARDS",
-                         (struct parts){.kind = PARTS_SHARDS, .count = 3});
+                         (struct spread){.kind = SPREAD_SHARDS, .count = 3});
     support_attack_denied(runner, &start, 3, "3 numbered tasks"); // the fan-out run itself cannot be started
-    start.part = (struct parts_place){4, 4};
+    start.part = (struct spread_place){4, 4};
     support_attack_denied(runner, &start, 3, "not 4");
-    start.part = (struct parts_place){3, 3};
+    start.part = (struct spread_place){3, 3};
     support_runner_run(runner, &start);
     struct buffer output = support_runner_output(runner);
     assert_true(bytes_equal(buffer_view(&output), bytes_of_text("2/3\n")));
@@ -496,10 +496,10 @@ static void only_defined_tasks_start_and_each_only_once(void **state)
     assert_int_equal(support_runner_wait(runner, 1u << FRAME_ENDED)->start.part.number, 3);
     support_attack_denied(runner, &start, 5, "has already started");
 
-    struct order order = some_request("job");
+    struct run_request order = some_request("job");
     start = request_start(runner, &order, &start.definition);
     support_attack_denied(runner, &start, 3, "3 numbered tasks");
-    for (start.part = (struct parts_place){1, 3}; start.part.number <= 3; start.part.number++) {
+    for (start.part = (struct spread_place){1, 3}; start.part.number <= 3; start.part.number++) {
         support_attack_started(runner, &start);
         support_attack_denied(runner, &start, 5, "has already started");
     }
@@ -509,14 +509,14 @@ static void shards_run_in_parallel_and_keep_their_number_after_restart(void **st
 {
     struct support_runner *runner = *state;
     struct frame_start start =
-        define_parts(runner, "shards", "sleep 60", (struct parts){.kind = PARTS_SHARDS, .count = 2});
-    for (start.part = (struct parts_place){1, 2}; start.part.number <= 2; start.part.number++)
+        define_parts(runner, "shards", "sleep 60", (struct spread){.kind = SPREAD_SHARDS, .count = 2});
+    for (start.part = (struct spread_place){1, 2}; start.part.number <= 2; start.part.number++)
         support_runner_run(runner, &start);
     start.part.number = 1;
     start.due_ms -= 1000;
     support_attack_denied(runner, &start, 5, "busy: 2 of at most 2");
-    start = define_parts(runner, "nodes", "sleep 60", (struct parts){.kind = PARTS_NODES, .count = 2});
-    start.part = (struct parts_place){1, 2};
+    start = define_parts(runner, "nodes", "sleep 60", (struct spread){.kind = SPREAD_NODES, .count = 2});
+    start.part = (struct spread_place){1, 2};
     struct run_id run = support_runner_run(runner, &start);
 
     support_runner_stop(runner, SIGKILL);
@@ -531,9 +531,9 @@ static void shards_run_in_parallel_and_keep_their_number_after_restart(void **st
 static void rolling_task_needs_a_target_and_may_be_late_or_repeated(void **state)
 {
     struct support_runner *runner = *state;
-    struct frame_start start = define_parts(runner, "job", "true", (struct parts){.kind = PARTS_ROLLING});
+    struct frame_start start = define_parts(runner, "job", "true", (struct spread){.kind = SPREAD_ROLLING});
     support_attack_denied(runner, &start, 3, "rolling");
-    struct order order = some_request("job");
+    struct run_request order = some_request("job");
     order.not_before_ms -= CHECK_DAY_MS;
     order.not_after_ms = clock_wall_ms() - 23 * CHECK_HOUR_MS;
     start = request_start(runner, &order, &start.definition);

@@ -10,9 +10,9 @@
 #include <cmocka.h>
 
 #include "crdt/hlc_stamp.h"
+#include "node/core/alerts/alert_policy.h"
 #include "node/core/triggers/sources/boot.h"
 #include "node/core/triggers/sources/member_change.h"
-#include "node/core/alerts/alert_policy.h"
 #include "node/os/clock.h"
 #include "tests/unit/support/runner/support_attack.h"
 
@@ -278,13 +278,13 @@ static void the_shards_of_an_event_count_as_one_start(void **state)
     struct support_runner *runner = *state;
     struct definition definition = support_runner_definition(runner, "sharded", "true");
     definition.triggers = &LISTENS;
-    definition.parts = (struct parts){.kind = PARTS_SHARDS, .count = 100};
+    definition.parts = (struct spread){.kind = SPREAD_SHARDS, .count = 100};
     struct frame_start start = support_attack_define(runner, &definition);
     struct event_record event = deploy_event("deploy");
     start.due_ms = 0;
     start.cause = FRAME_EVENT;
     start.cause_record = send_event(runner, &runner->alice, &event);
-    for (start.part = (struct parts_place){1, 100}; start.part.number <= 100; start.part.number++)
+    for (start.part = (struct spread_place){1, 100}; start.part.number <= 100; start.part.number++)
         support_attack_started(runner, &start);
 }
 
@@ -319,7 +319,7 @@ static void invalid_or_repeated_alert_is_denied(void **state)
     struct frame_start start = define_event(runner, &trigger);
     start.cause_record = (struct hash){{1}};
     support_attack_denied(runner, &start, 4, "not an alert");
-    start.cause_record = news_encode(&(struct news){.kind = NEWS_FAILING, .at_ms = 1});
+    start.cause_record = alert_encode(&(struct alert){.kind = ALERT_FAILING, .at_ms = 1});
     support_attack_started(runner, &start);
     support_attack_denied(runner, &start, 5, "has already started");
 }

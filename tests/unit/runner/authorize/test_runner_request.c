@@ -17,23 +17,23 @@
 static const char *const WORDS[] = {"other"};
 static const char *const VARIABLES[] = {"MODE=full"};
 
-static struct order plain_request(const struct support_runner *runner)
+static struct run_request plain_request(const struct support_runner *runner)
 {
-    struct order order = {.action = ORDER_RUN,
-                          .namespace_name = "main",
-                          .name = "job",
-                          .life = 1,
-                          .not_before_ms = clock_wall_ms() - 1000,
-                          .not_after_ms = clock_wall_ms() + 600000,
-                          .stamp = support_attack_stamp(),
-                          .authority_number = authority_log_get_head(&runner->trust.log).number};
+    struct run_request order = {.action = RUN_REQUEST_RUN,
+                                .namespace_name = "main",
+                                .name = "job",
+                                .incarnation = 1,
+                                .not_before_ms = clock_wall_ms() - 1000,
+                                .not_after_ms = clock_wall_ms() + 600000,
+                                .stamp = support_attack_stamp(),
+                                .authority_number = authority_log_get_head(&runner->trust.log).number};
     clock_entropy(order.random, sizeof order.random);
     return order;
 }
 
-static struct order override_request(const struct support_runner *runner)
+static struct run_request override_request(const struct support_runner *runner)
 {
-    struct order order = plain_request(runner);
+    struct run_request order = plain_request(runner);
     memcpy(order.user, runner->user, sizeof order.user);
     order.has_arguments = true;
     order.arguments = WORDS;
@@ -45,7 +45,8 @@ static struct order override_request(const struct support_runner *runner)
 
 // Signs the request, sends it to the runner and points `start` at it. Returns true if the runner accepts it,
 // and asserts that the record table agrees.
-static bool submit(struct support_runner *runner, uint8_t by, struct order order, struct frame_start *start)
+static bool submit(struct support_runner *runner, uint8_t by, struct run_request order,
+                   struct frame_start *start)
 {
     const struct envelope_signer signer = support_signer(&runner->trust.fleet, by);
     struct buffer envelope = {0};
@@ -87,7 +88,7 @@ static void trigger_only_key_cannot_override_the_command(void **state)
     grant_carol(runner, &scope);
     assert_true(submit(runner, SUPPORT_CAROL, plain_request(runner), &start));
     support_attack_started(runner, &start);
-    struct order order = override_request(runner);
+    struct run_request order = override_request(runner);
     assert_false(submit(runner, SUPPORT_CAROL, order, &start));
     assert_int_equal(support_runner_try(runner, &start)->kind, FRAME_NEED);
     order.user[0] = 0; // disguise the override as a plain request
@@ -112,7 +113,7 @@ static void user_and_node_have_to_be_in_scope(void **state)
     struct scope scope = support_scope_all();
     scope.users = www;
     grant_carol(runner, &scope);
-    struct order order = override_request(runner);
+    struct run_request order = override_request(runner);
     assert_false(submit(runner, SUPPORT_CAROL, order, &start));
     snprintf(order.user, sizeof order.user, "www");
     assert_true(submit(runner, SUPPORT_CAROL, order, &start));
@@ -134,7 +135,7 @@ static void the_policy_sees_the_command_as_it_will_run(void **state)
     support_runner_stop(runner, SIGKILL);
     support_runner_start(runner);
     struct frame_start start = support_attack_define_plain(runner, "job");
-    struct order order = override_request(runner);
+    struct run_request order = override_request(runner);
     assert_true(submit(runner, SUPPORT_ALICE, order, &start));
     support_attack_denied(runner, &start, 2, "policy: denied by line 1");
     order.argument_count = 0;
@@ -146,10 +147,10 @@ static void invalid_overrides_are_malformed(void **state)
 {
     static const char *const bad[][2] = {
         {"A=1", "KATYDID_JOB=x"}, {"A=1", "A=2"}, {"A=1", "B"}, {"A=1", "=2"}};
-    static char large[ORDER_OVERRIDE_SIZE_MAX];
+    static char large[RUN_REQUEST_OVERRIDE_SIZE_MAX];
     struct support_runner *runner = *state;
     struct frame_start start = {0};
-    struct order order = override_request(runner);
+    struct run_request order = override_request(runner);
     order.variable_count = 2;
     for (size_t i = 0; i < COUNT_OF(bad); i++) {
         order.variables = bad[i];
@@ -165,20 +166,20 @@ static void invalid_overrides_are_malformed(void **state)
     assert_false(submit(runner, SUPPORT_ALICE, order, &start));
 }
 
-// Older builds would skip the override fields, so an override uses an action above ORDER_EMIT, which they
-// reject.
+// Older builds would skip the override fields, so an override uses an action above RUN_REQUEST_EMIT, which
+// they reject.
 static void override_is_encoded_as_a_separate_action(void **state)
 {
-    struct order order = override_request(*state);
+    struct run_request order = override_request(*state);
     struct buffer body = {0};
     struct arena arena = {0};
-    order_encode(&order, &body);
+    run_request_encode(&order, &body);
     // Field 2 (the action) follows field 1 (the random bytes)
     uint8_t *action = body.data + 2 + sizeof order.random;
     assert_int_equal(action[0], 2 << 3);
-    assert_true(action[1] > ORDER_EMIT);
-    action[1] = ORDER_RUN;
-    assert_int_equal(order_decode(buffer_view(&body), &arena, &order), CHANGE_MALFORMED);
+    assert_true(action[1] > RUN_REQUEST_EMIT);
+    action[1] = RUN_REQUEST_RUN;
+    assert_int_equal(run_request_decode(buffer_view(&body), &arena, &order), CHANGE_MALFORMED);
     arena_deinit(&arena);
     buffer_deinit(&body);
 }

@@ -35,7 +35,7 @@ static struct frame_start define(struct support_runner *runner, const char *cons
 
 static struct ledger_result result_of(const char *job, int64_t due_ms, enum ledger_status status)
 {
-    struct ledger_result result = {.occurrence = {.life = 1, .schedule_version = 1, .due_ms = due_ms},
+    struct ledger_result result = {.occurrence = {.incarnation = 1, .schedule_version = 1, .due_ms = due_ms},
                                    .run = {{7}},
                                    .attempt = 1,
                                    .status = status,
@@ -123,7 +123,7 @@ static void result_of_a_single_shard_is_rejected(void **state)
     struct support_runner *runner = *state;
     struct frame_start start = define(runner, UP, 1);
     struct ledger_result result = result_of("main/up", support_runner_due(), LEDGER_OK);
-    result.occurrence.target = parts_target((struct parts_place){2, 8});
+    result.occurrence.target = spread_target((struct spread_place){2, 8});
     start.cause_record = occurrence_of(&result);
     assert_false(send_proof(runner, &runner->node, &result, &start.cause_record, 0));
     assert_needed(runner, &start);
@@ -194,11 +194,11 @@ static void dependent_starts_are_rate_limited_per_hour(void **state)
 {
     struct support_runner *runner = *state;
     struct frame_start start = define(runner, UP, 1);
-    for (int i = 0; i <= PACE_AFTER_PER_HOUR; i++) {
+    for (int i = 0; i <= RATE_LIMIT_AFTER_PER_HOUR; i++) {
         const struct ledger_result result = result_of("main/up", support_runner_due() - i, LEDGER_OK);
         start.cause_record = occurrence_of(&result);
         assert_true(send_proof(runner, &runner->node, &result, &start.cause_record, 0));
-        if (i == PACE_AFTER_PER_HOUR) {
+        if (i == RATE_LIMIT_AFTER_PER_HOUR) {
             support_attack_denied(runner, &start, 4, "within an hour");
             break;
         }

@@ -23,7 +23,7 @@
 #define ZEROES "00000000000000000000000000000000"
 #define ANY_6  ZEROES " 00 " ZEROES " 00 " ZEROES
 
-static char top[SUPPORT_DIR_ROOM];
+static char top[SUPPORT_DIR_SIZE];
 static struct sensors_machine machine;
 
 static int set_up(void **state)
@@ -43,7 +43,7 @@ static int tear_down(void **state)
 
 static const char *path_of(const char *name)
 {
-    static char path[2 * SUPPORT_DIR_ROOM];
+    static char path[2 * SUPPORT_DIR_SIZE];
     snprintf(path, sizeof path, "%s/%s", top, name);
     assert_int_equal(file_make_parents(path, 0755), 0);
     return path;
@@ -202,11 +202,11 @@ static void empty_tree_reports_every_sensor_missing(void **state)
             "missing");
 }
 
-static int settled(struct readings *readings, const struct conditions *when, uint64_t now_ms)
+static int settled(struct sensor_cache *readings, const struct conditions *when, uint64_t now_ms)
 {
     struct reason reason;
     int outcome;
-    while ((outcome = readings_evaluate(readings, when, now_ms, &reason)) == READINGS_PENDING)
+    while ((outcome = sensor_cache_evaluate(readings, when, now_ms, &reason)) == SENSOR_CACHE_PENDING)
         usleep(1000);
     return outcome;
 }
@@ -218,23 +218,24 @@ static void hanging_sensor_does_not_block_and_readings_are_cached(void **state)
     const struct conditions_item items[] = {item_of(CONDITIONS_LOAD, "1"),
                                             item_of(CONDITIONS_TEMPERATURE, "1")};
     const struct conditions load = {items, 1}, both = {items, 2};
-    struct readings *readings = readings_new(&machine);
+    struct sensor_cache *readings = sensor_cache_new(&machine);
     struct reason reason;
     uint64_t now_ms = clock_now_ms();
     assert_int_equal(mkfifo(path_of("proc/loadavg"), 0600), 0);
-    assert_int_equal(readings_evaluate(readings, &load, now_ms, &reason), READINGS_PENDING);
+    assert_int_equal(sensor_cache_evaluate(readings, &load, now_ms, &reason), SENSOR_CACHE_PENDING);
     assert_int_equal(settled(readings, &both, now_ms), SENSORS_MISSING);
-    assert_int_equal(readings_evaluate(readings, &load, now_ms + READINGS_TIMEOUT_MS, &reason),
+    assert_int_equal(sensor_cache_evaluate(readings, &load, now_ms + SENSOR_CACHE_TIMEOUT_MS, &reason),
                      SENSORS_NOT_NOW);
     assert_string_equal(reason_text(reason.packed).text, "the sensor for load_below does not answer");
     put("proc/loadavg", "0.50");
     assert_int_equal(settled(readings, &load, now_ms), 0);
     unlink(path_of("proc/loadavg"));
     put("proc/loadavg", "7.00");
-    assert_int_equal(settled(readings, &load, now_ms + READINGS_FRESH_MS - 1), 0);
-    assert_int_not_equal(readings_evaluate(readings, &load, clock_now_ms() + READINGS_FRESH_MS, &reason), 0);
+    assert_int_equal(settled(readings, &load, now_ms + SENSOR_CACHE_FRESH_MS - 1), 0);
+    assert_int_not_equal(
+        sensor_cache_evaluate(readings, &load, clock_now_ms() + SENSOR_CACHE_FRESH_MS, &reason), 0);
     assert_int_equal(settled(readings, &load, now_ms), SENSORS_NOT_NOW);
-    readings_free(readings);
+    sensor_cache_free(readings);
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)

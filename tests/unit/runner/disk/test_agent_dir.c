@@ -18,8 +18,8 @@
 #include "tests/unit/support/support_dir.h"
 
 struct world {
-    char top[SUPPORT_DIR_ROOM];
-    char path[SUPPORT_DIR_ROOM + 16];
+    char top[SUPPORT_DIR_SIZE];
+    char path[SUPPORT_DIR_SIZE + 16];
     struct agent_dir dir;
 };
 
@@ -130,7 +130,7 @@ static void missing_node_is_reported_as_absent(void **state)
 {
     struct world *world = *state;
     struct agent_dir dir;
-    char path[SUPPORT_DIR_ROOM + 16];
+    char path[SUPPORT_DIR_SIZE + 16];
     snprintf(path, sizeof path, "%s/none", world->top);
     assert_int_equal(agent_dir_open(&dir, path), AGENT_DIR_ABSENT);
     agent_dir_close(&dir);

@@ -22,7 +22,7 @@
 #include "tests/unit/support/support_dir.h"
 
 struct world {
-    char path[SUPPORT_DIR_ROOM];
+    char path[SUPPORT_DIR_SIZE];
     int directory;
 };
 
@@ -52,14 +52,14 @@ static void collect(void *context, struct bytes payload)
     buffer_add_u8(seen, ',');
 }
 
-static void open_log(struct world *world, struct applog *log, struct buffer *seen)
+static void open_log(struct world *world, struct append_log *log, struct buffer *seen)
 {
-    assert_int_equal(applog_open(log, world->directory, "log", collect, seen), 0);
+    assert_int_equal(append_log_open(log, world->directory, "log", collect, seen), 0);
 }
 
-static void append(struct applog *log, const char *text)
+static void append(struct append_log *log, const char *text)
 {
-    assert_int_equal(applog_append(log, bytes_of_text(text)), 0);
+    assert_int_equal(append_log_append(log, bytes_of_text(text)), 0);
 }
 
 static bool seen_is(const struct buffer *seen, const char *text)
@@ -70,7 +70,7 @@ static bool seen_is(const struct buffer *seen, const char *text)
 // Writes three entries. Returns the file's content and stores the end offsets of the header and each entry.
 static struct buffer write_three(struct world *world, size_t ret_ends[4])
 {
-    struct applog log;
+    struct append_log log;
     struct buffer seen = {0}, file = {0};
     open_log(world, &log, &seen);
     ret_ends[0] = (size_t)log.size_bytes;
@@ -79,11 +79,11 @@ static struct buffer write_three(struct world *world, size_t ret_ends[4])
         append(&log, texts[i]);
         ret_ends[i + 1] = (size_t)log.size_bytes;
     }
-    assert_int_equal(applog_sync(&log), 0);
+    assert_int_equal(append_log_sync(&log), 0);
     uint8_t content[4096];
     ssize_t size = pread(log.fd, content, (size_t)log.size_bytes, 0);
     buffer_add(&file, content, (size_t)size);
-    applog_close(&log);
+    append_log_close(&log);
     buffer_deinit(&seen);
     return file;
 }
@@ -97,7 +97,7 @@ static void put_file(struct world *world, struct bytes content)
 
 static void appended_entries_are_read_back(void **state)
 {
-    struct applog log;
+    struct append_log log;
     struct buffer seen = {0};
     size_t ends[4];
     struct buffer file = write_three(*state, ends);
@@ -106,11 +106,11 @@ static void appended_entries_are_read_back(void **state)
     assert_int_equal(log.torn_bytes, 0);
     assert_int_equal(log.damaged_bytes, 0);
     append(&log, "fourth");
-    applog_close(&log);
+    append_log_close(&log);
     buffer_clear(&seen);
     open_log(*state, &log, &seen);
     assert_true(seen_is(&seen, "first,second,third one,fourth,"));
-    applog_close(&log);
+    append_log_close(&log);
     buffer_deinit(&seen);
     buffer_deinit(&file);
 }
@@ -129,7 +129,7 @@ static void a_tail_torn_at_any_byte_costs_only_the_torn_entry(void **state)
     struct buffer file = write_three(*state, ends);
     for (size_t size = 0; size <= file.size; size++)
         for (int zeroes = 0; zeroes <= 1; zeroes++) { // with and without trailing zeroes
-            struct applog log;
+            struct append_log log;
             struct buffer seen = {0}, torn = {0};
             buffer_add(&torn, file.data, size);
             for (int i = 0; zeroes && size >= ends[0] && i < 300; i++)
@@ -143,12 +143,12 @@ static void a_tail_torn_at_any_byte_costs_only_the_torn_entry(void **state)
             if (!zeroes)
                 assert_int_equal(log.torn_bytes > 0, !on_border);
             append(&log, "after");
-            applog_close(&log);
+            append_log_close(&log);
             buffer_clear(&seen);
             open_log(*state, &log, &seen);
             assert_memory_equal(seen.data + seen.size - 6, "after,", 6);
             assert_int_equal(log.torn_bytes + log.damaged_bytes, 0);
-            applog_close(&log);
+            append_log_close(&log);
             buffer_deinit(&seen);
             buffer_deinit(&torn);
         }
@@ -161,7 +161,7 @@ static void a_flipped_bit_costs_only_the_entry_it_is_in(void **state)
     struct buffer file = write_three(*state, ends);
     const char *const left[3] = {"second,third one,", "first,third one,", "first,second,"};
     for (size_t bit = ends[0] * 8; bit < ends[3] * 8; bit++) {
-        struct applog log;
+        struct append_log log;
         struct buffer seen = {0};
         file.data[bit / 8] ^= (uint8_t)(1u << (bit % 8));
         put_file(*state, buffer_view(&file));
@@ -170,7 +170,7 @@ static void a_flipped_bit_costs_only_the_entry_it_is_in(void **state)
         assert_true(seen_is(&seen, left[hit]));
         assert_true(log.torn_bytes + log.damaged_bytes > 0);
         assert_int_equal(log.torn_bytes > 0, hit == 2);
-        applog_close(&log);
+        append_log_close(&log);
         buffer_deinit(&seen);
         file.data[bit / 8] ^= (uint8_t)(1u << (bit % 8));
     }
@@ -179,10 +179,11 @@ static void a_flipped_bit_costs_only_the_entry_it_is_in(void **state)
 
 static void another_kind_of_file_is_refused_and_left_alone(void **state)
 {
-    struct applog log;
+    struct append_log log;
     struct buffer seen = {0};
     put_file(*state, bytes_of_text("SQLite format 3, or anything else"));
-    assert_int_equal(applog_open(&log, ((struct world *)*state)->directory, "log", collect, &seen), -EBADMSG);
+    assert_int_equal(append_log_open(&log, ((struct world *)*state)->directory, "log", collect, &seen),
+                     -EBADMSG);
     int fd = openat(((struct world *)*state)->directory, "log", O_RDONLY | O_CLOEXEC);
     char content[8];
     assert_int_equal(read(fd, content, 6), 6);
@@ -190,33 +191,33 @@ static void another_kind_of_file_is_refused_and_left_alone(void **state)
     close(fd);
 }
 
-static void write_kept(void *context, struct applog *fresh)
+static void write_kept(void *context, struct append_log *fresh)
 {
     (void)context;
-    applog_append_buffered(fresh, bytes_of_text("kept"));
+    append_log_append_buffered(fresh, bytes_of_text("kept"));
 }
 
 static void replace_keeps_new_entries_and_allows_appends(void **state)
 {
-    struct applog log;
+    struct append_log log;
     struct buffer seen = {0};
     size_t ends[4];
     struct buffer file = write_three(*state, ends);
     open_log(*state, &log, &seen);
-    assert_int_equal(applog_replace(&log, write_kept, NULL), 0);
+    assert_int_equal(append_log_replace(&log, write_kept, NULL), 0);
     append(&log, "more");
-    applog_close(&log);
+    append_log_close(&log);
     buffer_clear(&seen);
     open_log(*state, &log, &seen);
     assert_true(seen_is(&seen, "kept,more,"));
-    applog_close(&log);
+    append_log_close(&log);
     buffer_deinit(&seen);
     buffer_deinit(&file);
 }
 
 static void a_failed_replacement_changes_nothing(void **state)
 {
-    struct applog log;
+    struct append_log log;
     struct buffer seen = {0};
     size_t ends[4];
     struct buffer file = write_three(*state, ends);
@@ -227,23 +228,23 @@ static void a_failed_replacement_changes_nothing(void **state)
     signal(SIGXFSZ, SIG_IGN);
     const struct rlimit within_first_entry = {20, limit.rlim_max};
     assert_int_equal(setrlimit(RLIMIT_FSIZE, &within_first_entry), 0);
-    int outcome = applog_replace(&log, write_kept, NULL);
+    int outcome = append_log_replace(&log, write_kept, NULL);
     assert_int_equal(setrlimit(RLIMIT_FSIZE, &limit), 0);
     assert_int_equal(outcome, -EFBIG);
     append(&log, "more");
-    applog_close(&log);
+    append_log_close(&log);
     buffer_clear(&seen);
     open_log(*state, &log, &seen);
     assert_true(seen_is(&seen, "first,second,third one,more,"));
     assert_int_equal(fstatat(((struct world *)*state)->directory, "log.new", &status, 0), -1);
-    applog_close(&log);
+    append_log_close(&log);
     buffer_deinit(&seen);
     buffer_deinit(&file);
 }
 
 static void appends_use_preallocated_space(void **state)
 {
-    struct applog log;
+    struct append_log log;
     struct buffer seen = {0};
     struct stat before, after;
     open_log(*state, &log, &seen);
@@ -254,14 +255,14 @@ static void appends_use_preallocated_space(void **state)
         append(&log, "another one");
     assert_int_equal(fstat(log.fd, &after), 0);
     assert_int_equal(before.st_blocks, after.st_blocks);
-    applog_close(&log);
+    append_log_close(&log);
     buffer_deinit(&seen);
 }
 
 // Runs in a child process on its own tmpfs. Returns 0 on success, or 99 if mounting is not permitted.
 static int fill_a_small_disk(struct world *world)
 {
-    struct applog log;
+    struct append_log log;
     struct buffer seen = {0};
     const struct bytes entry = {(const uint8_t[60000]){1}, 60000};
     if (unshare(CLONE_NEWNS) != 0 || mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL) != 0 ||
@@ -269,19 +270,19 @@ static int fill_a_small_disk(struct world *world)
         return 99;
     int directory = open(world->path, O_RDONLY | O_DIRECTORY | O_CLOEXEC), null = open("/dev/null", O_WRONLY);
     dup2(null, STDERR_FILENO);
-    if (applog_open(&log, directory, "log", collect, &seen) != 0)
+    if (append_log_open(&log, directory, "log", collect, &seen) != 0)
         return 1;
-    if (!ballast_make(directory))
+    if (!reserve_file_make(directory))
         return 2;
     int r = 0;
-    while (r == 0 && ballast_exists(directory) && log.size_bytes < 16u << 20)
-        r = applog_append(&log, entry);
-    if (r != 0 || ballast_exists(directory))
+    while (r == 0 && reserve_file_exists(directory) && log.size_bytes < 16u << 20)
+        r = append_log_append(&log, entry);
+    if (r != 0 || reserve_file_exists(directory))
         return 3; // the append that hit the full disk should have used the reserve file
     while (r == 0)
-        r = applog_append(&log, entry);
+        r = append_log_append(&log, entry);
     uint64_t size = log.size_bytes;
-    if (r != -ENOSPC || applog_append(&log, bytes_of_text("small")) != 0 || log.size_bytes <= size)
+    if (r != -ENOSPC || append_log_append(&log, bytes_of_text("small")) != 0 || log.size_bytes <= size)
         return 4; // a small entry should still fit in the preallocated space
     return 0;
 }

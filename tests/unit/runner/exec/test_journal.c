@@ -18,7 +18,7 @@
 #define NOW 1790000000000LL
 
 struct fixture {
-    char path[SUPPORT_DIR_ROOM];
+    char path[SUPPORT_DIR_SIZE];
     int directory;
     struct journal journal;
     struct journal_leftover left[16];
@@ -64,14 +64,14 @@ static int tear_down(void **state)
     return 0;
 }
 
-static struct seen_key key_of(const char *job, uint16_t trigger, int64_t due_ms)
+static struct replay_guard_key key_of(const char *job, uint16_t trigger, int64_t due_ms)
 {
     struct ledger_occurrence occurrence = {
-        .life = 1, .schedule_version = 1, .trigger = trigger, .due_ms = due_ms};
+        .incarnation = 1, .schedule_version = 1, .trigger = trigger, .due_ms = due_ms};
     snprintf(occurrence.job, sizeof occurrence.job, "%s", job);
-    if (trigger == OCCURRENCE_ORDER)
+    if (trigger == OCCURRENCE_RUN_REQUEST)
         memcpy(occurrence.cause.b, &due_ms, sizeof due_ms);
-    return seen_key_of(&occurrence);
+    return replay_guard_key_of(&occurrence);
 }
 
 static struct run_id run_number(uint64_t number)
@@ -81,7 +81,7 @@ static struct run_id run_number(uint64_t number)
     return run;
 }
 
-static int start(struct fixture *fixture, uint64_t run, const struct seen_key *key, uint16_t attempt)
+static int start(struct fixture *fixture, uint64_t run, const struct replay_guard_key *key, uint16_t attempt)
 {
     struct journal_leftover leftover = {.frame = {.kind = FRAME_STARTED,
                                                   .run = run_number(run),
@@ -115,7 +115,7 @@ static void acknowledge(struct fixture *fixture, uint64_t run)
 static void unfinished_run_is_found_after_restart(void **state)
 {
     struct fixture *fixture = *state;
-    struct seen_key key = key_of("main/a", 0, 1000);
+    struct replay_guard_key key = key_of("main/a", 0, 1000);
     assert_int_equal(start(fixture, 1, &key, 2), 0);
     reopen(fixture);
     assert_int_equal(fixture->left_count, 1);
@@ -123,13 +123,13 @@ static void unfinished_run_is_found_after_restart(void **state)
     assert_int_equal(fixture->left[0].frame.start.attempt, 2);
     assert_int_equal(fixture->left[0].frame.start.generation, 3);
     assert_string_equal((const char *)fixture->left[0].boot, "boot-of-today");
-    assert_int_equal(seen_attempt(&fixture->journal.seen, &key), 2);
+    assert_int_equal(replay_guard_attempt(&fixture->journal.seen, &key), 2);
 }
 
 static void result_is_resent_until_acknowledged(void **state)
 {
     struct fixture *fixture = *state;
-    struct seen_key key = key_of("main/a", 0, 1000);
+    struct replay_guard_key key = key_of("main/a", 0, 1000);
     assert_int_equal(start(fixture, 1, &key, 1), 0);
     end(fixture, 1, 3);
     reopen(fixture);
@@ -142,42 +142,43 @@ static void result_is_resent_until_acknowledged(void **state)
     assert_int_equal(journal_sync(&fixture->journal, NOW), 0);
     reopen(fixture);
     assert_int_equal(fixture->left_count, 0);
-    assert_int_equal(seen_attempt(&fixture->journal.seen, &key), 1);
+    assert_int_equal(replay_guard_attempt(&fixture->journal.seen, &key), 1);
 }
 
 static void every_key_field_distinguishes_occurrences(void **state)
 {
     struct fixture *fixture = *state;
-    struct seen_key key = key_of("main/a", 0, 1000);
+    struct replay_guard_key key = key_of("main/a", 0, 1000);
     assert_int_equal(start(fixture, 1, &key, 1), 0);
-    const struct seen_key others[] = {key_of("main/b", 0, 1000), key_of("main/a", 1, 1000),
-                                      key_of("main/a", 0, 1001), key_of("main/a", OCCURRENCE_ORDER, 1000)};
+    const struct replay_guard_key others[] = {key_of("main/b", 0, 1000), key_of("main/a", 1, 1000),
+                                              key_of("main/a", 0, 1001),
+                                              key_of("main/a", OCCURRENCE_RUN_REQUEST, 1000)};
     for (size_t i = 0; i < COUNT_OF(others); i++)
-        assert_int_equal(seen_attempt(&fixture->journal.seen, &others[i]), 0);
-    assert_int_equal(seen_attempt(&fixture->journal.seen, &key), 1);
+        assert_int_equal(replay_guard_attempt(&fixture->journal.seen, &others[i]), 0);
+    assert_int_equal(replay_guard_attempt(&fixture->journal.seen, &key), 1);
 }
 
 static void run_request_is_identified_by_its_cause_only(void **state)
 {
     struct fixture *fixture = *state;
     struct ledger_occurrence order = {
-        .job = "main/a", .life = 1, .trigger = OCCURRENCE_ORDER, .cause = {{7}}};
-    struct seen_key key = seen_key_of(&order);
+        .job = "main/a", .incarnation = 1, .trigger = OCCURRENCE_RUN_REQUEST, .cause = {{7}}};
+    struct replay_guard_key key = replay_guard_key_of(&order);
     assert_int_equal(start(fixture, 1, &key, 1), 0);
     order.due_ms = 5;
     order.target.b[0] = 1;
     order.schedule_version = 9;
-    key = seen_key_of(&order);
-    assert_int_equal(seen_attempt(&fixture->journal.seen, &key), 1);
+    key = replay_guard_key_of(&order);
+    assert_int_equal(replay_guard_attempt(&fixture->journal.seen, &key), 1);
     order.cause.b[1] = 1;
-    key = seen_key_of(&order);
-    assert_int_equal(seen_attempt(&fixture->journal.seen, &key), 0);
+    key = replay_guard_key_of(&order);
+    assert_int_equal(replay_guard_attempt(&fixture->journal.seen, &key), 0);
 }
 
 static void torn_start_record_is_discarded(void **state)
 {
     struct fixture *fixture = *state;
-    struct seen_key first = key_of("main/a", 0, 1000), second = key_of("main/a", 0, 2000);
+    struct replay_guard_key first = key_of("main/a", 0, 1000), second = key_of("main/a", 0, 2000);
     assert_int_equal(start(fixture, 1, &first, 1), 0);
     uint64_t before = fixture->journal.log.size_bytes;
     assert_int_equal(start(fixture, 2, &second, 1), 0);
@@ -189,22 +190,22 @@ static void torn_start_record_is_discarded(void **state)
         close(fd);
         open_journal(fixture);
         assert_int_equal(fixture->left_count, 1);
-        assert_int_equal(seen_attempt(&fixture->journal.seen, &first), 1);
-        assert_int_equal(seen_attempt(&fixture->journal.seen, &second), 0);
+        assert_int_equal(replay_guard_attempt(&fixture->journal.seen, &first), 1);
+        assert_int_equal(replay_guard_attempt(&fixture->journal.seen, &second), 0);
     }
 }
 
 static void compaction_keeps_live_entries_and_shrinks_the_file(void **state)
 {
     struct fixture *fixture = *state;
-    struct seen_key open_key = key_of("main/open", 0, 1), ended_key = key_of("main/ended", 0, 1);
+    struct replay_guard_key open_key = key_of("main/open", 0, 1), ended_key = key_of("main/ended", 0, 1);
     struct stat status;
     assert_int_equal(start(fixture, 1000001, &open_key, 1), 0);
     assert_int_equal(start(fixture, 1000002, &ended_key, 1), 0);
     end(fixture, 1000002, 4);
     uint64_t largest = 0;
     for (uint64_t i = 1; i <= 6000; i++) {
-        struct seen_key key = key_of("main/a", 0, (int64_t)i);
+        struct replay_guard_key key = key_of("main/a", 0, (int64_t)i);
         assert_int_equal(start(fixture, i, &key, 1), 0);
         end(fixture, i, 0);
         acknowledge(fixture, i);
@@ -217,93 +218,93 @@ static void compaction_keeps_live_entries_and_shrinks_the_file(void **state)
     reopen(fixture);
     assert_int_equal(fixture->left_count, 2);
     for (uint64_t i = 1; i <= 6000; i++) {
-        struct seen_key key = key_of("main/a", 0, (int64_t)i);
-        assert_int_equal(seen_attempt(&fixture->journal.seen, &key), 1);
+        struct replay_guard_key key = key_of("main/a", 0, (int64_t)i);
+        assert_int_equal(replay_guard_attempt(&fixture->journal.seen, &key), 1);
     }
-    assert_int_equal(seen_attempt(&fixture->journal.seen, &open_key), 1);
+    assert_int_equal(replay_guard_attempt(&fixture->journal.seen, &open_key), 1);
 }
 
 static void eviction_hits_the_busy_trigger_and_allows_no_duplicate(void **state)
 {
-    struct seen seen = {0};
-    struct seen_key weekly = key_of("main/weekly", 0, 7), key;
+    struct replay_guard seen = {0};
+    struct replay_guard_key weekly = key_of("main/weekly", 0, 7), key;
     (void)state;
-    assert_true(seen_add(&seen, &weekly, 1, NOW));
-    const int64_t count = SEEN_COUNT_MAX + 1000;
+    assert_true(replay_guard_add(&seen, &weekly, 1, NOW));
+    const int64_t count = REPLAY_GUARD_COUNT_MAX + 1000;
     for (int64_t due = 1; due <= count; due++) {
         key = key_of("main/each-second", 0, due);
-        assert_int_equal(seen_attempt(&seen, &key), 0);
-        assert_false(seen_is_forgotten(&seen, &key));
-        assert_true(seen_add(&seen, &key, 1, NOW));
+        assert_int_equal(replay_guard_attempt(&seen, &key), 0);
+        assert_false(replay_guard_is_forgotten(&seen, &key));
+        assert_true(replay_guard_add(&seen, &key, 1, NOW));
     }
-    assert_true(seen.count <= SEEN_COUNT_MAX);
-    assert_int_equal(seen_attempt(&seen, &weekly), 1);
-    assert_false(seen_is_forgotten(&seen, &weekly));
+    assert_true(seen.count <= REPLAY_GUARD_COUNT_MAX);
+    assert_int_equal(replay_guard_attempt(&seen, &weekly), 1);
+    assert_false(replay_guard_is_forgotten(&seen, &weekly));
     for (int64_t due = 1; due <= count; due++) {
         key = key_of("main/each-second", 0, due);
-        assert_true(seen_attempt(&seen, &key) == 1 || seen_is_forgotten(&seen, &key));
+        assert_true(replay_guard_attempt(&seen, &key) == 1 || replay_guard_is_forgotten(&seen, &key));
     }
-    seen_deinit(&seen);
+    replay_guard_deinit(&seen);
 }
 
 static void run_requests_are_never_evicted(void **state)
 {
-    struct seen seen = {0};
-    struct seen_key key;
+    struct replay_guard seen = {0};
+    struct replay_guard_key key;
     (void)state;
-    for (int64_t i = 0; i < SEEN_COUNT_MAX; i++) {
-        key = key_of("main/a", OCCURRENCE_ORDER, i + 1);
-        assert_true(seen_add(&seen, &key, 1, NOW));
+    for (int64_t i = 0; i < REPLAY_GUARD_COUNT_MAX; i++) {
+        key = key_of("main/a", OCCURRENCE_RUN_REQUEST, i + 1);
+        assert_true(replay_guard_add(&seen, &key, 1, NOW));
     }
-    key = key_of("main/a", OCCURRENCE_ORDER, SEEN_COUNT_MAX + 1);
-    assert_false(seen_add(&seen, &key, 1, NOW));
-    key = key_of("main/a", OCCURRENCE_ORDER, 1);
-    assert_true(seen_add(&seen, &key, 2, NOW)); // a retry of a known request needs no new entry
-    seen_deinit(&seen);
+    key = key_of("main/a", OCCURRENCE_RUN_REQUEST, REPLAY_GUARD_COUNT_MAX + 1);
+    assert_false(replay_guard_add(&seen, &key, 1, NOW));
+    key = key_of("main/a", OCCURRENCE_RUN_REQUEST, 1);
+    assert_true(replay_guard_add(&seen, &key, 2, NOW)); // a retry of a known request needs no new entry
+    replay_guard_deinit(&seen);
 }
 
 static void starts_of_future_due_times_are_forgotten(void **state)
 {
     const int64_t hour_ms = 3600000;
-    struct seen seen = {0};
-    struct seen_key past = key_of("main/a", 0, NOW - 1), ahead = key_of("main/a", 0, NOW + hour_ms),
-                    order = key_of("main/a", OCCURRENCE_ORDER, 1);
+    struct replay_guard seen = {0};
+    struct replay_guard_key past = key_of("main/a", 0, NOW - 1), ahead = key_of("main/a", 0, NOW + hour_ms),
+                            order = key_of("main/a", OCCURRENCE_RUN_REQUEST, 1);
     (void)state;
-    assert_true(seen_add(&seen, &past, 1, NOW));
-    assert_true(seen_add(&seen, &ahead, 1, NOW + hour_ms));
-    assert_true(seen_add(&seen, &order, 1, NOW + hour_ms));
-    seen_add_watermark(&seen, ahead.series, NOW + 2 * hour_ms);
-    assert_false(seen_was_early(&seen, &ahead, 0));
-    assert_true(seen_was_early(&seen, &ahead, -hour_ms)); // started while the clock was an hour ahead
-    seen_forget_ahead(&seen, NOW);
-    assert_int_equal(seen_attempt(&seen, &past), 1);
-    assert_int_equal(seen_attempt(&seen, &ahead), 0);
-    assert_int_equal(seen_attempt(&seen, &order), 1);
-    assert_false(seen_is_forgotten(&seen, &ahead));
-    assert_true(seen_is_forgotten(&seen, &past));
-    seen_deinit(&seen);
+    assert_true(replay_guard_add(&seen, &past, 1, NOW));
+    assert_true(replay_guard_add(&seen, &ahead, 1, NOW + hour_ms));
+    assert_true(replay_guard_add(&seen, &order, 1, NOW + hour_ms));
+    replay_guard_add_watermark(&seen, ahead.series, NOW + 2 * hour_ms);
+    assert_false(replay_guard_was_early(&seen, &ahead, 0));
+    assert_true(replay_guard_was_early(&seen, &ahead, -hour_ms)); // started while the clock was an hour ahead
+    replay_guard_forget_ahead(&seen, NOW);
+    assert_int_equal(replay_guard_attempt(&seen, &past), 1);
+    assert_int_equal(replay_guard_attempt(&seen, &ahead), 0);
+    assert_int_equal(replay_guard_attempt(&seen, &order), 1);
+    assert_false(replay_guard_is_forgotten(&seen, &ahead));
+    assert_true(replay_guard_is_forgotten(&seen, &past));
+    replay_guard_deinit(&seen);
 }
 
 static void expiry_keeps_the_newest_entries(void **state)
 {
-    struct seen seen = {0};
-    struct seen_key key;
+    struct replay_guard seen = {0};
+    struct replay_guard_key key;
     (void)state;
-    for (int64_t i = 0; i < SEEN_COUNT_KEPT; i++) {
+    for (int64_t i = 0; i < REPLAY_GUARD_COUNT_KEPT; i++) {
         key = key_of("main/a", 0, i);
-        assert_true(seen_add(&seen, &key, 1, NOW + i));
+        assert_true(replay_guard_add(&seen, &key, 1, NOW + i));
     }
-    seen_expire(&seen, NOW + 100 * SEEN_AGE_MS);
-    assert_int_equal(seen.count, SEEN_COUNT_KEPT);
-    key = key_of("main/a", 0, SEEN_COUNT_KEPT);
-    assert_true(seen_add(&seen, &key, 1, NOW + SEEN_COUNT_KEPT));
-    seen_expire(&seen, NOW + SEEN_AGE_MS / 2);
-    assert_int_equal(seen.count, SEEN_COUNT_KEPT + 1);
-    seen_expire(&seen, NOW + 100 * SEEN_AGE_MS);
-    assert_int_equal(seen.count, SEEN_COUNT_KEPT);
+    replay_guard_expire(&seen, NOW + 100 * REPLAY_GUARD_AGE_MS);
+    assert_int_equal(seen.count, REPLAY_GUARD_COUNT_KEPT);
+    key = key_of("main/a", 0, REPLAY_GUARD_COUNT_KEPT);
+    assert_true(replay_guard_add(&seen, &key, 1, NOW + REPLAY_GUARD_COUNT_KEPT));
+    replay_guard_expire(&seen, NOW + REPLAY_GUARD_AGE_MS / 2);
+    assert_int_equal(seen.count, REPLAY_GUARD_COUNT_KEPT + 1);
+    replay_guard_expire(&seen, NOW + 100 * REPLAY_GUARD_AGE_MS);
+    assert_int_equal(seen.count, REPLAY_GUARD_COUNT_KEPT);
     key = key_of("main/a", 0, 0);
-    assert_true(seen_is_forgotten(&seen, &key));
-    seen_deinit(&seen);
+    assert_true(replay_guard_is_forgotten(&seen, &key));
+    replay_guard_deinit(&seen);
 }
 
 int main(void)

@@ -18,7 +18,7 @@ static void run_killed_during_spawn_is_killed_after_fork(void **state)
     (void)state;
     struct processes processes = {0};
     const struct processes_run killed = {.state = PROCESSES_KILLED, .output = -1, .errors = -1};
-    const struct starters_result done = {.is_started = true, .pid = fork()};
+    const struct spawn_pool_result done = {.is_started = true, .pid = fork()};
     int status = 0;
     if (done.pid == 0)
         _exit(pause());
@@ -34,9 +34,9 @@ static void run_is_frozen_after_spawn_and_its_timeout_pauses(void **state)
 {
     (void)state;
     struct processes processes = {0};
-    struct starters *starters = starters_open();
+    struct spawn_pool *starters = spawn_pool_open();
     struct spawn_pipes pipes;
-    struct starters_result done;
+    struct spawn_pool_result done;
     char program[] = "sleep", seconds[] = "1000", *const argv[] = {program, seconds, NULL};
     gid_t group = getegid();
     const struct account account = {.user = geteuid(), .group = group, .groups = &group, .home = "/"};
@@ -48,10 +48,10 @@ static void run_is_frozen_after_spawn_and_its_timeout_pauses(void **state)
                                                                                   .errors = pipes.errors[0],
                                                                                   .deadline_ms = 1000,
                                                                                   .grace_ms = 500});
-    run->starting = starters_add(starters, &run->id, &request, &pipes);
+    run->starting = spawn_pool_add(starters, &run->id, &request, &pipes);
     processes_signal(&processes, run, FRAME_STOP, PROCESSES_CANCELLED, 50);
-    assert_int_equal(poll(&(struct pollfd){.fd = starters_ready(starters), .events = POLLIN}, 1, 60000), 1);
-    assert_true(starters_pop(starters, &done));
+    assert_int_equal(poll(&(struct pollfd){.fd = spawn_pool_ready(starters), .events = POLLIN}, 1, 60000), 1);
+    assert_true(spawn_pool_pop(starters, &done));
     processes_started(&processes, run, &done, 100);
     assert_int_equal(waitpid(done.pid, &status, WUNTRACED), done.pid);
     assert_true(WIFSTOPPED(status));
@@ -70,7 +70,7 @@ static void run_is_frozen_after_spawn_and_its_timeout_pauses(void **state)
     assert_int_equal(run->frame.status, LEDGER_TIMEOUT);
     assert_int_equal(run->frame.frozen_ms, 5000);
     processes_deinit(&processes);
-    starters_close(starters);
+    spawn_pool_close(starters);
 }
 
 int main(void)

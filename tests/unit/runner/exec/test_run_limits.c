@@ -29,14 +29,14 @@
         assert_true(condition);                                                                              \
     } while (0)
 
-enum { TEXT_ROOM = 2048, FAMILY_COUNT = 4 };
+enum { TEXT_SIZE = 2048, FAMILY_COUNT = 4 };
 
 // Returns the contents of the file at the formatted path, or "" if it cannot be read. Valid until the next
 // call.
 PRINTF_LIKE(1, 2) static const char *text_of(const char *path_text, ...)
 {
-    static char text[TEXT_ROOM];
-    char path[2 * TEXT_ROOM];
+    static char text[TEXT_SIZE];
+    char path[2 * TEXT_SIZE];
     va_list arguments;
     va_start(arguments, path_text);
     vsnprintf(path, sizeof path, path_text, arguments);
@@ -127,7 +127,7 @@ static struct family start_family(struct support_runner *runner, uint64_t memory
     definition.memory_limit_bytes = memory_limit_bytes;
     definition.grace_ms = 600000;
     struct family family = {.run = start(runner, &definition)};
-    char ready[SUPPORT_DIR_ROOM + 16];
+    char ready[SUPPORT_DIR_SIZE + 16];
     snprintf(ready, sizeof ready, "%s/ready", runner->top);
     EVENTUALLY(access(ready, F_OK) == 0 && read_pids(runner, family.pids));
     return family;
@@ -284,7 +284,7 @@ static void memory_and_bytes_written_are_counted(void **state)
 {
     struct support_runner *runner = *state;
     struct rusage before, after;
-    char command[SUPPORT_DIR_ROOM + 100];
+    char command[SUPPORT_DIR_SIZE + 100];
     snprintf(command, sizeof command, "dd if=/dev/zero of=%s/big bs=8M count=1 2>/dev/null", runner->top);
     struct definition definition = support_runner_definition(runner, "writer", command);
     const struct frame *ended = run_to_end(runner, &definition);

@@ -24,7 +24,7 @@
 #include "tests/unit/support/support_dir.h"
 
 struct fixture {
-    char path[SUPPORT_DIR_ROOM];
+    char path[SUPPORT_DIR_SIZE];
     struct account_cache accounts;
     const struct account *me;
     struct spawn_request request;
@@ -150,7 +150,7 @@ static void arguments_reach_the_command_untouched(void **state)
 static void command_is_searched_in_the_jobs_path(void **state)
 {
     struct fixture *fixture = *state;
-    char tool[SUPPORT_DIR_ROOM + 16], path[2 * SUPPORT_DIR_ROOM];
+    char tool[SUPPORT_DIR_SIZE + 16], path[2 * SUPPORT_DIR_SIZE];
     const char *const argv[] = {"my-tool", NULL};
     assert_false(start(fixture, argv));
     snprintf(tool, sizeof tool, "%s/my-tool", fixture->path);
@@ -179,7 +179,7 @@ static void missing_command_gives_a_reason_and_no_process(void **state)
 static void a_file_that_is_no_program_is_not_executable(void **state)
 {
     struct fixture *fixture = *state;
-    char path[SUPPORT_DIR_ROOM + 16];
+    char path[SUPPORT_DIR_SIZE + 16];
     snprintf(path, sizeof path, "%s/data", fixture->path);
     int fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0644);
     assert_int_equal(write(fd, "just text\n", 10), 10);
@@ -195,7 +195,7 @@ static void a_file_that_is_no_program_is_not_executable(void **state)
 
 static void expect_no_interpreter(struct fixture *fixture, const char *text, const char *reason)
 {
-    char path[SUPPORT_DIR_ROOM + 16], expected[2 * SUPPORT_DIR_ROOM];
+    char path[SUPPORT_DIR_SIZE + 16], expected[2 * SUPPORT_DIR_SIZE];
     snprintf(path, sizeof path, "%s/script", fixture->path);
     FILE *file = fopen(path, "w");
     fputs(text, file);
@@ -231,14 +231,14 @@ static void a_reason_is_cut_between_characters(void **state)
 {
     (void)state;
     for (size_t shift = 0; shift < 4; shift++) {
-        char reason[FRAME_REASON_ROOM];
+        char reason[FRAME_REASON_SIZE];
         char text[400] = "xxxx";
         text[shift] = '\0';
         while (strlen(text) < 300)
             strcat(text, "\u20ac"); // a three-byte UTF-8 character
         reason_copy(reason, sizeof reason, text);
         assert_int_equal((strlen(reason) - shift) % 3, 0);
-        assert_true(strlen(reason) >= FRAME_REASON_ROOM - 4);
+        assert_true(strlen(reason) >= FRAME_REASON_SIZE - 4);
     }
 }
 

@@ -17,7 +17,7 @@
 #include "tests/unit/support/support_dir.h"
 
 struct fixture {
-    char folder[SUPPORT_DIR_ROOM];
+    char folder[SUPPORT_DIR_SIZE];
     struct zone_files files;
 };
 
@@ -43,7 +43,7 @@ static int tear_down(void **state)
 // Copies the system zone `source` into the test directory as `name`, with a new inode.
 static void put(struct fixture *fixture, const char *name, const char *source)
 {
-    char command[5 * SUPPORT_DIR_ROOM];
+    char command[5 * SUPPORT_DIR_SIZE];
     snprintf(command, sizeof command, "cp /usr/share/zoneinfo/%s %s/new && mv %s/new %s/%s", source,
              fixture->folder, fixture->folder, fixture->folder, name);
     assert_int_equal(system(command), 0);
@@ -73,7 +73,7 @@ static void an_update_is_noticed_within_a_minute(void **state)
 static void added_and_removed_zones_are_noticed(void **state)
 {
     struct fixture *fixture = *state;
-    char path[SUPPORT_DIR_ROOM + 16];
+    char path[SUPPORT_DIR_SIZE + 16];
     assert_null(zone_files_zone(&fixture->files, "Later"));
     put(fixture, "Later", "Asia/Tokyo");
     assert_true(zone_files_check(&fixture->files, ZONE_FILES_CHECK_MS));
@@ -88,7 +88,7 @@ static void added_and_removed_zones_are_noticed(void **state)
 static void invalid_oversized_and_special_files_are_rejected(void **state)
 {
     struct fixture *fixture = *state;
-    char command[2 * SUPPORT_DIR_ROOM];
+    char command[2 * SUPPORT_DIR_SIZE];
     snprintf(command, sizeof command,
              "cd %s && echo junk >Junk && mkdir Folder && mkfifo Pipe && "
              "head -c 70000 /dev/zero >Giant",
@@ -103,7 +103,7 @@ static void invalid_oversized_and_special_files_are_rejected(void **state)
 static void tzdata_version_is_read(void **state)
 {
     struct fixture *fixture = *state;
-    char command[3 * SUPPORT_DIR_ROOM];
+    char command[3 * SUPPORT_DIR_SIZE];
     assert_int_equal(zone_files_get(&fixture->files, FRAME_ZONE_VERSION)->bytes.size, 0);
     snprintf(command, sizeof command, "(echo '# version 2026a'; head -c 200000 /dev/zero) >%s/tzdata.zi",
              fixture->folder);
@@ -130,7 +130,7 @@ static void names_cannot_leave_the_folder(void **state)
 static void utc_needs_no_file_and_local_reads_localtime(void **state)
 {
     struct fixture *fixture = *state;
-    char path[SUPPORT_DIR_ROOM + 16];
+    char path[SUPPORT_DIR_SIZE + 16];
     put(fixture, "localtime", "Asia/Tokyo");
     snprintf(path, sizeof path, "%s/localtime", fixture->folder);
     fixture->files.local = path;
@@ -141,7 +141,7 @@ static void utc_needs_no_file_and_local_reads_localtime(void **state)
 static void a_zone_is_found_under_its_other_names(void **state)
 {
     struct fixture *fixture = *state;
-    char command[2 * SUPPORT_DIR_ROOM];
+    char command[2 * SUPPORT_DIR_SIZE];
     snprintf(command, sizeof command, "cd %s && mkdir America Europe", fixture->folder);
     assert_int_equal(system(command), 0);
     put(fixture, "America/New_York", "America/New_York");
@@ -159,7 +159,7 @@ static void utc_aliases_work_without_zone_files(void **state)
 {
     struct fixture *fixture = *state;
     static const char *const names[] = {"Etc/UTC", "Etc/GMT", "GMT", "Zulu", "Greenwich"};
-    char path[SUPPORT_DIR_ROOM + 16];
+    char path[SUPPORT_DIR_SIZE + 16];
     snprintf(path, sizeof path, "%s/localtime", fixture->folder);
     fixture->files.local = path;
     for (size_t i = 0; i < COUNT_OF(names); i++)
@@ -177,7 +177,7 @@ static void utc_aliases_work_without_zone_files(void **state)
 static void tz_rule_works_as_named_or_local_zone(void **state)
 {
     struct fixture *fixture = *state;
-    char path[SUPPORT_DIR_ROOM + 16];
+    char path[SUPPORT_DIR_SIZE + 16];
     assert_int_equal(offset_s(fixture, "TZ=AEST-10AEDT,M10.1.0,M4.1.0/3"), 11 * 3600);
     assert_null(zone_files_zone(&fixture->files, "TZ=../UTC"));
     assert_null(zone_files_zone(&fixture->files, "UTC+2"));

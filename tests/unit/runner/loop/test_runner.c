@@ -177,9 +177,9 @@ static void timeout_sends_sigterm_then_sigkill(void **state)
 
 // Creates a program that hangs in exec without needing privileges: executing a file blocks while another
 // process holds a write lease on it. Returns the descriptor that holds the lease.
-static int make_held_program(const struct support_runner *runner, char path[SUPPORT_DIR_ROOM + 16])
+static int make_held_program(const struct support_runner *runner, char path[SUPPORT_DIR_SIZE + 16])
 {
-    snprintf(path, SUPPORT_DIR_ROOM + 16, "%s/held", runner->top);
+    snprintf(path, SUPPORT_DIR_SIZE + 16, "%s/held", runner->top);
     write_file(path, "#!/bin/sh\necho at last\n");
     assert_int_equal(chmod(path, 0755), 0);
     signal(SIGIO, SIG_IGN); // SIGIO tells the lease holder that a process is waiting
@@ -204,10 +204,10 @@ static struct run_id start_program(struct support_runner *runner, const char *na
 static void hanging_exec_blocks_only_its_own_job(void **state)
 {
     struct support_runner *runner = *state;
-    char path[SUPPORT_DIR_ROOM + 16], name[NAME_ROOM];
+    char path[SUPPORT_DIR_SIZE + 16], name[NAME_SIZE];
     int held = make_held_program(runner, path);
     struct run_id waits = start_program(runner, "waits", path, 0);
-    for (int i = 0; i < 2 * STARTERS_COUNT; i++) { // more runs than there are spawn threads
+    for (int i = 0; i < 2 * SPAWN_POOL_COUNT; i++) { // more runs than there are spawn threads
         snprintf(name, sizeof name, "waits%d", i);
         start_program(runner, name, path, 0);
     }
@@ -217,7 +217,7 @@ static void hanging_exec_blocks_only_its_own_job(void **state)
     const struct frame *ended = support_runner_wait(runner, BIT(FRAME_ENDED));
     assert_memory_equal(&ended->run, &limited, sizeof limited);
     assert_int_equal(ended->status, LEDGER_TIMEOUT);
-    char expected[SUPPORT_DIR_ROOM + 64];
+    char expected[SUPPORT_DIR_SIZE + 64];
     snprintf(expected, sizeof expected, "access to the command hangs: %s", path);
     assert_string_equal(reason_text(ended->reason).text, expected);
 
@@ -287,7 +287,7 @@ static void wait_until_gone(pid_t pid)
 static void leftover_processes_are_killed_even_in_other_sessions(void **state)
 {
     struct support_runner *runner = *state;
-    char text[1024], first[SUPPORT_DIR_ROOM + 16], second[SUPPORT_DIR_ROOM + 16];
+    char text[1024], first[SUPPORT_DIR_SIZE + 16], second[SUPPORT_DIR_SIZE + 16];
     snprintf(first, sizeof first, "%s/first", runner->top);
     snprintf(second, sizeof second, "%s/second", runner->top);
     // One child stays in the process group. The other is reparented, starts a new session and clears its
@@ -306,7 +306,7 @@ static void leftover_processes_are_killed_even_in_other_sessions(void **state)
 static void new_network_process_learns_of_active_and_ended_runs(void **state)
 {
     struct support_runner *runner = *state;
-    char gate[SUPPORT_DIR_ROOM + 16], text[SUPPORT_DIR_ROOM + 100];
+    char gate[SUPPORT_DIR_SIZE + 16], text[SUPPORT_DIR_SIZE + 100];
     snprintf(gate, sizeof gate, "%s/gate", runner->top);
     snprintf(text, sizeof text, "echo one; while [ ! -e %s ]; do sleep 0.02; done; echo two", gate);
     struct run_id live = run_shell(runner, "live", text);
@@ -356,7 +356,7 @@ static void run_without_output_is_reported_only_as_ended(void **state)
 static void unacknowledged_output_stays_in_the_pipes(void **state)
 {
     struct support_runner *runner = *state;
-    char gate[SUPPORT_DIR_ROOM + 16], text[SUPPORT_DIR_ROOM + 100];
+    char gate[SUPPORT_DIR_SIZE + 16], text[SUPPORT_DIR_SIZE + 100];
     snprintf(gate, sizeof gate, "%s/gate", runner->top);
     snprintf(text, sizeof text, "echo begin; while [ ! -e %s ]; do sleep 0.02; done; echo end", gate);
     struct frame kept = {.kind = FRAME_SAVED, .consumed = {4, 1000}};
@@ -386,7 +386,7 @@ static void unacknowledged_output_stays_in_the_pipes(void **state)
 static void restarted_runner_reports_open_runs_as_lost(void **state)
 {
     struct support_runner *runner = *state;
-    char path[SUPPORT_DIR_ROOM + 16], text[3 * SUPPORT_DIR_ROOM];
+    char path[SUPPORT_DIR_SIZE + 16], text[3 * SUPPORT_DIR_SIZE];
     snprintf(path, sizeof path, "%s/orphan", runner->top);
     // The group leader dies with the runner, but its child in another session survives.
     snprintf(text, sizeof text,
@@ -587,7 +587,7 @@ static int run_main(const char *directory)
 static void state_directory_must_be_valid_and_not_in_use(void **state)
 {
     struct support_runner *runner = *state;
-    char path[SUPPORT_DIR_ROOM + 32];
+    char path[SUPPORT_DIR_SIZE + 32];
     assert_int_equal(run_main(runner->directory), 1);
     snprintf(path, sizeof path, "%s/none", runner->top);
     assert_int_equal(run_main(path), RUNNER_NO_AGENT);
@@ -604,7 +604,7 @@ static void state_directory_must_be_valid_and_not_in_use(void **state)
 static void the_control_socket_is_private_and_outlives_a_network_process(void **state)
 {
     struct support_runner *runner = *state;
-    char path[SUPPORT_DIR_ROOM + 32];
+    char path[SUPPORT_DIR_SIZE + 32];
     struct stat before, after;
     snprintf(path, sizeof path, "%s/control", runner->directory);
     assert_int_equal(stat(path, &before), 0);

@@ -31,8 +31,8 @@
 #include "tests/unit/support/support_dir.h"
 
 struct world {
-    char path[SUPPORT_DIR_ROOM];
-    char net[SUPPORT_DIR_ROOM + 8];
+    char path[SUPPORT_DIR_SIZE];
+    char net[SUPPORT_DIR_SIZE + 8];
     int directory;
     pid_t parent;
 };
@@ -280,7 +280,7 @@ static int try_read_passwd(struct world *world)
 
 static int try_write_beside_net(struct world *world)
 {
-    char path[SUPPORT_DIR_ROOM + 16];
+    char path[SUPPORT_DIR_SIZE + 16];
     snprintf(path, sizeof path, "%s/pin", world->path);
     return outcome(open(path, O_WRONLY | O_CREAT, 0600));
 }
@@ -292,7 +292,7 @@ static int try_climb_out(struct world *world)
 
 static int try_truncate_outside(struct world *world)
 {
-    char path[SUPPORT_DIR_ROOM + 16];
+    char path[SUPPORT_DIR_SIZE + 16];
     snprintf(path, sizeof path, "%s/runner-pin", world->path);
     return outcome(truncate(path, 0));
 }
@@ -306,7 +306,7 @@ static int try_list_root(struct world *world)
 static void files_outside_net_are_out_of_reach(void **state)
 {
     struct world *world = *state;
-    char path[SUPPORT_DIR_ROOM + 16];
+    char path[SUPPORT_DIR_SIZE + 16];
     snprintf(path, sizeof path, "%s/runner-pin", world->path);
     int fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0666);
     assert_int_equal(write(fd, "pin", 3), 3);

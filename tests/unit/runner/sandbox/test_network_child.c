@@ -25,7 +25,7 @@
 #include "tests/unit/support/support_dir.h"
 
 struct world {
-    char top[SUPPORT_DIR_ROOM];
+    char top[SUPPORT_DIR_SIZE];
     struct agent_dir dir;
     int control;
     struct child child;
@@ -34,7 +34,7 @@ struct world {
 static int set_up(void **state)
 {
     struct world *world = base_alloc(1, sizeof *world);
-    char path[SUPPORT_DIR_ROOM + 16];
+    char path[SUPPORT_DIR_SIZE + 16];
     *state = world;
     support_dir_make(world->top);
     snprintf(path, sizeof path, "%s/node", world->top);
@@ -245,7 +245,7 @@ static void a_control_socket_left_by_a_crash_is_replaced(void **state)
 static void a_deep_directory_has_a_control_socket_too(void **state)
 {
     struct world *world = *state;
-    char path[SUPPORT_DIR_ROOM + 300];
+    char path[SUPPORT_DIR_SIZE + 300];
     snprintf(path, sizeof path, "%s/%0200d", world->top, 0);
     struct agent_dir deep;
     assert_int_equal(agent_dir_create(&deep, path), 0);
@@ -258,7 +258,7 @@ static void a_deep_directory_has_a_control_socket_too(void **state)
 static void sd_notify_supports_path_and_abstract_socket(void **state)
 {
     struct world *world = *state;
-    char path[SUPPORT_DIR_ROOM + 16], text[64], name[108];
+    char path[SUPPORT_DIR_SIZE + 16], text[64], name[108];
     struct sockaddr_un address = {.sun_family = AF_UNIX};
     snprintf(path, sizeof path, "%s/notify", world->top);
     snprintf(name, sizeof name, "@katydid-test-%d", (int)getpid());
@@ -272,13 +272,13 @@ static void sd_notify_supports_path_and_abstract_socket(void **state)
         socklen_t length = (socklen_t)(offsetof(struct sockaddr_un, sun_path) + size);
         assert_int_equal(bind(fd, (const struct sockaddr *)&address, length), 0);
         setenv("NOTIFY_SOCKET", names[i], 1);
-        notice_service("READY=1");
+        process_log_service("READY=1");
         assert_int_equal(recv(fd, text, sizeof text, 0), 7);
         assert_memory_equal(text, "READY=1", 7);
         close(fd);
     }
     unsetenv("NOTIFY_SOCKET");
-    notice_service("READY=1"); // does nothing without NOTIFY_SOCKET
+    process_log_service("READY=1"); // does nothing without NOTIFY_SOCKET
 }
 
 int main(int argc, char **argv)

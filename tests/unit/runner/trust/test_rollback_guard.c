@@ -1,5 +1,5 @@
-// test_rollback_guard.c - tests the runner's rollback guard: it only advances, survives restarts, and is lowered only
-// by a revocation.
+// test_rollback_guard.c - tests the runner's rollback guard: it only advances, survives restarts, and is
+// lowered only by a revocation.
 #include "node/runner/trust/rollback_guard.h"
 
 #include <fcntl.h>
@@ -17,9 +17,9 @@
 #include "tests/unit/support/support_trust.h"
 
 struct world {
-    char path[SUPPORT_DIR_ROOM];
+    char path[SUPPORT_DIR_SIZE];
     int directory;
-    struct floors floors;
+    struct rollback_guard floors;
 };
 
 static int set_up(void **state)
@@ -28,13 +28,13 @@ static int set_up(void **state)
     support_dir_make(world->path);
     world->directory = open(world->path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     *state = world;
-    return floors_open(&world->floors, world->directory);
+    return rollback_open(&world->floors, world->directory);
 }
 
 static int tear_down(void **state)
 {
     struct world *world = *state;
-    floors_close(&world->floors);
+    rollback_close(&world->floors);
     close(world->directory);
     support_dir_remove(world->path);
     free(world);
@@ -43,81 +43,82 @@ static int tear_down(void **state)
 
 static void reopen(struct world *world)
 {
-    floors_close(&world->floors);
-    assert_int_equal(floors_open(&world->floors, world->directory), 0);
+    rollback_close(&world->floors);
+    assert_int_equal(rollback_open(&world->floors, world->directory), 0);
 }
 
-static struct floors_signed by_number(uint64_t number)
+static struct rollback_signed by_number(uint64_t number)
 {
     const struct envelope_signer bob = support_signer(NULL, SUPPORT_BOB);
-    struct floors_signed by = {.signer = node_id_of(&bob.key)};
+    struct rollback_signed by = {.signer = node_id_of(&bob.key)};
     memcpy(by.id.b, &number, sizeof number);
     by.id.b[HASH_SIZE - 1] = 1;
     return by;
 }
 
-static int define(struct world *world, uint64_t life, uint64_t version, uint64_t number)
+static int define(struct world *world, uint64_t incarnation, uint64_t version, uint64_t number)
 {
     struct definition definition = support_definition("job");
-    definition.life = life;
+    definition.incarnation = incarnation;
     definition.version = version;
-    struct floors_signed by = by_number(number);
-    return floors_define(&world->floors, &definition, &by);
+    struct rollback_signed by = by_number(number);
+    return rollback_define(&world->floors, &definition, &by);
 }
 
-static int remove_job(struct world *world, uint64_t life)
+static int remove_job(struct world *world, uint64_t incarnation)
 {
-    struct removal removal = {.namespace_name = "main", .name = "job", .life = life};
-    struct floors_signed by = by_number(2000000 + life);
-    return floors_delete(&world->floors, &removal, &by);
+    struct removal removal = {.namespace_name = "main", .name = "job", .incarnation = incarnation};
+    struct rollback_signed by = by_number(2000000 + incarnation);
+    return rollback_delete(&world->floors, &removal, &by);
 }
 
-static int pause_job(struct world *world, uint64_t life, uint64_t number)
+static int pause_job(struct world *world, uint64_t incarnation, uint64_t number)
 {
-    struct pause pause = {.namespace_name = "main", .name = "job", .life = life, .stamp = SUPPORT_STAMP};
-    struct floors_signed by = by_number(number);
-    return floors_pause(&world->floors, &pause, &by);
+    struct pause pause = {
+        .namespace_name = "main", .name = "job", .incarnation = incarnation, .stamp = SUPPORT_STAMP};
+    struct rollback_signed by = by_number(number);
+    return rollback_pause(&world->floors, &pause, &by);
 }
 
-static int lift(struct world *world, uint64_t life, uint64_t number, uint64_t stamp)
+static int lift(struct world *world, uint64_t incarnation, uint64_t number, uint64_t stamp)
 {
-    struct floors_signed paused = by_number(number), by = by_number(number + 1000000);
+    struct rollback_signed paused = by_number(number), by = by_number(number + 1000000);
     struct pause resume = {.namespace_name = "main",
                            .name = "job",
-                           .life = life,
+                           .incarnation = incarnation,
                            .stamp = stamp,
                            .lifts = &paused.id,
                            .lift_count = 1};
-    return floors_pause(&world->floors, &resume, &by);
+    return rollback_pause(&world->floors, &resume, &by);
 }
 
-static const struct floor *find(struct world *world)
+static const struct rollback_entry *find(struct world *world)
 {
-    return floors_find(&world->floors, "main", "job");
+    return rollback_find(&world->floors, "main", "job");
 }
 
 static bool is_in_force(struct world *world, uint64_t number)
 {
-    struct floors_signed by = by_number(number);
+    struct rollback_signed by = by_number(number);
     return hash_equal(&find(world)->definition.by.id, &by.id) &&
-           floors_has_definition(&world->floors, &by.id);
+           rollback_has_definition(&world->floors, &by.id);
 }
 
 static void newest_is_by_incarnation_version_stamp_and_id(void **state)
 {
     struct world *world = *state;
     assert_int_equal(define(world, 1, 2, 5), 0);
-    assert_int_equal(define(world, 1, 2, 5), FLOORS_KNOWN);
-    assert_int_equal(define(world, 1, 1, 9), FLOORS_SUPERSEDED);
-    assert_int_equal(define(world, 1, 2, 4), FLOORS_SUPERSEDED); // in a conflict, the higher record id wins
+    assert_int_equal(define(world, 1, 2, 5), ROLLBACK_KNOWN);
+    assert_int_equal(define(world, 1, 1, 9), ROLLBACK_SUPERSEDED);
+    assert_int_equal(define(world, 1, 2, 4), ROLLBACK_SUPERSEDED); // in a conflict, the higher record id wins
     assert_int_equal(define(world, 1, 2, 6), 0);
     assert_true(is_in_force(world, 6));
-    struct floors_signed old = by_number(5);
-    assert_false(floors_has_definition(&world->floors, &old.id));
+    struct rollback_signed old = by_number(5);
+    assert_false(rollback_has_definition(&world->floors, &old.id));
     assert_int_equal(define(world, 1, 3, 1), 0);
     reopen(world);
     assert_true(is_in_force(world, 1));
-    assert_int_equal(define(world, 1, 2, 6), FLOORS_SUPERSEDED);
+    assert_int_equal(define(world, 1, 2, 6), ROLLBACK_SUPERSEDED);
 }
 
 static void deletion_supersedes_all_edits_of_incarnation(void **state)
@@ -125,16 +126,16 @@ static void deletion_supersedes_all_edits_of_incarnation(void **state)
     struct world *world = *state;
     assert_int_equal(define(world, 1, 1, 1), 0);
     assert_int_equal(remove_job(world, 2), 0);
-    assert_int_equal(remove_job(world, 2), FLOORS_KNOWN);
-    assert_int_equal(floors_incarnation(find(world)), 2);
-    assert_int_equal(define(world, 1, 99, 2), FLOORS_SUPERSEDED);
+    assert_int_equal(remove_job(world, 2), ROLLBACK_KNOWN);
+    assert_int_equal(rollback_incarnation(find(world)), 2);
+    assert_int_equal(define(world, 1, 99, 2), ROLLBACK_SUPERSEDED);
     reopen(world);
-    assert_int_equal(floors_incarnation(find(world)), 2);
-    assert_int_equal(define(world, 1, 99, 2), FLOORS_SUPERSEDED);
+    assert_int_equal(rollback_incarnation(find(world)), 2);
+    assert_int_equal(define(world, 1, 99, 2), ROLLBACK_SUPERSEDED);
     assert_int_equal(define(world, 3, 1, 3), 0);
-    assert_int_equal(floors_incarnation(find(world)), 3);
+    assert_int_equal(rollback_incarnation(find(world)), 3);
     assert_int_equal(remove_job(world, 4), 0);
-    assert_int_equal(remove_job(world, 2), FLOORS_SUPERSEDED);
+    assert_int_equal(remove_job(world, 2), ROLLBACK_SUPERSEDED);
 }
 
 static void lookup_needs_exact_namespace_and_name(void **state)
@@ -142,8 +143,8 @@ static void lookup_needs_exact_namespace_and_name(void **state)
     struct world *world = *state;
     assert_null(find(world));
     assert_int_equal(define(world, 1, 1, 1), 0);
-    assert_null(floors_find(&world->floors, "mai", "njob"));
-    assert_null(floors_find(&world->floors, "job", "main"));
+    assert_null(rollback_find(&world->floors, "mai", "njob"));
+    assert_null(rollback_find(&world->floors, "job", "main"));
     assert_non_null(find(world));
 }
 
@@ -152,26 +153,26 @@ static void pause_lasts_until_resume_expiry_or_deletion(void **state)
     struct world *world = *state;
     assert_int_equal(define(world, 1, 1, 1), 0);
     assert_int_equal(pause_job(world, 1, 10), 0);
-    assert_int_equal(pause_job(world, 1, 10), FLOORS_KNOWN);
+    assert_int_equal(pause_job(world, 1, 10), ROLLBACK_KNOWN);
     assert_int_equal(lift(world, 1, 11, SUPPORT_STAMP), 0); // resumes a different pause
-    assert_true(floors_is_paused(find(world), SUPPORT_WALL_MS));
+    assert_true(rollback_is_paused(find(world), SUPPORT_WALL_MS));
     reopen(world);
-    assert_true(floors_is_paused(find(world), SUPPORT_WALL_MS));
+    assert_true(rollback_is_paused(find(world), SUPPORT_WALL_MS));
     assert_int_equal(pause_job(world, 1, 11), 0); // this pause arrives after its resume
     assert_int_equal(lift(world, 1, 10, SUPPORT_STAMP), 0);
-    assert_false(floors_is_paused(find(world), SUPPORT_WALL_MS));
+    assert_false(rollback_is_paused(find(world), SUPPORT_WALL_MS));
     struct pause timed = {
-        .namespace_name = "main", .name = "job", .life = 1, .until_ms = SUPPORT_WALL_MS + 10};
-    struct floors_signed by = by_number(12);
-    assert_int_equal(floors_pause(&world->floors, &timed, &by), 0);
-    assert_true(floors_is_paused(find(world), SUPPORT_WALL_MS));
-    assert_false(floors_is_paused(find(world), SUPPORT_WALL_MS + 10));
+        .namespace_name = "main", .name = "job", .incarnation = 1, .until_ms = SUPPORT_WALL_MS + 10};
+    struct rollback_signed by = by_number(12);
+    assert_int_equal(rollback_pause(&world->floors, &timed, &by), 0);
+    assert_true(rollback_is_paused(find(world), SUPPORT_WALL_MS));
+    assert_false(rollback_is_paused(find(world), SUPPORT_WALL_MS + 10));
     assert_int_equal(pause_job(world, 1, 13), 0);
     assert_int_equal(remove_job(world, 2), 0);
     assert_int_equal(define(world, 3, 1, 2), 0);
     // Pauses do not carry over to a new incarnation
-    assert_false(floors_is_paused(find(world), SUPPORT_WALL_MS));
-    assert_int_equal(pause_job(world, 1, 14), FLOORS_SUPERSEDED);
+    assert_false(rollback_is_paused(find(world), SUPPORT_WALL_MS));
+    assert_int_equal(pause_job(world, 1, 14), ROLLBACK_SUPERSEDED);
 }
 
 static void pruning_old_pauses_never_resumes_a_job(void **state)
@@ -179,19 +180,19 @@ static void pruning_old_pauses_never_resumes_a_job(void **state)
     struct world *world = *state;
     assert_int_equal(define(world, 1, 1, 1), 0);
     assert_int_equal(pause_job(world, 1, 9999), 0); // this pause stays active throughout the loop
-    for (uint64_t i = 1; i <= 2 * FLOORS_PAUSE_COUNT_MAX; i++) {
+    for (uint64_t i = 1; i <= 2 * ROLLBACK_PAUSE_COUNT_MAX; i++) {
         assert_int_equal(pause_job(world, 1, i + 10), 0);
         assert_int_equal(lift(world, 1, i + 10, SUPPORT_STAMP + i), 0);
-        assert_true(floors_is_paused(find(world), SUPPORT_WALL_MS));
-        assert_true(find(world)->pause_count + find(world)->lift_count <= FLOORS_PAUSE_COUNT_MAX);
+        assert_true(rollback_is_paused(find(world), SUPPORT_WALL_MS));
+        assert_true(find(world)->pause_count + find(world)->lift_count <= ROLLBACK_PAUSE_COUNT_MAX);
         if (i % 256 == 0)
-            assert_int_equal(floors_sync(&world->floors), 0);
+            assert_int_equal(rollback_sync(&world->floors), 0);
     }
     assert_int_equal(lift(world, 1, 9999, SUPPORT_STAMP + 99999), 0);
-    assert_false(floors_is_paused(find(world), SUPPORT_WALL_MS));
+    assert_false(rollback_is_paused(find(world), SUPPORT_WALL_MS));
     // Replaying a pruned pause pauses the job again, which is safe
     assert_int_equal(pause_job(world, 1, 11), 0);
-    assert_true(floors_is_paused(find(world), SUPPORT_WALL_MS));
+    assert_true(rollback_is_paused(find(world), SUPPORT_WALL_MS));
 }
 
 static void active_pauses_are_never_pruned(void **state)
@@ -200,10 +201,10 @@ static void active_pauses_are_never_pruned(void **state)
     int outcome = 0;
     uint64_t count = 0;
     assert_int_equal(define(world, 1, 1, 1), 0);
-    while (outcome == 0 && count <= FLOORS_PAUSE_COUNT_MAX)
+    while (outcome == 0 && count <= ROLLBACK_PAUSE_COUNT_MAX)
         outcome = pause_job(world, 1, 10 + count++);
-    assert_int_equal(outcome, FLOORS_FULL);
-    assert_true(floors_is_paused(find(world), SUPPORT_WALL_MS));
+    assert_int_equal(outcome, ROLLBACK_FULL);
+    assert_true(rollback_is_paused(find(world), SUPPORT_WALL_MS));
 }
 
 static void only_a_revocation_lowers_the_guard(void **state)
@@ -213,29 +214,29 @@ static void only_a_revocation_lowers_the_guard(void **state)
     support_trust_init(&trust);
     support_trust_operators(&trust, 2);
     struct definition definition = support_definition("job");
-    struct floors_signed by = by_number(1);
+    struct rollback_signed by = by_number(1);
     definition.stamp = support_stamp(5000);
-    assert_int_equal(floors_define(&world->floors, &definition, &by), 0);
+    assert_int_equal(rollback_define(&world->floors, &definition, &by), 0);
     assert_int_equal(pause_job(world, 1, 10), 0);
     assert_int_equal(lift(world, 1, 10, support_stamp(5000)), 0);
-    assert_int_equal(floors_recheck(&world->floors, &trust.log), 0);
-    assert_int_equal(floors_incarnation(find(world)), 1);
-    assert_false(floors_is_paused(find(world), SUPPORT_WALL_MS));
+    assert_int_equal(rollback_recheck(&world->floors, &trust.log), 0);
+    assert_int_equal(rollback_incarnation(find(world)), 1);
+    assert_false(rollback_is_paused(find(world), SUPPORT_WALL_MS));
     assert_int_equal(remove_job(world, 4), 0);
-    const struct floors_signed pause = by_number(10);
+    const struct rollback_signed pause = by_number(10);
     const struct record_prefix keep[] = {support_prefix(&by.id), support_prefix(&pause.id)};
     struct authority_entry entry = support_revoke(SUPPORT_BOB, support_stamp(9000));
     entry.revoke.keep = keep;
     entry.revoke.keep_count = 2;
     support_trust_entry(&trust, entry, NULL);
-    assert_int_equal(floors_recheck(&world->floors, &trust.log), 0);
+    assert_int_equal(rollback_recheck(&world->floors, &trust.log), 0);
     // The revocation keeps the definition but voids the deletion
-    assert_int_equal(floors_incarnation(find(world)), 1);
+    assert_int_equal(rollback_incarnation(find(world)), 1);
     support_trust_entry(&trust, support_revoke(SUPPORT_BOB, support_stamp(1000)), NULL);
-    assert_int_equal(floors_recheck(&world->floors, &trust.log), 0);
-    assert_int_equal(floors_incarnation(find(world)), 0);
+    assert_int_equal(rollback_recheck(&world->floors, &trust.log), 0);
+    assert_int_equal(rollback_incarnation(find(world)), 0);
     reopen(world);
-    assert_int_equal(floors_incarnation(find(world)), 0);
+    assert_int_equal(rollback_incarnation(find(world)), 0);
     support_trust_deinit(&trust);
 }
 
@@ -246,23 +247,23 @@ static void many_names_are_kept_and_the_file_is_rewritten(void **state)
     struct definition definition = support_definition("job");
     for (uint64_t version = 1; version <= 4; version++)
         for (uint64_t i = 0; i < 2000; i++) {
-            struct floors_signed by = by_number(version * 100000 + i);
+            struct rollback_signed by = by_number(version * 100000 + i);
             definition.version = version;
             snprintf(definition.name, sizeof definition.name, "job-%u", (unsigned)i);
-            assert_int_equal(floors_define(&world->floors, &definition, &by), 0);
+            assert_int_equal(rollback_define(&world->floors, &definition, &by), 0);
             largest = MAX_OF(largest, world->floors.log.size_bytes);
             if (i % 500 == 0)
-                assert_int_equal(floors_sync(&world->floors), 0);
+                assert_int_equal(rollback_sync(&world->floors), 0);
         }
     assert_true(world->floors.log.size_bytes < 2000 * 4 * 100);
     reopen(world);
     assert_int_equal(world->floors.count, 2000);
     for (uint64_t i = 0; i < 2000; i++) {
-        struct floors_signed by = by_number(400000 + i);
-        char name[NAME_ROOM];
+        struct rollback_signed by = by_number(400000 + i);
+        char name[NAME_SIZE];
         snprintf(name, sizeof name, "job-%u", (unsigned)i);
-        assert_true(hash_equal(&floors_find(&world->floors, "main", name)->definition.by.id, &by.id));
-        assert_true(floors_has_definition(&world->floors, &by.id));
+        assert_true(hash_equal(&rollback_find(&world->floors, "main", name)->definition.by.id, &by.id));
+        assert_true(rollback_has_definition(&world->floors, &by.id));
     }
 }
 

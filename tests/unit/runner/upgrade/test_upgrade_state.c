@@ -35,16 +35,16 @@ struct world {
     struct agent_dir dir;
     int control, asker;
     struct processes processes;
-    struct watches watches;
-    struct bequest bequest;
+    struct watchers watches;
+    struct upgrade_state bequest;
 };
 
 static struct world *new_world(void)
 {
     struct world *world = base_alloc(1, sizeof *world);
     world->watches.ready = -1;
-    world->bequest =
-        (struct bequest){&world->dir, &world->control, &world->asker, &world->processes, &world->watches};
+    world->bequest = (struct upgrade_state){&world->dir, &world->control, &world->asker, &world->processes,
+                                            &world->watches};
     return world;
 }
 
@@ -80,15 +80,15 @@ static void fill(struct world *world)
                       .grace_ms = 5000,
                       .deadline_ms = 77000,
                       .keeps_background = true,
-                      .limits = {.cgroup = 12, .memory = CAGE_CGROUP, .memory_limit_bytes = 1 << 20},
+                      .limits = {.cgroup = 12, .memory = RUN_LIMITS_CGROUP, .memory_limit_bytes = 1 << 20},
                       .frame = {.kind = FRAME_STARTED,
                                 .run = {{1, 2}},
                                 .pid = 4242,
                                 .user_ms = 30,
                                 .frozen_ms = 40,
                                 .start = {.cause = FRAME_SCHEDULED, .attempt = 2}}});
-    watches_adopt(&world->watches,
-                  &(struct watches_item){.trigger = 1, .pid = 4343, .output = -1, .error = "waits"});
+    watchers_adopt(&world->watches,
+                   &(struct watchers_item){.trigger = 1, .pid = 4343, .output = -1, .error = "waits"});
 }
 
 static struct buffer form_1(void)
@@ -125,8 +125,8 @@ static struct buffer reencode(struct buffer input)
 {
     struct world *world = new_world();
     struct buffer out = {0};
-    if (bequest_decode(buffer_view(&input), &world->bequest))
-        bequest_encode(&world->bequest, &out);
+    if (upgrade_state_decode(buffer_view(&input), &world->bequest))
+        upgrade_state_encode(&world->bequest, &out);
     free_world(world);
     buffer_deinit(&input);
     return out;
@@ -138,7 +138,7 @@ static void assert_filled(struct buffer got, bool keeps_background)
     struct buffer wanted = {0};
     fill(world);
     world->processes.items[0]->keeps_background = keeps_background;
-    bequest_encode(&world->bequest, &wanted);
+    upgrade_state_encode(&world->bequest, &wanted);
     assert_int_equal(got.size, wanted.size);
     assert_memory_equal(got.data, wanted.data, wanted.size);
     buffer_deinit(&wanted);
@@ -168,7 +168,7 @@ static void newer_format_or_truncated_input_is_refused(void **state)
 {
     (void)state;
     struct buffer later = form_1(), truncated = form_1();
-    later.data[0] = BEQUEST_FORMAT_MAX + 1;
+    later.data[0] = UPGRADE_STATE_FORMAT_MAX + 1;
     truncated.size--;
     assert_int_equal(reencode(later).size, 0);
     assert_int_equal(reencode(truncated).size, 0);

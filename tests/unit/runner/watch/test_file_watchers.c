@@ -10,7 +10,7 @@
 
 static void a_watcher_whose_pipe_closes_before_it_is_reaped_backs_off(void **state)
 {
-    struct watches storage, *watches = &storage;
+    struct watchers storage, *watches = &storage;
     int ends[2];
     (void)state;
     assert_int_equal(pipe(ends), 0);
@@ -19,14 +19,14 @@ static void a_watcher_whose_pipe_closes_before_it_is_reaped_backs_off(void **sta
     if (pid == 0)
         _exit(1);
     close(ends[1]);
-    watches_init(watches, NULL, NULL);
+    watchers_init(watches, NULL, NULL);
     *APPEND(watches->items, watches->count, watches->capacity) =
-        (struct watches_item){.pid = pid, .output = ends[0]};
-    watches_read(watches);
+        (struct watchers_item){.pid = pid, .output = ends[0]};
+    watchers_read(watches);
     assert_int_equal(waitpid(pid, NULL, 0), pid);
-    watches_ended(watches, pid, 1);
-    assert_true(watches->items[0].retry_ms >= WATCHES_RETRY_MS_MIN);
-    watches_deinit(watches);
+    watchers_ended(watches, pid, 1);
+    assert_true(watches->items[0].retry_ms >= WATCHERS_RETRY_MS_MIN);
+    watchers_deinit(watches);
 }
 
 int main(void)

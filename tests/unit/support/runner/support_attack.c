@@ -61,10 +61,12 @@ bool support_attack_pause(struct support_runner *runner, const struct envelope_s
 }
 
 bool support_attack_delete(struct support_runner *runner, const struct envelope_signer *signer,
-                           const char *name, uint64_t life)
+                           const char *name, uint64_t incarnation)
 {
-    struct removal removal = {
-        .namespace_name = "main", .life = life, .stamp = support_attack_stamp(), .authority_number = 2};
+    struct removal removal = {.namespace_name = "main",
+                              .incarnation = incarnation,
+                              .stamp = support_attack_stamp(),
+                              .authority_number = 2};
     struct buffer envelope = {0};
     snprintf(removal.name, sizeof removal.name, "%s", name);
     support_sign_removal(signer, &removal, &envelope);

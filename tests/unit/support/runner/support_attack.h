@@ -23,7 +23,7 @@ bool support_attack_pause(struct support_runner *runner, const struct envelope_s
                           const struct pause *pause, struct hash *ret_id);
 bool support_attack_delete(struct support_runner *runner, const struct envelope_signer *signer,
                            const char *name,
-                           uint64_t life); // deletes main/NAME
+                           uint64_t incarnation); // deletes main/NAME
 // Signed by the root key
 bool support_attack_entry(struct support_runner *runner, struct authority_entry entry);
 

@@ -125,7 +125,7 @@ static void make_directory(struct support_runner *runner)
     size_t count = runner->trust.log.entry_count;
     for (size_t i = 0; i < count; i++)
         entries[i] = buffer_view(&runner->trust.log.entries[i]->envelope);
-    struct evidence_initial first = {.pin = {.fleet = runner->trust.fleet, .node_key = runner->node.key},
+    struct verified_initial first = {.pin = {.fleet = runner->trust.fleet, .node_key = runner->node.key},
                                      .genesis = buffer_view(&runner->trust.genesis),
                                      .authority = entries,
                                      .authority_count = count,
@@ -133,14 +133,14 @@ static void make_directory(struct support_runner *runner)
                                      .node_count = 1};
     strcpy(first.pin.node_name, "nas");
     must(agent_dir_create(&dir, runner->directory) == 0, "agent_dir_create");
-    must(evidence_create(dir.runner, &first) == 0, "evidence_create");
+    must(verified_create(dir.runner, &first) == 0, "evidence_create");
     agent_dir_close(&dir);
     support_envelope_deinit(&node);
 }
 
 static void become_runner(const struct support_runner *runner, const char *relay_path)
 {
-    char log[SUPPORT_DIR_ROOM + 32];
+    char log[SUPPORT_DIR_SIZE + 32];
     const char *const arguments[] = {relay_path};
     struct runner_options options = {
         .directory = runner->directory, .build = "test", .arguments = arguments, .argument_count = 1};
@@ -155,7 +155,7 @@ static void become_runner(const struct support_runner *runner, const char *relay
 
 void support_runner_start(struct support_runner *runner)
 {
-    char relay_path[SUPPORT_DIR_ROOM + 16];
+    char relay_path[SUPPORT_DIR_SIZE + 16];
     snprintf(relay_path, sizeof relay_path, "%s/relay", runner->top);
     runner->pid = fork();
     if (runner->pid == 0)
@@ -177,7 +177,7 @@ void support_runner_init(struct support_runner *runner)
     runner->self = node_id_of(&runner->node.key);
     snprintf(runner->user, sizeof runner->user, "%s", getpwuid(geteuid())->pw_name);
     make_directory(runner);
-    char relay_path[SUPPORT_DIR_ROOM + 16];
+    char relay_path[SUPPORT_DIR_SIZE + 16];
     snprintf(relay_path, sizeof relay_path, "%s/relay", runner->top);
     struct sockaddr_un address = address_of(relay_path);
     runner->listener = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);

@@ -15,14 +15,14 @@
 enum { SUPPORT_RUNNER_NODE = SUPPORT_NODE }; // seed of the node's key
 
 struct support_runner {
-    char top[SUPPORT_DIR_ROOM];
-    char directory[SUPPORT_DIR_ROOM + 16];
+    char top[SUPPORT_DIR_SIZE];
+    char directory[SUPPORT_DIR_SIZE + 16];
     // Path passed as --policy; the file is empty unless the test writes it
-    char policy[SUPPORT_DIR_ROOM + 16];
+    char policy[SUPPORT_DIR_SIZE + 16];
     struct support_trust trust;
     struct envelope_signer alice, bob, node;
     struct node_id self;
-    char user[NAME_ROOM]; // name of the user running the test
+    char user[NAME_SIZE]; // name of the user running the test
     int listener;         // socket that relay processes connect to
     int relay;            // connection to the current relay; closing it ends that process
     pid_t pid;            // pid of the runner, or 0 if it is not running

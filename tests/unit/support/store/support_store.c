@@ -92,7 +92,7 @@ static void copy_row_text(struct support_rows *rows, const struct event_row *row
     struct bytes from = {0};
     if (row->kind == EVENT_ROW_SEGMENT)
         from = row->is.segment.data;
-    else if (row->kind == EVENT_ROW_STORY)
+    else if (row->kind == EVENT_ROW_LOG_ENTRY)
         from = bytes_of_text(row->is.story.what);
     else if (row->kind == EVENT_ROW_META)
         from = row->is.meta.value;
@@ -168,7 +168,7 @@ struct run_id support_run(const struct ledger_occurrence *occurrence, uint32_t a
 
 struct ledger_occurrence support_due(const char *job, int64_t due_ms)
 {
-    struct ledger_occurrence occurrence = {.life = 1, .schedule_version = 1, .due_ms = due_ms};
+    struct ledger_occurrence occurrence = {.incarnation = 1, .schedule_version = 1, .due_ms = due_ms};
     snprintf(occurrence.job, sizeof occurrence.job, "main/%s", job);
     return occurrence;
 }
@@ -208,7 +208,7 @@ struct ledger_result support_result(const struct ledger_occurrence *occurrence, 
 struct ledger_cursor support_cursor(const char *job, int64_t decided_ms, uint64_t epoch)
 {
     struct ledger_cursor cursor = {
-        .life = 1,
+        .incarnation = 1,
         .schedule_version = 1,
         .decided_ms = decided_ms,
         .epoch = {.number = epoch, .node = {.b = {1}}},

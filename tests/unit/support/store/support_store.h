@@ -10,8 +10,8 @@
 enum { SUPPORT_CROWD = 512 };
 
 struct support_store {
-    char directory[SUPPORT_DIR_ROOM];
-    char path[SUPPORT_DIR_ROOM + 16];
+    char directory[SUPPORT_DIR_SIZE];
+    char path[SUPPORT_DIR_SIZE + 16];
     struct store_options options;
     struct store *store;
     uint64_t ticket;  // ticket of the last write

@@ -209,7 +209,8 @@ static const struct definition *import_as(const char *dialect, const char *machi
     struct crontab_job_source source = {crontab_dialect_find(dialect), "x", "ops",
                                         .machine = &import.result.machine};
     free_import();
-    carried_init(&import.result, (struct carried_machine){machine, machine, "Europe/Berlin", false});
+    import_result_init(&import.result,
+                       (struct import_result_machine){machine, machine, "Europe/Berlin", false});
     source.session = crontab_job_read_session(source.dialect, false, &import.result.arena);
     crontab_import_text(&import, &source, bytes_of_text(text));
     job_defaults_print_file(buffer_view(&import.result.yaml), &file);
@@ -292,7 +293,7 @@ static void starts_merged_by_dst_get_a_warning(void **state)
 static void names_are_stable_and_unique_per_machine(void **state)
 {
     (void)state;
-    char name[NAME_ROOM], machine[NAME_ROOM] = "";
+    char name[NAME_SIZE], machine[NAME_SIZE] = "";
     import_as("debian", "nas", "@daily tar a\n@daily tar c\n");
     strcpy(name, set.jobs[1].definition.name);
     import_as("debian", "nas", "@daily tar a\n@daily tar b\n@weekly tar c\n@daily tar c\n@daily tar c\n");

@@ -10,7 +10,7 @@
 
 #include <cmocka.h>
 
-static struct support_room *const core = &support_room_fixture;
+static struct support_core *const core = &support_core_fixture;
 
 static struct buffer signed_by(const struct envelope_signer *signer, uint32_t number)
 {
@@ -28,116 +28,117 @@ static struct buffer signed_by(const struct envelope_signer *signer, uint32_t nu
     return envelope;
 }
 
-static int ingest_from(const struct envelope_signer *signer, uint32_t number, enum intake_origin origin,
-                       struct intake_result *note)
+static int ingest_from(const struct envelope_signer *signer, uint32_t number, enum ingest_origin origin,
+                       struct ingest_result *note)
 {
     struct buffer envelope = signed_by(signer, number);
-    int outcome = emissions_add(&core->causes, buffer_view(&envelope), origin, note);
+    int outcome = custom_events_add(&core->causes, buffer_view(&envelope), origin, note);
     buffer_deinit(&envelope);
     return outcome;
 }
 
-static int ingest(uint32_t number, struct intake_result *note)
+static int ingest(uint32_t number, struct ingest_result *note)
 {
-    return ingest_from(&core->keys.alice, number, INTAKE_PEER, note);
+    return ingest_from(&core->keys.alice, number, INGEST_PEER, note);
 }
 
 static void evaluation_is_immediate_then_rate_limited(void **state)
 {
     (void)state;
-    struct intake_result note = {0};
+    struct ingest_result note = {0};
     assert_int_equal(ingest(1, &note), 0);
-    assert_int_equal(causes_deadline_ms(&core->causes), core->self.now_ms);
+    assert_int_equal(sources_deadline_ms(&core->causes), core->self.now_ms);
     core->causes.custom_events.checked_ms = core->self.now_ms; // simulate a completed trigger evaluation
     core->causes.check.check_ms = 0;
-    assert_int_equal(ingest(1, &note), INTAKE_KNOWN);
-    assert_int_equal(causes_deadline_ms(&core->causes), UINT64_MAX);
-    support_room_advance(core, 1);
+    assert_int_equal(ingest(1, &note), INGEST_KNOWN);
+    assert_int_equal(sources_deadline_ms(&core->causes), UINT64_MAX);
+    support_core_advance(core, 1);
     assert_int_equal(ingest(2, &note), 0);
-    assert_int_equal(causes_deadline_ms(&core->causes), core->self.now_ms - 1 + EMISSIONS_CHECK_MS);
+    assert_int_equal(sources_deadline_ms(&core->causes), core->self.now_ms - 1 + CUSTOM_EVENTS_CHECK_MS);
 }
 
 static void event_from_unknown_signer_is_deferred(void **state)
 {
     (void)state;
-    struct intake_result note = {0};
+    struct ingest_result note = {0};
     const struct envelope_signer stranger = support_signer(&core->self.fleet, 77);
-    assert_int_equal(ingest_from(&stranger, 1, INTAKE_PEER, &note), INTAKE_SIGNER_UNKNOWN);
-    assert_int_equal(ingest_from(&core->self.signer, 1, INTAKE_PEER, &note), 0); // any node may emit
+    assert_int_equal(ingest_from(&stranger, 1, INGEST_PEER, &note), INGEST_SIGNER_UNKNOWN);
+    assert_int_equal(ingest_from(&core->self.signer, 1, INGEST_PEER, &note), 0); // any node may emit
     assert_int_equal(core->self.events.count, 1);
 }
 
 static void future_event_from_a_client_is_refused(void **state)
 {
     (void)state;
-    struct intake_result note = {0};
+    struct ingest_result note = {0};
     core->self.wall_ms += LIMIT_STAMP_AHEAD_MS + 1000; // the signer's clock is ahead
     struct buffer ahead = signed_by(&core->keys.alice, 1);
     core->self.wall_ms -= LIMIT_STAMP_AHEAD_MS + 1000;
-    assert_int_equal(emissions_add(&core->causes, buffer_view(&ahead), INTAKE_CLIENT, &note), INTAKE_REFUSED);
-    assert_int_equal(emissions_add(&core->causes, buffer_view(&ahead), INTAKE_PEER, &note), 0);
+    assert_int_equal(custom_events_add(&core->causes, buffer_view(&ahead), INGEST_CLIENT, &note),
+                     INGEST_REFUSED);
+    assert_int_equal(custom_events_add(&core->causes, buffer_view(&ahead), INGEST_PEER, &note), 0);
     buffer_deinit(&ahead); // an event that a peer already accepted is merged regardless
 }
 
 static void event_flood_is_logged_once_a_minute(void **state)
 {
     (void)state;
-    struct intake_result note = {0};
+    struct ingest_result note = {0};
     for (uint32_t i = 0; i < EVENT_SET_SIGNER_COUNT_MAX; i++)
         assert_int_equal(ingest(i, &note), 0);
-    support_room_drain(core);
-    support_room_advance(core, 1000);
+    support_core_drain(core);
+    support_core_advance(core, 1000);
     for (uint32_t i = 1; i <= 3; i++)
-        assert_int_equal(ingest(EVENT_SET_SIGNER_COUNT_MAX + i, &note), INTAKE_REFUSED);
+        assert_int_equal(ingest(EVENT_SET_SIGNER_COUNT_MAX + i, &note), INGEST_REFUSED);
     assert_non_null(note.text);
-    assert_non_null(support_room_next(core, EFFECT_NOTICE));
-    assert_null(support_room_next(core, EFFECT_NOTICE));
-    support_room_advance(core, EMISSIONS_REPORT_MS);
-    assert_int_equal(ingest(EVENT_SET_SIGNER_COUNT_MAX + 4, &note), INTAKE_REFUSED);
-    assert_non_null(support_room_next(core, EFFECT_NOTICE));
-    assert_int_equal(ingest_from(&core->keys.bob, 1, INTAKE_PEER, &note),
+    assert_non_null(support_core_next(core, EFFECT_NOTICE));
+    assert_null(support_core_next(core, EFFECT_NOTICE));
+    support_core_advance(core, CUSTOM_EVENTS_REPORT_MS);
+    assert_int_equal(ingest(EVENT_SET_SIGNER_COUNT_MAX + 4, &note), INGEST_REFUSED);
+    assert_non_null(support_core_next(core, EFFECT_NOTICE));
+    assert_int_equal(ingest_from(&core->keys.bob, 1, INGEST_PEER, &note),
                      0); // other signers are not affected
 }
 
 static void expired_events_are_deleted_from_the_store(void **state)
 {
     (void)state;
-    struct intake_result note = {0};
+    struct ingest_result note = {0};
     struct reason_text text;
     assert_int_equal(ingest(1, &note), 0);
-    text = reason_text(emissions_explain(&core->causes, &note.id.hash).packed);
+    text = reason_text(custom_events_explain(&core->causes, &note.id.hash).packed);
     assert_string_equal(text.text, "event main/usb from operator-2");
-    support_room_advance(core, 600000);
-    emissions_tick(&core->causes);
+    support_core_advance(core, 600000);
+    custom_events_tick(&core->causes);
     // Events are dropped at a full minute, so that all nodes agree
-    assert_null(support_room_next(core, EFFECT_STORE));
-    support_room_advance(core, 60000 - core->self.wall_ms % 60000);
-    emissions_tick(&core->causes);
-    const struct effect *dropped = support_room_next(core, EFFECT_STORE);
+    assert_null(support_core_next(core, EFFECT_STORE));
+    support_core_advance(core, 60000 - core->self.wall_ms % 60000);
+    custom_events_tick(&core->causes);
+    const struct effect *dropped = support_core_next(core, EFFECT_STORE);
     assert_int_equal(dropped->is.write.kind, EFFECT_WRITE_RECORD_DROP);
     assert_memory_equal(&dropped->is.write.record, &note.id.hash, sizeof note.id.hash);
-    text = reason_text(emissions_explain(&core->causes, &note.id.hash).packed);
+    text = reason_text(custom_events_explain(&core->causes, &note.id.hash).packed);
     assert_string_equal(text.text, "an event that has expired");
 }
 
 static void no_evaluation_while_loading(void **state)
 {
     (void)state;
-    struct intake_result note = {0};
+    struct ingest_result note = {0};
     core->self.is_ready = false;
-    assert_int_equal(ingest_from(&core->keys.alice, 1, INTAKE_DISK, &note), 0);
-    assert_int_equal(causes_deadline_ms(&core->causes), UINT64_MAX);
+    assert_int_equal(ingest_from(&core->keys.alice, 1, INGEST_DISK, &note), 0);
+    assert_int_equal(sources_deadline_ms(&core->causes), UINT64_MAX);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        SUPPORT_ROOM_TEST(evaluation_is_immediate_then_rate_limited),
-        SUPPORT_ROOM_TEST(event_from_unknown_signer_is_deferred),
-        SUPPORT_ROOM_TEST(future_event_from_a_client_is_refused),
-        SUPPORT_ROOM_TEST(event_flood_is_logged_once_a_minute),
-        SUPPORT_ROOM_TEST(expired_events_are_deleted_from_the_store),
-        SUPPORT_ROOM_TEST(no_evaluation_while_loading),
+        SUPPORT_CORE_TEST(evaluation_is_immediate_then_rate_limited),
+        SUPPORT_CORE_TEST(event_from_unknown_signer_is_deferred),
+        SUPPORT_CORE_TEST(future_event_from_a_client_is_refused),
+        SUPPORT_CORE_TEST(event_flood_is_logged_once_a_minute),
+        SUPPORT_CORE_TEST(expired_events_are_deleted_from_the_store),
+        SUPPORT_CORE_TEST(no_evaluation_while_loading),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

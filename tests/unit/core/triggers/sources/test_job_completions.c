@@ -14,12 +14,12 @@
 
 enum { OTHER = SUPPORT_NODE + 1 };
 
-static struct support_room *const core = &support_room_fixture;
+static struct support_core *const core = &support_core_fixture;
 
 static struct job *add_job(const char *name)
 {
     const struct definition definition = support_definition(name);
-    return support_room_job(core, &definition);
+    return support_core_job(core, &definition);
 }
 
 // Adds the job `name`, which is triggered when a job matching `after` ends with `outcome`.
@@ -29,7 +29,7 @@ static struct job *add_downstream(const char *name, const char *after, enum defi
         .kind = DEFINITION_AFTER, .jobs = &after, .job_count = 1, .outcome = outcome};
     struct definition definition = support_definition(name);
     definition.triggers = &trigger;
-    struct job *job = support_room_job(core, &definition);
+    struct job *job = support_core_job(core, &definition);
     job->spec.has_dependencies = true;
     job->spec.is_hook = upstream_is_hook(&definition);
     core->causes.completions.is_stale = true;
@@ -38,14 +38,16 @@ static struct job *add_downstream(const char *name, const char *after, enum defi
 
 static void on_result(void *causes, const struct event_row *row)
 {
-    ends_add(causes, row);
+    completions_add(causes, row);
 }
 
 // Records a result, ending now, for an attempt of `job` at the due time of `minute`.
 static void add_result(const char *job, int64_t minute, uint32_t attempt, enum ledger_status status)
 {
     struct ledger_result result = {
-        .occurrence = {.life = 1, .schedule_version = 1, .due_ms = SUPPORT_WALL_MS + minute * MINUTE_MS},
+        .occurrence = {.incarnation = 1,
+                       .schedule_version = 1,
+                       .due_ms = SUPPORT_WALL_MS + minute * MINUTE_MS},
         .run = {{(uint8_t)minute, (uint8_t)attempt}},
         .attempt = attempt,
         .status = status,
@@ -56,14 +58,14 @@ static void add_result(const char *job, int64_t minute, uint32_t attempt, enum l
         .generation = 1,
     };
     strcpy(result.occurrence.job, job);
-    support_room_read(core, SUPPORT_NODE, &result, on_result, &core->causes);
+    support_core_read(core, SUPPORT_NODE, &result, on_result, &core->causes);
 }
 
 static size_t count_seen(const struct job *job)
 {
-    struct ends_view view;
-    ends_view_init(&view, &core->causes, job);
-    ends_view_deinit(&view);
+    struct completions_view view;
+    completions_view_init(&view, &core->causes, job);
+    completions_view_deinit(&view);
     return view.count;
 }
 
@@ -76,11 +78,11 @@ static void only_results_with_dependents_are_kept_once(void **state)
     add_result("main/backup", 1, 1, LEDGER_FAILED);
     add_result("main/report", 1, 1, LEDGER_OK); // no job depends on report
     assert_int_equal(core->causes.completions.count, 0);
-    assert_false(ends_has_pending(&core->causes));
+    assert_false(completions_has_pending(&core->causes));
     add_result("main/backup", 2, 1, LEDGER_OK);
     add_result("main/backup", 2, 1, LEDGER_OK); // the same result from another source
     assert_int_equal(core->causes.completions.count, 1);
-    assert_true(ends_has_pending(&core->causes));
+    assert_true(completions_has_pending(&core->causes));
     assert_int_equal(count_seen(report), 1);
 }
 
@@ -89,7 +91,7 @@ static void failure_with_pending_retry_is_not_final(void **state)
     (void)state;
     struct definition definition = support_definition("backup");
     definition.retry_times = 1;
-    (void)support_room_job(core, &definition);
+    (void)support_core_job(core, &definition);
     const struct job *alert = add_downstream("alert", "main/backup", DEFINITION_OUTCOME_NOT_OK);
     add_result("main/backup", 1, 1, LEDGER_FAILED);
     assert_int_equal(count_seen(alert), 0);
@@ -118,9 +120,9 @@ static void latest_result_of_a_job_is_kept_past_a_day(void **state)
     (void)add_job("backup");
     (void)add_downstream("report", "main/*", DEFINITION_OUTCOME_ANY);
     add_result("main/backup", 1, 1, LEDGER_OK);
-    support_room_advance(core, HOUR_MS);
+    support_core_advance(core, HOUR_MS);
     add_result("main/backup", 2, 1, LEDGER_OK);
-    support_room_advance(core, 26 * HOUR_MS);
+    support_core_advance(core, 26 * HOUR_MS);
     add_result("main/sync", 3, 1, LEDGER_OK); // adding a result prunes old ones
     assert_int_equal(core->causes.completions.count, 2);
     assert_int_equal(core->causes.completions.items[0]->occurrence.due_ms, SUPPORT_WALL_MS + 2 * MINUTE_MS);
@@ -131,27 +133,27 @@ static void upstream_failure_is_logged_for_downstream_job(void **state)
     (void)state;
     struct definition definition = support_definition("backup");
     definition.retry_times = 1;
-    (void)support_room_job(core, &definition);
+    (void)support_core_job(core, &definition);
     (void)add_downstream("report", "main/backup", DEFINITION_OUTCOME_OK);
-    support_room_drain(core);
+    support_core_drain(core);
     add_result("main/backup", 1, 1, LEDGER_FAILED);
-    assert_null(support_room_next(core, EFFECT_STORE)); // a retry is still pending
+    assert_null(support_core_next(core, EFFECT_STORE)); // a retry is still pending
     add_result("main/backup", 1, 2, LEDGER_FAILED);
-    const struct effect *line = support_room_next(core, EFFECT_STORE);
+    const struct effect *line = support_core_next(core, EFFECT_STORE);
     assert_string_equal(line->is.write.story.job, "main/report");
     assert_string_equal(reason_text(line->is.write.story.what).text,
                         "not triggered: the outcome of upstream job backup was failed");
 }
 
-static struct known_key occurrence_after(const struct job *job, size_t newest)
+static struct attempts_key occurrence_after(const struct job *job, size_t newest)
 {
     const struct definition *definition = jobs_definition(&core->jobs, job);
     const struct upstream_trigger of = {job->name, &definition->triggers[0], 0};
-    struct ends_view view;
-    struct ends_found found;
-    ends_view_init(&view, &core->causes, job);
-    assert_true(ends_find(&of, &view, newest, &found));
-    ends_view_deinit(&view);
+    struct completions_view view;
+    struct completions_found found;
+    completions_view_init(&view, &core->causes, job);
+    assert_true(completions_find(&of, &view, newest, &found));
+    completions_view_deinit(&view);
     return cause_key(&core->causes, job, 0, &found.cause);
 }
 
@@ -163,51 +165,51 @@ static void results_behind_an_occurrence_are_sent_as_proof(void **state)
     const struct job *report = add_downstream("report", "main/backup", DEFINITION_OUTCOME_ANY);
     add_result("main/backup", 1, 1, LEDGER_OK);
     add_result("main/backup", 2, 1, LEDGER_FAILED);
-    struct known_key key = occurrence_after(report, 0);
-    support_room_drain(core);
-    assert_true(ends_prove(&core->causes, report, &key));
-    const struct frame *shown = support_room_next_frame(core, FRAME_PROOF);
+    struct attempts_key key = occurrence_after(report, 0);
+    support_core_drain(core);
+    assert_true(completions_prove(&core->causes, report, &key));
+    const struct frame *shown = support_core_next_frame(core, FRAME_PROOF);
     assert_memory_equal(&shown->cause, &key.cause, sizeof key.cause);
     const struct buffer *record = &core->causes.completions.items[0]->envelope;
     assert_int_equal(shown->data.size, record->size);
     assert_memory_equal(shown->data.data, record->data, record->size);
-    text = reason_text(ends_explain(&core->causes, report, &key).packed);
+    text = reason_text(completions_explain(&core->causes, report, &key).packed);
     assert_string_equal(text.text, "after backup ok, due 2026-09-21T14:14:20.000Z");
     key.cause.b[0] ^= 1;
-    assert_false(ends_prove(&core->causes, report, &key));
-    text = reason_text(ends_explain(&core->causes, report, &key).packed);
+    assert_false(completions_prove(&core->causes, report, &key));
+    text = reason_text(completions_explain(&core->causes, report, &key).packed);
     assert_string_equal(text.text, "after another job");
 }
 
 static void downstream_replicas_get_the_result(void **state)
 {
     (void)state;
-    const struct node_id other = support_room_add_peer(core, OTHER, NULL);
+    const struct node_id other = support_core_add_peer(core, OTHER, NULL);
     struct job *backup = add_job("backup");
     (void)add_downstream("report", "main/backup", DEFINITION_OUTCOME_OK);
     add_result("main/backup", 1, 1, LEDGER_OK);
-    const struct ends_item *item = core->causes.completions.items[0];
+    const struct completions_item *item = core->causes.completions.items[0];
     const struct hash unrelated = {{1}};
-    ends_offer(&core->causes, &unrelated, buffer_view(&item->envelope));
-    assert_int_equal(support_room_count_sent(core, &other, MESSAGE_STORE), 0);
-    ends_offer(&core->causes, &item->record, buffer_view(&item->envelope));
-    assert_int_equal(support_room_count_sent(core, &other, MESSAGE_STORE), 1);
-    const struct node_id later = support_room_add_peer(core, OTHER + 1, NULL);
-    ends_offer_again(&core->causes, backup); // as a new owner does after a takeover
-    assert_int_equal(support_room_count_sent(core, &other, MESSAGE_STORE), 1);
-    assert_int_equal(support_room_count_sent(core, &later, MESSAGE_STORE), 1);
+    completions_offer(&core->causes, &unrelated, buffer_view(&item->envelope));
+    assert_int_equal(support_core_count_sent(core, &other, MESSAGE_STORE), 0);
+    completions_offer(&core->causes, &item->record, buffer_view(&item->envelope));
+    assert_int_equal(support_core_count_sent(core, &other, MESSAGE_STORE), 1);
+    const struct node_id later = support_core_add_peer(core, OTHER + 1, NULL);
+    completions_offer_again(&core->causes, backup); // as a new owner does after a takeover
+    assert_int_equal(support_core_count_sent(core, &other, MESSAGE_STORE), 1);
+    assert_int_equal(support_core_count_sent(core, &later, MESSAGE_STORE), 1);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        SUPPORT_ROOM_TEST(only_results_with_dependents_are_kept_once),
-        SUPPORT_ROOM_TEST(failure_with_pending_retry_is_not_final),
-        SUPPORT_ROOM_TEST(hooks_do_not_trigger_hooks),
-        SUPPORT_ROOM_TEST(latest_result_of_a_job_is_kept_past_a_day),
-        SUPPORT_ROOM_TEST(upstream_failure_is_logged_for_downstream_job),
-        SUPPORT_ROOM_TEST(results_behind_an_occurrence_are_sent_as_proof),
-        SUPPORT_ROOM_TEST(downstream_replicas_get_the_result),
+        SUPPORT_CORE_TEST(only_results_with_dependents_are_kept_once),
+        SUPPORT_CORE_TEST(failure_with_pending_retry_is_not_final),
+        SUPPORT_CORE_TEST(hooks_do_not_trigger_hooks),
+        SUPPORT_CORE_TEST(latest_result_of_a_job_is_kept_past_a_day),
+        SUPPORT_CORE_TEST(upstream_failure_is_logged_for_downstream_job),
+        SUPPORT_CORE_TEST(results_behind_an_occurrence_are_sent_as_proof),
+        SUPPORT_CORE_TEST(downstream_replicas_get_the_result),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

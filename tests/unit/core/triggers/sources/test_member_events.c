@@ -1,6 +1,7 @@
-// test_member_events.c - tests membership events (join, leave, death) and the unique cause id that each one gets.
-#include "node/core/triggers/sources/member_events.h"
+// test_member_events.c - tests membership events (join, leave, death) and the unique cause id that each one
+// gets.
 #include "node/core/triggers/sources/member_change.h"
+#include "node/core/triggers/sources/member_events.h"
 #include "proto/reason/reason.h"
 #include "tests/unit/support/support_core.h"
 
@@ -12,38 +13,38 @@
 
 enum { OTHER = SUPPORT_NODE + 1 };
 
-static struct support_room *const core = &support_room_fixture;
+static struct support_core *const core = &support_core_fixture;
 
 static void assert_change(size_t at, const struct node_id *node, enum definition_member_change change,
                           uint64_t incarnation)
 {
     assert_int_equal(core->causes.member_events.change_count, at + 1);
-    const struct comings_change *last = &core->causes.member_events.changes[at];
+    const struct member_events_change *last = &core->causes.member_events.changes[at];
     assert_int_equal(last->member.change, change);
     assert_memory_equal(&last->member.node, node, sizeof *node);
     assert_int_equal(last->member.generation, 1);
     assert_int_equal(last->member.incarnation, incarnation);
     const struct hash cause = member_change_cause(&last->member);
-    assert_ptr_equal(comings_find(&core->causes, &cause), last);
+    assert_ptr_equal(member_events_find(&core->causes, &cause), last);
 }
 
 // Advances well past startup with no other members, so that later arrivals count as joins.
 static void settle(void)
 {
-    comings_ready(&core->causes);
-    support_room_wait(core, NULL);
-    support_room_advance(core, COMINGS_START_MS);
+    member_events_ready(&core->causes);
+    support_core_wait(core, NULL);
+    support_core_advance(core, MEMBER_EVENTS_START_MS);
 }
 
 static void member_present_at_startup_causes_no_join(void **state)
 {
     (void)state;
-    const struct node_id other = support_room_add_peer(core, OTHER, NULL);
-    comings_ready(&core->causes);
-    comings_on_change(&core->causes, &other);
+    const struct node_id other = support_core_add_peer(core, OTHER, NULL);
+    member_events_ready(&core->causes);
+    member_events_on_change(&core->causes, &other);
     assert_int_equal(core->causes.member_events.change_count, 0);
-    support_room_lose(core, &other);
-    comings_on_change(&core->causes, &other);
+    support_core_lose(core, &other);
+    member_events_on_change(&core->causes, &other);
     assert_change(0, &other, DEFINITION_MEMBER_LEAVE, 1);
 }
 
@@ -51,14 +52,14 @@ static void new_member_causes_one_join(void **state)
 {
     (void)state;
     settle();
-    const struct node_id other = support_room_add_peer(core, OTHER, NULL);
-    assert_int_equal(causes_deadline_ms(&core->causes), UINT64_MAX);
-    comings_on_change(&core->causes, &other);
-    comings_on_change(&core->causes, &other);
+    const struct node_id other = support_core_add_peer(core, OTHER, NULL);
+    assert_int_equal(sources_deadline_ms(&core->causes), UINT64_MAX);
+    member_events_on_change(&core->causes, &other);
+    member_events_on_change(&core->causes, &other);
     assert_change(0, &other, DEFINITION_MEMBER_JOIN, 0);
     // Triggers are evaluated immediately
-    assert_int_equal(causes_deadline_ms(&core->causes), core->self.now_ms);
-    comings_on_change(&core->causes, &core->self.id);
+    assert_int_equal(sources_deadline_ms(&core->causes), core->self.now_ms);
+    member_events_on_change(&core->causes, &core->self.id);
     assert_int_equal(core->causes.member_events.change_count, 1);
 }
 
@@ -66,12 +67,12 @@ static void death_is_identified_by_the_last_incarnation(void **state)
 {
     (void)state;
     settle();
-    const struct node_id other = support_room_add_peer(core, OTHER, NULL);
+    const struct node_id other = support_core_add_peer(core, OTHER, NULL);
     const struct member_alive again = {.incarnation = 7, .slots = 4, .takes_work = true};
-    (void)support_room_alive(core, OTHER, again);
-    comings_on_change(&core->causes, &other);
-    support_room_wait(core, &other);
-    comings_on_change(&core->causes, &other);
+    (void)support_core_alive(core, OTHER, again);
+    member_events_on_change(&core->causes, &other);
+    support_core_wait(core, &other);
+    member_events_on_change(&core->causes, &other);
     assert_change(1, &other, DEFINITION_MEMBER_DEAD, 7);
 }
 
@@ -79,13 +80,13 @@ static void rejoin_is_identified_by_the_dead_incarnation(void **state)
 {
     (void)state;
     settle();
-    const struct node_id other = support_room_add_peer(core, OTHER, NULL);
+    const struct node_id other = support_core_add_peer(core, OTHER, NULL);
     const struct member_alive again = {.incarnation = 2, .slots = 4, .takes_work = true};
-    comings_on_change(&core->causes, &other);
-    support_room_wait(core, &other);
-    comings_on_change(&core->causes, &other);
-    (void)support_room_alive(core, OTHER, again);
-    comings_on_change(&core->causes, &other);
+    member_events_on_change(&core->causes, &other);
+    support_core_wait(core, &other);
+    member_events_on_change(&core->causes, &other);
+    (void)support_core_alive(core, OTHER, again);
+    member_events_on_change(&core->causes, &other);
     assert_change(2, &other, DEFINITION_MEMBER_JOIN,
                   1); // the incarnation at which the member was declared dead
 }
@@ -94,28 +95,28 @@ static void a_change_is_forgotten_after_an_hour(void **state)
 {
     (void)state;
     settle();
-    const struct node_id other = support_room_add_peer(core, OTHER, NULL);
-    comings_on_change(&core->causes, &other);
-    support_room_advance(core, COMINGS_KEEP_MS);
-    comings_tick(&core->causes);
+    const struct node_id other = support_core_add_peer(core, OTHER, NULL);
+    member_events_on_change(&core->causes, &other);
+    support_core_advance(core, MEMBER_EVENTS_KEEP_MS);
+    member_events_tick(&core->causes);
     assert_int_equal(core->causes.member_events.change_count, 1);
-    support_room_advance(core, 1);
-    comings_tick(&core->causes);
+    support_core_advance(core, 1);
+    member_events_tick(&core->causes);
     assert_int_equal(core->causes.member_events.change_count, 0);
 }
 
 static void members_seen_early_are_tracked_once_ready(void **state)
 {
     (void)state;
-    const struct node_id other = support_room_add_peer(core, OTHER, NULL);
+    const struct node_id other = support_core_add_peer(core, OTHER, NULL);
     core->self.is_ready = false;
-    comings_on_change(&core->causes, &other);
+    member_events_on_change(&core->causes, &other);
     assert_int_equal(core->causes.member_events.node_count, 0);
     core->self.is_ready = true;
-    comings_ready(&core->causes);
-    comings_tick(&core->causes);
-    support_room_lose(core, &other);
-    comings_on_change(&core->causes, &other);
+    member_events_ready(&core->causes);
+    member_events_tick(&core->causes);
+    support_core_lose(core, &other);
+    member_events_on_change(&core->causes, &other);
     assert_change(0, &other, DEFINITION_MEMBER_LEAVE, 1);
 }
 
@@ -124,28 +125,28 @@ static void event_is_explained_and_proved_to_the_runner(void **state)
     (void)state;
     struct reason_text text;
     settle();
-    const struct node_id other = support_room_add_peer(core, OTHER, NULL);
-    comings_on_change(&core->causes, &other);
+    const struct node_id other = support_core_add_peer(core, OTHER, NULL);
+    member_events_on_change(&core->causes, &other);
     const struct hash cause = core->causes.member_events.changes[0].cause, unknown = {{1}};
-    text = reason_text(comings_explain(&core->causes, &cause).packed);
+    text = reason_text(member_events_explain(&core->causes, &cause).packed);
     assert_string_equal(text.text, "member node-101 join");
-    assert_true(comings_feed(&core->causes, &cause));
-    assert_non_null(support_room_next_frame(core, FRAME_RECORD));
-    text = reason_text(comings_explain(&core->causes, &unknown).packed);
+    assert_true(member_events_feed(&core->causes, &cause));
+    assert_non_null(support_core_next_frame(core, FRAME_RECORD));
+    text = reason_text(member_events_explain(&core->causes, &unknown).packed);
     assert_string_equal(text.text, "a membership change");
-    assert_false(comings_feed(&core->causes, &unknown));
+    assert_false(member_events_feed(&core->causes, &unknown));
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        SUPPORT_ROOM_TEST(member_present_at_startup_causes_no_join),
-        SUPPORT_ROOM_TEST(new_member_causes_one_join),
-        SUPPORT_ROOM_TEST(death_is_identified_by_the_last_incarnation),
-        SUPPORT_ROOM_TEST(rejoin_is_identified_by_the_dead_incarnation),
-        SUPPORT_ROOM_TEST(a_change_is_forgotten_after_an_hour),
-        SUPPORT_ROOM_TEST(members_seen_early_are_tracked_once_ready),
-        SUPPORT_ROOM_TEST(event_is_explained_and_proved_to_the_runner),
+        SUPPORT_CORE_TEST(member_present_at_startup_causes_no_join),
+        SUPPORT_CORE_TEST(new_member_causes_one_join),
+        SUPPORT_CORE_TEST(death_is_identified_by_the_last_incarnation),
+        SUPPORT_CORE_TEST(rejoin_is_identified_by_the_dead_incarnation),
+        SUPPORT_CORE_TEST(a_change_is_forgotten_after_an_hour),
+        SUPPORT_CORE_TEST(members_seen_early_are_tracked_once_ready),
+        SUPPORT_CORE_TEST(event_is_explained_and_proved_to_the_runner),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,4 +1,5 @@
-// test_run_cause.c - tests the causes of non-calendar runs: their fleet-wide ids, deduplication and descriptions.
+// test_run_cause.c - tests the causes of non-calendar runs: their fleet-wide ids, deduplication and
+// descriptions.
 #include "node/calendar/zone.h"
 #include "node/core/triggers/sources/boot.h"
 #include "node/core/triggers/sources/run_cause.h"
@@ -14,7 +15,7 @@
 
 #define HOUR_MS (3600 * 1000LL)
 
-static struct support_room *const core = &support_room_fixture;
+static struct support_core *const core = &support_core_fixture;
 static const uint8_t this_boot[BOOT_ID_SIZE] = {1}, next_boot[BOOT_ID_SIZE] = {2};
 
 // --- boot triggers ---
@@ -55,7 +56,7 @@ static struct job *job_on(enum definition_trigger_kind kind)
                                           .jobs = kind == DEFINITION_AFTER ? names : NULL,
                                           .job_count = kind == DEFINITION_AFTER};
     definition.triggers = &trigger;
-    return support_room_job(core, &definition);
+    return support_core_job(core, &definition);
 }
 
 static void each_trigger_kind_has_its_own_description(void **state)
@@ -73,10 +74,10 @@ static void each_trigger_kind_has_its_own_description(void **state)
     const struct hash cause = {{1}};
     for (size_t i = 0; i < COUNT_OF(kinds); i++) {
         struct reason_text text;
-        support_room_deinit(core);
-        support_room_init(core);
+        support_core_deinit(core);
+        support_core_init(core);
         struct job *job = job_on(kinds[i].kind);
-        const struct known_key key = cause_key(&core->causes, job, 0, &cause);
+        const struct attempts_key key = cause_key(&core->causes, job, 0, &cause);
         assert_int_equal(cause_kind(&core->causes, job, 0), kinds[i].cause);
         text = reason_text(cause_explain(&core->causes, job, &key).packed);
         assert_memory_equal(text.text, kinds[i].prefix, strlen(kinds[i].prefix));
@@ -85,10 +86,10 @@ static void each_trigger_kind_has_its_own_description(void **state)
 
 static void claim(struct job *job, uint8_t cause, int64_t at_ms)
 {
-    const struct known_key key = cause_key(&core->causes, job, 0, &(struct hash){{cause}});
+    const struct attempts_key key = cause_key(&core->causes, job, 0, &(struct hash){{cause}});
     struct ledger_claim made = schedule_claim_of(&core->schedule, job, &key, 1);
     made.at_ms = at_ms;
-    known_claim(&job->attempts, &made);
+    attempts_claim(&job->attempts, &made);
 }
 
 static void claimed_causes_are_known_and_counted_per_hour(void **state)
@@ -100,7 +101,7 @@ static void claimed_causes_are_known_and_counted_per_hour(void **state)
     assert_true(cause_is_known(&core->causes, job, 0, &(struct hash){{1}}));
     assert_false(cause_is_known(&core->causes, job, 0, &(struct hash){{3}}));
     assert_int_equal(cause_count_recent(&core->causes, job, 0), 2);
-    support_room_advance(core, CAUSE_HOUR_MS);
+    support_core_advance(core, CAUSE_HOUR_MS);
     assert_int_equal(cause_count_recent(&core->causes, job, 0), 1);
     assert_int_equal(cause_count_recent(&core->causes, job, 1), 0);
     job->spec.schedule_version++; // claims under the previous schedule no longer count
@@ -113,10 +114,10 @@ static void unknown_event_cannot_be_described(void **state)
     const struct hash gone = {{1}};
     struct frame_start start;
     struct job *job = job_on(DEFINITION_EVENT);
-    struct known_key key = cause_key(&core->causes, job, 0, &gone);
+    struct attempts_key key = cause_key(&core->causes, job, 0, &gone);
     assert_false(cause_describe(&core->causes, job, &key, &start));
-    support_room_deinit(core);
-    support_room_init(core);
+    support_core_deinit(core);
+    support_core_init(core);
     job = job_on(DEFINITION_FILE); // only the runner knows the details of a file change
     key = cause_key(&core->causes, job, 0, &gone);
     assert_true(cause_describe(&core->causes, job, &key, &start));
@@ -127,21 +128,21 @@ static void unknown_event_cannot_be_described(void **state)
 static void earliest_wakeup_sets_the_deadline(void **state)
 {
     (void)state;
-    assert_true(causes_deadline_ms(&core->causes) == UINT64_MAX);
-    causes_check_at(&core->causes, 500);
-    causes_check_at(&core->causes, 900);
-    assert_int_equal(causes_deadline_ms(&core->causes), 500);
-    causes_check_at(&core->causes, 300);
-    assert_int_equal(causes_deadline_ms(&core->causes), 300);
+    assert_true(sources_deadline_ms(&core->causes) == UINT64_MAX);
+    sources_check_at(&core->causes, 500);
+    sources_check_at(&core->causes, 900);
+    assert_int_equal(sources_deadline_ms(&core->causes), 500);
+    sources_check_at(&core->causes, 300);
+    assert_int_equal(sources_deadline_ms(&core->causes), 300);
 }
 
 static void truncated_stored_boot_id_is_ignored(void **state)
 {
     (void)state;
     const uint8_t *done = core->causes.check.boot_done;
-    causes_load(&core->causes, bytes_of(this_boot, sizeof this_boot - 1));
+    sources_load(&core->causes, bytes_of(this_boot, sizeof this_boot - 1));
     assert_int_equal(done[0], 0);
-    causes_load(&core->causes, bytes_of(this_boot, sizeof this_boot));
+    sources_load(&core->causes, bytes_of(this_boot, sizeof this_boot));
     assert_memory_equal(done, this_boot, sizeof this_boot);
 }
 
@@ -150,11 +151,11 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(boot_cause_is_unique_per_boot_and_node),
         cmocka_unit_test(boot_due_time_tolerates_clock_jitter),
-        SUPPORT_ROOM_TEST(each_trigger_kind_has_its_own_description),
-        SUPPORT_ROOM_TEST(claimed_causes_are_known_and_counted_per_hour),
-        SUPPORT_ROOM_TEST(unknown_event_cannot_be_described),
-        SUPPORT_ROOM_TEST(earliest_wakeup_sets_the_deadline),
-        SUPPORT_ROOM_TEST(truncated_stored_boot_id_is_ignored),
+        SUPPORT_CORE_TEST(each_trigger_kind_has_its_own_description),
+        SUPPORT_CORE_TEST(claimed_causes_are_known_and_counted_per_hour),
+        SUPPORT_CORE_TEST(unknown_event_cannot_be_described),
+        SUPPORT_CORE_TEST(earliest_wakeup_sets_the_deadline),
+        SUPPORT_CORE_TEST(truncated_stored_boot_id_is_ignored),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

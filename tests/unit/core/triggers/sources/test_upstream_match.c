@@ -1,5 +1,5 @@
-// test_upstream_match.c - tests job dependencies: which upstream results trigger a job, and that every node derives
-// the same cause.
+// test_upstream_match.c - tests job dependencies: which upstream results trigger a job, and that every node
+// derives the same cause.
 #include "node/core/triggers/sources/upstream_match.h"
 
 #include <setjmp.h>
