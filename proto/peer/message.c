@@ -474,7 +474,7 @@ static void history_query(struct wire *wire, struct message_query *query)
 
 static void any_query(struct wire *wire, struct message_query *query)
 {
-    assert(message_is_query(query->type));
+    assert(message_is_query((uint8_t)query->type));
     WIRE_NUMBER(wire, query->number, 8);
     if (query->type == MESSAGE_QUERY_METRICS) {
         wire_bool(wire, &query->wants_jobs);

@@ -15,8 +15,8 @@ def breaches_of(path, lines):
 
 
 def main():
-    assert len(list(breaches_of("proto/base/base.h", ["// the floor"]))) == 2
-    assert not list(breaches_of("proto/base/base.h", ["// base.h - the floor", "#ifndef PROTO_BASE_H"]))
+    assert len(list(breaches_of("proto/base/base.h", ["// basic types"]))) == 2
+    assert not list(breaches_of("proto/base/base.h", ["// base.h - basic types", "#ifndef PROTO_BASE_BASE_H"]))
     paths = tree.files(".h")
     tree.end("headers", [breach for path in paths for breach in breaches_of(path, tree.lines_of(path))], len(paths))
 

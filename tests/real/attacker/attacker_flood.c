@@ -54,7 +54,7 @@ static void flood_history(struct attacker_link *link)
                                       .limit = UINT32_MAX};
     struct buffer body = {0};
     message_query_encode(&ask, &body);
-    flood(link, ask.type, &body);
+    flood(link, (uint8_t)ask.type, &body);
     buffer_deinit(&body);
 }
 
