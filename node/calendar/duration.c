@@ -1,6 +1,5 @@
 #include "node/calendar/duration.h"
 
-#include <stdio.h>
 #include <string.h>
 
 #include "node/calendar/ascii.h"

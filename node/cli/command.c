@@ -3,7 +3,6 @@
 #include <string.h>
 
 #include "node/cli/command_group.h"
-#include "proto/base/base.h"
 
 static const struct command_option GLOBAL[] = {
     {"dir", "DIR", .help = "the node's data directory",

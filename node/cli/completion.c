@@ -4,7 +4,6 @@
 #include <ctype.h>
 #include <poll.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "node/cli/client/client.h"

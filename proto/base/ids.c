@@ -1,7 +1,6 @@
 #include "proto/base/ids.h"
 
 #include <sodium.h>
-#include <string.h>
 
 _Static_assert(sizeof(struct hasher) >= sizeof(crypto_generichash_state),
                "struct hasher must hold the hash state");

@@ -1,6 +1,5 @@
 #include "node/calendar/text/trigger_text.h"
 
-#include "node/calendar/duration.h"
 #include "node/calendar/instant.h"
 #include "node/calendar/text/phrase.h"
 

@@ -1,6 +1,5 @@
 #include "node/cli/doctor/late_check.h"
 
-#include <stdlib.h>
 #include <string.h>
 
 #include "node/cli/output/queue_row.h"

@@ -1,7 +1,6 @@
 #include "node/cli/doctor/log_check.h"
 
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 enum {

@@ -1,7 +1,5 @@
 #include "node/cli/doctor/not_run_check.h"
 
-#include <stdlib.h>
-
 #include "crdt/hlc_stamp.h"
 #include "node/cli/doctor/host_check.h"
 #include "proto/reason/reason.h"

@@ -1,7 +1,6 @@
 #include "node/cli/import/import_result.h"
 
 #include <pwd.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

@@ -8,7 +8,6 @@
 #include "node/cli/jobfile/job_time.h"
 #include "node/cli/jobfile/job_yaml.h"
 #include "node/cli/jobfile/zone_file.h"
-#include "node/cli/nearest.h"
 #include "node/cli/output/print.h"
 #include "node/os/clock.h"
 

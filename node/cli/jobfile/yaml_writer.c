@@ -6,7 +6,6 @@
 #include <strings.h>
 
 #include "node/calendar/duration.h"
-#include "node/calendar/instant.h"
 #include "node/calendar/trigger_error.h"
 #include "node/cli/output/terminal.h"
 

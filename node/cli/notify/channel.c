@@ -1,7 +1,6 @@
 #include "node/cli/notify/channel.h"
 
 #include <pwd.h>
-#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 

@@ -8,7 +8,6 @@
 #include "node/cli/jobfile/job_value.h"
 #include "node/cli/jobfile/zone_file.h"
 #include "node/cli/output/print.h"
-#include "node/cli/output/typed_time.h"
 #include "node/os/clock.h"
 
 void option_host_name(char ret_name[NAME_SIZE])

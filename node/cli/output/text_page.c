@@ -1,7 +1,5 @@
 #include "node/cli/output/text_page.h"
 
-#include <stdlib.h>
-
 enum {
     GAP_WIDTH = 2,
     COLUMN_WIDTH_MIN = 7, // wide enough for state names such as "running"

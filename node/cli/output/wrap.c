@@ -1,6 +1,5 @@
 #include "node/cli/output/wrap.h"
 
-#include <stdlib.h>
 #include <string.h>
 
 #include "node/cli/output/terminal.h"

@@ -1,6 +1,5 @@
 #include "node/cli/setup/service_manager.h"
 
-#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 

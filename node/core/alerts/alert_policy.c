@@ -3,7 +3,6 @@
 #include "node/ledger/occurrence.h"
 #include "proto/base/bytes.h"
 #include "proto/base/limits.h"
-#include "proto/reason/reason.h"
 
 #include <string.h>
 

@@ -19,7 +19,6 @@
 #include "proto/base/sorted.h"
 
 #include <stdio.h>
-#include <stdlib.h>
 
 enum {
     READ_COUNT = 16,           // due times read per job

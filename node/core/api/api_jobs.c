@@ -9,10 +9,8 @@
 #include "node/core/job/jobs.h"
 #include "node/core/job/owner.h"
 #include "node/core/membership/fleet.h"
-#include "node/core/query/peer_query.h"
 #include "node/core/query/pending_answer.h"
 #include "node/core/state/self.h"
-#include "node/ledger/circuit_breaker.h"
 #include "proto/reason/reason.h"
 
 #include <string.h>

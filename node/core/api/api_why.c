@@ -12,7 +12,6 @@
 #include "node/core/membership/fleet.h"
 #include "node/core/query/peer_query.h"
 #include "node/core/query/pending_answer.h"
-#include "node/core/run/local_runs.h"
 #include "node/core/state/self.h"
 #include "node/core/triggers/manual_runs.h"
 #include "node/ledger/history.h"

@@ -12,7 +12,6 @@
 #include "node/ledger/history_page.h"
 #include "proto/base/sorted.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 
 enum {

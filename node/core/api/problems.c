@@ -17,7 +17,6 @@
 #include "proto/base/address.h"
 #include "proto/base/bytes.h"
 #include "proto/base/ids.h"
-#include "proto/base/name.h"
 #include "proto/record/definition.h"
 #include "proto/record/ledger.h"
 #include "proto/record/member.h"

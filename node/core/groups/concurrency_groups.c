@@ -2,7 +2,6 @@
 
 #include "crdt/directory_node.h"
 #include "gossip/gossip.h"
-#include "gossip/members.h"
 #include "gossip/rendezvous.h"
 #include "node/core/job/jobs.h"
 #include "node/core/membership/fleet.h"

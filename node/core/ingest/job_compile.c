@@ -21,7 +21,6 @@
 #include "node/core/ownership/takeover.h"
 #include "node/core/query/pending_answer.h"
 #include "node/core/replication/anti_entropy.h"
-#include "node/core/replication/ledger.h"
 #include "node/core/replication/ledger_writer.h"
 #include "node/core/run/coalesce_results.h"
 #include "node/core/run/local_runs.h"
@@ -42,7 +41,6 @@
 #include "proto/record/definition.h"
 #include "proto/record/member.h"
 
-#include <stdio.h>
 #include <string.h>
 
 // Returns the trigger's period if it is short enough for due times to be claimed in blocks, otherwise 0.

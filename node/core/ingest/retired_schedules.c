@@ -29,8 +29,6 @@
 #include "proto/record/definition.h"
 #include "proto/record/ledger.h"
 
-#include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #define DAY_MS (24 * 3600 * 1000LL)

@@ -1,13 +1,10 @@
 #include "node/core/job/blackout.h"
 
 #include "node/calendar/due.h"
-#include "node/calendar/instant.h"
 #include "node/calendar/trigger_error.h"
 #include "node/core/job/jobs.h"
-#include "proto/reason/reason.h"
 #include "proto/record/definition.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 
 enum { JOINED_MAX = 1000 }; // maximum number of adjacent blackouts merged per lookup

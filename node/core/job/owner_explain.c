@@ -7,7 +7,6 @@
 #include "node/core/job/jobs.h"
 #include "node/core/membership/fleet.h"
 #include "node/core/state/self.h"
-#include "proto/base/name.h"
 #include "proto/base/typo.h"
 #include "proto/reason/reason.h"
 #include "proto/record/authority.h"

@@ -1,16 +1,13 @@
 #include "node/core/job/placement.h"
 
-#include "crdt/directory_node.h"
 #include "crdt/table.h"
 #include "gossip/rendezvous.h"
 #include "node/core/job/jobs.h"
 #include "node/core/membership/fleet.h"
 #include "node/core/state/self.h"
 #include "node/ledger/occurrence.h"
-#include "proto/reason/reason.h"
 #include "proto/record/definition.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 
 // Returns the run request behind the occurrence if it names specific nodes, otherwise NULL.

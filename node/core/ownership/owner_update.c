@@ -8,7 +8,6 @@
 #include "node/core/membership/fleet.h"
 #include "node/core/ownership/takeover.h"
 #include "node/core/run/coalesce_results.h"
-#include "node/core/run/local_runs.h"
 #include "node/core/scheduler/schedule.h"
 #include "node/core/scheduler/suspension.h"
 #include "node/core/state/self.h"

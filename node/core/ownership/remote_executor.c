@@ -2,7 +2,6 @@
 
 #include "crdt/table.h"
 #include "node/core/clock/clock_trust.h"
-#include "node/core/event.h"
 #include "node/core/job/jobs.h"
 #include "node/core/membership/fleet.h"
 #include "node/core/ownership/takeover.h"
@@ -14,7 +13,6 @@
 #include "node/core/triggers/sources/job_completions.h"
 #include "node/core/triggers/sources/run_cause.h"
 #include "node/ledger/occurrence.h"
-#include "proto/base/sorted.h"
 #include "proto/reason/reason.h"
 #include "proto/record/definition.h"
 

@@ -3,7 +3,6 @@
 #include "crdt/directory.h"
 #include "crdt/directory_node.h"
 #include "crdt/hlc_stamp.h"
-#include "crdt/table_job.h"
 #include "crdt/table_record.h"
 #include "gossip/gossip.h"
 #include "node/core/effect.h"
@@ -24,7 +23,6 @@
 #include "node/core/transport/links.h"
 #include "proto/local/control.h"
 #include "proto/local/runner_frame.h"
-#include "proto/peer/message.h"
 #include "proto/reason/reason.h"
 #include "proto/record/definition.h"
 

@@ -1,7 +1,6 @@
 #include "node/core/replication/anti_entropy.h"
 
 #include "node/core/event.h"
-#include "node/core/job/jobs.h"
 #include "node/core/replication/ledger.h"
 #include "node/core/state/self.h"
 #include "node/core/transport/links.h"

@@ -8,7 +8,6 @@
 #include "node/core/scheduler/schedule.h"
 #include "node/core/state/self.h"
 #include "node/ledger/occurrence.h"
-#include "proto/reason/reason.h"
 #include "proto/record/definition.h"
 
 // Adds a queue entry for the job. For an adopted run, the job may have been deleted.

@@ -25,7 +25,6 @@
 #include "proto/record/definition.h"
 #include "proto/record/ledger.h"
 
-#include <stdio.h>
 #include <string.h>
 
 void recovery_run_request_job(const struct run_request *order, char name[NAME_JOB_SIZE])

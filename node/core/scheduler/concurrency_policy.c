@@ -5,7 +5,6 @@
 #include "node/core/scheduler/schedule.h"
 #include "node/core/state/self.h"
 #include "node/ledger/attempts.h"
-#include "proto/base/limits.h"
 #include "proto/local/runner_frame.h"
 #include "proto/reason/reason.h"
 

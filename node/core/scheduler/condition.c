@@ -9,9 +9,6 @@
 #include "node/core/scheduler/schedule.h"
 #include "node/core/state/self.h"
 #include "proto/reason/reason.h"
-#include "proto/record/definition.h"
-
-#include <stdio.h>
 
 // For backfill runs, time spent waiting for earlier backfill runs does not count.
 int64_t condition_ready_ms(const struct schedule *schedule, const struct jobs_pending *pending)

@@ -12,7 +12,6 @@
 #include "proto/reason/reason.h"
 #include "proto/record/definition.h"
 
-#include <stdio.h>
 #include <string.h>
 
 static void set_patterns(struct run *run, const struct definition *definition)

@@ -2,7 +2,6 @@
 
 #include "crdt/directory.h"
 #include "crdt/directory_node.h"
-#include "node/core/job/event_log.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/placement.h"
 #include "node/core/membership/fleet.h"
@@ -15,7 +14,6 @@
 #include "proto/reason/reason.h"
 #include "proto/record/definition.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 

@@ -14,7 +14,6 @@
 #include "node/ledger/occurrence.h"
 #include "proto/base/sorted.h"
 #include "proto/reason/reason.h"
-#include "proto/record/definition.h"
 
 #include <stdlib.h>
 #include <string.h>

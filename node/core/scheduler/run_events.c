@@ -28,8 +28,6 @@
 #include "proto/reason/reason.h"
 #include "proto/record/ledger.h"
 
-#include <stdio.h>
-
 enum {
     RUNS_START_AGAIN_MS = 3000, // resend interval for an unanswered START
     RUNS_TICK_MS = 100,         // minimum interval between scans of the runs, which may number hundreds

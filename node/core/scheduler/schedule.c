@@ -25,8 +25,6 @@
 #include "proto/base/sorted.h"
 #include "proto/reason/reason.h"
 
-#include <stdio.h>
-
 bool schedule_run_due(struct schedule *schedule)
 {
     struct heap_entry first;

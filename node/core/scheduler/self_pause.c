@@ -1,7 +1,6 @@
 #include "node/core/scheduler/self_pause.h"
 
 #include "crdt/hlc_stamp.h"
-#include "crdt/table_job.h"
 #include "node/core/clock/clock_trust.h"
 #include "node/core/effect.h"
 #include "node/core/event.h"
@@ -15,7 +14,6 @@
 #include "node/ledger/circuit_breaker.h"
 #include "node/ledger/row.h"
 #include "proto/base/sorted.h"
-#include "proto/record/definition.h"
 
 #include <stdio.h>
 

@@ -5,8 +5,6 @@
 #include "crdt/table_job.h"
 #include "crdt/table_record.h"
 #include "node/calendar/due.h"
-#include "node/calendar/instant.h"
-#include "node/calendar/text/phrase.h"
 #include "node/core/event.h"
 #include "node/core/job/event_log.h"
 #include "node/core/job/jobs.h"
@@ -16,14 +14,12 @@
 #include "node/core/scheduler/schedule.h"
 #include "node/core/scheduler/self_pause.h"
 #include "node/core/state/self.h"
-#include "node/ledger/circuit_breaker.h"
 #include "proto/base/arena.h"
 #include "proto/base/ids.h"
 #include "proto/reason/reason.h"
 #include "proto/record/change.h"
 #include "proto/record/ledger.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 

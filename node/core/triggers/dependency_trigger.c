@@ -13,13 +13,10 @@
 #include "node/core/triggers/sources/trigger_sources.h"
 #include "node/core/triggers/sources/upstream_match.h"
 #include "node/ledger/attempts.h"
-#include "proto/base/limits.h"
-#include "proto/base/name.h"
 #include "proto/reason/reason.h"
 #include "proto/record/definition.h"
 #include "proto/record/ledger.h"
 
-#include <stdio.h>
 #include <string.h>
 
 #define HOUR_MS (3600 * 1000LL)

@@ -4,7 +4,6 @@
 #include "crdt/directory_node.h"
 #include "crdt/event_set.h"
 #include "crdt/hlc_stamp.h"
-#include "node/calendar/duration.h"
 #include "node/core/effect.h"
 #include "node/core/job/event_log.h"
 #include "node/core/job/jobs.h"
@@ -25,7 +24,6 @@
 #include "proto/record/definition.h"
 #include "proto/record/ledger.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 

@@ -17,7 +17,6 @@
 #include "node/ledger/occurrence.h"
 #include "proto/base/ids.h"
 #include "proto/base/name.h"
-#include "proto/reason/reason.h"
 #include "proto/record/change.h"
 #include "proto/record/ledger.h"
 

@@ -5,7 +5,6 @@
 
 #include "crdt/scope.h"
 #include "node/runner/exec/environment.h"
-#include "proto/reason/reason.h"
 
 enum { RERUN_COUNT_MAX = 2 }; // extra attempts allowed after a lost run, on top of the configured retries
 

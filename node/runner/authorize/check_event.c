@@ -16,7 +16,6 @@
 #include "node/core/triggers/sources/member_change.h"
 #include "node/runner/authorize/check.h"
 #include "node/runner/watch/file_watchers.h"
-#include "proto/reason/reason.h"
 
 // Verifies a boot trigger. Boot times cannot be trusted, so each boot gets its own replay-guard series.
 static int verify_boot(struct check *check, const struct definition_trigger *trigger)

@@ -6,7 +6,6 @@
 #include <string.h>
 
 #include "node/runner/authorize/check.h"
-#include "proto/reason/reason.h"
 
 static bool change_arguments(struct definition *definition, const struct run_request *order,
                              struct arena *arena)

@@ -1,5 +1,4 @@
 #include "node/runner/authorize/policy.h"
-#include "proto/reason/reason.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -11,7 +11,6 @@
 #include <unistd.h>
 
 #include "node/os/file.h"
-#include "proto/reason/reason.h"
 
 enum {
     TEXT_SIZE = 256,

@@ -10,7 +10,6 @@
 
 #include "node/os/clock.h"
 #include "node/os/worker.h"
-#include "proto/reason/reason.h"
 
 // A lookup, shared between the cache and the lookup thread. The last one to release it frees it.
 struct account_query {

@@ -8,7 +8,6 @@
 #include <unistd.h>
 
 #include "node/runner/exec/environment.h"
-#include "proto/reason/reason.h"
 #include "proto/record/definition.h"
 
 // Disables the sanitizers, which do not know the stack that a cloned child runs on.

@@ -18,7 +18,6 @@
 #include "node/os/file.h"
 #include "node/runner/exec/background.h"
 #include "proto/base/number_list.h"
-#include "proto/reason/reason.h"
 
 enum {
     STACK_SIZE = 32 * 1024, // stack of the child until exec

@@ -1,6 +1,5 @@
 #include "node/runner/loop/preflight.h"
 
-#include <stdio.h>
 #include <string.h>
 
 #include "node/os/clock.h"

@@ -1,6 +1,5 @@
 // runner_reap.c - reaps commands and their orphans, and cleans up the runs of an earlier runner.
 #include <signal.h>
-#include <stdio.h>
 #include <string.h>
 #include <sys/wait.h>
 #include <time.h>

@@ -1,5 +1,4 @@
 #include "node/runner/trust/verified_records.h"
-#include "proto/reason/reason.h"
 
 #include <errno.h>
 #include <stdlib.h>

@@ -11,7 +11,6 @@
 #include "node/os/clock.h"
 #include "node/os/process_log.h"
 #include "node/runner/exec/spawn.h"
-#include "proto/reason/reason.h"
 
 void watchers_init(struct watchers *watches, struct verified_records *evidence, struct child *child)
 {

@@ -4,7 +4,6 @@
 
 #include <grp.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "node/cli/client/location.h"

@@ -1,7 +1,6 @@
 #include "node/cli/commands/fleet/key.h"
 
 #include <sodium.h>
-#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 

@@ -1,6 +1,5 @@
 // the `members` and `owner` commands: list the nodes, and a job's owner, as seen by the local agent.
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "node/cli/client/client.h"

@@ -3,7 +3,6 @@
 // admits this machine as a new node and expels the node whose name it takes.
 #include "node/cli/commands/fleet/restore.h"
 
-#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 

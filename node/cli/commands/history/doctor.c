@@ -1,6 +1,5 @@
 // the `doctor` command: diagnoses late, missed and failed runs and incomplete logs, and suggests a command to
 // fix each problem.
-#include <stdlib.h>
 #include <string.h>
 
 #include "node/cli/client/job_view.h"

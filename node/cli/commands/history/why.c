@@ -1,6 +1,5 @@
 // the `why` command: explains the outcome of one due time and prints its event log.
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "node/calendar/due.h"

@@ -9,7 +9,6 @@
 #include "node/calendar/text/explain.h"
 #include "node/calendar/text/job_text.h"
 #include "node/calendar/text/phrase.h"
-#include "node/cli/client/job_view.h"
 #include "node/cli/client/trigger_view.h"
 #include "node/cli/commands.h"
 #include "node/cli/jobfile/job_set.h"

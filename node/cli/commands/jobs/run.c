@@ -8,7 +8,6 @@
 #include "node/calendar/trigger.h"
 #include "node/cli/client/job_view.h"
 #include "node/cli/client/run_ref.h"
-#include "node/cli/client/session.h"
 #include "node/cli/command_line.h"
 #include "node/cli/commands.h"
 #include "node/cli/commands/jobs/run.h"

@@ -1,6 +1,5 @@
 // the `show` command, which prints one job in detail, and `export`, which prints all jobs as a job file.
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "crdt/hlc_stamp.h"

@@ -1,7 +1,6 @@
 #include "node/cli/import/cron/crontab.h"
 
 #include <ctype.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 

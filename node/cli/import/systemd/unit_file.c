@@ -1,6 +1,5 @@
 #include "node/cli/import/systemd/unit_file.h"
 
-#include <errno.h>
 #include <glob.h>
 #include <pwd.h>
 #include <stdio.h>

@@ -8,9 +8,6 @@
 #include "node/core/state/outbox.h"
 #include "node/core/state/self.h"
 #include "node/core/triggers/sources/trigger_sources.h"
-#include "proto/reason/reason.h"
-
-#include <stdio.h>
 
 static struct event_set_trust trust_of(const struct trigger_sources *causes)
 {

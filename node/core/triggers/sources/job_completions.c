@@ -2,7 +2,6 @@
 
 #include "crdt/directory.h"
 #include "crdt/directory_node.h"
-#include "node/calendar/instant.h"
 #include "node/core/event.h"
 #include "node/core/job/event_log.h"
 #include "node/core/job/jobs.h"
@@ -17,9 +16,7 @@
 #include "node/ledger/retry.h"
 #include "proto/base/sorted.h"
 #include "proto/local/runner_frame.h"
-#include "proto/reason/reason.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 

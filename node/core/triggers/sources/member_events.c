@@ -11,9 +11,7 @@
 #include "node/core/triggers/sources/member_change.h"
 #include "node/core/triggers/sources/trigger_sources.h"
 #include "proto/base/sorted.h"
-#include "proto/reason/reason.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 

@@ -10,9 +10,7 @@
 #include "node/core/triggers/sources/job_completions.h"
 #include "node/core/triggers/sources/member_events.h"
 #include "node/core/triggers/sources/trigger_sources.h"
-#include "proto/reason/reason.h"
 
-#include <stdio.h>
 #include <string.h>
 
 enum definition_trigger_kind cause_trigger_kind(const struct trigger_sources *causes, const struct job *job,
