@@ -95,7 +95,7 @@ static void load_row(struct core *core, const struct event_row *row)
     else if (strncmp(row->is.meta.key, "epoch/", 6) == 0)
         takeover_load(&core->takeovers, row->is.meta.key, row->is.meta.value);
     else if (strcmp(row->is.meta.key, "boot") == 0)
-        sources_load(&core->causes, row->is.meta.value);
+        sources_load(&core->sources, row->is.meta.value);
     else if (strncmp(row->is.meta.key, "clock/", 6) == 0)
         clock_load(&core->self, row->is.meta.key, row->is.meta.value);
     else if (strcmp(row->is.meta.key, CLONE_META) == 0)
@@ -122,7 +122,7 @@ static void become_ready(struct core *core)
     clock_evaluate(&core->ingest);
     zones_want_version(&core->self);
     triggers_ready(&core->schedule);
-    member_events_ready(&core->causes);
+    member_events_ready(&core->sources);
     event_log_add(&core->self, NULL, NULL, REASON_LOG_AGENT_STARTED,
                   core->self.generation >> MEMBER_GENERATION_RANDOM_BITS);
     core->fleet.returned_ms = core->self.now_ms;
@@ -185,7 +185,7 @@ static void runner_frame(struct core *core, const struct frame *frame)
     switch (frame->kind) {
     case FRAME_HELLO:
         slots_changed(core, frame->slots);
-        memcpy(core->causes.check.boot, frame->boot, sizeof core->causes.check.boot);
+        memcpy(core->sources.check.boot, frame->boot, sizeof core->sources.check.boot);
         core->runs.needs_resume = true;
         return;
     case FRAME_HEARTBEAT:
@@ -448,12 +448,12 @@ void core_deadline(const struct core *core, uint64_t *ret_now_ms, int64_t *ret_w
     *ret_now_ms = MIN_OF(fleet_deadline_ms(core), discovery_deadline_ms(&core->net));
     if (!core->self.is_ready) // the timers below are not active yet
         return;
-    if (has_backlog(core) || completions_has_pending(&core->causes))
+    if (has_backlog(core) || completions_has_pending(&core->sources))
         *ret_now_ms = MIN_OF(*ret_now_ms, core->self.now_ms);
     *ret_now_ms = MIN_OF(*ret_now_ms, MIN_OF(core->housekeeping_ms, runs_deadline_ms(&core->runs)));
     *ret_now_ms = MIN_OF(*ret_now_ms, MAX_OF(core->jobs.queue.next_move_ms, core->self.now_ms));
     *ret_now_ms = MIN_OF(*ret_now_ms, groups_deadline_ms(&core->groups));
-    *ret_now_ms = MIN_OF(*ret_now_ms, sources_deadline_ms(&core->causes));
+    *ret_now_ms = MIN_OF(*ret_now_ms, sources_deadline_ms(&core->sources));
     *ret_now_ms = MIN_OF(*ret_now_ms, coalesce_deadline_ms(&core->runs));
     if (core->takeovers.resume_ms)
         *ret_now_ms = MIN_OF(*ret_now_ms, core->takeovers.resume_ms);

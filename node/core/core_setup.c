@@ -32,18 +32,18 @@ static void connect(struct core *core)
 {
     struct self *self = &core->self;
     core->fleet.self = core->net.self = core->jobs.self = core->ledger.self = core->answers.self = self;
-    core->causes.self = core->runs.self = core->schedule.self = core->takeovers.self = self;
+    core->sources.self = core->runs.self = core->schedule.self = core->takeovers.self = self;
     core->ingest.self = core->api.self = self;
-    core->net.fleet = core->jobs.fleet = core->ledger.fleet = core->causes.fleet = &core->fleet;
+    core->net.fleet = core->jobs.fleet = core->ledger.fleet = core->sources.fleet = &core->fleet;
     core->schedule.fleet = core->takeovers.fleet = core->ingest.fleet = core->api.fleet = &core->fleet;
     core->schedule.net = core->ledger.net = core->takeovers.net = core->ingest.net = core->api.net =
         &core->net;
-    core->ledger.jobs = core->causes.jobs = core->runs.jobs = core->schedule.jobs = &core->jobs;
+    core->ledger.jobs = core->sources.jobs = core->runs.jobs = core->schedule.jobs = &core->jobs;
     core->takeovers.jobs = core->ingest.jobs = core->api.jobs = &core->jobs;
-    core->causes.ledger = core->runs.ledger = core->schedule.ledger = &core->ledger;
+    core->sources.ledger = core->runs.ledger = core->schedule.ledger = &core->ledger;
     core->takeovers.ledger = core->ingest.ledger = core->api.ledger = &core->ledger;
     core->runs.answers = core->schedule.answers = core->ingest.answers = core->api.answers = &core->answers;
-    core->runs.causes = core->schedule.causes = core->ingest.causes = &core->causes;
+    core->runs.sources = core->schedule.sources = core->ingest.sources = &core->sources;
     core->schedule.runs = core->takeovers.runs = core->ingest.runs = core->api.runs = &core->runs;
     core->takeovers.schedule = core->ingest.schedule = &core->schedule;
     core->ingest.takeovers = &core->takeovers;
@@ -80,18 +80,18 @@ void core_free(struct core *core)
     coalesce_deinit(&core->runs.held);
     runs_deinit(&core->runs);
     orphans_deinit(&core->schedule.orphans);
-    remote_dispatch_deinit(&core->schedule.handover);
+    remote_dispatch_deinit(&core->schedule.remote);
     free(core->schedule.breaker_reads);
     answers_deinit(&core->answers);
-    completions_deinit(&core->causes.completions);
-    health_deinit(&core->causes.health);
+    completions_deinit(&core->sources.completions);
+    health_deinit(&core->sources.health);
     owners_deinit(&core->jobs.owners);
     jobs_deinit(&core->jobs);
     groups_deinit(&core->groups);
     retired_deinit(&core->ingest.retired);
     ledger_writer_deinit(&core->ledger.writer);
     zones_deinit(&core->self.zones);
-    member_events_deinit(&core->causes.member_events);
+    member_events_deinit(&core->sources.member_events);
     event_set_deinit(&core->self.events);
     table_deinit(&core->self.table);
     directory_deinit(&core->self.directory);

@@ -26,7 +26,7 @@ struct core {
     struct groups groups;
     struct ledger ledger;
     struct answers answers;
-    struct trigger_sources causes;
+    struct trigger_sources sources;
     struct runs runs;
     struct schedule schedule;
     struct takeovers takeovers;

@@ -51,7 +51,7 @@ struct daemon {
     struct runner_peer runner;
     struct output output;
     struct control_server control;
-    struct http_thread *annex; // HTTP thread, or NULL if HTTP is disabled
+    struct http_thread *http_thread; // HTTP thread, or NULL if HTTP is disabled
     struct udp udp;
     struct tcp tcp;
     struct timer timer;
@@ -192,7 +192,7 @@ static void start_serving(struct daemon *daemon)
     daemon->is_loaded = true;
     runner_peer_start(&daemon->runner);
     control_server_start(&daemon->control);
-    http_thread_start(daemon->annex);
+    http_thread_start(daemon->http_thread);
     tcp_start(&daemon->tcp);
     if (udp_start(&daemon->udp)) {
         process_log_log(EFFECT_ERROR, "cannot receive UDP datagrams");
@@ -295,7 +295,7 @@ static void before_sleep(uv_prepare_t *prepare)
     int64_t wall_ms;
     core_deadline(daemon->core, &now_ms, &wall_ms);
     timer_set(&daemon->timer, now_ms, wall_ms);
-    http_thread_set_next_due(daemon->annex, wall_ms);
+    http_thread_set_next_due(daemon->http_thread, wall_ms);
     store_flush(daemon->store);
     throttle_output(daemon);
     uint64_t until_core_ms = now_ms > wake_ms ? now_ms - wake_ms : 0;
@@ -306,7 +306,7 @@ static void before_sleep(uv_prepare_t *prepare)
 static void close_all(struct daemon *daemon)
 {
     runner_peer_close(&daemon->runner);
-    http_thread_close(daemon->annex);
+    http_thread_close(daemon->http_thread);
     control_server_close(&daemon->control);
     tcp_close(&daemon->tcp);
     udp_close(&daemon->udp);
@@ -449,7 +449,7 @@ static void run(struct daemon *daemon, uint64_t generation)
     listen_log(&daemon->listen);
     listen_save_ports(CHILD_NET_FD, &daemon->options.wish, &daemon->listen);
     if (daemon->options.http.ip_size) // jobs still run if the HTTP server fails to start
-        daemon->annex =
+        daemon->http_thread =
             http_thread_open(&daemon->control, &daemon->options.http, &daemon->options.gate, CHILD_NET_FD);
     uv_signal_start(&daemon->terminate, terminated, SIGTERM);
     uv_prepare_start(&daemon->before_sleep, before_sleep);

@@ -352,9 +352,9 @@ enum { KNOWN_CAUSE_COUNT_MAX = 2048 };
 
 // Returns true if the occurrence can be evicted. One with a cause is kept longer, so its event cannot fire
 // twice.
-static bool is_old(const struct attempts_due *due, int64_t before_ms, size_t causes)
+static bool is_old(const struct attempts_due *due, int64_t before_ms, size_t sources)
 {
-    bool is_kept = !hash_is_zero(&due->key.cause) && causes <= KNOWN_CAUSE_COUNT_MAX;
+    bool is_kept = !hash_is_zero(&due->key.cause) && sources <= KNOWN_CAUSE_COUNT_MAX;
     return due->settled_ms < before_ms - (is_kept ? KNOWN_CAUSE_MS : 0);
 }
 
@@ -393,18 +393,18 @@ static void evict_tasks(struct attempt_table *table, int64_t before_ms)
 
 void attempts_evict(struct attempt_table *table, int64_t before_ms, size_t keep)
 {
-    size_t settled = 0, kept = 0, causes = 0;
+    size_t settled = 0, kept = 0, sources = 0;
     evict_tasks(table, before_ms);
     for (size_t i = 0; i < table->count; i++) {
         settled += is_settled(&table->items[i], before_ms);
-        causes += !hash_is_zero(&table->items[i].key.cause);
+        sources += !hash_is_zero(&table->items[i].key.cause);
     }
     for (size_t i = 0; i < table->count; i++) {
         struct attempts_due *due = &table->items[i];
-        if (is_settled(due, before_ms) && is_old(due, before_ms, causes) && settled > keep &&
+        if (is_settled(due, before_ms) && is_old(due, before_ms, sources) && settled > keep &&
             !find_parent(&(struct attempt_table){.items = table->items, .count = kept}, due)) {
             free(due->attempts);
-            causes -= !hash_is_zero(&due->key.cause);
+            sources -= !hash_is_zero(&due->key.cause);
             settled--;
             continue;
         }

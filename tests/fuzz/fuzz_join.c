@@ -101,20 +101,20 @@ static struct record_id read_records(struct bytes script, struct buffer *parcel)
 static void check_admission(struct bytes script)
 {
     struct buffer parcel = {0};
-    struct join_verify newcomer;
+    struct join_verify new_node;
     buffer_add(&parcel, trust.data, trust.size);
     struct join_verify_claim claim = {.token = &token, .node_key = signers[MACHINE].key};
     claim.admission = read_records(script, &parcel);
     claim.records = buffer_view(&parcel);
-    if (join_verify_init(&newcomer, &claim) == 0) {
+    if (join_verify_init(&new_node, &claim) == 0) {
         const struct directory_record *admission =
-            directory_find_record(&newcomer.directory, &claim.admission);
+            directory_find_record(&new_node.directory, &claim.admission);
         struct node_id inviter = node_id_of(&signers[INVITER].key), own = node_id_of(&signers[MACHINE].key);
-        assert(node_id_equal(&newcomer.self->id, &own));
+        assert(node_id_equal(&new_node.self->id, &own));
         assert(node_id_equal(&admission->signer, &inviter) || node_id_equal(&admission->signer, &own));
         assert(node_id_equal(&admission->invite->body.invite.inviter, &admission->signer));
     }
-    join_verify_deinit(&newcomer);
+    join_verify_deinit(&new_node);
     buffer_deinit(&parcel);
 }
 

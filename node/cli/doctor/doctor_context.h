@@ -36,26 +36,26 @@ struct doctor_context {
 };
 
 // Sets the deadline and connects to the agent. Returns false if no agent listens in `directory`.
-bool doctor_open(struct doctor_context *checkup, const char *directory);
-void doctor_close(struct doctor_context *checkup);
+bool doctor_open(struct doctor_context *doctor, const char *directory);
+void doctor_close(struct doctor_context *doctor);
 
 // Like client_send() and client_next(), but they do nothing once the agent has timed out, and they record
 // unreachable nodes.
-void doctor_send(struct doctor_context *checkup, const struct control_request *request);
-bool doctor_next(struct doctor_context *checkup, enum control_reply_kind kind,
+void doctor_send(struct doctor_context *doctor, const struct control_request *request);
+bool doctor_next(struct doctor_context *doctor, enum control_reply_kind kind,
                  struct control_reply *ret_reply);
-bool doctor_has_time(const struct doctor_context *checkup);
+bool doctor_has_time(const struct doctor_context *doctor);
 
-void doctor_fetch_members(struct doctor_context *checkup);
+void doctor_fetch_members(struct doctor_context *doctor);
 // Returns true if the node is dead, has left or is not in the fleet.
-bool doctor_is_offline(const struct doctor_context *checkup, const char *node);
+bool doctor_is_offline(const struct doctor_context *doctor, const char *node);
 void doctor_add_unreachable(
-    struct doctor_context *checkup); // Adds the list of unreachable nodes to the report.
+    struct doctor_context *doctor); // Adds the list of unreachable nodes to the report.
 
-const char *doctor_copy(struct doctor_context *checkup, const char *text);
-struct reason_text doctor_text(const struct doctor_context *checkup,
+const char *doctor_copy(struct doctor_context *doctor, const char *text);
+struct reason_text doctor_text(const struct doctor_context *doctor,
                                const char *reason); // Formats a packed reason, with times in the local zone.
 // Formats a local time, like "Sun 02:30".
-struct print_text doctor_time(const struct doctor_context *checkup, int64_t at_ms);
+struct print_text doctor_time(const struct doctor_context *doctor, int64_t at_ms);
 
 #endif

@@ -25,13 +25,13 @@ static bool is_failure(const struct control_run *row)
 
 // Returns the newest failure to report, or NULL. For a fan-out run this is its first failed task, or the run
 // itself if no task ran and failed.
-static const struct control_run *find_newest(const struct doctor_context *checkup,
-                                             const struct job_facts *chart)
+static const struct control_run *find_newest(const struct doctor_context *doctor,
+                                             const struct job_facts *facts)
 {
-    for (const struct control_run *row = chart->rows; row < chart->rows + chart->row_count; row++) {
-        if (!ledger_status_is(row->status, LEDGER_IS_FAILURE) || !facts_is_of_interest(chart, checkup, row))
+    for (const struct control_run *row = facts->rows; row < facts->rows + facts->row_count; row++) {
+        if (!ledger_status_is(row->status, LEDGER_IS_FAILURE) || !facts_is_of_interest(facts, doctor, row))
             continue;
-        for (const struct control_run *part = row + 1; part < chart->rows + chart->row_count && part->is_part;
+        for (const struct control_run *part = row + 1; part < facts->rows + facts->row_count && part->is_part;
              part++)
             if (row->part_count && is_failure(part))
                 return part;
@@ -42,20 +42,20 @@ static const struct control_run *find_newest(const struct doctor_context *checku
 
 // Counts the failures up to `newest`. For a job that runs on several nodes, a success on another node does
 // not end the series of consecutive failures.
-static struct failures count_failures(const struct doctor_context *checkup, const struct job_facts *chart,
+static struct failures count_failures(const struct doctor_context *doctor, const struct job_facts *facts,
                                       const struct control_run *newest)
 {
     struct failures failures = {.newest = newest, .first = newest, .row_count = 1, .count = 1};
     int64_t counted_ms = newest->due_ms;
-    for (const struct control_run *row = newest + 1; row < chart->rows + chart->row_count; row++) {
+    for (const struct control_run *row = newest + 1; row < facts->rows + facts->row_count; row++) {
         bool is_alike =
-            !chart->is_spread || (row->due_ms != newest->due_ms && strcmp(row->node, newest->node) == 0);
+            !facts->is_spread || (row->due_ms != newest->due_ms && strcmp(row->node, newest->node) == 0);
         if (!failures.good && row->status == LEDGER_OK && is_alike)
             failures.good = row;
-        if (!is_failure(row) || (chart->is_spread && row->due_ms == counted_ms))
+        if (!is_failure(row) || (facts->is_spread && row->due_ms == counted_ms))
             continue;
         counted_ms = row->due_ms;
-        failures.count += row->due_ms >= checkup->since_ms;
+        failures.count += row->due_ms >= doctor->since_ms;
         failures.row_count += !failures.good;
         failures.first = failures.good ? failures.first : row;
     }
@@ -63,13 +63,13 @@ static struct failures count_failures(const struct doctor_context *checkup, cons
 }
 
 // Describes on which nodes the job fails, like " only on pi1 (ok on nas)" or " on pi1".
-static struct print_text describe_where(const struct job_facts *chart, const struct failures *failures)
+static struct print_text describe_where(const struct job_facts *facts, const struct failures *failures)
 {
     const char *node = failures->newest->node, *other_node = NULL, *ok_node = NULL;
     // Each shard does different work, so the success of other shards says nothing about their nodes.
-    if (chart->has_shards && failures->newest->is_part)
+    if (facts->has_shards && failures->newest->is_part)
         return print_format(" in %s%s%s", failures->newest->part_text, node[0] ? " on " : "", node);
-    for (const struct control_run *row = chart->rows; node[0] && row < chart->rows + chart->row_count;
+    for (const struct control_run *row = facts->rows; node[0] && row < facts->rows + facts->row_count;
          row++) {
         if (!row->node[0] || strcmp(row->node, node) == 0)
             continue;
@@ -79,7 +79,7 @@ static struct print_text describe_where(const struct job_facts *chart, const str
         // them with the same job version.
         if (!ok_node && row->status == LEDGER_OK &&
             (row->due_ms >= failures->first->due_ms ||
-             (row == failures->good && row->started_ms >= chart->changed_ms)))
+             (row == failures->good && row->started_ms >= facts->changed_ms)))
             ok_node = row->node;
     }
     if (other_node && ok_node)
@@ -91,17 +91,17 @@ static struct print_text describe_where(const struct job_facts *chart, const str
     return print_format("%s%s", node[0] ? " on " : "", node);
 }
 
-static struct print_text describe_change(const struct doctor_context *checkup, const struct job_facts *chart,
+static struct print_text describe_change(const struct doctor_context *doctor, const struct job_facts *facts,
                                          const struct failures *failures)
 {
     const struct control_run *good = failures->good;
     const int64_t first_ms = MAX_OF(failures->first->started_ms, failures->first->due_ms);
-    const struct print_text changed = doctor_time(checkup, chart->changed_ms);
-    if (chart->changed_ms > MAX_OF(failures->newest->started_ms, failures->newest->due_ms))
+    const struct print_text changed = doctor_time(doctor, facts->changed_ms);
+    if (facts->changed_ms > MAX_OF(failures->newest->started_ms, failures->newest->due_ms))
         return print_format("; the job has been changed and has not run since");
-    if (good && good->started_ms < chart->changed_ms && chart->changed_ms <= first_ms)
+    if (good && good->started_ms < facts->changed_ms && facts->changed_ms <= first_ms)
         return print_format("; the failures began with version %llu, saved %s",
-                            (unsigned long long)chart->version, changed.text);
+                            (unsigned long long)facts->version, changed.text);
     return print_format("%s", good || failures->row_count == 1 ? "" : "; no recorded run succeeded");
 }
 
@@ -113,7 +113,7 @@ static const char *explain_exit_code(const struct control_run *row)
     return row->status == LEDGER_FAILED && row->exit_code == 127 ? " (a command was not found)" : "";
 }
 
-static struct print_text describe_how(const struct doctor_context *checkup, const struct control_run *row)
+static struct print_text describe_how(const struct doctor_context *doctor, const struct control_run *row)
 {
     const enum reason_code code = reason_code(row->reason);
     if (row->status == LEDGER_TIMEOUT && (code == REASON_TIME_LIMIT || code == REASON_TIME_LIMIT_KILLED))
@@ -121,65 +121,65 @@ static struct print_text describe_how(const struct doctor_context *checkup, cons
                             print_duration(MAX_OF(row->ended_ms - row->started_ms, 0)).text);
     const char *status = row->status == LEDGER_FAILED && code ? "" : ledger_status_text(row->status);
     struct print_text how = print_format("%s%s%s%s", status, status[0] && code ? ", " : "",
-                                         doctor_text(checkup, row->reason).text, explain_exit_code(row));
+                                         doctor_text(doctor, row->reason).text, explain_exit_code(row));
     name_trim(how.text);
     return how;
 }
 
-static void advise(struct doctor_context *checkup, const struct job_facts *chart,
+static void advise(struct doctor_context *doctor, const struct job_facts *facts,
                    const struct control_run *row)
 {
-    const char *channel = definition_channel_name(chart->job);
+    const char *channel = definition_channel_name(facts->job);
     if (channel)
-        report_command(&checkup->report, "katydid notify test %s", channel);
+        report_command(&doctor->report, "katydid notify test %s", channel);
     else if (row->output_bytes && !row->part_count)
-        facts_advise_logs(checkup, row);
+        facts_advise_logs(doctor, row);
     else
-        facts_advise_why(chart, checkup, row);
+        facts_advise_why(facts, doctor, row);
 }
 
-static void add_cancelled(struct doctor_context *checkup, const struct job_facts *chart)
+static void add_cancelled(struct doctor_context *doctor, const struct job_facts *facts)
 {
     const struct control_run *newest = NULL;
     size_t count = 0;
-    for (const struct control_run *row = chart->rows; row < chart->rows + chart->row_count; row++)
-        if (row->status == LEDGER_CANCELLED && !row->is_part && row->due_ms >= checkup->since_ms && !count++)
+    for (const struct control_run *row = facts->rows; row < facts->rows + facts->row_count; row++)
+        if (row->status == LEDGER_CANCELLED && !row->is_part && row->due_ms >= doctor->since_ms && !count++)
             newest = row;
     if (!newest)
         return;
-    report_add(&checkup->report, &(struct report_finding){.kind = "failed", .job = chart->job},
-               "%s was cancelled %sat %s%s", chart->name,
+    report_add(&doctor->report, &(struct report_finding){.kind = "failed", .job = facts->job},
+               "%s was cancelled %sat %s%s", facts->name,
                count > 1 ? print_format("%zu times, last ", count).text : "",
-               doctor_time(checkup, newest->due_ms).text,
-               chart->replaces ? ": with `--busy replace` each new run cancels the previous one" : "");
-    facts_advise_why(chart, checkup, newest);
+               doctor_time(doctor, newest->due_ms).text,
+               facts->replaces ? ": with `--busy replace` each new run cancels the previous one" : "");
+    facts_advise_why(facts, doctor, newest);
 }
 
-void fail_check_job(struct doctor_context *checkup, const struct job_facts *chart)
+void fail_check_job(struct doctor_context *doctor, const struct job_facts *facts)
 {
-    const struct control_run *row = find_newest(checkup, chart);
-    add_cancelled(checkup, chart);
+    const struct control_run *row = find_newest(doctor, facts);
+    add_cancelled(doctor, facts);
     if (!row)
         return;
-    const struct failures failures = count_failures(checkup, chart, row);
-    const bool still_fails = (chart->has_failed && ledger_status_is(chart->last_status, LEDGER_IS_FAILURE)) ||
-                             reason_code(chart->problem) == REASON_SELF_PAUSED;
+    const struct failures failures = count_failures(doctor, facts, row);
+    const bool still_fails = (facts->has_failed && ledger_status_is(facts->last_status, LEDGER_IS_FAILURE)) ||
+                             reason_code(facts->problem) == REASON_SELF_PAUSED;
     const uint64_t count = still_fails ? failures.row_count : failures.count;
     const struct print_text line =
-        row->output_bytes && !row->part_count && doctor_has_time(checkup)
-            ? last_run_fetch_line(&checkup->client, &row->run, clock_now_ms() + READ_MS)
+        row->output_bytes && !row->part_count && doctor_has_time(doctor)
+            ? last_run_fetch_line(&doctor->client, &row->run, clock_now_ms() + READ_MS)
             : print_format("%s", "");
-    const struct print_text at = doctor_time(checkup, still_fails ? failures.first->due_ms : row->due_ms);
+    const struct print_text at = doctor_time(doctor, still_fails ? failures.first->due_ms : row->due_ms);
     const struct print_text when = count == 1
                                        ? print_format("at %s", at.text)
                                        : print_format("%llu times%s %s", (unsigned long long)count,
                                                       still_fails ? " in a row since" : ", last at", at.text);
     const struct report_finding finding = {
-        .kind = "failed", .needs_action = still_fails, .job = chart->job, .quote = line.text};
-    report_add(&checkup->report, &finding, "%s failed %s,%s: %s%s", chart->name, when.text,
-               describe_where(chart, &failures).text, describe_how(checkup, row).text,
-               still_fails                       ? describe_change(checkup, chart, &failures).text
-               : chart->last_status == LEDGER_OK ? "; it has since recovered"
+        .kind = "failed", .needs_action = still_fails, .job = facts->job, .quote = line.text};
+    report_add(&doctor->report, &finding, "%s failed %s,%s: %s%s", facts->name, when.text,
+               describe_where(facts, &failures).text, describe_how(doctor, row).text,
+               still_fails                       ? describe_change(doctor, facts, &failures).text
+               : facts->last_status == LEDGER_OK ? "; it has since recovered"
                                                  : "");
-    advise(checkup, chart, row);
+    advise(doctor, facts, row);
 }

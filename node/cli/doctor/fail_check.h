@@ -8,6 +8,6 @@
 
 #include "node/cli/doctor/job_facts.h"
 
-void fail_check_job(struct doctor_context *checkup, const struct job_facts *chart);
+void fail_check_job(struct doctor_context *doctor, const struct job_facts *facts);
 
 #endif

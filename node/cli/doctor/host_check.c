@@ -25,10 +25,10 @@ enum {
 static const struct report_finding AGENT = {.kind = "agent", .needs_action = true};
 
 // Returns the running service manager if it has a service for this node, or NULL.
-static const struct manager *find_service(const struct doctor_context *checkup)
+static const struct manager *find_service(const struct doctor_context *doctor)
 {
     const struct manager *manager = manager_find_running();
-    AUTO_FREE char *path = realpath(checkup->client.directory, NULL);
+    AUTO_FREE char *path = realpath(doctor->client.directory, NULL);
     return manager && path && manager_serves(manager, path) ? manager : NULL;
 }
 
@@ -47,10 +47,10 @@ static bool is_port_taken(int type)
     return is_taken;
 }
 
-void host_check_absent(struct doctor_context *checkup)
+void host_check_absent(struct doctor_context *doctor)
 {
-    const struct manager *service = find_service(checkup);
-    struct report *report = &checkup->report;
+    const struct manager *service = find_service(doctor);
+    struct report *report = &doctor->report;
     if (service) {
         report_add(report, &AGENT,
                    "the agent is not running, so no jobs start on this node; see `%s` for the cause",
@@ -69,120 +69,120 @@ void host_check_absent(struct doctor_context *checkup)
 }
 
 // Returns the pid of the runner, which listens on the control socket, or 0 if unknown.
-static pid_t find_runner(const struct doctor_context *checkup)
+static pid_t find_runner(const struct doctor_context *doctor)
 {
     struct ucred peer = {0};
     socklen_t size = sizeof peer;
-    return getsockopt(checkup->client.socket, SOL_SOCKET, SO_PEERCRED, &peer, &size) == 0 ? peer.pid : 0;
+    return getsockopt(doctor->client.socket, SOL_SOCKET, SO_PEERCRED, &peer, &size) == 0 ? peer.pid : 0;
 }
 
 // Returns the contents of /proc/PID/FILE, or "" if it cannot be read.
-static const char *read_proc(struct doctor_context *checkup, long pid, const char *file)
+static const char *read_proc(struct doctor_context *doctor, long pid, const char *file)
 {
     CLEANUP(buffer_deinit) struct buffer text = {0};
-    return doctor_copy(checkup, import_text_load(print_format("/proc/%ld/%s", pid, file).text, &text));
+    return doctor_copy(doctor, import_text_load(print_format("/proc/%ld/%s", pid, file).text, &text));
 }
 
 // Returns true if the process is stopped and has the runner's command name. The name check excludes the
 // runner's job processes, which may be frozen on purpose.
-static bool is_stopped_agent(struct doctor_context *checkup, long pid, const char *name)
+static bool is_stopped_agent(struct doctor_context *doctor, long pid, const char *name)
 {
-    const char *state = strrchr(read_proc(checkup, pid, "stat"), ')');
+    const char *state = strrchr(read_proc(doctor, pid, "stat"), ')');
     return state && text_starts_with(state, ") T") &&
-           strncmp(read_proc(checkup, pid, "comm"), name, strcspn(name, "\n")) == 0;
+           strncmp(read_proc(doctor, pid, "comm"), name, strcspn(name, "\n")) == 0;
 }
 
-bool host_check_stopped(struct doctor_context *checkup)
+bool host_check_stopped(struct doctor_context *doctor)
 {
-    const long runner = find_runner(checkup);
-    const char *name = read_proc(checkup, runner, "comm");
-    const char *children = read_proc(checkup, runner, print_format("task/%ld/children", runner).text);
+    const long runner = find_runner(doctor);
+    const char *name = read_proc(doctor, runner, "comm");
+    const char *children = read_proc(doctor, runner, print_format("task/%ld/children", runner).text);
     struct print_text stopped = {""};
     char *rest;
     for (long pid = runner; pid > 0 && name[0]; pid = strtol(children, &rest, 10), children = rest)
-        if (is_stopped_agent(checkup, pid, name))
+        if (is_stopped_agent(doctor, pid, name))
             stopped = print_format("%s %ld", stopped.text, pid);
     if (!stopped.text[0])
         return false;
-    report_add(&checkup->report, &AGENT,
+    report_add(&doctor->report, &AGENT,
                "the agent was stopped by a signal (such as Ctrl-Z), so no jobs start on this node");
-    report_command(&checkup->report, "kill -CONT%s", stopped.text);
+    report_command(&doctor->report, "kill -CONT%s", stopped.text);
     return true;
 }
 
-void host_check_hung(struct doctor_context *checkup)
+void host_check_hung(struct doctor_context *doctor)
 {
-    const struct manager *service = find_service(checkup);
-    const char *error = checkup->client.end.text;
-    const long runner = find_runner(checkup);
-    if (checkup->timed_out || !error[0])
-        report_add(&checkup->report, &AGENT,
+    const struct manager *service = find_service(doctor);
+    const char *error = doctor->client.end.text;
+    const long runner = find_runner(doctor);
+    if (doctor->timed_out || !error[0])
+        report_add(&doctor->report, &AGENT,
                    "the agent is running but has not responded for %s: it may be stuck on disk I/O, or the "
                    "machine is overloaded",
                    print_duration(DOCTOR_TIMEOUT_MS).text);
     else
-        report_add(&checkup->report, &AGENT, "the agent is running but returned an error: %s", error);
+        report_add(&doctor->report, &AGENT, "the agent is running but returned an error: %s", error);
     if (service)
-        report_command(&checkup->report, "%s", service->log);
+        report_command(&doctor->report, "%s", service->log);
     else
-        report_command(&checkup->report, "ps -o pid,stat,wchan,args -p %ld --ppid %ld", runner, runner);
+        report_command(&doctor->report, "ps -o pid,stat,wchan,args -p %ld --ppid %ld", runner, runner);
 }
 
 // ---- the machine ----
 
 // Returns the directory of the database, which may be on its own file system.
-static const char *store_path(struct doctor_context *checkup)
+static const char *store_path(struct doctor_context *doctor)
 {
-    return import_text_format(&checkup->arena, "%s/net", checkup->client.directory);
+    return import_text_format(&doctor->arena, "%s/net", doctor->client.directory);
 }
 
-void host_check_advise_disk(struct doctor_context *checkup)
+void host_check_advise_disk(struct doctor_context *doctor)
 {
-    report_command(&checkup->report, "df -h %s", import_text_quote(&checkup->arena, store_path(checkup)));
+    report_command(&doctor->report, "df -h %s", import_text_quote(&doctor->arena, store_path(doctor)));
 }
 
-void host_check_disk(struct doctor_context *checkup)
+void host_check_disk(struct doctor_context *doctor)
 {
     struct statvfs disk;
-    if (statvfs(store_path(checkup), &disk) != 0 || !disk.f_blocks) {
-        report_skipped(&checkup->report, "free disk space");
+    if (statvfs(store_path(doctor), &disk) != 0 || !disk.f_blocks) {
+        report_skipped(&doctor->report, "free disk space");
         return;
     }
     const uint64_t free_bytes = (uint64_t)disk.f_bavail * disk.f_frsize;
     const struct report_finding finding = {.kind = "disk", .needs_action = true};
     if (disk.f_flag & ST_RDONLY) {
-        report_add(&checkup->report, &finding,
+        report_add(&doctor->report, &finding,
                    "the disk of this node is read-only; the kernel may have remounted it after I/O errors");
-        report_command(&checkup->report, "dmesg");
+        report_command(&doctor->report, "dmesg");
     } else if (free_bytes < FREE_BYTES_MIN && disk.f_bavail < disk.f_blocks / FREE_SHARE_MIN) {
-        report_add(&checkup->report, &finding,
+        report_add(&doctor->report, &finding,
                    "the disk of this node has %s left; a node with a full disk accepts no work",
                    free_bytes ? print_format("only %s", print_size(free_bytes).text).text : "no space");
-        host_check_advise_disk(checkup);
+        host_check_advise_disk(doctor);
     } else {
-        report_ok(&checkup->report, "local disk (%s free)", print_size(free_bytes).text);
+        report_ok(&doctor->report, "local disk (%s free)", print_size(free_bytes).text);
     }
 }
 
-void host_check_boot(struct doctor_context *checkup)
+void host_check_boot(struct doctor_context *doctor)
 {
-    const struct manager *service = find_service(checkup);
+    const struct manager *service = find_service(doctor);
     const struct report_finding finding = {.kind = "boot"};
     if (service && file_exists(AT_FDCWD, service->boot_link)) {
-        report_ok(&checkup->report, "starts at boot");
+        report_ok(&doctor->report, "starts at boot");
     } else if (service) {
-        report_add(&checkup->report, &finding, "the agent will not start at boot: its service is disabled");
-        report_command(&checkup->report, "%s", service->enable);
+        report_add(&doctor->report, &finding, "the agent will not start at boot: its service is disabled");
+        report_command(&doctor->report, "%s", service->enable);
     } else if (manager_find_running() && geteuid() == 0) {
-        report_add(&checkup->report, &finding,
+        report_add(&doctor->report, &finding,
                    "no service starts this agent at boot; stop it if you started it manually, then run:");
-        report_command(&checkup->report, "katydid service install");
+        report_command(&doctor->report, "katydid service install");
     } else {
-        report_skipped(&checkup->report, "whether the agent starts at boot");
+        report_skipped(&doctor->report, "whether the agent starts at boot");
     }
 }
 
-void host_check_advise_zones(struct doctor_context *checkup)
+void host_check_advise_zones(struct doctor_context *doctor)
 {
     static const struct {
         const char *sign, *command;
@@ -192,5 +192,5 @@ void host_check_advise_zones(struct doctor_context *checkup)
     const char *command = "apt-get install tzdata";
     for (size_t i = 0; i < COUNT_OF(PACKAGERS); i++)
         command = access(PACKAGERS[i].sign, F_OK) == 0 ? PACKAGERS[i].command : command;
-    report_command(&checkup->report, "%s", command);
+    report_command(&doctor->report, "%s", command);
 }

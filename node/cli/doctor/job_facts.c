@@ -8,19 +8,19 @@
 #include "node/cli/client/last_run.h"
 
 // Returns the job's problem as this node sees it, or else the one that its owner reported to `status`.
-static const char *problem_of(struct doctor_context *checkup, const struct job_view *view)
+static const char *problem_of(struct doctor_context *doctor, const struct job_view *view)
 {
-    for (size_t i = 0; !view->row->problem[0] && i < checkup->problem_count; i++) {
-        const struct control_problem *finding = &checkup->problems[i];
+    for (size_t i = 0; !view->row->problem[0] && i < doctor->problem_count; i++) {
+        const struct control_problem *finding = &doctor->problems[i];
         if (strcmp(finding->subject, view->job) == 0 && reason_find(finding->text, REASON_FINDING_REPORTED))
-            return doctor_copy(checkup, reason_string(finding->text, "problem").text);
+            return doctor_copy(doctor, reason_string(finding->text, "problem").text);
     }
-    return doctor_copy(checkup, view->row->problem);
+    return doctor_copy(doctor, view->row->problem);
 }
 
 // Collects the upstream jobs that must succeed for this job to run. Collects none if the job can also become
 // due in another way, and skips wildcard patterns.
-static void collect_upstreams(struct job_facts *chart, struct doctor_context *checkup,
+static void collect_upstreams(struct job_facts *facts, struct doctor_context *doctor,
                               const struct definition *definition)
 {
     const struct definition_trigger *trigger = definition->triggers;
@@ -29,19 +29,19 @@ static void collect_upstreams(struct job_facts *chart, struct doctor_context *ch
         return;
     for (size_t i = 0; i < trigger->job_count; i++)
         if (!strpbrk(trigger->jobs[i], "*?["))
-            *APPEND(chart->upstreams, chart->upstream_count, chart->upstream_capacity) =
-                doctor_copy(checkup, trigger->jobs[i]);
+            *APPEND(facts->upstreams, facts->upstream_count, facts->upstream_capacity) =
+                doctor_copy(doctor, trigger->jobs[i]);
 }
 
-void facts_init(struct job_facts *chart, struct doctor_context *checkup, const struct job_view *view)
+void facts_init(struct job_facts *facts, struct doctor_context *doctor, const struct job_view *view)
 {
     const struct definition *definition = &view->signed_.definition;
-    const char *job = doctor_copy(checkup, view->job);
-    *chart = (struct job_facts){
+    const char *job = doctor_copy(doctor, view->job);
+    *facts = (struct job_facts){
         .job = job,
         .name = name_short_job(job),
-        .problem = problem_of(checkup, view),
-        .when = doctor_copy(checkup, view->row->when),
+        .problem = problem_of(doctor, view),
+        .when = doctor_copy(doctor, view->row->when),
         .is_paused = view->row->paused,
         .has_failed = last_run_failed(view->row) && !view->row->paused,
         .is_each = definition->spread == DEFINITION_SPREAD_ALL,
@@ -57,55 +57,54 @@ void facts_init(struct job_facts *chart, struct doctor_context *checkup, const s
             definition->output_limit_bytes ? definition->output_limit_bytes : LIMIT_OUTPUT_SIZE_DEFAULT,
         .changed_ms = stamp_wall_ms(definition->stamp),
         .keep_runs = definition->keep_runs ? definition->keep_runs : DEFINITION_KEEP_RUNS_DEFAULT};
-    collect_upstreams(chart, checkup, definition);
+    collect_upstreams(facts, doctor, definition);
 }
 
-void facts_deinit(struct job_facts *chart)
+void facts_deinit(struct job_facts *facts)
 {
-    free(chart->upstreams);
-    free(chart->rows);
+    free(facts->upstreams);
+    free(facts->rows);
 }
 
-static void add_row(struct job_facts *chart, struct doctor_context *checkup, struct control_run row)
+static void add_row(struct job_facts *facts, struct doctor_context *doctor, struct control_run row)
 {
-    row.job = chart->job;
-    row.node = doctor_copy(checkup, row.node);
-    row.reason = doctor_copy(checkup, row.reason);
-    row.owner = doctor_copy(checkup, row.owner);
-    row.part_text = doctor_copy(checkup, row.part_text);
+    row.job = facts->job;
+    row.node = doctor_copy(doctor, row.node);
+    row.reason = doctor_copy(doctor, row.reason);
+    row.owner = doctor_copy(doctor, row.owner);
+    row.part_text = doctor_copy(doctor, row.part_text);
     row.trigger_text = "";
-    *APPEND(chart->rows, chart->row_count, chart->row_capacity) = row;
+    *APPEND(facts->rows, facts->row_count, facts->row_capacity) = row;
 }
 
 // Fetches the job's history. If it does not reach back to --since, the report says which runs were not
 // checked.
-void facts_fetch_rows(struct job_facts *chart, struct doctor_context *checkup)
+void facts_fetch_rows(struct job_facts *facts, struct doctor_context *doctor)
 {
     struct control_reply reply;
     size_t count = 0;
-    doctor_send(checkup, &(struct control_request){
-                             .kind = CONTROL_RUNS, .job = chart->job, .limit = FACTS_ROW_COUNT_MAX});
-    while (doctor_next(checkup, CONTROL_REPLY_RUN, &reply)) {
-        add_row(chart, checkup, reply.is.run);
+    doctor_send(doctor, &(struct control_request){
+                            .kind = CONTROL_RUNS, .job = facts->job, .limit = FACTS_ROW_COUNT_MAX});
+    while (doctor_next(doctor, CONTROL_REPLY_RUN, &reply)) {
+        add_row(facts, doctor, reply.is.run);
         count += !reply.is.run.is_part;
     }
-    const int64_t oldest_ms = count ? chart->rows[chart->row_count - 1].due_ms : 0;
-    if (!checkup->job || oldest_ms <= checkup->since_ms)
+    const int64_t oldest_ms = count ? facts->rows[facts->row_count - 1].due_ms : 0;
+    if (!doctor->job || oldest_ms <= doctor->since_ms)
         return;
     if (count == FACTS_ROW_COUNT_MAX)
-        report_skipped(&checkup->report, "runs before %s (only the last %zu are checked)",
-                       doctor_time(checkup, oldest_ms).text, count);
-    else if (count >= chart->keep_runs)
-        report_skipped(&checkup->report,
-                       "runs before %s (the job keeps only its last %u runs and their logs)",
-                       doctor_time(checkup, oldest_ms).text, chart->keep_runs);
+        report_skipped(&doctor->report, "runs before %s (only the last %zu are checked)",
+                       doctor_time(doctor, oldest_ms).text, count);
+    else if (count >= facts->keep_runs)
+        report_skipped(&doctor->report, "runs before %s (the job keeps only its last %u runs and their logs)",
+                       doctor_time(doctor, oldest_ms).text, facts->keep_runs);
 }
 
-bool facts_is_of_interest(const struct job_facts *chart, const struct doctor_context *checkup,
+bool facts_is_of_interest(const struct job_facts *facts, const struct doctor_context *doctor,
                           const struct control_run *row)
 {
-    return row->last_due_ms >= checkup->since_ms ||
-           (chart->has_failed && row->last_due_ms >= chart->last_due_ms);
+    return row->last_due_ms >= doctor->since_ms ||
+           (facts->has_failed && row->last_due_ms >= facts->last_due_ms);
 }
 
 // Lateness does not apply to a task (it may have to wait for other tasks), to a backfill (late by design), or
@@ -122,18 +121,18 @@ int64_t facts_late_ms(const struct control_run *row, int64_t now_ms)
     return MAX_OF(start_ms - row->due_ms - (int64_t)row->jitter_ms, 0);
 }
 
-void facts_advise_why(const struct job_facts *chart, struct doctor_context *checkup,
+void facts_advise_why(const struct job_facts *facts, struct doctor_context *doctor,
                       const struct control_run *row)
 {
     char due[INSTANT_TEXT_SIZE];
     instant_print(row->last_due_ms, due);
     if (row->last_due_ms % 1000 == 0)
         memcpy(strchr(due, '.'), "Z", 2);
-    report_command(&checkup->report, "katydid why %s %s", chart->name, due);
+    report_command(&doctor->report, "katydid why %s %s", facts->name, due);
 }
 
-void facts_advise_logs(struct doctor_context *checkup, const struct control_run *row)
+void facts_advise_logs(struct doctor_context *doctor, const struct control_run *row)
 {
     const size_t id_size = 6; // enough bytes to identify the run uniquely
-    report_command(&checkup->report, "katydid logs %s", print_hex(&row->run, id_size).text);
+    report_command(&doctor->report, "katydid logs %s", print_hex(&row->run, id_size).text);
 }

@@ -42,20 +42,20 @@ struct job_facts {
     size_t row_count, row_capacity;
 };
 
-void facts_init(struct job_facts *chart, struct doctor_context *checkup, const struct job_view *view);
-void facts_deinit(struct job_facts *chart);
-void facts_fetch_rows(struct job_facts *chart, struct doctor_context *checkup);
+void facts_init(struct job_facts *facts, struct doctor_context *doctor, const struct job_view *view);
+void facts_deinit(struct job_facts *facts);
+void facts_fetch_rows(struct job_facts *facts, struct doctor_context *doctor);
 
 // Returns true if the row is within the examined period, or is the job's latest failure, however old.
-bool facts_is_of_interest(const struct job_facts *chart, const struct doctor_context *checkup,
+bool facts_is_of_interest(const struct job_facts *facts, const struct doctor_context *doctor,
                           const struct control_run *row);
 // Returns the run's start delay in ms beyond its due time and jitter, up to now if it has not started.
 // Returns 0 if lateness does not apply to this row.
 int64_t facts_late_ms(const struct control_run *row, int64_t now_ms);
 
 // These add a suggested `katydid why` or `katydid logs` command for the row to the most recent finding.
-void facts_advise_why(const struct job_facts *chart, struct doctor_context *checkup,
+void facts_advise_why(const struct job_facts *facts, struct doctor_context *doctor,
                       const struct control_run *row);
-void facts_advise_logs(struct doctor_context *checkup, const struct control_run *row);
+void facts_advise_logs(struct doctor_context *doctor, const struct control_run *row);
 
 #endif

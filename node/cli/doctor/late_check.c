@@ -49,20 +49,20 @@ static void rank_entry(const struct control_run *row, const struct control_log_e
     }
 }
 
-static void scan_event_log(struct doctor_context *checkup, const struct control_run *row, int64_t at_ms,
+static void scan_event_log(struct doctor_context *doctor, const struct control_run *row, int64_t at_ms,
                            struct cause *best)
 {
-    const int64_t start_ms = row->started_ms ? row->started_ms : checkup->now_ms;
+    const int64_t start_ms = row->started_ms ? row->started_ms : doctor->now_ms;
     struct control_reply reply;
-    doctor_send(checkup, &(struct control_request){.kind = CONTROL_WHY, .job = row->job, .at_ms = at_ms});
-    while (doctor_next(checkup, CONTROL_REPLY_EVENT_LOG, &reply))
+    doctor_send(doctor, &(struct control_request){.kind = CONTROL_WHY, .job = row->job, .at_ms = at_ms});
+    while (doctor_next(doctor, CONTROL_REPLY_EVENT_LOG, &reply))
         if (reply.is.story.at_ms >= row->due_ms && reply.is.story.at_ms <= start_ms + SLACK_MS)
             rank_entry(row, &reply.is.story, best);
 }
 
-static bool waited_for_previous(const struct job_facts *chart, const struct control_run *row)
+static bool waited_for_previous(const struct job_facts *facts, const struct control_run *row)
 {
-    for (const struct control_run *before = chart->rows; before < chart->rows + chart->row_count; before++) {
+    for (const struct control_run *before = facts->rows; before < facts->rows + facts->row_count; before++) {
         bool is_running = before->status == LEDGER_OPEN && !row->started_ms;
         if (before != row && before->started_ms && before->due_ms <= row->due_ms &&
             (is_running || (before->ended_ms > row->due_ms && before->ended_ms <= row->started_ms &&
@@ -74,11 +74,11 @@ static bool waited_for_previous(const struct job_facts *chart, const struct cont
 
 // Returns the name of a node that went offline around the due time, or NULL if there is none or the run was
 // claimed on time. This covers the last remaining node, which logs no takeover.
-static const char *find_dead_node(const struct doctor_context *checkup, const struct control_run *row)
+static const char *find_dead_node(const struct doctor_context *doctor, const struct control_run *row)
 {
-    for (size_t i = 0; row->claimed_ms > row->due_ms && i < checkup->member_count; i++) {
-        const struct control_member *member = &checkup->members[i];
-        const int64_t heard_ms = checkup->now_ms - (int64_t)member->silent_ms;
+    for (size_t i = 0; row->claimed_ms > row->due_ms && i < doctor->member_count; i++) {
+        const struct control_member *member = &doctor->members[i];
+        const int64_t heard_ms = doctor->now_ms - (int64_t)member->silent_ms;
         if (member->state == CONTROL_DEAD && heard_ms <= row->claimed_ms &&
             heard_ms > row->due_ms - DETECTION_MS)
             return member->name;
@@ -86,18 +86,18 @@ static const char *find_dead_node(const struct doctor_context *checkup, const st
     return NULL;
 }
 
-static struct print_text find_cause(struct doctor_context *checkup, const struct job_facts *chart,
+static struct print_text find_cause(struct doctor_context *doctor, const struct job_facts *facts,
                                     const struct control_run *row)
 {
     struct cause best = {.rank = COUNT_OF(CAUSES)};
-    if (waited_for_previous(chart, row))
+    if (waited_for_previous(facts, row))
         return print_format("it waited for its previous run to finish");
-    scan_event_log(checkup, row, row->due_ms, &best);
+    scan_event_log(doctor, row, row->due_ms, &best);
     if (row->started_ms > row->due_ms + EVENT_WINDOW_MS)
-        scan_event_log(checkup, row, row->started_ms, &best);
+        scan_event_log(doctor, row, row->started_ms, &best);
     if (best.rank < COUNT_OF(CAUSES))
         return best.text;
-    const char *dead = find_dead_node(checkup, row);
+    const char *dead = find_dead_node(doctor, row);
     if (dead)
         return print_format("%s had just gone offline, and %s had to take over", dead, row->node);
     if (row->attempt > 1)
@@ -106,97 +106,96 @@ static struct print_text find_cause(struct doctor_context *checkup, const struct
 }
 
 // Reports a run that was late because it was queued. The last clauses of its reason say what it waited for.
-static void add_queued(struct doctor_context *checkup, const struct job_facts *chart,
+static void add_queued(struct doctor_context *doctor, const struct job_facts *facts,
                        const struct control_run *row, const char *head)
 {
-    const struct report_finding finding = {.kind = "late", .job = chart->job};
+    const struct report_finding finding = {.kind = "late", .job = facts->job};
     const char *for_group = reason_find(row->reason, REASON_WAITED_FOR_GROUP);
     const char *behind = reason_find(row->reason, REASON_WAITED_BEHIND);
     const char *waited = behind ? behind : reason_find(row->reason, REASON_WAITED_IN_QUEUE);
     if (for_group)
-        report_add(&checkup->report, &finding, "%s: it %s", head, reason_text(for_group).text);
+        report_add(&doctor->report, &finding, "%s: it %s", head, reason_text(for_group).text);
     else
-        report_add(&checkup->report, &finding, "%s: %s was at capacity%s%s", head, row->node,
+        report_add(&doctor->report, &finding, "%s: %s was at capacity%s%s", head, row->node,
                    waited ? "; it " : "", reason_text(waited).text);
-    report_command(&checkup->report, "katydid timeline --since %lldm",
-                   (long long)((checkup->now_ms - row->due_ms) / 60000 + 1));
+    report_command(&doctor->report, "katydid timeline --since %lldm",
+                   (long long)((doctor->now_ms - row->due_ms) / 60000 + 1));
 }
 
-static void add_late(struct doctor_context *checkup, const struct job_facts *chart,
+static void add_late(struct doctor_context *doctor, const struct job_facts *facts,
                      const struct control_run *row, size_t count)
 {
-    const int64_t late_ms = facts_late_ms(row, checkup->now_ms);
+    const int64_t late_ms = facts_late_ms(row, doctor->now_ms);
     const struct print_text span = print_duration((late_ms + 500) / 1000 * 1000),
-                            due = doctor_time(checkup, row->due_ms);
+                            due = doctor_time(doctor, row->due_ms);
     AUTO_FREE char *head =
-        !row->started_ms ? print_new("%s is %s late at %s", chart->name, span.text, due.text)
+        !row->started_ms ? print_new("%s is %s late at %s", facts->name, span.text, due.text)
         : count > 1
-            ? print_new("%s was late %zu times, by up to %s (at %s)", chart->name, count, span.text, due.text)
-            : print_new("%s was %s late at %s", chart->name, span.text, due.text);
+            ? print_new("%s was late %zu times, by up to %s (at %s)", facts->name, count, span.text, due.text)
+            : print_new("%s was %s late at %s", facts->name, span.text, due.text);
     if ((int64_t)row->usage.waited_ms * 2 >= late_ms) {
-        add_queued(checkup, chart, row, head);
+        add_queued(doctor, facts, row, head);
     } else {
-        const struct print_text cause = find_cause(checkup, chart, row);
-        report_add(&checkup->report, &(struct report_finding){.kind = "late", .job = chart->job}, "%s: %s",
+        const struct print_text cause = find_cause(doctor, facts, row);
+        report_add(&doctor->report, &(struct report_finding){.kind = "late", .job = facts->job}, "%s: %s",
                    head, cause.text);
-        facts_advise_why(chart, checkup, row);
+        facts_advise_why(facts, doctor, row);
     }
 }
 
 // Reports a run whose node went offline before it reported a start. Behind a network partition, the run may
 // still have started on time.
-static void add_unconfirmed(struct doctor_context *checkup, const struct job_facts *chart,
+static void add_unconfirmed(struct doctor_context *doctor, const struct job_facts *facts,
                             const struct control_run *row)
 {
-    report_add(&checkup->report, &(struct report_finding){.kind = "late", .job = chart->job},
+    report_add(&doctor->report, &(struct report_finding){.kind = "late", .job = facts->job},
                "%s may not have started at %s: it was assigned to %s, which has been offline since",
-               chart->name, doctor_time(checkup, row->due_ms).text, row->node);
-    facts_advise_why(chart, checkup, row);
+               facts->name, doctor_time(doctor, row->due_ms).text, row->node);
+    facts_advise_why(facts, doctor, row);
 }
 
-static void add_waiting(struct doctor_context *checkup, const struct job_facts *chart)
+static void add_waiting(struct doctor_context *doctor, const struct job_facts *facts)
 {
-    const struct control_queue_entry *turn = chart->turn;
+    const struct control_queue_entry *turn = facts->turn;
     const struct report_finding finding = {
-        .kind = "late", .job = chart->job, .needs_action = turn->waited_ms >= PROBLEMS_WAIT_MS};
-    report_add(&checkup->report, &finding, "%s is late on %s%s: %s", chart->name, turn->node,
-               turn->group[0] ? "" : ", which is at capacity",
-               queue_row_sentence(turn, checkup->now_ms).text);
-    report_command(&checkup->report, "katydid queue");
+        .kind = "late", .job = facts->job, .needs_action = turn->waited_ms >= PROBLEMS_WAIT_MS};
+    report_add(&doctor->report, &finding, "%s is late on %s%s: %s", facts->name, turn->node,
+               turn->group[0] ? "" : ", which is at capacity", queue_row_sentence(turn, doctor->now_ms).text);
+    report_command(&doctor->report, "katydid queue");
 }
 
 // Mentions the job's jitter. This is not a problem, so only `doctor JOB` shows it.
-static void add_jitter(struct doctor_context *checkup, const struct job_facts *chart)
+static void add_jitter(struct doctor_context *doctor, const struct job_facts *facts)
 {
-    if (!checkup->job || !chart->row_count || !chart->rows[0].jitter_ms)
+    if (!doctor->job || !facts->row_count || !facts->rows[0].jitter_ms)
         return;
-    report_add(&checkup->report, &(struct report_finding){.kind = "late", .job = chart->job},
-               "%s starts %s after its due time because of its jitter setting", chart->name,
-               print_duration((int64_t)chart->rows[0].jitter_ms).text);
-    report_command(&checkup->report, "katydid show %s", chart->name);
+    report_add(&doctor->report, &(struct report_finding){.kind = "late", .job = facts->job},
+               "%s starts %s after its due time because of its jitter setting", facts->name,
+               print_duration((int64_t)facts->rows[0].jitter_ms).text);
+    report_command(&doctor->report, "katydid show %s", facts->name);
 }
 
-void late_check_job(struct doctor_context *checkup, const struct job_facts *chart)
+void late_check_job(struct doctor_context *doctor, const struct job_facts *facts)
 {
     const struct control_run *worst = NULL, *unconfirmed = NULL;
     size_t count = 0;
-    for (const struct control_run *row = chart->rows; row < chart->rows + chart->row_count; row++) {
-        const int64_t late_ms = facts_late_ms(row, checkup->now_ms);
-        if (late_ms < FACTS_LATE_MS || row->due_ms < checkup->since_ms ||
-            (chart->turn && row->status == LEDGER_OPEN))
+    for (const struct control_run *row = facts->rows; row < facts->rows + facts->row_count; row++) {
+        const int64_t late_ms = facts_late_ms(row, doctor->now_ms);
+        if (late_ms < FACTS_LATE_MS || row->due_ms < doctor->since_ms ||
+            (facts->turn && row->status == LEDGER_OPEN))
             continue;
-        if (!row->started_ms && row->node[0] && doctor_is_offline(checkup, row->node)) {
+        if (!row->started_ms && row->node[0] && doctor_is_offline(doctor, row->node)) {
             unconfirmed = row;
             continue;
         }
         count++;
-        worst = !worst || late_ms > facts_late_ms(worst, checkup->now_ms) ? row : worst;
+        worst = !worst || late_ms > facts_late_ms(worst, doctor->now_ms) ? row : worst;
     }
-    if (chart->turn)
-        add_waiting(checkup, chart);
+    if (facts->turn)
+        add_waiting(doctor, facts);
     if (unconfirmed)
-        add_unconfirmed(checkup, chart, unconfirmed);
+        add_unconfirmed(doctor, facts, unconfirmed);
     if (worst)
-        add_late(checkup, chart, worst, count);
-    add_jitter(checkup, chart);
+        add_late(doctor, facts, worst, count);
+    add_jitter(doctor, facts);
 }

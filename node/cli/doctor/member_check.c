@@ -20,14 +20,14 @@ static const char *place_of(const struct control_member *member)
 }
 
 // Adds an "and N more" finding if only the first DOCTOR_NAMED_MAX of `count` nodes were named.
-static void add_remainder(struct doctor_context *checkup, struct report_finding finding, size_t count,
+static void add_remainder(struct doctor_context *doctor, struct report_finding finding, size_t count,
                           const char *what)
 {
     if (count <= DOCTOR_NAMED_MAX)
         return;
     finding.on = NULL;
-    report_add(&checkup->report, &finding, "and %zu more %s", count - DOCTOR_NAMED_MAX, what);
-    report_command(&checkup->report, "katydid members");
+    report_add(&doctor->report, &finding, "and %zu more %s", count - DOCTOR_NAMED_MAX, what);
+    report_command(&doctor->report, "katydid members");
 }
 
 // ---- ports ----
@@ -37,12 +37,12 @@ struct probe { // a TCP reachability test of another node
     struct tcp_client_try tcp;
 };
 
-static void add_dead(struct doctor_context *checkup, const struct probe *probe)
+static void add_dead(struct doctor_context *doctor, const struct probe *probe)
 {
     const struct control_member *member = probe->member;
     const struct print_text span = print_duration((int64_t)member->silent_ms / 1000 * 1000);
     struct report_finding finding = {.kind = "node", .needs_action = true, .on = member->name};
-    struct report *report = &checkup->report;
+    struct report *report = &doctor->report;
     char ip[ADDRESS_TEXT_SIZE];
     if (!probe->tcp.to.ip_size) {
         report_add(report, &finding, "%s has been offline for %s, and its address is unknown", member->name,
@@ -79,51 +79,51 @@ static bool is_half_open(const struct probe *probe)
            (probe->tcp.outcome || probe->member->is_tcp_only);
 }
 
-static void add_half_open(struct doctor_context *checkup, const struct probe *probe)
+static void add_half_open(struct doctor_context *doctor, const struct probe *probe)
 {
     const struct control_member *member = probe->member;
     struct report_finding finding = PORT;
     finding.on = member->name;
     if (probe->tcp.outcome == 0)
-        report_add(&checkup->report, &finding,
+        report_add(&doctor->report, &finding,
                    "%s is reachable over TCP but not UDP: allow UDP to %s in every firewall on the path",
                    member->name, member->address);
     else
-        report_add(&checkup->report, &finding,
+        report_add(&doctor->report, &finding,
                    "%s is alive but not reachable over TCP (%s): unless it just went down, allow TCP to %s "
                    "in every firewall on the path",
                    member->name, probe->tcp.outcome == -ECONNREFUSED ? "refused" : "no answer",
                    member->address);
-    report_command(&checkup->report, "nft list ruleset");
+    report_command(&doctor->report, "nft list ruleset");
 }
 
-static void add_port_findings(struct doctor_context *checkup, const struct probe *probes, size_t count)
+static void add_port_findings(struct doctor_context *doctor, const struct probe *probes, size_t count)
 {
     size_t dead = 0, blocked = 0, open = 0;
     for (const struct probe *probe = probes; probe < probes + count; probe++) {
         if (probe->member->state == CONTROL_DEAD && dead++ < DOCTOR_NAMED_MAX)
-            add_dead(checkup, probe);
+            add_dead(doctor, probe);
         if (is_half_open(probe) && blocked++ < DOCTOR_NAMED_MAX)
-            add_half_open(checkup, probe);
+            add_half_open(doctor, probe);
         open += probe->member->state == CONTROL_ALIVE && probe->tcp.to.ip_size && !is_half_open(probe);
     }
-    add_remainder(checkup, (struct report_finding){.kind = "node", .needs_action = true}, dead,
+    add_remainder(doctor, (struct report_finding){.kind = "node", .needs_action = true}, dead,
                   "nodes are offline");
-    add_remainder(checkup, PORT, blocked, "nodes are reachable over only one of UDP and TCP");
+    add_remainder(doctor, PORT, blocked, "nodes are reachable over only one of UDP and TCP");
     if (open)
-        report_ok(&checkup->report, "UDP and TCP from here to %s", print_count(open, "node").text);
-    if (dead + blocked + open + 1 < checkup->member_count)
-        report_skipped(&checkup->report, "ports of %s",
-                       print_count(checkup->member_count - 1 - dead - blocked - open, "node").text);
+        report_ok(&doctor->report, "UDP and TCP from here to %s", print_count(open, "node").text);
+    if (dead + blocked + open + 1 < doctor->member_count)
+        report_skipped(&doctor->report, "ports of %s",
+                       print_count(doctor->member_count - 1 - dead - blocked - open, "node").text);
 }
 
 // Appends a probe for each other node in the given state, up to TCP_CLIENT_TRY_COUNT_MAX. Returns the new
 // count.
-static size_t add_probes(const struct doctor_context *checkup, enum control_state state, struct probe *probes,
+static size_t add_probes(const struct doctor_context *doctor, enum control_state state, struct probe *probes,
                          size_t count)
 {
-    for (size_t i = 0; i < checkup->member_count && count < TCP_CLIENT_TRY_COUNT_MAX; i++) {
-        const struct control_member *member = &checkup->members[i];
+    for (size_t i = 0; i < doctor->member_count && count < TCP_CLIENT_TRY_COUNT_MAX; i++) {
+        const struct control_member *member = &doctor->members[i];
         if (member->self || member->state != state)
             continue;
         probes[count] = (struct probe){.member = member};
@@ -134,11 +134,11 @@ static size_t add_probes(const struct doctor_context *checkup, enum control_stat
     return count;
 }
 
-static void check_ports(struct doctor_context *checkup)
+static void check_ports(struct doctor_context *doctor)
 {
     struct probe *probes = base_alloc(TCP_CLIENT_TRY_COUNT_MAX, sizeof *probes);
     struct tcp_client_try *tries = base_alloc(TCP_CLIENT_TRY_COUNT_MAX, sizeof *tries);
-    size_t count = add_probes(checkup, CONTROL_ALIVE, probes, add_probes(checkup, CONTROL_DEAD, probes, 0)),
+    size_t count = add_probes(doctor, CONTROL_ALIVE, probes, add_probes(doctor, CONTROL_DEAD, probes, 0)),
            tried = 0;
     for (size_t i = 0; i < count; i++)
         if (probes[i].tcp.to.ip_size)
@@ -147,26 +147,26 @@ static void check_ports(struct doctor_context *checkup)
     for (size_t i = count; i-- > 0;)
         if (probes[i].tcp.to.ip_size)
             probes[i].tcp = tries[--tried];
-    add_port_findings(checkup, probes, count);
+    add_port_findings(doctor, probes, count);
     free(tries);
     free(probes);
 }
 
 // Reports nodes that this agent has not heard from yet, for example because they have just joined or the
 // agent has just started.
-static void check_unheard(struct doctor_context *checkup)
+static void check_unheard(struct doctor_context *doctor)
 {
     struct report_finding finding = {.kind = "node"};
     size_t count = 0;
-    for (size_t i = 0; i < checkup->member_count; i++) {
-        if (checkup->members[i].state != CONTROL_UNHEARD || count++ >= DOCTOR_NAMED_MAX)
+    for (size_t i = 0; i < doctor->member_count; i++) {
+        if (doctor->members[i].state != CONTROL_UNHEARD || count++ >= DOCTOR_NAMED_MAX)
             continue;
-        finding.on = checkup->members[i].name;
-        report_add(&checkup->report, &finding,
+        finding.on = doctor->members[i].name;
+        report_add(&doctor->report, &finding,
                    "%s has not been seen yet: its agent is not running, or a firewall blocks it", finding.on);
-        report_command(&checkup->report, "katydid doctor");
+        report_command(&doctor->report, "katydid doctor");
     }
-    add_remainder(checkup, finding, count, "nodes have not been seen yet");
+    add_remainder(doctor, finding, count, "nodes have not been seen yet");
 }
 
 // ---- clocks ----
@@ -193,13 +193,13 @@ struct clocks {
     int64_t spread_ms;
 };
 
-static struct clocks compare_clocks(const struct doctor_context *checkup)
+static struct clocks compare_clocks(const struct doctor_context *doctor)
 {
-    int64_t *offsets = base_alloc(checkup->member_count + 1, sizeof *offsets);
+    int64_t *offsets = base_alloc(doctor->member_count + 1, sizeof *offsets);
     size_t count = 0;
-    for (size_t i = 0; i < checkup->member_count; i++)
-        if (has_clock(&checkup->members[i]))
-            offsets[count++] = offset_ms(&checkup->members[i]);
+    for (size_t i = 0; i < doctor->member_count; i++)
+        if (has_clock(&doctor->members[i]))
+            offsets[count++] = offset_ms(&doctor->members[i]);
     qsort(offsets, count, sizeof *offsets, compare_offset);
     const size_t last = count ? count - 1 : 0;
     const int64_t low_ms = offsets[last / 2], high_ms = offsets[count / 2];
@@ -211,7 +211,7 @@ static struct clocks compare_clocks(const struct doctor_context *checkup)
 
 static const struct report_finding CLOCK = {.kind = "clock", .needs_action = true};
 
-static void add_clock(struct doctor_context *checkup, const struct control_member *member, int64_t apart_ms,
+static void add_clock(struct doctor_context *doctor, const struct control_member *member, int64_t apart_ms,
                       const char *from)
 {
     const char *so = !member->clock_trusted ? "it starts no scheduled runs"
@@ -220,150 +220,150 @@ static void add_clock(struct doctor_context *checkup, const struct control_membe
     struct report_finding finding = CLOCK;
     finding.on = place_of(member);
     if (llabs(apart_ms) < CLOCK_APART_MS)
-        report_add(&checkup->report, &finding, "%s does not trust its clock, so %s", member->name, so);
+        report_add(&doctor->report, &finding, "%s does not trust its clock, so %s", member->name, so);
     else
-        report_add(&checkup->report, &finding,
+        report_add(&doctor->report, &finding,
                    "the clock of %s is %s %s %s, so %s; set up time synchronization (NTP) there",
                    member->name, print_duration((llabs(apart_ms) + 500) / 1000 * 1000).text,
                    apart_ms < 0 ? "behind" : "ahead of", from, so);
-    report_command(&checkup->report, "katydid clock");
+    report_command(&doctor->report, "katydid clock");
 }
 
 // Reports nodes whose clock is untrusted or far from the median. If this node distrusts its own clock, the
 // `status` findings already cover that.
-static void check_clocks(struct doctor_context *checkup)
+static void check_clocks(struct doctor_context *doctor)
 {
-    const struct clocks clocks = compare_clocks(checkup);
+    const struct clocks clocks = compare_clocks(doctor);
     size_t wrong = 0;
-    for (size_t i = 0; i < checkup->member_count; i++) {
-        const struct control_member *member = &checkup->members[i];
+    for (size_t i = 0; i < doctor->member_count; i++) {
+        const struct control_member *member = &doctor->members[i];
         const int64_t apart_ms = has_clock(member) ? offset_ms(member) - clocks.median_ms : 0;
         const bool is_untrusted = is_online(member) && member->version[0] && !member->clock_trusted;
         if ((is_untrusted ? !member->self : llabs(apart_ms) >= CLOCK_APART_MS) && wrong++ < DOCTOR_NAMED_MAX)
-            add_clock(checkup, member, apart_ms, clocks.count > 2 ? "the others" : "this one");
+            add_clock(doctor, member, apart_ms, clocks.count > 2 ? "the others" : "this one");
     }
-    add_remainder(checkup, CLOCK, wrong, "clocks are off");
+    add_remainder(doctor, CLOCK, wrong, "clocks are off");
     if (clocks.count < 2)
-        report_skipped(&checkup->report, "the clock (no other node to compare with)");
-    else if (!report_has_kind(&checkup->report, CLOCK.kind))
-        report_ok(&checkup->report, "%zu clocks within %s", clocks.count,
+        report_skipped(&doctor->report, "the clock (no other node to compare with)");
+    else if (!report_has_kind(&doctor->report, CLOCK.kind))
+        report_ok(&doctor->report, "%zu clocks within %s", clocks.count,
                   print_duration(MAX_OF(clocks.spread_ms, 1)).text);
 }
 
 // ---- state that the nodes report about themselves ----
 
-static void check_versions(struct doctor_context *checkup)
+static void check_versions(struct doctor_context *doctor)
 {
     const struct control_member *other = NULL;
     const char *own = KATYDID_VERSION;
     size_t count = 0;
-    for (size_t i = 0; i < checkup->member_count; i++)
-        own = checkup->members[i].self ? checkup->members[i].version : own;
-    for (const struct control_member *member = checkup->members;
-         member < checkup->members + checkup->member_count; member++) {
+    for (size_t i = 0; i < doctor->member_count; i++)
+        own = doctor->members[i].self ? doctor->members[i].version : own;
+    for (const struct control_member *member = doctor->members;
+         member < doctor->members + doctor->member_count; member++) {
         if (is_online(member) && member->version[0] && strcmp(member->version, own) != 0 && !count++)
             other = member;
     }
     const struct report_finding finding = {.kind = "version"};
     if (strcmp(own, KATYDID_VERSION) != 0) {
-        report_add(&checkup->report, &finding,
+        report_add(&doctor->report, &finding,
                    "the agent is version %s, but this binary is %s; to switch the agent to this binary, run:",
                    own, KATYDID_VERSION);
-        report_command(&checkup->report, "katydid restart");
+        report_command(&doctor->report, "katydid restart");
     }
     if (other) {
-        report_add(&checkup->report, &finding,
+        report_add(&doctor->report, &finding,
                    "versions differ: %s here, %s on %s%s; older nodes reject jobs that use newer features",
                    own, other->version, other->name,
                    count > 1 ? print_format(", and other versions on %zu more", count - 1).text : "");
-        report_command(&checkup->report, "katydid members");
-    } else if (checkup->member_count > 1) {
-        report_ok(&checkup->report, "same version on all nodes");
+        report_command(&doctor->report, "katydid members");
+    } else if (doctor->member_count > 1) {
+        report_ok(&doctor->report, "same version on all nodes");
     }
 }
 
-static void check_zones(struct doctor_context *checkup)
+static void check_zones(struct doctor_context *doctor)
 {
     struct report_finding finding = {.kind = "zone"};
     size_t count = 0;
-    for (size_t i = 0; i < checkup->member_count; i++) {
-        const struct control_member *member = &checkup->members[i];
+    for (size_t i = 0; i < doctor->member_count; i++) {
+        const struct control_member *member = &doctor->members[i];
         if (!is_online(member) || !member->lacks_zones || count++ >= DOCTOR_NAMED_MAX)
             continue;
         finding.on = place_of(member);
-        report_add(&checkup->report, &finding,
+        report_add(&doctor->report, &finding,
                    "%s is missing time zone data and cannot run jobs that use those zones", member->name);
         if (member->self)
-            host_check_advise_zones(checkup);
+            host_check_advise_zones(doctor);
         else
-            report_command(&checkup->report, "katydid doctor");
+            report_command(&doctor->report, "katydid doctor");
     }
-    add_remainder(checkup, finding, count, "nodes are missing time zone data");
-    if (!count && !report_has_kind(&checkup->report, "zone"))
-        report_ok(&checkup->report, "time zones");
+    add_remainder(doctor, finding, count, "nodes are missing time zone data");
+    if (!count && !report_has_kind(&doctor->report, "zone"))
+        report_ok(&doctor->report, "time zones");
 }
 
-static bool is_degraded(const struct doctor_context *checkup, const struct control_member *member)
+static bool is_degraded(const struct doctor_context *doctor, const struct control_member *member)
 {
-    for (size_t i = 0; i < checkup->problem_count; i++) {
-        const enum reason_code code = reason_code(checkup->problems[i].text);
+    for (size_t i = 0; i < doctor->problem_count; i++) {
+        const enum reason_code code = reason_code(doctor->problems[i].text);
         if ((code == REASON_FINDING_NODE_DISK_FULL || code == REASON_FINDING_NODE_DISK_FAILED ||
              code == REASON_FINDING_NODE_RUNNER_FAILED || code == REASON_FINDING_NODE_CLOCK_UNTRUSTED) &&
-            strcmp(checkup->problems[i].subject, member->name) == 0)
+            strcmp(doctor->problems[i].subject, member->name) == 0)
             return true;
     }
     return false;
 }
 
 // Reports other nodes that accept no work. The `status` findings already cover this node and degraded nodes.
-static void check_drained(struct doctor_context *checkup)
+static void check_drained(struct doctor_context *doctor)
 {
     struct report_finding finding = {.kind = "node"};
     size_t count = 0;
-    for (size_t i = 0; i < checkup->member_count; i++) {
-        const struct control_member *member = &checkup->members[i];
+    for (size_t i = 0; i < doctor->member_count; i++) {
+        const struct control_member *member = &doctor->members[i];
         if (member->self || !is_online(member) || !member->version[0] || member->takes_work ||
-            is_degraded(checkup, member) || count++ >= DOCTOR_NAMED_MAX)
+            is_degraded(doctor, member) || count++ >= DOCTOR_NAMED_MAX)
             continue;
         finding.on = member->name;
-        report_add(&checkup->report, &finding, "%s accepts no work: it is drained or has just started",
+        report_add(&doctor->report, &finding, "%s accepts no work: it is drained or has just started",
                    member->name);
-        report_command(&checkup->report, "katydid doctor");
+        report_command(&doctor->report, "katydid doctor");
     }
-    add_remainder(checkup, finding, count, "nodes accept no work");
+    add_remainder(doctor, finding, count, "nodes accept no work");
 }
 
 // Reports other nodes whose network process is not sandboxed. The `status` findings already cover this node.
-static void check_confinement(struct doctor_context *checkup)
+static void check_confinement(struct doctor_context *doctor)
 {
     struct report_finding finding = {.kind = "confinement", .needs_action = true};
     size_t count = 0, partly = 0;
-    for (size_t i = 0; i < checkup->member_count; i++) {
-        const struct control_member *member = &checkup->members[i];
+    for (size_t i = 0; i < doctor->member_count; i++) {
+        const struct control_member *member = &doctor->members[i];
         bool has_reported = is_online(member) && member->version[0];
         partly += has_reported && member->confined == MEMBER_CONFINED_PARTLY;
         if (!has_reported || member->self || member->confined != MEMBER_CONFINED_NO ||
             count++ >= DOCTOR_NAMED_MAX)
             continue;
         finding.on = member->name;
-        report_add(&checkup->report, &finding, "the network process on %s is not confined", member->name);
-        report_command(&checkup->report, "katydid doctor");
+        report_add(&doctor->report, &finding, "the network process on %s is not confined", member->name);
+        report_command(&doctor->report, "katydid doctor");
     }
-    add_remainder(checkup, finding, count, "nodes are not confined");
-    if (!report_has_kind(&checkup->report, finding.kind))
-        report_ok(&checkup->report, "confinement%s",
+    add_remainder(doctor, finding, count, "nodes are not confined");
+    if (!report_has_kind(&doctor->report, finding.kind))
+        report_ok(&doctor->report, "confinement%s",
                   partly ? print_format(" (partial on %s)", print_count(partly, "node").text).text : "");
 }
 
-void member_check_all(struct doctor_context *checkup)
+void member_check_all(struct doctor_context *doctor)
 {
-    if (!checkup->member_count)
+    if (!doctor->member_count)
         return;
-    check_ports(checkup);
-    check_unheard(checkup);
-    check_drained(checkup);
-    check_clocks(checkup);
-    check_versions(checkup);
-    check_zones(checkup);
-    check_confinement(checkup);
+    check_ports(doctor);
+    check_unheard(doctor);
+    check_drained(doctor);
+    check_clocks(doctor);
+    check_versions(doctor);
+    check_zones(doctor);
+    check_confinement(doctor);
 }

@@ -9,6 +9,6 @@
 #include "node/cli/doctor/doctor_context.h"
 
 void member_check_all(
-    struct doctor_context *checkup); // Runs all node checks. Call doctor_fetch_members() first.
+    struct doctor_context *doctor); // Runs all node checks. Call doctor_fetch_members() first.
 
 #endif

@@ -6,12 +6,12 @@
 
 // ---- what blocks the job now ----
 
-bool not_run_check_is_stuck(const struct job_facts *chart)
+bool not_run_check_is_stuck(const struct job_facts *facts)
 {
-    if (chart->is_paused)
-        return reason_code(chart->problem) == REASON_SELF_PAUSED;
-    return chart->blocker || chart->missing ||
-           (chart->problem[0] && reason_class(chart->problem) != REASON_CLASS_BLACKOUT);
+    if (facts->is_paused)
+        return reason_code(facts->problem) == REASON_SELF_PAUSED;
+    return facts->blocker || facts->missing ||
+           (facts->problem[0] && reason_class(facts->problem) != REASON_CLASS_BLACKOUT);
 }
 
 // Returns true if the problem is a rate limit. Such a job still runs for the triggers below the limit.
@@ -30,7 +30,7 @@ static bool has_any(const char *problem, const enum reason_code *codes, size_t c
 
 // Suggests the command that helps with the job's problem. Key and node problems point to `key list` and
 // `members`. Any other problem is assumed to be in the job's definition.
-static void advise_problem(struct doctor_context *checkup, const struct job_facts *chart)
+static void advise_problem(struct doctor_context *doctor, const struct job_facts *facts)
 {
     static const enum reason_code KEY_REASONS[] = {REASON_SIGNER_INVALID, REASON_SIGNER_REVOKED,
                                                    REASON_SIGNER_EXPIRED, REASON_SIGNER_POSTDATED};
@@ -42,25 +42,25 @@ static void advise_problem(struct doctor_context *checkup, const struct job_fact
         REASON_NODE_CLOCK_FAR_OFF,   REASON_NODE_CLOCK_IMPRECISE,
         REASON_FEATURE_UNSUPPORTED,  REASON_ZONE_LOADING,
         REASON_ZONE_INVALID};
-    const char *problem = chart->problem;
+    const char *problem = facts->problem;
     if (reason_code(problem) == REASON_SELF_PAUSED)
-        report_command(&checkup->report, "katydid resume %s", chart->name);
+        report_command(&doctor->report, "katydid resume %s", facts->name);
     else if (reason_class(problem) == REASON_CLASS_BLACKOUT)
-        report_command(&checkup->report, "katydid next %s", chart->name);
+        report_command(&doctor->report, "katydid next %s", facts->name);
     else if (is_rate_limited(problem))
-        report_command(&checkup->report, "katydid runs %s", chart->name);
+        report_command(&doctor->report, "katydid runs %s", facts->name);
     else if (reason_find(problem, REASON_ZONE_UNKNOWN) || reason_find(problem, REASON_NO_NODE_KNOWS_ZONE))
-        host_check_advise_zones(checkup);
+        host_check_advise_zones(doctor);
     else if (has_any(problem, KEY_REASONS, COUNT_OF(KEY_REASONS)))
-        report_command(&checkup->report, "katydid key list");
+        report_command(&doctor->report, "katydid key list");
     else if (has_any(problem, NODE_REASONS, COUNT_OF(NODE_REASONS)))
-        report_command(&checkup->report, "katydid members");
+        report_command(&doctor->report, "katydid members");
     else
-        report_command(&checkup->report, "katydid edit %s", chart->name);
+        report_command(&doctor->report, "katydid edit %s", facts->name);
 }
 
 // Describes the first active pause, like " by ann since Sun 02:30: the disk is being replaced".
-static struct print_text describe_pause(struct doctor_context *checkup, const struct trust *trust,
+static struct print_text describe_pause(struct doctor_context *doctor, const struct trust *trust,
                                         const struct job_view *view)
 {
     struct print_text text = {""};
@@ -68,10 +68,10 @@ static struct print_text describe_pause(struct doctor_context *checkup, const st
         struct trust_pause opened = {0};
         const struct pause *pause = &opened.pause;
         if (trust_open_pause(trust, view->job, view->row->pauses[i], &opened) == COMMAND_DONE &&
-            (!pause->until_ms || pause->until_ms > checkup->now_ms))
+            (!pause->until_ms || pause->until_ms > doctor->now_ms))
             text = print_format(
                 " by %s %s %s%s%s", opened.signer, pause->until_ms ? "until" : "since",
-                doctor_time(checkup, pause->until_ms ? pause->until_ms : stamp_wall_ms(pause->stamp)).text,
+                doctor_time(doctor, pause->until_ms ? pause->until_ms : stamp_wall_ms(pause->stamp)).text,
                 pause->note ? ": " : "", pause->note ? pause->note : "");
         trust_close_pause(&opened);
     }
@@ -79,50 +79,49 @@ static struct print_text describe_pause(struct doctor_context *checkup, const st
     return text;
 }
 
-static void add_pause(struct doctor_context *checkup, const struct trust *trust,
-                      const struct job_facts *chart)
+static void add_pause(struct doctor_context *doctor, const struct trust *trust, const struct job_facts *facts)
 {
     CLEANUP(job_view_close) struct job_view view = {0};
-    bool is_open = !checkup->timed_out &&
-                   job_view_open_or_none(&checkup->client, trust, chart->job, &view) == COMMAND_DONE;
-    report_add(&checkup->report, &(struct report_finding){.kind = "not_fired", .job = chart->job},
-               "%s will not run: it is paused%s", chart->name,
-               is_open ? describe_pause(checkup, trust, &view).text : "");
-    report_command(&checkup->report, "katydid resume %s", chart->name);
+    bool is_open = !doctor->timed_out &&
+                   job_view_open_or_none(&doctor->client, trust, facts->job, &view) == COMMAND_DONE;
+    report_add(&doctor->report, &(struct report_finding){.kind = "not_fired", .job = facts->job},
+               "%s will not run: it is paused%s", facts->name,
+               is_open ? describe_pause(doctor, trust, &view).text : "");
+    report_command(&doctor->report, "katydid resume %s", facts->name);
 }
 
-static void add_current_state(struct doctor_context *checkup, const struct trust *trust,
-                              const struct job_facts *chart)
+static void add_current_state(struct doctor_context *doctor, const struct trust *trust,
+                              const struct job_facts *facts)
 {
     const struct report_finding finding = {
-        .kind = "not_fired", .job = chart->job, .needs_action = not_run_check_is_stuck(chart)};
-    const struct job_facts *blocker = chart->blocker;
-    if (chart->is_paused && !finding.needs_action) {
-        add_pause(checkup, trust, chart);
-    } else if (chart->problem[0]) {
-        report_add(&checkup->report, &finding, "%s%s %s: %s", chart->name,
-                   chart->alike_count
-                       ? print_format(" and %s", print_count(chart->alike_count, "more job").text).text
+        .kind = "not_fired", .job = facts->job, .needs_action = not_run_check_is_stuck(facts)};
+    const struct job_facts *blocker = facts->blocker;
+    if (facts->is_paused && !finding.needs_action) {
+        add_pause(doctor, trust, facts);
+    } else if (facts->problem[0]) {
+        report_add(&doctor->report, &finding, "%s%s %s: %s", facts->name,
+                   facts->alike_count
+                       ? print_format(" and %s", print_count(facts->alike_count, "more job").text).text
                        : "",
-                   is_rate_limited(chart->problem) ? "hit a rate limit" : "will not run",
-                   doctor_text(checkup, chart->problem).text);
-        advise_problem(checkup, chart);
-    } else if (chart->missing) {
-        report_add(&checkup->report, &finding, "%s will not run: it depends on %s, which does not exist",
-                   chart->name, chart->missing);
-        report_command(&checkup->report, "katydid edit %s", chart->name);
+                   is_rate_limited(facts->problem) ? "hit a rate limit" : "will not run",
+                   doctor_text(doctor, facts->problem).text);
+        advise_problem(doctor, facts);
+    } else if (facts->missing) {
+        report_add(&doctor->report, &finding, "%s will not run: it depends on %s, which does not exist",
+                   facts->name, facts->missing);
+        report_command(&doctor->report, "katydid edit %s", facts->name);
     } else if (blocker) {
-        report_add(&checkup->report, &finding, "%s did not run: it depends on %s, which %s", chart->name,
+        report_add(&doctor->report, &finding, "%s did not run: it depends on %s, which %s", facts->name,
                    blocker->name,
                    blocker->has_failed ? print_format("%s at %s", print_outcome(blocker->last_status),
-                                                      doctor_time(checkup, blocker->last_due_ms).text)
+                                                      doctor_time(doctor, blocker->last_due_ms).text)
                                              .text
                                        : "is not running either");
-        report_command(&checkup->report, "katydid doctor %s", blocker->name);
-    } else if (chart->paused_upstream) {
-        report_add(&checkup->report, &finding, "%s will not run: it depends on %s, which is paused",
-                   chart->name, chart->paused_upstream->name);
-        report_command(&checkup->report, "katydid doctor %s", chart->paused_upstream->name);
+        report_command(&doctor->report, "katydid doctor %s", blocker->name);
+    } else if (facts->paused_upstream) {
+        report_add(&doctor->report, &finding, "%s will not run: it depends on %s, which is paused",
+                   facts->name, facts->paused_upstream->name);
+        report_command(&doctor->report, "katydid doctor %s", facts->paused_upstream->name);
     }
 }
 
@@ -148,29 +147,29 @@ struct tally { // the due times that did not run because of one kind of obstacle
 };
 
 // Returns the run that was in progress at `at_ms`, or NULL if the fetched history has none.
-static const struct control_run *find_running(const struct job_facts *chart, int64_t at_ms)
+static const struct control_run *find_running(const struct job_facts *facts, int64_t at_ms)
 {
-    for (const struct control_run *row = chart->rows; row < chart->rows + chart->row_count; row++)
+    for (const struct control_run *row = facts->rows; row < facts->rows + facts->row_count; row++)
         if (row->started_ms && row->started_ms <= at_ms &&
             (row->status == LEDGER_OPEN || row->ended_ms >= at_ms))
             return row;
     return NULL;
 }
 
-static char *explain_busy(const struct doctor_context *checkup, const struct control_run *running)
+static char *explain_busy(const struct doctor_context *doctor, const struct control_run *running)
 {
     const bool is_running = running->status == LEDGER_OPEN;
-    const int64_t span_ms = (is_running ? checkup->now_ms : running->ended_ms) - running->started_ms;
-    return print_new("the previous run (due %s) %s %s", doctor_time(checkup, running->due_ms).text,
+    const int64_t span_ms = (is_running ? doctor->now_ms : running->ended_ms) - running->started_ms;
+    return print_new("the previous run (due %s) %s %s", doctor_time(doctor, running->due_ms).text,
                      is_running ? "has been running for" : "took", print_duration(MAX_OF(span_ms, 0)).text);
 }
 
 // Returns why the occurrence did not run, in a new string.
-static char *explain(const struct doctor_context *checkup, const struct job_facts *chart,
+static char *explain(const struct doctor_context *doctor, const struct job_facts *facts,
                      const struct control_run *row, enum obstacle obstacle)
 {
     const char *node = obstacle == DENIED                      ? row->node
-                       : obstacle == SKIPPED && chart->is_each ? row->owner
+                       : obstacle == SKIPPED && facts->is_each ? row->owner
                                                                : "";
     if (obstacle == ALL_OFF)
         return print_new("all eligible nodes were offline until it was too late to catch up");
@@ -178,56 +177,56 @@ static char *explain(const struct doctor_context *checkup, const struct job_fact
         return print_new("the agent of %s was down or suspended until it was too late",
                          reason_string(row->reason, "node").text);
     return print_new("%s%s%s%s", node[0] ? "on " : "", node, node[0] ? ", " : "",
-                     doctor_text(checkup, row->reason).text);
+                     doctor_text(doctor, row->reason).text);
 }
 
-static void add_tally(struct doctor_context *checkup, const struct job_facts *chart, enum obstacle obstacle,
+static void add_tally(struct doctor_context *doctor, const struct job_facts *facts, enum obstacle obstacle,
                       struct tally tally)
 {
     const struct control_run *row = tally.newest;
-    const struct control_run *running = obstacle == BUSY ? find_running(chart, row->last_due_ms) : NULL;
+    const struct control_run *running = obstacle == BUSY ? find_running(facts, row->last_due_ms) : NULL;
     const struct report_finding finding = {.kind = "not_fired",
-                                           .job = chart->job,
-                                           .needs_action = chart->has_failed &&
-                                                           chart->last_status == row->status &&
-                                                           row->last_due_ms >= chart->last_due_ms};
-    AUTO_FREE char *cause = running ? explain_busy(checkup, running) : explain(checkup, chart, row, obstacle);
-    report_add(&checkup->report, &finding, "%s did not run %sat %s: %s", chart->name,
+                                           .job = facts->job,
+                                           .needs_action = facts->has_failed &&
+                                                           facts->last_status == row->status &&
+                                                           row->last_due_ms >= facts->last_due_ms};
+    AUTO_FREE char *cause = running ? explain_busy(doctor, running) : explain(doctor, facts, row, obstacle);
+    report_add(&doctor->report, &finding, "%s did not run %sat %s: %s", facts->name,
                tally.count > 1 ? print_format("%llu times, last ", (unsigned long long)tally.count).text : "",
-               doctor_time(checkup, row->last_due_ms).text, cause);
+               doctor_time(doctor, row->last_due_ms).text, cause);
     if (running && running->status == LEDGER_OPEN && !running->part_count)
-        facts_advise_logs(checkup, running);
+        facts_advise_logs(doctor, running);
     else if (obstacle == ALL_OFF && finding.needs_action)
-        report_command(&checkup->report, "katydid run %s", chart->name);
+        report_command(&doctor->report, "katydid run %s", facts->name);
     else
-        facts_advise_why(chart, checkup, row);
+        facts_advise_why(facts, doctor, row);
 }
 
 // Returns true if the finding about the job's current state already covers this obstacle, so that it need not
 // be repeated for past due times.
-static bool is_covered(const struct job_facts *chart, enum obstacle obstacle)
+static bool is_covered(const struct job_facts *facts, enum obstacle obstacle)
 {
     if (obstacle == PAUSED)
-        return chart->is_paused;
+        return facts->is_paused;
     if (obstacle == BLACKOUT)
-        return reason_class(chart->problem) == REASON_CLASS_BLACKOUT;
-    return (obstacle == DENIED || obstacle == BLOCKED) && chart->problem[0] && not_run_check_is_stuck(chart);
+        return reason_class(facts->problem) == REASON_CLASS_BLACKOUT;
+    return (obstacle == DENIED || obstacle == BLOCKED) && facts->problem[0] && not_run_check_is_stuck(facts);
 }
 
-void not_run_check_job(struct doctor_context *checkup, const struct trust *trust,
-                       const struct job_facts *chart)
+void not_run_check_job(struct doctor_context *doctor, const struct trust *trust,
+                       const struct job_facts *facts)
 {
     struct tally tallies[OBSTACLE_COUNT] = {0};
-    add_current_state(checkup, trust, chart);
-    for (const struct control_run *row = chart->rows; row < chart->rows + chart->row_count; row++) {
+    add_current_state(doctor, trust, facts);
+    for (const struct control_run *row = facts->rows; row < facts->rows + facts->row_count; row++) {
         if (row->is_part || !ledger_status_is(row->status, LEDGER_IS_NOT_RUN) ||
-            !facts_is_of_interest(chart, checkup, row))
+            !facts_is_of_interest(facts, doctor, row))
             continue;
         struct tally *tally = &tallies[obstacle_of(row)];
         tally->newest = tally->newest ? tally->newest : row;
         tally->count += MAX_OF(row->count, (uint64_t)1);
     }
     for (enum obstacle obstacle = 0; obstacle < OBSTACLE_COUNT; obstacle++)
-        if (tallies[obstacle].newest && !is_covered(chart, obstacle))
-            add_tally(checkup, chart, obstacle, tallies[obstacle]);
+        if (tallies[obstacle].newest && !is_covered(facts, obstacle))
+            add_tally(doctor, facts, obstacle, tallies[obstacle]);
 }

@@ -5,9 +5,9 @@
 
 #include "node/cli/doctor/job_facts.h"
 
-void not_run_check_job(struct doctor_context *checkup, const struct trust *trust,
-                       const struct job_facts *chart);
+void not_run_check_job(struct doctor_context *doctor, const struct trust *trust,
+                       const struct job_facts *facts);
 // Returns true if the job cannot run until a user intervenes. A deliberate pause does not count.
-bool not_run_check_is_stuck(const struct job_facts *chart);
+bool not_run_check_is_stuck(const struct job_facts *facts);
 
 #endif

@@ -20,37 +20,37 @@
 
 enum { NOTE_SIZE = 1024, NAME_ATTEMPT_COUNT_MAX = 100 };
 
-void import_result_init(struct import_result *carried, struct import_result_machine machine)
+void import_result_init(struct import_result *imported, struct import_result_machine machine)
 {
-    *carried = (struct import_result){.machine = machine, .arena = {.ceiling = SIZE_MAX}};
+    *imported = (struct import_result){.machine = machine, .arena = {.ceiling = SIZE_MAX}};
 }
 
-void import_result_deinit(struct import_result *carried)
+void import_result_deinit(struct import_result *imported)
 {
-    arena_deinit(&carried->arena);
-    buffer_deinit(&carried->yaml);
-    buffer_deinit(&carried->report);
-    buffer_deinit(&carried->advice);
-    free(carried->names);
-    *carried = (struct import_result){0};
+    arena_deinit(&imported->arena);
+    buffer_deinit(&imported->yaml);
+    buffer_deinit(&imported->report);
+    buffer_deinit(&imported->advice);
+    free(imported->names);
+    *imported = (struct import_result){0};
 }
 
 // ---- notes and advice ----
 
-void import_result_advise(struct import_result *carried, const char *format, ...)
+void import_result_advise(struct import_result *imported, const char *format, ...)
 {
     char text[8 * NOTE_SIZE];
     FORMAT_TEXT(text, format);
-    const char *line = import_text_format(&carried->arena, "%s\n", text);
-    if (!carried->advice.size || !memmem(carried->advice.data, carried->advice.size, line, strlen(line)))
-        buffer_add_text(&carried->advice, line);
+    const char *line = import_text_format(&imported->arena, "%s\n", text);
+    if (!imported->advice.size || !memmem(imported->advice.data, imported->advice.size, line, strlen(line)))
+        buffer_add_text(&imported->advice, line);
 }
 
-void import_result_comment(struct import_result *carried, const char *text)
+void import_result_comment(struct import_result *imported, const char *text)
 {
-    buffer_add_text(&carried->yaml, *text == '#' ? "  " : "  # ");
-    yaml_writer_comment(&carried->yaml, text);
-    buffer_add_text(&carried->yaml, "\n");
+    buffer_add_text(&imported->yaml, *text == '#' ? "  " : "  # ");
+    yaml_writer_comment(&imported->yaml, text);
+    buffer_add_text(&imported->yaml, "\n");
 }
 
 static void add_note(struct import_result_job *job, const char *title, const char *text)
@@ -75,10 +75,10 @@ void import_result_note(struct import_result_job *job, const char *format, ...)
     add_note(job, "note", text);
 }
 
-static void report_line(struct import_result *carried, const char *indent, const char *text)
+static void report_line(struct import_result *imported, const char *indent, const char *text)
 {
-    buffer_add_format(&carried->report, "%s%s\n", indent, text);
-    import_result_comment(carried, text);
+    buffer_add_format(&imported->report, "%s%s\n", indent, text);
+    import_result_comment(imported, text);
 }
 
 // ---- job fields ----
@@ -175,37 +175,37 @@ bool import_result_read_size(const char *text, uint64_t base, uint64_t *ret_byte
 
 // ---- starting and finishing a job ----
 
-struct import_result_job import_result_begin(struct import_result *carried, const char *source)
+struct import_result_job import_result_begin(struct import_result *imported, const char *source)
 {
-    struct import_result_job job = {.machine = &carried->machine,
-                                    .arena = &carried->arena,
+    struct import_result_job job = {.machine = &imported->machine,
+                                    .arena = &imported->arena,
                                     .source = source,
                                     .definition = {.namespace_name = "main",
-                                                   .zone = carried->machine.zone,
+                                                   .zone = imported->machine.zone,
                                                    .time_limit_ms = DEFINITION_TIME_LIMIT_MS_NONE,
                                                    .privileges = DEFINITION_PRIVILEGES_GAIN,
                                                    .on_lost = DEFINITION_ON_LOST_REPORT}};
     snprintf(job.definition.node, sizeof job.definition.node, "%s",
-             carried->machine.node ? carried->machine.node : "");
+             imported->machine.node ? imported->machine.node : "");
     return job;
 }
 
-static bool is_name_used(const struct import_result *carried, const char *name)
+static bool is_name_used(const struct import_result *imported, const char *name)
 {
-    for (size_t i = 0; i < carried->job_count; i++)
-        if (strcmp(carried->names[i], name) == 0)
+    for (size_t i = 0; i < imported->job_count; i++)
+        if (strcmp(imported->names[i], name) == 0)
             return true;
     return false;
 }
 
-bool import_result_name(struct import_result *carried, const char *hint, const char *command,
+bool import_result_name(struct import_result *imported, const char *hint, const char *command,
                         const char *schedule, char ret_name[NAME_SIZE])
 {
-    struct arena *arena = &carried->arena;
+    struct arena *arena = &imported->arena;
     const char *full_name =
-        import_text_format(arena, "%s.%s", carried->machine.name, import_text_name(arena, hint, true));
+        import_text_format(arena, "%s.%s", imported->machine.name, import_text_name(arena, hint, true));
     bool is_truncated = snprintf(ret_name, NAME_SIZE, "%s", full_name) >= NAME_SIZE;
-    for (size_t round = 0; is_truncated || is_name_used(carried, ret_name); round++, is_truncated = false) {
+    for (size_t round = 0; is_truncated || is_name_used(imported, ret_name); round++, is_truncated = false) {
         if (round == NAME_ATTEMPT_COUNT_MAX)
             return false;
         AUTO_FREE char *seed = print_new("%s %s %s %zu", full_name, command, round ? schedule : "", round);
@@ -216,10 +216,11 @@ bool import_result_name(struct import_result *carried, const char *hint, const c
     return true;
 }
 
-void import_result_append(struct import_result *carried, const struct definition *definition)
+void import_result_append(struct import_result *imported, const struct definition *definition)
 {
-    job_yaml_print(definition, definition->name, &carried->yaml);
-    memcpy(APPEND(carried->names, carried->job_count, carried->name_capacity), definition->name, NAME_SIZE);
+    job_yaml_print(definition, definition->name, &imported->yaml);
+    memcpy(APPEND(imported->names, imported->job_count, imported->name_capacity), definition->name,
+           NAME_SIZE);
 }
 
 // Fills in derived fields: interval triggers get an anchor, and an unpinned boot job runs on all nodes.
@@ -255,28 +256,28 @@ static const char *validate_job(const struct import_result_job *job)
     return is_valid ? NULL : import_text_format(job->arena, "%s", error.text);
 }
 
-bool import_result_end(struct import_result *carried, struct import_result_job *job, const char *hint,
+bool import_result_end(struct import_result *imported, struct import_result_job *job, const char *hint,
                        const char *why)
 {
-    if (!why && !import_result_name(carried, hint, hint, job->source, job->definition.name))
+    if (!why && !import_result_name(imported, hint, hint, job->source, job->definition.name))
         why = "too many jobs would have the same name";
     if (!why) {
         complete(job);
         why = validate_job(job);
     }
-    buffer_add_text(&carried->yaml, "\n");
-    report_line(carried, "", job->source);
+    buffer_add_text(&imported->yaml, "\n");
+    report_line(imported, "", job->source);
     if (why)
-        report_line(carried, "    -> ", import_text_format(job->arena, "not carried over: %s", why));
+        report_line(imported, "    -> ", import_text_format(job->arena, "not carried over: %s", why));
     else
-        buffer_add_format(&carried->report, "    -> job %s\n", job->definition.name);
+        buffer_add_format(&imported->report, "    -> job %s\n", job->definition.name);
     // The notes of a rejected job would describe a job that does not exist.
     for (size_t i = 0; (!why || !job->definition.trigger_count) && i < job->note_count; i++)
-        report_line(carried, "       ", job->notes[i]);
-    carried->skipped_count += why != NULL;
+        report_line(imported, "       ", job->notes[i]);
+    imported->skipped_count += why != NULL;
     if (why)
         return false;
-    import_result_append(carried, &job->definition);
-    carried->dropped_count += job->dropped_count;
+    import_result_append(imported, &job->definition);
+    imported->dropped_count += job->dropped_count;
     return true;
 }

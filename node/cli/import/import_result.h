@@ -45,27 +45,27 @@ struct import_result_job {
     const char *last_dropped;
 };
 
-void import_result_init(struct import_result *carried, struct import_result_machine machine);
-void import_result_deinit(struct import_result *carried);
+void import_result_init(struct import_result *imported, struct import_result_machine machine);
+void import_result_deinit(struct import_result *imported);
 // Adds a line of advice, unless the same line is already there.
-void import_result_advise(struct import_result *carried, const char *format, ...) PRINTF_LIKE(2, 3);
+void import_result_advise(struct import_result *imported, const char *format, ...) PRINTF_LIKE(2, 3);
 
 // Appends a comment line to the job file.
-void import_result_comment(struct import_result *carried, const char *text);
+void import_result_comment(struct import_result *imported, const char *text);
 
 // Names a job "MACHINE.hint". A name that is taken or too long gets four hex digits, derived from `command`
 // and, if that is not enough, from `schedule` too. So a name is stable when other jobs come and go. Returns
 // false if 100 jobs have the same hint, command and schedule.
-bool import_result_name(struct import_result *carried, const char *hint, const char *command,
+bool import_result_name(struct import_result *imported, const char *hint, const char *command,
                         const char *schedule, char ret_name[NAME_SIZE]);
 // Appends a named job to the job file.
-void import_result_append(struct import_result *carried, const struct definition *definition);
+void import_result_append(struct import_result *imported, const struct definition *definition);
 
-struct import_result_job import_result_begin(struct import_result *carried, const char *source);
+struct import_result_job import_result_begin(struct import_result *imported, const char *source);
 // Names and validates the job, then appends it to the job file and the report. `hint` is the name after the
 // machine prefix, such as timer.backup. A non-NULL `why` rejects the job with that reason. Returns true if
 // the job was imported.
-bool import_result_end(struct import_result *carried, struct import_result_job *job, const char *hint,
+bool import_result_end(struct import_result *imported, struct import_result_job *job, const char *hint,
                        const char *why);
 
 // Add a note to the job: the first for a setting that is dropped, the second for one that is imported but

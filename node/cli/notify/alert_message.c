@@ -18,17 +18,17 @@ enum {
     CLAIM_MS = 2000, // clock tolerance for runs that are listed by claim time, not due time
 };
 
-void alert_message_deinit(struct alert_message *letter)
+void alert_message_deinit(struct alert_message *message)
 {
-    buffer_deinit(&letter->text);
+    buffer_deinit(&message->text);
 }
 
 // --- escaping ---
 
-PRINTF_LIKE(2, 3) static void set_title(struct alert_message *letter, const char *format, ...)
+PRINTF_LIKE(2, 3) static void set_title(struct alert_message *message, const char *format, ...)
 {
-    FORMAT_TEXT(letter->title, format);
-    for (char *c = letter->title; *c; c++)
+    FORMAT_TEXT(message->title, format);
+    for (char *c = message->title; *c; c++)
         if (*c < ' ' || *c > '~')
             *c = '?';
 }
@@ -40,7 +40,7 @@ static const char *checked_name(const char *node)
     return name_is_valid(bytes_of_text(node)) ? node : "?";
 }
 
-static void add_escaped(struct alert_message *letter, struct bytes line)
+static void add_escaped(struct alert_message *message, struct bytes line)
 {
     CLEANUP(buffer_deinit) struct buffer safe = {0};
     terminal_escape(line, TERMINAL_MANY_LINES, &safe);
@@ -48,15 +48,15 @@ static void add_escaped(struct alert_message *letter, struct bytes line)
     while (size < safe.size && (safe.data[size] & 0xc0) == 0x80)
         size--;
     for (size_t i = 0; i < size; i++)
-        buffer_add_u8(&letter->text, safe.data[i] == '\n' ? ' ' : safe.data[i]);
-    buffer_add_text(&letter->text, size < safe.size ? "...\n" : "\n");
+        buffer_add_u8(&message->text, safe.data[i] == '\n' ? ' ' : safe.data[i]);
+    buffer_add_text(&message->text, size < safe.size ? "...\n" : "\n");
 }
 
-PRINTF_LIKE(2, 3) static void add_line(struct alert_message *letter, const char *format, ...)
+PRINTF_LIKE(2, 3) static void add_line(struct alert_message *message, const char *format, ...)
 {
     char line[2 * ALERT_MESSAGE_LINE_SIZE];
     FORMAT_TEXT(line, format);
-    add_escaped(letter, bytes_of_text(line));
+    add_escaped(message, bytes_of_text(line));
 }
 
 static struct print_text time_text(int64_t at_ms)
@@ -90,20 +90,20 @@ void alert_message_find_tail(struct client *client, const struct run_id *run, si
 
 // Quotes the last lines of the run's output, each prefixed with "| " so that it cannot pass for katydid's own
 // text. Of a line with carriage returns, such as a progress bar, only the final state is kept.
-static void add_tail(struct client *client, const struct run_id *run, struct alert_message *letter)
+static void add_tail(struct client *client, const struct run_id *run, struct alert_message *message)
 {
     CLEANUP(buffer_deinit) struct buffer tail = {0};
     alert_message_find_tail(client, run, ALERT_MESSAGE_LINE_COUNT, &tail);
     if (tail.size)
-        buffer_add_u8(&letter->text, '\n');
+        buffer_add_u8(&message->text, '\n');
     for (size_t at = 0; at < tail.size;) {
         const uint8_t *start = tail.data + at, *end = memchr(start, '\n', tail.size - at);
         size_t size = end ? (size_t)(end - start) : tail.size - at;
         at += size + 1;
         size -= size && start[size - 1] == '\r';
         const uint8_t *back = memrchr(start, '\r', size);
-        buffer_add_text(&letter->text, "| ");
-        add_escaped(letter,
+        buffer_add_text(&message->text, "| ");
+        add_escaped(message,
                     back ? bytes_of(back + 1, size - (size_t)(back + 1 - start)) : bytes_of(start, size));
     }
 }
@@ -206,7 +206,7 @@ static struct print_text describe_end(const struct alert *news, const struct fin
 }
 
 // Adds a line like "due Sun 02:30, took 48s, 3 times in a row", followed by the reason for the failure.
-static void add_facts(const struct alert *news, const struct findings *found, struct alert_message *letter)
+static void add_facts(const struct alert *news, const struct findings *found, struct alert_message *message)
 {
     const struct control_run *bad = &found->bad, *row = failed_row(found);
     CLEANUP(buffer_deinit) struct buffer line = {0};
@@ -221,7 +221,7 @@ static void add_facts(const struct alert *news, const struct findings *found, st
     if (found->in_a_row > 1)
         buffer_add_format(&line, ", %s%llu times in a row", found->is_count_exact ? "" : "at least ",
                           (unsigned long long)found->in_a_row);
-    add_escaped(letter, buffer_view(&line));
+    add_escaped(message, buffer_view(&line));
     const char *reason = news->status == LEDGER_BLOCKED && found->problem[0] ? found->problem
                          : row->status                                       ? row->reason
                                                                              : "";
@@ -229,55 +229,55 @@ static void add_facts(const struct alert *news, const struct findings *found, st
     bool is_in_title = row->status == LEDGER_FAILED && row->exit_code > 0 &&
                        strcmp(reason, reason_make(REASON_EXIT, row->exit_code, "").packed) == 0;
     if (reason[0] && !is_in_title)
-        add_line(letter, "%s%s%s", found->part.status ? row->part_text : "", found->part.status ? ": " : "",
+        add_line(message, "%s%s%s", found->part.status ? row->part_text : "", found->part.status ? ": " : "",
                  reason_text(reason).text);
 }
 
-static void add_last_success(const struct findings *found, struct alert_message *letter)
+static void add_last_success(const struct findings *found, struct alert_message *message)
 {
     const struct control_run *good = &found->good;
     if (good->status)
-        add_line(letter, "ok %s%s%s", time_text(MAX_OF(good->ended_ms, good->last_due_ms)).text,
+        add_line(message, "ok %s%s%s", time_text(MAX_OF(good->ended_ms, good->last_due_ms)).text,
                  good->node[0] ? " on " : "", good->node);
 }
 
 static void format_job_alert(struct client *client, const struct alert *news, const struct findings *found,
-                             struct alert_message *letter)
+                             struct alert_message *message)
 {
     const struct control_run *row = failed_row(found);
-    const char *name = letter->subject;
+    const char *name = message->subject;
     const char *channel = definition_channel_name(found->job);
     if (news->kind == ALERT_RECOVERED) {
-        set_title(letter, "%s has recovered", name);
-        add_last_success(found, letter);
-        buffer_add_u8(&letter->text, '\n');
-        add_line(letter, "katydid runs %s", name);
+        set_title(message, "%s has recovered", name);
+        add_last_success(found, message);
+        buffer_add_u8(&message->text, '\n');
+        add_line(message, "katydid runs %s", name);
         return;
     }
-    set_title(letter, "%s%s %s%s", news->kind == ALERT_REMINDER ? "still: " : "", name,
+    set_title(message, "%s%s %s%s", news->kind == ALERT_REMINDER ? "still: " : "", name,
               describe_end(news, found).text, news->kind == ALERT_TRANSIENT ? ", and has recovered" : "");
-    add_facts(news, found, letter);
+    add_facts(news, found, message);
     if (found->good.last_due_ms > news->bad_ms)
-        add_last_success(found, letter);
+        add_last_success(found, message);
     if (row->output_bytes)
-        add_tail(client, &row->run, letter);
-    buffer_add_u8(&letter->text, '\n');
+        add_tail(client, &row->run, message);
+    buffer_add_u8(&message->text, '\n');
     if (channel)
-        add_line(letter, "katydid notify test %s", channel);
+        add_line(message, "katydid notify test %s", channel);
     else if (row->output_bytes)
-        add_line(letter, "katydid logs %s", print_hex(&row->run, 4).text);
+        add_line(message, "katydid logs %s", print_hex(&row->run, 4).text);
     else
-        add_line(letter, "katydid %s %s", news->status == LEDGER_MISSED ? "runs" : "why", name);
+        add_line(message, "katydid %s %s", news->status == LEDGER_MISSED ? "runs" : "why", name);
 }
 
-static int write_job_alert(struct client *client, const struct alert *news, struct alert_message *letter)
+static int write_job_alert(struct client *client, const struct alert *news, struct alert_message *message)
 {
     struct findings found = {.arena.ceiling = SIZE_MAX};
     int status = find_job(client, news, &found);
     if (status == COMMAND_DONE && found.job[0]) {
-        snprintf(letter->subject, sizeof letter->subject, "%s", name_short_job(found.job));
+        snprintf(message->subject, sizeof message->subject, "%s", name_short_job(found.job));
         find_rows(client, news, &found);
-        format_job_alert(client, news, &found, letter);
+        format_job_alert(client, news, &found, message);
     }
     arena_deinit(&found.arena);
     return status;
@@ -285,31 +285,31 @@ static int write_job_alert(struct client *client, const struct alert *news, stru
 
 // --- nodes ---
 
-static void format_node_alert(const struct alert *news, struct alert_message *letter)
+static void format_node_alert(const struct alert *news, struct alert_message *message)
 {
-    const char *name = letter->subject;
+    const char *name = message->subject;
     const struct print_text since = time_text(news->bad_ms),
                             span = print_duration((news->at_ms - news->bad_ms) / 1000 * 1000);
     if (news->kind == ALERT_RECOVERED) {
-        set_title(letter, "%s is back", name);
-        add_line(letter, "it had been offline since %s, for %s", since.text, span.text);
+        set_title(message, "%s is back", name);
+        add_line(message, "it had been offline since %s, for %s", since.text, span.text);
         return;
     }
-    set_title(letter, "%s%s is offline", news->kind == ALERT_REMINDER ? "still: " : "", name);
-    add_line(letter, "it has not responded since %s, for %s", since.text, span.text);
-    add_line(letter, "to remove it permanently: katydid expel %s", name);
-    buffer_add_text(&letter->text, "\nkatydid status\n");
+    set_title(message, "%s%s is offline", news->kind == ALERT_REMINDER ? "still: " : "", name);
+    add_line(message, "it has not responded since %s, for %s", since.text, span.text);
+    add_line(message, "to remove it permanently: katydid expel %s", name);
+    buffer_add_text(&message->text, "\nkatydid status\n");
 }
 
-static int write_node_alert(struct client *client, const struct alert *news, struct alert_message *letter)
+static int write_node_alert(struct client *client, const struct alert *news, struct alert_message *message)
 {
     struct control_reply reply;
     client_send(client, &(struct control_request){.kind = CONTROL_MEMBERS});
     while (client_next(client, CONTROL_REPLY_MEMBER, &reply))
         if (node_id_equal(&reply.is.member.node, &news->subject))
-            snprintf(letter->subject, sizeof letter->subject, "%s", checked_name(reply.is.member.name));
-    if (letter->subject[0])
-        format_node_alert(news, letter);
+            snprintf(message->subject, sizeof message->subject, "%s", checked_name(reply.is.member.name));
+    if (message->subject[0])
+        format_node_alert(news, message);
     return client_end(client);
 }
 
@@ -320,22 +320,22 @@ int alert_message_write(struct client *client, const struct alert *news, const c
                                         [ALERT_REMINDER] = "reminder",
                                         [ALERT_RECOVERED] = "well",
                                         [ALERT_TRANSIENT] = "passed"};
-    struct alert_message *letter = ret_letter;
+    struct alert_message *message = ret_letter;
     struct control_reply reply;
     char fleet[NAME_SIZE];
-    *letter = (struct alert_message){.kind = news ? KINDS[news->kind] : "test"};
+    *message = (struct alert_message){.kind = news ? KINDS[news->kind] : "test"};
     int status = client_ask_self(client, &reply);
     if (status != COMMAND_DONE)
         return status;
-    snprintf(letter->node, sizeof letter->node, "%s", reply.is.status.node_name);
+    snprintf(message->node, sizeof message->node, "%s", reply.is.status.node_name);
     snprintf(fleet, sizeof fleet, "%s", reply.is.status.fleet_name);
     if (news) {
         status =
-            news->status ? write_job_alert(client, news, letter) : write_node_alert(client, news, letter);
+            news->status ? write_job_alert(client, news, message) : write_node_alert(client, news, message);
     } else {
-        set_title(letter, "a test of %s", channel);
-        add_line(letter, "Alerts about jobs and nodes will arrive here.");
+        set_title(message, "a test of %s", channel);
+        add_line(message, "Alerts about jobs and nodes will arrive here.");
     }
-    add_line(letter, "(fleet %s, sent by %s)", fleet, letter->node);
+    add_line(message, "(fleet %s, sent by %s)", fleet, message->node);
     return status;
 }

@@ -28,7 +28,7 @@ struct alert_message {
 // a command_status and prints errors to stderr. Call alert_message_deinit() even after a failure.
 int alert_message_write(struct client *client, const struct alert *news, const char *channel,
                         struct alert_message *ret_letter) WARN_UNUSED;
-void alert_message_deinit(struct alert_message *letter);
+void alert_message_deinit(struct alert_message *message);
 
 // Appends the last `line_count` lines of a run's output, unescaped. Appends nothing if the log is
 // unavailable.

@@ -18,7 +18,7 @@ enum { CURL_TIMEOUT_S = 20 };
 
 struct delivery {
     const struct destination *destination;
-    const struct alert_message *letter;
+    const struct alert_message *message;
     struct buffer body;    // owned; standard input for the delivery program
     struct buffer options; // owned; contents of curl's config file
     char answer[DELIVERY_ANSWER_SIZE];
@@ -69,7 +69,7 @@ static bool run(struct delivery *delivery, const char *const *argv)
     close(input);
     close(output);
     if (code == -ENOENT)
-        return set_result(delivery, false, "%s is not installed on %s", argv[0], delivery->letter->node);
+        return set_result(delivery, false, "%s is not installed on %s", argv[0], delivery->message->node);
     if (code < 0)
         return set_result(delivery, false, "%s: %s", argv[0], strerror(-code));
     if (code && !delivery->answer[0])
@@ -119,12 +119,12 @@ static bool request(struct delivery *delivery)
 
 static bool post_text(struct delivery *delivery)
 {
-    const struct alert_message *letter = delivery->letter;
-    bool is_bad = strcmp(letter->kind, "bad") == 0;
+    const struct alert_message *message = delivery->message;
+    bool is_bad = strcmp(message->kind, "bad") == 0;
     add_option(delivery, "header", "Content-Type: text/plain; charset=utf-8");
-    add_option(delivery, "header", "Title: %s", letter->title);
+    add_option(delivery, "header", "Title: %s", message->title);
     add_option(delivery, "header", "Priority: %s", is_bad ? "high" : "default");
-    buffer_add(&delivery->body, letter->text.data, letter->text.size);
+    buffer_add(&delivery->body, message->text.data, message->text.size);
     return request(delivery);
 }
 
@@ -144,9 +144,9 @@ static void add_for_chat(struct buffer *out, struct bytes text)
 static bool post_to_chat(struct delivery *delivery)
 {
     CLEANUP(buffer_deinit) struct buffer text = {0};
-    add_for_chat(&text, bytes_of_text(delivery->letter->title));
+    add_for_chat(&text, bytes_of_text(delivery->message->title));
     buffer_add_text(&text, "\n```\n");
-    add_for_chat(&text, buffer_view(&delivery->letter->text));
+    add_for_chat(&text, buffer_view(&delivery->message->text));
     buffer_add_text(&text, "```");
     json_auto_t *document = json_pack("{s:o}", "text", document_bytes(buffer_view(&text)));
     AUTO_FREE char *encoded = json_dumps(document, JSON_COMPACT);
@@ -161,7 +161,7 @@ static bool post_to_chat(struct delivery *delivery)
 // NULL, sendmail chooses the sender.
 static void write_mail(struct delivery *delivery, const char *from, const char *newline)
 {
-    const struct alert_message *letter = delivery->letter;
+    const struct alert_message *message = delivery->message;
     const time_t now = (time_t)(clock_wall_ms() / 1000);
     CLEANUP(buffer_deinit) struct buffer mail = {0};
     struct tm parts;
@@ -172,10 +172,10 @@ static void write_mail(struct delivery *delivery, const char *from, const char *
     if (from)
         buffer_add_format(&mail, "From: katydid <%s>\n", from);
     buffer_add_format(&mail, "To: %s\nSubject: %s\nDate: %s\nMessage-ID: <%s@katydid.invalid>\n",
-                      delivery->destination->to, letter->title, date, print_hex(id, sizeof id).text);
+                      delivery->destination->to, message->title, date, print_hex(id, sizeof id).text);
     buffer_add_text(&mail, "Auto-Submitted: auto-generated\nMIME-Version: 1.0\n"
                            "Content-Type: text/plain; charset=utf-8\nContent-Transfer-Encoding: 8bit\n\n");
-    buffer_add(&mail, letter->text.data, letter->text.size);
+    buffer_add(&mail, message->text.data, message->text.size);
     for (size_t i = 0; i < mail.size; i++)
         if (mail.data[i] == '\n')
             buffer_add_text(&delivery->body, newline);
@@ -205,15 +205,15 @@ static bool mail_by_sendmail(struct delivery *delivery)
 
 static bool send_to_program(struct delivery *delivery)
 {
-    const struct alert_message *letter = delivery->letter;
-    buffer_add(&delivery->body, letter->text.data, letter->text.size);
-    setenv("KATYDID_NEWS_KIND", letter->kind, 1);
-    setenv("KATYDID_NEWS_SUBJECT", letter->subject, 1);
-    return run(delivery, (const char *[]){delivery->destination->target, letter->title, NULL}) &&
+    const struct alert_message *message = delivery->message;
+    buffer_add(&delivery->body, message->text.data, message->text.size);
+    setenv("KATYDID_NEWS_KIND", message->kind, 1);
+    setenv("KATYDID_NEWS_SUBJECT", message->subject, 1);
+    return run(delivery, (const char *[]){delivery->destination->target, message->title, NULL}) &&
            set_result(delivery, true, "exit 0");
 }
 
-bool delivery_send(const struct destination *destination, const struct alert_message *letter,
+bool delivery_send(const struct destination *destination, const struct alert_message *message,
                    char ret_answer[DELIVERY_ANSWER_SIZE])
 {
     static bool (*const SENDERS[])(struct delivery *) = {[DESTINATION_TEXT] = post_text,
@@ -222,7 +222,7 @@ bool delivery_send(const struct destination *destination, const struct alert_mes
                                                          [DESTINATION_SMTP] = mail_by_server,
                                                          [DESTINATION_HEARTBEAT] = request,
                                                          [DESTINATION_EXEC] = send_to_program};
-    struct delivery delivery = {.destination = destination, .letter = letter};
+    struct delivery delivery = {.destination = destination, .message = message};
     assert(!destination->is_in_file);
     bool is_sent = SENDERS[destination->kind](&delivery);
     memcpy(ret_answer, delivery.answer, sizeof delivery.answer);

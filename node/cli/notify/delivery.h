@@ -12,7 +12,7 @@ enum { DELIVERY_ANSWER_SIZE = 256 };
 
 // Sends the message to a destination that destination_resolve() has resolved. Returns true on success. Always
 // fills `ret_answer` with the receiver's response or the error.
-bool delivery_send(const struct destination *destination, const struct alert_message *letter,
+bool delivery_send(const struct destination *destination, const struct alert_message *message,
                    char ret_answer[DELIVERY_ANSWER_SIZE]) WARN_UNUSED;
 
 #endif

@@ -42,17 +42,17 @@ struct join_client {
     char refusal[LIMIT_TEXT_SIZE_MAX + 1];
 };
 
-void join_client_init(struct join_client *joiner, const struct join_client_options *options);
-void join_client_deinit(struct join_client *joiner); // safe on a zeroed struct
+void join_client_init(struct join_client *join_client, const struct join_client_options *options);
+void join_client_deinit(struct join_client *join_client); // safe on a zeroed struct
 
 // Processes bytes received from the inviting node. Returns 0 while the join is in progress, and the final
 // outcome from then on.
-int join_client_receive(struct join_client *joiner, struct bytes bytes);
+int join_client_receive(struct join_client *join_client, struct bytes bytes);
 // Returns the buffer of bytes to send. The caller removes what it has sent from the front.
-struct buffer *join_client_output(struct join_client *joiner);
+struct buffer *join_client_output(struct join_client *join_client);
 
 // Sends our keys record after JOIN_CLIENT_ADMITTED, so that the fleet knows this node before its agent
 // starts.
-void join_client_send_keys(struct join_client *joiner, struct bytes envelope);
+void join_client_send_keys(struct join_client *join_client, struct bytes envelope);
 
 #endif

@@ -42,8 +42,8 @@ struct join_verify {
 };
 
 // Verifies the received records. Returns 0 or a NEWCOMER_ error. Call join_verify_deinit() in both cases.
-int join_verify_init(struct join_verify *newcomer, const struct join_verify_claim *claim) WARN_UNUSED;
-void join_verify_deinit(struct join_verify *newcomer); // safe on a zeroed struct
+int join_verify_init(struct join_verify *new_node, const struct join_verify_claim *claim) WARN_UNUSED;
+void join_verify_deinit(struct join_verify *new_node); // safe on a zeroed struct
 
 const char *join_verify_outcome_text(int outcome);
 

@@ -136,14 +136,14 @@ static int save_file(const struct agent_dir *dir, const char *name, struct bytes
     return file_update_write(&update, content, 0600, dir->network_user, dir->network_group);
 }
 
-int node_setup_save(const struct agent_dir *dir, const struct node_setup *birth)
+int node_setup_save(const struct agent_dir *dir, const struct node_setup *setup)
 {
-    int error = agent_keys_save(dir->net, dir->network_user, dir->network_group, birth->keys);
-    if (!error && birth->seeds.size)
-        error = save_file(dir, SEEDS, birth->seeds);
+    int error = agent_keys_save(dir->net, dir->network_user, dir->network_group, setup->keys);
+    if (!error && setup->seeds.size)
+        error = save_file(dir, SEEDS, setup->seeds);
     if (!error)
-        error = save_store(dir, birth->records);
-    if (!error && (error = verified_create(dir->runner, &birth->runner)))
+        error = save_store(dir, setup->records);
+    if (!error && (error = verified_create(dir->runner, &setup->runner)))
         unlinkat(dir->net, STORE_FILE, 0);
     if (error) {
         unlinkat(dir->net, SEEDS, 0);
@@ -195,7 +195,7 @@ int node_setup_save_member(const struct agent_dir *dir, const struct node_setup_
     struct bytes *authority = base_alloc(log->entry_count + 1, sizeof *authority);
     for (size_t i = 0; i < log->entry_count; i++)
         authority[i] = buffer_view(&log->entries[i]->envelope);
-    struct node_setup birth = {.keys = keys,
+    struct node_setup setup = {.keys = keys,
                                .records = records,
                                .seeds = seeds,
                                .runner = {.pin = {.fleet = log->fleet, .node_key = key},
@@ -204,8 +204,8 @@ int node_setup_save_member(const struct agent_dir *dir, const struct node_setup_
                                           .authority_count = log->entry_count,
                                           .node = node,
                                           .node_count = node_count}};
-    snprintf(birth.runner.pin.node_name, NAME_SIZE, "%s", directory_find(known->directory, &self)->name);
-    int status = node_setup_save(dir, &birth);
+    snprintf(setup.runner.pin.node_name, NAME_SIZE, "%s", directory_find(known->directory, &self)->name);
+    int status = node_setup_save(dir, &setup);
     free(authority);
     free(node);
     return status;

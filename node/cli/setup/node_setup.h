@@ -37,7 +37,7 @@ struct node_setup {
 
 // Writes net/keys, the store, net/seeds and the runner's files. The pin file is written last because it marks
 // the directory as set up. On error, prints a message and returns COMMAND_FAILED.
-int node_setup_save(const struct agent_dir *dir, const struct node_setup *birth) WARN_UNUSED;
+int node_setup_save(const struct agent_dir *dir, const struct node_setup *setup) WARN_UNUSED;
 
 struct node_setup_known { // verified state of an existing fleet
     const struct authority_log *log;

@@ -11,14 +11,14 @@
 #include "proto/reason/reason.h"
 
 struct check {
-    struct warnings *prospect;
+    struct warnings *warnings;
     const struct definition *definition;
     const char *node; // name of this node, or NULL if the job cannot run here
 };
 
-void warnings_deinit(struct warnings *prospect)
+void warnings_deinit(struct warnings *warnings)
 {
-    demand_nodes_deinit(&prospect->nodes);
+    demand_nodes_deinit(&warnings->nodes);
 }
 
 PRINTF_LIKE(2, 3)
@@ -27,19 +27,19 @@ static void print_warning(const struct check *check, const char *format, ...)
     char text[1024], job[NAME_JOB_SIZE];
     FORMAT_TEXT(text, format);
     name_join_job(check->definition->namespace_name, check->definition->name, job);
-    if (++check->prospect->notice_count <= WARNINGS_NOTICE_COUNT_MAX)
+    if (++check->warnings->notice_count <= WARNINGS_NOTICE_COUNT_MAX)
         print_notice("%s: %s", name_short_job(job), text);
-    else if (check->prospect->notice_count == WARNINGS_NOTICE_COUNT_MAX + 1)
+    else if (check->warnings->notice_count == WARNINGS_NOTICE_COUNT_MAX + 1)
         print_notice("too many warnings; the remaining jobs were not checked");
 }
 
 static void check_program(const struct check *check)
 {
     const struct exec_check_subject subject = exec_check_subject_of(check->definition, check->node);
-    struct exec_check flaw;
-    exec_check_find(&subject, exec_check_search_path(check->definition), &flaw);
-    if (exec_check_is_fatal(&subject, &flaw))
-        print_warning(check, "%s", reason_text(exec_check_explain(&subject, &flaw).packed).text);
+    struct exec_check exec_check;
+    exec_check_find(&subject, exec_check_search_path(check->definition), &exec_check);
+    if (exec_check_is_fatal(&subject, &exec_check))
+        print_warning(check, "%s", reason_text(exec_check_explain(&subject, &exec_check).packed).text);
 }
 
 // Warns only if the directory is known to be missing. A permission error proves nothing.
@@ -52,7 +52,7 @@ static void check_directory(const struct check *check, const char *path)
 static void check_user(const struct check *check)
 {
     const char *user = check->definition->user;
-    char *known = check->prospect->known_user;
+    char *known = check->warnings->known_user;
     if (strcmp(user, known) == 0 || getpwnam(user))
         memcpy(known, user, NAME_SIZE);
     else
@@ -82,13 +82,13 @@ static void check_local(const struct check *check)
     check_directory(check, definition->directory);
 }
 
-size_t warnings_check_local(struct warnings *prospect, struct session *session,
+size_t warnings_check_local(struct warnings *warnings, struct session *session,
                             const struct definition *definition)
 {
-    struct check check = {.prospect = prospect, .definition = definition};
-    const struct demand_nodes *nodes = &prospect->nodes;
+    struct check check = {.warnings = warnings, .definition = definition};
+    const struct demand_nodes *nodes = &warnings->nodes;
     size_t count = 0;
-    if (demand_nodes_load(&session->client, &prospect->nodes) != COMMAND_DONE)
+    if (demand_nodes_load(&session->client, &warnings->nodes) != COMMAND_DONE)
         return 0;
     for (const struct control_member *member = nodes->members;
          nodes->count && member < nodes->members + nodes->count; member++) {
@@ -97,7 +97,7 @@ size_t warnings_check_local(struct warnings *prospect, struct session *session,
         count++;
         check.node = member->self ? member->name : check.node;
     }
-    if (prospect->notice_count <= WARNINGS_NOTICE_COUNT_MAX)
+    if (warnings->notice_count <= WARNINGS_NOTICE_COUNT_MAX)
         check_local(&check);
     return count;
 }
@@ -108,19 +108,19 @@ static bool selects_nodes(const struct definition *definition)
            definition->spread == DEFINITION_SPREAD_ALL || definition->parts.kind == SPREAD_ROLLING;
 }
 
-void warnings_check_remote(struct warnings *prospect, struct session *session,
+void warnings_check_remote(struct warnings *warnings, struct session *session,
                            const struct definition *definition)
 {
-    const struct check check = {.prospect = prospect, .definition = definition};
+    const struct check check = {.warnings = warnings, .definition = definition};
     const uint64_t start_ms = clock_now_ms();
     struct control_reply reply;
     char job[NAME_JOB_SIZE];
-    if (!selects_nodes(definition) || is_shell_line(definition) || prospect->waited_ms >= WARNINGS_WAIT_MS ||
-        prospect->notice_count > WARNINGS_NOTICE_COUNT_MAX)
+    if (!selects_nodes(definition) || is_shell_line(definition) || warnings->waited_ms >= WARNINGS_WAIT_MS ||
+        warnings->notice_count > WARNINGS_NOTICE_COUNT_MAX)
         return;
     name_join_job(definition->namespace_name, definition->name, job);
     client_send(&session->client, &(struct control_request){.kind = CONTROL_LOOK, .job = job});
     while (client_next(&session->client, CONTROL_REPLY_EVENT_LOG, &reply))
         print_warning(&check, "%s", reason_text(reply.is.story.what).text);
-    prospect->waited_ms += session->client.end.exit_status ? WARNINGS_WAIT_MS : clock_now_ms() - start_ms;
+    warnings->waited_ms += session->client.end.exit_status ? WARNINGS_WAIT_MS : clock_now_ms() - start_ms;
 }

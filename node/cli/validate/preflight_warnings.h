@@ -21,15 +21,15 @@ struct warnings { // state shared by all jobs of one command; starts zeroed
     char known_user[NAME_SIZE]; // last user found on this machine; saves repeated lookups
 };
 
-void warnings_deinit(struct warnings *prospect);
+void warnings_deinit(struct warnings *warnings);
 
 // Checks the job on this machine and prints warnings to stderr. The session must be open for signing. Returns
 // the number of nodes that the job may run on.
-size_t warnings_check_local(struct warnings *prospect, struct session *session,
+size_t warnings_check_local(struct warnings *warnings, struct session *session,
                             const struct definition *definition);
 // Asks other nodes to check a job that is already saved, and prints their warnings. Only applies to jobs that
 // select nodes by name or label, or that run on all nodes.
-void warnings_check_remote(struct warnings *prospect, struct session *session,
+void warnings_check_remote(struct warnings *warnings, struct session *session,
                            const struct definition *definition);
 
 #endif

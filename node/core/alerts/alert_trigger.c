@@ -118,7 +118,7 @@ static void add_report(struct subject *subject, const struct job *job, const str
 
 static void add_jobs(struct scan *scan)
 {
-    const struct health *health = &scan->schedule->causes->health;
+    const struct health *health = &scan->schedule->sources->health;
     for (size_t i = 0; i < health->report_count; i++) {
         const struct health_report *report = &health->reports[i];
         const struct job *job = jobs_find(scan->schedule->jobs, report->message.job);
@@ -172,7 +172,7 @@ static void request_reports(const struct scan *scan)
 {
     const struct jobs *jobs = scan->schedule->jobs;
     bool is_any = false;
-    for (size_t i = 0; scan->schedule->causes->health.is_repeating && i < scan->count; i++)
+    for (size_t i = 0; scan->schedule->sources->health.is_repeating && i < scan->count; i++)
         is_any |= lacks_report(&scan->subjects[i]);
     for (size_t i = 0; is_any && i < jobs->count; i++) {
         const struct job *job = jobs->items[i];

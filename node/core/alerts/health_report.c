@@ -47,7 +47,7 @@ static bool can_report(const struct job *job)
 
 static void begin_reading(struct schedule *schedule, const struct effect_query *query)
 {
-    struct health *health = &schedule->causes->health;
+    struct health *health = &schedule->sources->health;
     struct health_query *reading = APPEND(health->queries, health->query_count, health->query_capacity);
     reading->query = query->query;
     reading->is_recall = query->kind == EFFECT_QUERY_ENDS;
@@ -57,7 +57,7 @@ static void begin_reading(struct schedule *schedule, const struct effect_query *
 
 static void read_disk(struct schedule *schedule, struct job *job)
 {
-    struct health *health = &schedule->causes->health;
+    struct health *health = &schedule->sources->health;
     if (job->health.is_queried || (health->query_count >= HEALTH_QUERY_COUNT_MAX && !job->health.is_channel))
         return;
     job->health.is_queried = true;
@@ -78,12 +78,12 @@ static struct health_query *find_reading(const struct health *health, uint64_t q
 
 bool health_report_row(struct schedule *schedule, uint64_t query, const struct event_row *row)
 {
-    const struct health_query *reading = find_reading(&schedule->causes->health, query);
+    const struct health_query *reading = find_reading(&schedule->sources->health, query);
     struct job *job = reading ? jobs_find(schedule->jobs, reading->job) : NULL;
     if (!job || (row->kind != EVENT_ROW_RESULT && row->kind != EVENT_ROW_SKIP) ||
         fleet_is_expelled(schedule->fleet, &row->signer))
         return reading != NULL;
-    health_apply(schedule->causes, row);
+    health_apply(schedule->sources, row);
     const struct ledger_result *result = &row->is.result;
     struct alert news;
     if (job->health.is_channel && !reading->is_recall && row->kind == EVENT_ROW_RESULT &&
@@ -95,7 +95,7 @@ bool health_report_row(struct schedule *schedule, uint64_t query, const struct e
 
 bool health_report_rows_done(struct schedule *schedule, uint64_t query)
 {
-    struct health *health = &schedule->causes->health;
+    struct health *health = &schedule->sources->health;
     const struct health_query *reading = find_reading(health, query);
     if (!reading)
         return false;
@@ -125,7 +125,7 @@ static void send_to(struct schedule *schedule, const struct node_id *to, enum me
 
 static void add_recipient(struct schedule *schedule, const struct node_id *id, struct hasher *hasher)
 {
-    struct health *health = &schedule->causes->health;
+    struct health *health = &schedule->sources->health;
     if (!node_id_is_among(id, health->recipients, health->recipient_count))
         *APPEND(health->recipients, health->recipient_count, health->recipient_capacity) = *id;
     hasher_add(hasher, id, sizeof *id);
@@ -136,7 +136,7 @@ static void add_recipient(struct schedule *schedule, const struct node_id *id, s
 // before its takeover, and keeps the reports until then.
 static struct hash find_recipients(struct schedule *schedule)
 {
-    struct health *health = &schedule->causes->health;
+    struct health *health = &schedule->sources->health;
     struct hasher hasher;
     hasher_start(&hasher, "katydid-hearers");
     for (size_t i = 0; i < health->channel_count; i++) {
@@ -156,8 +156,8 @@ enum { SOON_MS = 5000 }; // early repeat, as a new channel owner may not be list
 
 void health_report_tick(struct schedule *schedule)
 {
-    struct health *health = &schedule->causes->health;
-    health_expire(schedule->causes);
+    struct health *health = &schedule->sources->health;
+    health_expire(schedule->sources);
     health->recipient_count = 0;
     if (!health->channel_count)
         return;
@@ -190,7 +190,7 @@ bool health_report_load(struct schedule *schedule, struct job *job)
     struct job_health *own = &job->health;
     if (own->is_recalled && is_responsible(job))
         note_blocked(schedule, job);
-    if (own->is_recalling || schedule->causes->health.query_count >= HEALTH_QUERY_COUNT_MAX)
+    if (own->is_recalling || schedule->sources->health.query_count >= HEALTH_QUERY_COUNT_MAX)
         return own->is_recalled;
     own->is_recalling = true;
     begin_reading(schedule, &(struct effect_query){.query = query_id_new(schedule->self, QUERY_HEALTH),
@@ -204,7 +204,7 @@ bool health_report_load(struct schedule *schedule, struct job *job)
 
 void health_report_tick_job(struct schedule *schedule, struct job *job)
 {
-    struct health *health = &schedule->causes->health;
+    struct health *health = &schedule->sources->health;
     struct job_health *own = &job->health;
     if (own->wait_s)
         own->wait_s--;
@@ -225,7 +225,7 @@ void health_report_tick_job(struct schedule *schedule, struct job *job)
 
 void health_report_send(struct schedule *schedule)
 {
-    struct health *health = &schedule->causes->health;
+    struct health *health = &schedule->sources->health;
     for (size_t i = 0; i < health->recipient_count; i++)
         send_to(schedule, &health->recipients[i], MESSAGE_HEALTH,
                 &(struct message_health_list){health->unsent, health->unsent_count});
@@ -267,6 +267,6 @@ bool health_report_received(struct schedule *schedule, const struct node_id *fro
         reply_reports(schedule, from, &list);
     else
         for (size_t i = 0; i < list.count; i++)
-            health_receive(schedule->causes, from, &list.items[i]);
+            health_receive(schedule->sources, from, &list.items[i]);
     return is_well_formed;
 }

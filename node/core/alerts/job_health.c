@@ -30,9 +30,9 @@ void health_deinit(struct health *health)
     *health = (struct health){0};
 }
 
-void health_set_channel(struct trigger_sources *causes, struct job *job, bool is_channel)
+void health_set_channel(struct trigger_sources *sources, struct job *job, bool is_channel)
 {
-    struct health *health = &causes->health;
+    struct health *health = &sources->health;
     if (job->health.is_channel == is_channel)
         return;
     job->health.is_channel = is_channel;
@@ -87,31 +87,31 @@ static int64_t time_of(const struct event_row *row)
 }
 
 // Returns true if the failed run will be retried. A fan-out run never is: only its tasks are retried.
-static bool will_retry(const struct trigger_sources *causes, const struct job *job,
+static bool will_retry(const struct trigger_sources *sources, const struct job *job,
                        const struct event_row *row)
 {
     return row->kind == EVENT_ROW_RESULT && !job->spec.fanout_kind &&
-           retry_is_wanted(jobs_definition(causes->jobs, job), MAX_OF(row->is.result.attempt, 1U),
+           retry_is_wanted(jobs_definition(sources->jobs, job), MAX_OF(row->is.result.attempt, 1U),
                            row->is.result.status, row->is.result.ended_ms);
 }
 
-void health_apply(struct trigger_sources *causes, const struct event_row *row)
+void health_apply(struct trigger_sources *sources, const struct event_row *row)
 {
     const struct ledger_occurrence *of = row_occurrence(row);
-    struct job *job = jobs_find(causes->jobs, of->job);
+    struct job *job = jobs_find(sources->jobs, of->job);
     if (!job || !job->row || job->incarnation != of->incarnation)
         return;
-    const struct node_id target = jobs_target(causes->jobs, job);
+    const struct node_id target = jobs_target(sources->jobs, job);
     const struct jobs_last end = {time_of(row), row->kind == EVENT_ROW_RESULT ? row->is.result.status
                                                                               : row->is.skip.status};
     if ((!node_id_is_zero(&of->target) && !node_id_equal(&of->target, &target)) ||
-        end.due_ms > causes->self->wall_ms + AHEAD_MS)
+        end.due_ms > sources->self->wall_ms + AHEAD_MS)
         return;
     if (end.status == LEDGER_OK)
         record_success(&job->health, end.due_ms);
-    if (!jobs_is_failure(&end) || will_retry(causes, job, row))
+    if (!jobs_is_failure(&end) || will_retry(sources, job, row))
         return;
-    if (end.due_ms > job->health.bad_ms && row_written_ms(row) < causes->self->wall_ms - OLD_MS)
+    if (end.due_ms > job->health.bad_ms && row_written_ms(row) < sources->self->wall_ms - OLD_MS)
         job->health.wait_s = OLD_WAIT_S;
     health_set_failed(job, end.status, end.due_ms);
 }
@@ -135,20 +135,20 @@ static int by_subject(const void *element, const void *key)
     return order ? order : memcmp(&a->from, &b->from, sizeof a->from);
 }
 
-void health_receive(struct trigger_sources *causes, const struct node_id *from,
+void health_receive(struct trigger_sources *sources, const struct node_id *from,
                     const struct message_health *message)
 {
-    struct health *health = &causes->health;
-    const struct job *job = jobs_find(causes->jobs, message->job);
+    struct health *health = &sources->health;
+    const struct job *job = jobs_find(sources->jobs, message->job);
     const struct jobs_last last = {message->bad_ms, message->status};
     if (!health->channel_count || !job || !job->row || job->incarnation != message->incarnation ||
-        MAX_OF(message->bad_ms, message->good_ms) > causes->self->wall_ms + AHEAD_MS ||
+        MAX_OF(message->bad_ms, message->good_ms) > sources->self->wall_ms + AHEAD_MS ||
         (message->bad_ms && !jobs_is_failure(&last)))
         return;
     const struct health_report report = {.subject = alert_subject(job->name, job->incarnation),
                                          .from = job->spec.is_per_node ? *from : (struct node_id){{0}},
                                          .message = *message,
-                                         .received_ms = causes->self->now_ms};
+                                         .received_ms = sources->self->now_ms};
     size_t at;
     if (sorted_find(SORTED(health->reports, health->report_count, by_subject), &report, &at))
         health->reports[at] = report;
@@ -156,12 +156,12 @@ void health_receive(struct trigger_sources *causes, const struct node_id *from,
         *SORTED_INSERT(health->reports, health->report_count, health->report_capacity, at) = report;
 }
 
-void health_expire(struct trigger_sources *causes)
+void health_expire(struct trigger_sources *sources)
 {
-    struct health *health = &causes->health;
+    struct health *health = &sources->health;
     size_t kept = 0;
     for (size_t i = 0; i < health->report_count; i++)
-        if (causes->self->now_ms - health->reports[i].received_ms < HEALTH_KEEP_MS)
+        if (sources->self->now_ms - health->reports[i].received_ms < HEALTH_KEEP_MS)
             health->reports[kept++] = health->reports[i];
     health->report_count = kept;
 }

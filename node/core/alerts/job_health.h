@@ -54,19 +54,19 @@ struct health {
 };
 
 void health_deinit(struct health *health);
-void health_set_channel(struct trigger_sources *causes, struct job *job,
+void health_set_channel(struct trigger_sources *sources, struct job *job,
                         bool is_channel); // updates the channel list
 void health_reset_job(struct job *job);   // for a new incarnation: forgets past failures and successes
 
-void health_apply(struct trigger_sources *causes,
+void health_apply(struct trigger_sources *sources,
                   const struct event_row *row); // applies a result or skip record
 // Records a failure with `status` at `due_ms`. The ledger need not contain a record of it yet.
 void health_set_failed(struct job *job, enum ledger_status status, int64_t due_ms);
 struct message_health health_of(const struct job *job);
 
 // Stores a peer's health report. Ignores reports about unknown jobs and reports with future timestamps.
-void health_receive(struct trigger_sources *causes, const struct node_id *from,
+void health_receive(struct trigger_sources *sources, const struct node_id *from,
                     const struct message_health *message);
-void health_expire(struct trigger_sources *causes); // drops expired reports; call once per second
+void health_expire(struct trigger_sources *sources); // drops expired reports; call once per second
 
 #endif

@@ -1,4 +1,4 @@
-// clock_evaluate.h - decides whether to trust this machine's clock, and recovers from clock jumps.
+// clock_jump.h - decides whether to trust this machine's clock, and recovers from clock jumps.
 //
 // clock/clock_trust.h describes the evidence used and the effect on jobs and records, and holds the resulting
 // state.

@@ -91,13 +91,13 @@ static bool is_same_array(const void *a, size_t a_count, const void *b, size_t b
 static void view_changed(struct groups *groups)
 {
     for (size_t i = groups->count; i-- > 0;) {
-        struct permit_table *book = groups->tables[i];
-        if (!is_first(groups, book->group, &groups->net->self->id)) {
+        struct permit_table *permit_table = groups->tables[i];
+        if (!is_first(groups, permit_table->group, &groups->net->self->id)) {
             close_table(groups, i);
             continue;
         }
-        permit_table_set_members(book, groups->view.members, groups->view.member_count);
-        groups->check_ms = book->check_ms = 0;
+        permit_table_set_members(permit_table, groups->view.members, groups->view.member_count);
+        groups->check_ms = permit_table->check_ms = 0;
     }
     for (size_t i = 0; i < groups->permits.count; i++) {
         struct permits_group *group = groups->permits.groups[i];
@@ -145,8 +145,8 @@ static void send_list(struct groups *groups, const struct node_id *to, enum mess
 
 static int compare_table(const void *element, const void *group)
 {
-    struct permit_table *const *book = element;
-    return strcmp((*book)->group, group);
+    struct permit_table *const *permit_table = element;
+    return strcmp((*permit_table)->group, group);
 }
 
 // Returns true if the list has a waiting request for a job that belongs to the group according to our job
@@ -177,13 +177,13 @@ static struct permit_table *find_table(struct groups *groups, const struct permi
         return groups->tables[at];
     if (!is_first(groups, list->group, &self->id) || !is_wanted(groups, list))
         return NULL;
-    struct permit_table *book = base_alloc(1, sizeof *book);
-    memcpy(book->group, list->group, sizeof book->group);
-    book->query = random_u64(&self->random);
-    book->used_ms = self->now_ms;
-    permit_table_set_members(book, groups->view.members, groups->view.member_count);
-    *SORTED_INSERT(groups->tables, groups->count, groups->capacity, at) = book;
-    return book;
+    struct permit_table *permit_table = base_alloc(1, sizeof *permit_table);
+    memcpy(permit_table->group, list->group, sizeof permit_table->group);
+    permit_table->query = random_u64(&self->random);
+    permit_table->used_ms = self->now_ms;
+    permit_table_set_members(permit_table, groups->view.members, groups->view.member_count);
+    *SORTED_INSERT(groups->tables, groups->count, groups->capacity, at) = permit_table;
+    return permit_table;
 }
 
 // Closes a link that was opened only for a query. A node can keep a few dozen links but may query thousands
@@ -198,12 +198,12 @@ static void close_query_link(struct groups *groups, struct permit_table_row *row
 
 static void on_member_list(struct groups *groups, const struct node_id *from, const struct permit_list *list)
 {
-    struct permit_table *book = find_table(groups, list);
-    struct permit_table_row *row = book ? permit_table_find(book, from) : NULL;
+    struct permit_table *permit_table = find_table(groups, list);
+    struct permit_table_row *row = permit_table ? permit_table_find(permit_table, from) : NULL;
     if (!row)
         return;
     permit_table_receive(row, list, groups->net->self->now_ms);
-    groups->check_ms = book->check_ms = 0;
+    groups->check_ms = permit_table->check_ms = 0;
     if (row->opened_link && !row->query)
         close_query_link(groups, row);
 }
@@ -244,10 +244,10 @@ bool groups_received(struct groups *groups, const struct node_id *from, enum mes
 
 // --- timers ---
 
-static void send_to_member(struct groups *groups, const struct permit_table *book,
+static void send_to_member(struct groups *groups, const struct permit_table *permit_table,
                            struct permit_table_row *row)
 {
-    CLEANUP(permit_list_deinit) struct permit_list list = permit_table_reply(book, row);
+    CLEANUP(permit_list_deinit) struct permit_list list = permit_table_reply(permit_table, row);
     row->must_send = false;
     if (is_self(groups, &row->node)) {
         on_owner_list(groups, &row->node, &list);
@@ -261,29 +261,29 @@ static void send_to_member(struct groups *groups, const struct permit_table *boo
 
 // Runs permit_table_decide() and sends the changed rows. Our own row goes last, because its reply modifies
 // the table.
-static void process_table(struct groups *groups, struct permit_table *book)
+static void process_table(struct groups *groups, struct permit_table *permit_table)
 {
-    struct permit_table_row *own = permit_table_find(book, &groups->net->self->id);
-    uint64_t next_ms = permit_table_decide(book, GROUPS_OPEN_MAX, groups->net->self->now_ms);
-    book->check_ms = MIN_OF(next_ms, book->used_ms + GROUPS_IDLE_MS);
-    for (size_t i = 0; i < book->count; i++)
-        if (book->rows[i].must_send && &book->rows[i] != own)
-            send_to_member(groups, book, &book->rows[i]);
+    struct permit_table_row *own = permit_table_find(permit_table, &groups->net->self->id);
+    uint64_t next_ms = permit_table_decide(permit_table, GROUPS_OPEN_MAX, groups->net->self->now_ms);
+    permit_table->check_ms = MIN_OF(next_ms, permit_table->used_ms + GROUPS_IDLE_MS);
+    for (size_t i = 0; i < permit_table->count; i++)
+        if (permit_table->rows[i].must_send && &permit_table->rows[i] != own)
+            send_to_member(groups, permit_table, &permit_table->rows[i]);
     if (own->must_send)
-        send_to_member(groups, book, own);
+        send_to_member(groups, permit_table, own);
 }
 
 static void process_tables(struct groups *groups, uint64_t now_ms)
 {
     groups->check_ms = UINT64_MAX;
     for (size_t i = groups->count; i-- > 0;) {
-        struct permit_table *book = groups->tables[i];
-        if (book->check_ms <= now_ms)
-            process_table(groups, book);
-        if (book->used_ms + GROUPS_IDLE_MS <= now_ms)
+        struct permit_table *permit_table = groups->tables[i];
+        if (permit_table->check_ms <= now_ms)
+            process_table(groups, permit_table);
+        if (permit_table->used_ms + GROUPS_IDLE_MS <= now_ms)
             close_table(groups, i);
         else
-            groups->check_ms = MIN_OF(groups->check_ms, book->check_ms);
+            groups->check_ms = MIN_OF(groups->check_ms, permit_table->check_ms);
     }
 }
 

@@ -5,33 +5,36 @@
 #include <stdlib.h>
 #include <string.h>
 
-void permit_table_deinit(struct permit_table *book)
+void permit_table_deinit(struct permit_table *permit_table)
 {
-    for (size_t i = 0; i < book->count; i++)
-        free(book->rows[i].entries);
-    free(book->rows);
-    book->rows = NULL;
-    book->count = 0;
+    for (size_t i = 0; i < permit_table->count; i++)
+        free(permit_table->rows[i].entries);
+    free(permit_table->rows);
+    permit_table->rows = NULL;
+    permit_table->count = 0;
 }
 
-struct permit_table_row *permit_table_find(const struct permit_table *book, const struct node_id *node)
+struct permit_table_row *permit_table_find(const struct permit_table *permit_table,
+                                           const struct node_id *node)
 {
     size_t at;
-    return sorted_find(SORTED(book->rows, book->count, sorted_by_node), node, &at) ? &book->rows[at] : NULL;
+    return sorted_find(SORTED(permit_table->rows, permit_table->count, sorted_by_node), node, &at)
+               ? &permit_table->rows[at]
+               : NULL;
 }
 
-void permit_table_set_members(struct permit_table *book, const struct node_id *ids, size_t count)
+void permit_table_set_members(struct permit_table *permit_table, const struct node_id *ids, size_t count)
 {
     struct permit_table_row *rows = base_alloc(count + 1, sizeof *rows);
     for (size_t i = 0; i < count; i++) {
-        struct permit_table_row *row = permit_table_find(book, &ids[i]);
+        struct permit_table_row *row = permit_table_find(permit_table, &ids[i]);
         rows[i] = row ? *row : (struct permit_table_row){.node = ids[i]};
         if (row)
             row->entries = NULL;
     }
-    permit_table_deinit(book);
-    book->rows = rows;
-    book->count = count;
+    permit_table_deinit(permit_table);
+    permit_table->rows = rows;
+    permit_table->count = count;
 }
 
 // --- lists from nodes ---
@@ -81,22 +84,22 @@ void permit_table_receive(struct permit_table_row *row, const struct permit_list
 
 // --- queries ---
 
-const struct permit_table_row *permit_table_find_awaited(const struct permit_table *book)
+const struct permit_table_row *permit_table_find_awaited(const struct permit_table *permit_table)
 {
     const struct permit_table_row *awaited = NULL;
-    for (size_t i = 0; i < book->count; i++)
-        if (book->rows[i].stage < (awaited ? awaited->stage : PERMIT_TABLE_SYNCED))
-            awaited = &book->rows[i];
+    for (size_t i = 0; i < permit_table->count; i++)
+        if (permit_table->rows[i].stage < (awaited ? awaited->stage : PERMIT_TABLE_SYNCED))
+            awaited = &permit_table->rows[i];
     return awaited;
 }
 
-static bool has_waiting(const struct permit_table *book)
+static bool has_waiting(const struct permit_table *permit_table)
 {
-    for (size_t i = 0; i < book->count; i++) {
-        if (book->rows[i].is_suspect)
+    for (size_t i = 0; i < permit_table->count; i++) {
+        if (permit_table->rows[i].is_suspect)
             return true; // the node's unknown list may contain a waiting request
-        for (size_t k = 0; k < book->rows[i].count; k++)
-            if (!book->rows[i].entries[k].item.is_held)
+        for (size_t k = 0; k < permit_table->rows[i].count; k++)
+            if (!permit_table->rows[i].entries[k].item.is_held)
                 return true;
     }
     return false;
@@ -116,30 +119,32 @@ static uint64_t query_time_ms(const struct permit_table_row *row, enum permit_ta
     return row->count ? row->received_ms + PERMIT_TABLE_SILENT_MS : UINT64_MAX;
 }
 
-static void start_query(struct permit_table *book, struct permit_table_row *row, uint64_t now_ms)
+static void start_query(struct permit_table *permit_table, struct permit_table_row *row, uint64_t now_ms)
 {
     row->tries = row->query ? (uint8_t)MIN_OF(row->tries + 1, UINT8_MAX) : 0;
     while (!row->query)
-        row->query = ++book->query;
+        row->query = ++permit_table->query;
     row->queried_ms = now_ms;
     row->must_send = true;
 }
 
-static uint64_t start_queries(struct permit_table *book, size_t open_max, uint64_t now_ms)
+static uint64_t start_queries(struct permit_table *permit_table, size_t open_max, uint64_t now_ms)
 {
-    const struct permit_table_row *awaited = has_waiting(book) ? permit_table_find_awaited(book) : NULL;
+    const struct permit_table_row *awaited =
+        has_waiting(permit_table) ? permit_table_find_awaited(permit_table) : NULL;
     enum permit_table_stage surveyed = awaited ? awaited->stage : PERMIT_TABLE_SYNCED;
     uint64_t next_ms = UINT64_MAX;
     size_t open_count = 0;
-    for (size_t i = 0; i < book->count; i++)
-        open_count += book->rows[i].query && query_time_ms(&book->rows[i], surveyed) != UINT64_MAX;
-    for (size_t i = 0; i < book->count; i++) {
-        struct permit_table_row *row = &book->rows[i];
+    for (size_t i = 0; i < permit_table->count; i++)
+        open_count +=
+            permit_table->rows[i].query && query_time_ms(&permit_table->rows[i], surveyed) != UINT64_MAX;
+    for (size_t i = 0; i < permit_table->count; i++) {
+        struct permit_table_row *row = &permit_table->rows[i];
         if (!row->query && open_count >= open_max)
             continue;
         if (query_time_ms(row, surveyed) <= now_ms) {
             open_count += !row->query;
-            start_query(book, row, now_ms);
+            start_query(permit_table, row, now_ms);
         }
         next_ms = MIN_OF(next_ms, query_time_ms(row, surveyed));
     }
@@ -203,18 +208,19 @@ static void grant_scope(const struct place *places, size_t count, bool may_grant
     }
 }
 
-static uint64_t grant_all(struct permit_table *book, uint64_t now_ms)
+static uint64_t grant_all(struct permit_table *permit_table, uint64_t now_ms)
 {
     struct place *places = NULL;
     size_t count = 0, capacity = 0;
     uint64_t next_ms = UINT64_MAX;
-    bool is_synced = !permit_table_find_awaited(book);
-    for (size_t i = 0; i < book->count; i++)
-        for (size_t k = 0; k < book->rows[i].count; k++)
-            *APPEND(places, count, capacity) = (struct place){&book->rows[i], &book->rows[i].entries[k]};
+    bool is_synced = !permit_table_find_awaited(permit_table);
+    for (size_t i = 0; i < permit_table->count; i++)
+        for (size_t k = 0; k < permit_table->rows[i].count; k++)
+            *APPEND(places, count, capacity) =
+                (struct place){&permit_table->rows[i], &permit_table->rows[i].entries[k]};
     if (!count)
         return next_ms;
-    book->used_ms = now_ms;
+    permit_table->used_ms = now_ms;
     qsort(places, count, sizeof *places, compare_places);
     for (size_t first = 0, end = 0; first < count; first = end) {
         while (end < count && places[end].line->item.scope == places[first].line->item.scope)
@@ -228,22 +234,24 @@ static uint64_t grant_all(struct permit_table *book, uint64_t now_ms)
     return next_ms;
 }
 
-uint64_t permit_table_decide(struct permit_table *book, size_t open_max, uint64_t now_ms)
+uint64_t permit_table_decide(struct permit_table *permit_table, size_t open_max, uint64_t now_ms)
 {
-    uint64_t ask_ms = start_queries(book, open_max, now_ms), grant_ms = grant_all(book, now_ms);
+    uint64_t ask_ms = start_queries(permit_table, open_max, now_ms),
+             grant_ms = grant_all(permit_table, now_ms);
     return MIN_OF(ask_ms, grant_ms);
 }
 
-struct permit_list permit_table_reply(const struct permit_table *book, const struct permit_table_row *row)
+struct permit_list permit_table_reply(const struct permit_table *permit_table,
+                                      const struct permit_table_row *row)
 {
-    const struct permit_table_row *awaited = row->count ? permit_table_find_awaited(book) : NULL;
+    const struct permit_table_row *awaited = row->count ? permit_table_find_awaited(permit_table) : NULL;
     struct permit_list list = {.generation = row->generation,
                                .serial = row->serial,
                                .challenge = row->query,
                                .awaited = awaited ? awaited->node : (struct node_id){{0}},
                                .items = base_alloc(row->count + 1, sizeof *list.items),
                                .count = row->count};
-    memcpy(list.group, book->group, sizeof list.group);
+    memcpy(list.group, permit_table->group, sizeof list.group);
     for (size_t i = 0; i < row->count; i++) {
         const struct permit_table_entry *line = &row->entries[i];
         list.items[i] = line->item;

@@ -89,8 +89,8 @@ static void start_round(struct core *core)
     links_tick(&core->net);
     replication_tick(&core->ledger);
     anti_entropy_tick(&core->ledger);
-    custom_events_tick(&core->causes);
-    member_events_tick(&core->causes);
+    custom_events_tick(&core->sources);
+    member_events_tick(&core->sources);
     triggers_finish_boot(&core->schedule);
     health_report_tick(&core->schedule);
     provisional_tick(&core->ledger);

@@ -171,7 +171,7 @@ static void member_changed(struct core *core, const struct node_id *id)
     struct peers_peer *peer = peers_find(&core->net.peers, id);
     bool is_counted = member && members_is_counted(member);
     core->fleet.has_changed = true;
-    member_events_on_change(&core->causes, id);
+    member_events_on_change(&core->sources, id);
     if (peer && member)
         persist_member(core, peer, member);
     if (peer && member && peer->seen_moves != member->moves) {

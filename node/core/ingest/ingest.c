@@ -96,7 +96,7 @@ static int add_authority(struct ingest *ingest, const struct envelope *envelope,
     note->id = ingest_id(ingest, envelope);
     directory_recheck(&ingest->self->directory, &ingest->self->authority);
     table_recheck(&ingest->self->table, &ingest->self->authority);
-    custom_events_recheck(ingest->causes);
+    custom_events_recheck(ingest->sources);
     takeover_recheck(ingest->takeovers);
     fleet_dirty(ingest->fleet); // operator scopes may now cover different nodes
     return 0;
@@ -199,7 +199,7 @@ static int add_record(struct ingest *ingest, const struct envelope *envelope, en
     case ENVELOPE_RUN_REQUEST:
         return add_to_table(ingest, envelope, origin, note);
     case ENVELOPE_EVENT:
-        return custom_events_add(ingest->causes, envelope->whole, origin, note);
+        return custom_events_add(ingest->sources, envelope->whole, origin, note);
     default:
         return refuse(note, "this kind of record is not accepted here");
     }

@@ -2,7 +2,7 @@
 //
 // A record first goes to the authority log, the directory or the job table, which verifies it. It is then
 // written to disk, sent to the runner (which verifies it again), and applied to the jobs that it affects
-// (jobs_update.h). Ledger records enter through ledger_receive.h, and membership records through
+// (job_compile.h). Ledger records enter through ledger_receive.h, and membership records through
 // membership/fleet.h.
 #ifndef NODE_CORE_INGEST_INGEST_H
 #define NODE_CORE_INGEST_INGEST_H
@@ -19,7 +19,7 @@ struct ingest {
     struct jobs *jobs;
     struct ledger *ledger;
     struct answers *answers;
-    struct trigger_sources *causes;
+    struct trigger_sources *sources;
     struct runs *runs;
     struct schedule *schedule;
     struct takeovers *takeovers;

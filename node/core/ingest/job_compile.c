@@ -201,10 +201,10 @@ static bool needs_clock(const struct definition *definition)
 static void update_dependencies(struct ingest *ingest, struct job *job, const struct definition *definition)
 {
     bool has_upstream = definition && due_count_kind(definition, DEFINITION_AFTER);
-    ingest->causes->completions.is_stale |= has_upstream || job->spec.has_dependencies;
+    ingest->sources->completions.is_stale |= has_upstream || job->spec.has_dependencies;
     job->spec.has_dependencies = has_upstream;
     job->spec.is_hook = definition && upstream_is_hook(definition);
-    health_set_channel(ingest->causes, job, definition && due_count_kind(definition, DEFINITION_NEWS));
+    health_set_channel(ingest->sources, job, definition && due_count_kind(definition, DEFINITION_NEWS));
 }
 
 // Drops ownership if the job switches between per-node and single-owner, since the ownership state of one is

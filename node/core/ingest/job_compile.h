@@ -1,4 +1,4 @@
-// jobs_update.h - keeps the in-memory jobs in step with the job table, the time zones and the clock.
+// job_compile.h - keeps the in-memory jobs in step with the job table, the time zones and the clock.
 //
 // Turns a definition into a schedulable job: compiles its triggers, records any problem that prevents it from
 // running, and passes the due times of its previous schedule to the modules that settle them

@@ -352,8 +352,8 @@ void ledger_apply_row(struct ingest *ingest, const struct event_row *row)
         return;
     retired_apply_cursor(ingest, row);
     if (is_member && (row->kind == EVENT_ROW_RESULT || row->kind == EVENT_ROW_SKIP)) {
-        completions_add(ingest->causes, row);
-        health_apply(ingest->causes, row);
+        completions_add(ingest->sources, row);
+        health_apply(ingest->sources, row);
     }
     const struct ledger_occurrence *subject = row_occurrence(row);
     struct job *job = subject ? job_of(ingest, subject, &row->signer) : NULL;

@@ -24,7 +24,7 @@ struct explaining {
     const struct jobs *jobs;
     const struct job *job;
     const struct definition *definition;
-    struct reason causes;
+    struct reason sources;
     size_t shown, omitted;
 };
 
@@ -34,7 +34,7 @@ static void add(struct explaining *explaining, struct reason cause)
         explaining->omitted++;
         return;
     }
-    reason_append(&explaining->causes, cause.packed);
+    reason_append(&explaining->sources, cause.packed);
     explaining->shown++;
 }
 
@@ -123,7 +123,7 @@ static bool is_member(const struct jobs *jobs, const struct directory_node *node
 static void add_guess(struct explaining *explaining, const struct typo *typo)
 {
     if (typo->meant[0])
-        reason_append(&explaining->causes, reason_make(REASON_DID_YOU_MEAN, typo->meant).packed);
+        reason_append(&explaining->sources, reason_make(REASON_DID_YOU_MEAN, typo->meant).packed);
 }
 
 // Explains an unknown node name. Suggests a similar name only if no node has ever had this one.
@@ -175,7 +175,7 @@ struct reason owner_explain(const struct jobs *jobs, const struct job *job)
         return reason_make(REASON_NO_NODE_KNOWS_ZONE, definition->zone);
     for (size_t i = 0; i < definition->where.count; i++)
         if (explain_label(&explaining, &definition->where.items[i]))
-            return explaining.causes;
+            return explaining.sources;
     for (int matching = 1; matching >= 0; matching--)
         for (const struct directory_node *node = NULL;
              (node = directory_next(&jobs->self->directory, node));) {
@@ -188,6 +188,6 @@ struct reason owner_explain(const struct jobs *jobs, const struct job *job)
     if (!is_known && definition->node[0])
         explain_name(&explaining);
     if (explaining.omitted)
-        reason_append(&explaining.causes, reason_make(REASON_MORE_NODES, explaining.omitted).packed);
-    return explaining.causes;
+        reason_append(&explaining.sources, reason_make(REASON_MORE_NODES, explaining.omitted).packed);
+    return explaining.sources;
 }

@@ -9,10 +9,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-void join_sessions_deinit(struct door *door)
+void join_sessions_deinit(struct join_server *join_server)
 {
-    free(door->sessions);
-    *door = (struct door){0};
+    free(join_server->sessions);
+    *join_server = (struct join_server){0};
 }
 
 const struct directory_record *
@@ -39,8 +39,8 @@ const struct directory_record *join_sessions_find_revocation(const struct net *n
 
 void join_sessions_add(struct net *net, const struct join_session *session)
 {
-    struct door *door = &net->joins;
-    *APPEND(door->sessions, door->count, door->capacity) = *session;
+    struct join_server *join_server = &net->joins;
+    *APPEND(join_server->sessions, join_server->count, join_server->capacity) = *session;
 }
 
 struct invite_uses join_sessions_count_uses(const struct net *net, const struct record_id *invite,

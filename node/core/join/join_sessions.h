@@ -19,7 +19,7 @@ struct join_session { // an admitted node, waiting for our disk write and then f
     bool is_sent; // the node was sent the fleet's records and its admission
 };
 
-struct door {
+struct join_server {
     struct join_session *sessions; // owned
     size_t count, capacity;
 };
@@ -30,7 +30,7 @@ struct invite_uses {                     // how far an invite has been used
     const struct directory_record *last; // the admission with the highest use number, or NULL
 };
 
-void join_sessions_deinit(struct door *door);
+void join_sessions_deinit(struct join_server *join_server);
 void join_sessions_add(struct net *net, const struct join_session *session);
 struct join_session *join_sessions_find(struct net *net, uint64_t link); // NULL if the link has no session
 void join_sessions_remove(struct net *net, uint64_t link);               // removes the link's session

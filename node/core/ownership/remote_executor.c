@@ -59,14 +59,14 @@ static bool is_from_owner(struct takeovers *takeovers, const struct job *job,
 
 static bool has_cause(struct takeovers *takeovers, const struct job *job, const struct attempts_key *key)
 {
-    struct trigger_sources *causes = takeovers->schedule->causes;
+    struct trigger_sources *sources = takeovers->schedule->sources;
     struct frame_start start;
     if (!attempts_is_event(key))
         return hash_is_zero(&key->cause) ||
                table_find_run_request(&takeovers->self->table, &(struct record_id){key->cause});
-    return cause_trigger_kind(causes, job, key->trigger) == DEFINITION_AFTER
-               ? completions_send(causes, job, key, NULL)
-               : cause_describe(causes, job, key, &start);
+    return cause_trigger_kind(sources, job, key->trigger) == DEFINITION_AFTER
+               ? completions_send(sources, job, key, NULL)
+               : cause_describe(sources, job, key, &start);
 }
 
 // Returns why this node cannot run the attempt now, or NULL if it can.

@@ -198,9 +198,9 @@ void takeover_load(struct takeovers *takeovers, const char *key, struct bytes va
 void takeover_remember(struct takeovers *takeovers, struct job *job);
 // Deletes the promise of an incarnation that has ended.
 void takeover_forget(struct takeovers *takeovers, const struct job *job);
-// Returns true if `taker` may take over the job now, in this node's view. Out-of-turn takeovers are allowed
-// within limits, and counted.
-bool takeover_is_turn(struct takeovers *takeovers, struct job *job, const struct node_id *taker);
+// Returns true if `candidate` may take over the job now, in this node's view. Out-of-turn takeovers are
+// allowed within limits, and counted.
+bool takeover_is_turn(struct takeovers *takeovers, struct job *job, const struct node_id *candidate);
 // Notes an epoch seen in a claim. Only a TAKE message changes who the owner is.
 void takeover_note_epoch(struct takeovers *takeovers, struct job *job, const struct ledger_epoch *epoch);
 // Voids promises made to expelled nodes. Called when the authority log or the directory has changed.

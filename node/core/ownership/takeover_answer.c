@@ -428,10 +428,10 @@ static bool candidate_has(const struct takeovers *takeovers, const struct takeov
 {
     if (row->kind != EVENT_ROW_CLAIM || !node_id_equal(&row->signer, &answer->to))
         return false;
-    const struct members_node *taker = gossip_find(takeovers->fleet->gossip, &answer->to);
+    const struct members_node *candidate = gossip_find(takeovers->fleet->gossip, &answer->to);
     const struct message_range claimed = {.first_ms = row->is.claim.occurrence.due_ms,
                                           .last_ms = row_last_due_ms(row)};
-    return taker && taker->generation == row->is.claim.executor_generation &&
+    return candidate && candidate->generation == row->is.claim.executor_generation &&
            hash_is_zero(&row->is.claim.occurrence.cause) &&
            is_within(&claimed, asked->open, asked->open_count);
 }

@@ -118,34 +118,35 @@ static bool has_expired(const struct takeovers *takeovers, const struct job_earl
 // Finds or allocates the record of the candidate's out-of-turn takeovers. Returns NULL if all slots are in
 // use.
 static struct job_early_takeover *find_early(const struct takeovers *takeovers, struct job *job,
-                                             const struct node_id *taker)
+                                             const struct node_id *candidate)
 {
     struct job_early_takeover *found = NULL;
     if (!job->takeover.early)
         job->takeover.early = base_alloc(JOBS_EARLY_MAX, sizeof *job->takeover.early);
     for (size_t i = 0; i < JOBS_EARLY_MAX; i++) {
         struct job_early_takeover *early = &job->takeover.early[i];
-        if (early->count && !has_expired(takeovers, early) && node_id_equal(&early->id, taker))
+        if (early->count && !has_expired(takeovers, early) && node_id_equal(&early->id, candidate))
             return early;
         if (!early->count || has_expired(takeovers, early))
             found = early;
     }
     if (found)
-        *found = (struct job_early_takeover){.id = *taker, .since_ms = takeovers->self->now_ms};
+        *found = (struct job_early_takeover){.id = *candidate, .since_ms = takeovers->self->now_ms};
     return found;
 }
 
-bool takeover_is_turn(struct takeovers *takeovers, struct job *job, const struct node_id *taker)
+bool takeover_is_turn(struct takeovers *takeovers, struct job *job, const struct node_id *candidate)
 {
     const struct node_id *owner = &job->ownership.promised.node;
-    enum fleet_state state = fleet_state_of(takeovers->fleet, taker);
+    enum fleet_state state = fleet_state_of(takeovers->fleet, candidate);
     if (state == FLEET_SUSPECT || state == FLEET_DEAD) // wait until it refutes the suspicion or stays dead
         return false;
-    if (!is_alive(takeovers, owner) || node_id_equal(owner, taker) || ranks_first(takeovers, job, taker))
+    if (!is_alive(takeovers, owner) || node_id_equal(owner, candidate) ||
+        ranks_first(takeovers, job, candidate))
         return true;
-    if (!fleet_may_own(takeovers->fleet, taker)) // the candidate has not announced that it accepts work
+    if (!fleet_may_own(takeovers->fleet, candidate)) // the candidate has not announced that it accepts work
         return false;
-    struct job_early_takeover *early = find_early(takeovers, job, taker);
+    struct job_early_takeover *early = find_early(takeovers, job, candidate);
     if (!early || takeovers->self->now_ms - early->since_ms >= TAKEOVER_EARLY_MS ||
         early->count >= TAKEOVER_EARLY_COUNT_MAX)
         return false;

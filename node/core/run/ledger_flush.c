@@ -83,10 +83,10 @@ static void notify_downstream(struct runs *runs, const struct batch *batch, cons
         return;
     for (size_t i = 0; i < batch->items.count; i++) {
         row_list_get(&batch->items, i, &row);
-        completions_add(runs->causes, &row);
-        health_apply(runs->causes, &row);
+        completions_add(runs->sources, &row);
+        health_apply(runs->sources, &row);
     }
-    completions_offer(runs->causes, id, envelope);
+    completions_offer(runs->sources, id, envelope);
 }
 
 static void encode(const struct row_list *items, struct buffer *out)

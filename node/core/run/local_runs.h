@@ -70,7 +70,7 @@ struct runs {
     struct jobs *jobs;
     struct ledger *ledger;
     struct answers *answers;
-    struct trigger_sources *causes;
+    struct trigger_sources *sources;
     struct run **items; // owned, sorted by id
     size_t count, capacity;
     struct run_end **ends; // owned, sorted by id

@@ -117,7 +117,7 @@ static int64_t window_ms(const struct schedule *schedule, const struct job *job,
     bool may_be_missed = (plan->open || plan->is_after_loss) && key->trigger < job->trigger_count &&
                          job->triggers[key->trigger].compiled;
     if (attempts_is_event(key)) // boot triggers get longer, as the agent may start long after the boot
-        return cause_kind(schedule->causes, job, key->trigger) == FRAME_BOOT ? CAUSE_BOOT_MS : CAUSE_LATE_MS;
+        return cause_kind(schedule->sources, job, key->trigger) == FRAME_BOOT ? CAUSE_BOOT_MS : CAUSE_LATE_MS;
     if (attempts_is_backfill(key))
         return LIMIT_RUN_REQUEST_MS_MAX;
     return misfire_late_ms(jobs_definition(schedule->jobs, job),
@@ -210,7 +210,7 @@ static void claim_again(struct schedule *schedule, struct job *job, const struct
     uint32_t attempt = plan->attempt + plan->may_have_run;
     enum frame_cause cause = plan->key.trigger == OCCURRENCE_RUN_REQUEST ? FRAME_MANUAL
                              : attempts_is_event(&plan->key)
-                                 ? cause_kind(schedule->causes, job, plan->key.trigger)
+                                 ? cause_kind(schedule->sources, job, plan->key.trigger)
                              : attempt > 1                              ? FRAME_RETRY
                              : plan->start_ms < schedule->self->wall_ms ? FRAME_CATCH_UP
                                                                         : FRAME_SCHEDULED;

@@ -32,7 +32,7 @@ void launch_resend(struct schedule *schedule, struct run *run)
     exit_policy_prepare(schedule, run);
     run->sent_ms = schedule->self->now_ms;
     if (run->start.member.change) // the runner needs the member's records to check its labels
-        (void)member_events_feed(schedule->causes, &run->start.cause_record);
+        (void)member_events_feed(schedule->sources, &run->start.cause_record);
     outbox_frame(&schedule->self->outbox, &frame);
 }
 
@@ -63,7 +63,7 @@ struct run *launch_run(struct schedule *schedule, struct job *job, const struct 
     if (attempts_is_backfill(&run->key))
         run->start.cause = FRAME_BACKFILL;
     if (attempts_is_event(&run->key))
-        (void)cause_describe(schedule->causes, job, &run->key, &run->start);
+        (void)cause_describe(schedule->sources, job, &run->key, &run->start);
     launch_send_definition(schedule, job);
     launch_resend(schedule, run);
     return run;

@@ -18,10 +18,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-void remote_dispatch_deinit(struct remote_dispatch *handover)
+void remote_dispatch_deinit(struct remote_dispatch *remote)
 {
-    free(handover->items);
-    *handover = (struct remote_dispatch){0};
+    free(remote->items);
+    *remote = (struct remote_dispatch){0};
 }
 
 static struct attempts_key key_of(const struct remote_dispatch_item *item)
@@ -32,19 +32,19 @@ static struct attempts_key key_of(const struct remote_dispatch_item *item)
 static struct remote_dispatch_item *add_item(struct schedule *schedule, enum remote_dispatch_state state,
                                              const struct ledger_claim *claim, int64_t since_ms)
 {
-    struct remote_dispatch *handover = &schedule->handover;
-    struct remote_dispatch_item *item = APPEND(handover->items, handover->count, handover->capacity);
+    struct remote_dispatch *remote = &schedule->remote;
+    struct remote_dispatch_item *item = APPEND(remote->items, remote->count, remote->capacity);
     *item = (struct remote_dispatch_item){.state = state, .claim = *claim, .since_ms = MAX_OF(since_ms, 0)};
     return item;
 }
 
-static struct remote_dispatch_item *find_item(const struct remote_dispatch *handover,
-                                              const struct run_id *run, const struct ledger_epoch *epoch)
+static struct remote_dispatch_item *find_item(const struct remote_dispatch *remote, const struct run_id *run,
+                                              const struct ledger_epoch *epoch)
 {
-    for (size_t i = handover->count; i-- > 0;)
-        if (run_id_equal(&handover->items[i].claim.run, run) &&
-            ledger_epoch_compare(&handover->items[i].claim.epoch, epoch) == 0)
-            return &handover->items[i];
+    for (size_t i = remote->count; i-- > 0;)
+        if (run_id_equal(&remote->items[i].claim.run, run) &&
+            ledger_epoch_compare(&remote->items[i].claim.epoch, epoch) == 0)
+            return &remote->items[i];
     return NULL;
 }
 
@@ -78,7 +78,7 @@ static void send_message(struct schedule *schedule, const struct job *job, struc
                                              item->since_ms, item->claim};
     CLEANUP(buffer_deinit) struct buffer body = {0};
     if (job->spec.has_dependencies && item->tries <= REMOTE_DISPATCH_PATIENCE_TRIES)
-        (void)completions_send(schedule->causes, job, &key, &item->claim.executor);
+        (void)completions_send(schedule->sources, job, &key, &item->claim.executor);
     message_dispatch_encode(&message, &body);
     (void)links_send(schedule->net, &item->claim.executor, MESSAGE_DISPATCH, buffer_view(&body));
 }
@@ -114,8 +114,8 @@ static bool choose_executor(struct schedule *schedule, const struct job *job, st
                             struct node_id *ret_node)
 {
     struct node_id declined[REMOTE_DISPATCH_OFFER_COUNT];
-    for (size_t i = 0; i < schedule->handover.count && wish.declined_count < COUNT_OF(declined); i++) {
-        const struct remote_dispatch_item *item = &schedule->handover.items[i];
+    for (size_t i = 0; i < schedule->remote.count && wish.declined_count < COUNT_OF(declined); i++) {
+        const struct remote_dispatch_item *item = &schedule->remote.items[i];
         bool has_not_agreed = item->state == REMOTE_DISPATCH_DECLINED ||
                               (item->state == REMOTE_DISPATCH_OFFERED && item->tries);
         if (has_not_agreed && strcmp(item->claim.occurrence.job, job->name) == 0)
@@ -157,11 +157,11 @@ bool remote_dispatch_place(struct schedule *schedule, struct job *job, const str
 
 // --- offloading from a busy owner ---
 
-static bool is_offered(const struct remote_dispatch *handover, const struct job *job,
+static bool is_offered(const struct remote_dispatch *remote, const struct job *job,
                        const struct attempts_key *key)
 {
-    for (size_t i = 0; i < handover->count; i++) {
-        const struct remote_dispatch_item *item = &handover->items[i];
+    for (size_t i = 0; i < remote->count; i++) {
+        const struct remote_dispatch_item *item = &remote->items[i];
         const struct attempts_key item_key = key_of(item);
         if (item->state == REMOTE_DISPATCH_OFFERED && !item->tries &&
             attempts_key_compare(&item_key, key) == 0 && strcmp(item->claim.occurrence.job, job->name) == 0)
@@ -178,7 +178,7 @@ static void offer_attempt(struct schedule *schedule, struct job *job, const stru
     struct node_id node;
     if (job->spec.is_per_node || !schedule_can_claim(schedule, job) ||
         jobs_definition(schedule->jobs, job)->when.count ||
-        is_offered(&schedule->handover, job, &pending->key) || !choose_executor(schedule, job, wish, &node))
+        is_offered(&schedule->remote, job, &pending->key) || !choose_executor(schedule, job, wish, &node))
         return;
     const struct ledger_claim claim = new_claim(schedule, job, pending, &node);
     struct remote_dispatch_item *item =
@@ -224,11 +224,11 @@ static void handle_welcome(struct schedule *schedule, struct job *job, struct re
 
 // Returns true if the executor recently refused this job. Early repeat refusals are ignored, or a task's only
 // possible executor could force takeovers in a tight loop.
-static bool is_repeat_refusal(const struct remote_dispatch *handover,
+static bool is_repeat_refusal(const struct remote_dispatch *remote,
                               const struct remote_dispatch_item *refused)
 {
-    for (size_t i = 0; refused->tries < REMOTE_DISPATCH_PATIENCE_TRIES && i < handover->count; i++) {
-        const struct remote_dispatch_item *item = &handover->items[i];
+    for (size_t i = 0; refused->tries < REMOTE_DISPATCH_PATIENCE_TRIES && i < remote->count; i++) {
+        const struct remote_dispatch_item *item = &remote->items[i];
         if (item->state == REMOTE_DISPATCH_DECLINED &&
             node_id_equal(&item->claim.executor, &refused->claim.executor) &&
             strcmp(item->claim.occurrence.job, refused->claim.occurrence.job) == 0)
@@ -240,18 +240,17 @@ static bool is_repeat_refusal(const struct remote_dispatch *handover,
 bool remote_dispatch_on_reply(struct schedule *schedule, struct job *job,
                               const struct message_dispatch *message)
 {
-    struct remote_dispatch *handover = &schedule->handover;
-    struct remote_dispatch_item *item = find_item(handover, &message->claim.run, &job->ownership.epoch);
+    struct remote_dispatch *remote = &schedule->remote;
+    struct remote_dispatch_item *item = find_item(remote, &message->claim.run, &job->ownership.epoch);
     bool is_refusal = message->kind == MESSAGE_DISPATCH_REFUSED;
     if (!item || job->ownership.role != OWNER_STATE_OWNER ||
         item->state != (is_refusal ? REMOTE_DISPATCH_SENT : REMOTE_DISPATCH_OFFERED) ||
         !node_id_equal(&item->claim.executor, &message->claim.executor) ||
-        strcmp(item->claim.occurrence.job, job->name) != 0 ||
-        (is_refusal && is_repeat_refusal(handover, item)))
+        strcmp(item->claim.occurrence.job, job->name) != 0 || (is_refusal && is_repeat_refusal(remote, item)))
         return false;
     if (message->kind == MESSAGE_DISPATCH_ACCEPT) {
         const struct remote_dispatch_item offered = *item;
-        SORTED_REMOVE(handover->items, handover->count, (size_t)(item - handover->items));
+        SORTED_REMOVE(remote->items, remote->count, (size_t)(item - remote->items));
         handle_welcome(schedule, job, offered);
         return false;
     }
@@ -327,12 +326,12 @@ static bool advance_item(struct schedule *schedule, struct remote_dispatch_item 
 
 void remote_dispatch_send(struct schedule *schedule)
 {
-    struct remote_dispatch *handover = &schedule->handover;
+    struct remote_dispatch *remote = &schedule->remote;
     size_t kept = 0;
-    for (size_t i = 0; i < handover->count; i++)
-        if (advance_item(schedule, &handover->items[i]) && kept++ != i)
-            handover->items[kept - 1] = handover->items[i];
-    handover->count = kept;
+    for (size_t i = 0; i < remote->count; i++)
+        if (advance_item(schedule, &remote->items[i]) && kept++ != i)
+            remote->items[kept - 1] = remote->items[i];
+    remote->count = kept;
 }
 
 // Marks the attempt as cancelled and schedules CANCEL. An attempt inherited in a takeover has no item yet, so
@@ -345,7 +344,7 @@ static void cancel_attempt(struct schedule *schedule, struct job *job, const str
         !fleet_capacity(schedule->fleet, &attempt->executor))
         return;
     const struct ledger_claim claim = claim_for(schedule, job, key, attempt);
-    struct remote_dispatch_item *item = find_item(&schedule->handover, &attempt->run, &job->ownership.epoch);
+    struct remote_dispatch_item *item = find_item(&schedule->remote, &attempt->run, &job->ownership.epoch);
     if (!item)
         item = add_item(schedule, REMOTE_DISPATCH_SENT, &claim, attempt->claimed_ms);
     item->next_ms = 0;

@@ -53,7 +53,7 @@ struct remote_dispatch {
     size_t count, capacity;
 };
 
-void remote_dispatch_deinit(struct remote_dispatch *handover);
+void remote_dispatch_deinit(struct remote_dispatch *remote);
 
 // Chooses the node for a ready attempt, claimed or not. Returns true if it was dispatched, or closed because
 // no node is eligible; false if it should run here.

@@ -41,7 +41,7 @@ bool run_events_send_upstream(struct schedule *schedule, const struct hash *caus
         const struct run *run = schedule->runs->items[i];
         const struct job *job = jobs_find(schedule->jobs, run->job);
         if (job && attempts_is_event(&run->key) && hash_equal(&run->key.cause, cause))
-            return completions_prove(schedule->causes, job, &run->key);
+            return completions_prove(schedule->sources, job, &run->key);
     }
     return false;
 }
@@ -55,7 +55,7 @@ static struct reason explain_result(const struct schedule *schedule, const struc
     if (attempts_is_backfill(&run->key))
         reason_append(&reason, REASON_CONST(BACKFILL));
     else if (job && attempts_is_event(&run->key))
-        reason_append(&reason, cause_explain(schedule->causes, job, &run->key).packed);
+        reason_append(&reason, cause_explain(schedule->sources, job, &run->key).packed);
     reason_append(&reason, admission_explain(job, run).packed);
     return reason;
 }

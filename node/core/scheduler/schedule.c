@@ -220,14 +220,14 @@ static bool is_quarantined(struct schedule *schedule, struct job *job, const str
 static bool close_if_obsolete(struct schedule *schedule, struct job *job, const struct jobs_pending *pending)
 {
     const struct attempts_key *key = &pending->key;
-    const char *blackout = cause_blackout_reason(schedule->causes, job, key);
+    const char *blackout = cause_blackout_reason(schedule->sources, job, key);
     const struct attempts_due *due = attempts_find(&job->attempts, key);
     struct frame_start start;
     if (due && due->status == LEDGER_OK) // another node's run succeeded while this attempt waited
         return true;
     if (key->trigger != OCCURRENCE_RUN_REQUEST && key->schedule_version != job->spec.schedule_version)
         schedule_skip(schedule, job, pending, REASON_CONST(SCHEDULE_CHANGED_AFTER_CLAIM));
-    else if (attempts_is_event(key) && !cause_describe(schedule->causes, job, key, &start))
+    else if (attempts_is_event(key) && !cause_describe(schedule->sources, job, key, &start))
         schedule_close(schedule, job, key, LEDGER_MISSED, REASON_CONST(CAUSE_EXPIRED));
     else if (job->suspension && job->suspension->status == LEDGER_SKIPPED)
         schedule_skip(schedule, job, pending, job->suspension->reason);
@@ -356,15 +356,15 @@ void schedule_run_request(struct schedule *schedule, struct job *job, const stru
 
 bool schedule_fire(struct schedule *schedule, struct job *job, uint16_t trigger, const struct hash *cause)
 {
-    const struct attempts_key key = cause_key(schedule->causes, job, trigger, cause);
+    const struct attempts_key key = cause_key(schedule->sources, job, trigger, cause);
     if (!schedule_can_claim(schedule, job) || attempts_find(&job->attempts, &key))
         return false;
     const struct jobs_pending pending = {.key = key,
                                          .attempt = 1,
                                          .start_ms = schedule->self->wall_ms,
-                                         .cause = (uint8_t)cause_kind(schedule->causes, job, trigger)};
+                                         .cause = (uint8_t)cause_kind(schedule->sources, job, trigger)};
     event_log_add(schedule->self, job, &key, REASON_LOG_TRIGGERED,
-                  cause_explain(schedule->causes, job, &key).packed);
+                  cause_explain(schedule->sources, job, &key).packed);
     schedule_attempt(schedule, job, &pending);
     schedule_job(schedule, job);
     return true;

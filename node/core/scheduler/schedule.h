@@ -42,12 +42,12 @@ struct schedule {
     struct jobs *jobs;
     struct ledger *ledger;
     struct answers *answers;
-    struct trigger_sources *causes;
+    struct trigger_sources *sources;
     struct runs *runs;
     struct permits *permits;
     struct orphans orphans;
     struct dispatch dispatch;
-    struct remote_dispatch handover;
+    struct remote_dispatch remote;
     struct self_pause_reading *breaker_reads; // owned; circuit breaker queries in progress, sorted by id
     size_t breaker_read_count, breaker_read_capacity;
     uint64_t sent_until_ms; // monotonic end of the current one-second rate-limit window

@@ -24,7 +24,7 @@ struct ledger_claim schedule_claim_of(struct schedule *schedule, const struct jo
         .epoch = job->ownership.epoch,
         .definition = job->spec.definition_id,
         .count = 1,
-        .at_ms = attempts_is_event(key) ? cause_due_ms(schedule->causes, job, key) : schedule->self->wall_ms,
+        .at_ms = attempts_is_event(key) ? cause_due_ms(schedule->sources, job, key) : schedule->self->wall_ms,
     };
 }
 

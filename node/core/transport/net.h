@@ -18,7 +18,7 @@ struct net {
     struct links links;
     struct sync sync;
     struct discovery discovery;
-    struct door joins;
+    struct join_server joins;
 };
 
 #endif

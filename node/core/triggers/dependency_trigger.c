@@ -40,8 +40,8 @@ static struct budget budget_of(const struct schedule *schedule, const struct job
 {
     struct budget budget = {0};
     struct attempts_key other = *key;
-    for (size_t i = 0; upstream && i < schedule->causes->completions.count; i++) {
-        const struct completions_item *item = schedule->causes->completions.items[i];
+    for (size_t i = 0; upstream && i < schedule->sources->completions.count; i++) {
+        const struct completions_item *item = schedule->sources->completions.items[i];
         if (strcmp(item->occurrence.job, upstream) != 0)
             continue;
         other.cause = item->end.occurrence.hash;
@@ -120,7 +120,7 @@ static void match_result(struct schedule *schedule, struct job *job, const struc
             !completions_find(&candidate, view, newest, &found) ||
             blackout_skip_check(schedule, job, i, last_end_ms(view, &found)))
             continue;
-        const struct attempts_key key = cause_key(schedule->causes, job, i, &found.cause);
+        const struct attempts_key key = cause_key(schedule->sources, job, i, &found.cause);
         fire(schedule, job, &key, candidate.trigger->all ? NULL : view->items[newest]->occurrence.job);
     }
 }
@@ -128,11 +128,11 @@ static void match_result(struct schedule *schedule, struct job *job, const struc
 void dependency_trigger_scan(struct schedule *schedule, struct job *job)
 {
     struct completions_view view;
-    uint64_t serial = schedule->causes->completions.serial;
+    uint64_t serial = schedule->sources->completions.serial;
     if (!schedule->self->is_ready || !job->spec.has_dependencies || job->events.upstream_serial == serial ||
         !schedule_can_claim(schedule, job))
         return;
-    completions_view_init(&view, schedule->causes, job);
+    completions_view_init(&view, schedule->sources, job);
     for (size_t i = 0; i < view.count; i++)
         if (view.items[i]->serial > job->events.upstream_serial)
             match_result(schedule, job, &view, i);
@@ -142,10 +142,10 @@ void dependency_trigger_scan(struct schedule *schedule, struct job *job)
 
 void dependency_trigger_tick(struct schedule *schedule)
 {
-    if (!completions_has_pending(schedule->causes))
+    if (!completions_has_pending(schedule->sources))
         return;
-    schedule->causes->completions.processed = schedule->causes->completions.serial;
-    completions_refresh(schedule->causes);
-    for (size_t i = 0; i < schedule->causes->completions.downstream_count; i++)
-        dependency_trigger_scan(schedule, schedule->causes->completions.downstreams[i].job);
+    schedule->sources->completions.processed = schedule->sources->completions.serial;
+    completions_refresh(schedule->sources);
+    for (size_t i = 0; i < schedule->sources->completions.downstream_count; i++)
+        dependency_trigger_scan(schedule, schedule->sources->completions.downstreams[i].job);
 }

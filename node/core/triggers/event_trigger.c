@@ -64,7 +64,7 @@ static struct event_throttle_rules rules_of(const struct schedule *schedule, con
         rules.last_ms =
             MAX_OF(rules.last_ms, item ? stamp_wall_ms(item->stamp) : due->attempts[0].claimed_ms);
     }
-    rules.budget = max - MIN_OF(cause_count_recent(schedule->causes, job, index), max);
+    rules.budget = max - MIN_OF(cause_count_recent(schedule->sources, job, index), max);
     return rules;
 }
 
@@ -96,7 +96,7 @@ static void collect_matches(struct schedule *schedule, struct job *job, uint16_t
         ret->events[ret->count] = item;
         ret->items[ret->count++] = (struct event_throttle_item){
             .at_ms = stamp_wall_ms(item->stamp),
-            .is_started = cause_is_known(schedule->causes, job, trigger, &item->id.hash)};
+            .is_started = cause_is_known(schedule->sources, job, trigger, &item->id.hash)};
     }
     const struct event_throttle_rules rules = rules_of(schedule, job, trigger);
     ret->next_ms = event_throttle_decide(ret->items, ret->count, &rules, schedule->self->wall_ms);
@@ -207,7 +207,7 @@ static void close_blocked(struct schedule *schedule, struct job *job, uint16_t t
         return;
     collect_matches(schedule, job, trigger, &found);
     for (size_t i = 0; i < found.count; i++) {
-        const struct attempts_key key = cause_key(schedule->causes, job, trigger, &found.events[i]->id.hash);
+        const struct attempts_key key = cause_key(schedule->sources, job, trigger, &found.events[i]->id.hash);
         enum event_throttle fate = found.items[i].decision;
         if ((fate == EVENT_THROTTLE_STARTS || fate == EVENT_THROTTLE_WAITS) &&
             is_expiring(schedule, found.events[i]))
@@ -220,7 +220,7 @@ void event_trigger_scan(struct schedule *schedule, struct job *job, uint16_t tri
 {
     struct matches found;
     struct trigger_state *slot = &job->triggers[trigger];
-    schedule->causes->custom_events.checked_ms = schedule->self->now_ms;
+    schedule->sources->custom_events.checked_ms = schedule->self->now_ms;
     close_blocked(schedule, job, trigger);
     if (job->ownership.role != OWNER_STATE_OWNER) {
         if (!node_id_equal(&job->ownership.promised.node, &schedule->self->id))
@@ -231,7 +231,7 @@ void event_trigger_scan(struct schedule *schedule, struct job *job, uint16_t tri
         return;
     collect_matches(schedule, job, trigger, &found);
     if (found.next_ms != INT64_MAX)
-        sources_check_at(schedule->causes,
+        sources_check_at(schedule->sources,
                          schedule->self->now_ms + (uint64_t)(found.next_ms - schedule->self->wall_ms) + 1);
     record_dropped(schedule, job, trigger, &found);
     report_capped(schedule, job, trigger, &found);

@@ -45,7 +45,7 @@ static bool has_kind(const struct schedule *schedule, const struct job *job,
                      enum definition_trigger_kind kind)
 {
     for (uint16_t i = 0; i < job->trigger_count; i++)
-        if (cause_trigger_kind(schedule->causes, job, i) == kind)
+        if (cause_trigger_kind(schedule->sources, job, i) == kind)
             return true;
     return false;
 }
@@ -57,9 +57,9 @@ void triggers_reset_job(struct job *job)
 
 void triggers_ready(struct schedule *schedule)
 {
-    struct trigger_check *happenings = &schedule->causes->check;
-    happenings->is_boot_new = memcmp(happenings->boot, happenings->boot_done, sizeof happenings->boot) != 0;
-    for (size_t i = 0; happenings->is_boot_new && i < schedule->jobs->count; i++) {
+    struct trigger_check *check = &schedule->sources->check;
+    check->is_boot_new = memcmp(check->boot, check->boot_done, sizeof check->boot) != 0;
+    for (size_t i = 0; check->is_boot_new && i < schedule->jobs->count; i++) {
         struct job *job = schedule->jobs->items[i];
         job->events.awaits_boot = job->spec.has_event_trigger && is_pinned_here(schedule, job) &&
                                   has_kind(schedule, job, DEFINITION_BOOT);
@@ -72,7 +72,7 @@ void triggers_ready(struct schedule *schedule)
 // CAUSE_BOOT_MS later stops waiting, so that the boot can be marked done.
 static void scan_boot(struct schedule *schedule, struct job *job)
 {
-    const struct hash cause = boot_cause(schedule->causes->check.boot, &schedule->self->id);
+    const struct hash cause = boot_cause(schedule->sources->check.boot, &schedule->self->id);
     bool is_waiting = false;
     for (uint16_t i = 0; i < job->trigger_count; i++) {
         const struct definition_trigger *trigger = &jobs_definition(schedule->jobs, job)->triggers[i];
@@ -93,15 +93,15 @@ static void scan_boot(struct schedule *schedule, struct job *job)
 // prevents duplicate runs.
 void triggers_finish_boot(struct schedule *schedule)
 {
-    struct trigger_check *happenings = &schedule->causes->check;
-    if (!happenings->is_boot_new)
+    struct trigger_check *check = &schedule->sources->check;
+    if (!check->is_boot_new)
         return;
     for (size_t i = 0; i < schedule->jobs->count; i++)
         if (schedule->jobs->items[i]->events.awaits_boot)
             return;
-    happenings->is_boot_new = false;
-    memcpy(happenings->boot_done, happenings->boot, sizeof happenings->boot);
-    outbox_write_meta(&schedule->self->outbox, "boot", bytes_of(happenings->boot, sizeof happenings->boot));
+    check->is_boot_new = false;
+    memcpy(check->boot_done, check->boot, sizeof check->boot);
+    outbox_write_meta(&schedule->self->outbox, "boot", bytes_of(check->boot, sizeof check->boot));
 }
 
 // --- members: a node joined, left or died ---
@@ -133,14 +133,14 @@ static void log_capped(struct schedule *schedule, struct job *job, uint16_t trig
 // EVENT_THROTTLE_PER_HOUR per hour.
 static void scan_members(struct schedule *schedule, struct job *job, uint16_t trigger)
 {
-    const struct member_events *comings = &schedule->causes->member_events;
-    if (!comings->change_count || job->ownership.role != OWNER_STATE_OWNER)
+    const struct member_events *member_events = &schedule->sources->member_events;
+    if (!member_events->change_count || job->ownership.role != OWNER_STATE_OWNER)
         return;
-    size_t recent_count = cause_count_recent(schedule->causes, job, trigger);
-    for (size_t i = 0; i < comings->change_count; i++) {
-        const struct member_events_change *change = &comings->changes[i];
+    size_t recent_count = cause_count_recent(schedule->sources, job, trigger);
+    for (size_t i = 0; i < member_events->change_count; i++) {
+        const struct member_events_change *change = &member_events->changes[i];
         if (!matches_change(schedule, job, trigger, change) ||
-            cause_is_known(schedule->causes, job, trigger, &change->cause) ||
+            cause_is_known(schedule->sources, job, trigger, &change->cause) ||
             blackout_skip_check(schedule, job, trigger, change->at_ms))
             continue;
         if (recent_count >= EVENT_THROTTLE_PER_HOUR) {
@@ -167,7 +167,7 @@ void triggers_on_file(struct schedule *schedule, const struct frame *frame)
         uint16_t trigger = frame->start.trigger;
         bool is_match = job->row && job->spec.has_event_trigger &&
                         hash_equal(&job->spec.definition_id, &frame->start.definition) &&
-                        cause_trigger_kind(schedule->causes, job, trigger) == DEFINITION_FILE;
+                        cause_trigger_kind(schedule->sources, job, trigger) == DEFINITION_FILE;
         if (is_match && schedule_fire(schedule, job, trigger, &frame->start.cause_record))
             event_log_add(schedule->self, job, NULL, REASON_LOG_FILE_CHANGED, frame->file_change);
     }
@@ -193,7 +193,7 @@ void triggers_on_watch(struct schedule *schedule, const struct frame *frame)
 
 static void scan_trigger(struct schedule *schedule, struct job *job, uint16_t trigger)
 {
-    switch (cause_trigger_kind(schedule->causes, job, trigger)) {
+    switch (cause_trigger_kind(schedule->sources, job, trigger)) {
     case DEFINITION_EVENT:
         event_trigger_scan(schedule, job, trigger);
         return;
@@ -224,10 +224,10 @@ void triggers_scan(struct schedule *schedule, struct job *job)
 
 void triggers_tick(struct schedule *schedule)
 {
-    struct trigger_check *happenings = &schedule->causes->check;
-    if (!happenings->check_ms || schedule->self->now_ms < happenings->check_ms)
+    struct trigger_check *check = &schedule->sources->check;
+    if (!check->check_ms || schedule->self->now_ms < check->check_ms)
         return;
-    happenings->check_ms = 0;
+    check->check_ms = 0;
     for (size_t i = 0; i < schedule->jobs->count; i++)
         triggers_scan(schedule, schedule->jobs->items[i]);
 }
@@ -241,5 +241,5 @@ void triggers_recover(struct schedule *schedule, struct job *job)
     coalesce_write_skips(schedule->runs, job->name);
     manual_runs_resume(schedule, job->name);
     triggers_scan(schedule, job);
-    completions_offer_again(schedule->causes, job);
+    completions_offer_again(schedule->sources, job);
 }

@@ -29,36 +29,36 @@ struct http_thread {
     uv_thread_t thread;
     bool is_started;
     struct control_server *server;
-    int handover[2];  // pipe that passes descriptor numbers to the control server
+    int remote[2];    // pipe that passes descriptor numbers to the control server
     uv_poll_t handed; // polls that pipe on the control server's loop
 };
 
 static int connect_to_server(void *context)
 {
-    struct http_thread *annex = context;
+    struct http_thread *http_thread = context;
     int ends[2];
     if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) != 0)
         return -errno;
-    if (write(annex->handover[1], &ends[1], sizeof ends[1]) != sizeof ends[1])
+    if (write(http_thread->remote[1], &ends[1], sizeof ends[1]) != sizeof ends[1])
         close(ends[1]); // the caller sees end of file on its end
     return ends[0];
 }
 
 static void handed(uv_poll_t *poll, int status, int events)
 {
-    struct http_thread *annex = poll->data;
+    struct http_thread *http_thread = poll->data;
     int socket;
     (void)status, (void)events;
-    if (read(annex->handover[0], &socket, sizeof socket) == sizeof socket)
-        control_server_adopt(annex->server, socket);
+    if (read(http_thread->remote[0], &socket, sizeof socket) == sizeof socket)
+        control_server_adopt(http_thread->server, socket);
 }
 
 static void close_site(uv_async_t *stop)
 {
-    struct http_thread *annex = stop->data;
-    router_close(&annex->site);
+    struct http_thread *http_thread = stop->data;
+    router_close(&http_thread->site);
     uv_close((uv_handle_t *)stop, NULL);
-    uv_close((uv_handle_t *)&annex->turn, NULL);
+    uv_close((uv_handle_t *)&http_thread->turn, NULL);
 }
 
 // Sleeps up to 10 ms when a job is about to start, so that HTTP load does not delay it. Low priority is not
@@ -66,23 +66,23 @@ static void close_site(uv_async_t *stop)
 // node still answers.
 static void pause_before_due(uv_prepare_t *turn)
 {
-    struct http_thread *annex = turn->data;
-    unsigned left_ms = atomic_load(&annex->due_ms) + PAUSE_AFTER_MS - (unsigned)clock_wall_ms();
+    struct http_thread *http_thread = turn->data;
+    unsigned left_ms = atomic_load(&http_thread->due_ms) + PAUSE_AFTER_MS - (unsigned)clock_wall_ms();
     if (left_ms <= PAUSE_BEFORE_MS + PAUSE_AFTER_MS)
         uv_sleep(left_ms);
 }
 
-void http_thread_set_next_due(struct http_thread *annex, int64_t wall_ms)
+void http_thread_set_next_due(struct http_thread *http_thread, int64_t wall_ms)
 {
-    if (annex)
-        atomic_store(&annex->due_ms, (unsigned)wall_ms);
+    if (http_thread)
+        atomic_store(&http_thread->due_ms, (unsigned)wall_ms);
 }
 
 static void serve(void *context)
 {
-    struct http_thread *annex = context;
+    struct http_thread *http_thread = context;
     (void)setpriority(PRIO_PROCESS, 0, NICE); // on Linux this affects only the calling thread
-    uv_run(&annex->loop, UV_RUN_DEFAULT);
+    uv_run(&http_thread->loop, UV_RUN_DEFAULT);
 }
 
 static void log_address(const struct address *address)
@@ -101,70 +101,70 @@ static void log_address(const struct address *address)
 struct http_thread *http_thread_open(struct control_server *server, const struct address *address,
                                      const struct auth *gate, int net_directory)
 {
-    struct http_thread *annex = base_alloc(1, sizeof *annex);
+    struct http_thread *http_thread = base_alloc(1, sizeof *http_thread);
     char text[ADDRESS_TEXT_SIZE];
-    *annex = (struct http_thread){
-        .site = {.gate = *gate, .gateway = {.connect = connect_to_server, .context = annex}},
+    *http_thread = (struct http_thread){
+        .site = {.gate = *gate, .gateway = {.connect = connect_to_server, .context = http_thread}},
         .server = server};
-    int result = auth_ensure_token(net_directory, annex->site.gate.token);
-    if (result || pipe2(annex->handover, O_CLOEXEC | O_NONBLOCK) || uv_loop_init(&annex->loop)) {
+    int result = auth_ensure_token(net_directory, http_thread->site.gate.token);
+    if (result || pipe2(http_thread->remote, O_CLOEXEC | O_NONBLOCK) || uv_loop_init(&http_thread->loop)) {
         process_log_log(EFFECT_ERROR, "cannot serve HTTP: DIR/net/" AUTH_TOKEN_FILE ": %s",
                         strerror(result ? -result : errno));
-        free(annex);
+        free(http_thread);
         return NULL;
     }
-    uv_async_init(&annex->loop, &annex->stop, close_site);
-    uv_poll_init(server->loop, &annex->handed, annex->handover[0]);
-    uv_prepare_init(&annex->loop, &annex->turn);
-    annex->stop.data = annex->handed.data = annex->turn.data = annex;
-    uv_prepare_start(&annex->turn, pause_before_due);
-    result = router_open(&annex->site, &annex->loop, address);
+    uv_async_init(&http_thread->loop, &http_thread->stop, close_site);
+    uv_poll_init(server->loop, &http_thread->handed, http_thread->remote[0]);
+    uv_prepare_init(&http_thread->loop, &http_thread->turn);
+    http_thread->stop.data = http_thread->handed.data = http_thread->turn.data = http_thread;
+    uv_prepare_start(&http_thread->turn, pause_before_due);
+    result = router_open(&http_thread->site, &http_thread->loop, address);
     if (!result) {
-        log_address(&annex->site.http.address);
-        return annex;
+        log_address(&http_thread->site.http.address);
+        return http_thread;
     }
     address_print(address, text);
     process_log_log(EFFECT_ERROR, "cannot serve HTTP on %s: %s; choose another address with --http", text,
                     uv_strerror(result));
-    http_thread_close(annex);
+    http_thread_close(http_thread);
     return NULL;
 }
 
 // Starts the HTTP thread with all signals blocked.
-void http_thread_start(struct http_thread *annex)
+void http_thread_start(struct http_thread *http_thread)
 {
     sigset_t all, before;
-    if (!annex)
+    if (!http_thread)
         return;
-    uv_poll_start(&annex->handed, UV_READABLE, handed);
+    uv_poll_start(&http_thread->handed, UV_READABLE, handed);
     sigfillset(&all);
     pthread_sigmask(SIG_SETMASK, &all, &before);
-    annex->is_started = uv_thread_create(&annex->thread, serve, annex) == 0;
+    http_thread->is_started = uv_thread_create(&http_thread->thread, serve, http_thread) == 0;
     pthread_sigmask(SIG_SETMASK, &before, NULL);
-    if (!annex->is_started)
+    if (!http_thread->is_started)
         process_log_log(EFFECT_ERROR, "cannot serve HTTP: failed to create a thread");
 }
 
 static void annex_free(uv_handle_t *handle)
 {
-    struct http_thread *annex = handle->data;
-    for (int socket; read(annex->handover[0], &socket, sizeof socket) == sizeof socket;)
+    struct http_thread *http_thread = handle->data;
+    for (int socket; read(http_thread->remote[0], &socket, sizeof socket) == sizeof socket;)
         close(socket);
-    close(annex->handover[0]);
-    close(annex->handover[1]);
-    free(annex);
+    close(http_thread->remote[0]);
+    close(http_thread->remote[1]);
+    free(http_thread);
 }
 
-void http_thread_close(struct http_thread *annex)
+void http_thread_close(struct http_thread *http_thread)
 {
-    if (!annex)
+    if (!http_thread)
         return;
-    uv_async_send(&annex->stop);
-    if (annex->is_started)
-        uv_thread_join(&annex->thread);
+    uv_async_send(&http_thread->stop);
+    if (http_thread->is_started)
+        uv_thread_join(&http_thread->thread);
     else
-        uv_run(&annex->loop, UV_RUN_DEFAULT);
-    int result = uv_loop_close(&annex->loop);
+        uv_run(&http_thread->loop, UV_RUN_DEFAULT);
+    int result = uv_loop_close(&http_thread->loop);
     assert(result == 0);
-    uv_close((uv_handle_t *)&annex->handed, annex_free);
+    uv_close((uv_handle_t *)&http_thread->handed, annex_free);
 }

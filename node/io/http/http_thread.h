@@ -15,11 +15,11 @@ struct http_thread;
 // `net_directory`, not from `gate`. Logs the error and returns NULL on failure.
 struct http_thread *http_thread_open(struct control_server *server, const struct address *address,
                                      const struct auth *gate, int net_directory);
-// The following functions do nothing if `annex` is NULL.
-void http_thread_start(struct http_thread *annex);
+// The following functions do nothing if `http_thread` is NULL.
+void http_thread_start(struct http_thread *http_thread);
 // Sets the next due time, around which the thread pauses
-void http_thread_set_next_due(struct http_thread *annex, int64_t wall_ms);
+void http_thread_set_next_due(struct http_thread *http_thread, int64_t wall_ms);
 void http_thread_close(
-    struct http_thread *annex); // memory is freed once the server's loop has closed the handles
+    struct http_thread *http_thread); // memory is freed once the server's loop has closed the handles
 
 #endif

@@ -209,9 +209,9 @@ static int verify_upstream_time(struct check *check, int64_t ended_ms)
 // operator-signed downstream job RATE_LIMIT_AFTER_PER_HOUR times an hour.
 static int verify_upstream(struct check *check, const struct definition_trigger *trigger)
 {
-    const struct verified_records *evidence = check->context->verified;
+    const struct verified_records *verified = check->context->verified;
     const struct upstream_trigger of = {check->occurrence.job, trigger, check->start->trigger};
-    const struct proofs_cause *proof = proofs_find_cause(&evidence->proofs, &check->start->cause_record);
+    const struct proofs_cause *proof = proofs_find_cause(&verified->proofs, &check->start->cause_record);
     struct upstream_result ends[LIMIT_UPSTREAM_COUNT_MAX] = {0};
     struct hash cause;
     int64_t ended_ms = 0;
@@ -219,7 +219,7 @@ static int verify_upstream(struct check *check, const struct definition_trigger 
     for (size_t i = 0; i < count; i++) {
         if (!proof || !proof->results[i])
             return check_need(check, &check->start->cause_record);
-        if (!verified_find_node(evidence, &proof->results[i]->signer))
+        if (!verified_find_node(verified, &proof->results[i]->signer))
             return check_deny(check, REASON_UPSTREAM_SIGNER_GONE);
         ends[i] = proof->results[i]->end;
         ends[i].job = proof->results[i]->job;

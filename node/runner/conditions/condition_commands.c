@@ -33,12 +33,12 @@ static void stop(const struct trials_item *item)
         kill(-item->pid, SIGKILL);
 }
 
-void condition_commands_deinit(struct condition_commands *trials)
+void condition_commands_deinit(struct condition_commands *commands)
 {
-    for (size_t i = 0; i < trials->count; i++)
-        stop(&trials->items[i]);
-    free(trials->items);
-    *trials = (struct condition_commands){0};
+    for (size_t i = 0; i < commands->count; i++)
+        stop(&commands->items[i]);
+    free(commands->items);
+    *commands = (struct condition_commands){0};
 }
 
 struct run_id condition_commands_id(const struct run_id *run, const struct hash *definition)
@@ -49,24 +49,24 @@ struct run_id condition_commands_id(const struct run_id *run, const struct hash 
     return id;
 }
 
-static struct trials_item *find(const struct condition_commands *trials, const struct run_id *id)
+static struct trials_item *find(const struct condition_commands *commands, const struct run_id *id)
 {
-    return FIND_BY(trials->items, trials->count, id, id);
+    return FIND_BY(commands->items, commands->count, id, id);
 }
 
-static struct trials_item *find_pid(const struct condition_commands *trials, pid_t pid)
+static struct trials_item *find_pid(const struct condition_commands *commands, pid_t pid)
 {
-    return FIND_BY(trials->items, trials->count, pid, &pid);
+    return FIND_BY(commands->items, commands->count, pid, &pid);
 }
 
-void condition_commands_tick(struct condition_commands *trials, uint64_t now_ms)
+void condition_commands_tick(struct condition_commands *commands, uint64_t now_ms)
 {
-    for (size_t i = trials->count; i-- > 0;) {
-        struct trials_item *item = &trials->items[i];
+    for (size_t i = commands->count; i-- > 0;) {
+        struct trials_item *item = &commands->items[i];
         if (now_ms < item->until_ms)
             continue;
         if (has_finished(item)) {
-            *item = trials->items[--trials->count];
+            *item = commands->items[--commands->count];
             continue;
         }
         item->has_timed_out = true;
@@ -75,19 +75,19 @@ void condition_commands_tick(struct condition_commands *trials, uint64_t now_ms)
     }
 }
 
-int condition_commands_poll(struct condition_commands *trials, const struct run_id *id, uint64_t now_ms,
+int condition_commands_poll(struct condition_commands *commands, const struct run_id *id, uint64_t now_ms,
                             struct reason *ret_reason)
 {
-    condition_commands_tick(trials, now_ms);
-    struct trials_item *item = find(trials, id);
+    condition_commands_tick(commands, now_ms);
+    struct trials_item *item = find(commands, id);
     if (!item)
-        return trials->count < CONDITION_COMMANDS_COUNT_MAX ? CONDITION_COMMANDS_UNKNOWN
-                                                            : CONDITION_COMMANDS_PENDING;
+        return commands->count < CONDITION_COMMANDS_COUNT_MAX ? CONDITION_COMMANDS_UNKNOWN
+                                                              : CONDITION_COMMANDS_PENDING;
     // A timed-out command fails at once, since it may be stuck in the kernel despite SIGKILL
     if (!has_finished(item) && !item->has_timed_out)
         return CONDITION_COMMANDS_PENDING;
     if (!item->failure.packed[0]) {
-        *item = trials->items[--trials->count];
+        *item = commands->items[--commands->count];
         return 0;
     }
     if (!item->is_reported)
@@ -110,21 +110,21 @@ static void fail_start(struct trials_item *item, const char *why)
     finish(item);
 }
 
-void condition_commands_start(struct condition_commands *trials, struct spawn_pool *starters,
+void condition_commands_start(struct condition_commands *commands, struct spawn_pool *spawn_pool,
                               const struct run_id *id, const struct spawn_request *request)
 {
-    struct trials_item *item = APPEND(trials->items, trials->count, trials->capacity);
+    struct trials_item *item = APPEND(commands->items, commands->count, commands->capacity);
     *item = (struct trials_item){.id = *id, .until_ms = clock_now_ms() + CONDITION_COMMANDS_LIMIT_MS};
     struct spawn_pipes pipes;
     if (spawn_open_null(&pipes))
-        item->starting = spawn_pool_add(starters, id, request, &pipes);
+        item->starting = spawn_pool_add(spawn_pool, id, request, &pipes);
     else
         fail_start(item, reason_make(REASON_START_ERROR, strerror(errno)).packed);
 }
 
-bool condition_commands_spawned(struct condition_commands *trials, const struct spawn_pool_result *done)
+bool condition_commands_spawned(struct condition_commands *commands, const struct spawn_pool_result *done)
 {
-    struct trials_item *item = find(trials, &done->run);
+    struct trials_item *item = find(commands, &done->run);
     if (!item)
         return false;
     item->starting = NULL;
@@ -135,14 +135,14 @@ bool condition_commands_spawned(struct condition_commands *trials, const struct 
     return true;
 }
 
-bool condition_commands_has(const struct condition_commands *trials, pid_t pid)
+bool condition_commands_has(const struct condition_commands *commands, pid_t pid)
 {
-    return find_pid(trials, pid) != NULL;
+    return find_pid(commands, pid) != NULL;
 }
 
-bool condition_commands_reap(struct condition_commands *trials, pid_t pid)
+bool condition_commands_reap(struct condition_commands *commands, pid_t pid)
 {
-    struct trials_item *item = find_pid(trials, pid);
+    struct trials_item *item = find_pid(commands, pid);
     int status = 0;
     if (!item)
         return false;

@@ -31,22 +31,22 @@ struct condition_commands {
 };
 
 void condition_commands_deinit(
-    struct condition_commands *trials); // kills running commands; safe on a zeroed struct
+    struct condition_commands *commands); // kills running commands; safe on a zeroed struct
 
 // Returns the id of the condition command for a run and definition. It differs from every run id.
 struct run_id condition_commands_id(const struct run_id *run, const struct hash *definition);
 // Returns 0 if the command succeeded, and consumes that result. Otherwise returns CONDITION_COMMANDS_FAILED
 // with a reason, CONDITION_COMMANDS_PENDING or CONDITION_COMMANDS_UNKNOWN.
-int condition_commands_poll(struct condition_commands *trials, const struct run_id *id, uint64_t now_ms,
+int condition_commands_poll(struct condition_commands *commands, const struct run_id *id, uint64_t now_ms,
                             struct reason *ret_reason) WARN_UNUSED;
-void condition_commands_start(struct condition_commands *trials, struct spawn_pool *starters,
+void condition_commands_start(struct condition_commands *commands, struct spawn_pool *spawn_pool,
                               const struct run_id *id, const struct spawn_request *request);
 
 // Returns false if `done` is not a condition command
-bool condition_commands_spawned(struct condition_commands *trials, const struct spawn_pool_result *done);
-bool condition_commands_has(const struct condition_commands *trials, pid_t pid);
+bool condition_commands_spawned(struct condition_commands *commands, const struct spawn_pool_result *done);
+bool condition_commands_has(const struct condition_commands *commands, pid_t pid);
 // Reaps an exited child; false if it is not a condition command
-bool condition_commands_reap(struct condition_commands *trials, pid_t pid);
-void condition_commands_tick(struct condition_commands *trials, uint64_t now_ms);
+bool condition_commands_reap(struct condition_commands *commands, pid_t pid);
+void condition_commands_tick(struct condition_commands *commands, uint64_t now_ms);
 
 #endif

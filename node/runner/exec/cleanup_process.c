@@ -53,10 +53,10 @@ static _Noreturn void cleanup_main(int input, const struct cgroup_tree *tree)
     _exit(0);
 }
 
-void cleanup_process_open(struct cleanup_process *warden, const struct cgroup_tree *tree)
+void cleanup_process_open(struct cleanup_process *cleanup, const struct cgroup_tree *tree)
 {
     int ends[2];
-    if (warden->pid || pipe2(ends, O_CLOEXEC) != 0)
+    if (cleanup->pid || pipe2(ends, O_CLOEXEC) != 0)
         return;
     pid_t pid = fork();
     if (pid == 0)
@@ -68,45 +68,46 @@ void cleanup_process_open(struct cleanup_process *warden, const struct cgroup_tr
     }
     fcntl(ends[1], F_SETFL, O_NONBLOCK);
     fcntl(ends[1], F_SETPIPE_SZ, PIPE_SIZE);
-    *warden = (struct cleanup_process){.pid = pid, .pipe = ends[1]};
+    *cleanup = (struct cleanup_process){.pid = pid, .pipe = ends[1]};
 }
 
-void cleanup_process_ended(struct cleanup_process *warden, pid_t pid)
+void cleanup_process_ended(struct cleanup_process *cleanup, pid_t pid)
 {
-    if (!warden->pid || pid != warden->pid)
+    if (!cleanup->pid || pid != cleanup->pid)
         return;
-    close(warden->pipe);
-    *warden = (struct cleanup_process){0};
+    close(cleanup->pipe);
+    *cleanup = (struct cleanup_process){0};
 }
 
-void cleanup_process_renew(struct cleanup_process *warden, const struct cgroup_tree *tree)
+void cleanup_process_renew(struct cleanup_process *cleanup, const struct cgroup_tree *tree)
 {
-    pid_t pid = warden->pid;
+    pid_t pid = cleanup->pid;
     if (!pid)
         return;
     kill(pid, SIGKILL);
     while (waitpid(pid, NULL, 0) < 0 && errno == EINTR)
         continue;
-    cleanup_process_ended(warden, pid);
-    cleanup_process_open(warden, tree);
+    cleanup_process_ended(cleanup, pid);
+    cleanup_process_open(cleanup, tree);
 }
 
-void cleanup_process_close(struct cleanup_process *warden)
+void cleanup_process_close(struct cleanup_process *cleanup)
 {
-    pid_t pid = warden->pid;
+    pid_t pid = cleanup->pid;
     if (!pid)
         return;
-    (void)!write(warden->pipe, "", 1); // a short message means EOF; a hung start may still hold the pipe open
-    cleanup_process_ended(warden, pid);
+    (void)!write(cleanup->pipe, "",
+                 1); // a short message means EOF; a hung start may still hold the pipe open
+    cleanup_process_ended(cleanup, pid);
     kill(pid, SIGCONT);
     while (waitpid(pid, NULL, 0) < 0 && errno == EINTR)
         continue;
 }
 
-void cleanup_process_track(const struct cleanup_process *warden, const struct descendants_process *process,
+void cleanup_process_track(const struct cleanup_process *cleanup, const struct descendants_process *process,
                            bool is_stopped)
 {
     const struct report report = {process->start_ticks, process->pid, is_stopped};
-    if (warden->pid)
-        (void)!write(warden->pipe, &report, sizeof report);
+    if (cleanup->pid)
+        (void)!write(cleanup->pipe, &report, sizeof report);
 }

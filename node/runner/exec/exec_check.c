@@ -96,10 +96,10 @@ IN_CHILD static bool find_interpreter(const char *line, const char *search_path,
     return !interpreter[0] || find_program(interpreter, search_path, word);
 }
 
-IN_CHILD static enum exec_check_kind inspect_script(const char *search_path, struct exec_check *flaw)
+IN_CHILD static enum exec_check_kind inspect_script(const char *search_path, struct exec_check *exec_check)
 {
     char line[EXEC_CHECK_SIZE];
-    int file = open(flaw->path, O_RDONLY | O_NONBLOCK | O_NOCTTY | O_CLOEXEC);
+    int file = open(exec_check->path, O_RDONLY | O_NONBLOCK | O_NOCTTY | O_CLOEXEC);
     ssize_t size = file < 0 ? -1 : read(file, line, sizeof line - 1);
     if (file >= 0)
         close(file);
@@ -114,25 +114,25 @@ IN_CHILD static enum exec_check_kind inspect_script(const char *search_path, str
         return EXEC_CHECK_CRLF;
     if (!has_shebang)
         return EXEC_CHECK_NO_SHEBANG;
-    return find_interpreter(line + 2, search_path, flaw->interpreter) ? EXEC_CHECK_NONE
-                                                                      : EXEC_CHECK_INTERPRETER;
+    return find_interpreter(line + 2, search_path, exec_check->interpreter) ? EXEC_CHECK_NONE
+                                                                            : EXEC_CHECK_INTERPRETER;
 }
 
 IN_CHILD static enum exec_check_kind inspect_program(const struct exec_check_subject *subject,
-                                                     const char *search_path, struct exec_check *flaw)
+                                                     const char *search_path, struct exec_check *exec_check)
 {
     struct stat status;
-    if (!find_program(subject->program, search_path, flaw->path))
+    if (!find_program(subject->program, search_path, exec_check->path))
         return EXEC_CHECK_MISSING;
-    if (stat(flaw->path, &status) != 0)
+    if (stat(exec_check->path, &status) != 0)
         return errno == EACCES && subject->is_as_user ? EXEC_CHECK_FORBIDDEN : EXEC_CHECK_NONE;
     if (!S_ISREG(status.st_mode))
         return EXEC_CHECK_NOT_A_FILE;
     if (!(status.st_mode & 0111))
         return EXEC_CHECK_MODE;
-    if (subject->is_as_user && access(flaw->path, X_OK) != 0)
+    if (subject->is_as_user && access(exec_check->path, X_OK) != 0)
         return EXEC_CHECK_FORBIDDEN;
-    return inspect_script(search_path, flaw);
+    return inspect_script(search_path, exec_check);
 }
 
 IN_CHILD void exec_check_find(const struct exec_check_subject *subject, const char *search_path,
@@ -143,21 +143,23 @@ IN_CHILD void exec_check_find(const struct exec_check_subject *subject, const ch
 
 // ---- reporting ----
 
-bool exec_check_is_fatal(const struct exec_check_subject *subject, const struct exec_check *flaw)
+bool exec_check_is_fatal(const struct exec_check_subject *subject, const struct exec_check *exec_check)
 {
-    return flaw->kind != EXEC_CHECK_NONE && !(flaw->kind == EXEC_CHECK_NO_SHEBANG && subject->is_for_shell);
+    return exec_check->kind != EXEC_CHECK_NONE &&
+           !(exec_check->kind == EXEC_CHECK_NO_SHEBANG && subject->is_for_shell);
 }
 
-bool exec_check_is_script_error(const struct exec_check *flaw)
+bool exec_check_is_script_error(const struct exec_check *exec_check)
 {
-    return flaw->kind == EXEC_CHECK_CRLF || flaw->kind == EXEC_CHECK_INTERPRETER ||
-           flaw->kind == EXEC_CHECK_NO_SHEBANG;
+    return exec_check->kind == EXEC_CHECK_CRLF || exec_check->kind == EXEC_CHECK_INTERPRETER ||
+           exec_check->kind == EXEC_CHECK_NO_SHEBANG;
 }
 
-struct reason exec_check_explain(const struct exec_check_subject *subject, const struct exec_check *flaw)
+struct reason exec_check_explain(const struct exec_check_subject *subject,
+                                 const struct exec_check *exec_check)
 {
-    const char *path = flaw->path, *node = subject->node;
-    switch (flaw->kind) {
+    const char *path = exec_check->path, *node = subject->node;
+    switch (exec_check->kind) {
     case EXEC_CHECK_NONE:
         break;
     case EXEC_CHECK_MISSING:
@@ -172,7 +174,7 @@ struct reason exec_check_explain(const struct exec_check_subject *subject, const
     case EXEC_CHECK_CRLF:
         return reason_make(REASON_PROGRAM_CRLF, path, node);
     case EXEC_CHECK_INTERPRETER:
-        return reason_make(REASON_PROGRAM_INTERPRETER_MISSING, path, flaw->interpreter, node);
+        return reason_make(REASON_PROGRAM_INTERPRETER_MISSING, path, exec_check->interpreter, node);
     case EXEC_CHECK_NO_SHEBANG:
         return reason_make(subject->is_for_shell ? REASON_PROGRAM_READ_BY_SHELL : REASON_PROGRAM_NO_SHEBANG,
                            path, node);

@@ -49,10 +49,11 @@ const char *exec_check_search_path(const struct definition *definition); // retu
 void exec_check_find(const struct exec_check_subject *subject, const char *search_path,
                      struct exec_check *ret_flaw);
 // True if the program cannot start
-bool exec_check_is_fatal(const struct exec_check_subject *subject, const struct exec_check *flaw);
+bool exec_check_is_fatal(const struct exec_check_subject *subject, const struct exec_check *exec_check);
 bool exec_check_is_script_error(
-    const struct exec_check *flaw); // true for script errors, which shells report misleadingly
+    const struct exec_check *exec_check); // true for script errors, which shells report misleadingly
 // Returns the empty reason for EXEC_CHECK_NONE.
-struct reason exec_check_explain(const struct exec_check_subject *subject, const struct exec_check *flaw);
+struct reason exec_check_explain(const struct exec_check_subject *subject,
+                                 const struct exec_check *exec_check);
 
 #endif

@@ -35,16 +35,16 @@ void run_limits_close_shared(struct run_limits_shared *shared)
 // --- limits ------------------------------------------------------------------
 
 // Returns the run's cgroup. If it has none, the path is empty: writes fail and reads return 0.
-static struct cgroup find_cgroup(const struct run_limits *cage, const struct run_limits_shared *shared)
+static struct cgroup find_cgroup(const struct run_limits *run_limits, const struct run_limits_shared *shared)
 {
-    return cage->cgroup ? cgroup_get(&shared->tree, cage->cgroup) : (struct cgroup){""};
+    return run_limits->cgroup ? cgroup_get(&shared->tree, run_limits->cgroup) : (struct cgroup){""};
 }
 
-static void add_cgroup(struct run_limits *cage, struct run_limits_shared *shared)
+static void add_cgroup(struct run_limits *run_limits, struct run_limits_shared *shared)
 {
     if (shared->tree.own[0])
         cleanup_process_open(&shared->cleanup, &shared->tree);
-    cage->cgroup = cgroup_add(&shared->tree);
+    run_limits->cgroup = cgroup_add(&shared->tree);
 }
 
 static enum run_limits_method limit_memory(const struct cgroup *cgroup, struct spawn_limits *limits,
@@ -79,13 +79,13 @@ static enum run_limits_method limit_processes(const struct cgroup *cgroup, struc
 
 // Sets the cgroup's CPU weight from the job's nice value, because process niceness has no effect between
 // cgroups.
-static void set_cpu_weight(const struct run_limits *cage, const struct cgroup *cgroup)
+static void set_cpu_weight(const struct run_limits *run_limits, const struct cgroup *cgroup)
 {
-    if (cage->nice)
-        (void)cgroup_write(cgroup, "cpu.weight.nice", "%u", (unsigned)cage->nice);
+    if (run_limits->nice)
+        (void)cgroup_write(cgroup, "cpu.weight.nice", "%u", (unsigned)run_limits->nice);
 }
 
-void run_limits_init(struct run_limits *cage, struct run_limits_shared *shared,
+void run_limits_init(struct run_limits *run_limits, struct run_limits_shared *shared,
                      const struct definition *definition, uid_t user, struct spawn_limits *ret_limits)
 {
     *ret_limits =
@@ -94,39 +94,39 @@ void run_limits_init(struct run_limits *cage, struct run_limits_shared *shared,
                               .cpus = definition->cpus,
                               .may_gain = definition->privileges == DEFINITION_PRIVILEGES_GAIN,
                               .keeps_background = definition->background == DEFINITION_BACKGROUND_KEEP};
-    *cage = (struct run_limits){.memory_limit_bytes = definition->memory_limit_bytes,
-                                .process_limit = definition->process_limit,
-                                .nice = definition->nice};
+    *run_limits = (struct run_limits){.memory_limit_bytes = definition->memory_limit_bytes,
+                                      .process_limit = definition->process_limit,
+                                      .nice = definition->nice};
     if (!definition->memory_limit_bytes && !definition->cpu_limit_milli && !definition->process_limit)
         return;
-    add_cgroup(cage, shared);
-    ret_limits->cgroup = find_cgroup(cage, shared);
+    add_cgroup(run_limits, shared);
+    ret_limits->cgroup = find_cgroup(run_limits, shared);
     const struct cgroup *cgroup = &ret_limits->cgroup;
-    set_cpu_weight(cage, cgroup);
+    set_cpu_weight(run_limits, cgroup);
     if (definition->memory_limit_bytes)
-        cage->memory = limit_memory(cgroup, ret_limits, definition->memory_limit_bytes);
+        run_limits->memory = limit_memory(cgroup, ret_limits, definition->memory_limit_bytes);
     if (definition->cpu_limit_milli)
-        cage->cpu = limit_cpu(cgroup, definition->cpu_limit_milli);
+        run_limits->cpu = limit_cpu(cgroup, definition->cpu_limit_milli);
     if (definition->process_limit)
-        cage->processes = limit_processes(cgroup, ret_limits, definition->process_limit, user);
+        run_limits->processes = limit_processes(cgroup, ret_limits, definition->process_limit, user);
 }
 
 // --- freezing ----------------------------------------------------------------
 
-static void signal_stopped(struct run_limits *cage, const struct run_limits_shared *shared, int signal)
+static void signal_stopped(struct run_limits *run_limits, const struct run_limits_shared *shared, int signal)
 {
     // Signal children first, so that a resumed parent never sees a stopped child.
-    for (size_t i = cage->stopped.count; i-- > 0;) {
-        descendants_signal(&cage->stopped.items[i], signal);
-        cleanup_process_track(&shared->cleanup, &cage->stopped.items[i], false);
+    for (size_t i = run_limits->stopped.count; i-- > 0;) {
+        descendants_signal(&run_limits->stopped.items[i], signal);
+        cleanup_process_track(&shared->cleanup, &run_limits->stopped.items[i], false);
     }
-    free(cage->stopped.items);
-    cage->stopped = (struct descendants_list){0};
+    free(run_limits->stopped.items);
+    run_limits->stopped = (struct descendants_list){0};
 }
 
 // Moves the run's processes into the frozen cgroup, and sends SIGSTOP to those that cannot be moved. Frozen
 // processes cannot fork, so the scan repeats until it finds no new one.
-static void freeze_processes(struct run_limits *cage, struct run_limits_shared *shared,
+static void freeze_processes(struct run_limits *run_limits, struct run_limits_shared *shared,
                              const struct descendants_family *family, const struct cgroup *cgroup)
 {
     struct descendants_list found = {0};
@@ -138,60 +138,63 @@ static void freeze_processes(struct run_limits *cage, struct run_limits_shared *
                 continue;
             cleanup_process_track(&shared->cleanup, process, true);
             descendants_signal(process, SIGSTOP);
-            *APPEND(cage->stopped.items, cage->stopped.count, cage->stopped.capacity) = *process;
+            *APPEND(run_limits->stopped.items, run_limits->stopped.count, run_limits->stopped.capacity) =
+                *process;
         }
     free(found.items);
 }
 
-static bool set_frozen(const struct run_limits *cage, const struct run_limits_shared *shared, bool is_frozen)
+static bool set_frozen(const struct run_limits *run_limits, const struct run_limits_shared *shared,
+                       bool is_frozen)
 {
-    const struct cgroup cgroup = find_cgroup(cage, shared);
+    const struct cgroup cgroup = find_cgroup(run_limits, shared);
     return cgroup_write(&cgroup, "cgroup.freeze", "%d", is_frozen);
 }
 
-void run_limits_freeze(struct run_limits *cage, struct run_limits_shared *shared,
+void run_limits_freeze(struct run_limits *run_limits, struct run_limits_shared *shared,
                        const struct descendants_family *family)
 {
     cleanup_process_open(&shared->cleanup, &shared->tree);
-    bool holds_all = cage->cgroup && !cage->has_outsiders;
-    if (!cage->cgroup)
-        add_cgroup(cage, shared);
-    bool has_freezer = set_frozen(cage, shared, true); // needs Linux 5.2 or later
+    bool holds_all = run_limits->cgroup && !run_limits->has_outsiders;
+    if (!run_limits->cgroup)
+        add_cgroup(run_limits, shared);
+    bool has_freezer = set_frozen(run_limits, shared, true); // needs Linux 5.2 or later
     if (has_freezer && holds_all)
         return;
-    const struct cgroup cgroup = has_freezer ? cgroup_get(&shared->tree, cage->cgroup) : (struct cgroup){""};
-    set_cpu_weight(cage, &cgroup);
-    freeze_processes(cage, shared, family, &cgroup);
-    cage->has_outsiders = cage->stopped.count > 0;
+    const struct cgroup cgroup =
+        has_freezer ? cgroup_get(&shared->tree, run_limits->cgroup) : (struct cgroup){""};
+    set_cpu_weight(run_limits, &cgroup);
+    freeze_processes(run_limits, shared, family, &cgroup);
+    run_limits->has_outsiders = run_limits->stopped.count > 0;
 }
 
-void run_limits_thaw(struct run_limits *cage, struct run_limits_shared *shared)
+void run_limits_thaw(struct run_limits *run_limits, struct run_limits_shared *shared)
 {
-    (void)set_frozen(cage, shared, false);
-    signal_stopped(cage, shared, SIGCONT);
+    (void)set_frozen(run_limits, shared, false);
+    signal_stopped(run_limits, shared, SIGCONT);
 }
 
-void run_limits_kill(struct run_limits *cage, struct run_limits_shared *shared)
+void run_limits_kill(struct run_limits *run_limits, struct run_limits_shared *shared)
 {
-    signal_stopped(cage, shared, SIGKILL);
-    if (cage->cgroup) {
-        const struct cgroup cgroup = cgroup_get(&shared->tree, cage->cgroup);
+    signal_stopped(run_limits, shared, SIGKILL);
+    if (run_limits->cgroup) {
+        const struct cgroup cgroup = cgroup_get(&shared->tree, run_limits->cgroup);
         cgroup_kill(&cgroup);
     }
 }
 
-void run_limits_release(const struct run_limits *cage, const struct run_limits_shared *shared)
+void run_limits_release(const struct run_limits *run_limits, const struct run_limits_shared *shared)
 {
-    if (cage->cgroup)
-        cgroup_release(&shared->tree, cage->cgroup);
+    if (run_limits->cgroup)
+        cgroup_release(&shared->tree, run_limits->cgroup);
 }
 
-void run_limits_deinit(struct run_limits *cage, struct run_limits_shared *shared)
+void run_limits_deinit(struct run_limits *run_limits, struct run_limits_shared *shared)
 {
-    signal_stopped(cage, shared, SIGKILL);
-    if (cage->cgroup)
-        cgroup_remove(&shared->tree, cage->cgroup);
-    *cage = (struct run_limits){0};
+    signal_stopped(run_limits, shared, SIGKILL);
+    if (run_limits->cgroup)
+        cgroup_remove(&shared->tree, run_limits->cgroup);
+    *run_limits = (struct run_limits){0};
 }
 
 // --- reporting ---
@@ -227,33 +230,34 @@ static void merge_usage(const struct cgroup *cgroup, struct frame *ended)
     ended->written_bytes = MAX_OF(ended->written_bytes, written_bytes);
 }
 
-static void explain_failure(const struct run_limits *cage, const struct cgroup *cgroup, struct frame *ended)
+static void explain_failure(const struct run_limits *run_limits, const struct cgroup *cgroup,
+                            struct frame *ended)
 {
     char size[SIZE_TEXT_SIZE];
-    print_size(cage->memory_limit_bytes, size);
+    print_size(run_limits->memory_limit_bytes, size);
     // Only the `oom` counter distinguishes the run's own limit from a system-wide memory shortage.
-    if (cage->memory == RUN_LIMITS_CGROUP && cgroup_read(cgroup, "memory.events", "oom ") &&
+    if (run_limits->memory == RUN_LIMITS_CGROUP && cgroup_read(cgroup, "memory.events", "oom ") &&
         cgroup_read(cgroup, "memory.events", "oom_kill "))
         reason_copy(ended->reason, sizeof ended->reason, reason_make(REASON_MEMORY_LIMIT, size).packed);
-    if (cage->memory == RUN_LIMITS_RLIMIT)
+    if (run_limits->memory == RUN_LIMITS_RLIMIT)
         add_reason(ended, reason_make(REASON_MEMORY_RLIMIT, size).packed);
-    if (cage->processes == RUN_LIMITS_CGROUP && cgroup_read(cgroup, "pids.events", "max "))
-        add_reason(ended, reason_make(REASON_PROCESS_LIMIT, cage->process_limit).packed);
-    if (cage->processes == RUN_LIMITS_RLIMIT)
-        add_reason(ended, reason_make(REASON_PROCESS_RLIMIT, cage->process_limit).packed);
+    if (run_limits->processes == RUN_LIMITS_CGROUP && cgroup_read(cgroup, "pids.events", "max "))
+        add_reason(ended, reason_make(REASON_PROCESS_LIMIT, run_limits->process_limit).packed);
+    if (run_limits->processes == RUN_LIMITS_RLIMIT)
+        add_reason(ended, reason_make(REASON_PROCESS_RLIMIT, run_limits->process_limit).packed);
 }
 
-void run_limits_report(const struct run_limits *cage, const struct run_limits_shared *shared,
+void run_limits_report(const struct run_limits *run_limits, const struct run_limits_shared *shared,
                        struct frame *ended)
 {
-    if (!cage->cgroup && !cage->memory && !cage->cpu && !cage->processes)
+    if (!run_limits->cgroup && !run_limits->memory && !run_limits->cpu && !run_limits->processes)
         return;
-    const struct cgroup cgroup = find_cgroup(cage, shared);
+    const struct cgroup cgroup = find_cgroup(run_limits, shared);
     merge_usage(&cgroup, ended);
     if (ended->status == LEDGER_FAILED)
-        explain_failure(cage, &cgroup, ended);
-    if (cage->cpu == RUN_LIMITS_NOT_ENFORCED)
+        explain_failure(run_limits, &cgroup, ended);
+    if (run_limits->cpu == RUN_LIMITS_NOT_ENFORCED)
         add_reason(ended, REASON_CONST(CPU_LIMIT_NOT_ENFORCED));
-    if (cage->processes == RUN_LIMITS_NOT_ENFORCED)
+    if (run_limits->processes == RUN_LIMITS_NOT_ENFORCED)
         add_reason(ended, REASON_CONST(PROCESS_LIMIT_NOT_ENFORCED));
 }

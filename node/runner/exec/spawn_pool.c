@@ -94,107 +94,108 @@ static void lower_pipes(struct spawn_pipes *pipes, const int *low)
 }
 
 // Closes the write ends, and reserves the low descriptors again with /dev/null.
-static void release_pipes(const struct spawn_pool *starters, const struct spawn_pipes *pipes, const int *low)
+static void release_pipes(const struct spawn_pool *spawn_pool, const struct spawn_pipes *pipes,
+                          const int *low)
 {
     if (!low || pipes->output[1] != low[0])
         spawn_close_writers(pipes);
     for (int i = 0; low && i < 2; i++)
-        (void)dup3(starters->null, low[i], O_CLOEXEC);
+        (void)dup3(spawn_pool->null, low[i], O_CLOEXEC);
 }
 
 // Makes the `ready` descriptor readable. The mutex must be locked.
-static void signal_ready(struct spawn_pool *starters)
+static void signal_ready(struct spawn_pool *spawn_pool)
 {
     const uint64_t one = 1;
-    if (!starters->is_ready)
-        (void)!write(starters->ready, &one, sizeof one);
-    starters->is_ready = true;
+    if (!spawn_pool->is_ready)
+        (void)!write(spawn_pool->ready, &one, sizeof one);
+    spawn_pool->is_ready = true;
 }
 
 static void *spawn_thread(void *argument)
 {
-    struct spawn_pool *starters = argument;
-    pthread_mutex_lock(&starters->worker.mutex);
-    const int *low = starters->low_count ? starters->low[--starters->low_count] : NULL;
+    struct spawn_pool *spawn_pool = argument;
+    pthread_mutex_lock(&spawn_pool->worker.mutex);
+    const int *low = spawn_pool->low_count ? spawn_pool->low[--spawn_pool->low_count] : NULL;
     for (;;) {
-        starters->idle_count++;
-        while (!starters->waiting.first && !starters->is_closing)
-            pthread_cond_wait(&starters->worker.change, &starters->worker.mutex);
-        starters->idle_count--;
-        if (starters->is_closing)
+        spawn_pool->idle_count++;
+        while (!spawn_pool->waiting.first && !spawn_pool->is_closing)
+            pthread_cond_wait(&spawn_pool->worker.change, &spawn_pool->worker.mutex);
+        spawn_pool->idle_count--;
+        if (spawn_pool->is_closing)
             break;
-        struct spawn_pool_item *item = starters->waiting.first;
-        remove_item(&starters->waiting, item);
-        starters->waiting_count--;
-        add_last(&starters->busy, item);
-        starters->progress_ms = clock_now_ms();
+        struct spawn_pool_item *item = spawn_pool->waiting.first;
+        remove_item(&spawn_pool->waiting, item);
+        spawn_pool->waiting_count--;
+        add_last(&spawn_pool->busy, item);
+        spawn_pool->progress_ms = clock_now_ms();
         bool is_wanted = !item->is_cancelled;
-        pthread_mutex_unlock(&starters->worker.mutex);
+        pthread_mutex_unlock(&spawn_pool->worker.mutex);
         lower_pipes(&item->pipes, low);
         if (is_wanted)
             start_command(item);
         else
             item->done.reason = reason_make(REASON_STOPPED_BEFORE_START);
-        release_pipes(starters, &item->pipes, low);
-        pthread_mutex_lock(&starters->worker.mutex);
-        remove_item(&starters->busy, item);
-        add_last(&starters->done, item);
+        release_pipes(spawn_pool, &item->pipes, low);
+        pthread_mutex_lock(&spawn_pool->worker.mutex);
+        remove_item(&spawn_pool->busy, item);
+        add_last(&spawn_pool->done, item);
         if (item->is_awaited || !item->done.is_started)
-            signal_ready(starters);
+            signal_ready(spawn_pool);
     }
-    pthread_cond_broadcast(&starters->worker.change);
-    (void)worker_release(&starters->worker); // never the last reference: see spawn_pool_close
+    pthread_cond_broadcast(&spawn_pool->worker.change);
+    (void)worker_release(&spawn_pool->worker); // never the last reference: see spawn_pool_close
     return NULL;
 }
 
 // Returns the number of threads. The mutex must be locked, here and in add_thread.
-static size_t thread_count(const struct spawn_pool *starters)
+static size_t thread_count(const struct spawn_pool *spawn_pool)
 {
-    return starters->worker.reference_count - 1;
+    return spawn_pool->worker.reference_count - 1;
 }
 
-static int add_thread(struct spawn_pool *starters)
+static int add_thread(struct spawn_pool *spawn_pool)
 {
-    starters->progress_ms = clock_now_ms();
-    return worker_start(&starters->worker, spawn_thread, starters, STACK_SIZE);
+    spawn_pool->progress_ms = clock_now_ms();
+    return worker_start(&spawn_pool->worker, spawn_thread, spawn_pool, STACK_SIZE);
 }
 
-static int open_low(struct spawn_pool *starters)
+static int open_low(struct spawn_pool *spawn_pool)
 {
-    starters->null = open("/dev/null", O_RDWR | O_CLOEXEC);
-    for (; starters->null >= 0 && starters->low_count < SPAWN_POOL_COUNT; starters->low_count++)
+    spawn_pool->null = open("/dev/null", O_RDWR | O_CLOEXEC);
+    for (; spawn_pool->null >= 0 && spawn_pool->low_count < SPAWN_POOL_COUNT; spawn_pool->low_count++)
         for (int i = 0; i < 2; i++)
-            if ((starters->low[starters->low_count][i] = fcntl(starters->null, F_DUPFD_CLOEXEC, 0)) < 0)
+            if ((spawn_pool->low[spawn_pool->low_count][i] = fcntl(spawn_pool->null, F_DUPFD_CLOEXEC, 0)) < 0)
                 return -1;
-    return starters->null;
+    return spawn_pool->null;
 }
 
-static void close_low(const struct spawn_pool *starters)
+static void close_low(const struct spawn_pool *spawn_pool)
 {
     for (size_t i = 0; i < SPAWN_POOL_COUNT; i++)
         for (int k = 0; k < 2; k++)
-            if (starters->low[i][k] > 0)
-                close(starters->low[i][k]);
-    if (starters->null >= 0)
-        close(starters->null);
+            if (spawn_pool->low[i][k] > 0)
+                close(spawn_pool->low[i][k]);
+    if (spawn_pool->null >= 0)
+        close(spawn_pool->null);
 }
 
 struct spawn_pool *spawn_pool_open(void)
 {
-    struct spawn_pool *starters = base_alloc(1, sizeof *starters);
-    init_list(&starters->waiting);
-    init_list(&starters->busy);
-    init_list(&starters->done);
-    worker_init(&starters->worker);
-    starters->null = -1;
-    starters->ready = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
-    int error = starters->ready < 0 || open_low(starters) < 0 ? errno : add_thread(starters);
+    struct spawn_pool *spawn_pool = base_alloc(1, sizeof *spawn_pool);
+    init_list(&spawn_pool->waiting);
+    init_list(&spawn_pool->busy);
+    init_list(&spawn_pool->done);
+    worker_init(&spawn_pool->worker);
+    spawn_pool->null = -1;
+    spawn_pool->ready = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+    int error = spawn_pool->ready < 0 || open_low(spawn_pool) < 0 ? errno : add_thread(spawn_pool);
     if (!error)
-        return starters;
-    close_low(starters);
-    if (starters->ready >= 0)
-        close(starters->ready);
-    free(starters);
+        return spawn_pool;
+    close_low(spawn_pool);
+    if (spawn_pool->ready >= 0)
+        close(spawn_pool->ready);
+    free(spawn_pool);
     errno = error;
     return NULL;
 }
@@ -209,31 +210,31 @@ static void free_items(struct starters_list *list)
     }
 }
 
-void spawn_pool_close(struct spawn_pool *starters)
+void spawn_pool_close(struct spawn_pool *spawn_pool)
 {
-    if (!starters)
+    if (!spawn_pool)
         return;
-    pthread_mutex_lock(&starters->worker.mutex);
-    starters->is_closing = true;
-    pthread_cond_broadcast(&starters->worker.change);
-    while (thread_count(starters) && !starters->busy.first)
-        pthread_cond_wait(&starters->worker.change, &starters->worker.mutex);
+    pthread_mutex_lock(&spawn_pool->worker.mutex);
+    spawn_pool->is_closing = true;
+    pthread_cond_broadcast(&spawn_pool->worker.change);
+    while (thread_count(spawn_pool) && !spawn_pool->busy.first)
+        pthread_cond_wait(&spawn_pool->worker.change, &spawn_pool->worker.mutex);
     // A thread is blocked on a file system; leak the state, since the process is exiting
-    if (thread_count(starters)) {
-        pthread_mutex_unlock(&starters->worker.mutex);
+    if (thread_count(spawn_pool)) {
+        pthread_mutex_unlock(&spawn_pool->worker.mutex);
         return;
     }
-    (void)worker_release(&starters->worker);
-    free_items(&starters->waiting);
-    free_items(&starters->done);
-    close_low(starters);
-    close(starters->ready);
-    free(starters);
+    (void)worker_release(&spawn_pool->worker);
+    free_items(&spawn_pool->waiting);
+    free_items(&spawn_pool->done);
+    close_low(spawn_pool);
+    close(spawn_pool->ready);
+    free(spawn_pool);
 }
 
-int spawn_pool_ready(const struct spawn_pool *starters)
+int spawn_pool_ready(const struct spawn_pool *spawn_pool)
 {
-    return starters->ready;
+    return spawn_pool->ready;
 }
 
 // --- calls from the runner ---
@@ -278,33 +279,33 @@ static void copy_request(struct spawn_pool_item *item, const struct spawn_reques
     }
 }
 
-struct spawn_pool_item *spawn_pool_add(struct spawn_pool *starters, const struct run_id *run,
+struct spawn_pool_item *spawn_pool_add(struct spawn_pool *spawn_pool, const struct run_id *run,
                                        const struct spawn_request *request, const struct spawn_pipes *pipes)
 {
     struct spawn_pool_item *item = base_alloc(1, sizeof *item);
     copy_request(item, request);
     item->pipes = *pipes;
     item->done.run = *run;
-    item->pool = starters;
-    pthread_mutex_lock(&starters->worker.mutex);
-    add_last(&starters->waiting, item);
-    if (++starters->waiting_count > starters->idle_count && thread_count(starters) < SPAWN_POOL_COUNT)
-        (void)add_thread(starters); // on failure the existing threads handle the request
-    pthread_cond_signal(&starters->worker.change);
-    pthread_mutex_unlock(&starters->worker.mutex);
+    item->pool = spawn_pool;
+    pthread_mutex_lock(&spawn_pool->worker.mutex);
+    add_last(&spawn_pool->waiting, item);
+    if (++spawn_pool->waiting_count > spawn_pool->idle_count && thread_count(spawn_pool) < SPAWN_POOL_COUNT)
+        (void)add_thread(spawn_pool); // on failure the existing threads handle the request
+    pthread_cond_signal(&spawn_pool->worker.change);
+    pthread_mutex_unlock(&spawn_pool->worker.mutex);
     return item;
 }
 
-bool spawn_pool_pop(struct spawn_pool *starters, struct spawn_pool_result *ret_done)
+bool spawn_pool_pop(struct spawn_pool *spawn_pool, struct spawn_pool_result *ret_done)
 {
     uint64_t count;
-    pthread_mutex_lock(&starters->worker.mutex);
-    struct spawn_pool_item *item = starters->done.first;
+    pthread_mutex_lock(&spawn_pool->worker.mutex);
+    struct spawn_pool_item *item = spawn_pool->done.first;
     if (item)
-        remove_item(&starters->done, item);
-    else if (starters->is_ready)
-        starters->is_ready = read(starters->ready, &count, sizeof count) < 0;
-    pthread_mutex_unlock(&starters->worker.mutex);
+        remove_item(&spawn_pool->done, item);
+    else if (spawn_pool->is_ready)
+        spawn_pool->is_ready = read(spawn_pool->ready, &count, sizeof count) < 0;
+    pthread_mutex_unlock(&spawn_pool->worker.mutex);
     if (!item)
         return false;
     *ret_done = item->done;
@@ -320,24 +321,24 @@ static pid_t pid_of(const struct spawn_pool_item *item)
 
 void spawn_pool_cancel(struct spawn_pool_item *item)
 {
-    struct spawn_pool *starters = item->pool;
-    pthread_mutex_lock(&starters->worker.mutex);
+    struct spawn_pool *spawn_pool = item->pool;
+    pthread_mutex_lock(&spawn_pool->worker.mutex);
     item->is_cancelled = true;
     // The pid is still valid: the child is reaped only after its item is popped, or by its own thread after
     // clearing the pid.
     if (pid_of(item) > 0)
         kill(pid_of(item), SIGKILL);
-    pthread_mutex_unlock(&starters->worker.mutex);
+    pthread_mutex_unlock(&spawn_pool->worker.mutex);
 }
 
 void spawn_pool_await(struct spawn_pool_item *item)
 {
-    struct spawn_pool *starters = item->pool;
-    pthread_mutex_lock(&starters->worker.mutex);
+    struct spawn_pool *spawn_pool = item->pool;
+    pthread_mutex_lock(&spawn_pool->worker.mutex);
     item->is_awaited = true;
-    if (starters->done.first) // the item may already have finished
-        signal_ready(starters);
-    pthread_mutex_unlock(&starters->worker.mutex);
+    if (spawn_pool->done.first) // the item may already have finished
+        signal_ready(spawn_pool);
+    pthread_mutex_unlock(&spawn_pool->worker.mutex);
 }
 
 static struct spawn_pool_item *find(const struct starters_list *list, pid_t pid)
@@ -348,33 +349,33 @@ static struct spawn_pool_item *find(const struct starters_list *list, pid_t pid)
     return item;
 }
 
-bool spawn_pool_has(struct spawn_pool *starters, pid_t pid)
+bool spawn_pool_has(struct spawn_pool *spawn_pool, pid_t pid)
 {
-    pthread_mutex_lock(&starters->worker.mutex);
-    struct spawn_pool_item *item = find(&starters->busy, pid);
-    bool is_done = !item && find(&starters->done, pid);
+    pthread_mutex_lock(&spawn_pool->worker.mutex);
+    struct spawn_pool_item *item = find(&spawn_pool->busy, pid);
+    bool is_done = !item && find(&spawn_pool->done, pid);
     if (item)
         item->is_awaited = true;
     if (is_done)
-        signal_ready(starters);
-    pthread_mutex_unlock(&starters->worker.mutex);
+        signal_ready(spawn_pool);
+    pthread_mutex_unlock(&spawn_pool->worker.mutex);
     return item || is_done;
 }
 
-void spawn_pool_tick(struct spawn_pool *starters, uint64_t now_ms)
+void spawn_pool_tick(struct spawn_pool *spawn_pool, uint64_t now_ms)
 {
-    if (now_ms < spawn_pool_deadline_ms(starters))
+    if (now_ms < spawn_pool_deadline_ms(spawn_pool))
         return;
-    pthread_mutex_lock(&starters->worker.mutex);
-    (void)add_thread(starters); // on failure, retried after SPAWN_POOL_STUCK_MS
-    pthread_mutex_unlock(&starters->worker.mutex);
+    pthread_mutex_lock(&spawn_pool->worker.mutex);
+    (void)add_thread(spawn_pool); // on failure, retried after SPAWN_POOL_STUCK_MS
+    pthread_mutex_unlock(&spawn_pool->worker.mutex);
 }
 
-uint64_t spawn_pool_deadline_ms(struct spawn_pool *starters)
+uint64_t spawn_pool_deadline_ms(struct spawn_pool *spawn_pool)
 {
-    pthread_mutex_lock(&starters->worker.mutex);
-    bool is_stuck = starters->waiting.first && !starters->idle_count;
-    uint64_t deadline_ms = is_stuck ? starters->progress_ms + SPAWN_POOL_STUCK_MS : UINT64_MAX;
-    pthread_mutex_unlock(&starters->worker.mutex);
+    pthread_mutex_lock(&spawn_pool->worker.mutex);
+    bool is_stuck = spawn_pool->waiting.first && !spawn_pool->idle_count;
+    uint64_t deadline_ms = is_stuck ? spawn_pool->progress_ms + SPAWN_POOL_STUCK_MS : UINT64_MAX;
+    pthread_mutex_unlock(&spawn_pool->worker.mutex);
     return deadline_ms;
 }

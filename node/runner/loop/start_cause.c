@@ -141,10 +141,10 @@ static void add_upstream(struct environment *environment, const struct proofs_ca
 
 static const char *signer_of(const struct check *check)
 {
-    const struct verified_records *evidence = check->context->verified;
+    const struct verified_records *verified = check->context->verified;
     const struct authority_log_operator *operator_ =
-        authority_log_find_operator(&evidence->authority, &check->event->signer);
-    const struct directory_node *node = verified_node(evidence, &check->event->signer);
+        authority_log_find_operator(&verified->authority, &check->event->signer);
+    const struct directory_node *node = verified_node(verified, &check->event->signer);
     return operator_ ? operator_->name : node ? node->name : "";
 }
 

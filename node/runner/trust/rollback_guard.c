@@ -23,105 +23,105 @@ static void hash_name(const char *namespace_name, const char *name, uint8_t out[
 
 // --- the table of names ------------------------------------------------------
 
-static size_t find_slot(const struct rollback_guard *floors, const uint8_t job[16])
+static size_t find_slot(const struct rollback_guard *guard, const uint8_t job[16])
 {
     uint64_t start;
     memcpy(&start, job, sizeof start); // the key is already a hash
-    size_t at = (size_t)start & (floors->slot_count - 1);
-    while (floors->slots[at] && memcmp(floors->slots[at]->job, job, 16) != 0)
-        at = (at + 1) & (floors->slot_count - 1);
+    size_t at = (size_t)start & (guard->slot_count - 1);
+    while (guard->slots[at] && memcmp(guard->slots[at]->job, job, 16) != 0)
+        at = (at + 1) & (guard->slot_count - 1);
     return at;
 }
 
-static struct rollback_entry **find_list(const struct rollback_guard *floors, const struct hash *id)
+static struct rollback_entry **find_list(const struct rollback_guard *guard, const struct hash *id)
 {
     uint64_t start;
     memcpy(&start, id->b, sizeof start);
-    return &floors->by_id[(size_t)start & (floors->slot_count - 1)];
+    return &guard->by_id[(size_t)start & (guard->slot_count - 1)];
 }
 
-static void link_id(struct rollback_guard *floors, struct rollback_entry *floor)
+static void link_id(struct rollback_guard *guard, struct rollback_entry *floor)
 {
-    struct rollback_entry **list = find_list(floors, &floor->definition.by.id);
+    struct rollback_entry **list = find_list(guard, &floor->definition.by.id);
     floor->next_by_id = *list;
     *list = floor;
 }
 
-static void unlink_id(struct rollback_guard *floors, struct rollback_entry *floor)
+static void unlink_id(struct rollback_guard *guard, struct rollback_entry *floor)
 {
-    struct rollback_entry **link = find_list(floors, &floor->definition.by.id);
+    struct rollback_entry **link = find_list(guard, &floor->definition.by.id);
     while (*link != floor)
         link = &(*link)->next_by_id;
     *link = floor->next_by_id;
 }
 
-static void set_definition(struct rollback_guard *floors, struct rollback_entry *floor,
+static void set_definition(struct rollback_guard *guard, struct rollback_entry *floor,
                            const struct rollback_definition *definition)
 {
-    unlink_id(floors, floor);
+    unlink_id(guard, floor);
     floor->definition = *definition;
-    link_id(floors, floor);
+    link_id(guard, floor);
 }
 
-static void grow(struct rollback_guard *floors)
+static void grow(struct rollback_guard *guard)
 {
-    struct rollback_guard old = *floors;
-    if (floors->count * 4 < floors->slot_count * 3)
+    struct rollback_guard old = *guard;
+    if (guard->count * 4 < guard->slot_count * 3)
         return;
-    floors->slot_count = MAX_OF(old.slot_count * 2, (size_t)SLOT_COUNT_MIN);
-    floors->slots = base_alloc(floors->slot_count, sizeof(struct rollback_entry *));
-    floors->by_id = base_alloc(floors->slot_count, sizeof(struct rollback_entry *));
+    guard->slot_count = MAX_OF(old.slot_count * 2, (size_t)SLOT_COUNT_MIN);
+    guard->slots = base_alloc(guard->slot_count, sizeof(struct rollback_entry *));
+    guard->by_id = base_alloc(guard->slot_count, sizeof(struct rollback_entry *));
     for (size_t i = 0; i < old.slot_count; i++) {
         if (!old.slots[i])
             continue;
-        floors->slots[find_slot(floors, old.slots[i]->job)] = old.slots[i];
-        link_id(floors, old.slots[i]);
+        guard->slots[find_slot(guard, old.slots[i]->job)] = old.slots[i];
+        link_id(guard, old.slots[i]);
     }
     free(old.slots);
     free(old.by_id);
 }
 
-static struct rollback_entry *find(const struct rollback_guard *floors, const uint8_t job[16])
+static struct rollback_entry *find(const struct rollback_guard *guard, const uint8_t job[16])
 {
-    return floors->slot_count ? floors->slots[find_slot(floors, job)] : NULL;
+    return guard->slot_count ? guard->slots[find_slot(guard, job)] : NULL;
 }
 
 // Returns the job's entry, creating it if necessary, or NULL if the table is full.
-static struct rollback_entry *get(struct rollback_guard *floors, const uint8_t job[16])
+static struct rollback_entry *get(struct rollback_guard *guard, const uint8_t job[16])
 {
-    struct rollback_entry *floor = find(floors, job);
-    if (floor || floors->count >= LIMIT_JOB_COUNT_MAX)
+    struct rollback_entry *floor = find(guard, job);
+    if (floor || guard->count >= LIMIT_JOB_COUNT_MAX)
         return floor;
-    grow(floors);
+    grow(guard);
     floor = base_alloc(1, sizeof *floor);
     memcpy(floor->job, job, 16);
-    floors->slots[find_slot(floors, job)] = floor;
-    link_id(floors, floor);
-    floors->count++;
+    guard->slots[find_slot(guard, job)] = floor;
+    link_id(guard, floor);
+    guard->count++;
     return floor;
 }
 
-static struct rollback_entry *get_named(struct rollback_guard *floors, const char *namespace_name,
+static struct rollback_entry *get_named(struct rollback_guard *guard, const char *namespace_name,
                                         const char *name)
 {
     uint8_t job[16];
     hash_name(namespace_name, name, job);
-    return get(floors, job);
+    return get(guard, job);
 }
 
-const struct rollback_entry *rollback_find(const struct rollback_guard *floors, const char *namespace_name,
+const struct rollback_entry *rollback_find(const struct rollback_guard *guard, const char *namespace_name,
                                            const char *name)
 {
     uint8_t job[16];
     hash_name(namespace_name, name, job);
-    return find(floors, job);
+    return find(guard, job);
 }
 
-bool rollback_has_definition(const struct rollback_guard *floors, const struct hash *id)
+bool rollback_has_definition(const struct rollback_guard *guard, const struct hash *id)
 {
-    if (!floors->slot_count)
+    if (!guard->slot_count)
         return false;
-    const struct rollback_entry *floor = *find_list(floors, id);
+    const struct rollback_entry *floor = *find_list(guard, id);
     while (floor && !hash_equal(&floor->definition.by.id, id))
         floor = floor->next_by_id;
     return floor && floor->definition.incarnation;
@@ -281,12 +281,12 @@ static void decode_pauses(struct reader *reader, struct rollback_entry *floor)
 // Loads one entry from the file, replacing any earlier entry for the same job.
 static void load_entry(void *context, struct bytes payload)
 {
-    struct rollback_guard *floors = context;
+    struct rollback_guard *guard = context;
     uint8_t job[16];
     struct reader reader = reader_of(payload);
     uint8_t format = reader_u8(&reader);
     reader_copy(&reader, job, sizeof job);
-    struct rollback_entry *floor = format == FORMAT ? get(floors, job) : NULL;
+    struct rollback_entry *floor = format == FORMAT ? get(guard, job) : NULL;
     if (!floor)
         return;
     struct rollback_definition definition;
@@ -297,7 +297,7 @@ static void load_entry(void *context, struct bytes payload)
     definition.version = reader_u64(&reader);
     definition.stamp = reader_u64(&reader);
     read_signed(&reader, &definition.by);
-    set_definition(floors, floor, &definition);
+    set_definition(guard, floor, &definition);
     decode_pauses(&reader, floor);
 }
 
@@ -310,52 +310,52 @@ static int append(struct append_log *log, const struct rollback_entry *floor)
 
 static void write_compacted(void *context, struct append_log *fresh)
 {
-    const struct rollback_guard *floors = context;
+    const struct rollback_guard *guard = context;
     CLEANUP(buffer_deinit) struct buffer out = {0};
-    for (size_t i = 0; i < floors->slot_count; i++) {
-        if (!floors->slots[i])
+    for (size_t i = 0; i < guard->slot_count; i++) {
+        if (!guard->slots[i])
             continue;
         buffer_clear(&out);
-        encode(floors->slots[i], &out);
+        encode(guard->slots[i], &out);
         append_log_append_buffered(fresh, buffer_view(&out));
     }
 }
 
-int rollback_open(struct rollback_guard *floors, int directory)
+int rollback_open(struct rollback_guard *guard, int directory)
 {
-    *floors = (struct rollback_guard){.log.fd = -1};
-    int r = append_log_open(&floors->log, directory, "floors", load_entry, floors);
+    *guard = (struct rollback_guard){.log.fd = -1};
+    int r = append_log_open(&guard->log, directory, "floors", load_entry, guard);
     if (r != 0)
-        rollback_close(floors);
-    floors->compact_at_bytes = MAX_OF(floors->log.size_bytes * 2, (uint64_t)COMPACT_SIZE_MIN);
+        rollback_close(guard);
+    guard->compact_at_bytes = MAX_OF(guard->log.size_bytes * 2, (uint64_t)COMPACT_SIZE_MIN);
     return r;
 }
 
-void rollback_close(struct rollback_guard *floors)
+void rollback_close(struct rollback_guard *guard)
 {
-    for (size_t i = 0; i < floors->slot_count; i++) {
-        if (!floors->slots[i])
+    for (size_t i = 0; i < guard->slot_count; i++) {
+        if (!guard->slots[i])
             continue;
-        free(floors->slots[i]->pauses);
-        free(floors->slots[i]->lifts);
-        free(floors->slots[i]);
+        free(guard->slots[i]->pauses);
+        free(guard->slots[i]->lifts);
+        free(guard->slots[i]);
     }
-    free(floors->slots);
-    free(floors->by_id);
-    append_log_close(&floors->log);
-    *floors = (struct rollback_guard){.log = {.fd = -1, .failed = true}};
+    free(guard->slots);
+    free(guard->by_id);
+    append_log_close(&guard->log);
+    *guard = (struct rollback_guard){.log = {.fd = -1, .failed = true}};
 }
 
-int rollback_sync(struct rollback_guard *floors)
+int rollback_sync(struct rollback_guard *guard)
 {
     // If compaction fails, the old file is still valid and is synced instead.
-    if (floors->log.size_bytes > floors->compact_at_bytes) {
-        int r = append_log_replace(&floors->log, write_compacted, floors);
-        floors->compact_at_bytes = MAX_OF(floors->log.size_bytes * 2, (uint64_t)COMPACT_SIZE_MIN);
+    if (guard->log.size_bytes > guard->compact_at_bytes) {
+        int r = append_log_replace(&guard->log, write_compacted, guard);
+        guard->compact_at_bytes = MAX_OF(guard->log.size_bytes * 2, (uint64_t)COMPACT_SIZE_MIN);
         if (r == 0)
             return 0;
     }
-    return append_log_sync(&floors->log);
+    return append_log_sync(&guard->log);
 }
 
 // --- applying records ---
@@ -371,14 +371,14 @@ static int compare(const struct rollback_definition *a, const struct rollback_de
     return memcmp(a->by.id.b, b->by.id.b, sizeof a->by.id.b);
 }
 
-int rollback_define(struct rollback_guard *floors, const struct definition *definition,
+int rollback_define(struct rollback_guard *guard, const struct definition *definition,
                     const struct rollback_signed *by)
 {
     const struct rollback_definition candidate = {.incarnation = definition->incarnation,
                                                   .version = definition->version,
                                                   .stamp = definition->stamp,
                                                   .by = *by};
-    struct rollback_entry *floor = get_named(floors, definition->namespace_name, definition->name);
+    struct rollback_entry *floor = get_named(guard, definition->namespace_name, definition->name);
     if (!floor)
         return ROLLBACK_FULL;
     int order = compare(&candidate, &floor->definition);
@@ -386,22 +386,22 @@ int rollback_define(struct rollback_guard *floors, const struct definition *defi
         return ROLLBACK_KNOWN;
     if (order < 0 || candidate.incarnation < floor->deleted.incarnation)
         return ROLLBACK_SUPERSEDED;
-    set_definition(floors, floor, &candidate);
+    set_definition(guard, floor, &candidate);
     drop_outdated(floor);
-    return append(&floors->log, floor);
+    return append(&guard->log, floor);
 }
 
-int rollback_delete(struct rollback_guard *floors, const struct removal *removal,
+int rollback_delete(struct rollback_guard *guard, const struct removal *removal,
                     const struct rollback_signed *by)
 {
-    struct rollback_entry *floor = get_named(floors, removal->namespace_name, removal->name);
+    struct rollback_entry *floor = get_named(guard, removal->namespace_name, removal->name);
     if (!floor)
         return ROLLBACK_FULL;
     if (removal->incarnation <= floor->deleted.incarnation)
         return removal->incarnation == floor->deleted.incarnation ? ROLLBACK_KNOWN : ROLLBACK_SUPERSEDED;
     floor->deleted = (struct rollback_delete){removal->incarnation, *by};
     drop_outdated(floor);
-    return append(&floors->log, floor);
+    return append(&guard->log, floor);
 }
 
 static int add_pause(struct rollback_entry *floor, const struct pause *pause,
@@ -437,25 +437,25 @@ static int add_lifts(struct rollback_entry *floor, const struct pause *resume,
     return outcome;
 }
 
-int rollback_pause(struct rollback_guard *floors, const struct pause *pause, const struct rollback_signed *by)
+int rollback_pause(struct rollback_guard *guard, const struct pause *pause, const struct rollback_signed *by)
 {
-    struct rollback_entry *floor = get_named(floors, pause->namespace_name, pause->name);
+    struct rollback_entry *floor = get_named(guard, pause->namespace_name, pause->name);
     if (!floor)
         return ROLLBACK_FULL;
     if (pause->incarnation < rollback_incarnation(floor))
         return ROLLBACK_SUPERSEDED;
     int outcome = pause->lift_count ? add_lifts(floor, pause, by) : add_pause(floor, pause, by);
-    return outcome ? outcome : append(&floors->log, floor);
+    return outcome ? outcome : append(&guard->log, floor);
 }
 
 // --- applying revocations ---
 
-static bool recheck(struct rollback_guard *floors, struct rollback_entry *floor,
+static bool recheck(struct rollback_guard *guard, struct rollback_entry *floor,
                     const struct authority_log *log)
 {
     bool changed = drop(floor, (struct drop_filter){.log = log});
     if (floor->definition.incarnation && is_void(log, &floor->definition.by)) {
-        set_definition(floors, floor, &(struct rollback_definition){0});
+        set_definition(guard, floor, &(struct rollback_definition){0});
         changed = true;
     }
     if (floor->deleted.incarnation && is_void(log, &floor->deleted.by)) {
@@ -467,11 +467,11 @@ static bool recheck(struct rollback_guard *floors, struct rollback_entry *floor,
     return changed;
 }
 
-int rollback_recheck(struct rollback_guard *floors, const struct authority_log *log)
+int rollback_recheck(struct rollback_guard *guard, const struct authority_log *log)
 {
     int r = 0;
-    for (size_t i = 0; r == 0 && i < floors->slot_count; i++)
-        if (floors->slots[i] && recheck(floors, floors->slots[i], log))
-            r = append(&floors->log, floors->slots[i]);
+    for (size_t i = 0; r == 0 && i < guard->slot_count; i++)
+        if (guard->slots[i] && recheck(guard, guard->slots[i], log))
+            r = append(&guard->log, guard->slots[i]);
     return r;
 }

@@ -74,28 +74,28 @@ struct rollback_guard {
     uint64_t compact_at_bytes;
 };
 
-int rollback_open(struct rollback_guard *floors, int directory) WARN_UNUSED;
-void rollback_close(struct rollback_guard *floors); // safe after a failed open
+int rollback_open(struct rollback_guard *guard, int directory) WARN_UNUSED;
+void rollback_close(struct rollback_guard *guard); // safe after a failed open
 
 // Returns the state of a job, or NULL if the name is unknown.
-const struct rollback_entry *rollback_find(const struct rollback_guard *floors, const char *namespace_name,
+const struct rollback_entry *rollback_find(const struct rollback_guard *guard, const char *namespace_name,
                                            const char *name);
 // Returns true if `id` is the current definition of some job, which implies that its signature was verified.
-bool rollback_has_definition(const struct rollback_guard *floors, const struct hash *id);
+bool rollback_has_definition(const struct rollback_guard *guard, const struct hash *id);
 uint64_t rollback_incarnation(
     const struct rollback_entry *floor); // odd if the job exists, even if deleted, 0 if unknown
 bool rollback_is_paused(const struct rollback_entry *floor, int64_t wall_ms);
 
-int rollback_define(struct rollback_guard *floors, const struct definition *definition,
+int rollback_define(struct rollback_guard *guard, const struct definition *definition,
                     const struct rollback_signed *by) WARN_UNUSED;
-int rollback_delete(struct rollback_guard *floors, const struct removal *removal,
+int rollback_delete(struct rollback_guard *guard, const struct removal *removal,
                     const struct rollback_signed *by) WARN_UNUSED;
-int rollback_pause(struct rollback_guard *floors, const struct pause *pause,
+int rollback_pause(struct rollback_guard *guard, const struct pause *pause,
                    const struct rollback_signed *by) WARN_UNUSED; // also applies resumes
 
 // Removes the records that a change of the authority log has made void. Returns 0 or -errno.
-int rollback_recheck(struct rollback_guard *floors, const struct authority_log *log) WARN_UNUSED;
+int rollback_recheck(struct rollback_guard *guard, const struct authority_log *log) WARN_UNUSED;
 // Syncs changes to disk, and compacts the file when it has grown too large. Returns 0 or -errno.
-int rollback_sync(struct rollback_guard *floors) WARN_UNUSED;
+int rollback_sync(struct rollback_guard *guard) WARN_UNUSED;
 
 #endif

@@ -17,10 +17,10 @@ void proofs_deinit(struct proofs *shown)
     for (size_t i = 0; i < shown->event_count; i++)
         buffer_deinit(&shown->events[i].data);
     for (size_t i = 0; i < shown->cause_count; i++)
-        cause_deinit(&shown->causes[i]);
+        cause_deinit(&shown->sources[i]);
     free(shown->requests);
     free(shown->events);
-    free(shown->causes);
+    free(shown->sources);
     *shown = (struct proofs){0};
 }
 
@@ -82,20 +82,20 @@ void proofs_add_event(struct proofs *shown, const struct proofs_event *event)
 struct proofs_cause *proofs_find_cause(const struct proofs *shown, const struct hash *cause)
 {
     for (size_t i = shown->cause_count; i > 0; i--)
-        if (hash_equal(&shown->causes[i - 1].cause, cause))
-            return &shown->causes[i - 1];
+        if (hash_equal(&shown->sources[i - 1].cause, cause))
+            return &shown->sources[i - 1];
     return NULL;
 }
 
 static struct proofs_cause *add_cause(struct proofs *shown, const struct hash *cause)
 {
     if (shown->cause_count == PROOFS_CAUSE_COUNT_MAX) {
-        cause_deinit(&shown->causes[0]);
-        SORTED_REMOVE(shown->causes, shown->cause_count, 0);
+        cause_deinit(&shown->sources[0]);
+        SORTED_REMOVE(shown->sources, shown->cause_count, 0);
     }
-    *APPEND(shown->causes, shown->cause_count, shown->cause_capacity) =
+    *APPEND(shown->sources, shown->cause_count, shown->cause_capacity) =
         (struct proofs_cause){.cause = *cause};
-    return &shown->causes[shown->cause_count - 1];
+    return &shown->sources[shown->cause_count - 1];
 }
 
 void proofs_add_result(struct proofs *shown, const struct hash *cause, uint8_t index,

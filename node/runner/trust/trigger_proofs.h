@@ -50,8 +50,8 @@ struct proofs {
     size_t request_count, request_capacity;
     struct proofs_event *events; // owned
     size_t event_count, event_capacity;
-    size_t oldest_event;         // index of the next event to evict
-    struct proofs_cause *causes; // owned, oldest first
+    size_t oldest_event;          // index of the next event to evict
+    struct proofs_cause *sources; // owned, oldest first
     size_t cause_count, cause_capacity;
 };
 

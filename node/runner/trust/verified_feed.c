@@ -11,7 +11,7 @@
 enum { OTHER_RECORD_COUNT_MAX = 16384 };
 
 struct input { // state while one record is processed
-    struct verified_records *evidence;
+    struct verified_records *verified;
     struct envelope envelope;
     struct arena arena; // holds the decoded body
     struct verified_answer answer;
@@ -25,11 +25,11 @@ static int refuse(struct input *input, const char *why)
     return 0;
 }
 
-static const struct public_key *find_key(const struct verified_records *evidence,
+static const struct public_key *find_key(const struct verified_records *verified,
                                          const struct node_id *signer)
 {
-    const struct public_key *key = authority_log_find_key(&evidence->authority, signer);
-    const struct directory_node *node = key ? NULL : verified_node(evidence, signer);
+    const struct public_key *key = authority_log_find_key(&verified->authority, signer);
+    const struct directory_node *node = key ? NULL : verified_node(verified, signer);
     return key ? key : node ? &node->key : NULL;
 }
 
@@ -37,66 +37,66 @@ static const struct public_key *find_key(const struct verified_records *evidence
 
 static int feed_authority(struct input *input)
 {
-    struct verified_records *evidence = input->evidence;
+    struct verified_records *verified = input->verified;
     uint64_t needed;
-    int outcome = authority_log_add(&evidence->authority, input->envelope.whole, &needed);
+    int outcome = authority_log_add(&verified->authority, input->envelope.whole, &needed);
     if (outcome == AUTHORITY_LOG_KNOWN)
         return 0;
     if (outcome != 0 && outcome != AUTHORITY_LOG_FORK)
         return refuse(input, authority_log_outcome_text(outcome));
-    int r = append_log_append(&evidence->authority_file, input->envelope.whole);
-    directory_recheck(&evidence->directory, &evidence->authority);
-    directory_recheck(&evidence->others, &evidence->authority);
-    return r ? r : rollback_recheck(&evidence->rollback, &evidence->authority);
+    int r = append_log_append(&verified->authority_file, input->envelope.whole);
+    directory_recheck(&verified->directory, &verified->authority);
+    directory_recheck(&verified->others, &verified->authority);
+    return r ? r : rollback_recheck(&verified->rollback, &verified->authority);
 }
 
 // Returns true if the envelope is an operator-signed node record for this node.
 static bool is_about_us(struct input *input)
 {
-    const struct verified_records *evidence = input->evidence;
+    const struct verified_records *verified = input->verified;
     const struct envelope *envelope = &input->envelope;
-    const struct public_key *key = authority_log_find_key(&evidence->authority, &envelope->signer);
+    const struct public_key *key = authority_log_find_key(&verified->authority, &envelope->signer);
     struct node_record record;
     return envelope->kind == ENVELOPE_NODE && key &&
-           envelope_verify(envelope, &evidence->pin.fleet, key, NULL) == 0 &&
+           envelope_verify(envelope, &verified->pin.fleet, key, NULL) == 0 &&
            node_record_decode(envelope->body, &input->arena, &record) == 0 &&
-           memcmp(&record.node_key, &evidence->pin.node_key, sizeof record.node_key) == 0;
+           memcmp(&record.node_key, &verified->pin.node_key, sizeof record.node_key) == 0;
 }
 
 // Adds a record to the directory of other nodes. The directory is cleared when full, which is safe because a
 // node's proof is resent with each of its events.
-static void feed_other(struct verified_records *evidence, const struct envelope *envelope, bool is_verified)
+static void feed_other(struct verified_records *verified, const struct envelope *envelope, bool is_verified)
 {
-    if (evidence->others.records.count >= OTHER_RECORD_COUNT_MAX) {
-        directory_deinit(&evidence->others);
-        directory_init(&evidence->others);
+    if (verified->others.records.count >= OTHER_RECORD_COUNT_MAX) {
+        directory_deinit(&verified->others);
+        directory_init(&verified->others);
     }
     if (is_verified)
-        (void)!directory_restore(&evidence->others, &evidence->authority, envelope->whole);
+        (void)!directory_restore(&verified->others, &verified->authority, envelope->whole);
     else
-        (void)!directory_add(&evidence->others, &evidence->authority, envelope->whole);
+        (void)!directory_add(&verified->others, &verified->authority, envelope->whole);
     struct record_id dropped;
-    while (directory_pop_dropped(&evidence->others, &dropped)) {
+    while (directory_pop_dropped(&verified->others, &dropped)) {
         // These records are not on disk, so there is nothing to delete.
     }
 }
 
 static int feed_node(struct input *input)
 {
-    struct verified_records *evidence = input->evidence;
+    struct verified_records *verified = input->verified;
     const struct envelope *envelope = &input->envelope;
     const struct directory_record *kept =
-        directory_find_record(&evidence->directory, &(struct record_id){input->answer.record});
+        directory_find_record(&verified->directory, &(struct record_id){input->answer.record});
     bool is_kept = kept && bytes_equal(directory_record_bytes(kept), envelope->whole);
-    feed_other(evidence, envelope, is_kept);
-    if (is_kept || (verified_self(evidence) && !is_about_us(input)))
+    feed_other(verified, envelope, is_kept);
+    if (is_kept || (verified_self(verified) && !is_about_us(input)))
         return 0; // the record does not change this node's identity
-    int outcome = directory_add(&evidence->directory, &evidence->authority, envelope->whole);
+    int outcome = directory_add(&verified->directory, &verified->authority, envelope->whole);
     if (outcome == DIRECTORY_KNOWN || outcome == DIRECTORY_OUTDATED)
         return 0;
     if (outcome != 0)
         return refuse(input, directory_outcome_text(outcome));
-    return append_log_append(&evidence->node_file, envelope->whole);
+    return append_log_append(&verified->node_file, envelope->whole);
 }
 
 // --- jobs --------------------------------------------------------------------
@@ -105,7 +105,7 @@ static int feed_node(struct input *input)
 // for an unknown signer.
 static bool is_signed_by(struct input *input, const struct public_key *key)
 {
-    int outcome = key ? envelope_verify(&input->envelope, &input->evidence->pin.fleet, key, NULL) : 0;
+    int outcome = key ? envelope_verify(&input->envelope, &input->verified->pin.fleet, key, NULL) : 0;
     if (!key)
         refuse(input, permission_text(PERMISSION_UNKNOWN));
     else if (outcome != 0)
@@ -117,7 +117,7 @@ static bool is_signed_by(struct input *input, const struct public_key *key)
 // otherwise.
 static bool verify(struct input *input)
 {
-    return is_signed_by(input, authority_log_find_key(&input->evidence->authority, &input->envelope.signer));
+    return is_signed_by(input, authority_log_find_key(&input->verified->authority, &input->envelope.signer));
 }
 
 // Checks the signer's permission for the current record. Refuses the record and returns false if it is
@@ -126,7 +126,7 @@ static bool is_permitted(struct input *input, struct permission_request request)
 {
     request.record = &input->answer.record;
     enum permission permission =
-        permission_check(&input->evidence->authority, &input->envelope.signer, &request);
+        permission_check(&input->verified->authority, &input->envelope.signer, &request);
     if (!permission_is_accepted(permission))
         refuse(input, permission_text(permission));
     return permission_is_accepted(permission);
@@ -142,9 +142,9 @@ static int handle_outcome(struct input *input, int outcome)
 // checks are skipped.
 static int feed_definition(struct input *input, const struct rollback_signed *by)
 {
-    struct verified_records *evidence = input->evidence;
+    struct verified_records *verified = input->verified;
     struct definition definition;
-    bool known = rollback_has_definition(&evidence->rollback, &by->id);
+    bool known = rollback_has_definition(&verified->rollback, &by->id);
     if (!known && !verify(input))
         return 0;
     if (definition_decode(input->envelope.body, &input->arena, &definition) != 0)
@@ -156,9 +156,9 @@ static int feed_definition(struct input *input, const struct rollback_signed *by
                                                .authority_number = definition.authority_number};
     if (!known && !is_permitted(input, request))
         return 0;
-    int outcome = known ? 0 : rollback_define(&evidence->rollback, &definition, by);
+    int outcome = known ? 0 : rollback_define(&verified->rollback, &definition, by);
     if (outcome >= 0)
-        definition_cache_add(&evidence->definitions, &by->id, &input->envelope);
+        definition_cache_add(&verified->definitions, &by->id, &input->envelope);
     return handle_outcome(input, outcome);
 }
 
@@ -173,7 +173,7 @@ static int feed_pause(struct input *input, const struct rollback_signed *by)
                                                .authority_number = pause.authority_number};
     if (!is_permitted(input, request))
         return 0;
-    return handle_outcome(input, rollback_pause(&input->evidence->rollback, &pause, by));
+    return handle_outcome(input, rollback_pause(&input->verified->rollback, &pause, by));
 }
 
 static int feed_delete(struct input *input, const struct rollback_signed *by)
@@ -187,12 +187,12 @@ static int feed_delete(struct input *input, const struct rollback_signed *by)
                                                .authority_number = removal.authority_number};
     if (!is_permitted(input, request))
         return 0;
-    return handle_outcome(input, rollback_delete(&input->evidence->rollback, &removal, by));
+    return handle_outcome(input, rollback_delete(&input->verified->rollback, &removal, by));
 }
 
-static bool is_target(const struct verified_records *evidence, const struct run_request *order)
+static bool is_target(const struct verified_records *verified, const struct run_request *order)
 {
-    return order->target_count == 0 || node_id_is_among(&evidence->self, order->targets, order->target_count);
+    return order->target_count == 0 || node_id_is_among(&verified->self, order->targets, order->target_count);
 }
 
 static int feed_request(struct input *input, const struct rollback_signed *by)
@@ -205,7 +205,7 @@ static int feed_request(struct input *input, const struct rollback_signed *by)
     }
     const struct permission_request request = permission_run_request_request(
         order->namespace_name, order->user, order->stamp, order->authority_number);
-    item.is_for_me = is_target(input->evidence, order);
+    item.is_for_me = is_target(input->verified, order);
     order->targets = NULL;
     order->target_count = 0;
     if (!run_request_changes_command(
@@ -214,7 +214,7 @@ static int feed_request(struct input *input, const struct rollback_signed *by)
         item.arena = (struct arena){0};
     }
     if (is_permitted(input, request) && order->action == RUN_REQUEST_RUN)
-        proofs_add_request(&input->evidence->proofs, &item);
+        proofs_add_request(&input->verified->proofs, &item);
     arena_deinit(&item.arena);
     return 0;
 }
@@ -222,15 +222,15 @@ static int feed_request(struct input *input, const struct rollback_signed *by)
 // Verifies and stores an event. The signer's permission is checked later, when the event triggers a start.
 static int feed_event(struct input *input, const struct rollback_signed *by)
 {
-    struct verified_records *evidence = input->evidence;
-    bool is_of_operator = authority_log_find_operator(&evidence->authority, &by->signer) != NULL;
-    bool is_of_node = !is_of_operator && verified_node(evidence, &by->signer);
+    struct verified_records *verified = input->verified;
+    bool is_of_operator = authority_log_find_operator(&verified->authority, &by->signer) != NULL;
+    bool is_of_node = !is_of_operator && verified_node(verified, &by->signer);
     struct proofs_event item = {.id = by->id, .signer = by->signer, .is_of_node = is_of_node};
-    if (!is_signed_by(input, is_of_operator || is_of_node ? find_key(evidence, &by->signer) : NULL))
+    if (!is_signed_by(input, is_of_operator || is_of_node ? find_key(verified, &by->signer) : NULL))
         return 0;
     if (event_record_decode(input->envelope.body, &input->arena, &item.event) != 0)
         return refuse(input, "the event is malformed");
-    proofs_add_event(&evidence->proofs, &item);
+    proofs_add_event(&verified->proofs, &item);
     return 0;
 }
 
@@ -238,9 +238,9 @@ static int feed_event(struct input *input, const struct rollback_signed *by)
 static int feed(struct input *input)
 {
     const struct envelope *envelope = &input->envelope;
-    const struct public_key *key = find_key(input->evidence, &envelope->signer);
+    const struct public_key *key = find_key(input->verified, &envelope->signer);
     if (key)
-        input->answer.record = envelope_id(envelope, &input->evidence->pin.fleet, key).hash;
+        input->answer.record = envelope_id(envelope, &input->verified->pin.fleet, key).hash;
     const struct rollback_signed by = {input->answer.record, envelope->signer};
     switch (envelope->kind) {
     case ENVELOPE_AUTHORITY:
@@ -270,9 +270,9 @@ static int feed(struct input *input)
     }
 }
 
-int verified_feed(struct verified_records *evidence, struct bytes bytes, struct verified_answer *ret_answer)
+int verified_feed(struct verified_records *verified, struct bytes bytes, struct verified_answer *ret_answer)
 {
-    struct input input = {.evidence = evidence, .answer.ok = true};
+    struct input input = {.verified = verified, .answer.ok = true};
     int malformed = envelope_parse(bytes, &input.envelope);
     int r = malformed ? refuse(&input, envelope_outcome_text(malformed)) : feed(&input);
     if (r != 0) {
@@ -323,7 +323,7 @@ static const char *read_result(const struct envelope *envelope, size_t index, st
 
 // Verifies that a current node of the fleet signed an upstream result. Returns NULL, or the reason for
 // refusing it.
-static const char *verify_result(const struct verified_records *evidence, const struct frame *frame,
+static const char *verify_result(const struct verified_records *verified, const struct frame *frame,
                                  struct proofs_result *ret_end)
 {
     struct envelope envelope;
@@ -332,23 +332,23 @@ static const char *verify_result(const struct verified_records *evidence, const 
         return envelope_outcome_text(malformed);
     if (envelope.kind != ENVELOPE_RESULT && envelope.kind != ENVELOPE_SKIP)
         return "the record is not a result or skip record";
-    const struct directory_node *node = verified_find_node(evidence, &envelope.signer);
+    const struct directory_node *node = verified_find_node(verified, &envelope.signer);
     if (!node)
         return "the record is not signed by a known node";
-    int outcome = envelope_verify(&envelope, &evidence->pin.fleet, &node->key, NULL);
+    int outcome = envelope_verify(&envelope, &verified->pin.fleet, &node->key, NULL);
     if (outcome)
         return envelope_outcome_text(outcome);
     return read_result(&envelope, frame->index, ret_end);
 }
 
-void verified_add_result(struct verified_records *evidence, const struct frame *frame,
+void verified_add_result(struct verified_records *verified, const struct frame *frame,
                          struct verified_answer *ret_answer)
 {
     struct proofs_result end;
-    const char *problem = verify_result(evidence, frame, &end);
+    const char *problem = verify_result(verified, frame, &end);
     *ret_answer = (struct verified_answer){.record = frame->cause, .ok = !problem};
     if (problem)
         ret_answer->reason = reason_make(REASON_RECORD_REFUSED, problem);
     else
-        proofs_add_result(&evidence->proofs, &frame->cause, frame->upstream_index, &end);
+        proofs_add_result(&verified->proofs, &frame->cause, frame->upstream_index, &end);
 }

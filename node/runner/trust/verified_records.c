@@ -50,13 +50,13 @@ struct node_records {
 
 static void load_authority(void *context, struct bytes envelope)
 {
-    struct verified_records *evidence = context;
+    struct verified_records *verified = context;
     uint64_t needed;
-    if (!evidence->authority.genesis_envelope.size)
-        (void)!authority_log_init(&evidence->authority, envelope, &evidence->pin.fleet);
+    if (!verified->authority.genesis_envelope.size)
+        (void)!authority_log_init(&verified->authority, envelope, &verified->pin.fleet);
     else
         // After a gap, the network process resends the missing entries
-        (void)!authority_log_add(&evidence->authority, envelope, &needed);
+        (void)!authority_log_add(&verified->authority, envelope, &needed);
 }
 
 static void load_node(void *context, struct bytes envelope)
@@ -68,14 +68,14 @@ static void load_node(void *context, struct bytes envelope)
 }
 
 // Loads the node records. Some depend on others, so passes repeat until one adds nothing.
-static int open_nodes(struct verified_records *evidence, int directory)
+static int open_nodes(struct verified_records *verified, int directory)
 {
     struct node_records records = {0};
-    int r = append_log_open(&evidence->node_file, directory, "node", load_node, &records);
+    int r = append_log_open(&verified->node_file, directory, "node", load_node, &records);
     for (bool has_added = r == 0; has_added;) {
         has_added = false;
         for (size_t i = 0; i < records.count; i++)
-            has_added |= directory_restore(&evidence->directory, &evidence->authority,
+            has_added |= directory_restore(&verified->directory, &verified->authority,
                                            buffer_view(&records.items[i])) == 0;
     }
     for (size_t i = 0; i < records.count; i++)
@@ -91,90 +91,90 @@ static bool is_open(int r, const char *name, struct reason *ret_reason)
     return r == 0;
 }
 
-static bool open_logs(struct verified_records *evidence, int directory, struct reason *ret_reason)
+static bool open_logs(struct verified_records *verified, int directory, struct reason *ret_reason)
 {
-    int r = append_log_open(&evidence->authority_file, directory, "authority", load_authority, evidence);
+    int r = append_log_open(&verified->authority_file, directory, "authority", load_authority, verified);
     if (!is_open(r, "authority", ret_reason))
         return false;
-    if (!evidence->authority.genesis_envelope.size) {
+    if (!verified->authority.genesis_envelope.size) {
         *ret_reason = reason_make(REASON_AUTHORITY_OTHER_FLEET);
         return false;
     }
     // Recheck the rollback guard, in case a crash came between storing a revocation and applying it.
-    return is_open(open_nodes(evidence, directory), "node", ret_reason) &&
-           is_open(rollback_open(&evidence->rollback, directory), "floors", ret_reason) &&
-           is_open(rollback_recheck(&evidence->rollback, &evidence->authority), "floors", ret_reason);
+    return is_open(open_nodes(verified, directory), "node", ret_reason) &&
+           is_open(rollback_open(&verified->rollback, directory), "floors", ret_reason) &&
+           is_open(rollback_recheck(&verified->rollback, &verified->authority), "floors", ret_reason);
 }
 
-bool verified_open(struct verified_records *evidence, int runner_directory, struct reason *ret_reason)
+bool verified_open(struct verified_records *verified, int runner_directory, struct reason *ret_reason)
 {
-    *evidence = (struct verified_records){.authority_file.fd = -1, .node_file.fd = -1, .rollback.log.fd = -1};
-    directory_init(&evidence->directory);
-    directory_init(&evidence->others);
-    int r = pin_load(runner_directory, &evidence->pin);
+    *verified = (struct verified_records){.authority_file.fd = -1, .node_file.fd = -1, .rollback.log.fd = -1};
+    directory_init(&verified->directory);
+    directory_init(&verified->others);
+    int r = pin_load(runner_directory, &verified->pin);
     if (r == -ENOENT)
         *ret_reason = reason_make(REASON_NODE_NOT_SET_UP);
     else if (r != 0)
         *ret_reason = reason_make(REASON_STATE_FILE_ERROR, "pin", r == -EBADMSG ? "damaged" : strerror(-r));
-    evidence->self = node_id_of(&evidence->pin.node_key);
-    if (r == 0 && open_logs(evidence, runner_directory, ret_reason))
+    verified->self = node_id_of(&verified->pin.node_key);
+    if (r == 0 && open_logs(verified, runner_directory, ret_reason))
         return true;
-    verified_close(evidence);
+    verified_close(verified);
     return false;
 }
 
-void verified_close(struct verified_records *evidence)
+void verified_close(struct verified_records *verified)
 {
-    append_log_close(&evidence->authority_file);
-    append_log_close(&evidence->node_file);
-    authority_log_deinit(&evidence->authority);
-    directory_deinit(&evidence->directory);
-    directory_deinit(&evidence->others);
-    proofs_deinit(&evidence->proofs);
-    rollback_close(&evidence->rollback);
-    definition_cache_deinit(&evidence->definitions);
+    append_log_close(&verified->authority_file);
+    append_log_close(&verified->node_file);
+    authority_log_deinit(&verified->authority);
+    directory_deinit(&verified->directory);
+    directory_deinit(&verified->others);
+    proofs_deinit(&verified->proofs);
+    rollback_close(&verified->rollback);
+    definition_cache_deinit(&verified->definitions);
 }
 
-uint64_t verified_lost_bytes(const struct verified_records *evidence)
+uint64_t verified_lost_bytes(const struct verified_records *verified)
 {
-    const struct append_log *logs[] = {&evidence->authority_file, &evidence->node_file,
-                                       &evidence->rollback.log};
+    const struct append_log *logs[] = {&verified->authority_file, &verified->node_file,
+                                       &verified->rollback.log};
     uint64_t lost = 0;
     for (size_t i = 0; i < COUNT_OF(logs); i++)
         lost += logs[i]->torn_bytes + logs[i]->damaged_bytes;
     return lost;
 }
 
-bool verified_is_unsynced(const struct verified_records *evidence)
+bool verified_is_unsynced(const struct verified_records *verified)
 {
-    return evidence->authority_file.unsynced || evidence->node_file.unsynced ||
-           evidence->rollback.log.unsynced;
+    return verified->authority_file.unsynced || verified->node_file.unsynced ||
+           verified->rollback.log.unsynced;
 }
 
-int verified_sync(struct verified_records *evidence)
+int verified_sync(struct verified_records *verified)
 {
-    int authority = append_log_sync(&evidence->authority_file);
-    int node = append_log_sync(&evidence->node_file);
-    int floors = rollback_sync(&evidence->rollback);
-    return authority ? authority : node ? node : floors;
+    int authority = append_log_sync(&verified->authority_file);
+    int node = append_log_sync(&verified->node_file);
+    int guard = rollback_sync(&verified->rollback);
+    return authority ? authority : node ? node : guard;
 }
 
-const struct directory_node *verified_node(const struct verified_records *evidence, const struct node_id *id)
+const struct directory_node *verified_node(const struct verified_records *verified, const struct node_id *id)
 {
-    const struct directory_node *node = directory_find(&evidence->directory, id);
-    return node ? node : directory_find(&evidence->others, id);
+    const struct directory_node *node = directory_find(&verified->directory, id);
+    return node ? node : directory_find(&verified->others, id);
 }
 
-const struct directory_node *verified_find_node(const struct verified_records *evidence,
+const struct directory_node *verified_find_node(const struct verified_records *verified,
                                                 const struct node_id *id)
 {
     const struct directory *directory =
-        node_id_equal(id, &evidence->self) ? &evidence->directory : &evidence->others;
+        node_id_equal(id, &verified->self) ? &verified->directory : &verified->others;
     const struct directory_node *node = directory_find(directory, id);
     return node && !node->is_revoked ? node : NULL;
 }
 
-const struct directory_node *verified_self(const struct verified_records *evidence)
+const struct directory_node *verified_self(const struct verified_records *verified)
 {
-    return directory_find(&evidence->directory, &evidence->self);
+    return directory_find(&verified->directory, &verified->self);
 }

@@ -57,29 +57,29 @@ struct verified_initial {
 int verified_create(int runner_directory, const struct verified_initial *first) WARN_UNUSED;
 
 // Loads the files in DIR/runner. Returns false, with a reason, if one is missing or damaged.
-bool verified_open(struct verified_records *evidence, int runner_directory,
+bool verified_open(struct verified_records *verified, int runner_directory,
                    struct reason *ret_reason) WARN_UNUSED;
-void verified_close(struct verified_records *evidence); // safe after a failed open
+void verified_close(struct verified_records *verified); // safe after a failed open
 // Returns the number of bytes skipped as corrupt or truncated when the files were opened.
-uint64_t verified_lost_bytes(const struct verified_records *evidence);
+uint64_t verified_lost_bytes(const struct verified_records *verified);
 
 // Verifies and stores one record; `ret_answer` says whether it was accepted. Returns 0, or -errno on a write
 // error.
-int verified_feed(struct verified_records *evidence, struct bytes envelope,
+int verified_feed(struct verified_records *verified, struct bytes envelope,
                   struct verified_answer *ret_answer);
 // Verifies and stores the upstream result in a FRAME_PROOF.
-void verified_add_result(struct verified_records *evidence, const struct frame *frame,
+void verified_add_result(struct verified_records *verified, const struct frame *frame,
                          struct verified_answer *ret_answer);
 // Returns a verified, unrevoked node of the fleet, or NULL.
-const struct directory_node *verified_find_node(const struct verified_records *evidence,
+const struct directory_node *verified_find_node(const struct verified_records *verified,
                                                 const struct node_id *id);
-bool verified_is_unsynced(const struct verified_records *evidence);
+bool verified_is_unsynced(const struct verified_records *verified);
 // Syncs all accepted records to disk. Returns 0 or -errno.
-int verified_sync(struct verified_records *evidence) WARN_UNUSED;
+int verified_sync(struct verified_records *verified) WARN_UNUSED;
 
 // Returns a verified node, even a revoked one, or NULL.
-const struct directory_node *verified_node(const struct verified_records *evidence, const struct node_id *id);
+const struct directory_node *verified_node(const struct verified_records *verified, const struct node_id *id);
 // Returns this node's directory entry, or NULL if no record proves it yet; it then matches no job.
-const struct directory_node *verified_self(const struct verified_records *evidence);
+const struct directory_node *verified_self(const struct verified_records *verified);
 
 #endif

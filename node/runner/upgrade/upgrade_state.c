@@ -49,16 +49,16 @@ static void limits(struct wire *wire, struct run_limits *member)
     wire_bool(wire, &member->has_outsiders);
 }
 
-static void agent_part(struct wire *wire, const struct upgrade_state *bequest)
+static void agent_part(struct wire *wire, const struct upgrade_state *upgrade)
 {
-    WIRE_NUMBER(wire, bequest->dir->directory, 4);
-    WIRE_NUMBER(wire, bequest->dir->runner, 4);
-    WIRE_NUMBER(wire, bequest->dir->net, 4);
-    WIRE_NUMBER(wire, bequest->dir->lock, 4);
-    WIRE_NUMBER(wire, bequest->dir->network_user, 4);
-    WIRE_NUMBER(wire, bequest->dir->network_group, 4);
-    WIRE_NUMBER(wire, *bequest->control, 4);
-    WIRE_NUMBER(wire, *bequest->requester, 4);
+    WIRE_NUMBER(wire, upgrade->dir->directory, 4);
+    WIRE_NUMBER(wire, upgrade->dir->runner, 4);
+    WIRE_NUMBER(wire, upgrade->dir->net, 4);
+    WIRE_NUMBER(wire, upgrade->dir->lock, 4);
+    WIRE_NUMBER(wire, upgrade->dir->network_user, 4);
+    WIRE_NUMBER(wire, upgrade->dir->network_group, 4);
+    WIRE_NUMBER(wire, *upgrade->control, 4);
+    WIRE_NUMBER(wire, *upgrade->requester, 4);
 }
 
 static void shared_part(struct wire *wire, struct run_limits_shared *shared)
@@ -142,13 +142,13 @@ static size_t open_part(struct wire *wire, enum part kind)
         close_part(wire, begin);                                                                             \
     } while (0)
 
-void upgrade_state_encode(const struct upgrade_state *bequest, struct buffer *out)
+void upgrade_state_encode(const struct upgrade_state *upgrade, struct buffer *out)
 {
     struct wire writing = wire_writing(out), *wire = &writing;
-    struct processes *processes = bequest->processes;
-    struct watchers *watches = bequest->watchers;
+    struct processes *processes = upgrade->processes;
+    struct watchers *watches = upgrade->watchers;
     buffer_add_u32(out, UPGRADE_STATE_FORMAT_MAX);
-    ADD_PART(wire, PART_AGENT, agent_part(wire, bequest));
+    ADD_PART(wire, PART_AGENT, agent_part(wire, upgrade));
     ADD_PART(wire, PART_SHARED, shared_part(wire, &processes->shared));
     for (size_t i = 0; i < processes->shared.tree.dying_count; i++)
         ADD_PART(wire, PART_DYING, buffer_add_u64(out, processes->shared.tree.dying[i]));
@@ -188,27 +188,27 @@ static void read_change(struct wire *wire, struct watchers *watches)
         *APPEND(watches->changes, watches->change_count, watches->change_capacity) = change;
 }
 
-static bool read_part(uint8_t kind, struct bytes members, const struct upgrade_state *bequest)
+static bool read_part(uint8_t kind, struct bytes members, const struct upgrade_state *upgrade)
 {
     struct wire wire = wire_reading(members);
-    struct run_limits_shared *shared = &bequest->processes->shared;
+    struct run_limits_shared *shared = &upgrade->processes->shared;
     if (kind == PART_AGENT)
-        agent_part(&wire, bequest);
+        agent_part(&wire, upgrade);
     else if (kind == PART_SHARED)
         shared_part(&wire, shared);
     else if (kind == PART_DYING)
         *APPEND(shared->tree.dying, shared->tree.dying_count, shared->tree.dying_capacity) =
             reader_u64(&wire.reader);
     else if (kind == PART_RUN)
-        read_run(&wire, bequest->processes);
+        read_run(&wire, upgrade->processes);
     else if (kind == PART_WATCH)
-        read_watch(&wire, bequest->watchers);
+        read_watch(&wire, upgrade->watchers);
     else if (kind == PART_CHANGE)
-        read_change(&wire, bequest->watchers);
+        read_change(&wire, upgrade->watchers);
     return !wire.failed;
 }
 
-bool upgrade_state_decode(struct bytes input, const struct upgrade_state *bequest)
+bool upgrade_state_decode(struct bytes input, const struct upgrade_state *upgrade)
 {
     struct reader reader = reader_of(input);
     uint32_t format = reader_u32(&reader);
@@ -216,7 +216,7 @@ bool upgrade_state_decode(struct bytes input, const struct upgrade_state *beques
     while (is_good && reader.rest.size) {
         uint8_t kind = reader_u8(&reader);
         struct bytes members = reader_bytes(&reader, reader_u32(&reader));
-        is_good = !reader.failed && read_part(kind, members, bequest);
+        is_good = !reader.failed && read_part(kind, members, upgrade);
     }
     return is_good;
 }
@@ -231,22 +231,22 @@ static void keep_open(const int *descriptors, size_t count, bool keeps)
             (void)fcntl(descriptors[i], F_SETFD, keeps ? 0 : FD_CLOEXEC);
 }
 
-void upgrade_state_keep_open(const struct upgrade_state *bequest, bool keeps)
+void upgrade_state_keep_open(const struct upgrade_state *upgrade, bool keeps)
 {
-    const struct agent_dir *dir = bequest->dir;
+    const struct agent_dir *dir = upgrade->dir;
     const int own[] = {dir->directory,
                        dir->runner,
                        dir->net,
                        dir->lock,
-                       *bequest->control,
-                       *bequest->requester,
-                       bequest->processes->shared.cleanup.pipe};
+                       *upgrade->control,
+                       *upgrade->requester,
+                       upgrade->processes->shared.cleanup.pipe};
     keep_open(own, COUNT_OF(own), keeps);
-    for (size_t i = 0; i < bequest->processes->count; i++) {
-        const struct processes_run *run = bequest->processes->items[i];
+    for (size_t i = 0; i < upgrade->processes->count; i++) {
+        const struct processes_run *run = upgrade->processes->items[i];
         const int ends[] = {run->output, run->errors, run->parent_death.ends[0], run->parent_death.ends[1]};
         keep_open(ends, COUNT_OF(ends), keeps);
     }
-    for (size_t i = 0; i < bequest->watchers->count; i++)
-        keep_open(&bequest->watchers->items[i].output, 1, keeps);
+    for (size_t i = 0; i < upgrade->watchers->count; i++)
+        keep_open(&upgrade->watchers->items[i].output, 1, keeps);
 }

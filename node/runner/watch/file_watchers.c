@@ -12,9 +12,9 @@
 #include "node/os/process_log.h"
 #include "node/runner/exec/spawn.h"
 
-void watchers_init(struct watchers *watches, struct verified_records *evidence, struct child *child)
+void watchers_init(struct watchers *watches, struct verified_records *verified, struct child *child)
 {
-    *watches = (struct watchers){.verified = evidence, .child = child, .ready = epoll_create1(EPOLL_CLOEXEC)};
+    *watches = (struct watchers){.verified = verified, .child = child, .ready = epoll_create1(EPOLL_CLOEXEC)};
 }
 
 // Kills the watcher and closes its pipe. The pid is kept, so that reaping it counts as a crash and triggers

@@ -63,7 +63,7 @@ struct watchers {
     int ready;           // epoll descriptor for all watcher pipes, or -1
 };
 
-void watchers_init(struct watchers *watches, struct verified_records *evidence, struct child *child);
+void watchers_init(struct watchers *watches, struct verified_records *verified, struct child *child);
 void watchers_deinit(struct watchers *watches); // kills all watchers
 // Adopts a watcher from before a hot upgrade (upgrade_state.h). It is soon replaced without missing a change
 // (watch.h).

@@ -512,13 +512,15 @@ void __wrap_admission_give_up(struct schedule *schedule, struct job *job, const 
         __real_admission_give_up(schedule, job, pending);
 }
 
-WRAP(void, permit_table_set_members, struct permit_table *book, const struct node_id *ids, size_t count);
+WRAP(void, permit_table_set_members, struct permit_table *permit_table, const struct node_id *ids,
+     size_t count);
 
-void __wrap_permit_table_set_members(struct permit_table *book, const struct node_id *ids, size_t count)
+void __wrap_permit_table_set_members(struct permit_table *permit_table, const struct node_id *ids,
+                                     size_t count)
 {
-    __real_permit_table_set_members(book, ids, count);
-    for (size_t i = 0; is_planted(NO_PERMIT_SURVEY) && i < book->count; i++)
-        book->rows[i].stage = PERMIT_TABLE_SYNCED;
+    __real_permit_table_set_members(permit_table, ids, count);
+    for (size_t i = 0; is_planted(NO_PERMIT_SURVEY) && i < permit_table->count; i++)
+        permit_table->rows[i].stage = PERMIT_TABLE_SYNCED;
 }
 
 WRAP(void, permits_add, struct permits *permits, const struct job *job, struct queue_entry *entry,

@@ -455,13 +455,13 @@ static size_t sign_chain(struct support_envelope *records)
     for (uint8_t i = 0; i < CHAIN; i++) {
         uint8_t by = (uint8_t)(FIRST + i), next = (uint8_t)(by + 1);
         struct envelope_signer inviter = support_signer(&trust.fleet, by);
-        struct envelope_signer joiner = support_signer(&trust.fleet, next);
+        struct envelope_signer join_client = support_signer(&trust.fleet, next);
         struct invite invite = an_invite(by);
         records[count] = support_sign_invite(&alice, &invite);
         struct admission admission = an_admission(&records[count], 0, next);
         admission.at_ms -= 1000 * i; // later admissions get earlier timestamps
         records[count + 1] = support_sign_admission(&inviter, &admission);
-        records[count + 2] = support_sign_keys(&joiner, &records[count + 1].id, 1);
+        records[count + 2] = support_sign_keys(&join_client, &records[count + 1].id, 1);
         count += 3;
     }
     return count;

@@ -35,7 +35,7 @@ static void connect_upper(struct support_core *core)
                                    .jobs = &core->jobs,
                                    .ledger = &core->ledger,
                                    .answers = &core->answers,
-                                   .causes = &core->causes,
+                                   .sources = &core->sources,
                                    .runs = &core->runs,
                                    .schedule = &core->schedule,
                                    .takeovers = &core->takeovers};
@@ -58,13 +58,13 @@ static void connect(struct support_core *core)
     core->ledger =
         (struct ledger){.self = self, .fleet = &core->fleet, .net = &core->net, .jobs = &core->jobs};
     core->answers.self = self;
-    core->causes = (struct trigger_sources){
+    core->sources = (struct trigger_sources){
         .self = self, .fleet = &core->fleet, .jobs = &core->jobs, .ledger = &core->ledger};
     core->runs = (struct runs){.self = self,
                                .jobs = &core->jobs,
                                .ledger = &core->ledger,
                                .answers = &core->answers,
-                               .causes = &core->causes};
+                               .sources = &core->sources};
     core->permits = (struct permits){.jobs = &core->jobs};
     core->schedule = (struct schedule){.self = self,
                                        .fleet = &core->fleet,
@@ -72,7 +72,7 @@ static void connect(struct support_core *core)
                                        .jobs = &core->jobs,
                                        .ledger = &core->ledger,
                                        .answers = &core->answers,
-                                       .causes = &core->causes,
+                                       .sources = &core->sources,
                                        .runs = &core->runs,
                                        .permits = &core->permits};
     connect_upper(core);
@@ -163,11 +163,11 @@ void support_core_deinit(struct support_core *core)
     coalesce_deinit(&core->runs.held);
     runs_deinit(&core->runs);
     orphans_deinit(&core->schedule.orphans);
-    remote_dispatch_deinit(&core->schedule.handover);
+    remote_dispatch_deinit(&core->schedule.remote);
     permits_deinit(&core->permits);
     answers_deinit(&core->answers);
-    completions_deinit(&core->causes.completions);
-    member_events_deinit(&core->causes.member_events);
+    completions_deinit(&core->sources.completions);
+    member_events_deinit(&core->sources.member_events);
     owners_deinit(&core->jobs.owners);
     jobs_deinit(&core->jobs);
     ledger_writer_deinit(&core->ledger.writer);

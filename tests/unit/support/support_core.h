@@ -29,7 +29,7 @@ struct support_core {
     struct jobs jobs;
     struct ledger ledger;
     struct answers answers;
-    struct trigger_sources causes;
+    struct trigger_sources sources;
     struct runs runs;
     struct permits permits;
     struct schedule schedule;

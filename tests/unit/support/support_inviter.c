@@ -151,12 +151,12 @@ void inviter_deinit(struct inviter *inviter)
     buffer_deinit(&inviter->replies);
 }
 
-void inviter_connect(struct inviter *inviter, struct join_client *joiner, const struct agent_keys *keys,
+void inviter_connect(struct inviter *inviter, struct join_client *join_client, const struct agent_keys *keys,
                      const char *name)
 {
     struct join_client_options options = {.token = &inviter->token, .keys = keys, .name = name};
     options.one_time.b[0] = (uint8_t)inviter->next_stream;
-    join_client_init(joiner, &options);
+    join_client_init(join_client, &options);
     inviter->caller = inviter->next_stream;
     inviter->next_stream += 2;
     inviter->has_closed = false;
@@ -167,9 +167,9 @@ void inviter_connect(struct inviter *inviter, struct join_client *joiner, const 
     step(inviter, &event);
 }
 
-void inviter_receive(struct inviter *inviter, struct join_client *joiner)
+void inviter_receive(struct inviter *inviter, struct join_client *join_client)
 {
-    struct buffer *output = join_client_output(joiner);
+    struct buffer *output = join_client_output(join_client);
     struct event event = {.kind = EVENT_STREAM_BYTES};
     event.is.stream.stream = inviter->caller;
     event.is.stream.data = buffer_view(output);
@@ -187,14 +187,14 @@ struct buffer inviter_take_replies(struct inviter *inviter)
     return replies;
 }
 
-int inviter_exchange(struct inviter *inviter, struct join_client *joiner)
+int inviter_exchange(struct inviter *inviter, struct join_client *join_client)
 {
     for (;;) {
-        inviter_receive(inviter, joiner);
+        inviter_receive(inviter, join_client);
         if (!inviter->replies.size)
-            return joiner->outcome;
+            return join_client->outcome;
         struct buffer replies = inviter_take_replies(inviter);
-        join_client_receive(joiner, buffer_view(&replies));
+        join_client_receive(join_client, buffer_view(&replies));
         buffer_deinit(&replies);
     }
 }

@@ -40,15 +40,15 @@ void inviter_load_record(struct inviter *inviter, struct bytes envelope);
 
 // Returns deterministic agent keys derived from `number`.
 struct agent_keys inviter_machine_keys(uint8_t number);
-// Initializes `joiner` and opens its connection to the node.
-void inviter_connect(struct inviter *inviter, struct join_client *joiner, const struct agent_keys *keys,
+// Initializes `join_client` and opens its connection to the node.
+void inviter_connect(struct inviter *inviter, struct join_client *join_client, const struct agent_keys *keys,
                      const char *name);
-// Exchanges messages until the node stops replying. Returns the outcome of `joiner`, or 0 if it is still
+// Exchanges messages until the node stops replying. Returns the outcome of `join_client`, or 0 if it is still
 // waiting.
-int inviter_exchange(struct inviter *inviter, struct join_client *joiner);
+int inviter_exchange(struct inviter *inviter, struct join_client *join_client);
 // Single steps of inviter_exchange(): the first passes the joiner's output to the node, and the second
 // returns the node's replies, which the caller frees.
-void inviter_receive(struct inviter *inviter, struct join_client *joiner);
+void inviter_receive(struct inviter *inviter, struct join_client *join_client);
 struct buffer inviter_take_replies(struct inviter *inviter);
 void inviter_hang_up(struct inviter *inviter);
 

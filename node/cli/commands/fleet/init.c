@@ -156,7 +156,7 @@ static int save_user_keys(const struct setup *setup)
 static int save_node(const struct agent_dir *dir, struct setup *setup)
 {
     struct bytes authority = buffer_view(&setup->authority), node = buffer_view(&setup->node_record);
-    struct node_setup birth = {
+    struct node_setup node_setup = {
         .keys = &setup->node,
         .records = &setup->records,
         .runner = {.pin = {.fleet = setup->fleet, .node_key = agent_keys_node_key(&setup->node)},
@@ -166,8 +166,8 @@ static int save_node(const struct agent_dir *dir, struct setup *setup)
                    .node = &node,
                    .node_count = 1},
     };
-    memcpy(birth.runner.pin.node_name, setup->node_name, NAME_SIZE);
-    return node_setup_save(dir, &birth);
+    memcpy(node_setup.runner.pin.node_name, setup->node_name, NAME_SIZE);
+    return node_setup_save(dir, &node_setup);
 }
 
 // ---- output ----

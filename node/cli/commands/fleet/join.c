@@ -34,9 +34,9 @@ struct joining {
     bool is_chosen; // the name was given with --name
     struct agent_dir dir;
     struct agent_keys keys;
-    struct join_client joiner;
+    struct join_client join_client;
     int socket; // open until our keys record is sent to the inviting node; -1 if closed
-    struct join_verify newcomer;
+    struct join_verify new_node;
     struct buffer keys_record; // signed envelope
     struct record_id keys_id;
     char failures[FAILURES_SIZE]; // error text for each address tried
@@ -154,13 +154,13 @@ static void add_failure(struct joining *joining, const struct address *address, 
              what);
 }
 
-static const char *failure_text(const struct join_client *joiner)
+static const char *failure_text(const struct join_client *join_client)
 {
-    switch (joiner->outcome) {
+    switch (join_client->outcome) {
     case JOIN_CLIENT_IMPOSTOR:
         return "this is not the machine that invited you";
     case JOIN_CLIENT_BROKEN:
-        return stream_outcome_text(joiner->stream_outcome);
+        return stream_outcome_text(join_client->stream_outcome);
     case JOIN_CLIENT_MALFORMED:
         return "this version cannot parse its reply";
     default:
@@ -168,18 +168,18 @@ static const char *failure_text(const struct join_client *joiner)
     }
 }
 
-// Runs the join exchange. Returns 0 once `joiner` has an outcome or the peer closes the connection, or
+// Runs the join exchange. Returns 0 once `join_client` has an outcome or the peer closes the connection, or
 // -errno. The timeout is longer after the handshake, because the inviting node replies only after it has
 // recorded the token's use on disk.
-static int run_exchange(struct join_client *joiner, int socket)
+static int run_exchange(struct join_client *join_client, int socket)
 {
     struct tcp_client_data data = {.size = 1};
-    int error = tcp_client_send(socket, join_client_output(joiner));
-    while (!error && !joiner->outcome && data.size) {
-        bool is_asked = joiner->stream.state == STREAM_OPEN;
+    int error = tcp_client_send(socket, join_client_output(join_client));
+    while (!error && !join_client->outcome && data.size) {
+        bool is_asked = join_client->stream.state == STREAM_OPEN;
         error = tcp_client_receive(socket, is_asked ? ANSWER_MS : LIMIT_HANDSHAKE_MS, &data);
-        if (!error && data.size && join_client_receive(joiner, bytes_of(data.bytes, data.size)) == 0)
-            error = tcp_client_send(socket, join_client_output(joiner));
+        if (!error && data.size && join_client_receive(join_client, bytes_of(data.bytes, data.size)) == 0)
+            error = tcp_client_send(socket, join_client_output(join_client));
     }
     return error;
 }
@@ -198,17 +198,17 @@ static bool try_address(struct joining *joining, const struct address *address)
         return false;
     }
     clock_entropy(options.one_time.b, sizeof options.one_time.b);
-    join_client_deinit(&joining->joiner);
-    join_client_init(&joining->joiner, &options);
+    join_client_deinit(&joining->join_client);
+    join_client_init(&joining->join_client, &options);
     sodium_memzero(&options.one_time, sizeof options.one_time);
-    error = run_exchange(&joining->joiner, joining->socket);
-    int outcome = joining->joiner.outcome;
+    error = run_exchange(&joining->join_client, joining->socket);
+    int outcome = joining->join_client.outcome;
     if (outcome == JOIN_CLIENT_ADMITTED)
         return true;
     close(joining->socket);
     joining->socket = -1;
     if (outcome != JOIN_CLIENT_REFUSED)
-        add_failure(joining, address, error ? strerror(-error) : failure_text(&joining->joiner));
+        add_failure(joining, address, error ? strerror(-error) : failure_text(&joining->join_client));
     return outcome == JOIN_CLIENT_REFUSED;
 }
 
@@ -221,8 +221,8 @@ static int ask_inviter(struct joining *joining)
         return print_failure("cannot join: %s; check that the agent that issued the token is running and "
                              "reachable, and add --at ADDRESS if its address has changed",
                              joining->failures);
-    if (joining->joiner.outcome == JOIN_CLIENT_REFUSED)
-        return print_failure("join refused: %s", joining->joiner.refusal);
+    if (joining->join_client.outcome == JOIN_CLIENT_REFUSED)
+        return print_failure("join refused: %s", joining->join_client.refusal);
     return COMMAND_DONE;
 }
 
@@ -230,9 +230,9 @@ static int verify_reply(struct joining *joining)
 {
     const struct join_verify_claim claim = {.token = &joining->token,
                                             .node_key = agent_keys_node_key(&joining->keys),
-                                            .admission = joining->joiner.admission,
-                                            .records = buffer_view(&joining->joiner.records)};
-    int outcome = join_verify_init(&joining->newcomer, &claim);
+                                            .admission = joining->join_client.admission,
+                                            .records = buffer_view(&joining->join_client.records)};
+    int outcome = join_verify_init(&joining->new_node, &claim);
     if (outcome)
         return print_failure(
             "do not trust the machine that answered: %s; only this machine's keys were saved",
@@ -256,15 +256,15 @@ static void add_seeds(const struct token *token, struct buffer *out)
 // to find them.
 static int save(struct joining *joining)
 {
-    struct join_verify *newcomer = &joining->newcomer;
+    struct join_verify *new_node = &joining->new_node;
     CLEANUP(node_setup_records_deinit) struct node_setup_records records = {0};
     CLEANUP(buffer_deinit) struct buffer seeds = {0};
     node_setup_add_record(&records, &joining->keys_id.hash, buffer_view(&joining->keys_record));
-    for (size_t i = 0; i < newcomer->member_count; i++)
-        node_setup_add_member(&records, newcomer->members[i]);
+    for (size_t i = 0; i < new_node->member_count; i++)
+        node_setup_add_member(&records, new_node->members[i]);
     add_seeds(&joining->token, &seeds);
     return node_setup_save_member(&joining->dir,
-                                  &(struct node_setup_known){&newcomer->log, &newcomer->directory},
+                                  &(struct node_setup_known){&new_node->log, &new_node->directory},
                                   &joining->keys, &records, buffer_view(&seeds));
 }
 
@@ -272,8 +272,8 @@ static int save(struct joining *joining)
 // starts.
 static void send_keys(struct joining *joining)
 {
-    join_client_send_keys(&joining->joiner, buffer_view(&joining->keys_record));
-    if (tcp_client_send(joining->socket, join_client_output(&joining->joiner)) == 0)
+    join_client_send_keys(&joining->join_client, buffer_view(&joining->keys_record));
+    if (tcp_client_send(joining->socket, join_client_output(&joining->join_client)) == 0)
         tcp_client_finish(joining->socket);
 }
 
@@ -281,17 +281,17 @@ static void send_keys(struct joining *joining)
 
 static void print_joined(const struct command_line *line, const struct joining *joining)
 {
-    const struct join_verify *newcomer = &joining->newcomer;
-    const struct directory_node *self = newcomer->self;
+    const struct join_verify *new_node = &joining->new_node;
+    const struct directory_node *self = new_node->self;
     struct print_text fleet = print_hex(&joining->token.fleet, HASH_SIZE);
     if (command_line_has(line, "json")) {
         document_print(json_pack("{s:s, s:o, s:o, s:o, s:o, s:o}", "fleet", fleet.text, "fleet_name",
-                                 document_text(newcomer->log.genesis.name), "node", document_text(self->name),
+                                 document_text(new_node->log.genesis.name), "node", document_text(self->name),
                                  "id", document_hex(&self->id, sizeof self->id), "labels",
                                  document_labels(&self->labels), "dir", document_text(joining->dir.path)));
         return;
     }
-    print_line("joined fleet %s (%.16s) as node %s", newcomer->log.genesis.name, fleet.text, self->name);
+    print_line("joined fleet %s (%.16s) as node %s", new_node->log.genesis.name, fleet.text, self->name);
     for (size_t i = 0; i < self->labels.count; i++)
         print_line("%s %s=%s", i ? "      " : "labels", self->labels.items[i].key,
                    self->labels.items[i].value);
@@ -307,12 +307,12 @@ static int join(const struct command_line *line, struct joining *joining)
     RETURN_IF_ERROR(verify_reply(joining));
     joining->keys.fleet = joining->token.fleet;
     joining->keys_id =
-        node_setup_sign_keys(&joining->keys, &joining->joiner.admission, &joining->keys_record);
+        node_setup_sign_keys(&joining->keys, &joining->join_client.admission, &joining->keys_record);
     RETURN_IF_ERROR(save(joining));
     send_keys(joining);
-    if (strcmp(joining->name, joining->newcomer.self->name) != 0)
+    if (strcmp(joining->name, joining->new_node.self->name) != 0)
         print_notice("this machine was admitted to the fleet under the name %s",
-                     joining->newcomer.self->name);
+                     joining->new_node.self->name);
     print_joined(line, joining);
     return COMMAND_DONE;
 }
@@ -334,8 +334,8 @@ static void joining_deinit(struct joining *joining)
 {
     if (joining->socket >= 0)
         close(joining->socket);
-    join_client_deinit(&joining->joiner);
-    join_verify_deinit(&joining->newcomer);
+    join_client_deinit(&joining->join_client);
+    join_verify_deinit(&joining->new_node);
     buffer_deinit(&joining->keys_record);
     agent_keys_wipe(&joining->keys);
     sodium_memzero(&joining->token, sizeof joining->token);

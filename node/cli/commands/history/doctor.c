@@ -54,7 +54,7 @@ static bool has_older_zone_data(const char *problem)
            strcmp(reason_string(problem, "there").text, reason_string(problem, "here").text) < 0;
 }
 
-static void report_problem(struct doctor_context *checkup, const struct control_problem *problem)
+static void report_problem(struct doctor_context *doctor, const struct control_problem *problem)
 {
     const struct advice *advice = ADVICE;
     while (advice->code && advice->code != reason_code(problem->text))
@@ -64,44 +64,44 @@ static void report_problem(struct doctor_context *checkup, const struct control_
     const bool is_remote = advice->is_remote || has_older_zone_data(problem->text);
     const struct report_finding finding = {
         .kind = advice->kind, .needs_action = true, .on = is_remote ? problem->subject : NULL};
-    report_add(&checkup->report, &finding, "%s", doctor_text(checkup, problem->text).text);
+    report_add(&doctor->report, &finding, "%s", doctor_text(doctor, problem->text).text);
     if (advice->command || is_remote)
-        report_command(&checkup->report, "%s", advice->command ? advice->command : "katydid doctor");
+        report_command(&doctor->report, "%s", advice->command ? advice->command : "katydid doctor");
     else if (strcmp(finding.kind, "disk") == 0)
-        host_check_advise_disk(checkup);
+        host_check_advise_disk(doctor);
     else
-        host_check_advise_zones(checkup);
+        host_check_advise_zones(doctor);
 }
 
 // Reports the agent's findings that are not about jobs. Job findings come last in its list, so if the list
 // was truncated before them, some node findings may be missing.
-static void report_problems(struct doctor_context *checkup)
+static void report_problems(struct doctor_context *doctor)
 {
-    const size_t listed = MIN_OF(checkup->problem_count, (size_t)PROBLEMS_COUNT_MAX - 1);
+    const size_t listed = MIN_OF(doctor->problem_count, (size_t)PROBLEMS_COUNT_MAX - 1);
     for (size_t i = 0; i < listed; i++)
-        if (!is_of_job(&checkup->problems[i]))
-            report_problem(checkup, &checkup->problems[i]);
-    if (checkup->problem_count > listed && !is_of_job(&checkup->problems[listed - 1]))
-        report_skipped(&checkup->report, "further problems that `katydid status` does not list");
+        if (!is_of_job(&doctor->problems[i]))
+            report_problem(doctor, &doctor->problems[i]);
+    if (doctor->problem_count > listed && !is_of_job(&doctor->problems[listed - 1]))
+        report_skipped(&doctor->report, "further problems that `katydid status` does not list");
 }
 
-static bool ask_status(struct doctor_context *checkup)
+static bool ask_status(struct doctor_context *doctor)
 {
     struct control_reply reply;
-    if (!client_find(&checkup->client, &(struct control_request){.kind = CONTROL_STATUS},
-                     CONTROL_REPLY_STATUS, &reply))
+    if (!client_find(&doctor->client, &(struct control_request){.kind = CONTROL_STATUS}, CONTROL_REPLY_STATUS,
+                     &reply))
         return false;
-    checkup->fleet = doctor_copy(checkup, reply.is.status.fleet_name);
-    checkup->problem_count = MIN_OF(reply.is.status.finding_count, COUNT_OF(checkup->problems));
-    for (size_t i = 0; i < checkup->problem_count; i++) {
+    doctor->fleet = doctor_copy(doctor, reply.is.status.fleet_name);
+    doctor->problem_count = MIN_OF(reply.is.status.finding_count, COUNT_OF(doctor->problems));
+    for (size_t i = 0; i < doctor->problem_count; i++) {
         const struct control_problem *found = &reply.is.status.findings[i];
-        checkup->problems[i] = (struct control_problem){found->matter, doctor_copy(checkup, found->subject),
-                                                        doctor_copy(checkup, found->text)};
+        doctor->problems[i] = (struct control_problem){found->matter, doctor_copy(doctor, found->subject),
+                                                       doctor_copy(doctor, found->text)};
     }
     if (reply.is.status.drained) {
-        report_add(&checkup->report, &(struct report_finding){.kind = "node"},
+        report_add(&doctor->report, &(struct report_finding){.kind = "node"},
                    "this node is drained and accepts no work");
-        report_command(&checkup->report, "katydid drain --undo");
+        report_command(&doctor->report, "katydid drain --undo");
     }
     return true;
 }
@@ -110,18 +110,18 @@ static bool ask_status(struct doctor_context *checkup)
 
 // Runs the checks that need the agent. Nodes are checked first, because node problems often cause job
 // problems.
-static int ask_agent(struct doctor_context *checkup, const struct command_line *line)
+static int ask_agent(struct doctor_context *doctor, const struct command_line *line)
 {
-    report_ok(&checkup->report, "the agent");
-    report_problems(checkup);
-    doctor_fetch_members(checkup);
-    member_check_all(checkup);
-    int status = job_check_all(checkup, line);
-    doctor_add_unreachable(checkup);
-    if (!checkup->timed_out)
+    report_ok(&doctor->report, "the agent");
+    report_problems(doctor);
+    doctor_fetch_members(doctor);
+    member_check_all(doctor);
+    int status = job_check_all(doctor, line);
+    doctor_add_unreachable(doctor);
+    if (!doctor->timed_out)
         return status;
-    host_check_hung(checkup);
-    report_skipped(&checkup->report, "the remaining checks (the agent stopped responding)");
+    host_check_hung(doctor);
+    report_skipped(&doctor->report, "the remaining checks (the agent stopped responding)");
     return COMMAND_DONE;
 }
 
@@ -135,35 +135,35 @@ static int fail_to_connect(const struct command_line *line)
     return status == COMMAND_DONE ? print_failure("the agent started a moment ago; try again") : status;
 }
 
-static int run_checks(struct doctor_context *checkup, const struct command_line *line)
+static int run_checks(struct doctor_context *doctor, const struct command_line *line)
 {
     struct pin pin;
     AUTO_FREE char *directory = location_agent(line);
-    bool is_open = doctor_open(checkup, directory), answers = false;
-    if (!is_open && trust_read_pin(checkup->client.directory, &pin))
+    bool is_open = doctor_open(doctor, directory), answers = false;
+    if (!is_open && trust_read_pin(doctor->client.directory, &pin))
         return fail_to_connect(line);
     if (!is_open)
-        host_check_absent(checkup);
-    else if (!host_check_stopped(checkup) && !(answers = ask_status(checkup)))
-        host_check_hung(checkup);
-    int status = answers ? ask_agent(checkup, line) : COMMAND_DONE;
+        host_check_absent(doctor);
+    else if (!host_check_stopped(doctor) && !(answers = ask_status(doctor)))
+        host_check_hung(doctor);
+    int status = answers ? ask_agent(doctor, line) : COMMAND_DONE;
     if (!answers)
-        report_skipped(&checkup->report, "jobs and other nodes (run `katydid doctor` on another node)");
-    if (!report_has_kind(&checkup->report, "disk"))
-        host_check_disk(checkup);
-    host_check_boot(checkup);
+        report_skipped(&doctor->report, "jobs and other nodes (run `katydid doctor` on another node)");
+    if (!report_has_kind(&doctor->report, "disk"))
+        host_check_disk(doctor);
+    host_check_boot(doctor);
     return status;
 }
 
-static int read_options(const struct command_line *line, struct doctor_context *checkup,
+static int read_options(const struct command_line *line, struct doctor_context *doctor,
                         char job[NAME_JOB_SIZE])
 {
-    const struct typed_time_context context = {checkup->zone.zone, checkup->now_ms, TYPED_TIME_PAST};
+    const struct typed_time_context context = {doctor->zone.zone, doctor->now_ms, TYPED_TIME_PAST};
     const char *typed = command_line_argument(line, 0);
-    checkup->since_ms = checkup->now_ms - DAY_MS;
-    checkup->job = typed ? job : NULL;
-    RETURN_IF_ERROR(option_time(line, "since", &context, &checkup->since_ms));
-    if (checkup->since_ms > checkup->now_ms)
+    doctor->since_ms = doctor->now_ms - DAY_MS;
+    doctor->job = typed ? job : NULL;
+    RETURN_IF_ERROR(option_time(line, "since", &context, &doctor->since_ms));
+    if (doctor->since_ms > doctor->now_ms)
         return print_usage("--since must be in the past, such as 2h or \"yesterday 12:00\"");
     return typed ? job_view_name(typed, job) : COMMAND_DONE;
 }
@@ -171,17 +171,17 @@ static int read_options(const struct command_line *line, struct doctor_context *
 int commands_doctor(const struct command_line *line)
 {
     CLEANUP(doctor_close)
-    struct doctor_context checkup = {.report.directory = command_line_find(line, "dir"),
-                                     .fleet = "this machine",
-                                     .zone = zone_file_local(),
-                                     .now_ms = clock_wall_ms()};
+    struct doctor_context doctor = {.report.directory = command_line_find(line, "dir"),
+                                    .fleet = "this machine",
+                                    .zone = zone_file_local(),
+                                    .now_ms = clock_wall_ms()};
     char job[NAME_JOB_SIZE];
-    RETURN_IF_ERROR(read_options(line, &checkup, job));
-    RETURN_IF_ERROR(run_checks(&checkup, line));
+    RETURN_IF_ERROR(read_options(line, &doctor, job));
+    RETURN_IF_ERROR(run_checks(&doctor, line));
     if (command_line_has(line, "json"))
-        report_print_document(&checkup.report, checkup.since_ms);
+        report_print_document(&doctor.report, doctor.since_ms);
     else
-        report_print(&checkup.report, checkup.job ? name_short_job(job) : checkup.fleet,
-                     doctor_time(&checkup, checkup.since_ms / 60000 * 60000).text);
-    return report_count_needs(&checkup.report, NULL) ? COMMAND_FAILED : COMMAND_DONE;
+        report_print(&doctor.report, doctor.job ? name_short_job(job) : doctor.fleet,
+                     doctor_time(&doctor, doctor.since_ms / 60000 * 60000).text);
+    return report_count_needs(&doctor.report, NULL) ? COMMAND_FAILED : COMMAND_DONE;
 }

@@ -147,9 +147,9 @@ static int put_job(const struct command_line *line, struct session *session, str
 static void warn_preflight(const struct command_line *line, struct session *session,
                            const struct definition *definition, const char *name)
 {
-    CLEANUP(warnings_deinit) struct warnings prospect = {0};
-    size_t node_count = warnings_check_local(&prospect, session, definition);
-    warnings_check_remote(&prospect, session, definition);
+    CLEANUP(warnings_deinit) struct warnings warnings = {0};
+    size_t node_count = warnings_check_local(&warnings, session, definition);
+    warnings_check_remote(&warnings, session, definition);
     if (node_count > 1 && definition->spread == DEFINITION_SPREAD_ONE && !command_line_has(line, "json"))
         print_line("note  in a network partition each side runs it; --node prevents that");
     session_notice_problem(session, name);

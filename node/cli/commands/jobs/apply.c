@@ -269,13 +269,13 @@ static int check_cycles(struct plan *plan)
 
 static int check_nodes(struct plan *plan)
 {
-    CLEANUP(warnings_deinit) struct warnings prospect = {0};
+    CLEANUP(warnings_deinit) struct warnings warnings = {0};
     for (size_t i = 0; i < plan->count; i++) {
         if (plan->steps[i].kind != STEP_ADDED && plan->steps[i].kind != STEP_CHANGED)
             continue;
         const struct definition *definition = &plan->steps[i].wanted->definition;
-        RETURN_IF_ERROR(demand_check_among(&plan->session, definition, &prospect.nodes));
-        warnings_check_local(&prospect, &plan->session, definition);
+        RETURN_IF_ERROR(demand_check_among(&plan->session, definition, &warnings.nodes));
+        warnings_check_local(&warnings, &plan->session, definition);
     }
     return COMMAND_DONE;
 }
@@ -401,10 +401,10 @@ static int put_plan(struct plan *plan)
 
 static void warn_other_nodes(struct plan *plan)
 {
-    CLEANUP(warnings_deinit) struct warnings prospect = {0};
+    CLEANUP(warnings_deinit) struct warnings warnings = {0};
     for (size_t i = 0; i < plan->count; i++)
         if (plan->steps[i].kind == STEP_ADDED || plan->steps[i].kind == STEP_CHANGED)
-            warnings_check_remote(&prospect, &plan->session, &plan->steps[i].wanted->definition);
+            warnings_check_remote(&warnings, &plan->session, &plan->steps[i].wanted->definition);
 }
 
 static int execute_plan(const struct command_line *line, struct plan *plan)

@@ -126,11 +126,11 @@ static bool is_unchanged(const struct editing *editing, const struct definition 
 // Warns if the changed job cannot run. Invalidates `editing->view`.
 static void warn_preflight(struct editing *editing, const struct definition *definition)
 {
-    CLEANUP(warnings_deinit) struct warnings prospect = {0};
+    CLEANUP(warnings_deinit) struct warnings warnings = {0};
     char job[NAME_JOB_SIZE];
     memcpy(job, editing->view->job, sizeof job);
-    warnings_check_local(&prospect, editing->session, definition);
-    warnings_check_remote(&prospect, editing->session, definition);
+    warnings_check_local(&warnings, editing->session, definition);
+    warnings_check_remote(&warnings, editing->session, definition);
     session_notice_problem(editing->session, job);
 }
 

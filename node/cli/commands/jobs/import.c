@@ -35,7 +35,7 @@ struct task {
     char path[PATH_MAX];              // path argument, or "" if none
     char machine[NAME_SIZE];
     struct zone_file zone;
-    const char *evidence; // evidence from which the dialect was detected, or NULL
+    const char *verified; // evidence from which the dialect was detected, or NULL
     bool is_toggle;       // --disable-old or --enable-old was given
     bool is_copy;         // the input is a copy, not a file that cron reads
 };
@@ -309,8 +309,8 @@ static int print_crontab_result(struct task *task)
     print_jobs(task->line, &task->import.result);
     if (!command_line_has(task->line, "dialect"))
         print_notice("parsed as %s does (%s%s); use --dialect to override", task->source.dialect->daemon,
-                     task->evidence ? "found " : "no daemon is installed",
-                     task->evidence ? task->evidence : "");
+                     task->verified ? "found " : "no daemon is installed",
+                     task->verified ? task->verified : "");
     if (task->import.job_count && task->source.machine->is_local &&
         crontab_job_loses_limits(task->source.dialect))
         print_notice(
@@ -352,7 +352,7 @@ static int find_dialect(struct task *task)
 {
     const char *word = command_line_find(task->line, "dialect");
     task->source.dialect =
-        word ? crontab_dialect_find(word) : crontab_dialect_detect(task->path, &task->evidence);
+        word ? crontab_dialect_find(word) : crontab_dialect_detect(task->path, &task->verified);
     return task->source.dialect ? COMMAND_DONE
                                 : print_usage("--dialect %s: expected one of " CRONTAB_DIALECT_WORDS, word);
 }

@@ -332,17 +332,18 @@ static int read_destination(const struct command_line *line, struct destination 
 }
 
 // Sends the message and prints the line that read_delivery expects, or the error.
-static int deliver(const struct destination *destination, const struct alert_message *letter)
+static int deliver(const struct destination *destination, const struct alert_message *message)
 {
     char answer[DELIVERY_ANSWER_SIZE];
-    if (!letter->title[0]) {
+    if (!message->title[0]) {
         print_line("nothing to send: the subject of the alert no longer exists");
         return COMMAND_DONE;
     }
-    if (!delivery_send(destination, letter, answer))
+    if (!delivery_send(destination, message, answer))
         return print_failure("%s", answer);
-    AUTO_FREE char *line = print_new(
-        "sent\t%s\t%s\n", answer, destination->kind == DESTINATION_HEARTBEAT ? "a heartbeat" : letter->title);
+    AUTO_FREE char *line =
+        print_new("sent\t%s\t%s\n", answer,
+                  destination->kind == DESTINATION_HEARTBEAT ? "a heartbeat" : message->title);
     print_lines(bytes_of_text(line));
     return COMMAND_DONE;
 }
@@ -352,7 +353,7 @@ static int send_alert(const struct command_line *line)
     const char *job = getenv("KATYDID_JOB"), *encoded = getenv("KATYDID_NEWS");
     struct destination destination;
     CLEANUP(client_close) struct client client = {0};
-    CLEANUP(alert_message_deinit) struct alert_message letter = {0};
+    CLEANUP(alert_message_deinit) struct alert_message message = {0};
     struct hash cause;
     struct alert news;
     if (!job || !definition_channel_name(job) ||
@@ -361,9 +362,9 @@ static int send_alert(const struct command_line *line)
     RETURN_IF_ERROR(read_destination(line, &destination));
     RETURN_IF_ERROR(client_open(line, &client));
     RETURN_IF_ERROR(
-        alert_message_write(&client, encoded ? &news : NULL, definition_channel_name(job), &letter));
+        alert_message_write(&client, encoded ? &news : NULL, definition_channel_name(job), &message));
     client_close(&client); // delivery can be slow and needs no connection
-    return deliver(&destination, &letter);
+    return deliver(&destination, &message);
 }
 
 static const char *find_option_of_add(const struct command_line *line)

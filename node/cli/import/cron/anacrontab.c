@@ -19,7 +19,7 @@ enum {
 
 // Parser state: the settings that apply to the current line.
 struct parser {
-    struct import_result *carried;
+    struct import_result *imported;
     const char *user;
     struct import_result_job common; // holds the environment variables
     const char *shell, *hours;
@@ -32,7 +32,7 @@ static bool read_hours(struct parser *parser, const char *value)
 {
     uint64_t first;
     if (!strchr(value, '-') ||
-        !import_text_number(import_text_trim(&parser->carried->arena, value, strcspn(value, "-")), 23,
+        !import_text_number(import_text_trim(&parser->imported->arena, value, strcspn(value, "-")), 23,
                             &first))
         return false;
     parser->start_minute = first * 60 + 1; // cronie starts anacron at one minute past each hour
@@ -44,7 +44,7 @@ static bool read_hours(struct parser *parser, const char *value)
 // part of the value.
 static const char *read_setting(struct parser *parser, const char *name, const char *value)
 {
-    const char *word = import_text_trim(&parser->carried->arena, value, strlen(value));
+    const char *word = import_text_trim(&parser->imported->arena, value, strlen(value));
     if (strcmp(name, "START_HOURS_RANGE") == 0)
         return read_hours(parser, word) ? NULL : "expected a range of hours such as 3-22";
     if (strcmp(name, "RANDOM_DELAY") == 0)
@@ -66,10 +66,10 @@ static const char *read_setting(struct parser *parser, const char *name, const c
 // month and a year.
 static int64_t last_day(const struct parser *parser, const char *name)
 {
-    struct arena *arena = &parser->carried->arena;
+    struct arena *arena = &parser->imported->arena;
     const char *text;
     uint64_t date;
-    if (parser->carried->machine.is_local && strcmp(parser->user, "root") == 0 &&
+    if (parser->imported->machine.is_local && strcmp(parser->user, "root") == 0 &&
         !import_text_read_file(arena, import_text_format(arena, SPOOL "/%s", name), &text) &&
         import_text_number(import_text_trim(arena, text, strlen(text)), 21991231, &date) && date > 19700101 &&
         date / 100 % 100 - 1 < 12 && date % 100 - 1 < 31)
@@ -150,7 +150,7 @@ static void import_job(const struct parser *parser, struct import_result_job *jo
     }
     bool is_root = strcmp(parser->user, "root") == 0;
     (void)import_result_end(
-        parser->carried, job,
+        parser->imported, job,
         import_text_format(job->arena, "%s%sanacron.%s",
                            is_root ? "" : import_text_name(job->arena, parser->user, false),
                            is_root ? "" : ".", name),
@@ -159,7 +159,7 @@ static void import_job(const struct parser *parser, struct import_result_job *jo
 
 static void import_line(struct parser *parser, const char *source, const char *line)
 {
-    struct import_result_job job = import_result_begin(parser->carried, source);
+    struct import_result_job job = import_result_begin(parser->imported, source);
     size_t name_size = strcspn(line, BLANKS "=");
     const char *equals = line + name_size + strspn(line + name_size, BLANKS);
     if (!name_size || *equals != '=') {
@@ -168,15 +168,15 @@ static void import_line(struct parser *parser, const char *source, const char *l
     }
     const char *why = read_setting(parser, import_text_trim(job.arena, line, name_size), equals + 1);
     if (why)
-        (void)import_result_end(parser->carried, &job, "", why);
+        (void)import_result_end(parser->imported, &job, "", why);
 }
 
-const char *anacrontab_import(struct import_result *carried, const char *path, const char *user)
+const char *anacrontab_import(struct import_result *imported, const char *path, const char *user)
 {
-    struct arena *arena = &carried->arena;
-    struct parser parser = {.carried = carried,
+    struct arena *arena = &imported->arena;
+    struct parser parser = {.imported = imported,
                             .user = user,
-                            .common = import_result_begin(carried, path),
+                            .common = import_result_begin(imported, path),
                             .shell = "/bin/sh",
                             .start_minute = START_MINUTE};
     const char *text, *why = import_text_read_file(arena, path, &text);
@@ -194,8 +194,8 @@ const char *anacrontab_import(struct import_result *carried, const char *path, c
         if (*line && *line != '#')
             import_line(&parser, import_text_format(arena, "%s:%zu: %s", path, number, line), line);
     }
-    if (carried->job_count)
-        import_result_advise(carried,
+    if (imported->job_count)
+        import_result_advise(imported,
                              "after apply, comment out these lines in %s or they run twice; leave anacron "
                              "installed, or /etc/crontab will run cron.daily again",
                              path);

@@ -16,6 +16,6 @@
 
 // Imports the anacrontab at `path`, which belongs to `user`. The timestamps in /var/spool/anacron are used
 // for root only. Returns NULL, or an error message if the file cannot be read.
-const char *anacrontab_import(struct import_result *carried, const char *path, const char *user);
+const char *anacrontab_import(struct import_result *imported, const char *path, const char *user);
 
 #endif

@@ -15,7 +15,7 @@ enum {
 };
 
 struct importer {
-    struct import_result *carried;
+    struct import_result *imported;
     const char *path, *user;
 };
 
@@ -259,7 +259,7 @@ static const char *make_job(const struct importer *importer, struct import_resul
 
 static void import_object(struct importer *importer, const struct job_file_node *object)
 {
-    struct arena *arena = &importer->carried->arena;
+    struct arena *arena = &importer->imported->arena;
     const struct job_file_node *items = job_file_find(object, "items"),
                                *metadata = job_file_find(object, "metadata");
     for (size_t i = 0; i < count_of(items); i++)
@@ -268,13 +268,13 @@ static void import_object(struct importer *importer, const struct job_file_node 
         return;
     const char *name = text_of(metadata, "name", "cronjob"), *space = text_of(metadata, "namespace", NULL);
     struct import_result_job job =
-        import_result_begin(importer->carried, import_text_format(arena, "%s:%zu: CronJob %s", importer->path,
-                                                                  object->place.line, name));
+        import_result_begin(importer->imported, import_text_format(arena, "%s:%zu: CronJob %s",
+                                                                   importer->path, object->place.line, name));
     const char *hint = import_text_format(arena, "%s.cronjob.%s", space ? space : "default", name);
-    if (import_result_end(importer->carried, &job, hint,
+    if (import_result_end(importer->imported, &job, hint,
                           make_job(importer, &job, job_file_find(object, "spec"))))
         import_result_advise(
-            importer->carried,
+            importer->imported,
             "after apply, suspend the old one or it runs twice: kubectl%s%s patch cronjob %s -p "
             "'{\"spec\":{\"suspend\":true}}'",
             space ? " -n " : "", space ? import_text_quote(arena, space) : "",
@@ -295,7 +295,7 @@ static void shift_lines(struct job_file_node *node, size_t by)
 // if the text mentions CronJob.
 static void import_document(struct importer *importer, const char *text, size_t lines_before)
 {
-    struct arena *arena = &importer->carried->arena;
+    struct arena *arena = &importer->imported->arena;
     struct job_file_node *root;
     struct job_file_error error;
     if (!strstr(text, "CronJob"))
@@ -306,29 +306,29 @@ static void import_document(struct importer *importer, const char *text, size_t 
         return;
     }
     struct import_result_job job =
-        import_result_begin(importer->carried, import_text_format(arena, "%s:%zu", importer->path,
-                                                                  lines_before + error.place.line));
+        import_result_begin(importer->imported, import_text_format(arena, "%s:%zu", importer->path,
+                                                                   lines_before + error.place.line));
     (void)import_result_end(
-        importer->carried, &job, "",
+        importer->imported, &job, "",
         import_text_format(arena, "%s; import the output of `kubectl get cronjobs -o yaml` instead",
                            error.text));
 }
 
-const char *cronjob_import(struct import_result *carried, const char *path, const char *user)
+const char *cronjob_import(struct import_result *imported, const char *path, const char *user)
 {
-    struct importer importer = {.carried = carried, .path = path, .user = user};
+    struct importer importer = {.imported = imported, .path = path, .user = user};
     struct buffer document = {0};
-    const char *text, *why = import_text_read_file(&carried->arena, path, &text);
+    const char *text, *why = import_text_read_file(&imported->arena, path, &text);
     if (why)
-        return import_text_format(&carried->arena, "%s: %s", path, why);
+        return import_text_format(&imported->arena, "%s: %s", path, why);
     for (size_t number = 1, before = 0; *text; number++) {
-        const char *line = import_text_next_line(&carried->arena, &text);
+        const char *line = import_text_next_line(&imported->arena, &text);
         bool is_separator = text_starts_with(line, "---") && strchr(" \t", line[3]);
         buffer_add_text(&document, is_separator ? "" : line);
         buffer_add_text(&document, "\n");
         if (!is_separator && *text)
             continue;
-        import_document(&importer, import_text_from_buffer(&carried->arena, &document), before);
+        import_document(&importer, import_text_from_buffer(&imported->arena, &document), before);
         before = number;
     }
     return NULL;

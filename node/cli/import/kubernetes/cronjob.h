@@ -13,6 +13,6 @@
 // Imports the CronJobs in a YAML or JSON file: one document, several, or a List as printed by kubectl. Other
 // kinds of object are ignored. The commands run as `user`. Returns NULL, or an error message if the file
 // cannot be read.
-const char *cronjob_import(struct import_result *carried, const char *path, const char *user);
+const char *cronjob_import(struct import_result *imported, const char *path, const char *user);
 
 #endif

@@ -21,7 +21,7 @@ struct timer {
 };
 
 struct search {
-    struct import_result *carried;
+    struct import_result *imported;
     struct unit_file_manager manager;
     bool may_delegate;
     struct timer *timers; // owned
@@ -186,12 +186,12 @@ static void import_timer(struct search *search, const struct timer *timer)
 {
     struct arena *arena = search->manager.arena;
     const char *stem = import_text_trim(arena, timer->name, strlen(timer->name) - strlen(".timer"));
-    struct import_result_job job = import_result_begin(search->carried, timer->name);
+    struct import_result_job job = import_result_begin(search->imported, timer->name);
     bool is_elsewhere = job.machine->node && !job.machine->is_local; // its enabled timers are unknown
     const char *user = search->manager.user;
     const char *hint = import_text_format(
         arena, "%s%stimer.%s", user ? import_text_name(arena, user, false) : "", user ? "." : "", stem);
-    if (import_result_end(search->carried, &job, hint, make_job(search, timer, stem, &job)) &&
+    if (import_result_end(search->imported, &job, hint, make_job(search, timer, stem, &job)) &&
         (timer->link || is_elsewhere))
         buffer_add_text(timer->is_by_package ? &search->to_mask : &search->to_disable,
                         import_text_format(arena, " %s", import_text_quote(arena, timer->name)));
@@ -204,7 +204,7 @@ static void advise_disable(struct search *search, const char *verb, const char *
     const char *list = import_text_from_buffer(search->manager.arena, names), *user = search->manager.user;
     if (*list)
         import_result_advise(
-            search->carried,
+            search->imported,
             "after apply, turn off the old timers%s%s or they run twice (undo: %s): systemctl%s %s --now%s",
             user ? ", logged in as " : "", user ? import_text_format(search->manager.arena, "%s,", user) : "",
             undo, user ? " --user" : "", verb, list);
@@ -215,12 +215,13 @@ static int compare_timers(const void *a, const void *b)
     return strcmp(((const struct timer *)a)->name, ((const struct timer *)b)->name);
 }
 
-static const char *import_timers(struct import_result *carried, const struct unit_import *import,
+static const char *import_timers(struct import_result *imported, const struct unit_import *import,
                                  const char *home, const char *what)
 {
-    struct search search = {.carried = carried,
-                            .manager = {.arena = &carried->arena, .user = import->user, .home = home},
-                            .may_delegate = carried->machine.is_local && !import->user && !import->is_direct};
+    struct search search = {.imported = imported,
+                            .manager = {.arena = &imported->arena, .user = import->user, .home = home},
+                            .may_delegate =
+                                imported->machine.is_local && !import->user && !import->is_direct};
     unit_file_set_folders(&search.manager, NULL);
     const char *why = choose(&search, what);
     if (search.count)
@@ -228,9 +229,9 @@ static const char *import_timers(struct import_result *carried, const struct uni
     for (size_t i = 0; i < search.count && !why; i++)
         if (search.timers[i].is_chosen)
             import_timer(&search, &search.timers[i]);
-    if (carried->job_count)
+    if (imported->job_count)
         import_result_advise(
-            carried,
+            imported,
             "unlike systemd, a job has the same random delay each time, skips a due time while it is still "
             "running, and with * for the hour also runs in the hour repeated by daylight saving");
     advise_disable(&search, "disable", "enable --now", &search.to_disable);
@@ -241,24 +242,24 @@ static const char *import_timers(struct import_result *carried, const struct uni
 
 // When run as root, reads the units with the user's privileges. Otherwise a symlink among the user's units
 // could copy a secret file into a job that the user can read.
-const char *unit_import_timers(struct import_result *carried, const struct unit_import *import,
+const char *unit_import_timers(struct import_result *imported, const struct unit_import *import,
                                const char *what)
 {
     const struct passwd *entry = import->user ? getpwnam(import->user) : NULL;
     if (import->user && !entry)
-        return import_text_format(&carried->arena, "there is no user %s on this machine", import->user);
-    const char *home = entry ? import_text_format(&carried->arena, "%s", entry->pw_dir) : NULL;
+        return import_text_format(&imported->arena, "there is no user %s on this machine", import->user);
+    const char *home = entry ? import_text_format(&imported->arena, "%s", entry->pw_dir) : NULL;
     if (!entry || geteuid() != 0 || entry->pw_uid == 0)
-        return import_timers(carried, import, home, what);
+        return import_timers(imported, import, home, what);
     uid_t user = entry->pw_uid;
     gid_t group = entry->pw_gid, own_group = getegid();
     if (initgroups(import->user, group) != 0 || setegid(group) != 0 || seteuid(user) != 0)
-        return import_text_format(&carried->arena, "cannot read with the permissions of %s: %s", import->user,
-                                  strerror(errno));
-    const char *why = import_timers(carried, import, home, what);
+        return import_text_format(&imported->arena, "cannot read with the permissions of %s: %s",
+                                  import->user, strerror(errno));
+    const char *why = import_timers(imported, import, home, what);
     if (seteuid(0) != 0 || setegid(own_group) != 0)
         return strerror(errno);
-    return why ? import_text_format(&carried->arena, "%s (read with the permissions of %s)", why,
+    return why ? import_text_format(&imported->arena, "%s (read with the permissions of %s)", why,
                                     import->user)
                : NULL;
 }

@@ -16,7 +16,7 @@ struct unit_import {
 
 // Imports the timers selected by `what`: a timer name, a file, a directory, or NULL for all enabled timers.
 // Returns NULL, or an error message if nothing could be read.
-const char *unit_import_timers(struct import_result *carried, const struct unit_import *import,
+const char *unit_import_timers(struct import_result *imported, const struct unit_import *import,
                                const char *what);
 
 #endif

@@ -9,48 +9,49 @@
 #include "node/core/state/self.h"
 #include "node/core/triggers/sources/trigger_sources.h"
 
-static struct event_set_trust trust_of(const struct trigger_sources *causes)
+static struct event_set_trust trust_of(const struct trigger_sources *sources)
 {
-    return (struct event_set_trust){&causes->self->authority, &causes->self->directory};
+    return (struct event_set_trust){&sources->self->authority, &sources->self->directory};
 }
 
-static void drop_from_disk(struct trigger_sources *causes)
+static void drop_from_disk(struct trigger_sources *sources)
 {
     struct record_id dropped;
-    while (event_set_pop_dropped(&causes->self->events, &dropped)) {
+    while (event_set_pop_dropped(&sources->self->events, &dropped)) {
         const struct effect_write write = {
             .kind = EFFECT_WRITE_RECORD_DROP, .class = EFFECT_WRITE_MUST, .record = dropped.hash};
-        outbox_write(&causes->self->outbox, &write);
+        outbox_write(&sources->self->outbox, &write);
     }
 }
 
-static void warn_full(struct trigger_sources *causes)
+static void warn_full(struct trigger_sources *sources)
 {
-    struct custom_events *emissions = &causes->custom_events;
-    if (emissions->warned_ms && causes->self->now_ms - emissions->warned_ms < CUSTOM_EVENTS_REPORT_MS)
+    struct custom_events *custom_events = &sources->custom_events;
+    if (custom_events->warned_ms &&
+        sources->self->now_ms - custom_events->warned_ms < CUSTOM_EVENTS_REPORT_MS)
         return;
-    emissions->warned_ms = causes->self->now_ms;
-    outbox_notice(&causes->self->outbox, EFFECT_WARNING,
+    custom_events->warned_ms = sources->self->now_ms;
+    outbox_notice(&sources->self->outbox, EFFECT_WARNING,
                   "too many unexpired events (%zu); rejecting new events from the busiest sender",
-                  causes->self->events.count);
+                  sources->self->events.count);
 }
 
-int custom_events_add(struct trigger_sources *causes, struct bytes envelope, enum ingest_origin origin,
+int custom_events_add(struct trigger_sources *sources, struct bytes envelope, enum ingest_origin origin,
                       struct ingest_result *note)
 {
-    struct event_set *set = &causes->self->events;
-    const struct event_set_trust trust = trust_of(causes);
+    struct event_set *set = &sources->self->events;
+    const struct event_set_trust trust = trust_of(sources);
     int outcome = origin == INGEST_DISK ? event_set_restore(set, &trust, envelope)
                   : origin == INGEST_CLIENT
-                      ? event_set_submit(set, &trust, envelope, causes->self->wall_ms, &note->id)
+                      ? event_set_submit(set, &trust, envelope, sources->self->wall_ms, &note->id)
                       : event_set_add(set, &trust, envelope, &note->id);
-    drop_from_disk(causes);
+    drop_from_disk(sources);
     note->text = event_set_outcome_text(outcome);
     switch (outcome) {
     case 0:
-        if (causes->self->is_ready) // evaluate triggers now, unless that was done a moment ago
-            sources_check_at(causes, MAX_OF(causes->self->now_ms,
-                                            causes->custom_events.checked_ms + CUSTOM_EVENTS_CHECK_MS));
+        if (sources->self->is_ready) // evaluate triggers now, unless that was done a moment ago
+            sources_check_at(sources, MAX_OF(sources->self->now_ms,
+                                             sources->custom_events.checked_ms + CUSTOM_EVENTS_CHECK_MS));
         return 0;
     case EVENT_SET_KNOWN:
         return INGEST_KNOWN;
@@ -58,34 +59,34 @@ int custom_events_add(struct trigger_sources *causes, struct bytes envelope, enu
     case EVENT_SET_LOG_BEHIND:
         return INGEST_SIGNER_UNKNOWN;
     case EVENT_SET_FULL:
-        warn_full(causes);
+        warn_full(sources);
         return INGEST_REFUSED;
     default:
         return INGEST_REFUSED;
     }
 }
 
-void custom_events_recheck(struct trigger_sources *causes)
+void custom_events_recheck(struct trigger_sources *sources)
 {
-    const struct event_set_trust trust = trust_of(causes);
-    event_set_recheck(&causes->self->events, &trust);
-    drop_from_disk(causes);
+    const struct event_set_trust trust = trust_of(sources);
+    event_set_recheck(&sources->self->events, &trust);
+    drop_from_disk(sources);
 }
 
-void custom_events_tick(struct trigger_sources *causes)
+void custom_events_tick(struct trigger_sources *sources)
 {
-    event_set_prune(&causes->self->events, clock_aging_ms(causes->self));
-    drop_from_disk(causes);
+    event_set_prune(&sources->self->events, clock_aging_ms(sources->self));
+    drop_from_disk(sources);
 }
 
-struct reason custom_events_explain(const struct trigger_sources *causes, const struct hash *cause)
+struct reason custom_events_explain(const struct trigger_sources *sources, const struct hash *cause)
 {
-    const struct event_set_item *item = event_set_find(&causes->self->events, cause);
+    const struct event_set_item *item = event_set_find(&sources->self->events, cause);
     const struct authority_log_operator *operator_ =
-        item && !item->is_of_node ? authority_log_find_operator(&causes->self->authority, &item->signer)
+        item && !item->is_of_node ? authority_log_find_operator(&sources->self->authority, &item->signer)
                                   : NULL;
     if (!item)
         return reason_make(REASON_BY_EXPIRED_EVENT);
     return reason_make(REASON_BY_EVENT, item->name,
-                       operator_ ? operator_->name : fleet_node_name(causes->fleet, &item->signer));
+                       operator_ ? operator_->name : fleet_node_name(sources->fleet, &item->signer));
 }

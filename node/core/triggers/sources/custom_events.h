@@ -34,12 +34,12 @@ struct custom_events {
 };
 
 // Adds an event record on behalf of ingest_record(). Returns 0 or an ingest_outcome explained in `note`.
-int custom_events_add(struct trigger_sources *causes, struct bytes envelope, enum ingest_origin origin,
+int custom_events_add(struct trigger_sources *sources, struct bytes envelope, enum ingest_origin origin,
                       struct ingest_result *note);
 void custom_events_recheck(
-    struct trigger_sources *causes);                     // call after the authority log or directory changes
-void custom_events_tick(struct trigger_sources *causes); // drops expired events; call once per second
-struct reason custom_events_explain(const struct trigger_sources *causes,
+    struct trigger_sources *sources);                     // call after the authority log or directory changes
+void custom_events_tick(struct trigger_sources *sources); // drops expired events; call once per second
+struct reason custom_events_explain(const struct trigger_sources *sources,
                                     const struct hash *cause); // see cause_explain
 
 #endif

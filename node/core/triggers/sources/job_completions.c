@@ -59,26 +59,26 @@ static void add_downstream(struct completions *ends, struct job *job,
         buffer_add(&downstream->patterns, trigger->jobs[i], strlen(trigger->jobs[i]) + 1);
 }
 
-void completions_refresh(struct trigger_sources *causes)
+void completions_refresh(struct trigger_sources *sources)
 {
-    struct completions *ends = &causes->completions;
+    struct completions *ends = &sources->completions;
     if (!ends->is_stale)
         return;
     ends->is_stale = false;
     clear_downstreams(ends);
-    for (size_t i = 0; i < causes->jobs->count; i++) {
-        struct job *job = causes->jobs->items[i];
+    for (size_t i = 0; i < sources->jobs->count; i++) {
+        struct job *job = sources->jobs->items[i];
         const struct definition *definition =
-            job->spec.has_dependencies ? jobs_definition(causes->jobs, job) : NULL;
+            job->spec.has_dependencies ? jobs_definition(sources->jobs, job) : NULL;
         for (size_t k = 0; definition && k < definition->trigger_count; k++)
             if (definition->triggers[k].kind == DEFINITION_AFTER)
                 add_downstream(ends, job, &definition->triggers[k]);
     }
 }
 
-static bool is_hook(const struct trigger_sources *causes, const char *name)
+static bool is_hook(const struct trigger_sources *sources, const char *name)
 {
-    const struct job *job = jobs_find(causes->jobs, name);
+    const struct job *job = jobs_find(sources->jobs, name);
     return job && job->row && job->spec.is_hook;
 }
 
@@ -116,11 +116,11 @@ static bool is_superseded(const struct completions *ends, const struct completio
     return false;
 }
 
-static void evict_old(struct trigger_sources *causes)
+static void evict_old(struct trigger_sources *sources)
 {
-    struct completions *ends = &causes->completions;
+    struct completions *ends = &sources->completions;
     while (ends->count && (ends->count >= COMPLETIONS_COUNT_MAX || ends->size > COMPLETIONS_SIZE_MAX ||
-                           (ends->items[0]->end.ended_ms < causes->self->wall_ms - KEEP_MS &&
+                           (ends->items[0]->end.ended_ms < sources->self->wall_ms - KEEP_MS &&
                             is_superseded(ends, ends->items[0]))))
         remove_first(ends);
 }
@@ -133,11 +133,11 @@ static bool is_stored(const struct completions *ends, const struct event_row *ro
     return false;
 }
 
-static void add_item(struct trigger_sources *causes, const struct event_row *row,
+static void add_item(struct trigger_sources *sources, const struct event_row *row,
                      const struct completions_item *fields)
 {
-    struct completions *ends = &causes->completions;
-    evict_old(causes);
+    struct completions *ends = &sources->completions;
+    evict_old(sources);
     struct completions_item *item = base_alloc(1, sizeof *item);
     *item = *fields;
     item->record = row->record;
@@ -155,23 +155,23 @@ static void add_item(struct trigger_sources *causes, const struct event_row *row
 
 // Returns false for a failure that will be retried. A fan-out run is always final: only its tasks are
 // retried.
-static bool is_final(const struct trigger_sources *causes, const struct completions_item *item)
+static bool is_final(const struct trigger_sources *sources, const struct completions_item *item)
 {
-    const struct job *job = jobs_find(causes->jobs, item->occurrence.job);
-    const struct definition *definition = job ? jobs_definition(causes->jobs, job) : NULL;
+    const struct job *job = jobs_find(sources->jobs, item->occurrence.job);
+    const struct definition *definition = job ? jobs_definition(sources->jobs, job) : NULL;
     return !item->attempt || item->end.status == LEDGER_OK || !definition || definition->parts.kind ||
            !retry_is_wanted(definition, item->attempt, item->end.status, item->end.ended_ms);
 }
 
 // Logs an upstream failure for each downstream job that names the upstream job exactly and needs it to
 // succeed.
-static void log_not_triggered(struct trigger_sources *causes, const struct completions_item *fields)
+static void log_not_triggered(struct trigger_sources *sources, const struct completions_item *fields)
 {
     const char *upstream = fields->occurrence.job;
-    bool should_log = causes->self->is_ready && fields->end.ended_ms > causes->self->wall_ms - RECENT_MS &&
-                      fields->end.status != LEDGER_OK && is_final(causes, fields);
-    for (size_t i = 0; should_log && i < causes->completions.downstream_count; i++) {
-        const struct completions_downstream *downstream = &causes->completions.downstreams[i];
+    bool should_log = sources->self->is_ready && fields->end.ended_ms > sources->self->wall_ms - RECENT_MS &&
+                      fields->end.status != LEDGER_OK && is_final(sources, fields);
+    for (size_t i = 0; should_log && i < sources->completions.downstream_count; i++) {
+        const struct completions_downstream *downstream = &sources->completions.downstreams[i];
         const char *pattern = (const char *)downstream->patterns.data;
         const char *end = pattern + downstream->patterns.size;
         bool is_named = false;
@@ -179,12 +179,12 @@ static void log_not_triggered(struct trigger_sources *causes, const struct compl
             is_named |= strcmp(pattern, upstream) == 0;
         if (is_named && downstream->outcome == DEFINITION_OUTCOME_OK &&
             downstream->job->ownership.role == OWNER_STATE_OWNER)
-            event_log_add(causes->self, downstream->job, NULL, REASON_LOG_UPSTREAM_NOT_OK, upstream,
+            event_log_add(sources->self, downstream->job, NULL, REASON_LOG_UPSTREAM_NOT_OK, upstream,
                           ledger_status_text(fields->end.status));
     }
 }
 
-void completions_add(struct trigger_sources *causes, const struct event_row *row)
+void completions_add(struct trigger_sources *sources, const struct event_row *row)
 {
     bool is_result = row->kind == EVENT_ROW_RESULT, is_awaited = false;
     const struct ledger_result *result = &row->is.result;
@@ -193,17 +193,17 @@ void completions_add(struct trigger_sources *causes, const struct event_row *row
                                             .end = {.status = is_result ? result->status : skip->status,
                                                     .ended_ms = is_result ? result->ended_ms : skip->at_ms},
                                             .attempt = is_result ? MAX_OF(result->attempt, 1U) : 0};
-    bool of_hook = is_hook(causes, fields.occurrence.job);
-    completions_refresh(causes);
-    if (!causes->completions.downstream_count ||
-        jobs_is_task(jobs_find(causes->jobs, fields.occurrence.job), &fields.occurrence.target))
+    bool of_hook = is_hook(sources, fields.occurrence.job);
+    completions_refresh(sources);
+    if (!sources->completions.downstream_count ||
+        jobs_is_task(jobs_find(sources->jobs, fields.occurrence.job), &fields.occurrence.target))
         return; // downstream jobs depend on a fan-out run, not on its tasks
-    for (size_t i = 0; i < causes->completions.downstream_count; i++)
-        is_awaited |=
-            is_wanted(&causes->completions.downstreams[i], fields.occurrence.job, of_hook, fields.end.status);
-    if (is_awaited && !is_stored(&causes->completions, row))
-        add_item(causes, row, &fields);
-    log_not_triggered(causes, &fields);
+    for (size_t i = 0; i < sources->completions.downstream_count; i++)
+        is_awaited |= is_wanted(&sources->completions.downstreams[i], fields.occurrence.job, of_hook,
+                                fields.end.status);
+    if (is_awaited && !is_stored(&sources->completions, row))
+        add_item(sources, row, &fields);
+    log_not_triggered(sources, &fields);
 }
 
 // --- delivering results to downstream owners ---
@@ -220,23 +220,23 @@ static void add_holder(struct holders *holders, const struct node_id *id)
 }
 
 // Adds the job's owner and replicas to `holders` and, for a per-node job, every node that runs it.
-static void add_holders_of(struct trigger_sources *causes, const struct job *job, struct holders *holders)
+static void add_holders_of(struct trigger_sources *sources, const struct job *job, struct holders *holders)
 {
     struct node_id replicas[REPLICATION_HOLDER_MAX];
     const char *name = job->name;
-    size_t count = replication_find_holders(causes->ledger, &name, 1, replicas);
+    size_t count = replication_find_holders(sources->ledger, &name, 1, replicas);
     for (size_t i = 0; i < count; i++)
         add_holder(holders, &replicas[i]);
     for (const struct directory_node *node = NULL;
-         job->spec.is_per_node && (node = directory_next(&causes->self->directory, node));)
-        if (!node->is_revoked && fleet_is_counted(causes->fleet, &node->id) &&
-            jobs_runs_on(causes->jobs, job, &node->id) && !node_id_equal(&node->id, &causes->self->id))
+         job->spec.is_per_node && (node = directory_next(&sources->self->directory, node));)
+        if (!node->is_revoked && fleet_is_counted(sources->fleet, &node->id) &&
+            jobs_runs_on(sources->jobs, job, &node->id) && !node_id_equal(&node->id, &sources->self->id))
             add_holder(holders, &node->id);
 }
 
-void completions_offer(struct trigger_sources *causes, const struct hash *record, struct bytes envelope)
+void completions_offer(struct trigger_sources *sources, const struct hash *record, struct bytes envelope)
 {
-    const struct completions *ends = &causes->completions;
+    const struct completions *ends = &sources->completions;
     struct holders holders = {0};
     for (size_t i = 0; i < ends->downstream_count; i++) {
         bool is_awaited = false;
@@ -244,26 +244,26 @@ void completions_offer(struct trigger_sources *causes, const struct hash *record
             const struct completions_item *item = ends->items[k];
             const char *of = item->occurrence.job;
             is_awaited = hash_equal(&item->record, record) &&
-                         is_wanted(&ends->downstreams[i], of, is_hook(causes, of), item->end.status);
+                         is_wanted(&ends->downstreams[i], of, is_hook(sources, of), item->end.status);
         }
         if (is_awaited)
-            add_holders_of(causes, ends->downstreams[i].job, &holders);
+            add_holders_of(sources, ends->downstreams[i].job, &holders);
     }
     if (holders.count)
-        replication_record_at(causes->ledger, record, envelope, holders.ids, holders.count);
+        replication_record_at(sources->ledger, record, envelope, holders.ids, holders.count);
     free(holders.ids);
 }
 
-void completions_offer_again(struct trigger_sources *causes, const struct job *job)
+void completions_offer_again(struct trigger_sources *sources, const struct job *job)
 {
-    const struct completions *ends = &causes->completions;
-    completions_refresh(causes);
+    const struct completions *ends = &sources->completions;
+    completions_refresh(sources);
     for (size_t i = 0; i < ends->count; i++) {
         const struct completions_item *item = ends->items[i];
-        bool is_recent = item->end.ended_ms > causes->self->wall_ms - COMPLETIONS_WINDOW_MS;
+        bool is_recent = item->end.ended_ms > sources->self->wall_ms - COMPLETIONS_WINDOW_MS;
         bool is_same = i > 0 && hash_equal(&ends->items[i - 1]->record, &item->record);
         if (is_recent && !is_same && strcmp(item->occurrence.job, job->name) == 0)
-            completions_offer(causes, &item->record, buffer_view(&item->envelope));
+            completions_offer(sources, &item->record, buffer_view(&item->envelope));
     }
 }
 
@@ -279,17 +279,17 @@ static bool is_named(const struct definition *definition, const char *downstream
     return is_named;
 }
 
-void completions_view_init(struct completions_view *view, const struct trigger_sources *causes,
+void completions_view_init(struct completions_view *view, const struct trigger_sources *sources,
                            const struct job *job)
 {
-    const struct completions *ends = &causes->completions;
+    const struct completions *ends = &sources->completions;
     *view = (struct completions_view){.ends = base_alloc(ends->count + 1, sizeof *view->ends),
                                       .items = base_alloc(ends->count + 1, sizeof *view->items)};
     for (size_t i = 0; i < ends->count; i++) {
         const struct completions_item *item = ends->items[i];
-        bool of_hook = is_hook(causes, item->occurrence.job);
-        if (!is_final(causes, item) ||
-            !is_named(jobs_definition(causes->jobs, job), job->name, item->occurrence.job, of_hook))
+        bool of_hook = is_hook(sources, item->occurrence.job);
+        if (!is_final(sources, item) ||
+            !is_named(jobs_definition(sources->jobs, job), job->name, item->occurrence.job, of_hook))
             continue;
         view->ends[view->count] = item->end;
         view->ends[view->count].is_hook = of_hook;
@@ -313,20 +313,20 @@ bool completions_find(const struct upstream_trigger *of, const struct completion
     return ret->count && upstream_cause(of, chosen, ret->count, &ret->cause);
 }
 
-bool completions_has_pending(const struct trigger_sources *causes)
+bool completions_has_pending(const struct trigger_sources *sources)
 {
-    return causes->completions.processed != causes->completions.serial;
+    return sources->completions.processed != sources->completions.serial;
 }
 
 // --- proving and explaining an occurrence ---
 
 // Finds the completions that triggered this occurrence. The caller must free `view`, even on failure.
-static bool find_upstreams(const struct trigger_sources *causes, const struct job *job,
+static bool find_upstreams(const struct trigger_sources *sources, const struct job *job,
                            const struct attempts_key *key, struct completions_view *view,
                            struct completions_found *ret)
 {
-    completions_view_init(view, causes, job);
-    const struct definition *definition = jobs_definition(causes->jobs, job);
+    completions_view_init(view, sources, job);
+    const struct definition *definition = jobs_definition(sources->jobs, job);
     if (!definition || key->trigger >= definition->trigger_count ||
         definition->triggers[key->trigger].kind != DEFINITION_AFTER)
         return false;
@@ -337,47 +337,47 @@ static bool find_upstreams(const struct trigger_sources *causes, const struct jo
     return false;
 }
 
-bool completions_prove(struct trigger_sources *causes, const struct job *job, const struct attempts_key *key)
+bool completions_prove(struct trigger_sources *sources, const struct job *job, const struct attempts_key *key)
 {
     struct completions_view view;
     struct completions_found found;
-    bool is_found = find_upstreams(causes, job, key, &view, &found);
+    bool is_found = find_upstreams(sources, job, key, &view, &found);
     for (size_t i = 0; is_found && i < found.count; i++) {
         const struct completions_item *item = view.items[found.chosen[i]];
-        if (!node_id_equal(&item->signer, &causes->self->id))
-            runner_feed_node(causes->self, &item->signer);
+        if (!node_id_equal(&item->signer, &sources->self->id))
+            runner_feed_node(sources->self, &item->signer);
         const struct frame frame = {.kind = FRAME_PROOF,
                                     .cause = key->cause,
                                     .upstream_index = (uint8_t)i,
                                     .index = (uint16_t)item->index,
                                     .data = buffer_view(&item->envelope)};
-        outbox_frame(&causes->self->outbox, &frame);
+        outbox_frame(&sources->self->outbox, &frame);
     }
     completions_view_deinit(&view);
     return is_found;
 }
 
-bool completions_send(struct trigger_sources *causes, const struct job *job, const struct attempts_key *key,
+bool completions_send(struct trigger_sources *sources, const struct job *job, const struct attempts_key *key,
                       const struct node_id *to)
 {
     struct completions_view view;
     struct completions_found found;
-    bool is_found = find_upstreams(causes, job, key, &view, &found);
+    bool is_found = find_upstreams(sources, job, key, &view, &found);
     for (size_t i = 0; to && is_found && i < found.count; i++) {
         const struct bytes envelope = buffer_view(&view.items[found.chosen[i]]->envelope);
-        (void)replication_send(causes->ledger, to, &envelope, 1);
+        (void)replication_send(sources->ledger, to, &envelope, 1);
     }
     completions_view_deinit(&view);
     return is_found;
 }
 
-struct reason completions_explain(const struct trigger_sources *causes, const struct job *job,
+struct reason completions_explain(const struct trigger_sources *sources, const struct job *job,
                                   const struct attempts_key *key)
 {
     struct completions_view view;
     struct completions_found found;
     struct reason reason = {0};
-    bool is_found = find_upstreams(causes, job, key, &view, &found);
+    bool is_found = find_upstreams(sources, job, key, &view, &found);
     for (size_t i = 0; is_found && i < found.count; i++) {
         const struct upstream_result *end = &view.ends[found.chosen[i]];
         reason_append(

@@ -82,17 +82,17 @@ struct completions_found { // the occurrence that a completion triggers, and the
 void completions_deinit(struct completions *ends);
 
 // Stores a result or skip record if a downstream job waits for it.
-void completions_add(struct trigger_sources *causes, const struct event_row *row);
+void completions_add(struct trigger_sources *sources, const struct event_row *row);
 // Offers a locally written record to the owners and replicas of the downstream jobs that wait for it.
-void completions_offer(struct trigger_sources *causes, const struct hash *record, struct bytes envelope);
+void completions_offer(struct trigger_sources *sources, const struct hash *record, struct bytes envelope);
 // Offers the job's recent results again after a takeover, in case the old owner died before delivering them.
-void completions_offer_again(struct trigger_sources *causes, const struct job *job);
+void completions_offer_again(struct trigger_sources *sources, const struct job *job);
 bool completions_has_pending(
-    const struct trigger_sources *causes);                // true if there are unprocessed completions
-void completions_refresh(struct trigger_sources *causes); // rebuilds the downstream list if it is stale
+    const struct trigger_sources *sources);                // true if there are unprocessed completions
+void completions_refresh(struct trigger_sources *sources); // rebuilds the downstream list if it is stale
 
 // Collects the completions that `job` depends on. The view is valid only until the next completions_add().
-void completions_view_init(struct completions_view *view, const struct trigger_sources *causes,
+void completions_view_init(struct completions_view *view, const struct trigger_sources *sources,
                            const struct job *job);
 void completions_view_deinit(struct completions_view *view);
 // Finds the occurrence triggered by completion number `newest` of the view, combined with other completions
@@ -102,13 +102,14 @@ bool completions_find(const struct upstream_trigger *of, const struct completion
 
 // Sends the runner the upstream results that triggered this occurrence, with the records needed to verify
 // them. Returns false if the results are unknown.
-bool completions_prove(struct trigger_sources *causes, const struct job *job, const struct attempts_key *key);
+bool completions_prove(struct trigger_sources *sources, const struct job *job,
+                       const struct attempts_key *key);
 // Like completions_prove(), but sends to the remote executor `to`. If `to` is NULL, only checks that the
 // results exist.
-bool completions_send(struct trigger_sources *causes, const struct job *job, const struct attempts_key *key,
+bool completions_send(struct trigger_sources *sources, const struct job *job, const struct attempts_key *key,
                       const struct node_id *to);
 // Returns the upstream results that triggered the occurrence, one clause each.
-struct reason completions_explain(const struct trigger_sources *causes, const struct job *job,
+struct reason completions_explain(const struct trigger_sources *sources, const struct job *job,
                                   const struct attempts_key *key);
 
 #endif

@@ -51,19 +51,19 @@ struct member_events {
     size_t change_count, change_capacity;
 };
 
-void member_events_deinit(struct member_events *comings);
+void member_events_deinit(struct member_events *member_events);
 void member_events_ready(
-    struct trigger_sources *causes); // registers the nodes loaded from disk, which cause no join event
+    struct trigger_sources *sources); // registers the nodes loaded from disk, which cause no join event
 // Records a membership event, if there is one, after gossip changed the state of node `id`.
-void member_events_on_change(struct trigger_sources *causes, const struct node_id *id);
-void member_events_tick(struct trigger_sources *causes); // drops old events; call once per second
+void member_events_on_change(struct trigger_sources *sources, const struct node_id *id);
+void member_events_tick(struct trigger_sources *sources); // drops old events; call once per second
 
 // Returns the membership event with this cause hash, or NULL if it is no longer kept.
-const struct member_events_change *member_events_find(const struct trigger_sources *causes,
+const struct member_events_change *member_events_find(const struct trigger_sources *sources,
                                                       const struct hash *cause);
 // Sends the runner the records that authenticate the event's node. Returns false if the event is unknown.
-bool member_events_feed(struct trigger_sources *causes, const struct hash *cause);
-struct reason member_events_explain(const struct trigger_sources *causes,
+bool member_events_feed(struct trigger_sources *sources, const struct hash *cause);
+struct reason member_events_explain(const struct trigger_sources *sources,
                                     const struct hash *cause); // see cause_explain
 
 #endif

@@ -13,26 +13,26 @@
 
 #include <string.h>
 
-enum definition_trigger_kind cause_trigger_kind(const struct trigger_sources *causes, const struct job *job,
+enum definition_trigger_kind cause_trigger_kind(const struct trigger_sources *sources, const struct job *job,
                                                 uint16_t trigger)
 {
-    const struct definition *definition = jobs_definition(causes->jobs, job);
+    const struct definition *definition = jobs_definition(sources->jobs, job);
     return definition && trigger < definition->trigger_count ? definition->triggers[trigger].kind
                                                              : DEFINITION_CRON;
 }
 
-int64_t cause_due_ms(const struct trigger_sources *causes, const struct job *job,
+int64_t cause_due_ms(const struct trigger_sources *sources, const struct job *job,
                      const struct attempts_key *key)
 {
-    if (cause_trigger_kind(causes, job, key->trigger) != DEFINITION_BOOT)
-        return causes->self->wall_ms;
-    uint64_t delay_ms = jobs_definition(causes->jobs, job)->triggers[key->trigger].delay_ms;
-    return boot_due_ms(causes->self->wall_ms, causes->self->boottime_ns, delay_ms);
+    if (cause_trigger_kind(sources, job, key->trigger) != DEFINITION_BOOT)
+        return sources->self->wall_ms;
+    uint64_t delay_ms = jobs_definition(sources->jobs, job)->triggers[key->trigger].delay_ms;
+    return boot_due_ms(sources->self->wall_ms, sources->self->boottime_ns, delay_ms);
 }
 
-enum frame_cause cause_kind(const struct trigger_sources *causes, const struct job *job, uint16_t trigger)
+enum frame_cause cause_kind(const struct trigger_sources *sources, const struct job *job, uint16_t trigger)
 {
-    switch (cause_trigger_kind(causes, job, trigger)) {
+    switch (cause_trigger_kind(sources, job, trigger)) {
     case DEFINITION_BOOT:
         return FRAME_BOOT;
     case DEFINITION_MEMBER:
@@ -46,42 +46,42 @@ enum frame_cause cause_kind(const struct trigger_sources *causes, const struct j
     }
 }
 
-struct attempts_key cause_key(const struct trigger_sources *causes, const struct job *job, uint16_t trigger,
+struct attempts_key cause_key(const struct trigger_sources *sources, const struct job *job, uint16_t trigger,
                               const struct hash *cause)
 {
     return (struct attempts_key){.schedule_version = job->spec.schedule_version,
                                  .trigger = trigger,
-                                 .target = jobs_target(causes->jobs, job),
+                                 .target = jobs_target(sources->jobs, job),
                                  .cause = *cause};
 }
 
-bool cause_is_known(const struct trigger_sources *causes, const struct job *job, uint16_t trigger,
+bool cause_is_known(const struct trigger_sources *sources, const struct job *job, uint16_t trigger,
                     const struct hash *cause)
 {
-    const struct attempts_key key = cause_key(causes, job, trigger, cause);
+    const struct attempts_key key = cause_key(sources, job, trigger, cause);
     return attempts_find(&job->attempts, &key) != NULL;
 }
 
-size_t cause_count_recent(const struct trigger_sources *causes, const struct job *job, uint16_t trigger)
+size_t cause_count_recent(const struct trigger_sources *sources, const struct job *job, uint16_t trigger)
 {
     size_t count = 0;
     for (size_t i = 0; i < job->attempts.count; i++) {
         const struct attempts_due *due = &job->attempts.items[i];
         count += cause_is_of(job, due, trigger) &&
-                 due->attempts[0].claimed_ms > causes->self->wall_ms - CAUSE_HOUR_MS;
+                 due->attempts[0].claimed_ms > sources->self->wall_ms - CAUSE_HOUR_MS;
     }
     return count;
 }
 
-bool cause_describe(const struct trigger_sources *causes, const struct job *job,
+bool cause_describe(const struct trigger_sources *sources, const struct job *job,
                     const struct attempts_key *key, struct frame_start *start)
 {
     const struct member_events_change *change;
-    switch (cause_trigger_kind(causes, job, key->trigger)) {
+    switch (cause_trigger_kind(sources, job, key->trigger)) {
     case DEFINITION_EVENT:
-        return event_set_find(&causes->self->events, &key->cause) != NULL;
+        return event_set_find(&sources->self->events, &key->cause) != NULL;
     case DEFINITION_MEMBER:
-        change = member_events_find(causes, &key->cause);
+        change = member_events_find(sources, &key->cause);
         if (change)
             start->member = change->member;
         return change != NULL;
@@ -90,31 +90,31 @@ bool cause_describe(const struct trigger_sources *causes, const struct job *job,
     }
 }
 
-const char *cause_blackout_reason(const struct trigger_sources *causes, const struct job *job,
+const char *cause_blackout_reason(const struct trigger_sources *sources, const struct job *job,
                                   const struct attempts_key *key)
 {
     if (!attempts_is_event(key))
         return NULL;
-    enum definition_trigger_kind kind = cause_trigger_kind(causes, job, key->trigger);
+    enum definition_trigger_kind kind = cause_trigger_kind(sources, job, key->trigger);
     bool uses_current_time = kind == DEFINITION_BOOT || kind == DEFINITION_FILE ||
                              kind == DEFINITION_MEMBER || kind == DEFINITION_NEWS;
-    return uses_current_time ? blackout_reason(job, key->trigger, causes->self->wall_ms) : NULL;
+    return uses_current_time ? blackout_reason(job, key->trigger, sources->self->wall_ms) : NULL;
 }
 
-struct reason cause_explain(const struct trigger_sources *causes, const struct job *job,
+struct reason cause_explain(const struct trigger_sources *sources, const struct job *job,
                             const struct attempts_key *key)
 {
-    switch (cause_trigger_kind(causes, job, key->trigger)) {
+    switch (cause_trigger_kind(sources, job, key->trigger)) {
     case DEFINITION_BOOT:
         return reason_make(REASON_BY_BOOT);
     case DEFINITION_EVENT:
-        return custom_events_explain(causes, &key->cause);
+        return custom_events_explain(sources, &key->cause);
     case DEFINITION_MEMBER:
-        return member_events_explain(causes, &key->cause);
+        return member_events_explain(sources, &key->cause);
     case DEFINITION_FILE:
         return reason_make(REASON_BY_FILE);
     case DEFINITION_AFTER:
-        return completions_explain(causes, job, key);
+        return completions_explain(sources, job, key);
     case DEFINITION_NEWS:
         return reason_make(alert_reason(&key->cause));
     default:

@@ -22,33 +22,33 @@ enum {
 };
 
 // Returns the kind of a trigger, or DEFINITION_CRON if the job no longer has that trigger.
-enum definition_trigger_kind cause_trigger_kind(const struct trigger_sources *causes, const struct job *job,
+enum definition_trigger_kind cause_trigger_kind(const struct trigger_sources *sources, const struct job *job,
                                                 uint16_t trigger);
 // Returns the cause type to put in the START frame for this trigger.
-enum frame_cause cause_kind(const struct trigger_sources *causes, const struct job *job, uint16_t trigger);
-struct attempts_key cause_key(const struct trigger_sources *causes, const struct job *job, uint16_t trigger,
+enum frame_cause cause_kind(const struct trigger_sources *sources, const struct job *job, uint16_t trigger);
+struct attempts_key cause_key(const struct trigger_sources *sources, const struct job *job, uint16_t trigger,
                               const struct hash *cause);
 
 // Returns true if the job's attempt table already contains this occurrence of the trigger.
-bool cause_is_known(const struct trigger_sources *causes, const struct job *job, uint16_t trigger,
+bool cause_is_known(const struct trigger_sources *sources, const struct job *job, uint16_t trigger,
                     const struct hash *cause);
 // Returns true if `due` is a claimed occurrence of this trigger in the current schedule version.
 bool cause_is_of(const struct job *job, const struct attempts_due *due, uint16_t trigger);
 // Returns the number of occurrences of the trigger claimed within the last CAUSE_HOUR_MS.
-size_t cause_count_recent(const struct trigger_sources *causes, const struct job *job, uint16_t trigger);
+size_t cause_count_recent(const struct trigger_sources *sources, const struct job *job, uint16_t trigger);
 
 // Returns the due time to report: boot time plus delay for a boot trigger, otherwise the current time.
-int64_t cause_due_ms(const struct trigger_sources *causes, const struct job *job,
+int64_t cause_due_ms(const struct trigger_sources *sources, const struct job *job,
                      const struct attempts_key *key);
 // Adds the details of the trigger event to a START frame. Returns false if the event is no longer known.
-bool cause_describe(const struct trigger_sources *causes, const struct job *job,
+bool cause_describe(const struct trigger_sources *sources, const struct job *job,
                     const struct attempts_key *key, struct frame_start *start);
 // Returns the blackout reason that forbids starting the occurrence now, or NULL if there is none. Custom
 // events and upstream results always give NULL: they are checked earlier, against their own timestamps.
-const char *cause_blackout_reason(const struct trigger_sources *causes, const struct job *job,
+const char *cause_blackout_reason(const struct trigger_sources *sources, const struct job *job,
                                   const struct attempts_key *key);
 // Returns what triggered the occurrence: "boot", "event main/deploy from anna".
-struct reason cause_explain(const struct trigger_sources *causes, const struct job *job,
+struct reason cause_explain(const struct trigger_sources *sources, const struct job *job,
                             const struct attempts_key *key);
 
 #endif

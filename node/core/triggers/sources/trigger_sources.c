@@ -2,20 +2,20 @@
 
 #include <string.h>
 
-void sources_load(struct trigger_sources *causes, struct bytes boot_done)
+void sources_load(struct trigger_sources *sources, struct bytes boot_done)
 {
-    struct trigger_check *check = &causes->check;
+    struct trigger_check *check = &sources->check;
     if (boot_done.size == sizeof check->boot_done)
         memcpy(check->boot_done, boot_done.data, boot_done.size);
 }
 
-void sources_check_at(struct trigger_sources *causes, uint64_t now_ms)
+void sources_check_at(struct trigger_sources *sources, uint64_t now_ms)
 {
-    uint64_t *look_ms = &causes->check.check_ms;
+    uint64_t *look_ms = &sources->check.check_ms;
     *look_ms = *look_ms ? MIN_OF(*look_ms, now_ms) : now_ms;
 }
 
-uint64_t sources_deadline_ms(const struct trigger_sources *causes)
+uint64_t sources_deadline_ms(const struct trigger_sources *sources)
 {
-    return causes->check.check_ms ? causes->check.check_ms : UINT64_MAX;
+    return sources->check.check_ms ? sources->check.check_ms : UINT64_MAX;
 }

@@ -37,10 +37,10 @@ struct trigger_sources {
     struct health health;
 };
 
-void sources_load(struct trigger_sources *causes,
+void sources_load(struct trigger_sources *sources,
                   struct bytes boot_done); // restores the "boot" row of the meta table
 // Schedules an evaluation of all jobs' triggers no later than the monotonic time `now_ms`.
-void sources_check_at(struct trigger_sources *causes, uint64_t now_ms);
-uint64_t sources_deadline_ms(const struct trigger_sources *causes); // monotonic time, or UINT64_MAX if idle
+void sources_check_at(struct trigger_sources *sources, uint64_t now_ms);
+uint64_t sources_deadline_ms(const struct trigger_sources *sources); // monotonic time, or UINT64_MAX if idle
 
 #endif

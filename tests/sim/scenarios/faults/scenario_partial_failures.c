@@ -144,7 +144,7 @@ static void missed_runs_are_reported_despite_disk_failure(void **state)
     (void)state;
     for (uint64_t seed = 1; seed <= 8; seed++) {
         struct sim *sim = sim_new(seed, 2, scenario_time("2026-09-22 10:00:05"));
-        struct sim_node *first = sim->nodes[0], *newcomer = sim->nodes[1];
+        struct sim_node *first = sim->nodes[0], *new_node = sim->nodes[1];
         const struct sim_job job = {.name = "job", .every_ms = SECONDS(2), .work = {"for=300", "exit=1"}};
         sim_fleet_make_late(sim->fleet, 1);
         sim_node_switch_on(first);
@@ -163,9 +163,9 @@ static void missed_runs_are_reported_despite_disk_failure(void **state)
             sim_disk_repair(&first->disk);
             sim_node_kill_network(first);
         }
-        sim_node_switch_on(newcomer);
+        sim_node_switch_on(new_node);
         sim_run(sim, MINUTES(2));
-        (void)scenario_count(newcomer, "job", LEDGER_OK);
+        (void)scenario_count(new_node, "job", LEDGER_OK);
         scenario_end(sim);
     }
 }

@@ -238,15 +238,15 @@ static bool is_among(const struct node_id *id, const struct owner_rank *rank)
     return false;
 }
 
-static void send_takeover(struct sim *sim, struct sim_node *asked, size_t taker, uint64_t incarnation,
+static void send_takeover(struct sim *sim, struct sim_node *asked, size_t candidate, uint64_t incarnation,
                           uint64_t epoch)
 {
     struct buffer body = {0};
     struct message_takeover_job job = {
         .job = "main/later", .incarnation = incarnation, .epoch_number = epoch};
     assert_int_equal(message_takeover_encode(&job, 1, &body), 1);
-    assert_true(
-        takeover_on_request(&asked->core->takeovers, &sim->fleet->identities[taker].id, buffer_view(&body)));
+    assert_true(takeover_on_request(&asked->core->takeovers, &sim->fleet->identities[candidate].id,
+                                    buffer_view(&body)));
     buffer_deinit(&body);
 }
 

@@ -97,10 +97,10 @@ static bool has_reached(const struct world *world, enum moment moment)
 {
     static const enum remote_dispatch_state states[] = {REMOTE_DISPATCH_OFFERED, REMOTE_DISPATCH_CLAIMED,
                                                         REMOTE_DISPATCH_SENT};
-    const struct remote_dispatch *handover = &world->owner->core->schedule.handover;
+    const struct remote_dispatch *remote = &world->owner->core->schedule.remote;
     const struct sim_start *start = sim_check_last_start(world->sim, "work");
     if (moment <= DISPATCHED)
-        return handover->count && handover->items[handover->count - 1].state == states[moment];
+        return remote->count && remote->items[remote->count - 1].state == states[moment];
     if (moment == ACCEPTED)
         return jobs_find(&world->executor->core->jobs, "main/work")->ownership.is_executor;
     return start && (moment == STARTED || start->ended_ms);

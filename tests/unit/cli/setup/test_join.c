@@ -94,7 +94,7 @@ static void both_signatures_cover_connection_key_and_name(void **state)
 // A joining node and the fake server that answers it.
 struct server {
     struct stream stream;
-    struct join_client joiner;
+    struct join_client join_client;
     struct token token;
     struct agent_keys keys;
 };
@@ -114,20 +114,20 @@ static void start(struct server *server, uint8_t identity)
     struct join_client_options options = {
         .token = &server->token, .keys = &server->keys, .name = "gateway", .one_time = secret_of(6)};
     struct stream_options stream = {.identity = secret_of(identity), .one_time = secret_of(7)};
-    join_client_init(&server->joiner, &options);
+    join_client_init(&server->join_client, &options);
     stream_init(&server->stream, &stream);
 }
 
 static void finish(struct server *server)
 {
     stream_deinit(&server->stream);
-    join_client_deinit(&server->joiner);
+    join_client_deinit(&server->join_client);
 }
 
 static int deliver(struct server *server)
 {
     struct buffer *output = stream_output(&server->stream);
-    int outcome = join_client_receive(&server->joiner, buffer_view(output));
+    int outcome = join_client_receive(&server->join_client, buffer_view(output));
     buffer_clear(output);
     return outcome;
 }
@@ -136,15 +136,15 @@ static int deliver(struct server *server)
 static int handshake(struct server *server, struct join_request *ret_request)
 {
     struct stream_event event;
-    stream_receive(&server->stream, buffer_view(join_client_output(&server->joiner)));
-    buffer_clear(join_client_output(&server->joiner));
+    stream_receive(&server->stream, buffer_view(join_client_output(&server->join_client)));
+    buffer_clear(join_client_output(&server->join_client));
     assert_true(stream_next(&server->stream, &event));
     assert_int_equal(event.purpose, STREAM_JOIN);
     assert_int_equal(stream_accept(&server->stream), 0);
     int outcome = deliver(server);
     if (outcome)
         return outcome;
-    stream_receive(&server->stream, buffer_view(join_client_output(&server->joiner)));
+    stream_receive(&server->stream, buffer_view(join_client_output(&server->join_client)));
     assert_true(stream_next(&server->stream, &event));
     assert_int_equal(event.kind, STREAM_EVENT_OPEN);
     assert_int_equal(event.payload.size, 0);
@@ -176,7 +176,7 @@ static void impostor_gets_neither_identity_nor_request(void **state)
     struct join_request request;
     start(&server, 8);
     assert_int_equal(handshake(&server, &request), JOIN_CLIENT_IMPOSTOR);
-    assert_int_equal(join_client_output(&server.joiner)->size, 0);
+    assert_int_equal(join_client_output(&server.join_client)->size, 0);
     finish(&server);
 }
 
@@ -189,7 +189,7 @@ static int outcome_of_frame(uint8_t type, struct bytes body)
     assert_int_equal(stream_send(&server.stream, type, body), 0);
     int outcome = deliver(&server);
     if (outcome == JOIN_CLIENT_REFUSED)
-        assert_string_equal(server.joiner.refusal, "because");
+        assert_string_equal(server.join_client.refusal, "because");
     finish(&server);
     return outcome;
 }
@@ -218,9 +218,9 @@ static void garbage_reply_breaks_the_session(void **state)
     (void)state;
     struct server server;
     start(&server, 5);
-    assert_int_equal(join_client_receive(&server.joiner, bytes_of_text("HTTP/1.1 400 Bad Request\r\n")),
+    assert_int_equal(join_client_receive(&server.join_client, bytes_of_text("HTTP/1.1 400 Bad Request\r\n")),
                      JOIN_CLIENT_BROKEN);
-    assert_int_equal(join_client_receive(&server.joiner, bytes_of_text("more")), JOIN_CLIENT_BROKEN);
+    assert_int_equal(join_client_receive(&server.join_client, bytes_of_text("more")), JOIN_CLIENT_BROKEN);
     finish(&server);
 }
 

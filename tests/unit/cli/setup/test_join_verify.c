@@ -16,7 +16,7 @@ enum { GATEWAY = 150, CAMERA, SIZE_MAX_OF_TEST = 64 };
 // The state after a successful join with an honest inviting node.
 static struct inviter inviter;
 static struct agent_keys gateway;
-static struct join_client joiner;
+static struct join_client join_client;
 static struct bytes records[SIZE_MAX_OF_TEST]; // views into the joiner's record buffer
 static size_t record_count;
 
@@ -25,11 +25,11 @@ static int setup(void **state)
     (void)state;
     inviter_init(&inviter, NULL);
     gateway = inviter_machine_keys(GATEWAY);
-    inviter_connect(&inviter, &joiner, &gateway, "gateway");
-    if (inviter_exchange(&inviter, &joiner) != JOIN_CLIENT_ADMITTED)
+    inviter_connect(&inviter, &join_client, &gateway, "gateway");
+    if (inviter_exchange(&inviter, &join_client) != JOIN_CLIENT_ADMITTED)
         return -1;
     record_count = 0;
-    struct reader reader = reader_of(buffer_view(&joiner.records));
+    struct reader reader = reader_of(buffer_view(&join_client.records));
     while (record_batch_next(&reader, &records[record_count]))
         record_count++;
     return reader_is_done(&reader) ? 0 : -1;
@@ -38,7 +38,7 @@ static int setup(void **state)
 static int teardown(void **state)
 {
     (void)state;
-    join_client_deinit(&joiner);
+    join_client_deinit(&join_client);
     inviter_deinit(&inviter);
     return 0;
 }
@@ -56,16 +56,16 @@ static struct join_verify_claim claim_of(const struct buffer *parcel)
 {
     return (struct join_verify_claim){.token = &inviter.token,
                                       .node_key = agent_keys_node_key(&gateway),
-                                      .admission = joiner.admission,
+                                      .admission = join_client.admission,
                                       .records = buffer_view(parcel)};
 }
 
 static int verify(const struct join_verify_claim *claim)
 {
-    struct join_verify newcomer;
-    int outcome = join_verify_init(&newcomer, claim);
+    struct join_verify new_node;
+    int outcome = join_verify_init(&new_node, claim);
     assert_non_null(join_verify_outcome_text(outcome));
-    join_verify_deinit(&newcomer);
+    join_verify_deinit(&new_node);
     return outcome;
 }
 

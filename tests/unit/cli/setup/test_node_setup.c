@@ -46,11 +46,11 @@ static int tear_down(void **state)
 
 static void create_node(void)
 {
-    const struct node_setup birth = {
+    const struct node_setup node_setup = {
         .keys = &setup.keys,
         .records = &setup.records,
         .runner = {.pin = {.node_name = "here"}, .genesis = buffer_view(&setup.trust.genesis)}};
-    assert_int_equal(node_setup_save(&dir, &birth), 0);
+    assert_int_equal(node_setup_save(&dir, &node_setup), 0);
 }
 
 static struct stat stat_at(int directory, const char *name)

@@ -9,7 +9,7 @@
 #include <cmocka.h>
 
 static const struct node_id NODES[] = {{{1}}, {{2}}, {{3}}};
-static struct permit_table book;
+static struct permit_table permit_table;
 static uint64_t now_ms, serial;
 
 #define WANTS(number, max, name, ...)                                                                        \
@@ -24,13 +24,13 @@ static void report(size_t node, struct permit_list list)
 {
     list.generation = list.generation ? list.generation : 1;
     list.serial = list.serial ? list.serial : ++serial;
-    permit_table_receive(&book.rows[node], &list, now_ms);
+    permit_table_receive(&permit_table.rows[node], &list, now_ms);
 }
 
 // Answers the pending poll of `node` by repeating its previous permit list.
 static void answer(size_t node)
 {
-    struct permit_list list = permit_table_reply(&book, &book.rows[node]);
+    struct permit_list list = permit_table_reply(&permit_table, &permit_table.rows[node]);
     assert_true(list.challenge);
     list.serial = 0;
     report(node, list);
@@ -40,33 +40,33 @@ static void answer(size_t node)
 static void decide(void)
 {
     now_ms += PERMIT_TABLE_GATHER_MS;
-    (void)permit_table_decide(&book, SIZE_MAX, now_ms);
+    (void)permit_table_decide(&permit_table, SIZE_MAX, now_ms);
 }
 
 static bool holds(size_t node, size_t line)
 {
-    return book.rows[node].entries[line].item.is_held;
+    return permit_table.rows[node].entries[line].item.is_held;
 }
 
 static int set_up(void **state)
 {
     (void)state;
-    book = (struct permit_table){.group = "main/backups"};
-    permit_table_set_members(&book, NODES, 2);
+    permit_table = (struct permit_table){.group = "main/backups"};
+    permit_table_set_members(&permit_table, NODES, 2);
     return 0;
 }
 
 static int set_up_synced(void **state)
 {
     set_up(state);
-    book.rows[0].stage = book.rows[1].stage = PERMIT_TABLE_SYNCED;
+    permit_table.rows[0].stage = permit_table.rows[1].stage = PERMIT_TABLE_SYNCED;
     return 0;
 }
 
 static int tear_down(void **state)
 {
     (void)state;
-    permit_table_deinit(&book);
+    permit_table_deinit(&permit_table);
     return 0;
 }
 
@@ -74,16 +74,16 @@ static void no_grant_before_two_complete_poll_rounds(void **state)
 {
     (void)state;
     decide();
-    assert_false(book.rows[1].query); // no poll is sent while no run is waiting
+    assert_false(permit_table.rows[1].query); // no poll is sent while no run is waiting
     REPORT(0, WANTS(1, 1, "a", .due_ms = 0));
     for (int round = 0; round < 2; round++) {
         decide();
         answer(0);
         decide();
-        assert_false(book.rows[0].query);
+        assert_false(permit_table.rows[0].query);
         assert_false(holds(0, 0));
-        assert_ptr_equal(permit_table_find_awaited(&book), &book.rows[1]);
-        report(1, (struct permit_list){.challenge = book.rows[1].query + 100});
+        assert_ptr_equal(permit_table_find_awaited(&permit_table), &permit_table.rows[1]);
+        report(1, (struct permit_list){.challenge = permit_table.rows[1].query + 100});
         answer(1);
     }
     decide();
@@ -95,10 +95,10 @@ static void polls_are_limited_and_retried(void **state)
     (void)state;
     REPORT(0, WANTS(1, 1, "a", .due_ms = 0));
     now_ms += PERMIT_TABLE_GATHER_MS;
-    assert_int_equal(permit_table_decide(&book, 1, now_ms), now_ms + PERMIT_TABLE_RETRY_MS);
-    (void)permit_table_decide(&book, 1, now_ms += PERMIT_TABLE_RETRY_MS);
-    assert_int_equal(book.rows[0].tries, 1);
-    assert_false(book.rows[1].query);
+    assert_int_equal(permit_table_decide(&permit_table, 1, now_ms), now_ms + PERMIT_TABLE_RETRY_MS);
+    (void)permit_table_decide(&permit_table, 1, now_ms += PERMIT_TABLE_RETRY_MS);
+    assert_int_equal(permit_table.rows[0].tries, 1);
+    assert_false(permit_table.rows[1].query);
 }
 
 static void new_node_is_polled_and_departed_frees_permits(void **state)
@@ -106,10 +106,10 @@ static void new_node_is_polled_and_departed_frees_permits(void **state)
     (void)state;
     REPORT(0, WANTS(1, 1, "a", .is_held = true));
     REPORT(1, WANTS(1, 1, "b", .due_ms = 0));
-    permit_table_set_members(&book, NODES + 1, 2);
+    permit_table_set_members(&permit_table, NODES + 1, 2);
     for (int round = 0; round < 2; round++) {
         decide();
-        assert_false(holds(0, 0) || book.rows[0].query);
+        assert_false(holds(0, 0) || permit_table.rows[0].query);
         answer(1);
     }
     decide();
@@ -120,7 +120,7 @@ static void grants_go_by_priority_then_due_time_then_name(void **state)
 {
     (void)state;
     REPORT(0, WANTS(1, 3, "c", .due_ms = 5), WANTS(2, 3, "z", .due_ms = 4));
-    assert_int_equal(permit_table_decide(&book, SIZE_MAX, now_ms), now_ms + PERMIT_TABLE_GATHER_MS);
+    assert_int_equal(permit_table_decide(&permit_table, SIZE_MAX, now_ms), now_ms + PERMIT_TABLE_GATHER_MS);
     REPORT(1, WANTS(1, 3, "b", .due_ms = 5), WANTS(2, 3, "y", .due_ms = 9, .priority = 1),
            WANTS(3, 3, "a", .due_ms = 6));
     decide();
@@ -163,13 +163,13 @@ static void restarted_and_silent_nodes_are_polled(void **state)
     REPORT(1, WANTS(1, 1, "b", .is_held = true));
     report(0, (struct permit_list){.generation = 2});
     decide();
-    assert_int_equal(book.rows[0].count, 1);
-    report(0, (struct permit_list){.generation = 2, .serial = 1, .challenge = book.rows[0].query});
-    assert_int_equal(book.rows[0].count, 0);
-    assert_false(book.rows[1].query);
+    assert_int_equal(permit_table.rows[0].count, 1);
+    report(0, (struct permit_list){.generation = 2, .serial = 1, .challenge = permit_table.rows[0].query});
+    assert_int_equal(permit_table.rows[0].count, 0);
+    assert_false(permit_table.rows[1].query);
     now_ms += PERMIT_TABLE_SILENT_MS;
     decide();
-    assert_true(book.rows[1].query && !book.rows[0].query);
+    assert_true(permit_table.rows[1].query && !permit_table.rows[0].query);
 }
 
 static void list_round_trips_and_truncation_is_refused(void **state)

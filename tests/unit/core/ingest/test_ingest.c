@@ -138,7 +138,7 @@ static struct support_envelope keys_of_newcomer(struct support_envelope *ret_nod
 static void record_of_unknown_signer_is_deferred(void **state)
 {
     (void)state;
-    const struct node_id other = support_core_add_peer(core, OTHER, NULL), newcomer = support_id(NEWCOMER);
+    const struct node_id other = support_core_add_peer(core, OTHER, NULL), new_node = support_id(NEWCOMER);
     struct support_envelope node, keys = keys_of_newcomer(&node);
     ingest_peer_record(&core->ingest, &other, buffer_view(&keys.bytes));
     assert_int_equal(core->net.sync.waiting_count, 1);
@@ -146,7 +146,7 @@ static void record_of_unknown_signer_is_deferred(void **state)
     ingest_peer_record(&core->ingest, &other, buffer_view(&node.bytes));
     assert_int_equal(core->net.sync.waiting_count, 0);
     assert_true(peers_update(&core->net));
-    assert_non_null(peers_find(&core->net.peers, &newcomer)); // both records were accepted
+    assert_non_null(peers_find(&core->net.peers, &new_node)); // both records were accepted
     support_envelope_deinit(&keys);
     support_envelope_deinit(&node);
 }
@@ -182,14 +182,14 @@ static void unknown_peer_may_only_send_identity_records(void **state)
     struct support_envelope node, keys = keys_of_newcomer(&node);
     const struct bytes items[] = {buffer_view(&job.envelope), buffer_view(&node.bytes),
                                   buffer_view(&keys.bytes)};
-    const struct node_id newcomer = support_id(NEWCOMER);
+    const struct node_id new_node = support_id(NEWCOMER);
     struct buffer body = {0};
     message_list_encode(items, COUNT_OF(items), &body);
     ingest_peer_introduction(&core->ingest, buffer_view(&body));
     assert_null(jobs_find(&core->jobs, "main/backup"));
     assert_int_equal(core->self.rejected, 1);
     (void)peers_update(&core->net);
-    assert_non_null(peers_find(&core->net.peers, &newcomer));
+    assert_non_null(peers_find(&core->net.peers, &new_node));
     buffer_deinit(&body);
     support_envelope_deinit(&keys);
     support_envelope_deinit(&node);

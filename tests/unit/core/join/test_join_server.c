@@ -41,15 +41,15 @@ static void start_with(struct invite *invite)
 // otherwise a refusal, whose text is copied there.
 static struct record_id join(const struct agent_keys *keys, const char *name, char *ret_refusal)
 {
-    struct join_client joiner;
-    inviter_connect(&inviter, &joiner, keys, name);
-    int outcome = inviter_exchange(&inviter, &joiner);
+    struct join_client join_client;
+    inviter_connect(&inviter, &join_client, keys, name);
+    int outcome = inviter_exchange(&inviter, &join_client);
     assert_int_equal(outcome, ret_refusal ? JOIN_CLIENT_REFUSED : JOIN_CLIENT_ADMITTED);
     if (ret_refusal)
-        strcpy(ret_refusal, joiner.refusal);
-    struct record_id admission = joiner.admission;
+        strcpy(ret_refusal, join_client.refusal);
+    struct record_id admission = join_client.admission;
     inviter_hang_up(&inviter);
-    join_client_deinit(&joiner);
+    join_client_deinit(&join_client);
     return admission;
 }
 
@@ -65,21 +65,21 @@ static void assert_refused(const struct agent_keys *keys, const char *name, cons
 static void valid_token_gives_a_verifiable_admission(void **state)
 {
     (void)state;
-    struct join_client joiner;
-    struct join_verify newcomer;
-    inviter_connect(&inviter, &joiner, &gateway, "gateway");
-    assert_int_equal(inviter_exchange(&inviter, &joiner), JOIN_CLIENT_ADMITTED);
+    struct join_client join_client;
+    struct join_verify new_node;
+    inviter_connect(&inviter, &join_client, &gateway, "gateway");
+    assert_int_equal(inviter_exchange(&inviter, &join_client), JOIN_CLIENT_ADMITTED);
     const struct join_verify_claim claim = {.token = &inviter.token,
                                             .node_key = agent_keys_node_key(&gateway),
-                                            .admission = joiner.admission,
-                                            .records = buffer_view(&joiner.records)};
-    assert_int_equal(join_verify_init(&newcomer, &claim), 0);
-    assert_string_equal(newcomer.self->name, "gateway");
-    assert_int_equal(newcomer.self->labels.count, 1);
-    assert_string_equal(labels_find(&newcomer.self->labels, "site"), "berlin");
-    assert_int_equal(newcomer.member_count, 1); // the inviting node, with its address
-    join_verify_deinit(&newcomer);
-    join_client_deinit(&joiner);
+                                            .admission = join_client.admission,
+                                            .records = buffer_view(&join_client.records)};
+    assert_int_equal(join_verify_init(&new_node, &claim), 0);
+    assert_string_equal(new_node.self->name, "gateway");
+    assert_int_equal(new_node.self->labels.count, 1);
+    assert_string_equal(labels_find(&new_node.self->labels, "site"), "berlin");
+    assert_int_equal(new_node.member_count, 1); // the inviting node, with its address
+    join_verify_deinit(&new_node);
+    join_client_deinit(&join_client);
 }
 
 static void used_token_is_refused_with_node_and_time(void **state)
@@ -105,13 +105,13 @@ static void repeated_join_is_idempotent(void **state)
 static void admission_is_durable_before_the_reply(void **state)
 {
     (void)state;
-    struct join_client joiner, again;
+    struct join_client join_client, again;
     inviter.is_disk_slow = true;
-    inviter_connect(&inviter, &joiner, &gateway, "gateway");
-    assert_int_equal(inviter_exchange(&inviter, &joiner), 0);
+    inviter_connect(&inviter, &join_client, &gateway, "gateway");
+    assert_int_equal(inviter_exchange(&inviter, &join_client), 0);
     assert_int_equal(inviter.record_writes, 1);
     inviter_hang_up(&inviter); // the connection drops before the reply
-    join_client_deinit(&joiner);
+    join_client_deinit(&join_client);
 
     inviter_connect(&inviter, &again, &gateway, "gateway");
     assert_int_equal(inviter_exchange(&inviter, &again), 0);
@@ -204,12 +204,12 @@ static void invite_of_a_revoked_operator_is_refused(void **state)
 static void unknown_token_gets_no_reply(void **state)
 {
     (void)state;
-    struct join_client joiner;
+    struct join_client join_client;
     inviter.token.seed[0] ^= 1;
-    inviter_connect(&inviter, &joiner, &gateway, "gateway");
-    assert_int_equal(inviter_exchange(&inviter, &joiner), 0);
+    inviter_connect(&inviter, &join_client, &gateway, "gateway");
+    assert_int_equal(inviter_exchange(&inviter, &join_client), 0);
     assert_true(inviter.has_closed);
-    join_client_deinit(&joiner);
+    join_client_deinit(&join_client);
 }
 
 // The inviting node accepts the new node's keys record, to publish it before the new agent runs. It rejects
@@ -218,27 +218,28 @@ static void only_the_new_nodes_own_keys_are_accepted(void **state)
 {
     (void)state;
     for (int is_own = 0; is_own < 2; is_own++) {
-        struct join_client joiner;
+        struct join_client join_client;
         struct buffer body = {0}, envelope = {0};
-        inviter_connect(&inviter, &joiner, &gateway, "gateway");
-        assert_int_equal(inviter_exchange(&inviter, &joiner), JOIN_CLIENT_ADMITTED);
+        inviter_connect(&inviter, &join_client, &gateway, "gateway");
+        assert_int_equal(inviter_exchange(&inviter, &join_client), JOIN_CLIENT_ADMITTED);
         size_t writes = inviter.record_writes;
         struct agent_keys keys = is_own ? gateway : inviter.keys;
         struct node_keys record = {.datagram_key = agent_keys_datagram_key(&gateway),
                                    .serial = 2,
-                                   .admission = is_own ? joiner.admission.hash : inviter.node_record.id.hash,
+                                   .admission =
+                                       is_own ? join_client.admission.hash : inviter.node_record.id.hash,
                                    .version = "0.1.0"};
         keys.fleet = inviter.trust.fleet;
         struct envelope_signer signer = agent_keys_signer(&keys);
         node_keys_encode(&record, &body);
         envelope_sign(&signer, ENVELOPE_KEYS, buffer_view(&body), &envelope);
-        join_client_send_keys(&joiner, buffer_view(&envelope));
-        inviter_exchange(&inviter, &joiner);
+        join_client_send_keys(&join_client, buffer_view(&envelope));
+        inviter_exchange(&inviter, &join_client);
         assert_true(inviter.has_closed);
         assert_int_equal(inviter.record_writes, writes + (size_t)is_own);
         buffer_deinit(&body);
         buffer_deinit(&envelope);
-        join_client_deinit(&joiner);
+        join_client_deinit(&join_client);
     }
 }
 
@@ -246,18 +247,18 @@ static void only_the_new_nodes_own_keys_are_accepted(void **state)
 // with an admission.
 static bool is_answered(uint8_t type, struct bytes body)
 {
-    struct join_client joiner;
-    inviter_connect(&inviter, &joiner, &gateway, "gateway");
+    struct join_client join_client;
+    inviter_connect(&inviter, &join_client, &gateway, "gateway");
     struct stream_event event;
-    inviter_receive(&inviter, &joiner);
+    inviter_receive(&inviter, &join_client);
     struct buffer replies = inviter_take_replies(&inviter);
-    stream_receive(&joiner.stream, buffer_view(&replies));
-    assert_true(stream_next(&joiner.stream, &event));
-    assert_int_equal(stream_confirm(&joiner.stream, (struct bytes){0}), 0);
+    stream_receive(&join_client.stream, buffer_view(&replies));
+    assert_true(stream_next(&join_client.stream, &event));
+    assert_int_equal(stream_confirm(&join_client.stream, (struct bytes){0}), 0);
     buffer_deinit(&replies);
-    assert_int_equal(stream_send(&joiner.stream, type, body), 0);
-    int outcome = inviter_exchange(&inviter, &joiner);
-    join_client_deinit(&joiner);
+    assert_int_equal(stream_send(&join_client.stream, type, body), 0);
+    int outcome = inviter_exchange(&inviter, &join_client);
+    join_client_deinit(&join_client);
     return outcome == JOIN_CLIENT_ADMITTED;
 }
 

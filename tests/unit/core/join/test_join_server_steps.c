@@ -19,7 +19,7 @@ enum { JOINER_SEED = SUPPORT_NODE + 50, LINK = 2, EXPIRES_MS = 60000, TOKEN = 0x
 static struct support_core *const core = &support_core_fixture;
 static struct token token;
 static struct agent_keys joiner_keys;
-static struct join_client joiner;
+static struct join_client join_client;
 static struct link *join_link;
 
 static void add_invite(uint32_t uses)
@@ -53,8 +53,8 @@ static int set_up(void **state)
 
 static int tear_down(void **state)
 {
-    join_client_deinit(&joiner);
-    joiner = (struct join_client){0};
+    join_client_deinit(&join_client);
+    join_client = (struct join_client){0};
     return support_core_tear_down(state);
 }
 
@@ -70,7 +70,7 @@ static bool handle(const struct stream_event *event)
 // Exchanges messages until both sides are idle. Returns false if the server closed the connection.
 static bool exchange(void)
 {
-    struct buffer *output = join_client_output(&joiner), *answer = stream_output(&join_link->stream);
+    struct buffer *output = join_client_output(&join_client), *answer = stream_output(&join_link->stream);
     bool is_open = true;
     while (is_open && (output->size || answer->size)) {
         struct stream_event event;
@@ -78,7 +78,7 @@ static bool exchange(void)
         buffer_clear(output);
         while (is_open && stream_next(&join_link->stream, &event))
             is_open = handle(&event);
-        (void)join_client_receive(&joiner, buffer_view(answer));
+        (void)join_client_receive(&join_client, buffer_view(answer));
         buffer_clear(answer);
     }
     return is_open;
@@ -88,7 +88,7 @@ static bool start_join(const char *name)
 {
     const struct join_client_options options = {
         .token = &token, .keys = &joiner_keys, .name = name, .one_time = {{1}}};
-    join_client_init(&joiner, &options);
+    join_client_init(&join_client, &options);
     join_link = links_add(&core->net, LINK, false);
     return exchange();
 }
@@ -104,8 +104,8 @@ static void assert_refused(const char *name, const char *why)
 {
     const uint64_t ticket = core->self.outbox.ticket;
     (void)start_join(name);
-    assert_int_equal(joiner.outcome, JOIN_CLIENT_REFUSED);
-    assert_non_null(strstr(joiner.refusal, why));
+    assert_int_equal(join_client.outcome, JOIN_CLIENT_REFUSED);
+    assert_non_null(strstr(join_client.refusal, why));
     assert_int_equal(core->self.outbox.ticket, ticket); // nothing was written
     assert_int_equal(core->net.joins.count, 0);
 }
@@ -130,12 +130,12 @@ static void node_is_admitted_once_the_write_is_durable(void **state)
 {
     (void)state;
     assert_true(start_join("camera"));
-    assert_int_equal(joiner.outcome, 0);
+    assert_int_equal(join_client.outcome, 0);
     assert_int_equal(core->net.joins.count, 1);
     flush_writes();
-    assert_int_equal(joiner.outcome, JOIN_CLIENT_ADMITTED);
+    assert_int_equal(join_client.outcome, JOIN_CLIENT_ADMITTED);
     const struct directory_record *admission =
-        directory_find_record(&core->self.directory, &joiner.admission);
+        directory_find_record(&core->self.directory, &join_client.admission);
     assert_string_equal(admission->body.admission.name, "camera");
 }
 
@@ -158,7 +158,7 @@ static void wrong_token_gets_no_reply(void **state)
     (void)state;
     token.seed[0] ^= 1;
     assert_false(start_join("camera"));
-    assert_int_equal(joiner.outcome, 0);
+    assert_int_equal(join_client.outcome, 0);
     assert_int_equal(core->self.rejected, 1);
 }
 

@@ -167,11 +167,11 @@ struct row {
 
 static void assert_table(const struct textbook_outcome *outcome, const struct row *rows, const char *gantt)
 {
-    char chart[256] = "";
+    char facts[256] = "";
     for (int i = 0; i < outcome->turn_count; i++)
-        snprintf(chart + strlen(chart), sizeof chart - strlen(chart), "%s%c%d", i ? " " : "",
+        snprintf(facts + strlen(facts), sizeof facts - strlen(facts), "%s%c%d", i ? " " : "",
                  'A' + outcome->turns[i].job, outcome->turns[i].at);
-    assert_string_equal(chart, gantt);
+    assert_string_equal(facts, gantt);
     for (int i = 0; rows[i].burst; i++) {
         assert_int_equal(outcome->of[i].waiting, rows[i].waiting);
         assert_int_equal(outcome->of[i].turnaround, rows[i].turnaround);
@@ -352,7 +352,7 @@ static void make_workload(struct textbook_workload *load, bool preempts)
     }
 }
 
-static void show(const struct textbook_workload *load, const struct textbook_outcome *book,
+static void show(const struct textbook_workload *load, const struct textbook_outcome *permit_table,
                  const struct textbook_outcome *ours)
 {
     print_error("%d slots, span %d; start, waiting and turnaround: textbook, then queue\n", load->slots,
@@ -361,29 +361,29 @@ static void show(const struct textbook_workload *load, const struct textbook_out
         const struct textbook_job *job = &load->jobs[i];
         print_error("arrival %d burst %d priority %d consent %d slots %d memory %d: %d %d %d, %d %d %d\n",
                     job->arrival, job->burst, job->priority, job->consent, 1 + job->extra_slots, job->memory,
-                    book->of[i].start, book->of[i].waiting, book->of[i].turnaround, ours->of[i].start,
-                    ours->of[i].waiting, ours->of[i].turnaround);
+                    permit_table->of[i].start, permit_table->of[i].waiting, permit_table->of[i].turnaround,
+                    ours->of[i].start, ours->of[i].waiting, ours->of[i].turnaround);
     }
 }
 
 static void compare_many(enum textbook_rule rule, bool preempts)
 {
     static struct textbook_workload load;
-    static struct textbook_outcome book, ours;
+    static struct textbook_outcome permit_table, ours;
     int preempted_count = 0;
     random_state = 88172645463325252u + rule;
     for (int i = 0; i < WORKLOAD_COUNT; i++) {
         load.rule = rule;
         load.span = rule == TEXTBOOK_PRIORITY && random_below(2) ? NO_AGEING : 1 + random_below(4);
         make_workload(&load, preempts);
-        textbook_play(&load, &book);
+        textbook_play(&load, &permit_table);
         drive_queue(&load, i % 16 == 0, &ours);
-        if (book.turn_count != ours.turn_count ||
-            memcmp(book.of, ours.of, (size_t)load.count * sizeof *book.of) != 0) {
-            show(&load, &book, &ours);
+        if (permit_table.turn_count != ours.turn_count ||
+            memcmp(permit_table.of, ours.of, (size_t)load.count * sizeof *permit_table.of) != 0) {
+            show(&load, &permit_table, &ours);
             fail_msg("workload %d differs", i);
         }
-        preempted_count += book.turn_count > load.count;
+        preempted_count += permit_table.turn_count > load.count;
     }
     assert_true(preempts ? preempted_count > WORKLOAD_COUNT / 10 : preempted_count == 0);
 }

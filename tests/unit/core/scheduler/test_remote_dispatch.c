@@ -71,7 +71,7 @@ static void dispatch_repeats_and_cancel_is_sent_at_once(void **state)
     support_core_end(core, scene.job, &tell.claim, LEDGER_CANCELLED);
     support_core_advance(core, REMOTE_DISPATCH_RESEND_MS_MAX);
     assert_int_equal(count_sent(&scene), 3);
-    assert_int_equal(core->schedule.handover.count, 0);
+    assert_int_equal(core->schedule.remote.count, 0);
 }
 
 static bool refuse(const struct scene *scene)

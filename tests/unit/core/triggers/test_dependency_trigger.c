@@ -24,13 +24,13 @@ static struct job *job_with(struct definition definition, const struct definitio
     support_core_advance(core, 1000);
     struct job *job = support_core_job(core, &definition);
     job->spec.has_dependencies = true;
-    core->causes.completions.is_stale = true;
+    core->sources.completions.is_stale = true;
     return job;
 }
 
-static void on_result(void *causes, const struct event_row *row)
+static void on_result(void *sources, const struct event_row *row)
 {
-    completions_add(causes, row);
+    completions_add(sources, row);
 }
 
 // Records a successful result of `job` for the due time at `minute`, which ended `ago_ms` ago.
@@ -50,7 +50,7 @@ static void add_result(const char *job, int64_t minute, int64_t ago_ms)
     };
     memcpy(result.run.b, &minute, sizeof minute);
     strcpy(result.occurrence.job, job);
-    support_core_read(core, SUPPORT_NODE, &result, on_result, &core->causes);
+    support_core_read(core, SUPPORT_NODE, &result, on_result, &core->sources);
 }
 
 static size_t count_due(const struct job *job)

@@ -49,7 +49,7 @@ static struct hash emit(const struct envelope_signer *signer, const char *name, 
     snprintf(event.name, sizeof event.name, "%s", name);
     event_record_encode(&event, &body);
     envelope_sign(signer, ENVELOPE_EVENT, buffer_view(&body), &envelope);
-    assert_int_equal(custom_events_add(&core->causes, buffer_view(&envelope), INGEST_PEER, &note), 0);
+    assert_int_equal(custom_events_add(&core->sources, buffer_view(&envelope), INGEST_PEER, &note), 0);
     buffer_deinit(&envelope);
     buffer_deinit(&body);
     return note.id.hash;
@@ -112,10 +112,10 @@ static void debounce_starts_the_last_of_a_burst(void **state)
         last = emit(&core->keys.alice, "usb", MINUTE_MS);
         assert_int_equal(evaluate(job), 0);
     }
-    uint64_t again_ms = sources_deadline_ms(&core->causes);
-    core->causes.check.check_ms = 0;
+    uint64_t again_ms = sources_deadline_ms(&core->sources);
+    core->sources.check.check_ms = 0;
     assert_int_equal(evaluate(job), 0);
-    again_ms = sources_deadline_ms(&core->causes); // the trigger schedules its own next evaluation
+    again_ms = sources_deadline_ms(&core->sources); // the trigger schedules its own next evaluation
     assert_in_range(again_ms - core->self.now_ms, 5 * SECOND_MS, 5 * SECOND_MS + 1);
     support_core_advance(core, (int64_t)(again_ms - core->self.now_ms));
     assert_int_equal(evaluate(job), 1);

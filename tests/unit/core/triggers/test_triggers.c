@@ -48,7 +48,7 @@ static void a_boot_starts_each_job_once_after_its_delay(void **state)
 {
     (void)state;
     struct job *job = job_with(&after_boot, DEFINITION_SPREAD_ALL);
-    core->causes.check.boot[0] = 7;
+    core->sources.check.boot[0] = 7;
     triggers_ready(&core->schedule);
     assert_true(job->events.awaits_boot);
     support_core_advance(core, 5 * MINUTE_MS - 1);
@@ -61,7 +61,7 @@ static void a_boot_starts_each_job_once_after_its_delay(void **state)
     assert_int_equal(job->pending.items[0].cause, FRAME_BOOT);
     const struct effect_write *done = next_boot_done();
     assert_int_equal(done->value.data[0], 7);
-    sources_load(&core->causes, done->value); // simulate a process restart within the same boot
+    sources_load(&core->sources, done->value); // simulate a process restart within the same boot
     triggers_ready(&core->schedule);
     assert_false(job->events.awaits_boot);
 }
@@ -71,7 +71,7 @@ static void boot_job_that_cannot_run_waits_an_hour(void **state)
     (void)state;
     struct job *job = job_with(&after_boot, DEFINITION_SPREAD_ALL);
     job->ownership.role = OWNER_STATE_NOT_MINE;
-    core->causes.check.boot[0] = 7;
+    core->sources.check.boot[0] = 7;
     triggers_ready(&core->schedule);
     support_core_advance(core, 5 * MINUTE_MS + CAUSE_BOOT_MS - 1);
     tick(job);
@@ -86,7 +86,7 @@ static void boot_trigger_needs_a_job_tied_to_a_node(void **state)
 {
     (void)state;
     struct job *job = job_with(&after_boot, DEFINITION_SPREAD_ONE); // the job is not tied to one node
-    core->causes.check.boot[0] = 7;
+    core->sources.check.boot[0] = 7;
     triggers_ready(&core->schedule);
     assert_false(job->events.awaits_boot);
 }
@@ -142,9 +142,9 @@ static const struct definition_trigger on_leave = {.kind = DEFINITION_MEMBER,
 
 static void leave(const struct node_id *id)
 {
-    member_events_on_change(&core->causes, id);
+    member_events_on_change(&core->sources, id);
     support_core_lose(core, id);
-    member_events_on_change(&core->causes, id);
+    member_events_on_change(&core->sources, id);
 }
 
 static void leaving_member_triggers_matching_jobs(void **state)

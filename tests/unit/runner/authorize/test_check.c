@@ -28,7 +28,7 @@ struct world {
     char path[SUPPORT_DIR_SIZE];
     int directory;
     struct support_trust trust;
-    struct verified_records evidence;
+    struct verified_records verified;
     struct zone_files zones;
     struct replay_guard seen;
     struct processes processes;
@@ -47,7 +47,7 @@ static void feed_job(struct world *world, const char *user)
     struct verified_answer answer;
     snprintf(definition.user, sizeof definition.user, "%s", user);
     struct hash id = support_sign_definition(&alice, &definition, &envelope).hash;
-    assert_int_equal(verified_feed(&world->evidence, buffer_view(&envelope), &answer), 0);
+    assert_int_equal(verified_feed(&world->verified, buffer_view(&envelope), &answer), 0);
     assert_true(answer.ok);
     world->start = (struct frame_start){.definition = id,
                                         .due_ms = NOW_MS / 60000 * 60000,
@@ -78,11 +78,11 @@ static int set_up(void **state)
                                      .node = &record,
                                      .node_count = 1};
     assert_int_equal(verified_create(world->directory, &first), 0);
-    assert_true(verified_open(&world->evidence, world->directory, &reason));
+    assert_true(verified_open(&world->verified, world->directory, &reason));
     support_envelope_deinit(&node);
     zone_files_init(&world->zones);
     world->tokens = 1000000;
-    world->check = (struct check_context){.verified = &world->evidence,
+    world->check = (struct check_context){.verified = &world->verified,
                                           .boot = BOOT,
                                           .zones = &world->zones,
                                           .replay_guard = &world->seen,
@@ -101,7 +101,7 @@ static int set_up(void **state)
 static int tear_down(void **state)
 {
     struct world *world = *state;
-    verified_close(&world->evidence);
+    verified_close(&world->verified);
     zone_files_deinit(&world->zones);
     replay_guard_deinit(&world->seen);
     processes_deinit(&world->processes);
@@ -193,9 +193,9 @@ static void verified_records_survive_a_restart(void **state)
     struct world *world = *state;
     struct reason reason;
     struct check check;
-    verified_close(&world->evidence);
-    assert_true(verified_open(&world->evidence, world->directory, &reason));
-    assert_string_equal(verified_self(&world->evidence)->name, "node-100");
+    verified_close(&world->verified);
+    assert_true(verified_open(&world->verified, world->directory, &reason));
+    assert_string_equal(verified_self(&world->verified)->name, "node-100");
     assert_int_equal(check_start(&check, &world->check, &world->start), CHECK_NEED);
     assert_memory_equal(&check.needed, &world->start.definition, sizeof check.needed);
     check_deinit(&check);
@@ -207,18 +207,18 @@ static void open_fails_without_matching_pin_and_genesis(void **state)
 {
     struct world *world = *state;
     struct reason reason;
-    verified_close(&world->evidence);
+    verified_close(&world->verified);
     assert_int_equal(renameat(world->directory, "authority", world->directory, "away"), 0);
-    assert_false(verified_open(&world->evidence, world->directory, &reason));
+    assert_false(verified_open(&world->verified, world->directory, &reason));
     assert_non_null(strstr(reason_text(reason.packed).text, "runner/authority"));
     assert_int_equal(renameat(world->directory, "away", world->directory, "authority"), 0);
     assert_int_equal(unlinkat(world->directory, "pin", 0), 0);
-    assert_false(verified_open(&world->evidence, world->directory, &reason));
+    assert_false(verified_open(&world->verified, world->directory, &reason));
     assert_non_null(strstr(reason_text(reason.packed).text, "runner/pin"));
     struct pin other = {.node_name = "nas", .fleet = {{{9}}}};
     assert_int_equal(pin_save(world->directory, &other), 0);
     // The pin belongs to another fleet
-    assert_false(verified_open(&world->evidence, world->directory, &reason));
+    assert_false(verified_open(&world->verified, world->directory, &reason));
 }
 
 int main(void)

@@ -34,7 +34,7 @@ static void run_is_frozen_after_spawn_and_its_timeout_pauses(void **state)
 {
     (void)state;
     struct processes processes = {0};
-    struct spawn_pool *starters = spawn_pool_open();
+    struct spawn_pool *spawn_pool = spawn_pool_open();
     struct spawn_pipes pipes;
     struct spawn_pool_result done;
     char program[] = "sleep", seconds[] = "1000", *const argv[] = {program, seconds, NULL};
@@ -48,10 +48,11 @@ static void run_is_frozen_after_spawn_and_its_timeout_pauses(void **state)
                                                                                   .errors = pipes.errors[0],
                                                                                   .deadline_ms = 1000,
                                                                                   .grace_ms = 500});
-    run->starting = spawn_pool_add(starters, &run->id, &request, &pipes);
+    run->starting = spawn_pool_add(spawn_pool, &run->id, &request, &pipes);
     processes_signal(&processes, run, FRAME_STOP, PROCESSES_CANCELLED, 50);
-    assert_int_equal(poll(&(struct pollfd){.fd = spawn_pool_ready(starters), .events = POLLIN}, 1, 60000), 1);
-    assert_true(spawn_pool_pop(starters, &done));
+    assert_int_equal(poll(&(struct pollfd){.fd = spawn_pool_ready(spawn_pool), .events = POLLIN}, 1, 60000),
+                     1);
+    assert_true(spawn_pool_pop(spawn_pool, &done));
     processes_started(&processes, run, &done, 100);
     assert_int_equal(waitpid(done.pid, &status, WUNTRACED), done.pid);
     assert_true(WIFSTOPPED(status));
@@ -70,7 +71,7 @@ static void run_is_frozen_after_spawn_and_its_timeout_pauses(void **state)
     assert_int_equal(run->frame.status, LEDGER_TIMEOUT);
     assert_int_equal(run->frame.frozen_ms, 5000);
     processes_deinit(&processes);
-    spawn_pool_close(starters);
+    spawn_pool_close(spawn_pool);
 }
 
 int main(void)

@@ -19,7 +19,7 @@
 struct world {
     char path[SUPPORT_DIR_SIZE];
     int directory;
-    struct rollback_guard floors;
+    struct rollback_guard guard;
 };
 
 static int set_up(void **state)
@@ -28,13 +28,13 @@ static int set_up(void **state)
     support_dir_make(world->path);
     world->directory = open(world->path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     *state = world;
-    return rollback_open(&world->floors, world->directory);
+    return rollback_open(&world->guard, world->directory);
 }
 
 static int tear_down(void **state)
 {
     struct world *world = *state;
-    rollback_close(&world->floors);
+    rollback_close(&world->guard);
     close(world->directory);
     support_dir_remove(world->path);
     free(world);
@@ -43,8 +43,8 @@ static int tear_down(void **state)
 
 static void reopen(struct world *world)
 {
-    rollback_close(&world->floors);
-    assert_int_equal(rollback_open(&world->floors, world->directory), 0);
+    rollback_close(&world->guard);
+    assert_int_equal(rollback_open(&world->guard, world->directory), 0);
 }
 
 static struct rollback_signed by_number(uint64_t number)
@@ -62,14 +62,14 @@ static int define(struct world *world, uint64_t incarnation, uint64_t version, u
     definition.incarnation = incarnation;
     definition.version = version;
     struct rollback_signed by = by_number(number);
-    return rollback_define(&world->floors, &definition, &by);
+    return rollback_define(&world->guard, &definition, &by);
 }
 
 static int remove_job(struct world *world, uint64_t incarnation)
 {
     struct removal removal = {.namespace_name = "main", .name = "job", .incarnation = incarnation};
     struct rollback_signed by = by_number(2000000 + incarnation);
-    return rollback_delete(&world->floors, &removal, &by);
+    return rollback_delete(&world->guard, &removal, &by);
 }
 
 static int pause_job(struct world *world, uint64_t incarnation, uint64_t number)
@@ -77,7 +77,7 @@ static int pause_job(struct world *world, uint64_t incarnation, uint64_t number)
     struct pause pause = {
         .namespace_name = "main", .name = "job", .incarnation = incarnation, .stamp = SUPPORT_STAMP};
     struct rollback_signed by = by_number(number);
-    return rollback_pause(&world->floors, &pause, &by);
+    return rollback_pause(&world->guard, &pause, &by);
 }
 
 static int lift(struct world *world, uint64_t incarnation, uint64_t number, uint64_t stamp)
@@ -89,19 +89,19 @@ static int lift(struct world *world, uint64_t incarnation, uint64_t number, uint
                            .stamp = stamp,
                            .lifts = &paused.id,
                            .lift_count = 1};
-    return rollback_pause(&world->floors, &resume, &by);
+    return rollback_pause(&world->guard, &resume, &by);
 }
 
 static const struct rollback_entry *find(struct world *world)
 {
-    return rollback_find(&world->floors, "main", "job");
+    return rollback_find(&world->guard, "main", "job");
 }
 
 static bool is_in_force(struct world *world, uint64_t number)
 {
     struct rollback_signed by = by_number(number);
     return hash_equal(&find(world)->definition.by.id, &by.id) &&
-           rollback_has_definition(&world->floors, &by.id);
+           rollback_has_definition(&world->guard, &by.id);
 }
 
 static void newest_is_by_incarnation_version_stamp_and_id(void **state)
@@ -114,7 +114,7 @@ static void newest_is_by_incarnation_version_stamp_and_id(void **state)
     assert_int_equal(define(world, 1, 2, 6), 0);
     assert_true(is_in_force(world, 6));
     struct rollback_signed old = by_number(5);
-    assert_false(rollback_has_definition(&world->floors, &old.id));
+    assert_false(rollback_has_definition(&world->guard, &old.id));
     assert_int_equal(define(world, 1, 3, 1), 0);
     reopen(world);
     assert_true(is_in_force(world, 1));
@@ -143,8 +143,8 @@ static void lookup_needs_exact_namespace_and_name(void **state)
     struct world *world = *state;
     assert_null(find(world));
     assert_int_equal(define(world, 1, 1, 1), 0);
-    assert_null(rollback_find(&world->floors, "mai", "njob"));
-    assert_null(rollback_find(&world->floors, "job", "main"));
+    assert_null(rollback_find(&world->guard, "mai", "njob"));
+    assert_null(rollback_find(&world->guard, "job", "main"));
     assert_non_null(find(world));
 }
 
@@ -164,7 +164,7 @@ static void pause_lasts_until_resume_expiry_or_deletion(void **state)
     struct pause timed = {
         .namespace_name = "main", .name = "job", .incarnation = 1, .until_ms = SUPPORT_WALL_MS + 10};
     struct rollback_signed by = by_number(12);
-    assert_int_equal(rollback_pause(&world->floors, &timed, &by), 0);
+    assert_int_equal(rollback_pause(&world->guard, &timed, &by), 0);
     assert_true(rollback_is_paused(find(world), SUPPORT_WALL_MS));
     assert_false(rollback_is_paused(find(world), SUPPORT_WALL_MS + 10));
     assert_int_equal(pause_job(world, 1, 13), 0);
@@ -186,7 +186,7 @@ static void pruning_old_pauses_never_resumes_a_job(void **state)
         assert_true(rollback_is_paused(find(world), SUPPORT_WALL_MS));
         assert_true(find(world)->pause_count + find(world)->lift_count <= ROLLBACK_PAUSE_COUNT_MAX);
         if (i % 256 == 0)
-            assert_int_equal(rollback_sync(&world->floors), 0);
+            assert_int_equal(rollback_sync(&world->guard), 0);
     }
     assert_int_equal(lift(world, 1, 9999, SUPPORT_STAMP + 99999), 0);
     assert_false(rollback_is_paused(find(world), SUPPORT_WALL_MS));
@@ -216,10 +216,10 @@ static void only_a_revocation_lowers_the_guard(void **state)
     struct definition definition = support_definition("job");
     struct rollback_signed by = by_number(1);
     definition.stamp = support_stamp(5000);
-    assert_int_equal(rollback_define(&world->floors, &definition, &by), 0);
+    assert_int_equal(rollback_define(&world->guard, &definition, &by), 0);
     assert_int_equal(pause_job(world, 1, 10), 0);
     assert_int_equal(lift(world, 1, 10, support_stamp(5000)), 0);
-    assert_int_equal(rollback_recheck(&world->floors, &trust.log), 0);
+    assert_int_equal(rollback_recheck(&world->guard, &trust.log), 0);
     assert_int_equal(rollback_incarnation(find(world)), 1);
     assert_false(rollback_is_paused(find(world), SUPPORT_WALL_MS));
     assert_int_equal(remove_job(world, 4), 0);
@@ -229,11 +229,11 @@ static void only_a_revocation_lowers_the_guard(void **state)
     entry.revoke.keep = keep;
     entry.revoke.keep_count = 2;
     support_trust_entry(&trust, entry, NULL);
-    assert_int_equal(rollback_recheck(&world->floors, &trust.log), 0);
+    assert_int_equal(rollback_recheck(&world->guard, &trust.log), 0);
     // The revocation keeps the definition but voids the deletion
     assert_int_equal(rollback_incarnation(find(world)), 1);
     support_trust_entry(&trust, support_revoke(SUPPORT_BOB, support_stamp(1000)), NULL);
-    assert_int_equal(rollback_recheck(&world->floors, &trust.log), 0);
+    assert_int_equal(rollback_recheck(&world->guard, &trust.log), 0);
     assert_int_equal(rollback_incarnation(find(world)), 0);
     reopen(world);
     assert_int_equal(rollback_incarnation(find(world)), 0);
@@ -250,20 +250,20 @@ static void many_names_are_kept_and_the_file_is_rewritten(void **state)
             struct rollback_signed by = by_number(version * 100000 + i);
             definition.version = version;
             snprintf(definition.name, sizeof definition.name, "job-%u", (unsigned)i);
-            assert_int_equal(rollback_define(&world->floors, &definition, &by), 0);
-            largest = MAX_OF(largest, world->floors.log.size_bytes);
+            assert_int_equal(rollback_define(&world->guard, &definition, &by), 0);
+            largest = MAX_OF(largest, world->guard.log.size_bytes);
             if (i % 500 == 0)
-                assert_int_equal(rollback_sync(&world->floors), 0);
+                assert_int_equal(rollback_sync(&world->guard), 0);
         }
-    assert_true(world->floors.log.size_bytes < 2000 * 4 * 100);
+    assert_true(world->guard.log.size_bytes < 2000 * 4 * 100);
     reopen(world);
-    assert_int_equal(world->floors.count, 2000);
+    assert_int_equal(world->guard.count, 2000);
     for (uint64_t i = 0; i < 2000; i++) {
         struct rollback_signed by = by_number(400000 + i);
         char name[NAME_SIZE];
         snprintf(name, sizeof name, "job-%u", (unsigned)i);
-        assert_true(hash_equal(&rollback_find(&world->floors, "main", name)->definition.by.id, &by.id));
-        assert_true(rollback_has_definition(&world->floors, &by.id));
+        assert_true(hash_equal(&rollback_find(&world->guard, "main", name)->definition.by.id, &by.id));
+        assert_true(rollback_has_definition(&world->guard, &by.id));
     }
 }
 

@@ -36,14 +36,14 @@ struct world {
     int control, asker;
     struct processes processes;
     struct watchers watches;
-    struct upgrade_state bequest;
+    struct upgrade_state upgrade;
 };
 
 static struct world *new_world(void)
 {
     struct world *world = base_alloc(1, sizeof *world);
     world->watches.ready = -1;
-    world->bequest = (struct upgrade_state){&world->dir, &world->control, &world->asker, &world->processes,
+    world->upgrade = (struct upgrade_state){&world->dir, &world->control, &world->asker, &world->processes,
                                             &world->watches};
     return world;
 }
@@ -125,8 +125,8 @@ static struct buffer reencode(struct buffer input)
 {
     struct world *world = new_world();
     struct buffer out = {0};
-    if (upgrade_state_decode(buffer_view(&input), &world->bequest))
-        upgrade_state_encode(&world->bequest, &out);
+    if (upgrade_state_decode(buffer_view(&input), &world->upgrade))
+        upgrade_state_encode(&world->upgrade, &out);
     free_world(world);
     buffer_deinit(&input);
     return out;
@@ -138,7 +138,7 @@ static void assert_filled(struct buffer got, bool keeps_background)
     struct buffer wanted = {0};
     fill(world);
     world->processes.items[0]->keeps_background = keeps_background;
-    upgrade_state_encode(&world->bequest, &wanted);
+    upgrade_state_encode(&world->upgrade, &wanted);
     assert_int_equal(got.size, wanted.size);
     assert_memory_equal(got.data, wanted.data, wanted.size);
     buffer_deinit(&wanted);

@@ -32,7 +32,7 @@ static int ingest_from(const struct envelope_signer *signer, uint32_t number, en
                        struct ingest_result *note)
 {
     struct buffer envelope = signed_by(signer, number);
-    int outcome = custom_events_add(&core->causes, buffer_view(&envelope), origin, note);
+    int outcome = custom_events_add(&core->sources, buffer_view(&envelope), origin, note);
     buffer_deinit(&envelope);
     return outcome;
 }
@@ -47,14 +47,14 @@ static void evaluation_is_immediate_then_rate_limited(void **state)
     (void)state;
     struct ingest_result note = {0};
     assert_int_equal(ingest(1, &note), 0);
-    assert_int_equal(sources_deadline_ms(&core->causes), core->self.now_ms);
-    core->causes.custom_events.checked_ms = core->self.now_ms; // simulate a completed trigger evaluation
-    core->causes.check.check_ms = 0;
+    assert_int_equal(sources_deadline_ms(&core->sources), core->self.now_ms);
+    core->sources.custom_events.checked_ms = core->self.now_ms; // simulate a completed trigger evaluation
+    core->sources.check.check_ms = 0;
     assert_int_equal(ingest(1, &note), INGEST_KNOWN);
-    assert_int_equal(sources_deadline_ms(&core->causes), UINT64_MAX);
+    assert_int_equal(sources_deadline_ms(&core->sources), UINT64_MAX);
     support_core_advance(core, 1);
     assert_int_equal(ingest(2, &note), 0);
-    assert_int_equal(sources_deadline_ms(&core->causes), core->self.now_ms - 1 + CUSTOM_EVENTS_CHECK_MS);
+    assert_int_equal(sources_deadline_ms(&core->sources), core->self.now_ms - 1 + CUSTOM_EVENTS_CHECK_MS);
 }
 
 static void event_from_unknown_signer_is_deferred(void **state)
@@ -74,9 +74,9 @@ static void future_event_from_a_client_is_refused(void **state)
     core->self.wall_ms += LIMIT_STAMP_AHEAD_MS + 1000; // the signer's clock is ahead
     struct buffer ahead = signed_by(&core->keys.alice, 1);
     core->self.wall_ms -= LIMIT_STAMP_AHEAD_MS + 1000;
-    assert_int_equal(custom_events_add(&core->causes, buffer_view(&ahead), INGEST_CLIENT, &note),
+    assert_int_equal(custom_events_add(&core->sources, buffer_view(&ahead), INGEST_CLIENT, &note),
                      INGEST_REFUSED);
-    assert_int_equal(custom_events_add(&core->causes, buffer_view(&ahead), INGEST_PEER, &note), 0);
+    assert_int_equal(custom_events_add(&core->sources, buffer_view(&ahead), INGEST_PEER, &note), 0);
     buffer_deinit(&ahead); // an event that a peer already accepted is merged regardless
 }
 
@@ -106,18 +106,18 @@ static void expired_events_are_deleted_from_the_store(void **state)
     struct ingest_result note = {0};
     struct reason_text text;
     assert_int_equal(ingest(1, &note), 0);
-    text = reason_text(custom_events_explain(&core->causes, &note.id.hash).packed);
+    text = reason_text(custom_events_explain(&core->sources, &note.id.hash).packed);
     assert_string_equal(text.text, "event main/usb from operator-2");
     support_core_advance(core, 600000);
-    custom_events_tick(&core->causes);
+    custom_events_tick(&core->sources);
     // Events are dropped at a full minute, so that all nodes agree
     assert_null(support_core_next(core, EFFECT_STORE));
     support_core_advance(core, 60000 - core->self.wall_ms % 60000);
-    custom_events_tick(&core->causes);
+    custom_events_tick(&core->sources);
     const struct effect *dropped = support_core_next(core, EFFECT_STORE);
     assert_int_equal(dropped->is.write.kind, EFFECT_WRITE_RECORD_DROP);
     assert_memory_equal(&dropped->is.write.record, &note.id.hash, sizeof note.id.hash);
-    text = reason_text(custom_events_explain(&core->causes, &note.id.hash).packed);
+    text = reason_text(custom_events_explain(&core->sources, &note.id.hash).packed);
     assert_string_equal(text.text, "an event that has expired");
 }
 
@@ -127,7 +127,7 @@ static void no_evaluation_while_loading(void **state)
     struct ingest_result note = {0};
     core->self.is_ready = false;
     assert_int_equal(ingest_from(&core->keys.alice, 1, INGEST_DISK, &note), 0);
-    assert_int_equal(sources_deadline_ms(&core->causes), UINT64_MAX);
+    assert_int_equal(sources_deadline_ms(&core->sources), UINT64_MAX);
 }
 
 int main(void)

@@ -32,13 +32,13 @@ static struct job *add_downstream(const char *name, const char *after, enum defi
     struct job *job = support_core_job(core, &definition);
     job->spec.has_dependencies = true;
     job->spec.is_hook = upstream_is_hook(&definition);
-    core->causes.completions.is_stale = true;
+    core->sources.completions.is_stale = true;
     return job;
 }
 
-static void on_result(void *causes, const struct event_row *row)
+static void on_result(void *sources, const struct event_row *row)
 {
-    completions_add(causes, row);
+    completions_add(sources, row);
 }
 
 // Records a result, ending now, for an attempt of `job` at the due time of `minute`.
@@ -58,13 +58,13 @@ static void add_result(const char *job, int64_t minute, uint32_t attempt, enum l
         .generation = 1,
     };
     strcpy(result.occurrence.job, job);
-    support_core_read(core, SUPPORT_NODE, &result, on_result, &core->causes);
+    support_core_read(core, SUPPORT_NODE, &result, on_result, &core->sources);
 }
 
 static size_t count_seen(const struct job *job)
 {
     struct completions_view view;
-    completions_view_init(&view, &core->causes, job);
+    completions_view_init(&view, &core->sources, job);
     completions_view_deinit(&view);
     return view.count;
 }
@@ -77,12 +77,12 @@ static void only_results_with_dependents_are_kept_once(void **state)
     add_result("main/other", 1, 1, LEDGER_OK);
     add_result("main/backup", 1, 1, LEDGER_FAILED);
     add_result("main/report", 1, 1, LEDGER_OK); // no job depends on report
-    assert_int_equal(core->causes.completions.count, 0);
-    assert_false(completions_has_pending(&core->causes));
+    assert_int_equal(core->sources.completions.count, 0);
+    assert_false(completions_has_pending(&core->sources));
     add_result("main/backup", 2, 1, LEDGER_OK);
     add_result("main/backup", 2, 1, LEDGER_OK); // the same result from another source
-    assert_int_equal(core->causes.completions.count, 1);
-    assert_true(completions_has_pending(&core->causes));
+    assert_int_equal(core->sources.completions.count, 1);
+    assert_true(completions_has_pending(&core->sources));
     assert_int_equal(count_seen(report), 1);
 }
 
@@ -124,8 +124,8 @@ static void latest_result_of_a_job_is_kept_past_a_day(void **state)
     add_result("main/backup", 2, 1, LEDGER_OK);
     support_core_advance(core, 26 * HOUR_MS);
     add_result("main/sync", 3, 1, LEDGER_OK); // adding a result prunes old ones
-    assert_int_equal(core->causes.completions.count, 2);
-    assert_int_equal(core->causes.completions.items[0]->occurrence.due_ms, SUPPORT_WALL_MS + 2 * MINUTE_MS);
+    assert_int_equal(core->sources.completions.count, 2);
+    assert_int_equal(core->sources.completions.items[0]->occurrence.due_ms, SUPPORT_WALL_MS + 2 * MINUTE_MS);
 }
 
 static void upstream_failure_is_logged_for_downstream_job(void **state)
@@ -151,10 +151,10 @@ static struct attempts_key occurrence_after(const struct job *job, size_t newest
     const struct upstream_trigger of = {job->name, &definition->triggers[0], 0};
     struct completions_view view;
     struct completions_found found;
-    completions_view_init(&view, &core->causes, job);
+    completions_view_init(&view, &core->sources, job);
     assert_true(completions_find(&of, &view, newest, &found));
     completions_view_deinit(&view);
-    return cause_key(&core->causes, job, 0, &found.cause);
+    return cause_key(&core->sources, job, 0, &found.cause);
 }
 
 static void results_behind_an_occurrence_are_sent_as_proof(void **state)
@@ -167,17 +167,17 @@ static void results_behind_an_occurrence_are_sent_as_proof(void **state)
     add_result("main/backup", 2, 1, LEDGER_FAILED);
     struct attempts_key key = occurrence_after(report, 0);
     support_core_drain(core);
-    assert_true(completions_prove(&core->causes, report, &key));
+    assert_true(completions_prove(&core->sources, report, &key));
     const struct frame *shown = support_core_next_frame(core, FRAME_PROOF);
     assert_memory_equal(&shown->cause, &key.cause, sizeof key.cause);
-    const struct buffer *record = &core->causes.completions.items[0]->envelope;
+    const struct buffer *record = &core->sources.completions.items[0]->envelope;
     assert_int_equal(shown->data.size, record->size);
     assert_memory_equal(shown->data.data, record->data, record->size);
-    text = reason_text(completions_explain(&core->causes, report, &key).packed);
+    text = reason_text(completions_explain(&core->sources, report, &key).packed);
     assert_string_equal(text.text, "after backup ok, due 2026-09-21T14:14:20.000Z");
     key.cause.b[0] ^= 1;
-    assert_false(completions_prove(&core->causes, report, &key));
-    text = reason_text(completions_explain(&core->causes, report, &key).packed);
+    assert_false(completions_prove(&core->sources, report, &key));
+    text = reason_text(completions_explain(&core->sources, report, &key).packed);
     assert_string_equal(text.text, "after another job");
 }
 
@@ -188,14 +188,14 @@ static void downstream_replicas_get_the_result(void **state)
     struct job *backup = add_job("backup");
     (void)add_downstream("report", "main/backup", DEFINITION_OUTCOME_OK);
     add_result("main/backup", 1, 1, LEDGER_OK);
-    const struct completions_item *item = core->causes.completions.items[0];
+    const struct completions_item *item = core->sources.completions.items[0];
     const struct hash unrelated = {{1}};
-    completions_offer(&core->causes, &unrelated, buffer_view(&item->envelope));
+    completions_offer(&core->sources, &unrelated, buffer_view(&item->envelope));
     assert_int_equal(support_core_count_sent(core, &other, MESSAGE_STORE), 0);
-    completions_offer(&core->causes, &item->record, buffer_view(&item->envelope));
+    completions_offer(&core->sources, &item->record, buffer_view(&item->envelope));
     assert_int_equal(support_core_count_sent(core, &other, MESSAGE_STORE), 1);
     const struct node_id later = support_core_add_peer(core, OTHER + 1, NULL);
-    completions_offer_again(&core->causes, backup); // as a new owner does after a takeover
+    completions_offer_again(&core->sources, backup); // as a new owner does after a takeover
     assert_int_equal(support_core_count_sent(core, &other, MESSAGE_STORE), 1);
     assert_int_equal(support_core_count_sent(core, &later, MESSAGE_STORE), 1);
 }

@@ -18,20 +18,20 @@ static struct support_core *const core = &support_core_fixture;
 static void assert_change(size_t at, const struct node_id *node, enum definition_member_change change,
                           uint64_t incarnation)
 {
-    assert_int_equal(core->causes.member_events.change_count, at + 1);
-    const struct member_events_change *last = &core->causes.member_events.changes[at];
+    assert_int_equal(core->sources.member_events.change_count, at + 1);
+    const struct member_events_change *last = &core->sources.member_events.changes[at];
     assert_int_equal(last->member.change, change);
     assert_memory_equal(&last->member.node, node, sizeof *node);
     assert_int_equal(last->member.generation, 1);
     assert_int_equal(last->member.incarnation, incarnation);
     const struct hash cause = member_change_cause(&last->member);
-    assert_ptr_equal(member_events_find(&core->causes, &cause), last);
+    assert_ptr_equal(member_events_find(&core->sources, &cause), last);
 }
 
 // Advances well past startup with no other members, so that later arrivals count as joins.
 static void settle(void)
 {
-    member_events_ready(&core->causes);
+    member_events_ready(&core->sources);
     support_core_wait(core, NULL);
     support_core_advance(core, MEMBER_EVENTS_START_MS);
 }
@@ -40,11 +40,11 @@ static void member_present_at_startup_causes_no_join(void **state)
 {
     (void)state;
     const struct node_id other = support_core_add_peer(core, OTHER, NULL);
-    member_events_ready(&core->causes);
-    member_events_on_change(&core->causes, &other);
-    assert_int_equal(core->causes.member_events.change_count, 0);
+    member_events_ready(&core->sources);
+    member_events_on_change(&core->sources, &other);
+    assert_int_equal(core->sources.member_events.change_count, 0);
     support_core_lose(core, &other);
-    member_events_on_change(&core->causes, &other);
+    member_events_on_change(&core->sources, &other);
     assert_change(0, &other, DEFINITION_MEMBER_LEAVE, 1);
 }
 
@@ -53,14 +53,14 @@ static void new_member_causes_one_join(void **state)
     (void)state;
     settle();
     const struct node_id other = support_core_add_peer(core, OTHER, NULL);
-    assert_int_equal(sources_deadline_ms(&core->causes), UINT64_MAX);
-    member_events_on_change(&core->causes, &other);
-    member_events_on_change(&core->causes, &other);
+    assert_int_equal(sources_deadline_ms(&core->sources), UINT64_MAX);
+    member_events_on_change(&core->sources, &other);
+    member_events_on_change(&core->sources, &other);
     assert_change(0, &other, DEFINITION_MEMBER_JOIN, 0);
     // Triggers are evaluated immediately
-    assert_int_equal(sources_deadline_ms(&core->causes), core->self.now_ms);
-    member_events_on_change(&core->causes, &core->self.id);
-    assert_int_equal(core->causes.member_events.change_count, 1);
+    assert_int_equal(sources_deadline_ms(&core->sources), core->self.now_ms);
+    member_events_on_change(&core->sources, &core->self.id);
+    assert_int_equal(core->sources.member_events.change_count, 1);
 }
 
 static void death_is_identified_by_the_last_incarnation(void **state)
@@ -70,9 +70,9 @@ static void death_is_identified_by_the_last_incarnation(void **state)
     const struct node_id other = support_core_add_peer(core, OTHER, NULL);
     const struct member_alive again = {.incarnation = 7, .slots = 4, .takes_work = true};
     (void)support_core_alive(core, OTHER, again);
-    member_events_on_change(&core->causes, &other);
+    member_events_on_change(&core->sources, &other);
     support_core_wait(core, &other);
-    member_events_on_change(&core->causes, &other);
+    member_events_on_change(&core->sources, &other);
     assert_change(1, &other, DEFINITION_MEMBER_DEAD, 7);
 }
 
@@ -82,11 +82,11 @@ static void rejoin_is_identified_by_the_dead_incarnation(void **state)
     settle();
     const struct node_id other = support_core_add_peer(core, OTHER, NULL);
     const struct member_alive again = {.incarnation = 2, .slots = 4, .takes_work = true};
-    member_events_on_change(&core->causes, &other);
+    member_events_on_change(&core->sources, &other);
     support_core_wait(core, &other);
-    member_events_on_change(&core->causes, &other);
+    member_events_on_change(&core->sources, &other);
     (void)support_core_alive(core, OTHER, again);
-    member_events_on_change(&core->causes, &other);
+    member_events_on_change(&core->sources, &other);
     assert_change(2, &other, DEFINITION_MEMBER_JOIN,
                   1); // the incarnation at which the member was declared dead
 }
@@ -96,13 +96,13 @@ static void a_change_is_forgotten_after_an_hour(void **state)
     (void)state;
     settle();
     const struct node_id other = support_core_add_peer(core, OTHER, NULL);
-    member_events_on_change(&core->causes, &other);
+    member_events_on_change(&core->sources, &other);
     support_core_advance(core, MEMBER_EVENTS_KEEP_MS);
-    member_events_tick(&core->causes);
-    assert_int_equal(core->causes.member_events.change_count, 1);
+    member_events_tick(&core->sources);
+    assert_int_equal(core->sources.member_events.change_count, 1);
     support_core_advance(core, 1);
-    member_events_tick(&core->causes);
-    assert_int_equal(core->causes.member_events.change_count, 0);
+    member_events_tick(&core->sources);
+    assert_int_equal(core->sources.member_events.change_count, 0);
 }
 
 static void members_seen_early_are_tracked_once_ready(void **state)
@@ -110,13 +110,13 @@ static void members_seen_early_are_tracked_once_ready(void **state)
     (void)state;
     const struct node_id other = support_core_add_peer(core, OTHER, NULL);
     core->self.is_ready = false;
-    member_events_on_change(&core->causes, &other);
-    assert_int_equal(core->causes.member_events.node_count, 0);
+    member_events_on_change(&core->sources, &other);
+    assert_int_equal(core->sources.member_events.node_count, 0);
     core->self.is_ready = true;
-    member_events_ready(&core->causes);
-    member_events_tick(&core->causes);
+    member_events_ready(&core->sources);
+    member_events_tick(&core->sources);
     support_core_lose(core, &other);
-    member_events_on_change(&core->causes, &other);
+    member_events_on_change(&core->sources, &other);
     assert_change(0, &other, DEFINITION_MEMBER_LEAVE, 1);
 }
 
@@ -126,15 +126,15 @@ static void event_is_explained_and_proved_to_the_runner(void **state)
     struct reason_text text;
     settle();
     const struct node_id other = support_core_add_peer(core, OTHER, NULL);
-    member_events_on_change(&core->causes, &other);
-    const struct hash cause = core->causes.member_events.changes[0].cause, unknown = {{1}};
-    text = reason_text(member_events_explain(&core->causes, &cause).packed);
+    member_events_on_change(&core->sources, &other);
+    const struct hash cause = core->sources.member_events.changes[0].cause, unknown = {{1}};
+    text = reason_text(member_events_explain(&core->sources, &cause).packed);
     assert_string_equal(text.text, "member node-101 join");
-    assert_true(member_events_feed(&core->causes, &cause));
+    assert_true(member_events_feed(&core->sources, &cause));
     assert_non_null(support_core_next_frame(core, FRAME_RECORD));
-    text = reason_text(member_events_explain(&core->causes, &unknown).packed);
+    text = reason_text(member_events_explain(&core->sources, &unknown).packed);
     assert_string_equal(text.text, "a membership change");
-    assert_false(member_events_feed(&core->causes, &unknown));
+    assert_false(member_events_feed(&core->sources, &unknown));
 }
 
 int main(void)

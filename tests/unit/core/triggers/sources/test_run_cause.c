@@ -77,16 +77,16 @@ static void each_trigger_kind_has_its_own_description(void **state)
         support_core_deinit(core);
         support_core_init(core);
         struct job *job = job_on(kinds[i].kind);
-        const struct attempts_key key = cause_key(&core->causes, job, 0, &cause);
-        assert_int_equal(cause_kind(&core->causes, job, 0), kinds[i].cause);
-        text = reason_text(cause_explain(&core->causes, job, &key).packed);
+        const struct attempts_key key = cause_key(&core->sources, job, 0, &cause);
+        assert_int_equal(cause_kind(&core->sources, job, 0), kinds[i].cause);
+        text = reason_text(cause_explain(&core->sources, job, &key).packed);
         assert_memory_equal(text.text, kinds[i].prefix, strlen(kinds[i].prefix));
     }
 }
 
 static void claim(struct job *job, uint8_t cause, int64_t at_ms)
 {
-    const struct attempts_key key = cause_key(&core->causes, job, 0, &(struct hash){{cause}});
+    const struct attempts_key key = cause_key(&core->sources, job, 0, &(struct hash){{cause}});
     struct ledger_claim made = schedule_claim_of(&core->schedule, job, &key, 1);
     made.at_ms = at_ms;
     attempts_claim(&job->attempts, &made);
@@ -98,14 +98,14 @@ static void claimed_causes_are_known_and_counted_per_hour(void **state)
     struct job *job = job_on(DEFINITION_FILE);
     claim(job, 1, core->self.wall_ms);
     claim(job, 2, core->self.wall_ms + HOUR_MS);
-    assert_true(cause_is_known(&core->causes, job, 0, &(struct hash){{1}}));
-    assert_false(cause_is_known(&core->causes, job, 0, &(struct hash){{3}}));
-    assert_int_equal(cause_count_recent(&core->causes, job, 0), 2);
+    assert_true(cause_is_known(&core->sources, job, 0, &(struct hash){{1}}));
+    assert_false(cause_is_known(&core->sources, job, 0, &(struct hash){{3}}));
+    assert_int_equal(cause_count_recent(&core->sources, job, 0), 2);
     support_core_advance(core, CAUSE_HOUR_MS);
-    assert_int_equal(cause_count_recent(&core->causes, job, 0), 1);
-    assert_int_equal(cause_count_recent(&core->causes, job, 1), 0);
+    assert_int_equal(cause_count_recent(&core->sources, job, 0), 1);
+    assert_int_equal(cause_count_recent(&core->sources, job, 1), 0);
     job->spec.schedule_version++; // claims under the previous schedule no longer count
-    assert_int_equal(cause_count_recent(&core->causes, job, 0), 0);
+    assert_int_equal(cause_count_recent(&core->sources, job, 0), 0);
 }
 
 static void unknown_event_cannot_be_described(void **state)
@@ -114,13 +114,13 @@ static void unknown_event_cannot_be_described(void **state)
     const struct hash gone = {{1}};
     struct frame_start start;
     struct job *job = job_on(DEFINITION_EVENT);
-    struct attempts_key key = cause_key(&core->causes, job, 0, &gone);
-    assert_false(cause_describe(&core->causes, job, &key, &start));
+    struct attempts_key key = cause_key(&core->sources, job, 0, &gone);
+    assert_false(cause_describe(&core->sources, job, &key, &start));
     support_core_deinit(core);
     support_core_init(core);
     job = job_on(DEFINITION_FILE); // only the runner knows the details of a file change
-    key = cause_key(&core->causes, job, 0, &gone);
-    assert_true(cause_describe(&core->causes, job, &key, &start));
+    key = cause_key(&core->sources, job, 0, &gone);
+    assert_true(cause_describe(&core->sources, job, &key, &start));
 }
 
 // --- wake-ups and stored state ---
@@ -128,21 +128,21 @@ static void unknown_event_cannot_be_described(void **state)
 static void earliest_wakeup_sets_the_deadline(void **state)
 {
     (void)state;
-    assert_true(sources_deadline_ms(&core->causes) == UINT64_MAX);
-    sources_check_at(&core->causes, 500);
-    sources_check_at(&core->causes, 900);
-    assert_int_equal(sources_deadline_ms(&core->causes), 500);
-    sources_check_at(&core->causes, 300);
-    assert_int_equal(sources_deadline_ms(&core->causes), 300);
+    assert_true(sources_deadline_ms(&core->sources) == UINT64_MAX);
+    sources_check_at(&core->sources, 500);
+    sources_check_at(&core->sources, 900);
+    assert_int_equal(sources_deadline_ms(&core->sources), 500);
+    sources_check_at(&core->sources, 300);
+    assert_int_equal(sources_deadline_ms(&core->sources), 300);
 }
 
 static void truncated_stored_boot_id_is_ignored(void **state)
 {
     (void)state;
-    const uint8_t *done = core->causes.check.boot_done;
-    sources_load(&core->causes, bytes_of(this_boot, sizeof this_boot - 1));
+    const uint8_t *done = core->sources.check.boot_done;
+    sources_load(&core->sources, bytes_of(this_boot, sizeof this_boot - 1));
     assert_int_equal(done[0], 0);
-    sources_load(&core->causes, bytes_of(this_boot, sizeof this_boot));
+    sources_load(&core->sources, bytes_of(this_boot, sizeof this_boot));
     assert_memory_equal(done, this_boot, sizeof this_boot);
 }
 

@@ -182,11 +182,11 @@ static void each_trigger_of_each_job_has_its_own_cause(void **state)
     const struct upstream_result ends[] = {end_of("main/a", 100, LEDGER_OK),
                                            end_of("main/b", 100, LEDGER_OK)};
     const struct upstream_trigger of[] = {{"main/x", &JOIN, 0}, {"main/x", &JOIN, 1}, {"main/y", &JOIN, 0}};
-    struct hash causes[3];
+    struct hash sources[3];
     for (size_t i = 0; i < 3; i++)
-        assert_true(upstream_cause(&of[i], ends, 2, &causes[i]));
-    assert_false(hash_equal(&causes[0], &causes[1]));
-    assert_false(hash_equal(&causes[0], &causes[2]));
+        assert_true(upstream_cause(&of[i], ends, 2, &sources[i]));
+    assert_false(hash_equal(&sources[0], &sources[1]));
+    assert_false(hash_equal(&sources[0], &sources[2]));
 }
 
 int main(void)
