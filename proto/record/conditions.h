@@ -1,7 +1,7 @@
 // conditions.h - job conditions (`when`): the state that a machine must be in before a run starts on it.
 //
 // Conditions are part of the signed definition. The runner evaluates them, because only it can read the
-// sensors (node/io/runner/when/); the core holds a due run until they are met
+// sensors (node/runner/conditions/); the core holds a due run until they are met
 // (node/core/scheduler/condition.h).
 #ifndef PROTO_RECORD_CONDITIONS_H
 #define PROTO_RECORD_CONDITIONS_H

@@ -1,7 +1,7 @@
 // clock_trust.h - clock trust: whether this machine's wall clock can be relied on, and what happens if it
 // cannot.
 //
-// This module holds the clock state and answers queries about it; intake/clock_jump.h evaluates the
+// This module holds the clock state and answers queries about it; clock/clock_jump.h evaluates the
 // evidence and detects clock jumps. Clocks are checked, not synchronized: that is left to NTP.
 //
 // A clock is trusted unless one of the following holds:

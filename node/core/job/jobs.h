@@ -1,7 +1,7 @@
 // jobs.h - this node's in-memory state of each job, and the collection of all jobs.
 //
 // A struct job exists while its name is in the job table; a deleted job is freed once none of its runs is
-// left on this node. It is updated in place when its definition changes (intake/job_compile.h). Claimed due
+// left on this node. It is updated in place when its definition changes (ingest/job_compile.h). Claimed due
 // times are kept, so an edit that leaves the schedule alone moves nothing. There may be 100,000 jobs: rarely
 // used data is decoded on demand, and state that is usually empty is allocated separately.
 //
@@ -99,7 +99,7 @@ struct jobs_last {  // a job's most recent outcome
 };
 
 // Values compiled from the active definition; jobs_definition() decodes the rest on demand.
-// Written by intake/job_compile.c.
+// Written by ingest/job_compile.c.
 struct job_spec {
     struct hash definition_id;
     struct node_id signer;

@@ -1,7 +1,7 @@
 // time_zones.h - cache of the time zones that jobs use, as read by the runner from this machine.
 //
 // Only the runner reads zone files, so both processes use the same data. A zone is requested once and sent
-// again whenever its file changes (intake/job_compile.h). Missing zones are announced to peers, because a
+// again whenever its file changes (ingest/job_compile.h). Missing zones are announced to peers, because a
 // node cannot own a job whose zone it lacks (job/owner.h).
 #ifndef NODE_CORE_STATE_TIME_ZONES_H
 #define NODE_CORE_STATE_TIME_ZONES_H

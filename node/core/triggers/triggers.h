@@ -17,7 +17,7 @@
 // between an event and its run, the next owner's scan picks the event up. The ledger shows which events have
 // run, and ledger/attempts.h keeps that in memory for a day.
 //
-// To add a trigger kind: define its cause in a module of node/core/cause, in a way that the runner can
+// To add a trigger kind: define its cause in a module of triggers/sources, in a way that the runner can
 // recompute. Add a scan function, called from scan_trigger (triggers.c), that calls schedule_fire for each
 // new occurrence. Make cause_describe fill in the additional fields of START, and cause_explain the text for
 // users.

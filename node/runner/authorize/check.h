@@ -11,7 +11,7 @@
 //    5 the attempt is not a replay, and the concurrency and capacity limits allow it
 //    6 the job does not ask for at-most-once execution, which this build does not support
 //    7 the job sets no reserved environment variable
-// Runner rule 8 is the process start itself (start.h). Runner rules 9 to 11, the job's conditions, are
+// Runner rule 8 is the process start itself (loop/start.c). Runner rules 9 to 11, the job's conditions, are
 // checked before it (start_conditions.c).
 // The first rule that fails produces DENIED {rule, reason}. Checking changes no state except the start rate
 // limiter.

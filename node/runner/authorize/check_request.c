@@ -1,4 +1,4 @@
-// check_run_request.c - runner rule 2 for run requests: checks the signer's permission and applies the
+// check_request.c - runner rule 2 for run requests: checks the signer's permission and applies the
 // request's overrides.
 //
 // The overrides go into the check's own copy of the definition, so the policy checks the same command that is
