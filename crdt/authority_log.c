@@ -121,21 +121,21 @@ static void kept_narrow(struct authority_log_revocation *revocation,
 static void revocation_apply(struct authority_log *log, const struct authority_log_entry *entry)
 {
     struct node_id id = node_id_of(&entry->entry.revoke.key);
-    struct authority_log_revocation named = {.id = id,
+    struct authority_log_revocation added = {.id = id,
                                              .key = entry->entry.revoke.key,
                                              .stamp = entry->entry.revoke.stamp,
                                              .number = entry->number};
-    kept_collect(entry, &named);
+    kept_collect(entry, &added);
     size_t index;
     if (!find_revocation(log, &id, &index)) {
-        *SORTED_INSERT(log->revocations, log->revocation_count, log->revocation_capacity, index) = named;
+        *SORTED_INSERT(log->revocations, log->revocation_count, log->revocation_capacity, index) = added;
         return;
     }
     struct authority_log_revocation *revocation = &log->revocations[index];
-    kept_narrow(revocation, &named);
-    free(named.kept);
-    revocation->stamp = MIN_OF(revocation->stamp, named.stamp);
-    revocation->number = MIN_OF(revocation->number, named.number);
+    kept_narrow(revocation, &added);
+    free(added.kept);
+    revocation->stamp = MIN_OF(revocation->stamp, added.stamp);
+    revocation->number = MIN_OF(revocation->number, added.number);
 }
 
 // Returns true if `a` wins the fork against its sibling `b`.
@@ -174,14 +174,6 @@ static void chain_rebuild(struct authority_log *log)
             chain_add(log, best);
             end = best;
         }
-    }
-}
-
-static void revoked_refresh(struct authority_log *log)
-{
-    for (size_t i = 0; i < log->operator_count; i++) {
-        struct authority_log_operator *operator_ = &log->operators[i];
-        operator_->is_revoked = authority_log_find_revocation(log, &operator_->id) != NULL;
     }
 }
 
@@ -272,7 +264,8 @@ static int entry_apply(struct authority_log *log, struct authority_log_entry *en
         chain_add(log, entry);
     else
         chain_rebuild(log);
-    revoked_refresh(log);
+    for (size_t i = 0; i < log->operator_count; i++)
+        log->operators[i].is_revoked = authority_log_find_revocation(log, &log->operators[i].id) != NULL;
     return is_fork ? AUTHORITY_LOG_FORK : 0;
 }
 
@@ -297,12 +290,12 @@ int authority_log_add(struct authority_log *log, struct bytes input, uint64_t *r
     if (!key)
         return AUTHORITY_LOG_NOT_ROOT;
     struct record_id id = envelope_id(&envelope, &log->fleet, key);
-    const struct authority_log_entry *known = entry_find_id(log, &id);
-    if (known && bytes_equal(buffer_view(&known->envelope), input))
+    const struct authority_log_entry *stored = entry_find_id(log, &id);
+    if (stored && bytes_equal(buffer_view(&stored->envelope), input))
         return AUTHORITY_LOG_KNOWN;
     if (envelope_verify(&envelope, &log->fleet, key, &id) != 0)
         return AUTHORITY_LOG_FORGED;
-    if (known)
+    if (stored)
         return AUTHORITY_LOG_KNOWN;
     if (log->entry_count >= LIMIT_AUTHORITY_COUNT_MAX)
         return AUTHORITY_LOG_FULL;

@@ -15,7 +15,7 @@ void directory_init(struct directory *directory)
     *directory = (struct directory){0};
     tree_init(&directory->nodes, directory_node_compare);
     tree_init(&directory->records, directory_record_compare);
-    tree_init(&directory->aside, directory_record_compare);
+    tree_init(&directory->inactive, directory_record_compare);
     tree_init(&directory->uses, directory_record_compare_use);
 }
 
@@ -23,8 +23,8 @@ void directory_deinit(struct directory *directory)
 {
     while (directory->records.count)
         directory_record_free(tree_pop_any(&directory->records));
-    while (directory->aside.count)
-        directory_record_free(tree_pop_any(&directory->aside));
+    while (directory->inactive.count)
+        directory_record_free(tree_pop_any(&directory->inactive));
     while (directory->nodes.count)
         free(tree_pop_any(&directory->nodes));
     record_queue_deinit(&directory->dropped);
@@ -112,12 +112,11 @@ static int check_keys(const struct directory *directory, const struct directory_
     const struct directory_node *node = directory_find(directory, &record->signer);
     if (!node)
         return DIRECTORY_NODE_UNKNOWN;
-    const struct directory_record *named = tree_find(&directory->records, &record->body.keys.admission);
-    if (!named)
+    if (!tree_find(&directory->records, &record->body.keys.admission))
         return DIRECTORY_ADMISSION_UNKNOWN;
     if (!directory_node_find_record(node, &record->body.keys.admission))
         return DIRECTORY_WRONG_NODE;
-    if (node->keys && directory_record_order_of(record, node->keys) < 0)
+    if (node->keys && directory_record_order(record, node->keys) < 0)
         return DIRECTORY_OUTDATED;
     return 0;
 }
@@ -185,14 +184,14 @@ static void apply(struct directory *directory, const struct authority_log *log,
     directory_node_update(node, log);
 }
 
-static void put_aside(struct directory *directory, struct directory_record *record)
+static void deactivate(struct directory *directory, struct directory_record *record)
 {
     record->is_live = false;
     record->next = NULL;
-    tree_add(&directory->aside, &record->by_id, &record->id);
+    tree_add(&directory->inactive, &record->by_id, &record->id);
 }
 
-// Collects the records in `aside` that are now valid, in record id order. Node records come first, because
+// Collects the records in `inactive` that are now valid, in record id order. Node records come first, because
 // they depend only on the authority log and may expel the signers of other records. No record is applied
 // until all are checked, so that the lower id always wins between two admissions for the same use.
 static size_t collect_ready(const struct directory *directory, const struct authority_log *log,
@@ -200,24 +199,24 @@ static size_t collect_ready(const struct directory *directory, const struct auth
 {
     size_t count = 0;
     for (int pass = 0; pass < 2; pass++)
-        for (struct directory_record *record = tree_find_first(&directory->aside); record;
-             record = tree_find_after(&directory->aside, &record->id))
+        for (struct directory_record *record = tree_find_first(&directory->inactive); record;
+             record = tree_find_after(&directory->inactive, &record->id))
             if ((record->kind == ENVELOPE_NODE) == (pass == 0) && check_record(directory, log, record) == 0)
                 ready[count++] = record;
     return count;
 }
 
-// Applies records from `aside` that have become valid, repeating until no more do.
+// Applies records from `inactive` that have become valid, repeating until no more do.
 static void revive(struct directory *directory, const struct authority_log *log)
 {
-    while (directory->aside.count) {
+    while (directory->inactive.count) {
         struct directory_record **ready =
-            base_alloc(directory->aside.count, sizeof(struct directory_record *));
+            base_alloc(directory->inactive.count, sizeof(struct directory_record *));
         size_t count = collect_ready(directory, log, ready), applied = 0;
         for (size_t i = 0; i < count; i++) {
             if (check_record(directory, log, ready[i]) != 0)
                 continue; // a record applied earlier in this loop invalidated this one
-            tree_remove(&directory->aside, &ready[i]->id);
+            tree_remove(&directory->inactive, &ready[i]->id);
             apply(directory, log, ready[i]);
             applied++;
         }
@@ -232,7 +231,7 @@ void directory_recheck(struct directory *directory, const struct authority_log *
     while (directory->nodes.count)
         free(tree_pop_any(&directory->nodes));
     while (directory->records.count)
-        put_aside(directory, tree_pop_any(&directory->records));
+        deactivate(directory, tree_pop_any(&directory->records));
     tree_init(&directory->uses, directory_record_compare_use);
     directory->live = (struct fingerprint){0};
     directory->generation++;
@@ -270,18 +269,18 @@ static int verify(const struct directory *directory, const struct authority_log 
     if (outcome)
         return outcome;
     *ret_id = envelope_id(envelope, &log->fleet, key);
-    const struct directory_record *known = directory_find_record(directory, ret_id);
-    if (known && (is_trusted || bytes_equal(directory_record_bytes(known), envelope->whole)))
+    const struct directory_record *stored = directory_find_record(directory, ret_id);
+    if (stored && (is_trusted || bytes_equal(directory_record_bytes(stored), envelope->raw)))
         return DIRECTORY_KNOWN;
     if (!is_trusted && envelope_verify(envelope, &log->fleet, key, NULL) != 0)
         return DIRECTORY_FORGED;
-    return known ? DIRECTORY_KNOWN : 0;
+    return stored ? DIRECTORY_KNOWN : 0;
 }
 
 static bool is_full(const struct directory *directory, const struct directory_record *record)
 {
     bool is_new_node = record->kind != ENVELOPE_INVITE && !directory_find(directory, &record->subject);
-    return directory->records.count + directory->aside.count >= DIRECTORY_RECORD_COUNT_MAX ||
+    return directory->records.count + directory->inactive.count >= DIRECTORY_RECORD_COUNT_MAX ||
            (is_new_node && directory->nodes.count >= LIMIT_MEMBER_COUNT_MAX);
 }
 
@@ -306,7 +305,7 @@ static int add(struct directory *directory, const struct authority_log *log, str
     if (record->kind == ENVELOPE_ADMISSION && tree_find(&directory->uses, &record->body.admission)) {
         // This admission has a lower id than the existing one for the same use and replaces it. Records that
         // depend on the old admission must be revalidated.
-        put_aside(directory, record);
+        deactivate(directory, record);
         directory_recheck(directory, log);
         return 0;
     }

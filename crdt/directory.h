@@ -30,10 +30,10 @@
 #include "crdt/record_queue.h"
 
 struct directory {
-    struct tree nodes;   // struct directory_node, by node id
-    struct tree records; // valid records (struct directory_record), by record id
-    struct tree aside;   // records that were once valid and may become valid again
-    struct tree uses;    // valid admissions, by invite and use number
+    struct tree nodes;    // struct directory_node, by node id
+    struct tree records;  // valid records (struct directory_record), by record id
+    struct tree inactive; // records that are invalid now but may become valid again
+    struct tree uses;     // valid admissions, by invite and use number
     struct fingerprint live;
     uint64_t generation; // incremented on every change
     struct record_queue dropped;
@@ -73,7 +73,7 @@ int directory_add(struct directory *directory, const struct authority_log *log,
 // again.
 int directory_restore(struct directory *directory, const struct authority_log *log,
                       struct bytes envelope) WARN_UNUSED;
-// Revalidates all records after the authority log changed. Invalid records are moved to `aside`.
+// Revalidates all records after the authority log changed. Invalid records are moved to `inactive`.
 void directory_recheck(struct directory *directory, const struct authority_log *log);
 
 const struct directory_node *directory_find(const struct directory *directory, const struct node_id *id);

@@ -16,7 +16,7 @@ void directory_node_add(struct directory_node *node, struct directory_record *re
         return;
     }
     struct directory_record **link = &node->records;
-    while (*link && directory_record_order_of(*link, record) < 0)
+    while (*link && directory_record_order(*link, record) < 0)
         link = &(*link)->next;
     record->next = *link;
     *link = record;
@@ -129,16 +129,6 @@ static void apply_node_records(struct directory_node *node, const struct authori
     }
 }
 
-static void apply_keys(struct directory_node *node)
-{
-    node->has_keys = node->keys != NULL;
-    if (!node->keys)
-        return;
-    const struct node_keys *keys = &node->keys->body.keys;
-    node->datagram_key = keys->datagram_key;
-    node->version = keys->version;
-}
-
 void directory_node_update(struct directory_node *node, const struct authority_log *log)
 {
     assert(node->records);
@@ -148,6 +138,10 @@ void directory_node_update(struct directory_node *node, const struct authority_l
     if (admission)
         apply_admission(node, admission);
     apply_node_records(node, log, admission != NULL);
-    apply_keys(node);
+    node->has_keys = node->keys != NULL;
+    if (node->keys) {
+        node->datagram_key = node->keys->body.keys.datagram_key;
+        node->version = node->keys->body.keys.version;
+    }
     node->is_revoked = node->is_expelled || authority_log_find_revocation(log, &node->id);
 }

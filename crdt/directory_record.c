@@ -36,12 +36,12 @@ static bool record_decode(struct directory_record *record, const struct envelope
 
 struct directory_record *directory_record_new(const struct record_id *id, const struct envelope *envelope)
 {
-    struct directory_record *record = base_alloc(1, sizeof *record + envelope->whole.size);
+    struct directory_record *record = base_alloc(1, sizeof *record + envelope->raw.size);
     record->id = *id;
     record->kind = envelope->kind;
     record->signer = envelope->signer;
-    record->size = (uint32_t)envelope->whole.size;
-    memcpy(record->envelope, envelope->whole.data, envelope->whole.size);
+    record->size = (uint32_t)envelope->raw.size;
+    memcpy(record->envelope, envelope->raw.data, envelope->raw.size);
     if (record_decode(record, envelope))
         return record;
     directory_record_free(record);
@@ -85,17 +85,12 @@ bool directory_record_allows_name(const struct invite *invite, const char *name)
 
 static uint64_t serial_of(const struct directory_record *record)
 {
-    switch (record->kind) {
-    case ENVELOPE_KEYS:
+    if (record->kind == ENVELOPE_KEYS)
         return record->body.keys.serial;
-    case ENVELOPE_NODE:
-        return record->body.node.serial;
-    default:
-        return 0;
-    }
+    return record->kind == ENVELOPE_NODE ? record->body.node.serial : 0;
 }
 
-int directory_record_order_of(const struct directory_record *a, const struct directory_record *b)
+int directory_record_order(const struct directory_record *a, const struct directory_record *b)
 {
     uint64_t left = serial_of(a), right = serial_of(b);
     if (left != right)

@@ -40,6 +40,6 @@ int directory_record_compare_use(const struct tree_node *node, const void *admis
 // Returns true if `name` matches the invite's name pattern.
 bool directory_record_allows_name(const struct invite *invite, const char *name);
 // Compares two records by serial, then record id.
-int directory_record_order_of(const struct directory_record *a, const struct directory_record *b);
+int directory_record_order(const struct directory_record *a, const struct directory_record *b);
 
 #endif

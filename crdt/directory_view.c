@@ -20,7 +20,7 @@ const struct directory_record *directory_find_record(const struct directory *dir
                                                      const struct record_id *id)
 {
     const struct directory_record *record = tree_find(&directory->records, id);
-    return record ? record : tree_find(&directory->aside, id);
+    return record ? record : tree_find(&directory->inactive, id);
 }
 
 bool directory_pop_dropped(struct directory *directory, struct record_id *ret_id)
@@ -165,7 +165,7 @@ const char *directory_outcome_text(int outcome)
     static const char *const texts[] = {
         [0] = "added",
         [DIRECTORY_KNOWN] = "already known",
-        [DIRECTORY_OUTDATED] = "newer keys are known",
+        [DIRECTORY_OUTDATED] = "a newer keys record exists",
         [DIRECTORY_SIGNER_UNKNOWN] = "unknown signer",
         [DIRECTORY_LOG_BEHIND] = "signed under a newer authority log than ours",
         [DIRECTORY_NODE_UNKNOWN] = "signed by an unknown node",

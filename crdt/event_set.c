@@ -40,15 +40,15 @@ void event_set_deinit(struct event_set *set)
 
 // --- lookup --------------------------------------------------------------------
 
-static struct reconcile_item place_of(const struct event_set_item *item)
+static struct reconcile_item key_of(const struct event_set_item *item)
 {
     return (struct reconcile_item){.stamp = item->stamp, .id = item->id.hash};
 }
 
-static int compare(const void *element, const void *place)
+static int compare(const void *element, const void *key)
 {
-    const struct reconcile_item there = place_of(*(struct event_set_item *const *)element);
-    return reconcile_item_compare(&there, place);
+    const struct reconcile_item other = key_of(*(struct event_set_item *const *)element);
+    return reconcile_item_compare(&other, key);
 }
 
 static bool find_signer(const struct event_set *set, const struct node_id *id, size_t *ret_at)
@@ -92,33 +92,26 @@ static void drop_at(struct event_set *set, size_t at)
     item_free(item);
 }
 
-static size_t newest_of(const struct event_set *set, const struct node_id *signer)
-{
-    size_t at = set->count;
-    while (at-- > 0)
-        if (node_id_equal(&set->items[at]->signer, signer))
-            return at;
-    return SIZE_MAX;
-}
-
 // Returns the index of the item to evict for one more event from `signer`, or SIZE_MAX if no limit is
 // reached.
 static size_t find_victim(const struct event_set *set, const struct node_id *signer)
 {
     size_t at;
     if (find_signer(set, signer, &at) && set->signers[at].count >= EVENT_SET_SIGNER_COUNT_MAX)
-        return newest_of(set, signer);
+        for (size_t i = set->count; i-- > 0;)
+            if (node_id_equal(&set->items[i]->signer, signer))
+                return i;
     return set->count >= LIMIT_EVENT_COUNT_MAX ? set->count - 1 : SIZE_MAX;
 }
 
 static void insert_item(struct event_set *set, struct event_set_item *item)
 {
-    size_t last = find_victim(set, &item->signer);
-    if (last != SIZE_MAX)
-        drop_at(set, last);
-    const struct reconcile_item place = place_of(item);
+    size_t victim = find_victim(set, &item->signer);
+    if (victim != SIZE_MAX)
+        drop_at(set, victim);
+    const struct reconcile_item key = key_of(item);
     size_t at;
-    (void)sorted_find(SORTED(set->items, set->count, compare), &place, &at);
+    (void)sorted_find(SORTED(set->items, set->count, compare), &key, &at);
     *SORTED_INSERT(set->items, set->count, set->capacity, at) = item;
     tree_add(&set->by_id, &item->by_id, &item->id);
     count_signer(set, &item->signer);
@@ -149,7 +142,7 @@ static int authorize_operator(const struct event_set_trust *trust, struct event_
 
 static int authorize(const struct event_set_trust *trust, struct event_set_item *item)
 {
-    if (!item->is_of_node)
+    if (!item->is_from_node)
         return authorize_operator(trust, item);
     const struct directory_node *node = directory_find(trust->directory, &item->signer);
     item->is_denied = !node || node->is_revoked;
@@ -166,7 +159,7 @@ struct arrival {
     bool is_trusted;            // loaded from local disk, so the signature is not checked
 };
 
-static int read(struct arrival *arrival, struct bytes input)
+static int parse_event(struct arrival *arrival, struct bytes input)
 {
     struct event_record event;
     struct arena arena = {0};
@@ -196,22 +189,22 @@ static int identify(const struct event_set *set, struct arrival *arrival)
         operator_ ? NULL : directory_find(trust->directory, &arrival->item.signer);
     if (!operator_ && !node)
         return EVENT_SET_SIGNER_UNKNOWN;
-    arrival->item.is_of_node = node != NULL;
+    arrival->item.is_from_node = node != NULL;
     arrival->key = node ? &node->key : &operator_->key;
     arrival->item.id = envelope_id(&arrival->envelope, &trust->log->fleet, arrival->key);
-    const struct event_set_item *known = event_set_find(set, &arrival->item.id.hash);
+    const struct event_set_item *stored = event_set_find(set, &arrival->item.id.hash);
     bool is_same =
-        known && (arrival->is_trusted || bytes_equal(buffer_view(&known->envelope), arrival->envelope.whole));
+        stored && (arrival->is_trusted || bytes_equal(buffer_view(&stored->envelope), arrival->envelope.raw));
     return is_same ? EVENT_SET_KNOWN : 0;
 }
 
 static int check_capacity(const struct event_set *set, const struct event_set_item *item)
 {
-    size_t last = find_victim(set, &item->signer);
-    if (last == SIZE_MAX)
+    size_t victim = find_victim(set, &item->signer);
+    if (victim == SIZE_MAX)
         return 0;
-    const struct reconcile_item place = place_of(item), there = place_of(set->items[last]);
-    return reconcile_item_compare(&place, &there) < 0 ? 0 : EVENT_SET_FULL;
+    const struct reconcile_item key = key_of(item), other = key_of(set->items[victim]);
+    return reconcile_item_compare(&key, &other) < 0 ? 0 : EVENT_SET_FULL;
 }
 
 static int verify(const struct event_set *set, const struct arrival *arrival)
@@ -228,7 +221,7 @@ static int verify(const struct event_set *set, const struct arrival *arrival)
 static int add_event(struct event_set *set, struct arrival *arrival, struct bytes input,
                      const int64_t *wall_ms, struct record_id *ret_id)
 {
-    int outcome = read(arrival, input);
+    int outcome = parse_event(arrival, input);
     if (!outcome && arrival->item.expires_ms <= set->pruned_ms)
         outcome = EVENT_SET_EXPIRED;
     if (!outcome && wall_ms && arrival->item.stamp > stamp_of_wall_ms(*wall_ms + LIMIT_STAMP_AHEAD_MS))
@@ -305,7 +298,7 @@ struct reconcile_view event_set_live(struct event_set *set)
         free(set->listed);
         set->listed = base_alloc(set->count + 1, sizeof *set->listed);
         for (size_t i = 0; i < set->count; i++)
-            set->listed[i] = place_of(set->items[i]);
+            set->listed[i] = key_of(set->items[i]);
         set->listed_generation = set->generation;
     }
     return (struct reconcile_view){.items = set->listed, .count = set->count};

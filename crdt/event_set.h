@@ -24,8 +24,8 @@ struct event_set_item {
     struct tree_node by_id; // must be the first member
     struct record_id id;
     struct node_id signer;
-    bool is_of_node; // true if signed by a node, false if by an operator
-    bool is_denied;  // the signer has since lost permission, so the event triggers nothing
+    bool is_from_node; // true if signed by a node, false if by an operator
+    bool is_denied;    // the signer has since lost permission, so the event triggers nothing
     uint64_t stamp;
     uint64_t authority_number;
     int64_t expires_ms;
@@ -90,7 +90,7 @@ void event_set_recheck(struct event_set *set, const struct event_set_trust *trus
 // agree.
 void event_set_prune(struct event_set *set, int64_t wall_ms);
 
-// Returns NULL if not found
+// Returns the event with this record id, or NULL.
 const struct event_set_item *event_set_find(const struct event_set *set, const struct hash *id);
 // Pops the id of a discarded record, which the caller should delete from disk. Returns false if there is
 // none.

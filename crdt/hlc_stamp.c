@@ -1,5 +1,6 @@
 #include "crdt/hlc_stamp.h"
 
+#include "proto/base/base.h"
 #include "proto/base/limits.h"
 
 uint64_t stamp_of_wall_ms(int64_t wall_ms)
@@ -22,6 +23,5 @@ uint64_t stamp_next(struct stamp_clock *clock, int64_t wall_ms)
 
 void stamp_seen(struct stamp_clock *clock, uint64_t stamp)
 {
-    if (stamp > clock->last)
-        clock->last = stamp;
+    clock->last = MAX_OF(clock->last, stamp);
 }

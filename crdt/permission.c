@@ -15,8 +15,8 @@ static bool grant_covers(const struct authority_log_grant *grant, const struct p
            (!request->labels || scope_has_node(scope, request->labels));
 }
 
-struct permission_request permission_run_request_request(const char *namespace_name, const char *user,
-                                                         uint64_t stamp, uint64_t authority_number)
+struct permission_request permission_for_run_request(const char *namespace_name, const char *user,
+                                                     uint64_t stamp, uint64_t authority_number)
 {
     return (struct permission_request){.action = SCOPE_TRIGGER,
                                        .other_action = user[0] ? SCOPE_DEFINE : NULL,
@@ -74,8 +74,8 @@ enum permission permission_check_at(const struct authority_log *log, const struc
                                     const struct permission_request *request, int64_t wall_ms)
 {
     enum permission permission = permission_check(log, signer, request);
-    bool has_ended = permission == PERMISSION_GRANTED && permission_has_expired(log, signer, wall_ms);
-    return has_ended ? PERMISSION_EXPIRED : permission;
+    bool is_expired = permission == PERMISSION_GRANTED && permission_has_expired(log, signer, wall_ms);
+    return is_expired ? PERMISSION_EXPIRED : permission;
 }
 
 struct permission_reach permission_reach_of(const struct authority_log *log, const struct node_id *signer,

@@ -38,8 +38,8 @@ struct permission_request {
 
 // Returns the permissions needed to sign a run request. A request that overrides the command (`user` is not
 // empty) can run anything, so it also needs permission to define jobs as that user.
-struct permission_request permission_run_request_request(const char *namespace_name, const char *user,
-                                                         uint64_t stamp, uint64_t authority_number);
+struct permission_request permission_for_run_request(const char *namespace_name, const char *user,
+                                                     uint64_t stamp, uint64_t authority_number);
 
 enum permission permission_check(const struct authority_log *log, const struct node_id *signer,
                                  const struct permission_request *request);
@@ -66,7 +66,7 @@ struct permission_reach permission_reach_of(const struct authority_log *log, con
                                             uint64_t authority_number);
 bool permission_reaches(const struct permission_reach *reach, const struct labels *labels);
 
-// Returns true for PERMISSION_GRANTED, _REVOKED, _ENDED and _NARROWED.
+// Returns true for PERMISSION_GRANTED, _REVOKED, _EXPIRED and _NARROWED.
 bool permission_is_accepted(enum permission permission);
 // Returns a short reason for error messages, such as "signer revoked".
 const char *permission_text(enum permission permission);

@@ -21,7 +21,7 @@ struct answer {
     const struct reconcile_view *view;
     uint64_t salt;
     struct reconcile_wire_writer writer;
-    struct record_queue *lacks;
+    struct record_queue *missing;
     bool is_empty; // only the header has been written so far
 };
 
@@ -53,12 +53,12 @@ static void range_fingerprint(const struct answer *answer, const struct slice *s
     struct fingerprint sum = {0};
     for (size_t i = slice->first; i < slice->last; i++)
         fingerprint_add(&sum, &answer->view->items[i].id);
-    struct hash whole = fingerprint_hash(&sum);
-    salted_hash(answer, "katydid-range-1", &whole, out, RECONCILE_WIRE_FINGERPRINT_SIZE);
+    struct hash digest = fingerprint_hash(&sum);
+    salted_hash(answer, "katydid-range-1", &digest, out, RECONCILE_WIRE_FINGERPRINT_SIZE);
 }
 
-static void short_name(const struct answer *answer, const struct hash *id,
-                       uint8_t out[RECONCILE_WIRE_SHORT_SIZE])
+static void short_id(const struct answer *answer, const struct hash *id,
+                     uint8_t out[RECONCILE_WIRE_SHORT_SIZE])
 {
     salted_hash(answer, "katydid-short-1", id, out, RECONCILE_WIRE_SHORT_SIZE);
 }
@@ -84,7 +84,7 @@ static void write_list(struct answer *answer, const struct slice *slice)
     size_t count = slice->last - slice->first;
     assert(count < RECONCILE_LIST_COUNT);
     for (size_t i = 0; i < count; i++)
-        short_name(answer, &answer->view->items[slice->first + i].id, names + i * RECONCILE_WIRE_SHORT_SIZE);
+        short_id(answer, &answer->view->items[slice->first + i].id, names + i * RECONCILE_WIRE_SHORT_SIZE);
     write_range(answer, slice, RECONCILE_WIRE_LIST, bytes_of(names, count * RECONCILE_WIRE_SHORT_SIZE),
                 count);
 }
@@ -154,12 +154,12 @@ static void answer_list(struct answer *answer, const struct slice *slice, struct
     bool is_here[RECONCILE_LIST_COUNT] = {false};
     uint8_t name[RECONCILE_WIRE_SHORT_SIZE], wants[RECONCILE_LIST_COUNT * RECONCILE_WIRE_SHORT_SIZE];
     for (size_t i = slice->first; i < slice->last; i++) {
-        short_name(answer, &answer->view->items[i].id, name);
+        short_id(answer, &answer->view->items[i].id, name);
         size_t index = name_find(names, count, name);
         if (index < count)
             is_here[index] = true;
         else
-            record_queue_add(answer->lacks, &(struct record_id){answer->view->items[i].id});
+            record_queue_add(answer->missing, &(struct record_id){answer->view->items[i].id});
     }
     size_t wanted = 0;
     for (size_t i = 0; i < count; i++) {
@@ -176,9 +176,9 @@ static void answer_want(struct answer *answer, const struct slice *slice, struct
 {
     uint8_t name[RECONCILE_WIRE_SHORT_SIZE];
     for (size_t i = slice->first; i < slice->last; i++) {
-        short_name(answer, &answer->view->items[i].id, name);
+        short_id(answer, &answer->view->items[i].id, name);
         if (name_find(names, count, name) < count)
-            record_queue_add(answer->lacks, &(struct record_id){answer->view->items[i].id});
+            record_queue_add(answer->missing, &(struct record_id){answer->view->items[i].id});
     }
 }
 
@@ -248,10 +248,10 @@ static void answer_all(struct answer *answer, struct reconcile_wire_reader *read
 }
 
 int reconcile_answer(const struct reconcile_view *view, struct bytes message, struct buffer *out,
-                     struct record_queue *lacks)
+                     struct record_queue *missing)
 {
     struct reconcile_wire_reader reader;
-    struct answer answer = {.view = view, .lacks = lacks, .is_empty = true};
+    struct answer answer = {.view = view, .missing = missing, .is_empty = true};
     size_t start = out->size;
     if (!is_well_formed(message) || !reconcile_wire_open(&reader, message, &answer.salt))
         return RECONCILE_MALFORMED;

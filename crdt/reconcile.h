@@ -44,11 +44,11 @@ int reconcile_item_compare(const void *left, const void *right);
 // each time.
 void reconcile_start(const struct reconcile_view *view, uint64_t salt, struct buffer *out);
 
-// Processes a message. Appends the reply to `out`, and to `lacks` the ids of records to send to the peer
+// Processes a message. Appends the reply to `out`, and to `missing` the ids of records to send to the peer
 // (each at most once). The reply is limited to LIMIT_STREAM_FRAME_SIZE_MAX bytes; ranges that do not fit are
 // left for the next round. Returns 0 if there is a reply to send, else RECONCILE_DONE or RECONCILE_MALFORMED.
 // A malformed message changes nothing.
 int reconcile_answer(const struct reconcile_view *view, struct bytes message, struct buffer *out,
-                     struct record_queue *lacks) WARN_UNUSED;
+                     struct record_queue *missing) WARN_UNUSED;
 
 #endif

@@ -147,8 +147,7 @@ static bool read_bound(struct reconcile_wire_reader *reader, unsigned form,
 
 bool reconcile_wire_open(struct reconcile_wire_reader *reader, struct bytes message, uint64_t *ret_salt)
 {
-    *reader = (struct reconcile_wire_reader){0};
-    reader->reader = reader_of(message);
+    *reader = (struct reconcile_wire_reader){.reader = reader_of(message)};
     uint8_t version = reader_u8(&reader->reader);
     uint64_t salt = reader_u64(&reader->reader);
     if (reader->reader.failed || version != RECONCILE_WIRE_VERSION ||

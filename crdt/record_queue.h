@@ -11,7 +11,7 @@ struct record_queue {      // a zeroed struct is an empty queue
 
 void record_queue_deinit(struct record_queue *queue);
 void record_queue_add(struct record_queue *queue, const struct record_id *id);
-// Returns false if the queue is empty
+// Removes the oldest id. Returns false if the queue is empty.
 bool record_queue_pop(struct record_queue *queue, struct record_id *ret_id) WARN_UNUSED;
 
 #endif

@@ -16,7 +16,7 @@ static int compare_record(const struct tree_node *node, const void *key)
     return id_compare(&((const struct table_record *)(const void *)node)->id, key, sizeof(struct record_id));
 }
 
-static int compare_order(const struct tree_node *node, const void *key)
+static int compare_request(const struct tree_node *node, const void *key)
 {
     return id_compare(&((const struct table_run_request *)(const void *)node)->record->id, key,
                       sizeof(struct record_id));
@@ -27,20 +27,20 @@ void table_init(struct table *table)
     *table = (struct table){.decoded = base_alloc(1, sizeof *table->decoded)};
     tree_init(&table->records, compare_record);
     tree_init(&table->jobs, table_job_compare);
-    tree_init(&table->orders, compare_order);
+    tree_init(&table->requests, compare_request);
 }
 
-static void order_free(struct table_run_request *order)
+static void request_free(struct table_run_request *request)
 {
-    arena_deinit(&order->arena);
-    table_record_free(order->record);
-    free(order);
+    arena_deinit(&request->arena);
+    table_record_free(request->record);
+    free(request);
 }
 
 void table_deinit(struct table *table)
 {
-    while (table->orders.count)
-        order_free(tree_pop_any(&table->orders));
+    while (table->requests.count)
+        request_free(tree_pop_any(&table->requests));
     while (table->jobs.count)
         table_job_free(tree_pop_any(&table->jobs));
     record_queue_deinit(&table->changed_run_requests);
@@ -83,9 +83,9 @@ const struct table_run_request *table_pop_changed_run_request(struct table *tabl
 {
     struct record_id id;
     while (record_queue_pop(&table->changed_run_requests, &id)) {
-        const struct table_run_request *order = table_find_run_request(table, &id);
-        if (order)
-            return order;
+        const struct table_run_request *request = table_find_run_request(table, &id);
+        if (request)
+            return request;
     }
     return NULL;
 }
@@ -124,21 +124,21 @@ static void update_job(struct table *table, struct table_job *job)
         drop_from_job(table, job, surplus);
 }
 
-static void update_order(struct table *table, struct table_record *record)
+static void update_request(struct table *table, struct table_record *record)
 {
     table_record_set_live(record, table_record_counts(record), &table->live);
     table->generation++;
     record_queue_add(&table->changed_run_requests, &record->id);
 }
 
-static void add_order(struct table *table, struct table_record *record)
+static void add_request(struct table *table, struct table_record *record)
 {
-    struct table_run_request *order = base_alloc(1, sizeof *order);
-    order->record = record;
-    table_record_run_request(record, &order->arena, &order->order);
+    struct table_run_request *request = base_alloc(1, sizeof *request);
+    request->record = record;
+    table_record_run_request(record, &request->arena, &request->body);
     tree_add(&table->records, &record->by_id, &record->id);
-    tree_add(&table->orders, &order->by_id, &record->id);
-    update_order(table, record);
+    tree_add(&table->requests, &request->by_id, &record->id);
+    update_request(table, record);
 }
 
 static struct table_job *find_or_add_job(struct table *table, const struct table_job_key *key)
@@ -202,7 +202,7 @@ struct arrival {
     const struct authority_log *log;
     struct envelope envelope;
     struct record_id id;
-    struct table_record_fields reading;
+    struct table_record_fields fields;
     struct arena arena;
     enum permission permission;
     bool is_trusted; // loaded from local disk, so the signature is not checked
@@ -211,8 +211,7 @@ struct arrival {
 // Parses the envelope and checks its signature. Returns 0 if the record is new and authentic.
 static int arrival_verify(struct table *table, struct arrival *arrival, struct bytes input)
 {
-    int outcome = envelope_parse(input, &arrival->envelope);
-    if (outcome)
+    if (envelope_parse(input, &arrival->envelope) != 0)
         return TABLE_MALFORMED;
     if (arrival->envelope.kind < ENVELOPE_DEFINITION || arrival->envelope.kind > ENVELOPE_RUN_REQUEST)
         return TABLE_WRONG_KIND;
@@ -221,27 +220,27 @@ static int arrival_verify(struct table *table, struct arrival *arrival, struct b
     if (!signer)
         return TABLE_SIGNER_UNKNOWN;
     arrival->id = envelope_id(&arrival->envelope, &arrival->log->fleet, &signer->key);
-    const struct table_record *known = table_find_record(table, &arrival->id);
-    if (known && (arrival->is_trusted || bytes_equal(table_record_bytes(known), input)))
+    const struct table_record *stored = table_find_record(table, &arrival->id);
+    if (stored && (arrival->is_trusted || bytes_equal(table_record_bytes(stored), input)))
         return TABLE_KNOWN;
     if (arrival->is_trusted)
         return 0;
     if (envelope_verify_next(&arrival->envelope, &arrival->log->fleet, &signer->key, &table->verified,
                              &arrival->id) != 0)
         return TABLE_FORGED;
-    return known ? TABLE_KNOWN : 0;
+    return stored ? TABLE_KNOWN : 0;
 }
 
 static int arrival_authorize(const struct table *table, struct arrival *arrival)
 {
-    if (table_record_read(&arrival->envelope, &arrival->arena, &arrival->reading) != 0)
+    if (table_record_read(&arrival->envelope, &arrival->arena, &arrival->fields) != 0)
         return TABLE_MALFORMED;
-    struct permission_request request = table_record_request(&arrival->reading);
+    struct permission_request request = table_record_request(&arrival->fields);
     request.record = &arrival->id.hash;
     arrival->permission = permission_check(arrival->log, &arrival->envelope.signer, &request);
     if (!permission_is_accepted(arrival->permission))
         return outcome_of(arrival->permission);
-    if (arrival->reading.expires_ms && arrival->reading.expires_ms <= table->pruned_ms)
+    if (arrival->fields.expires_ms && arrival->fields.expires_ms <= table->pruned_ms)
         return TABLE_EXPIRED;
     return 0;
 }
@@ -250,38 +249,38 @@ static int arrival_store(struct table *table, struct arrival *arrival)
 {
     if (table->records.count >= TABLE_RECORD_COUNT_MAX)
         return TABLE_FULL;
-    struct table_record *record = table_record_new(&arrival->id, &arrival->reading, arrival->envelope.whole);
+    struct table_record *record = table_record_new(&arrival->id, &arrival->fields, arrival->envelope.raw);
     record->permission = (uint8_t)arrival->permission;
     if (record->kind == TABLE_RECORD_RUN_REQUEST) {
-        add_order(table, record);
+        add_request(table, record);
         return 0;
     }
-    struct table_job_key key = {arrival->reading.namespace_name, arrival->reading.name};
+    struct table_job_key key = {arrival->fields.namespace_name, arrival->fields.name};
     return add_to_job(table, record, &key);
 }
 
 // Runs the extra checks for a record from a local client. Merges must skip them, or replicas would diverge.
 static int check_submission(const struct table *table, const struct arrival *arrival, int64_t wall_ms)
 {
-    const struct table_record_fields *reading = &arrival->reading;
-    if (reading->stamp > stamp_of_wall_ms(wall_ms + LIMIT_STAMP_AHEAD_MS))
+    const struct table_record_fields *fields = &arrival->fields;
+    if (fields->stamp > stamp_of_wall_ms(wall_ms + LIMIT_STAMP_AHEAD_MS))
         return TABLE_AHEAD;
-    if (reading->kind == TABLE_RECORD_RUN_REQUEST)
+    if (fields->kind == TABLE_RECORD_RUN_REQUEST)
         return 0;
-    const struct table_job *job = table_find_job(table, reading->namespace_name, reading->name);
+    const struct table_job *job = table_find_job(table, fields->namespace_name, fields->name);
     uint64_t incarnation = job ? job->incarnation : 0,
              version = job && job->active ? job->active->version : 0;
-    if (reading->kind == TABLE_RECORD_DEFINITION) {
+    if (fields->kind == TABLE_RECORD_DEFINITION) {
         bool is_edit =
-            incarnation % 2 == 1 && reading->incarnation == incarnation && reading->version > version;
-        bool is_new = incarnation % 2 == 0 && reading->incarnation == incarnation + 1;
+            incarnation % 2 == 1 && fields->incarnation == incarnation && fields->version > version;
+        bool is_new = incarnation % 2 == 0 && fields->incarnation == incarnation + 1;
         return is_edit || is_new ? 0 : TABLE_STALE;
     }
     if (incarnation % 2 == 0)
         return TABLE_NO_JOB;
-    if (reading->incarnation != (reading->kind == TABLE_RECORD_DELETE ? incarnation + 1 : incarnation))
+    if (fields->incarnation != (fields->kind == TABLE_RECORD_DELETE ? incarnation + 1 : incarnation))
         return TABLE_STALE;
-    if (reading->kind == TABLE_RECORD_PAUSE && job->open_pause_count >= LIMIT_OPEN_PAUSE_COUNT_MAX)
+    if (fields->kind == TABLE_RECORD_PAUSE && job->open_pause_count >= LIMIT_OPEN_PAUSE_COUNT_MAX)
         return TABLE_TOO_MANY_PAUSES;
     return 0;
 }
@@ -306,22 +305,19 @@ static int add_record(struct table *table, struct arrival *arrival, struct bytes
 int table_add(struct table *table, const struct authority_log *log, struct bytes envelope,
               struct record_id *ret_id)
 {
-    struct arrival arrival = {.log = log};
-    return add_record(table, &arrival, envelope, NULL, ret_id);
+    return add_record(table, &(struct arrival){.log = log}, envelope, NULL, ret_id);
 }
 
 int table_restore(struct table *table, const struct authority_log *log, struct bytes envelope)
 {
-    struct arrival arrival = {.log = log, .is_trusted = true};
     struct record_id id;
-    return add_record(table, &arrival, envelope, NULL, &id);
+    return add_record(table, &(struct arrival){.log = log, .is_trusted = true}, envelope, NULL, &id);
 }
 
 int table_submit(struct table *table, const struct authority_log *log, struct bytes envelope, int64_t wall_ms,
                  struct record_id *ret_id)
 {
-    struct arrival arrival = {.log = log};
-    return add_record(table, &arrival, envelope, &wall_ms, ret_id);
+    return add_record(table, &(struct arrival){.log = log}, envelope, &wall_ms, ret_id);
 }
 
 // --- revalidation and pruning ------------------------------------------------
@@ -340,12 +336,12 @@ static enum permission record_authorize(const struct authority_log *log, const s
 {
     const struct envelope envelope = table_record_envelope(record);
     CLEANUP(arena_deinit) struct arena arena = {0};
-    struct table_record_fields reading;
+    struct table_record_fields fields;
     if (is_unaffected(log, record, &envelope.signer))
         return PERMISSION_GRANTED;
-    int outcome = table_record_read(&envelope, &arena, &reading);
+    int outcome = table_record_read(&envelope, &arena, &fields);
     assert(outcome == 0);
-    struct permission_request request = table_record_request(&reading);
+    struct permission_request request = table_record_request(&fields);
     request.record = &record->id.hash;
     return permission_check(log, &envelope.signer, &request);
 }
@@ -361,7 +357,7 @@ void table_recheck(struct table *table, const struct authority_log *log)
         if (record->job)
             mark_job(table, record->job);
         else
-            update_order(table, record);
+            update_request(table, record);
     }
     for (struct table_job *job = table->changed_first; job; job = job->next_changed)
         update_job(table, job);
@@ -377,10 +373,10 @@ static void drop(struct table *table, struct table_record *record)
         update_job(table, job);
         return;
     }
-    struct table_run_request *order = tree_remove(&table->orders, &record->id);
+    struct table_run_request *request = tree_remove(&table->requests, &record->id);
     record_forget(table, record);
     table->generation++;
-    order_free(order);
+    request_free(request);
 }
 
 static bool is_old(const struct table *table, const struct table_record *record)
@@ -411,7 +407,7 @@ static void drop_where(struct table *table, struct table_job *job,
 static void prune_job(struct table *table, struct table_job *job)
 {
     const struct table_job_key key = table_job_get_key(job);
-    drop_where(table, job, is_old); // first, so that a lifted pause is dropped before its resume
+    drop_where(table, job, is_old); // runs first, so that a lifted pause is dropped before its resume
     drop_where(table, job, is_expired);
     if (!job->records && !job->is_changed) {
         tree_remove(&table->jobs, &key);
@@ -419,12 +415,12 @@ static void prune_job(struct table *table, struct table_job *job)
     }
 }
 
-static void prune_orders(struct table *table)
+static void prune_requests(struct table *table)
 {
-    const struct table_run_request *order = tree_find_first(&table->orders);
-    while (order) {
-        struct table_record *record = order->record;
-        order = tree_find_after(&table->orders, &record->id);
+    const struct table_run_request *request = tree_find_first(&table->requests);
+    while (request) {
+        struct table_record *record = request->record;
+        request = tree_find_after(&table->requests, &record->id);
         if (is_expired(table, record))
             drop(table, record);
     }
@@ -434,7 +430,7 @@ void table_prune(struct table *table, int64_t wall_ms)
 {
     table->pruned_ms = MAX_OF(table->pruned_ms, wall_ms - wall_ms % HOUR_MS);
     if (!table->pruning) {
-        prune_orders(table);
+        prune_requests(table);
         table->pruning = tree_find_first(&table->jobs);
     }
     for (size_t i = 0; table->pruning && i < TABLE_PRUNE_COUNT; i++) {

@@ -20,16 +20,16 @@
 struct table_run_request {
     struct tree_node by_id; // must be the first member
     struct table_record *record;
-    struct run_request order; // decoded body of `record`
+    struct run_request body; // decoded body of `record`
     struct arena arena;
 };
 
 enum { TABLE_PRUNE_COUNT = 512 };
 
 struct table {
-    struct tree records; // struct table_record, by record id
-    struct tree jobs;    // struct table_job, by name
-    struct tree orders;  // struct table_run_request, by record id
+    struct tree records;  // struct table_record, by record id
+    struct tree jobs;     // struct table_job, by name
+    struct tree requests; // struct table_run_request, by record id
     struct fingerprint live;
     uint64_t generation;            // incremented when live records or their permissions change
     int64_t pruned_ms;              // records that expire at or before this time are dropped and rejected
@@ -101,7 +101,7 @@ const struct table_record *table_find_record(const struct table *table, const st
 const struct table_run_request *table_next_run_request(const struct table *table,
                                                        const struct table_run_request *last);
 const struct table_run_request *table_find_run_request(const struct table *table, const struct record_id *id);
-bool table_run_request_is_denied(const struct table_run_request *order);
+bool table_run_request_is_denied(const struct table_run_request *request);
 
 // Pops the next job that has changed (or was deleted), or returns NULL. Several changes to a job are reported
 // once.

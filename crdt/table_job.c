@@ -42,15 +42,6 @@ static void cache_evict(struct table_job *job)
     job->decoded = NULL;
 }
 
-static struct table_job_decoded *decode(struct table_job *job, struct table_job_cache *cache)
-{
-    struct table_job_decoded *decoded = base_alloc(1, sizeof *decoded);
-    decoded->cache = cache;
-    decoded->job = job;
-    table_record_definition(job->active, &decoded->arena, &decoded->definition);
-    return decoded;
-}
-
 const struct definition *table_job_definition(struct table_job *job, struct table_job_cache *cache)
 {
     if (!job->active)
@@ -58,7 +49,9 @@ const struct definition *table_job_definition(struct table_job *job, struct tabl
     if (!job->decoded) {
         if (cache->count == TABLE_JOB_DECODED_COUNT_MAX)
             cache_evict(cache->oldest->job);
-        job->decoded = decode(job, cache);
+        job->decoded = base_alloc(1, sizeof *job->decoded);
+        *job->decoded = (struct table_job_decoded){.cache = cache, .job = job};
+        table_record_definition(job->active, &job->decoded->arena, &job->decoded->definition);
     } else {
         cache_remove(job->decoded);
     }
@@ -108,7 +101,7 @@ int table_job_compare(const struct tree_node *node, const void *key)
 void table_job_add(struct table_job *job, struct table_record *record)
 {
     struct table_record **link = &job->records;
-    while (*link && table_record_order_of(*link, record) < 0)
+    while (*link && table_record_compare(*link, record) < 0)
         link = &(*link)->next;
     record->next = *link;
     record->job = job;
@@ -155,7 +148,7 @@ static bool is_resume_of(const struct table_record *record, uint64_t incarnation
            table_record_counts(record);
 }
 
-static int hash_order(const void *a, const void *b)
+static int compare_hashes(const void *a, const void *b)
 {
     return memcmp(a, b, sizeof(struct hash));
 }
@@ -176,13 +169,13 @@ static void collect_lifted(const struct table_job *job, struct derived *derived)
                record->lift_count * sizeof *record->lifts);
         derived->lifted_count += record->lift_count;
     }
-    qsort(derived->lifted, count, sizeof *derived->lifted, hash_order);
+    qsort(derived->lifted, count, sizeof *derived->lifted, compare_hashes);
 }
 
 static bool is_lifted(const struct derived *derived, const struct table_record *pause)
 {
     return derived->lifted_count && bsearch(&pause->id.hash, derived->lifted, derived->lifted_count,
-                                            sizeof *derived->lifted, hash_order);
+                                            sizeof *derived->lifted, compare_hashes);
 }
 
 // Returns true if the author of `active` had seen `record`. A definition that lists no predecessors is
@@ -280,7 +273,7 @@ bool table_job_is_paused(const struct table_job *job, int64_t wall_ms)
 int64_t table_job_deleted_ms(const struct table_job *job, uint64_t incarnation)
 {
     int64_t end_ms = INT64_MAX;
-    for (const struct table_record *record = NULL; (record = table_job_next_record(job, record));)
+    for (const struct table_record *record = job->records; record; record = record->next)
         if (record->kind == TABLE_RECORD_DELETE && record->incarnation == incarnation + 1 &&
             table_record_counts(record))
             end_ms = MIN_OF(end_ms, stamp_wall_ms(record->stamp));

@@ -1,11 +1,11 @@
 // table_job.h - one job of the job table: its records and the state derived from them.
 //
 // The state is a pure function of the set of accepted records:
-//   life       highest incarnation of the definitions and deletes: odd = exists, even = deleted, 0 = none
-//   active     the definition of that incarnation with the highest (version, stamp, record id)
-//   conflicts  concurrent edits that lost: other definitions of the same version, and those of the previous
-//              version that the author of the active one had not seen
-//   pauses     the pauses of that incarnation that no resume has lifted
+//   incarnation  the highest among the definitions and deletes: odd = exists, even = deleted, 0 = none
+//   active       the definition of that incarnation with the highest (version, stamp, record id)
+//   conflicts    concurrent edits that lost: other definitions of the same version, and those of the previous
+//                version that the author of the active one had not seen
+//   pauses       the pauses of that incarnation that no resume has lifted
 // The live records determine this state: the active definition, conflicts, open pauses, resumes and the
 // highest delete. Only they are fingerprinted and synchronized. Older records are kept for a while, because a
 // revocation can invalidate the records that superseded them.
@@ -32,7 +32,7 @@ struct table_job_cache { // a zeroed struct is an empty cache
 
 struct table_job {
     struct tree_node by_name;          // must be the first member
-    struct table_record *records;      // owned; list sorted by table_record_order_of
+    struct table_record *records;      // owned; list sorted by table_record_compare
     const struct table_record *active; // winning definition, or NULL if the job is deleted or has none
     struct table_job_decoded *decoded; // owned; cache entry for `active`, or NULL
     struct table_job *next_changed;    // link in the table's list of changed jobs

@@ -7,7 +7,7 @@
 #include <string.h>
 
 #define DAY_MS             (24LL * 3600 * 1000)
-#define RESUME_REMEMBER_MS (400 * DAY_MS) // after this a lifted pause could reappear, which only stops a job
+#define RESUME_REMEMBER_MS (400 * DAY_MS) // a lifted pause may reappear after this, which is safe
 
 // Collects the versions that a definition's author had seen: the edited version and the conflicts it
 // resolves.
@@ -79,36 +79,36 @@ static int read_delete(struct bytes body, struct arena *arena, struct table_reco
     return 0;
 }
 
-static int read_order(struct bytes body, struct arena *arena, struct table_record_fields *fields)
+static int read_request(struct bytes body, struct arena *arena, struct table_record_fields *fields)
 {
-    struct run_request order;
-    if (run_request_decode(body, arena, &order) != 0)
+    struct run_request request;
+    if (run_request_decode(body, arena, &request) != 0)
         return TABLE_RECORD_MALFORMED;
     fields->kind = TABLE_RECORD_RUN_REQUEST;
-    memcpy(fields->namespace_name, order.namespace_name, NAME_SIZE);
-    memcpy(fields->name, order.name, NAME_SIZE);
-    memcpy(fields->user, order.user, NAME_SIZE);
-    fields->incarnation = order.incarnation;
-    fields->stamp = order.stamp;
-    fields->authority_number = order.authority_number;
-    fields->until_ms = order.not_after_ms;
-    fields->expires_ms = order.not_after_ms + DAY_MS;
+    memcpy(fields->namespace_name, request.namespace_name, NAME_SIZE);
+    memcpy(fields->name, request.name, NAME_SIZE);
+    memcpy(fields->user, request.user, NAME_SIZE);
+    fields->incarnation = request.incarnation;
+    fields->stamp = request.stamp;
+    fields->authority_number = request.authority_number;
+    fields->until_ms = request.not_after_ms;
+    fields->expires_ms = request.not_after_ms + DAY_MS;
     return 0;
 }
 
 int table_record_read(const struct envelope *envelope, struct arena *arena,
-                      struct table_record_fields *ret_reading)
+                      struct table_record_fields *ret_fields)
 {
-    *ret_reading = (struct table_record_fields){0};
+    *ret_fields = (struct table_record_fields){0};
     switch (envelope->kind) {
     case ENVELOPE_DEFINITION:
-        return read_definition(envelope->body, arena, ret_reading);
+        return read_definition(envelope->body, arena, ret_fields);
     case ENVELOPE_PAUSE:
-        return read_pause(envelope->body, arena, ret_reading);
+        return read_pause(envelope->body, arena, ret_fields);
     case ENVELOPE_DELETE:
-        return read_delete(envelope->body, arena, ret_reading);
+        return read_delete(envelope->body, arena, ret_fields);
     case ENVELOPE_RUN_REQUEST:
-        return read_order(envelope->body, arena, ret_reading);
+        return read_request(envelope->body, arena, ret_fields);
     default:
         return TABLE_RECORD_WRONG_KIND;
     }
@@ -123,8 +123,8 @@ struct permission_request table_record_request(const struct table_record_fields 
         [TABLE_RECORD_DELETE] = SCOPE_DEFINE,
     };
     if (fields->kind == TABLE_RECORD_RUN_REQUEST)
-        return permission_run_request_request(fields->namespace_name, fields->user, fields->stamp,
-                                              fields->authority_number);
+        return permission_for_run_request(fields->namespace_name, fields->user, fields->stamp,
+                                          fields->authority_number);
     return (struct permission_request){
         .action = actions[fields->kind],
         .namespace_name = fields->namespace_name,
@@ -184,24 +184,21 @@ struct node_id table_record_signer(const struct table_record *record)
 void table_record_definition(const struct table_record *record, struct arena *arena, struct definition *ret)
 {
     assert(record->kind == TABLE_RECORD_DEFINITION);
-    struct envelope envelope = table_record_envelope(record);
-    int outcome = definition_decode(envelope.body, arena, ret);
+    int outcome = definition_decode(table_record_envelope(record).body, arena, ret);
     assert(outcome == 0);
 }
 
 void table_record_pause(const struct table_record *record, struct arena *arena, struct pause *ret)
 {
     assert(record->kind == TABLE_RECORD_PAUSE || record->kind == TABLE_RECORD_RESUME);
-    struct envelope envelope = table_record_envelope(record);
-    int outcome = pause_decode(envelope.body, arena, ret);
+    int outcome = pause_decode(table_record_envelope(record).body, arena, ret);
     assert(outcome == 0);
 }
 
 void table_record_run_request(const struct table_record *record, struct arena *arena, struct run_request *ret)
 {
     assert(record->kind == TABLE_RECORD_RUN_REQUEST);
-    struct envelope envelope = table_record_envelope(record);
-    int outcome = run_request_decode(envelope.body, arena, ret);
+    int outcome = run_request_decode(table_record_envelope(record).body, arena, ret);
     assert(outcome == 0);
 }
 
@@ -227,7 +224,7 @@ bool table_record_is_denied(const struct table_record *record)
     return record->permission != PERMISSION_GRANTED;
 }
 
-int table_record_order_of(const struct table_record *a, const struct table_record *b)
+int table_record_compare(const struct table_record *a, const struct table_record *b)
 {
     if (a->incarnation != b->incarnation)
         return a->incarnation > b->incarnation ? -1 : 1;

@@ -62,7 +62,7 @@ enum {
 
 // Decodes the body of an envelope whose signature has already been verified.
 int table_record_read(const struct envelope *envelope, struct arena *arena,
-                      struct table_record_fields *ret_reading) WARN_UNUSED;
+                      struct table_record_fields *ret_fields) WARN_UNUSED;
 // Returns the permissions that the record's signer needs. The result points into `fields`.
 struct permission_request table_record_request(const struct table_record_fields *fields);
 
@@ -86,6 +86,6 @@ bool table_record_counts(const struct table_record *record);
 // Returns true if the record may not start runs because its signer has lost permission.
 bool table_record_is_denied(const struct table_record *record);
 // Compares two records in descending order of (incarnation, version, stamp, id).
-int table_record_order_of(const struct table_record *a, const struct table_record *b);
+int table_record_compare(const struct table_record *a, const struct table_record *b);
 
 #endif

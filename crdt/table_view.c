@@ -17,8 +17,7 @@ const struct definition *table_definition(const struct table *table, struct tabl
 
 static bool has_live(const struct table_job *job)
 {
-    const struct table_record *record = NULL;
-    while ((record = table_job_next_record(job, record)))
+    for (const struct table_record *record = job->records; record; record = record->next)
         if (record->is_live)
             return true;
     return false;
@@ -45,21 +44,22 @@ const struct table_record *table_find_record(const struct table *table, const st
 
 const struct table_run_request *table_find_run_request(const struct table *table, const struct record_id *id)
 {
-    return tree_find(&table->orders, id);
+    return tree_find(&table->requests, id);
 }
 
 const struct table_run_request *table_next_run_request(const struct table *table,
                                                        const struct table_run_request *last)
 {
     do
-        last = last ? tree_find_after(&table->orders, &last->record->id) : tree_find_first(&table->orders);
+        last =
+            last ? tree_find_after(&table->requests, &last->record->id) : tree_find_first(&table->requests);
     while (last && !last->record->is_live);
     return last;
 }
 
-bool table_run_request_is_denied(const struct table_run_request *order)
+bool table_run_request_is_denied(const struct table_run_request *request)
 {
-    return table_record_is_denied(order->record);
+    return table_record_is_denied(request->record);
 }
 
 // --- replication -------------------------------------------------------------
@@ -125,8 +125,7 @@ static void digest_job(struct hasher *hasher, const struct table_job *job)
     hasher_add(hasher, job->active ? &job->active->id : &none, sizeof none);
     hasher_add_u64(hasher, job->open_pause_count);
     hasher_add_u64(hasher, job->conflict_count);
-    const struct table_record *record = NULL;
-    while ((record = table_job_next_record(job, record)))
+    for (const struct table_record *record = job->records; record; record = record->next)
         if (record->is_live)
             digest_record(hasher, record);
 }
@@ -140,9 +139,9 @@ struct hash table_digest(const struct table *table)
     const struct table_job *job = NULL;
     while ((job = table_next_job(table, job)))
         digest_job(&hasher, job);
-    const struct table_run_request *order = NULL;
-    while ((order = table_next_run_request(table, order)))
-        digest_record(&hasher, order->record);
+    const struct table_run_request *request = NULL;
+    while ((request = table_next_run_request(table, request)))
+        digest_record(&hasher, request->record);
     return hasher_finish(&hasher);
 }
 

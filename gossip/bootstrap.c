@@ -16,19 +16,19 @@ static uint64_t scaled_ms(const struct gossip *gossip, uint64_t ms)
 
 static bool is_mass_start(const struct gossip *gossip)
 {
-    return gossip->begun_count * BOOTSTRAP_MANY_PART >= fleet_count(gossip);
+    return gossip->start_count * BOOTSTRAP_MASS_ONE_IN >= fleet_count(gossip);
 }
 
 // Returns the estimated end of the mass start.
 static uint64_t startup_end_ms(const struct gossip *gossip)
 {
-    uint64_t while_ms = scaled_ms(gossip, BOOTSTRAP_WHILE_MS);
+    uint64_t grace_ms = scaled_ms(gossip, BOOTSTRAP_GRACE_MS);
     // If no member list has arrived, the introducers are still starting or are down.
     uint64_t since_ms =
-        gossip->listed_ms ? gossip->listed_ms : MIN_OF(gossip->now_ms, gossip->started_ms + 2 * while_ms);
-    since_ms = MAX_OF(since_ms, gossip->woke_ms); // after a suspension all members must be confirmed again
-    uint64_t quiet_ms = is_mass_start(gossip) ? gossip->begun_ms + BOOTSTRAP_QUIET_MS : 0;
-    return MIN_OF(MAX_OF(since_ms, quiet_ms) + while_ms, gossip->started_ms + BOOTSTRAP_STARTUP_MS);
+        gossip->listed_ms ? gossip->listed_ms : MIN_OF(gossip->now_ms, gossip->started_ms + 2 * grace_ms);
+    since_ms = MAX_OF(since_ms, gossip->resumed_ms); // after a suspension all members must be confirmed again
+    uint64_t quiet_ms = is_mass_start(gossip) ? gossip->last_start_ms + BOOTSTRAP_QUIET_MS : 0;
+    return MIN_OF(MAX_OF(since_ms, quiet_ms) + grace_ms, gossip->started_ms + BOOTSTRAP_STARTUP_MS);
 }
 
 bool bootstrap_is_startup(const struct gossip *gossip)
@@ -41,7 +41,7 @@ uint64_t bootstrap_left_ms(const struct gossip *gossip)
 {
     uint64_t end_ms = startup_end_ms(gossip);
     bool has_met_all =
-        gossip->is_settled && !gossip->unheard_count && gossip->members.count >= gossip->admitted_count;
+        gossip->is_settled && !gossip->unconfirmed_count && gossip->members.count >= gossip->admitted_count;
     return has_met_all || !bootstrap_is_startup(gossip) ? 0 : MAX_OF(end_ms, gossip->now_ms) - gossip->now_ms;
 }
 
@@ -71,7 +71,7 @@ static size_t ring_place(const struct gossip *gossip, size_t count)
     return place;
 }
 
-struct members_node *bootstrap_at(const struct gossip *gossip, size_t number)
+struct members_node *bootstrap_introducer(const struct gossip *gossip, size_t number)
 {
     size_t count = ring_count(gossip), own = ring_place(gossip, count);
     const uint8_t *id = gossip->members.self.b;
@@ -82,19 +82,20 @@ struct members_node *bootstrap_at(const struct gossip *gossip, size_t number)
     // member list.
     bool is_early =
         2 * gossip->members.count < gossip->admitted_count || !gossip_was_equal(gossip, GOSSIP_TABLE);
-    bool stays = own < count ? number == BOOTSTRAP_COUNT - 1
-                             : fleet_count(gossip) <= BOOTSTRAP_GUEST_MAX || !members_is_trusted(nearest);
-    if (inviter && members_is_trusted(inviter) && (is_early || stays))
+    bool keeps_inviter = own < count
+                             ? number == BOOTSTRAP_COUNT - 1
+                             : fleet_count(gossip) <= BOOTSTRAP_INVITER_MAX || !members_is_trusted(nearest);
+    if (inviter && members_is_trusted(inviter) && (is_early || keeps_inviter))
         return inviter;
     if (own == count && members_is_trusted(nearest))
         return nearest;
     return find_live(gossip, (place + number) % count);
 }
 
-bool bootstrap_is(const struct gossip *gossip, const struct members_node *node)
+bool bootstrap_is_introducer(const struct gossip *gossip, const struct members_node *node)
 {
     for (size_t i = 0; i < BOOTSTRAP_COUNT; i++)
-        if (bootstrap_at(gossip, i) == node)
+        if (bootstrap_introducer(gossip, i) == node)
             return true;
     return false;
 }
@@ -112,7 +113,7 @@ void bootstrap_listed(struct gossip *gossip, const struct node_id *sender)
 // a busy introducer drops datagrams.
 static void query_introducer(struct gossip *gossip, struct members_node *node)
 {
-    bool is_fresh = node->answered && gossip->now_ms < node->heard_ms + 2 * gossip->interval_ms;
+    bool is_fresh = node->answered && gossip->now_ms < node->contact_ms + 2 * gossip->interval_ms;
     if (!is_fresh || !gossip_was_equal(gossip, GOSSIP_TABLE))
         detector_check(gossip, node, NULL);
     if (members_is_trusted(node) && !members_is_self(&gossip->members, node))
@@ -124,13 +125,13 @@ void bootstrap_tick(struct gossip *gossip)
 {
     if (gossip->now_ms < gossip->introducer_ms || !bootstrap_left_ms(gossip))
         return;
-    gossip->introducer_ms = gossip->now_ms + scaled_ms(gossip, BOOTSTRAP_AGAIN_MS);
+    gossip->introducer_ms = gossip->now_ms + scaled_ms(gossip, BOOTSTRAP_RETRY_MS);
     if (is_mass_start(gossip))
         probe_lag(&gossip->probe, scaled_ms(gossip, BOOTSTRAP_LAG_MS), gossip->now_ms);
     size_t count = ring_count(gossip);
-    bool is_patient = ring_place(gossip, count) == count && !bootstrap_at(gossip, 0)->unanswered;
-    for (size_t i = 0; i < (is_patient ? 1 : BOOTSTRAP_COUNT); i++)
-        query_introducer(gossip, bootstrap_at(gossip, i));
+    bool needs_one = ring_place(gossip, count) == count && !bootstrap_introducer(gossip, 0)->unanswered;
+    for (size_t i = 0; i < (needs_one ? 1 : BOOTSTRAP_COUNT); i++)
+        query_introducer(gossip, bootstrap_introducer(gossip, i));
 }
 
 uint64_t bootstrap_deadline_ms(const struct gossip *gossip)

@@ -39,17 +39,18 @@ static void mismatch_report(struct gossip *gossip, const struct node_id *peer, e
     struct mismatch *mismatch = &gossip->mismatch;
     bool is_too_early =
         bootstrap_left_ms(gossip) &&
-        !bootstrap_is(gossip, members_find(&gossip->members, peer)); // that peer is still starting too
+        !bootstrap_is_introducer(gossip,
+                                 members_find(&gossip->members, peer)); // a non-introducer is still starting
     if (gossip->now_ms < mismatch->kinds[what].next_ms || is_too_early)
         return;
-    // No backoff at startup, when each sync makes progress
+    // There is no backoff at startup, when each sync makes progress.
     bool is_starting = gossip->now_ms - gossip->started_ms < GOSSIP_STARTING_MS;
     uint64_t backoff_ms = is_starting ? 0 : 2 * mismatch->kinds[what].backoff_ms;
     backoff_ms = MAX_OF(backoff_ms, (uint64_t)MISMATCH_BACKOFF_MS_MIN);
     backoff_ms = MIN_OF(backoff_ms, (uint64_t)MISMATCH_BACKOFF_MS_MAX);
     mismatch->kinds[what].backoff_ms = backoff_ms;
     mismatch->kinds[what].next_ms = gossip->now_ms + backoff_ms;
-    mismatch->kinds[what].asked_ms = gossip->now_ms;
+    mismatch->kinds[what].reported_ms = gossip->now_ms;
     outputs_add(&gossip->outbox,
                 &(struct gossip_output){.kind = GOSSIP_DIFFERS, .node = *peer, .what = what});
 }
@@ -63,10 +64,10 @@ static bool has_lasted(struct gossip *gossip, const struct node_id *peer)
         mismatch->has_peer = true;
         mismatch->peer = *peer;
         mismatch->first_ms = gossip->now_ms;
-        mismatch->recheck_ms = gossip->now_ms + MISMATCH_LASTS_MS;
+        mismatch->recheck_ms = gossip->now_ms + MISMATCH_RECHECK_MS;
         return false;
     }
-    return node_id_equal(&mismatch->peer, peer) && gossip->now_ms >= mismatch->first_ms + MISMATCH_LASTS_MS;
+    return node_id_equal(&mismatch->peer, peer) && gossip->now_ms >= mismatch->first_ms + MISMATCH_RECHECK_MS;
 }
 
 void mismatch_compare(struct gossip *gossip, const struct node_id *peer, const struct packet_summary *theirs)
@@ -80,9 +81,9 @@ void mismatch_compare(struct gossip *gossip, const struct node_id *peer, const s
             continue;
         }
         any = true;
-        uint64_t asked_ms = mismatch->kinds[what].asked_ms;
-        bool has_asked = asked_ms && gossip->now_ms < asked_ms + MISMATCH_ASKED_MS;
-        bool at_once = what == GOSSIP_AUTHORITY || !mismatch->kinds[what].was_equal || has_asked;
+        uint64_t reported_ms = mismatch->kinds[what].reported_ms;
+        bool is_recent = reported_ms && gossip->now_ms < reported_ms + MISMATCH_RECENT_MS;
+        bool at_once = what == GOSSIP_AUTHORITY || !mismatch->kinds[what].was_equal || is_recent;
         lasted = has_lasted(gossip, peer) || lasted;
         if (at_once || lasted)
             mismatch_report(gossip, peer, what);
@@ -97,12 +98,12 @@ void mismatch_tick(struct gossip *gossip)
     if (!mismatch->has_peer || gossip->now_ms < mismatch->recheck_ms)
         return;
     struct members_node *node = members_find(&gossip->members, &mismatch->peer);
-    bool is_over = gossip->now_ms >= mismatch->first_ms + 3 * MISMATCH_LASTS_MS;
+    bool is_over = gossip->now_ms >= mismatch->first_ms + 3 * MISMATCH_RECHECK_MS;
     if (!node || !members_is_live(node) || is_over) {
         mismatch->has_peer = false;
         return;
     }
-    mismatch->recheck_ms = gossip->now_ms + MISMATCH_LASTS_MS;
+    mismatch->recheck_ms = gossip->now_ms + MISMATCH_RECHECK_MS;
     node->is_mtu_test = !node->small_mtu_ms; // the peer may have missed rumors because of a small MTU
     detector_check(gossip, node, NULL);
 }

@@ -11,18 +11,18 @@
 #include "gossip/gossip.h"
 
 enum {
-    MISMATCH_LASTS_MS = 1500, // delay before the second check
-    MISMATCH_ASKED_MS = 3000, // a mismatch this soon after a report is reported immediately
+    MISMATCH_RECHECK_MS = 1500, // delay before the second check
+    MISMATCH_RECENT_MS = 3000,  // a mismatch this soon after a report is reported immediately
     MISMATCH_BACKOFF_MS_MIN = 500,
     MISMATCH_BACKOFF_MS_MAX = 60000,
 };
 
 struct mismatch {
     struct {
-        bool was_equal;      // some peer has matched since the start or the last suspension
-        uint64_t next_ms;    // earliest time for the next report
-        uint64_t asked_ms;   // time of the last report, or 0 if none
-        uint64_t backoff_ms; // current backoff, or 0 if none
+        bool was_equal;       // some peer has matched since the start or the last suspension
+        uint64_t next_ms;     // earliest time for the next report
+        uint64_t reported_ms; // time of the last report, or 0 if none
+        uint64_t backoff_ms;  // current backoff, or 0 if none
     } kinds[GOSSIP_WHAT_COUNT];
     struct node_id holder; // a peer known to have our current job table, or zero
     uint64_t changed_ms;   // time at which our job table last changed

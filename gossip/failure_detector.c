@@ -3,11 +3,6 @@
 #include "gossip/bootstrap.h"
 #include "gossip/state.h"
 
-static struct probe_time time_of(const struct gossip *gossip)
-{
-    return (struct probe_time){gossip->now_ms, gossip->wall_ms};
-}
-
 // Returns the period over which checks are spread. This keeps the fleet from probing a new member all at
 // once, and most checks become unnecessary when another node vouches first.
 static uint64_t spread_ms(const struct gossip *gossip)
@@ -19,23 +14,23 @@ static uint64_t spread_ms(const struct gossip *gossip)
 static uint64_t check_in_ms(struct gossip *gossip, const struct members_node *node)
 {
     uint64_t left_ms = bootstrap_left_ms(gossip);
-    if (left_ms && bootstrap_at(gossip, 0) == node)
+    if (left_ms && bootstrap_introducer(gossip, 0) == node)
         return random_below(&gossip->random, DETECTOR_CHECK_SPREAD_MS);
     return left_ms + random_below(&gossip->random, spread_ms(gossip));
 }
 
 static void set_timer(struct gossip *gossip, struct members_node *node, uint64_t due_ms)
 {
-    node->timed = node->state;
+    node->timer_state = node->state;
     timers_set(&gossip->members.timers, &node->timer, due_ms);
 }
 
 static bool has_timer(const struct members_node *node)
 {
-    return node->timer.position && node->timed == node->state;
+    return node->timer.position && node->timer_state == node->state;
 }
 
-uint64_t detector_patience_ms(const struct gossip *gossip)
+uint64_t detector_grace_ms(const struct gossip *gossip)
 {
     return 2 * suspicion_minimum_ms(members_live_count(&gossip->members)) + 3000;
 }
@@ -43,14 +38,14 @@ uint64_t detector_patience_ms(const struct gossip *gossip)
 void detector_start(struct gossip *gossip)
 {
     gossip->is_settled = false;
-    gossip->settle_ms = gossip->now_ms + detector_patience_ms(gossip);
+    gossip->settle_ms = gossip->now_ms + detector_grace_ms(gossip);
     gossip->failures = 0;
 }
 
-static uint64_t suspicion_ends_ms(const struct gossip *gossip, const struct members_node *node)
+static uint64_t suspicion_end_ms(const struct gossip *gossip, const struct members_node *node)
 {
     uint64_t minimum_ms = suspicion_minimum_ms(members_live_count(&gossip->members));
-    // A member with a long probe interval refutes late
+    // A member with a long probe interval needs more time to refute.
     minimum_ms = MAX_OF(minimum_ms, 2 * members_interval_ms(node));
     return node->state_ms +
            suspicion_timeout_ms(minimum_ms, MAX_OF(node->accusation_count, (size_t)1), gossip->needed);
@@ -62,13 +57,13 @@ void detector_reset_timer(struct gossip *gossip, struct members_node *node)
         return;
     switch (node->state) {
     case MEMBERS_ALIVE:
-        if (node->heard && !node->unanswered)
+        if (node->confirmed && !node->unanswered)
             timers_remove(&gossip->members.timers, &node->timer);
         else if (!has_timer(node))
             set_timer(gossip, node, gossip->now_ms + check_in_ms(gossip, node));
         return;
     case MEMBERS_SUSPECT:
-        set_timer(gossip, node, suspicion_ends_ms(gossip, node));
+        set_timer(gossip, node, suspicion_end_ms(gossip, node));
         return;
     case MEMBERS_DEAD:
     case MEMBERS_LEFT:
@@ -84,7 +79,7 @@ void detector_reset_timer(struct gossip *gossip, struct members_node *node)
 void detector_check(struct gossip *gossip, struct members_node *node, const struct address *at)
 {
     enum probe_kind kind = members_is_live(node) ? PROBE_CHECK : PROBE_CONTACT;
-    probe_start(&gossip->probe, node, kind, time_of(gossip), at);
+    probe_start(&gossip->probe, node, kind, (struct probe_time){gossip->now_ms, gossip->wall_ms}, at);
 }
 
 static void sample_clock(struct gossip *gossip, struct members_node *node, const struct detector_ack *ack)
@@ -107,7 +102,7 @@ static void sample_clock(struct gossip *gossip, struct members_node *node, const
 // immediately.
 static void update_path_mtu(struct gossip *gossip, struct members_node *node, const struct detector_ack *ack)
 {
-    if (!ack->ping.is_large_known)
+    if (!ack->ping.was_large)
         return;
     if (!ack->ping.is_large_lost) {
         node->is_mtu_test = false;
@@ -169,9 +164,9 @@ void detector_vouched(struct gossip *gossip, struct members_node *node, const st
 
 void detector_on_packet(struct gossip *gossip, struct members_node *node)
 {
-    if ((node->heard && !bootstrap_is_startup(gossip)) || node->state != MEMBERS_ALIVE)
+    if ((node->confirmed && !bootstrap_is_startup(gossip)) || node->state != MEMBERS_ALIVE)
         return; // during bootstrap the contact time is refreshed, because peers receive it
-    if (gossip->woke_ms && gossip->now_ms < gossip->woke_ms + DETECTOR_UNREAD_MS) {
+    if (gossip->resumed_ms && gossip->now_ms < gossip->resumed_ms + DETECTOR_UNREAD_MS) {
         detector_check(gossip, node, NULL);
         return;
     }
@@ -286,7 +281,7 @@ static void node_due(struct gossip *gossip, struct members_node *node)
 {
     switch (node->state) {
     case MEMBERS_ALIVE:
-        if (bootstrap_left_ms(gossip) && bootstrap_at(gossip, 0) != node) {
+        if (bootstrap_left_ms(gossip) && bootstrap_introducer(gossip, 0) != node) {
             set_timer(gossip, node, gossip->now_ms + check_in_ms(gossip, node));
             return;
         }
@@ -368,7 +363,7 @@ static void check_settled(struct gossip *gossip)
     bool is_waiting = awaits_members(gossip);
     for (size_t i = 0; i < gossip->members.count && (is_over || !is_waiting); i++) {
         struct members_node *node = gossip->members.nodes[i];
-        if (!members_is_live(node) || node->heard)
+        if (!members_is_live(node) || node->confirmed)
             continue;
         is_waiting = true;
         if (is_over && node->state == MEMBERS_ALIVE && node->unanswered) {
@@ -386,11 +381,11 @@ static void check_settled(struct gossip *gossip)
 static void recount_accusers(struct gossip *gossip)
 {
     size_t trusted = 0;
-    gossip->unheard_count = 0;
+    gossip->unconfirmed_count = 0;
     for (size_t i = 0; i < gossip->members.count; i++) {
         const struct members_node *node = gossip->members.nodes[i];
         trusted += members_is_trusted(node);
-        gossip->unheard_count += members_is_live(node) && !node->heard;
+        gossip->unconfirmed_count += members_is_live(node) && !node->confirmed;
     }
     size_t needed = suspicion_accusers_needed(trusted);
     if (needed == gossip->needed)
@@ -404,8 +399,8 @@ static void recount_accusers(struct gossip *gossip)
 void detector_tick(struct gossip *gossip)
 {
     struct timers_entry *first;
-    if (gossip->members.change_count != gossip->considered) {
-        gossip->considered = gossip->members.change_count;
+    if (gossip->members.change_count != gossip->seen_changes) {
+        gossip->seen_changes = gossip->members.change_count;
         recount_accusers(gossip);
     }
     while ((first = timers_first(&gossip->members.timers)) && first->due_ms <= gossip->now_ms)
@@ -455,7 +450,7 @@ void detector_moved(struct gossip *gossip)
 void detector_gap(struct gossip *gossip)
 {
     cancel_probes(gossip);
-    gossip->woke_ms = gossip->now_ms;
+    gossip->resumed_ms = gossip->now_ms;
     detector_start(gossip);
     mismatch_restart(&gossip->mismatch);
     for (size_t i = 0; i < gossip->members.count; i++) {

@@ -18,8 +18,8 @@ enum {
     DETECTOR_ISOLATED_COUNT = 3,   // after this many failed probes in a row, this node may be cut off
     DETECTOR_CHECK_SPREAD_MS = 20, // time per member over which checks of all members are spread
     DETECTOR_CHECK_SPREAD_MS_MAX = 10000,
-    DETECTOR_FRESH = 3,            // maximum age, in probe intervals, of an ack that is vouched for
-    DETECTOR_FRESH_STARTUP = 10,   // the same limit during bootstrap, when everything is slower
+    DETECTOR_FRESH = 3, // maximum age, in probe intervals, of an ack that is reported to other members
+    DETECTOR_FRESH_STARTUP = 10,   // replaces DETECTOR_FRESH during bootstrap, when everything is slower
     DETECTOR_REFUTE_MS = 200,      // minimum interval between refutations
     DETECTOR_UNREAD_MS = 250,      // packets read this soon after a suspension may be stale
     DETECTOR_LARGE_LOSSES_MAX = 3, // lost large pings before the path is assumed to have a small MTU
@@ -36,7 +36,7 @@ struct detector_ack { // an ack received for one of our pings
 
 void detector_start(struct gossip *gossip);
 // Returns the grace period in which a member that has not been heard from may still answer.
-uint64_t detector_patience_ms(const struct gossip *gossip);
+uint64_t detector_grace_ms(const struct gossip *gossip);
 // Resets a member's timer after its state or claims changed.
 void detector_reset_timer(struct gossip *gossip, struct members_node *node);
 // Probes a member immediately, at address `at`, or at its best known address if `at` is NULL.
@@ -48,7 +48,7 @@ void detector_stream_acked(struct gossip *gossip, struct members_node *node, uin
 // Counts a packet from a member as proof of life, since it required a session with this process. This halves
 // the number of pings when the whole fleet starts at once.
 void detector_on_packet(struct gossip *gossip, struct members_node *node);
-// Returns the maximum age of an ack that may be vouched for.
+// Returns the maximum age of an ack that one member may report to another as proof of life (vouch for).
 uint64_t detector_fresh_ms(const struct gossip *gossip);
 // Handles a report by `from` that `node` sent an ack `age_ms` ago. Ignored unless `from` is trusted.
 void detector_vouched(struct gossip *gossip, struct members_node *node, const struct node_id *from,
@@ -62,8 +62,11 @@ void detector_refute(struct gossip *gossip, const struct node_id *sender);
 // Runs expired timers and periodic work.
 void detector_tick(struct gossip *gossip);
 uint64_t detector_deadline_ms(const struct gossip *gossip);
+// Extends the pending probes after the local event loop was late.
 void detector_late(struct gossip *gossip);
+// Schedules a probe of every member after this node's address changed.
 void detector_moved(struct gossip *gossip);
+// Marks all members as unconfirmed after this process was suspended.
 void detector_gap(struct gossip *gossip);
 
 #endif

@@ -145,10 +145,10 @@ static enum novelty novelty_of(const struct members_node *node, const struct mem
 static void on_alive_accepted(struct gossip *gossip, const struct gossip_record *record, enum novelty novelty)
 {
     struct members_node *node = members_find(&gossip->members, &record->signer);
-    // Records loaded from storage do not count
+    // Count members that joined or restarted, to detect a mass start. Stored records have no sender.
     if (novelty != NOVELTY_VERSION && !node_id_is_zero(&record->from)) {
-        gossip->begun_count++;
-        gossip->begun_ms = gossip->now_ms;
+        gossip->start_count++;
+        gossip->last_start_ms = gossip->now_ms;
     }
     rumor_remove_suspicions(&gossip->rumors, &node->id);
     bool is_direct = node_id_equal(&record->from, &record->signer);
@@ -177,10 +177,11 @@ static struct address former_address(const struct members_node *node, const stru
 {
     if (!node || alive->generation == node->generation)
         return (struct address){0};
-    if (node->heard || !node->address_count)
-        return node->heard ? node->reached : (struct address){0};
-    bool stays = address_is_among(&node->addresses[0], alive->addresses, alive->address_count);
-    return stays ? (struct address){0} : node->addresses[0];
+    if (node->confirmed)
+        return node->reached;
+    if (!node->address_count || address_is_among(&node->addresses[0], alive->addresses, alive->address_count))
+        return (struct address){0};
+    return node->addresses[0];
 }
 
 // Applies the sender's liveness report that accompanies a stored claim.
@@ -213,7 +214,8 @@ int gossip_add_alive(struct gossip *gossip, const struct gossip_record *record,
     if (outcome == 0)
         on_alive_accepted(gossip, record, novelty);
     else if (outcome == CLAIMS_STALE && (!record->is_repair || node_id_equal(&record->from, &record->signer)))
-        packet_builder_correct(gossip, &record->from, node); // a full member list is answered by sync instead
+        // Stale claims from a full member list are corrected by the sync instead.
+        packet_builder_correct(gossip, &record->from, node);
     if (outcome == CLAIMS_KNOWN && record->is_repair)
         packet_builder_accuse(gossip, &record->from, node); // the sender missed the suspicions of this member
     if (node && (outcome == 0 || outcome == CLAIMS_KNOWN))
@@ -412,22 +414,22 @@ void gossip_set_authority(struct gossip *gossip, uint64_t number, const struct h
     memcpy(gossip->summary.authority_head.b, head->b, PACKET_FINGERPRINT_SIZE);
 }
 
-int gossip_spread(struct gossip *gossip, const struct rumor_input *news)
+int gossip_spread(struct gossip *gossip, const struct rumor_input *rumor)
 {
-    assert(news->class >= RUMOR_NEWS);
-    if (gossip->rumors.group_count[RUMOR_GROUP_NEWS] >= RUMOR_FLOOD_COUNT)
+    assert(rumor->class >= RUMOR_APP);
+    if (gossip->rumors.group_count[RUMOR_GROUP_APP] >= RUMOR_FLOOD_COUNT)
         gossip_flood(gossip);
-    if (gossip->flood_rounds >= PACKET_BUILDER_FLOOD_ROUNDS - 1 && !news->is_vital) {
+    if (gossip->flood_rounds >= PACKET_BUILDER_FLOOD_ROUNDS - 1 && !rumor->is_vital) {
         gossip->unsent_count++;
         return 0;
     }
-    return rumor_add(&gossip->rumors, news, gossip->now_ms);
+    return rumor_add(&gossip->rumors, rumor, gossip->now_ms);
 }
 
 void gossip_flood(struct gossip *gossip)
 {
     gossip->flood_rounds = PACKET_BUILDER_FLOOD_ROUNDS;
-    rumor_forget_news(&gossip->rumors);
+    rumor_drop_app(&gossip->rumors);
 }
 
 bool gossip_is_flooded(const struct gossip *gossip)
@@ -440,21 +442,21 @@ static void perform_probes(struct gossip *gossip)
     struct probe_action action;
     while (probe_next(&gossip->probe, &action)) {
         struct packet_builder_target target = {.node = action.target, .address = action.address};
-        struct decoded_record ask = {.type = PACKET_ASK,
-                                     .sequence = action.sequence,
-                                     .target = action.target,
-                                     .wait_ms = action.wait_ms};
+        struct packet request = {.type = PACKET_PING_REQ,
+                                 .sequence = action.sequence,
+                                 .target = action.target,
+                                 .wait_ms = action.wait_ms};
         const struct members_node *helper = NULL;
         switch (action.kind) {
         case PROBE_PING:
             target.is_small = action.is_retry;
             packet_builder_ping(gossip, &target, action.sequence);
             break;
-        case PROBE_ASK:
+        case PROBE_PING_REQ:
             helper = members_find(&gossip->members, &action.helper);
             target.node = action.helper;
             if (helper && members_address(helper, &target.address))
-                packet_builder_send(gossip, &target, &ask, (struct bytes){0});
+                packet_builder_send(gossip, &target, &request, (struct bytes){0});
             break;
         case PROBE_STREAM:
             target.over_stream = true;
@@ -505,9 +507,9 @@ const struct members_node *gossip_find(const struct gossip *gossip, const struct
 
 uint64_t gossip_vouch_ms(const struct gossip *gossip, const struct members_node *node)
 {
-    if (!node->heard || members_is_self(&gossip->members, node) || !members_is_live(node))
+    if (!node->confirmed || members_is_self(&gossip->members, node) || !members_is_live(node))
         return GOSSIP_NOT_VOUCHED;
-    uint64_t age_ms = gossip->now_ms - node->heard_ms;
+    uint64_t age_ms = gossip->now_ms - node->contact_ms;
     return age_ms <= detector_fresh_ms(gossip) ? age_ms : GOSSIP_NOT_VOUCHED;
 }
 
@@ -535,8 +537,8 @@ void gossip_share(struct gossip *gossip)
 
 bool gossip_is_awaited(const struct gossip *gossip, const struct members_node *node)
 {
-    return members_is_live(node) && !node->heard &&
-           gossip->now_ms < node->unheard_ms + detector_patience_ms(gossip);
+    return members_is_live(node) && !node->confirmed &&
+           gossip->now_ms < node->unconfirmed_ms + detector_grace_ms(gossip);
 }
 
 bool gossip_is_isolated(const struct gossip *gossip)
@@ -580,20 +582,20 @@ struct gossip_clock gossip_clock(const struct gossip *gossip, bool is_outsider, 
     size_t count = 0;
     bool any_kept = false;
     for (size_t i = 0; i < members->count; i++)
-        any_kept |= has_usable_clock(members->nodes[i]) && members->nodes[i]->clock_kept;
+        any_kept |= has_usable_clock(members->nodes[i]) && members->nodes[i]->clock_synced;
     for (size_t i = 0; i < members->count; i++) {
         const struct members_node *node = members->nodes[i];
         if (members_is_self(members, node))
             continue;
         clock.unmeasured_count += members_is_counted(node) && node->clock_trusted && !node->clock.known;
-        if (!has_usable_clock(node) || (any_kept && !node->clock_kept))
+        if (!has_usable_clock(node) || (any_kept && !node->clock_synced))
             continue;
         offsets[count++] = &node->clock;
         uint64_t unsure_ms = clock_offset_uncertainty_ms(&node->clock, gossip->now_ms);
         clock.uncertainty_ms = MAX_OF(clock.uncertainty_ms, unsure_ms);
     }
     clock.peer_count = count;
-    if (count && !is_outsider && (!any_kept || (self && self->clock_kept)))
+    if (count && !is_outsider && (!any_kept || (self && self->clock_synced)))
         offsets[count++] = &own;
     clock.offset_ms = clock_offset_median_ms(offsets, count, near_ms);
     return clock;

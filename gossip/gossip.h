@@ -117,8 +117,8 @@ void gossip_set_peer_slots(struct gossip *gossip, const struct node_id *id, uint
 void gossip_set_table(struct gossip *gossip, const struct packet_fingerprint *table);
 void gossip_set_authority(struct gossip *gossip, uint64_t number, const struct hash *head);
 
-// Queues an application rumor (class RUMOR_NEWS or above). Returns 0, RUMOR_TOO_LARGE or RUMOR_KNOWN.
-int gossip_spread(struct gossip *gossip, const struct rumor_input *news);
+// Queues an application rumor (class RUMOR_APP or above). Returns 0, RUMOR_TOO_LARGE or RUMOR_KNOWN.
+int gossip_spread(struct gossip *gossip, const struct rumor_input *rumor);
 // Switches from rumors to anti-entropy for a few rounds, because too many updates arrived at once.
 void gossip_flood(struct gossip *gossip);
 bool gossip_is_flooded(const struct gossip *gossip);
@@ -163,7 +163,8 @@ bool gossip_is_settled(const struct gossip *gossip);
 bool gossip_was_equal(const struct gossip *gossip, enum gossip_what what);
 // Returns true if a member that has not left is known to have our current job table.
 bool gossip_is_shared(const struct gossip *gossip);
-void gossip_share(struct gossip *gossip); // if no peer has our table yet, syncs at the first mismatch
+// Makes the next digest mismatch start a sync immediately, unless a peer already has our job table.
+void gossip_share(struct gossip *gossip);
 // Returns true if the member has not been heard from yet but is still within its grace period.
 bool gossip_is_awaited(const struct gossip *gossip, const struct members_node *node);
 // Returns true if several probes in a row have failed, which suggests that this node is cut off.

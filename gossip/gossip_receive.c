@@ -15,8 +15,8 @@ static bool was_seen(struct gossip *gossip, const struct packet_item *item)
     hasher_start(&hasher, "katydid-seen-1");
     hasher_add(&hasher, &item->class, 1);
     hasher_add(&hasher, item->data.data, item->data.size);
-    struct hash whole = hasher_finish(&hasher);
-    uint64_t hash = bytes_load(whole.b, sizeof hash);
+    struct hash digest = hasher_finish(&hasher);
+    uint64_t hash = bytes_load(digest.b, sizeof hash);
     struct state_seen *seen = &gossip->seen[hash % COUNT_OF(gossip->seen)];
     if (seen->hash == hash && seen->until_ms > gossip->now_ms)
         return true;
@@ -48,13 +48,13 @@ static void handle_alive(struct gossip *gossip, const struct node_id *from, cons
     uint64_t age_ms = units == PACKET_BUILDER_NOT_VOUCHED ? GOSSIP_NOT_VOUCHED
                                                           : (uint64_t)units * PACKET_BUILDER_VOUCH_UNIT_MS;
     struct members_node *node = members_find(&gossip->members, &envelope.signer);
-    if (!node || !bytes_equal(buffer_view(&node->record), envelope.whole)) {
-        struct packet_item claim = {RUMOR_ALIVE, envelope.whole};
+    if (!node || !bytes_equal(buffer_view(&node->record), envelope.raw)) {
+        struct packet_item claim = {RUMOR_ALIVE, envelope.raw};
         deliver(gossip, from, &claim, age_ms);
         return;
     }
     struct hash key = rumor_key(&node->id, NULL);
-    rumor_heard(&gossip->rumors, RUMOR_ALIVE, &key);
+    rumor_received(&gossip->rumors, RUMOR_ALIVE, &key);
     if (age_ms != GOSSIP_NOT_VOUCHED)
         detector_vouched(gossip, node, from, age_ms);
 }
@@ -65,7 +65,7 @@ static void handle_items(struct gossip *gossip, const struct node_id *from, stru
     while (packet_next_item(&items, &item)) {
         if (item.class == RUMOR_ALIVE)
             handle_alive(gossip, from, &item);
-        else if (item.class == RUMOR_LEAVE || item.class == RUMOR_SUSPICION || item.class >= RUMOR_NEWS)
+        else if (item.class == RUMOR_LEAVE || item.class == RUMOR_SUSPICION || item.class >= RUMOR_APP)
             deliver(gossip, from, &item, GOSSIP_NOT_VOUCHED);
         else if (item.class == PACKET_PADDING && item.data.size == 1 && item.data.data[0])
             gossip_set_peer_slots(gossip, from, item.data.data[0] - 1);
@@ -73,7 +73,7 @@ static void handle_items(struct gossip *gossip, const struct node_id *from, stru
 }
 
 static void handle_ping(struct gossip *gossip, const struct packet_builder_target *peer,
-                        const struct decoded_record *ping)
+                        const struct packet *ping)
 {
     packet_builder_ack(gossip, peer, ping);
     if (ping->is_full)
@@ -83,29 +83,29 @@ static void handle_ping(struct gossip *gossip, const struct packet_builder_targe
         detector_on_packet(gossip, node);
     bool is_doubtful = node && (node->is_behind || !members_is_live(node));
     if (is_doubtful && node->state != MEMBERS_LEFT)
-        // The ping suggests that the member is alive
+        // The ping suggests that the member is alive and reachable, so verify that now.
         detector_check(gossip, node, peer->over_stream ? NULL : &peer->address);
     if (peer->over_stream)
         probe_stream(&gossip->probe, &peer->node, gossip->now_ms);
 }
 
 static void handle_ack(struct gossip *gossip, const struct packet_builder_target *peer,
-                       const struct decoded_record *ack)
+                       const struct packet *ack)
 {
-    struct detector_ack facts = {.peer_wall_ms = (int64_t)ack->wall_ms, .is_doubted = ack->is_doubted};
-    if (!probe_acked(&gossip->probe, &peer->node, ack->sequence, &facts.ping) &&
-        !relay_acked(gossip, &peer->node, ack->sequence, &facts.ping))
+    struct detector_ack info = {.peer_wall_ms = (int64_t)ack->wall_ms, .is_doubted = ack->is_doubted};
+    if (!probe_acked(&gossip->probe, &peer->node, ack->sequence, &info.ping) &&
+        !relay_acked(gossip, &peer->node, ack->sequence, &info.ping))
         return; // the ack matches no pending ping
     struct members_node *node = members_find(&gossip->members, &peer->node);
     if (node && node->state == MEMBERS_DEAD)
         mismatch_restart(&gossip->mismatch); // a partition has healed, so sync without delay
     if (node)
-        detector_acked(gossip, node, &facts);
+        detector_acked(gossip, node, &info);
     mismatch_compare(gossip, &peer->node, ack->is_full ? &ack->summary : NULL);
 }
 
 static void handle_stream_ack(struct gossip *gossip, const struct packet_builder_target *peer,
-                              const struct decoded_record *ack)
+                              const struct packet *ack)
 {
     uint64_t sent_ms;
     struct members_node *node = members_find(&gossip->members, &peer->node);
@@ -118,7 +118,7 @@ static void handle_stream_ack(struct gossip *gossip, const struct packet_builder
 }
 
 static void handle_relayed(struct gossip *gossip, const struct packet_builder_target *peer,
-                           const struct decoded_record *relayed)
+                           const struct packet *relayed)
 {
     struct node_id target;
     if (!probe_relayed(&gossip->probe, &peer->node, relayed->sequence, &target))
@@ -130,7 +130,7 @@ static void handle_relayed(struct gossip *gossip, const struct packet_builder_ta
 }
 
 static void handle_nack(struct gossip *gossip, const struct packet_builder_target *peer,
-                        const struct decoded_record *nack)
+                        const struct packet *nack)
 {
     struct packet_item item = {0};
     struct bytes items = nack->items;
@@ -141,7 +141,7 @@ static void handle_nack(struct gossip *gossip, const struct packet_builder_targe
 void gossip_receive_stream(struct gossip *gossip, const struct node_id *from, struct bytes bytes)
 {
     struct packet_builder_target peer = {.node = *from, .over_stream = true};
-    struct decoded_record packet;
+    struct packet packet;
     if (packet_decode(bytes, &packet) != 0 || node_id_equal(from, &gossip->members.self))
         return;
     if (packet.type == PACKET_PING)
@@ -157,7 +157,7 @@ void gossip_receive(struct gossip *gossip, const struct node_id *from, const str
                     struct bytes bytes)
 {
     struct packet_builder_target peer = {.node = *from, .address = *address};
-    struct decoded_record packet;
+    struct packet packet;
     struct members_node *node = members_find(&gossip->members, from);
     if (packet_decode(bytes, &packet) != 0 || node_id_equal(from, &gossip->members.self))
         return;
@@ -170,7 +170,7 @@ void gossip_receive(struct gossip *gossip, const struct node_id *from, const str
     case PACKET_ACK:
         handle_ack(gossip, &peer, &packet);
         break;
-    case PACKET_ASK:
+    case PACKET_PING_REQ:
         relay_begin(gossip, from, address, &packet);
         break;
     case PACKET_RELAYED:
@@ -179,7 +179,7 @@ void gossip_receive(struct gossip *gossip, const struct node_id *from, const str
     case PACKET_NACK:
         handle_nack(gossip, &peer, &packet);
         return; // the suspicion in a NACK is applied only if the probe fails
-    case PACKET_NEWS:
+    case PACKET_RUMORS:
         break;
     }
     handle_items(gossip, from, packet.items);

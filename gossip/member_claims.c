@@ -73,7 +73,7 @@ static void store_capacity(struct members_node *node, const struct resources *ca
 static void forget_clock(struct members_node *node, const struct member_alive *alive, uint64_t now_ms)
 {
     bool is_better =
-        (alive->clock_trusted && !node->clock_trusted) || (alive->clock_synced && !node->clock_kept);
+        (alive->clock_trusted && !node->clock_trusted) || (alive->clock_synced && !node->clock_synced);
     if (node->generation == alive->generation && !is_better)
         return;
     node->clock = (struct clock_offset){0};
@@ -91,17 +91,17 @@ static void apply_alive(struct members *members, struct members_node *node, cons
     node->probe_interval_ms = alive->probe_interval_ms;
     node->slots = alive->slots;
     store_capacity(node, &alive->capacity);
-    node->takes_work = alive->takes_work;
+    node->accepts_work = alive->accepts_work;
     node->clock_trusted = alive->clock_trusted;
     node->clock_doubted = false;
-    node->clock_kept = alive->clock_synced;
+    node->clock_synced = alive->clock_synced;
     node->clock_error_ms = alive->clock_error_ms;
     node->confined = alive->confined;
     node->storage = alive->storage;
     memcpy(node->version, alive->version, sizeof node->version);
     memcpy(node->zone_data, alive->zone_data, sizeof node->zone_data);
     node->zones = alive->zones;
-    node->copy = alive->clone;
+    node->clone = alive->clone;
     members_touch(members, node);
 }
 
@@ -119,11 +119,9 @@ int claims_add_alive(struct members *members, const struct claims_claim *claim,
                      const struct member_alive *alive, uint64_t now_ms)
 {
     struct members_node *node = members_find(members, &claim->signer);
-    int outcome = 0;
     if (is_leap(alive->generation, alive->incarnation, node))
         return CLAIMS_LEAP;
-    if (node && node->record.size)
-        outcome = check_alive(node, claim, alive);
+    int outcome = node && node->record.size ? check_alive(node, claim, alive) : 0;
     if (outcome)
         return outcome;
     if (!node && !(node = members_add(members, &claim->signer, now_ms)))

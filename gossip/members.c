@@ -16,8 +16,8 @@ void members_init(struct members *members, const struct node_id *self, uint64_t 
 {
     *members = (struct members){.self = *self};
     struct members_node *node = members_add(members, self, now_ms);
-    node->heard = true;
-    node->heard_ms = now_ms;
+    node->confirmed = true;
+    node->contact_ms = now_ms;
 }
 
 static void node_free(struct members_node *node)
@@ -60,7 +60,7 @@ struct members_node *members_add(struct members *members, const struct node_id *
     struct members_node *node = base_alloc(1, sizeof *node);
     node->id = *id;
     node->state = MEMBERS_ALIVE;
-    node->state_ms = node->unheard_ms = now_ms;
+    node->state_ms = node->unconfirmed_ms = now_ms;
     *SORTED_INSERT(members->nodes, members->count, members->capacity, at) = node;
     members->in_state[MEMBERS_ALIVE]++;
     members_touch(members, node);
@@ -97,12 +97,12 @@ bool members_is_live(const struct members_node *node)
 
 bool members_is_counted(const struct members_node *node)
 {
-    return node->heard && members_is_live(node);
+    return node->confirmed && members_is_live(node);
 }
 
 bool members_is_trusted(const struct members_node *node)
 {
-    return node->heard && node->state == MEMBERS_ALIVE;
+    return node->confirmed && node->state == MEMBERS_ALIVE;
 }
 
 const struct members_accusation *members_find_accusation(const struct members_node *node,
@@ -129,8 +129,8 @@ void members_move(struct members *members, struct members_node *node, enum membe
     members->in_state[state]++;
     node->state = state;
     node->state_ms = now_ms;
-    if (!node->heard)
-        node->unheard_ms = now_ms;
+    if (!node->confirmed)
+        node->unconfirmed_ms = now_ms;
     if (state == MEMBERS_DEAD || state == MEMBERS_LEFT)
         members_unconfirm(members, node, now_ms);
     members_touch(members, node);
@@ -139,27 +139,27 @@ void members_move(struct members *members, struct members_node *node, enum membe
 void members_confirm(struct members *members, struct members_node *node, uint64_t at_ms, bool direct,
                      uint64_t now_ms)
 {
-    bool was_heard = node->heard;
+    bool was_confirmed = node->confirmed;
     node->unanswered = 0;
-    node->heard_ms = was_heard ? MAX_OF(node->heard_ms, at_ms) : at_ms;
-    if (!was_heard)
-        node->heard_since_ms = now_ms;
-    node->heard = true;
+    node->contact_ms = was_confirmed ? MAX_OF(node->contact_ms, at_ms) : at_ms;
+    if (!was_confirmed)
+        node->confirmed_ms = now_ms;
+    node->confirmed = true;
     node->answered = node->answered || direct;
     if (node->state == MEMBERS_DEAD && !node->accusation_count)
         members_move(members, node, MEMBERS_ALIVE, now_ms);
-    else if (!was_heard)
+    else if (!was_confirmed)
         members_touch(members, node);
 }
 
 void members_unconfirm(struct members *members, struct members_node *node, uint64_t now_ms)
 {
-    bool was_heard = node->heard;
-    node->unheard_ms = now_ms;
+    bool was_confirmed = node->confirmed;
+    node->unconfirmed_ms = now_ms;
     node->answered = false;
-    node->heard = false;
+    node->confirmed = false;
     node->unanswered = 0;
-    if (was_heard)
+    if (was_confirmed)
         members_touch(members, node);
 }
 
@@ -171,7 +171,7 @@ static uint64_t node_digest(const struct members_node *node)
     hasher_start(&hasher, "katydid-member-1");
     hasher_add(&hasher, node->id.b, sizeof node->id.b);
     hasher_add_u64(&hasher, node->generation);
-    hasher_add_u64(&hasher, (uint64_t)node->clock_error_ms << 2 | (uint64_t)node->takes_work << 1 |
+    hasher_add_u64(&hasher, (uint64_t)node->clock_error_ms << 2 | (uint64_t)node->accepts_work << 1 |
                                 (uint64_t)node->clock_trusted);
     hasher_add_u64(&hasher, node->zones.knows_none);
     for (size_t i = 0; i < COUNT_OF(node->zones.unknown) && node->zones.unknown[i]; i++)
@@ -180,7 +180,7 @@ static uint64_t node_digest(const struct members_node *node)
         hasher_add_u64(&hasher, (uint64_t)node->addresses[i].ip_size << 16 | node->addresses[i].port);
         hasher_add(&hasher, node->addresses[i].ip, node->addresses[i].ip_size);
     }
-    hasher_add(&hasher, node->copy.ip, node->copy.ip_size);
+    hasher_add(&hasher, node->clone.ip, node->clone.ip_size);
     struct hash hash = hasher_finish(&hasher);
     return bytes_load(hash.b, sizeof(uint64_t));
 }

@@ -2,14 +2,14 @@
 //
 // Members are sorted by id, so all nodes iterate alike. States are decided locally; a member's signed claims
 // about itself arrive through gossip/member_claims.h. Two flags are separate from the state. `answered` means
-// that the member has acknowledged one of our pings since this process started or resumed. `heard` (or
-// "confirmed") also accepts a recent ack reported by a trusted member. Only members that have answered can be
+// that the member has acknowledged one of our pings since this process started or resumed. `confirmed`
+// also accepts a recent ack reported by a trusted member. Only members that have answered can be
 // suspected, and only confirmed members count as owners or replicas.
 //
 //            signed suspicion                              suspicion timer expires
 //   ALIVE ----------------------------------------> SUSPECT ---------------------------> DEAD
 //     ^  \                                             |                                 ^ |
-//     |   '--- never heard, three failed probes -------|---------------------------------' |
+//     |   '--- never confirmed, three failed probes ---|---------------------------------' |
 //     '------- newer alive claim ----------------------'                                   |
 //     '------- newer alive claim, or an ack if it was never suspected ---------------------'
 //   any ---- signed leave ----> LEFT ---- newer alive claim ----> ALIVE
@@ -43,10 +43,10 @@ struct members_node {
     uint64_t state_ms; // time of the last state change
     bool answered;
     bool is_behind; // no ack since our address changed, so each ping carries our alive record
-    bool heard;
-    uint64_t heard_ms;       // time of the last direct or vouched ack, or 0 if none
-    uint64_t heard_since_ms; // time at which `heard` last became true
-    uint64_t unheard_ms;     // start of the current period in which `heard` is false
+    bool confirmed;
+    uint64_t contact_ms;     // time of the last direct or vouched ack, or 0 if none
+    uint64_t confirmed_ms;   // time at which `confirmed` last became true
+    uint64_t unconfirmed_ms; // start of the current period in which `confirmed` is false
     uint32_t unanswered;     // consecutive unanswered probes
 
     // Fields from the member's newest signed claim.
@@ -61,16 +61,16 @@ struct members_node {
     uint32_t probe_interval_ms;
     uint32_t slots;
     struct resources capacity; // owned
-    bool takes_work;
+    bool accepts_work;
     bool clock_trusted;
-    bool clock_kept;         // the member's clock is synchronized to a time source
+    bool clock_synced;       // the member's clock is synchronized to a time source
     uint32_t clock_error_ms; // error bound of the member's clock, or 0 if unknown
     enum member_confined confined;
     enum member_storage storage;
     char version[NAME_SIZE];
     char zone_data[MEMBER_ZONE_DATA_SIZE]; // version of the time zone database, or "" if unknown
     struct member_zones zones;
-    struct address copy; // address of a passive clone of the member; ip_size is 0 if none
+    struct address clone; // address of a passive clone of the member; ip_size is 0 if none
 
     // Suspicions of the current version, one per accuser.
     struct members_accusation accusations[SUSPICION_ACCUSER_COUNT_MAX];
@@ -88,16 +88,16 @@ struct members_node {
     uint64_t clock_since_ms; // pings sent before this time are not used as clock samples
     int64_t clock_before_ms; // last measured clock offset, kept across restarts of the member
     uint8_t free_slots;      // free run slots, from the member's last ping or ack
-    bool clock_doubted;      // the last ack said that the member distrusts its clock; its claim may lag
+    bool clock_doubted;      // the member's last ack reported an untrusted clock
 
     // Fields private to gossip/.
     struct timers_entry timer;
-    enum members_state timed; // state in which the timer was set
-    uint64_t corrected_ms;    // time at which the member was last sent a correction
-    uint32_t attempts;        // pings since the last ack, used to rotate through the addresses
-    bool accusing;            // our suspicion of the member is waiting to be signed
-    bool changed;             // the member is in the `changes` list
-    uint64_t digest;          // the member's contribution to the list's fingerprint
+    enum members_state timer_state; // state in which the timer was set
+    uint64_t corrected_ms;          // time at which the member was last sent a correction
+    uint32_t attempts;              // pings since the last ack, used to rotate through the addresses
+    bool accusing;                  // our suspicion of the member is waiting to be signed
+    bool changed;                   // the member is in the `changes` list
+    uint64_t digest;                // the member's contribution to the list's fingerprint
 };
 
 struct members {
@@ -144,7 +144,7 @@ void members_move(struct members *members, struct members_node *node, enum membe
 // Records that the member sent an ack at `at_ms`, either to this node (`direct`) or to a trusted member.
 void members_confirm(struct members *members, struct members_node *node, uint64_t at_ms, bool direct,
                      uint64_t now_ms);
-// Clears `heard` and `answered`, after the member restarted or this node was suspended.
+// Clears `confirmed` and `answered`, after the member restarted or this node was suspended.
 void members_unconfirm(struct members *members, struct members_node *node, uint64_t now_ms);
 // Updates the fingerprint and queues a change notification. Call after changing a field that affects digests
 // or ownership.

@@ -7,7 +7,7 @@ void outputs_deinit(struct outputs *outbox)
     for (size_t i = outbox->next; i < outbox->count; i++)
         buffer_deinit(&outbox->entries[i].data);
     free(outbox->entries);
-    buffer_deinit(&outbox->shown);
+    buffer_deinit(&outbox->current);
     *outbox = (struct outputs){0};
 }
 
@@ -25,10 +25,10 @@ bool outputs_next(struct outputs *outbox, struct gossip_output *ret_output)
         return false;
     }
     struct outputs_entry *entry = &outbox->entries[outbox->next++];
-    buffer_deinit(&outbox->shown);
-    outbox->shown = entry->data;
+    buffer_deinit(&outbox->current);
+    outbox->current = entry->data;
     entry->data = (struct buffer){0};
     *ret_output = entry->output;
-    ret_output->data = buffer_view(&outbox->shown);
+    ret_output->data = buffer_view(&outbox->current);
     return true;
 }

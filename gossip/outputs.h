@@ -14,7 +14,7 @@ struct outputs {
     size_t count;
     size_t capacity;
     size_t next;
-    struct buffer shown; // owned; data of the output returned last
+    struct buffer current; // owned; data of the output returned last
 };
 
 void outputs_deinit(struct outputs *outbox);

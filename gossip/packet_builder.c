@@ -13,8 +13,8 @@ enum {
 
 struct draft {
     struct gossip *gossip;
-    struct packet_builder_target stop;
-    struct decoded_record packet;
+    struct packet_builder_target to;
+    struct packet packet;
     size_t size_max;     // size limit of the packet, or 0 until it is chosen for the receiver
     struct buffer items; // owned
 };
@@ -39,9 +39,9 @@ static uint8_t vouch_of(const struct gossip *gossip, const struct node_id *about
 // drop large packets and failure detection must still work there.
 static size_t choose_size_max(const struct draft *draft)
 {
-    const struct members_node *node = members_find(&draft->gossip->members, &draft->stop.node);
-    bool is_small = draft->stop.is_small || draft->packet.type == PACKET_ACK || (node && node->small_mtu_ms);
-    return is_small && !draft->stop.over_stream ? PACKET_SMALL_SIZE_MAX : PACKET_SIZE_MAX;
+    const struct members_node *node = members_find(&draft->gossip->members, &draft->to.node);
+    bool is_small = draft->to.is_small || draft->packet.type == PACKET_ACK || (node && node->small_mtu_ms);
+    return is_small && !draft->to.over_stream ? PACKET_SMALL_SIZE_MAX : PACKET_SIZE_MAX;
 }
 
 static size_t draft_space(struct draft *draft)
@@ -56,7 +56,7 @@ static bool needs_mtu_probe(const struct draft *draft, const struct members_node
 {
     bool is_due =
         node && (node->is_mtu_test || (node->small_mtu_ms && draft->gossip->now_ms >= node->small_mtu_ms));
-    return is_due && !draft->stop.is_small && !draft->stop.over_stream;
+    return is_due && !draft->to.is_small && !draft->to.over_stream;
 }
 
 static void draft_pad(struct draft *draft)
@@ -102,7 +102,7 @@ static size_t draft_add_rumors(struct draft *draft, bool is_continued)
 {
     struct gossip *gossip = draft->gossip;
     struct rumor_plan plan = {
-        .to = draft->stop.node,
+        .to = draft->to.node,
         .space_bytes = draft_space(draft),
         .is_continued = is_continued,
         .sends_needed = rumor_sends_needed(members_live_count(&gossip->members)),
@@ -115,13 +115,13 @@ static void draft_send(struct draft *draft)
     CLEANUP(buffer_deinit) struct buffer wire = {0};
     draft->packet.items = buffer_view(&draft->items);
     packet_encode(&draft->packet, &wire);
-    if (draft->packet.type == PACKET_PING && !draft->stop.over_stream && wire.size > PACKET_SMALL_SIZE_MAX)
+    if (draft->packet.type == PACKET_PING && !draft->to.over_stream && wire.size > PACKET_SMALL_SIZE_MAX)
         probe_mark_large(&draft->gossip->probe, draft->packet.sequence);
     outputs_add(&draft->gossip->outbox, &(struct gossip_output){.kind = GOSSIP_SEND,
-                                                                .node = draft->stop.node,
-                                                                .address = draft->stop.address,
-                                                                .over_stream = draft->stop.over_stream,
-                                                                .is_elsewhere = draft->stop.is_elsewhere,
+                                                                .node = draft->to.node,
+                                                                .address = draft->to.address,
+                                                                .over_stream = draft->to.over_stream,
+                                                                .is_elsewhere = draft->to.is_elsewhere,
                                                                 .data = buffer_view(&wire)});
     buffer_deinit(&draft->items);
 }
@@ -131,7 +131,7 @@ static void draft_send(struct draft *draft)
 static bool accepts_rumors(const struct members *members, const struct members_node *node)
 {
     return members_is_live(node) && !members_is_self(members, node) &&
-           (node->reached.ip_size || (node->heard && !node->answered));
+           (node->reached.ip_size || (node->confirmed && !node->answered));
 }
 
 // Piggybacks rumors, plus any suspicion of the receiver so that it can refute it. A peer authenticated over a
@@ -140,7 +140,7 @@ static void draft_piggyback(struct draft *draft, const struct members_node *node
 {
     if (node->accusation_count)
         draft_add(draft, RUMOR_SUSPICION, buffer_view(&node->accusations[0].envelope));
-    if (accepts_rumors(&draft->gossip->members, node) || (draft->stop.over_stream && members_is_live(node)))
+    if (accepts_rumors(&draft->gossip->members, node) || (draft->to.over_stream && members_is_live(node)))
         draft_add_rumors(draft, false);
 }
 
@@ -150,7 +150,7 @@ void packet_builder_ping(struct gossip *gossip, const struct packet_builder_targ
     const struct members_node *self = members_find(&gossip->members, &gossip->members.self);
     struct packet_summary summary = packet_builder_summary(gossip);
     struct draft draft = {.gossip = gossip,
-                          .stop = *target,
+                          .to = *target,
                           .packet = {.type = PACKET_PING, .sequence = sequence, .summary = summary}};
     draft.packet.is_full = !node || !node->answered || node->is_behind;
     draft.packet.digest = packet_summary_digest(&summary);
@@ -167,25 +167,20 @@ void packet_builder_ping(struct gossip *gossip, const struct packet_builder_targ
     draft_send(&draft);
 }
 
-static bool is_equal_summary(const struct decoded_record *ping, const struct packet_summary *ours)
+static bool is_equal_summary(const struct packet *ping, const struct packet_summary *ours)
 {
     struct packet_fingerprint digest = packet_summary_digest(ours);
     struct packet_fingerprint theirs = ping->is_full ? packet_summary_digest(&ping->summary) : ping->digest;
     return packet_fingerprint_equal(&digest, &theirs);
 }
 
-static bool is_unlisted_source(const struct members_node *node, const struct packet_builder_target *target)
-{
-    return !target->over_stream && !address_is_among(&target->address, node->addresses, node->address_count);
-}
-
 void packet_builder_ack(struct gossip *gossip, const struct packet_builder_target *target,
-                        const struct decoded_record *ping)
+                        const struct packet *ping)
 {
     const struct members_node *node = members_find(&gossip->members, &target->node);
     struct packet_summary summary = packet_builder_summary(gossip);
     struct draft draft = {.gossip = gossip,
-                          .stop = *target,
+                          .to = *target,
                           .packet = {.type = PACKET_ACK, .sequence = ping->sequence, .summary = summary}};
     draft.packet.is_full = !is_equal_summary(ping, &summary);
     draft.packet.wall_ms = (uint64_t)MAX_OF(gossip->wall_ms, 0) & UINT64_C(0x7fffffffffff);
@@ -199,14 +194,15 @@ void packet_builder_ack(struct gossip *gossip, const struct packet_builder_targe
     if (node)
         draft_piggyback(&draft, node);
     draft_send(&draft);
-    if (sends_claim && is_unlisted_source(node, target))
+    if (sends_claim && !target->over_stream &&
+        !address_is_among(&target->address, node->addresses, node->address_count))
         packet_builder_correct(gossip, &target->node, node);
 }
 
 void packet_builder_send(struct gossip *gossip, const struct packet_builder_target *target,
-                         const struct decoded_record *packet, struct bytes suspicion)
+                         const struct packet *packet, struct bytes suspicion)
 {
-    struct draft draft = {.gossip = gossip, .stop = *target, .packet = *packet};
+    struct draft draft = {.gossip = gossip, .to = *target, .packet = *packet};
     if (suspicion.size)
         draft_add(&draft, RUMOR_SUSPICION, suspicion);
     draft_send(&draft);
@@ -215,7 +211,7 @@ void packet_builder_send(struct gossip *gossip, const struct packet_builder_targ
 static void send_item(struct gossip *gossip, const struct packet_builder_target *target, uint8_t class,
                       struct bytes envelope)
 {
-    struct draft draft = {.gossip = gossip, .stop = *target, .packet = {.type = PACKET_NEWS}};
+    struct draft draft = {.gossip = gossip, .to = *target, .packet = {.type = PACKET_RUMORS}};
     if (class == RUMOR_ALIVE) {
         struct envelope parsed;
         if (envelope_parse(envelope, &parsed) != 0)
@@ -244,9 +240,9 @@ void packet_builder_correct(struct gossip *gossip, const struct node_id *to, con
         (node->corrected_ms && gossip->now_ms < node->corrected_ms + CORRECTION_MS))
         return;
     struct packet_builder_target target = {.node = node->id, .address = node->source};
-    bool is_there = node == about && node->source.ip_size;
+    bool use_source = node == about && node->source.ip_size;
     node->corrected_ms = gossip->now_ms;
-    if (is_there || members_address(node, &target.address))
+    if (use_source || members_address(node, &target.address))
         send_item(gossip, &target, about->state == MEMBERS_LEFT ? RUMOR_LEAVE : RUMOR_ALIVE,
                   buffer_view(&about->record));
 }
@@ -271,7 +267,7 @@ static size_t choose_introducers(const struct gossip *gossip, struct members_nod
 {
     size_t count = 0;
     for (size_t i = 0; i < BOOTSTRAP_COUNT; i++) {
-        struct members_node *node = bootstrap_at(gossip, i);
+        struct members_node *node = bootstrap_introducer(gossip, i);
         if (accepts_rumors(&gossip->members, node) && (!count || chosen[0] != node))
             chosen[count++] = node;
     }
@@ -286,7 +282,7 @@ static size_t choose_members(struct gossip *gossip, struct members_node *chosen[
         struct members_node *node = gossip->members.nodes[i];
         if (!accepts_rumors(&gossip->members, node))
             continue;
-        uint64_t place = random_place(&gossip->random, seen++, GOSSIP_FAN_OUT);
+        uint64_t place = random_slot(&gossip->random, seen++, GOSSIP_FAN_OUT);
         if (place < GOSSIP_FAN_OUT)
             chosen[place] = node;
     }
@@ -297,9 +293,9 @@ static size_t choose_members(struct gossip *gossip, struct members_node *chosen[
 static bool send_rumors(struct gossip *gossip, const struct members_node *node)
 {
     for (size_t i = 0; i < PACKET_BUILDER_PACKET_COUNT_MAX; i++) {
-        struct draft draft = {.gossip = gossip, .stop = {.node = node->id}, .packet = {.type = PACKET_NEWS}};
-        bool is_known = members_address(node, &draft.stop.address);
-        if (!is_known || !draft_add_rumors(&draft, i > 0)) {
+        struct draft draft = {.gossip = gossip, .to = {.node = node->id}, .packet = {.type = PACKET_RUMORS}};
+        bool has_address = members_address(node, &draft.to.address);
+        if (!has_address || !draft_add_rumors(&draft, i > 0)) {
             buffer_deinit(&draft.items);
             return false;
         }
@@ -322,7 +318,7 @@ bool packet_builder_round(struct gossip *gossip)
 void packet_builder_flood(struct gossip *gossip)
 {
     struct members_node *chosen[GOSSIP_FAN_OUT];
-    if (gossip->unsent_count >= PACKET_BUILDER_FLOOD_NEWS)
+    if (gossip->unsent_count >= PACKET_BUILDER_FLOOD_COUNT)
         gossip->flood_rounds = PACKET_BUILDER_FLOOD_ROUNDS;
     gossip->unsent_count = 0;
     size_t count = gossip->flood_rounds ? choose_members(gossip, chosen) : 0;

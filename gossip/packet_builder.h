@@ -11,7 +11,7 @@ enum {
     PACKET_BUILDER_PACKET_COUNT_MAX = 4, // packets sent to one member per push or gossip round
     PACKET_BUILDER_FLOOD_ROUNDS =
         4, // extra sync rounds after a bulk update, to reach members that were missed
-    PACKET_BUILDER_FLOOD_NEWS = 16, // this many new records in one round prolong the bulk sync
+    PACKET_BUILDER_FLOOD_COUNT = 16, // this many new records in one round prolong the bulk sync
     PACKET_BUILDER_VOUCH_UNIT_MS = 100,
     PACKET_BUILDER_NOT_VOUCHED =
         255, // value of the age byte before an alive claim if the sender has had no contact
@@ -29,14 +29,14 @@ struct packet_summary packet_builder_summary(const struct gossip *gossip);
 void packet_builder_ping(struct gossip *gossip, const struct packet_builder_target *target,
                          uint32_t sequence);
 void packet_builder_ack(struct gossip *gossip, const struct packet_builder_target *target,
-                        const struct decoded_record *ping);
-// Sends an ASK, RELAYED or NACK packet. `suspicion` may be empty.
+                        const struct packet *ping);
+// Sends a PING_REQ, RELAYED or NACK packet. `suspicion` may be empty.
 void packet_builder_send(struct gossip *gossip, const struct packet_builder_target *target,
-                         const struct decoded_record *packet, struct bytes suspicion);
+                         const struct packet *packet, struct bytes suspicion);
 // Sends one item directly to a member, if its address is known.
 void packet_builder_send_item(struct gossip *gossip, struct members_node *node, uint8_t class,
                               struct bytes envelope);
-// Sends the newest claim of `about` to a peer that has an older one, or a suspicion for the member to refute.
+// Sends the newest claim of member `about` to the peer `to`, which has shown that it holds an older one.
 void packet_builder_correct(struct gossip *gossip, const struct node_id *to,
                             const struct members_node *about);
 // Sends a member's newest claim to its previous address, so that a clone still running there detects the

@@ -169,7 +169,7 @@ static void choose_helpers(struct probe *probe, struct probe_pending *pending)
         if (!members_is_trusted(node) || members_is_self(probe->members, node) || !node->reached.ip_size ||
             node_id_equal(&node->id, &pending->target))
             continue;
-        uint64_t place = random_place(probe->random, seen++, PROBE_HELPER_COUNT);
+        uint64_t place = random_slot(probe->random, seen++, PROBE_HELPER_COUNT);
         if (place < PROBE_HELPER_COUNT)
             pending->helpers[place] = node->id;
     }
@@ -209,7 +209,7 @@ void probe_stream(struct probe *probe, const struct node_id *target, uint64_t no
         ping_over_stream(probe, pending, now_ms);
 }
 
-static void ask_helpers(struct probe *probe, struct probe_pending *pending, uint64_t now_ms)
+static void start_indirect(struct probe *probe, struct probe_pending *pending, uint64_t now_ms)
 {
     const struct members_node *node = members_find(probe->members, &pending->target);
     pending->is_indirect = true;
@@ -223,7 +223,7 @@ static void ask_helpers(struct probe *probe, struct probe_pending *pending, uint
     }
     choose_helpers(probe, pending);
     for (size_t i = 0; i < pending->helper_count; i++) {
-        struct probe_action *action = action_add(probe, pending, PROBE_ASK);
+        struct probe_action *action = action_add(probe, pending, PROBE_PING_REQ);
         action->helper = pending->helpers[i];
         action->wait_ms = (uint16_t)MIN_OF(wait_ms, (uint64_t)UINT16_MAX);
     }
@@ -251,7 +251,7 @@ static void time_out(struct probe *probe, uint64_t now_ms)
         if (pending->deadline_ms > now_ms) {
             i++;
         } else if (!pending->is_indirect && pending->kind != PROBE_CONTACT) {
-            ask_helpers(probe, pending, now_ms);
+            start_indirect(probe, pending, now_ms);
             i++;
         } else {
             fail_probe(probe, pending);
@@ -268,29 +268,27 @@ static void swap_order(struct probe *probe, size_t a, size_t b)
 
 void probe_insert(struct probe *probe, const struct node_id *id)
 {
-    *APPEND(probe->order, probe->run_request_count, probe->run_request_capacity) = *id;
-    size_t left = probe->run_request_count - probe->order_next;
-    swap_order(probe, probe->run_request_count - 1,
-               probe->order_next + (size_t)random_below(probe->random, left));
+    *APPEND(probe->order, probe->order_count, probe->order_capacity) = *id;
+    size_t left = probe->order_count - probe->order_next;
+    swap_order(probe, probe->order_count - 1, probe->order_next + (size_t)random_below(probe->random, left));
 }
 
 static void begin_round(struct probe *probe)
 {
-    probe->run_request_count = probe->order_next = 0;
+    probe->order_count = probe->order_next = 0;
     for (size_t i = 0; i < probe->members->count; i++) {
         const struct members_node *node = probe->members->nodes[i];
         if (members_is_live(node) && !members_is_self(probe->members, node))
-            *APPEND(probe->order, probe->run_request_count, probe->run_request_capacity) = node->id;
+            *APPEND(probe->order, probe->order_count, probe->order_capacity) = node->id;
     }
-    for (size_t left = probe->run_request_count; left > 1; left--)
+    for (size_t left = probe->order_count; left > 1; left--)
         swap_order(probe, left - 1, (size_t)random_below(probe->random, left));
 }
 
 static void probe_one(struct probe *probe, struct probe_time time)
 {
-    bool began = false;
-    for (;;) {
-        if (probe->order_next == probe->run_request_count) {
+    for (bool began = false;;) {
+        if (probe->order_next == probe->order_count) {
             if (began)
                 return; // there is no member to probe
             begin_round(probe);
@@ -299,11 +297,11 @@ static void probe_one(struct probe *probe, struct probe_time time)
         }
         struct members_node *node = members_find(probe->members, &probe->order[probe->order_next++]);
         // Unconfirmed members are probed on a separate schedule (gossip/failure_detector.h).
-        if (!node || !members_is_counted(node) || members_is_self(probe->members, node) ||
-            probe_is_pending(probe, &node->id))
-            continue;
-        probe_start(probe, node, PROBE_ROUND, time, NULL);
-        return;
+        if (node && members_is_counted(node) && !members_is_self(probe->members, node) &&
+            !probe_is_pending(probe, &node->id)) {
+            probe_start(probe, node, PROBE_ROUND, time, NULL);
+            return;
+        }
     }
 }
 
@@ -381,7 +379,7 @@ bool probe_acked(struct probe *probe, const struct node_id *from, uint32_t seque
         .sent_ms = pending->sent_ms,
         .sent_wall_ms = pending->sent_wall_ms,
         .pinged = pending->pinged[is_second ? 1 : 0],
-        .is_large_known = pending->is_large,
+        .was_large = pending->is_large,
         .is_large_lost = is_second,
     };
     pending_drop(probe, pending);

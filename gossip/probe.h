@@ -49,14 +49,14 @@ struct probe_pending {
     size_t suspicion_count;
 };
 
-enum probe_action_kind { PROBE_PING, PROBE_ASK, PROBE_STREAM, PROBE_FAILED };
+enum probe_action_kind { PROBE_PING, PROBE_PING_REQ, PROBE_STREAM, PROBE_FAILED };
 
 struct probe_action {
     enum probe_action_kind kind;
     struct node_id target;
-    struct node_id helper;                        // for PROBE_ASK
-    uint32_t sequence;                            // for PROBE_PING, PROBE_ASK and PROBE_STREAM
-    uint16_t wait_ms;                             // for PROBE_ASK: how long we wait for the helper
+    struct node_id helper;                        // for PROBE_PING_REQ
+    uint32_t sequence;                            // for PROBE_PING, PROBE_PING_REQ and PROBE_STREAM
+    uint16_t wait_ms;                             // for PROBE_PING_REQ: how long we wait for the helper
     struct address address;                       // for PROBE_PING
     bool is_retry;                                // for PROBE_PING: this is the retry and must be small
     enum probe_kind probe;                        // for PROBE_FAILED: kind of the failed probe
@@ -78,8 +78,8 @@ struct probe {
     uint64_t lag_ms, lag_since_ms; // recent event loop lag, and when it was recorded
     uint64_t next_ms;              // time of the next round-robin probe
     struct node_id *order;         // owned; shuffled probe order of the current round
-    size_t run_request_count;
-    size_t run_request_capacity;
+    size_t order_count;
+    size_t order_capacity;
     size_t order_next;
     struct probe_pending *pending; // owned
     size_t pending_count;
@@ -134,7 +134,7 @@ struct probe_success {
     uint64_t sent_ms;
     int64_t sent_wall_ms;
     struct address pinged; // the address that the answered ping was sent to
-    bool is_large_known;   // the first ping was large
+    bool was_large;        // the first ping was large
     bool is_large_lost;    // only the small retry was answered
 };
 

@@ -19,7 +19,7 @@ static void relay_report(struct gossip *gossip, const struct relay *relay, enum 
                          struct bytes suspicion)
 {
     struct packet_builder_target to = {.node = relay->requester, .address = relay->reply_address};
-    struct decoded_record report = {.type = type, .sequence = relay->reply_sequence};
+    struct packet report = {.type = type, .sequence = relay->reply_sequence};
     packet_builder_send(gossip, &to, &report, suspicion);
 }
 
@@ -32,7 +32,7 @@ static uint64_t timeout_ms(const struct gossip *gossip, const struct members_nod
 }
 
 void relay_begin(struct gossip *gossip, const struct node_id *requester, const struct address *address,
-                 const struct decoded_record *request)
+                 const struct packet *request)
 {
     struct relays *relays = &gossip->relays;
     struct relay relay = {
@@ -86,10 +86,10 @@ void relay_signed(struct gossip *gossip, const struct node_id *target, struct by
 // Returns our own suspicion of the target, else a random one from another member, else empty bytes.
 static struct bytes find_accusation(struct gossip *gossip, const struct members_node *node)
 {
-    const struct members_accusation *shown = members_find_accusation(node, &gossip->members.self);
-    if (!shown && node->accusation_count)
-        shown = &node->accusations[random_below(&gossip->random, node->accusation_count)];
-    return shown ? buffer_view(&shown->envelope) : (struct bytes){0};
+    const struct members_accusation *found = members_find_accusation(node, &gossip->members.self);
+    if (!found && node->accusation_count)
+        found = &node->accusations[random_below(&gossip->random, node->accusation_count)];
+    return found ? buffer_view(&found->envelope) : (struct bytes){0};
 }
 
 // Handles the timeout of an indirect ping. Returns true if the NACK was sent, false if it is waiting for a

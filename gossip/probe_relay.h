@@ -32,7 +32,7 @@ struct relays {
 
 void relay_deinit(struct relays *relays);
 void relay_begin(struct gossip *gossip, const struct node_id *requester, const struct address *address,
-                 const struct decoded_record *request);
+                 const struct packet *request);
 // Handles an ack. If it answers an indirect ping, notifies the requester, sets *ret_ping and returns true.
 bool relay_acked(struct gossip *gossip, const struct node_id *from, uint32_t sequence,
                  struct probe_success *ret_ping);

@@ -51,7 +51,7 @@ uint64_t random_below(struct random *random, uint64_t bound)
     return value % bound;
 }
 
-uint64_t random_place(struct random *random, uint64_t seen, size_t slots)
+uint64_t random_slot(struct random *random, uint64_t seen, size_t slots)
 {
     return seen < slots ? seen : random_below(random, seen + 1);
 }

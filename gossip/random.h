@@ -23,6 +23,6 @@ void random_fill(struct random *random, void *out, size_t size);
 uint64_t random_below(struct random *random, uint64_t bound);
 // Reservoir sampling: returns the slot for a candidate that has `seen` predecessors. A result of `slots` or
 // more means that it is not selected.
-uint64_t random_place(struct random *random, uint64_t seen, size_t slots);
+uint64_t random_slot(struct random *random, uint64_t seen, size_t slots);
 
 #endif

@@ -6,8 +6,8 @@
 static uint64_t negative_log2(uint64_t value)
 {
     int top = 63 - __builtin_clzll(value);
-    uint64_t whole = (uint64_t)(63 - top) << 32; // leading zeros
-    uint64_t mantissa = value << (63 - top);     // 1.63 fixed point in [1, 2)
+    uint64_t integer = (uint64_t)(63 - top) << 32; // leading zeros
+    uint64_t mantissa = value << (63 - top);       // 1.63 fixed point in [1, 2)
     uint64_t fraction = 0;
     for (int bit = 31; bit >= 0; bit--) {
         uint64_t high = mantissa >> 32, low = mantissa & UINT32_MAX;
@@ -18,8 +18,8 @@ static uint64_t negative_log2(uint64_t value)
         else
             mantissa = 2 * high * high + (rest >> 30);
     }
-    // log2(value) = top + fraction; -log2(value / 2^64) = 64 - top - fraction = whole + 1 - fraction
-    return whole + (UINT64_C(1) << 32) - fraction;
+    // log2(value) = top + fraction; -log2(value / 2^64) = 64 - top - fraction = integer + 1 - fraction
+    return integer + (UINT64_C(1) << 32) - fraction;
 }
 
 // Returns weight * 2^48 / divisor, saturating at UINT64_MAX. Divides in 16-bit steps to avoid overflow, as

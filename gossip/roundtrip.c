@@ -15,10 +15,10 @@ void roundtrip_add(struct roundtrip *roundtrip, uint64_t sample_ms)
     roundtrip->mean_eighths = (7 * mean + sample) / 8;
 }
 
-uint64_t roundtrip_timeout_ms(const struct roundtrip *roundtrip, uint64_t floor_ms, uint64_t ceiling_ms)
+uint64_t roundtrip_timeout_ms(const struct roundtrip *roundtrip, uint64_t min_ms, uint64_t max_ms)
 {
     if (!roundtrip->known)
-        return ceiling_ms;
+        return max_ms;
     uint64_t wait_ms = (roundtrip->mean_eighths + 4 * (uint64_t)roundtrip->deviation_eighths + 7) / 8;
-    return MIN_OF(MAX_OF(wait_ms, floor_ms), ceiling_ms);
+    return MIN_OF(MAX_OF(wait_ms, min_ms), max_ms);
 }

@@ -9,8 +9,8 @@ enum { MISFITS_MAX = 64 };
 
 static enum rumor_group group_of(uint8_t class)
 {
-    if (class >= RUMOR_NEWS)
-        return RUMOR_GROUP_NEWS;
+    if (class >= RUMOR_APP)
+        return RUMOR_GROUP_APP;
     return class == RUMOR_ALIVE ? RUMOR_GROUP_ALIVE : RUMOR_GROUP_URGENT;
 }
 
@@ -126,7 +126,7 @@ void rumor_remove_suspicions(struct rumors *rumors, const struct node_id *target
     }
 }
 
-void rumor_heard(struct rumors *rumors, uint8_t class, const struct hash *key)
+void rumor_received(struct rumors *rumors, uint8_t class, const struct hash *key)
 {
     struct rumor *rumor = rumor_find(rumors, class, key);
     if (!rumor || rumor->sends == RUMOR_SENDS_MAX)
@@ -136,10 +136,10 @@ void rumor_heard(struct rumors *rumors, uint8_t class, const struct hash *key)
     rumor_link(rumors, rumor);
 }
 
-void rumor_forget_news(struct rumors *rumors)
+void rumor_drop_app(struct rumors *rumors)
 {
     for (size_t i = rumors->count; i-- > 0;)
-        if (rumors->index[i]->class >= RUMOR_NEWS && !rumors->index[i]->is_vital)
+        if (rumors->index[i]->class >= RUMOR_APP && !rumors->index[i]->is_vital)
             rumor_drop(rumors, rumors->index[i]);
 }
 
@@ -162,15 +162,12 @@ struct hash rumor_key(const struct node_id *about, const struct node_id *by)
 // Evicts the most-sent rumor of the lowest-priority group that is not empty.
 static void evict_one(struct rumors *rumors)
 {
-    for (size_t group = RUMOR_GROUP_COUNT; group-- > 0;) {
-        for (size_t sends = RUMOR_SENDS_MAX + 1; sends-- > 0;) {
-            struct rumor *rumor = rumors->lists[group][sends].oldest;
-            if (!rumor)
-                continue;
-            rumor_drop(rumors, rumor);
-            return;
-        }
-    }
+    for (size_t group = RUMOR_GROUP_COUNT; group-- > 0;)
+        for (size_t sends = RUMOR_SENDS_MAX + 1; sends-- > 0;)
+            if (rumors->lists[group][sends].oldest) {
+                rumor_drop(rumors, rumors->lists[group][sends].oldest);
+                return;
+            }
 }
 
 static struct rumor *rumor_insert(struct rumors *rumors, const struct rumor_input *input)
@@ -283,14 +280,14 @@ static void drop_exhausted(struct rumors *rumors, unsigned sends_needed)
 size_t rumor_pick(struct rumors *rumors, const struct rumor_plan *plan, rumor_put *put, void *context)
 {
     struct pick pick = {rumors, plan, put, context, plan->space_bytes, 0};
-    bool has_news = rumors->group_count[RUMOR_GROUP_NEWS] > 0;
-    size_t reserve_bytes = has_news ? plan->space_bytes / 2 : 0;
+    bool has_app = rumors->group_count[RUMOR_GROUP_APP] > 0;
+    size_t reserve_bytes = has_app ? plan->space_bytes / 2 : 0;
     rumors->picks += !plan->is_continued;
     drop_exhausted(rumors, plan->sends_needed);
     pick_group(&pick, RUMOR_GROUP_URGENT, reserve_bytes);
     pick_group(&pick, RUMOR_GROUP_ALIVE, reserve_bytes);
-    if (has_news) {
-        pick_group(&pick, RUMOR_GROUP_NEWS, 0); // membership rumors then fill any space that is left
+    if (has_app) {
+        pick_group(&pick, RUMOR_GROUP_APP, 0); // membership rumors then fill any space that is left
         pick_group(&pick, RUMOR_GROUP_URGENT, 0);
         pick_group(&pick, RUMOR_GROUP_ALIVE, 0);
     }

@@ -11,8 +11,8 @@
 
 #include "proto/peer/gossip_packet.h"
 
-// Classes below RUMOR_NEWS belong to membership. Application classes start at RUMOR_NEWS.
-enum rumor_class { RUMOR_ALIVE = 1, RUMOR_LEAVE, RUMOR_SUSPICION, RUMOR_NEWS = 16 };
+// Classes below RUMOR_APP belong to membership. Application classes start at RUMOR_APP.
+enum rumor_class { RUMOR_ALIVE = 1, RUMOR_LEAVE, RUMOR_SUSPICION, RUMOR_APP = 16 };
 
 enum {
     RUMOR_TOO_LARGE = 1, // the data exceeds RUMOR_SIZE_MAX; announce the record by id instead
@@ -40,7 +40,7 @@ struct rumor {
     struct rumor *newer, *older; // links in its rumor_list
 };
 
-enum rumor_group { RUMOR_GROUP_URGENT, RUMOR_GROUP_ALIVE, RUMOR_GROUP_NEWS, RUMOR_GROUP_COUNT };
+enum rumor_group { RUMOR_GROUP_URGENT, RUMOR_GROUP_ALIVE, RUMOR_GROUP_APP, RUMOR_GROUP_COUNT };
 
 struct rumor_list { // the rumors of one group that have the same send count
     struct rumor *newest, *oldest;
@@ -76,8 +76,8 @@ void rumor_remove(struct rumors *rumors, uint8_t class, const struct hash *key);
 // Removes all suspicions of `target`, after a newer claim has made them obsolete.
 void rumor_remove_suspicions(struct rumors *rumors, const struct node_id *target);
 // Counts the receipt of a queued rumor as one send, since it shows that the rumor is already spreading.
-void rumor_heard(struct rumors *rumors, uint8_t class, const struct hash *key);
-void rumor_forget_news(struct rumors *rumors); // drops all application rumors except vital ones
+void rumor_received(struct rumors *rumors, uint8_t class, const struct hash *key);
+void rumor_drop_app(struct rumors *rumors); // drops all application rumors except vital ones
 void rumor_expire(struct rumors *rumors, uint64_t now_ms);
 struct rumor *rumor_find(const struct rumors *rumors, uint8_t class, const struct hash *key);
 // Builds the key of a membership rumor: the member's id, followed by the accuser's id for a suspicion.

@@ -46,17 +46,17 @@ struct gossip {
     uint64_t introducer_ms; // next time to query the introducers
     struct node_id inviter; // first peer to send a member list while we knew few members, or zero
     size_t admitted_count;  // number of admitted nodes, including those never seen
-    size_t begun_count;     // members that joined or restarted since this process started
-    uint64_t begun_ms;      // time at which the last such member was learned of
+    size_t start_count;     // members that joined or restarted since this process started
+    uint64_t last_start_ms; // time at which we last learned that a member joined or restarted
     uint64_t listed_ms;     // time at which the first member list arrived, or 0 if none has
 
-    uint64_t woke_ms; // end of the last suspension, or 0 if there was none
+    uint64_t resumed_ms; // end of the last suspension, or 0 if there was none
     bool is_settled;
-    uint64_t settle_ms;   // deadline for GOSSIP_SETTLED
-    unsigned failures;    // consecutive failed probes; reset by any ack
-    size_t needed;        // accusers needed for the minimum suspicion timeout
-    size_t unheard_count; // live members that are not confirmed yet
-    uint64_t considered;  // members.change_count when `needed` and `unheard_count` were computed
+    uint64_t settle_ms;       // deadline for GOSSIP_SETTLED
+    unsigned failures;        // consecutive failed probes; reset by any ack
+    size_t needed;            // accusers needed for the minimum suspicion timeout
+    size_t unconfirmed_count; // live members that are not confirmed yet
+    uint64_t seen_changes;    // members.change_count when `needed` and `unconfirmed_count` were computed
 
     bool is_outdated;   // our alive record is out of date
     bool is_inexact;    // our alive record is out of date in a low-priority field

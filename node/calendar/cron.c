@@ -197,12 +197,12 @@ bool cron_is_moved(const struct cron *cron, const struct zone *zone, struct trig
                    int64_t due_ms, int64_t *ret_local_s)
 {
     struct walk walk = {cron, zone, rules, 1, 0};
-    int64_t due_s = calendar_floor_divide(due_ms, 1000), shown_s, local_s;
+    int64_t due_s = calendar_floor_divide(due_ms, 1000), wall_s, local_s;
     struct zone_period period = zone_period_at(zone, due_s);
     if (period.start_s != due_s || !gap_fires(&walk, &period))
         return false;
-    shown_s = due_s + period.utc_offset_s;
-    if (next_local(cron, shown_s, &local_s) && local_s == shown_s)
+    wall_s = due_s + period.utc_offset_s;
+    if (next_local(cron, wall_s, &local_s) && local_s == wall_s)
         return false;
     return next_local(cron, due_s + period.before_s, ret_local_s);
 }
@@ -240,9 +240,9 @@ static int64_t count_local(const struct cron *cron, int64_t from_s, int64_t to_s
             count -= count_of_day(cron, from_s - from * CALENDAR_DAY_S);
         if (to < end && (days >> (to - month.first + 1) & 1))
             count += count_of_day(cron, to_s - to * CALENDAR_DAY_S);
-        uint64_t begun = month.first < from ? bits_below(days, from - month.first + 1) : 0;
-        uint64_t whole = to < end ? bits_below(days, to - month.first + 1) : days;
-        count += bits_count(whole & ~begun) * per_day;
+        uint64_t before_from = month.first < from ? bits_below(days, from - month.first + 1) : 0;
+        uint64_t before_to = to < end ? bits_below(days, to - month.first + 1) : days;
+        count += bits_count(before_to & ~before_from) * per_day;
     }
     return count;
 }

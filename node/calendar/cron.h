@@ -34,7 +34,7 @@ struct cron {
     uint32_t hours;
     struct cron_days days;
     bool is_real_time; // the hour field is a wildcard, so the DST rules do not apply
-    bool is_spread;    // contains an H, so the times depend on the job name
+    bool is_hashed;    // contains an H, so the times depend on the job name
     bool has_tilde;    // the H was written as ~
 };
 

@@ -56,7 +56,7 @@ static uint32_t by_weekday(const struct cron_days *days, int32_t length, int32_t
 
 bool cron_days_is_either(const struct cron_days *days)
 {
-    return !days->days_free && !days->weekdays_free && !days->needs_both;
+    return !days->days_star && !days->weekdays_star && !days->needs_both;
 }
 
 uint32_t cron_days_of_month(const struct cron_days *days, int32_t length, int32_t first_weekday)

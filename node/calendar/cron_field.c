@@ -181,7 +181,7 @@ static uint64_t bits_of(const struct rules *rules, int32_t first, int32_t count,
     return bits;
 }
 
-static uint64_t spread_of(const struct parser *parser, int32_t choices)
+static uint64_t hashed_choice(const struct parser *parser, int32_t choices)
 {
     struct hasher hasher;
     hasher_start(&hasher, "katydid-spread-1");
@@ -218,15 +218,15 @@ static bool choose(struct parser *parser, int32_t first, int32_t last, bool has_
     int32_t choices = step ? step : count;
     if (parser->kind == CRON_FIELD_DAY && !has_range)
         choices = MIN_OF(choices, DAY_OF_EVERY_MONTH);
-    int32_t chosen = (int32_t)spread_of(parser, choices);
+    int32_t chosen = (int32_t)hashed_choice(parser, choices);
     field->values |= bits_of(rules, first + chosen, step ? count - chosen : 1, step ? step : 1);
-    field->is_spread = true;
-    field->is_stepped_spread |= step && !has_range;
+    field->is_hashed = true;
+    field->has_hashed_step |= step && !has_range;
     return true;
 }
 
 // Parses the text after an H.
-static bool read_spread(struct parser *parser, struct cron_field *field)
+static bool read_hashed(struct parser *parser, struct cron_field *field)
 {
     int32_t first = parser->rules->low, last = first + parser->rules->count - 1;
     bool has_range = consume(parser, '(');
@@ -309,11 +309,11 @@ static bool read_range(struct parser *parser, struct cron_field *field)
 static bool read_item(struct parser *parser, struct cron_field *field)
 {
     const struct rules *rules = parser->rules;
-    bool takes_question_mark = parser->kind == CRON_FIELD_DAY || parser->kind == CRON_FIELD_WEEKDAY;
+    bool is_day_field = parser->kind == CRON_FIELD_DAY || parser->kind == CRON_FIELD_WEEKDAY;
     bool is_word = letters_end(parser) - parser->at == 1;
     int32_t step = 1;
-    if (consume(parser, '*') || (takes_question_mark && consume(parser, '?'))) {
-        field->is_free = true;
+    if (consume(parser, '*') || (is_day_field && consume(parser, '?'))) {
+        field->has_star = true;
         if (consume(parser, '/') && !read_step(parser, rules->count, &step))
             return false;
         field->values |= bits_of(rules, rules->low, rules->count, step);
@@ -322,7 +322,7 @@ static bool read_item(struct parser *parser, struct cron_field *field)
     if (consume(parser, '~'))
         return read_tilde(parser, rules->low, false, field);
     if (is_word && consume(parser, 'H'))
-        return read_spread(parser, field);
+        return read_hashed(parser, field);
     if (parser->kind == CRON_FIELD_DAY && consume(parser, 'L'))
         return read_from_end(parser, field);
     if (parser->kind == CRON_FIELD_WEEKDAY && is_word && peek(parser) == 'L')
@@ -342,10 +342,10 @@ static bool has_extension(const struct cron_field *field)
 static bool fail_trailing(const struct parser *parser, const struct cron_field *field)
 {
     char before = ascii_upper(parser->text[parser->at - 1]), next = peek(parser);
-    bool is_joint = next == '-' || next == '/';
-    if (is_joint && before == 'H')
+    bool is_operator = next == '-' || next == '/';
+    if (is_operator && before == 'H')
         return fail(parser, parser->at - 1, parser->at + 1, "is not valid; write a range as H(1-5)");
-    if (is_joint && has_extension(field))
+    if (is_operator && has_extension(field))
         return fail(parser, parser->at, parser->at + 1,
                     "cannot follow L, W or #, which take no range or step");
     return fail_next(parser);

@@ -43,9 +43,9 @@ struct cron_field {
     uint32_t workdays_from_end;
     uint8_t last_weekdays;
     uint8_t nth_weekdays[CRON_DAYS_NTH_MAX];
-    bool is_free;           // contains * or ?
-    bool is_spread;         // contains H or ~
-    bool is_stepped_spread; // contains H/n without a range, which acts like a shifted */n
+    bool has_star;        // contains * or ?
+    bool is_hashed;       // contains H or ~
+    bool has_hashed_step; // contains H/n without a range, which acts like a shifted */n
     bool has_tilde;
     bool has_plus;
 };

@@ -47,22 +47,17 @@ static struct cron cron_of(const struct cron_field *fields)
                  .months = (uint16_t)fields[CRON_FIELD_MONTH].values,
                  .weekdays = (uint8_t)weekday->values,
                  .last_weekdays = weekday->last_weekdays,
-                 .days_free = day->is_free,
-                 .weekdays_free = weekday->is_free,
+                 .days_star = day->has_star,
+                 .weekdays_star = weekday->has_star,
                  .needs_both = weekday->has_plus},
-        .is_real_time = hour->is_free || hour->is_stepped_spread || hour->values == every_hour,
+        .is_real_time = hour->has_star || hour->has_hashed_step || hour->values == every_hour,
     };
     memcpy(cron.days.nth_weekdays, weekday->nth_weekdays, sizeof cron.days.nth_weekdays);
     for (size_t i = 0; i < CRON_FIELD_COUNT; i++) {
-        cron.is_spread |= fields[i].is_spread;
+        cron.is_hashed |= fields[i].is_hashed;
         cron.has_tilde |= fields[i].has_tilde;
     }
     return cron;
-}
-
-static bool is_one_bit(uint32_t bits)
-{
-    return (bits & (bits - 1)) == 0;
 }
 
 // Explains why an expression can never match: its months are too short for its days, or its two day fields
@@ -72,7 +67,7 @@ static bool fail_never(const struct cron_days *days, size_t column, struct trigg
     static const uint32_t long_months = 1 << 1 | 1 << 3 | 1 << 5 | 1 << 7 | 1 << 8 | 1 << 10 | 1 << 12;
     int32_t length = days->months & long_months ? 31 : days->months == 1 << 2 ? 29 : 30;
     uint32_t numbers = days->days | days->workdays, before = days->from_end | days->workdays_from_end;
-    bool is_one = is_one_bit(days->months);
+    bool is_one = __builtin_popcount(days->months) == 1;
     bool is_beyond =
         (!numbers || __builtin_ctz(numbers) > length) && (!before || __builtin_ctz(before) >= length);
     if (!is_beyond)

@@ -27,7 +27,7 @@ void due_free(struct due *due); // accepts NULL
 
 // Returns true if the trigger's due times can be computed in advance.
 bool due_has_calendar(const struct definition_trigger *trigger);
-// These count the job's calendar triggers, and its triggers of a given kind.
+// Return the number of the job's calendar triggers, or of its triggers of the given kind.
 size_t due_count_calendars(const struct definition *definition);
 size_t due_count_kind(const struct definition *definition, enum definition_trigger_kind kind);
 // Returns true if the trigger needs a correct wall clock: cron and at do, intervals do not.
@@ -39,7 +39,7 @@ bool due_needs_zone(const struct definition *definition);
 // Finds the first due time after `after_ms`. Returns false if there is none.
 bool due_next(const struct due *due, int64_t after_ms, int64_t *ret_due_ms);
 bool due_is(const struct due *due, int64_t due_ms);
-// See trigger_period_ms and trigger_count_between.
+// Like trigger_period_ms() and trigger_count_between(). The count respects the job's limits.
 int64_t due_period_ms(const struct due *due, int64_t around_ms);
 uint64_t due_count_between(const struct due *due, int64_t after_ms, int64_t until_ms, uint64_t max,
                            int64_t *ret_last_ms);

@@ -22,14 +22,6 @@ static const struct unit units[] = {
 
 #define UNITS_TEXT "use numbers with w d h m s ms, such as 90s, 2h30m, 250ms"
 
-static size_t letters_at(const char *text)
-{
-    size_t size = 0;
-    while (ascii_is_letter(text[size]))
-        size++;
-    return size;
-}
-
 static bool read_number(const char *text, size_t *at, uint64_t *ret, struct trigger_error *ret_error)
 {
     size_t start = *at;
@@ -48,7 +40,9 @@ static bool read_number(const char *text, size_t *at, uint64_t *ret, struct trig
 
 static bool read_unit(const char *text, size_t *at, size_t *ret_unit, struct trigger_error *ret_error)
 {
-    size_t size = letters_at(text + *at);
+    size_t size = 0;
+    while (ascii_is_letter(text[*at + size]))
+        size++;
     for (size_t i = 0; i < COUNT_OF(units); i++)
         if (size == strlen(units[i].name) && memcmp(text + *at, units[i].name, size) == 0) {
             *at += size;

@@ -14,15 +14,11 @@ bool every_init(uint64_t period_ms, int64_t anchor_ms, struct every *ret, struct
     return true;
 }
 
-static int64_t bounded(int64_t time_ms)
-{
-    return MAX_OF(MIN_OF(time_ms, LIMIT_WALL_MS_MAX), -1);
-}
-
 // Returns the index of the period that contains `time_ms`. Period 0 starts at phase_ms.
 static int64_t periods_until(const struct every *every, int64_t time_ms)
 {
-    return calendar_floor_divide(bounded(time_ms) - every->phase_ms, every->period_ms);
+    int64_t clamped_ms = MAX_OF(MIN_OF(time_ms, LIMIT_WALL_MS_MAX), -1);
+    return calendar_floor_divide(clamped_ms - every->phase_ms, every->period_ms);
 }
 
 bool every_next(const struct every *every, int64_t after_ms, int64_t *ret_due_ms)

@@ -10,7 +10,7 @@
 
 struct every {
     int64_t period_ms;
-    int64_t phase_ms; // 0 ... period_ms - 1
+    int64_t phase_ms; // from 0 to period_ms - 1
 };
 
 // Initializes an interval. Fails if the period is outside LIMIT_PERIOD_MS_MIN to LIMIT_PERIOD_MS_MAX.

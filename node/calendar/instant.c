@@ -161,9 +161,9 @@ bool instant_parse(const char *text, const struct zone *zone, struct instant *re
 
 void instant_print_local(int64_t ms, const struct zone *zone, char *out)
 {
-    int64_t shown_ms = instant_printable_ms(ms);
-    int32_t offset_s = zone_offset_at(zone, calendar_floor_divide(shown_ms, 1000)).utc_offset_s;
-    size_t size = instant_print_wall(shown_ms + offset_s * 1000LL, out);
+    int64_t clamped_ms = instant_printable_ms(ms);
+    int32_t offset_s = zone_offset_at(zone, calendar_floor_divide(clamped_ms, 1000)).utc_offset_s;
+    size_t size = instant_print_wall(clamped_ms + offset_s * 1000LL, out);
     int32_t east_s = offset_s < 0 ? -offset_s : offset_s;
     int seconds = east_s % 60;
     size += (size_t)snprintf(out + size, INSTANT_TEXT_SIZE - size, "%c%02d:%02d", offset_s < 0 ? '-' : '+',

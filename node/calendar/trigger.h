@@ -25,11 +25,11 @@ enum trigger_outcome {
 // The input of trigger_compile. Its pointers are needed only during that call.
 struct trigger_source {
     enum trigger_kind kind;
-    const char *expression;     // cron: the expression, to which error columns refer
-    const char *job_name;       // cron: "namespace/name", hashed for H; may be NULL
-    uint64_t period_ms;         // every: the interval
-    int64_t anchor_ms;          // every: the phase
-    const int64_t *instants_ms; // at: the list of instants
+    const char *expression;     // for cron: the expression, to which error columns refer
+    const char *job_name;       // for cron: "namespace/name", hashed for H; may be NULL
+    uint64_t period_ms;         // for every: the interval
+    int64_t anchor_ms;          // for every: any one due time, which sets the phase
+    const int64_t *instants_ms; // for at: the list of instants
     size_t instant_count;
 };
 

@@ -12,7 +12,7 @@ enum {
     HEADER_SIZE = 44,
     TYPE_COUNT_MAX = 256, // a transition's type index is one byte
     TYPE_SIZE = 6,
-    FORWARD_STEPS = 3,        // covers a year and a half in most zones
+    FORWARD_STEPS = 3,        // transitions to try before a binary search; about 18 months in most zones
     UNROLLED_YEAR_MIN = 1968, // first year expanded for a zone that has only a rule
     UNROLLED_YEAR_MAX = 2500,
     UNROLLED_COUNT_MAX = 2 * (UNROLLED_YEAR_MAX - UNROLLED_YEAR_MIN + 2),
@@ -298,7 +298,7 @@ bool zone_add_rule_file(const char *rule, struct buffer *out)
 }
 
 // Returns the number of transitions at or before `unix_s`.
-static size_t passed_count(const struct zone *zone, int64_t unix_s)
+static size_t count_until(const struct zone *zone, int64_t unix_s)
 {
     size_t low = 0, high = zone->count;
     while (low < high) {
@@ -311,8 +311,7 @@ static size_t passed_count(const struct zone *zone, int64_t unix_s)
     return low;
 }
 
-// Returns the type of a period. Period 0 precedes the first transition, and period i starts at transition i -
-// 1.
+// Returns the time type of a period. Period 0 precedes the first transition; each transition starts the next.
 static const struct zone_offset *period_type(const struct zone *zone, size_t index)
 {
     return &zone->types[index ? zone->transitions[index - 1].type : zone->first_type];
@@ -331,12 +330,12 @@ static struct zone_period period_of(const struct zone *zone, size_t index)
 
 struct zone_offset zone_offset_at(const struct zone *zone, int64_t unix_s)
 {
-    return *period_type(zone, passed_count(zone, unix_s));
+    return *period_type(zone, count_until(zone, unix_s));
 }
 
 struct zone_period zone_period_at(const struct zone *zone, int64_t unix_s)
 {
-    return period_of(zone, passed_count(zone, unix_s));
+    return period_of(zone, count_until(zone, unix_s));
 }
 
 struct zone_period zone_period_forward(const struct zone *zone, const struct zone_period *from,
@@ -351,7 +350,7 @@ struct zone_period zone_period_forward(const struct zone *zone, const struct zon
 
 bool zone_next_transition(const struct zone *zone, int64_t after_s, int64_t *ret_s)
 {
-    size_t index = passed_count(zone, after_s);
+    size_t index = count_until(zone, after_s);
     if (index >= zone->count)
         return false;
     *ret_s = zone->transitions[index].at_s;
@@ -363,8 +362,8 @@ struct zone_local zone_local_at(const struct zone *zone, int64_t local_s)
     local_s = MAX_OF(MIN_OF(local_s, ZONE_FOREVER), ZONE_INSTANT_MIN);
     struct zone_local local = {.kind = ZONE_GAP};
     bool found = false;
-    size_t last = passed_count(zone, local_s + ZONE_OFFSET_S_MAX);
-    for (size_t i = passed_count(zone, local_s - ZONE_OFFSET_S_MAX); i <= last; i++) {
+    size_t last = count_until(zone, local_s + ZONE_OFFSET_S_MAX);
+    for (size_t i = count_until(zone, local_s - ZONE_OFFSET_S_MAX); i <= last; i++) {
         struct zone_period period = period_of(zone, i);
         int64_t unix_s = local_s - period.utc_offset_s;
         bool is_open = i == 0 || unix_s >= period.start_s;

@@ -62,10 +62,8 @@ static bool cursor_name(struct bytes *cursor, char *ret)
     bool quoted = cursor_skip(cursor, '<');
     size_t size = 0;
     char name[ZONE_ABBREVIATION_SIZE] = {0};
-    for (;;) {
-        char c = cursor_peek(cursor);
-        bool fits = ascii_is_letter(c) || (quoted && (ascii_is_digit(c) || c == '+' || c == '-'));
-        if (!fits)
+    for (char c; (c = cursor_peek(cursor));) {
+        if (!ascii_is_letter(c) && !(quoted && (ascii_is_digit(c) || c == '+' || c == '-')))
             break;
         if (size + 1 >= sizeof name)
             return false;

@@ -26,10 +26,10 @@ enum command_status { // exit code of the process; see `katydid help exit-codes`
 struct command_option {
     const char *name;     // option name without the leading dashes
     const char *argument; // placeholder for the value, like "DUR", or NULL for a flag
-    const char *help;     // one line of help text; the fields below are optional
+    const char *help;     // one line of help text
     const char *default_text;
-    const char *alias;   // a second name; commands see only `name`
-    const char *heading; // starts a new group of options in the help
+    const char *alias;   // alternative spelling of `name`, or NULL
+    const char *heading; // if set, the help starts a new option group with this heading
     bool is_repeatable;
 };
 
@@ -46,7 +46,8 @@ struct command {
     const char *example; // example command line without the leading "katydid "
     const struct command_option *options;
     size_t option_count;
-    const struct command_option *(*more_options)(size_t index); // optional; returns NULL past the last
+    // Optional. Returns the further option at `index`, or NULL past the last.
+    const struct command_option *(*more_options)(size_t index);
     int (*run)(const struct command_line *line);
     const char *details; // optional paragraph for `katydid help NAME`
 };

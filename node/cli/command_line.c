@@ -161,17 +161,14 @@ int command_line_parse(const struct command_table *table, int argc, char **argv,
 {
     struct words words = {.items = (const char *const *)argv, .count = (size_t)argc, .at = 1};
     *ret_line = (struct command_line){.table = table};
-    if (argc == 2 && strcmp(argv[1], "--version") == 0) { // the conventional alias of `version`
+    if (argc == 2 && strcmp(argv[1], "--version") == 0) { // --version is an alias of the `version` command
         ret_line->command = command_find(table, "version");
         return 0;
     }
     if (parse_words(&words, ret_line))
         return COMMAND_USAGE;
-    if (words.at >= words.count) {
-        if (ret_line->wants_help)
-            return 0;
-        return print_usage("no command given; `katydid help` lists them");
-    }
+    if (words.at >= words.count)
+        return ret_line->wants_help ? 0 : print_usage("no command given; `katydid help` lists them");
     const char *name = words.items[words.at++];
     ret_line->command = command_find(table, name);
     if (!ret_line->command)

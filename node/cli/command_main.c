@@ -31,10 +31,8 @@ int command_main(int argc, char **argv)
     if (sodium_init() < 0)
         return print_failure("cannot initialize libsodium: is a source of entropy available?");
     int status = command_line_parse(&command_table, argc, argv, &line);
-    if (status == 0 && line.wants_help)
-        status = commands_help(&line);
-    else if (status == 0)
-        status = line.command->run(&line);
+    if (status == 0)
+        status = line.wants_help ? commands_help(&line) : line.command->run(&line);
     command_line_deinit(&line);
     return flush_output(status);
 }

@@ -142,7 +142,7 @@ static void offer_name(const struct completion *completion, const char *text)
 static void offer_names(const struct completion *completion, enum control_request_kind kind)
 {
     AUTO_FREE char *usual = location_dir(&(struct command_line){0});
-    struct client client;
+    CLEANUP(client_close) struct client client = {0};
     if (client_open_quietly(completion->directory ? completion->directory : usual, &client)) {
         client.wait = wait_briefly;
         client_send(&client, &(struct control_request){.kind = kind});
@@ -153,7 +153,6 @@ static void offer_names(const struct completion *completion, enum control_reques
                 offer_name(completion, reply.is.member.name);
         }
     }
-    client_close(&client);
 }
 
 // Offers candidates for the first word of each alternative in a usage string, like `[add NAME|rm NAME]` or

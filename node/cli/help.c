@@ -33,15 +33,15 @@ static void print_heading(const char *text)
 // Prints an option, or with an empty `prefix` any other term, and its description.
 static void print_term(const char *prefix, const struct command_option *term)
 {
-    const struct print_text shown = print_format("%s%s%s%s", prefix, term->name, term->argument ? " " : "",
+    const struct print_text label = print_format("%s%s%s%s", prefix, term->name, term->argument ? " " : "",
                                                  term->argument ? term->argument : "");
     AUTO_FREE char *help = command_option_describe(term);
     if (term->heading)
         print_heading(term->heading);
-    if (strlen(shown.text) > TERM_WIDTH)
-        printf("  %s\n  %*s ", shown.text, TERM_WIDTH, "");
+    if (strlen(label.text) > TERM_WIDTH)
+        printf("  %s\n  %*s ", label.text, TERM_WIDTH, "");
     else
-        printf("  %-*s ", TERM_WIDTH, shown.text);
+        printf("  %-*s ", TERM_WIDTH, label.text);
     print_text(help, TERM_WIDTH + 3);
 }
 

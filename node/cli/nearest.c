@@ -76,22 +76,22 @@ static const struct {
     {"tail", "follow"},
 };
 
-static const char *find_known(const char *word, const char *const *known, size_t count)
+static const char *find_name(const char *word, const char *const *names, size_t count)
 {
     for (size_t i = 0; i < count; i++)
-        if (strcmp(word, known[i]) == 0)
-            return known[i];
+        if (strcmp(word, names[i]) == 0)
+            return names[i];
     return NULL;
 }
 
-const char *nearest_find(const char *typed, const char *const *known, size_t count)
+const char *nearest_find(const char *typed, const char *const *names, size_t count)
 {
     struct typo typo = {.typed = typed};
-    const char *found = find_known(typed, known, count);
+    const char *found = find_name(typed, names, count);
     for (size_t i = 0; !found && i < COUNT_OF(SYNONYMS); i++)
         if (strcmp(typed, SYNONYMS[i].theirs) == 0)
-            found = find_known(SYNONYMS[i].ours, known, count);
+            found = find_name(SYNONYMS[i].ours, names, count);
     for (size_t i = 0; i < count; i++)
-        typo_offer(&typo, known[i]);
-    return found ? found : find_known(typo.meant, known, count);
+        typo_offer(&typo, names[i]);
+    return found ? found : find_name(typo.meant, names, count);
 }

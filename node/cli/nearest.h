@@ -8,6 +8,6 @@
 
 // Returns the known word that is a synonym of `typed`, or else the closest in spelling, or NULL if none is
 // close.
-const char *nearest_find(const char *typed, const char *const *known, size_t count);
+const char *nearest_find(const char *typed, const char *const *names, size_t count);
 
 #endif

@@ -77,13 +77,13 @@ static void boot(struct core *core, const struct event_boot *boot)
 static void load_row(struct core *core, const struct event_row *row)
 {
     if (row->kind == EVENT_ROW_RECORD) {
-        struct ingest_result note;
+        struct ingest_result result;
         const struct node_id no_node = {{0}};
-        int outcome = ingest_record(&core->ingest, row->envelope, INGEST_DISK, &note);
+        int outcome = ingest_record(&core->ingest, row->envelope, INGEST_DISK, &result);
         if (outcome == INGEST_REFUSED)
-            outbox_notice(&core->self.outbox, EFFECT_WARNING, "ignoring a stored record: %s", note.text);
+            outbox_notice(&core->self.outbox, EFFECT_WARNING, "ignoring a stored record: %s", result.text);
         if (outcome == INGEST_SIGNER_UNKNOWN)
-            // The record that authorizes its signer is loaded later
+            // The record that authorizes the signer may be loaded later.
             sync_wait(&core->net, &no_node, row->envelope);
         return;
     }
@@ -118,7 +118,7 @@ static void become_ready(struct core *core)
     core->early_count = core->early_capacity = 0;
     core->self.is_ready = true;
     clock_begin(&core->ingest);
-    core->self.clock.query_until_ms = core->self.now_ms + CLOCK_ASK_MS;
+    core->self.clock.query_until_ms = core->self.now_ms + CLOCK_QUERY_MS;
     clock_evaluate(&core->ingest);
     zones_want_version(&core->self);
     triggers_ready(&core->schedule);
@@ -139,7 +139,7 @@ static void buffer_frame(struct core *core, const struct frame *frame)
     core->early[core->early_count++].data = (struct bytes){0};
 }
 
-static void rollback_frame(struct core *core, const struct frame *frame)
+static void warn_if_rejected(struct core *core, const struct frame *frame)
 {
     if (frame->ok)
         return;
@@ -196,7 +196,7 @@ static void runner_frame(struct core *core, const struct frame *frame)
         jobs_on_zone(&core->ingest, frame);
         return;
     case FRAME_RECORD_ACK:
-        rollback_frame(core, frame);
+        warn_if_rejected(core, frame);
         return;
     case FRAME_NEED:
         if (!run_events_send_upstream(&core->schedule, &frame->record))
@@ -321,8 +321,8 @@ static void handle_event(struct core *core, const struct event *event)
     case EVENT_CONTROL_DRAINED:
         api_drained(&core->api, event->is.control.client);
         return;
-    case EVENT_CONTROL_GONE:
-        answer_client_gone(&core->answers, event->is.control.client);
+    case EVENT_CONTROL_CLOSED:
+        answer_drop_client(&core->answers, event->is.control.client);
         return;
     case EVENT_DATAGRAM:
         if (core->self.is_loaded)

@@ -38,8 +38,8 @@ struct core {
     bool has_jobs_due;        // more jobs were due than the last step could wake
     uint64_t housekeeping_ms; // monotonic time of the next maintenance round
     struct core_round {
-        size_t left_count;  // jobs not yet processed in this round
-        size_t known_count; // due times in memory, summed over the jobs processed so far
+        size_t left_count; // jobs not yet processed in this round
+        size_t due_count;  // due times in memory, summed over the jobs processed so far
     } round;
 };
 

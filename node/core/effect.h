@@ -30,8 +30,8 @@ enum effect_write_kind {
     EFFECT_WRITE_EVENT_LOG,
     EFFECT_WRITE_META,   // set a metadata key; an empty value deletes it
     EFFECT_WRITE_RETAIN, // delete a job's finished history older than before_ms or beyond keep_runs
-    // UNDO deletes due times and cursors later than after_ms, of one job or of all (""). Within the first two
-    // minutes it deletes only skip records written by a wrong clock.
+    // Deletes due times and cursors later than after_ms, of one job or of all (""). In the first two minutes
+    // after after_ms, only skip records written by a wrong clock are deleted.
     EFFECT_WRITE_UNDO,
     EFFECT_WRITE_PURGE, // delete all ledger records signed by `signer`
 };
@@ -40,7 +40,7 @@ enum effect_write_kind {
 enum effect_write_class { EFFECT_WRITE_MAY, EFFECT_WRITE_MUST };
 
 struct effect_write {
-    // Increasing number; a `can_wait` write reuses the previous ticket, so nothing waits for it
+    // Increasing write number. A `can_wait` write reuses the previous ticket, so nothing waits for it.
     uint64_t ticket;
     enum effect_write_kind kind;
     enum effect_write_class class;
@@ -52,12 +52,13 @@ struct effect_write {
     bool is_foreign;     // LEDGER: the record comes from another node and may be excessive
     bool joins_previous; // the write is atomic with the previous one
     bool can_wait;       // peers also have the record, so the write may be batched for seconds
-    struct event_log_entry story;
+    struct event_log_entry log_entry;
     const char *key; // used by META
     struct bytes value;
     const char *job; // used by RETAIN and UNDO
     int64_t before_ms, after_ms;
-    // UNDO: peers may keep the data, so a partly deleted record counts as missing until received again
+    // For UNDO: peers may still hold the deleted data, so a partly deleted record counts as missing until it
+    // is received again.
     bool is_disputable;
     uint32_t keep_runs;
 };
@@ -75,7 +76,7 @@ enum effect_query_kind {
     EFFECT_QUERY_RECORDS,   // one row for each stored ledger record in `ids`, in the given order
     EFFECT_QUERY_MISSING,   // one row with those of `ids` that are not stored
     // The newest success and `limit` failures of `job` up to until_ms, for any node or `target`
-    EFFECT_QUERY_ENDS,
+    EFFECT_QUERY_LATEST,
     EFFECT_QUERY_SPACE, // one row of three u64: database size, size limit and free disk space
 };
 
@@ -90,7 +91,8 @@ struct effect_query {
     struct bytes ids; // RECORDS, MISSING: concatenated ids of HASH_SIZE bytes each
     uint32_t from;
     int64_t since_ms, until_ms; // 0 means unbounded; IDS and DIGESTS count windows back from until_ms
-    // Maximum due times, segments, entries or names; IDS counts items and completes the last due time
+    // Maximum number of due times, segments, entries or names. IDS counts ledger items, and exceeds the limit
+    // to finish the last due time.
     uint32_t limit;
     uint32_t keep_runs; // IDS, DIGESTS: only this many of the newest due times, or 0 for no limit
     uint8_t windows;    // IDS: number of newest windows to cover (proto/peer/message.h)

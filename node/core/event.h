@@ -23,7 +23,7 @@ enum event_kind {
     EVENT_OUTPUT,          // output from a run
     EVENT_CLOCK,           // periodic report of the kernel's clock synchronization status
     EVENT_CONTROL,         // a request on the control socket
-    EVENT_CONTROL_GONE,    // a control client disconnected
+    EVENT_CONTROL_CLOSED,  // a control client disconnected
     EVENT_CONTROL_DRAINED, // a control client has read all replies sent so far to a long request
     EVENT_DATAGRAM,        // an encrypted datagram from another node
     EVENT_ADDRESSES,       // this node's own addresses have changed
@@ -68,7 +68,7 @@ struct event_row {
         struct ledger_skip skip;
         struct ledger_cursor cursor;
         struct ledger_segment segment;
-        struct event_log_entry story;
+        struct event_log_entry log_entry;
         struct {
             const char *key;
             struct bytes value;

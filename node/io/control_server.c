@@ -24,7 +24,7 @@ struct control_client {
     struct buffer output;  // frames queued during that write, batched into the next one
     bool is_guest, is_watching;
     bool is_busy;          // the core is processing a request from this client
-    bool is_known;         // the core has received at least one request from this client
+    bool has_request;      // the core has received at least one request from this client
     size_t undrained_size; // bytes sent since the last EVENT_CONTROL_DRAINED
     uint8_t memory[READ_SIZE];
 };
@@ -38,7 +38,7 @@ static void client_free(uv_handle_t *idle)
     free(client);
 }
 
-// Closes the second handle after the first, so that its callback can free the client.
+// Closes the idle handle once the pipe is closed. The idle handle's close callback then frees the client.
 static void pipe_closed(uv_handle_t *handle)
 {
     struct control_client *client = handle->data;
@@ -68,10 +68,10 @@ static void drop(struct control_client *client)
 static void disconnect(struct control_client *client)
 {
     struct feed *feed = client->server->feed;
-    struct event event = {.kind = EVENT_CONTROL_GONE, .is.control.client = client->id};
-    bool is_known = client->is_known;
+    struct event event = {.kind = EVENT_CONTROL_CLOSED, .is.control.client = client->id};
+    bool has_request = client->has_request;
     drop(client);
-    if (is_known)
+    if (has_request)
         feed_event(feed, &event);
 }
 
@@ -103,7 +103,7 @@ static void submit_request(struct control_client *client, struct bytes message)
     } else if (client->is_guest && !control_is_unprivileged(event.is.control.request.kind)) {
         refuse_guest(client);
     } else {
-        client->is_busy = client->is_known = true;
+        client->is_busy = client->has_request = true;
         client->is_watching = event.is.control.request.kind == CONTROL_WATCH;
         client->undrained_size = 0;
         feed_event(client->server->feed, &event);
@@ -191,9 +191,9 @@ static bool is_crowded(struct control_server *server)
     bool was_crowded = server->is_crowded;
     server->is_crowded = server->client_count > LIMIT_CONTROL_CLIENT_COUNT_MAX;
     if (server->is_crowded && !was_crowded)
-        process_log_log(EFFECT_WARNING,
-                        "more than %d clients are connected to this agent; refusing new connections",
-                        LIMIT_CONTROL_CLIENT_COUNT_MAX);
+        process_log(EFFECT_WARNING,
+                    "more than %d clients are connected to this agent; refusing new connections",
+                    LIMIT_CONTROL_CLIENT_COUNT_MAX);
     return server->is_crowded;
 }
 
@@ -330,9 +330,9 @@ void control_server_reply(struct control_server *server, uint64_t id, struct byt
     if (!client || uv_is_active((uv_handle_t *)&client->idle))
         return;
     if (message.size > LIMIT_CONTROL_FRAME_SIZE_MAX) {
-        process_log_log(EFFECT_ERROR,
-                        "a reply of %zu bytes exceeds the frame size limit; disconnecting the client",
-                        message.size);
+        process_log(EFFECT_ERROR,
+                    "a reply of %zu bytes exceeds the frame size limit; disconnecting the client",
+                    message.size);
         uv_idle_start(&client->idle, disconnect_later);
         return;
     }

@@ -36,7 +36,7 @@ struct control_server {
     struct control_client *clients; // owned
     size_t client_count;
     uint64_t last_id;
-    bool is_crowded;
+    bool is_crowded;  // true if the last connection exceeded the client limit
     uint64_t refused; // connections refused as unauthorized or over the limit
 };
 
@@ -45,7 +45,7 @@ struct control_server {
 int control_server_open(struct control_server *server, uv_loop_t *loop, struct feed *feed, int descriptor,
                         uid_t owner) WARN_UNUSED;
 void control_server_start(struct control_server *server);
-// Adds a connected socket as a guest client
+// Adds an already connected socket as a guest (unprivileged) client.
 void control_server_adopt(struct control_server *server, int socket);
 // Sends an encoded control_reply. `last` completes the request. Does nothing if the client has disconnected.
 void control_server_reply(struct control_server *server, uint64_t client, struct bytes message, bool last);

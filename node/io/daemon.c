@@ -29,7 +29,7 @@
 #include "node/runner/sandbox/network_child.h"
 
 enum {
-    STORE_TURN_COUNT = 64,               // store replies processed per loop iteration
+    STORE_BATCH_COUNT = 64,              // store replies processed per loop iteration
     PENDING_BYTES_MAX = 8 * 1024 * 1024, // uncommitted store bytes above which reading of job output pauses
     PENDING_BYTES_LOW = 4 * 1024 * 1024,
     GAP_REPORT_MS = 200, // a loop stall this long is reported to the core even without another event
@@ -90,9 +90,9 @@ static void sample_cpu_time(struct daemon *daemon)
     uint64_t now_ms = clock_now_ms();
     if (now_ms < daemon->cpu_sampled_ms + CPU_SAMPLE_MS)
         return;
-    uint64_t computed_ns = clock_cpu_ns();
-    gap_work(&daemon->gap, computed_ns - daemon->cpu_ns);
-    daemon->cpu_ns = computed_ns;
+    uint64_t cpu_ns = clock_cpu_ns();
+    gap_work(&daemon->gap, cpu_ns - daemon->cpu_ns);
+    daemon->cpu_ns = cpu_ns;
     daemon->cpu_sampled_ms = now_ms;
 }
 
@@ -142,7 +142,7 @@ static void perform(struct daemon *daemon, const struct effect *effect)
         tcp_finish(&daemon->tcp, effect->is.stream.stream);
         return;
     case EFFECT_NOTICE:
-        process_log_log(effect->is.notice.level, "%s", effect->is.notice.text);
+        process_log(effect->is.notice.level, "%s", effect->is.notice.text);
         return;
     case EFFECT_EXIT:
         stop(daemon, CHILD_STATUS_LEFT);
@@ -173,11 +173,11 @@ static void runner_lost(struct runner_peer *runner, const char *why)
 {
     struct daemon *daemon = CONTAINER_OF(runner, struct daemon, runner);
     if (!daemon->is_stopping)
-        process_log_log(EFFECT_INFO, "%s: the network process is exiting", why);
+        process_log(EFFECT_INFO, "%s: the network process is exiting", why);
     stop(daemon, CHILD_STATUS_ENDED);
 }
 
-static void terminated(uv_signal_t *signal, int number)
+static void on_terminate(uv_signal_t *signal, int number)
 {
     struct daemon *daemon = signal->data;
     struct event stopping = {.kind = EVENT_STOPPING};
@@ -195,7 +195,7 @@ static void start_serving(struct daemon *daemon)
     http_thread_start(daemon->http_thread);
     tcp_start(&daemon->tcp);
     if (udp_start(&daemon->udp)) {
-        process_log_log(EFFECT_ERROR, "cannot receive UDP datagrams");
+        process_log(EFFECT_ERROR, "cannot receive UDP datagrams");
         stop(daemon, CHILD_STATUS_FAILED);
     }
 }
@@ -208,7 +208,7 @@ static void explain_store(int outcome)
         directory[0] = '.';
     snprintf(path, sizeof path, "%s/%s", directory, store_name);
     store_explain(outcome, path, text, sizeof text);
-    process_log_log(EFFECT_ERROR, "%s", text);
+    process_log(EFFECT_ERROR, "%s", text);
 }
 
 static void check_loaded(struct daemon *daemon, const struct event *event)
@@ -225,10 +225,10 @@ static void check_loaded(struct daemon *daemon, const struct event *event)
 
 static void throttle_output(struct daemon *daemon)
 {
-    uint64_t unsettled_bytes = store_unsettled_bytes(daemon->store);
-    if (unsettled_bytes > PENDING_BYTES_MAX)
+    uint64_t pending_bytes = store_pending_bytes(daemon->store);
+    if (pending_bytes > PENDING_BYTES_MAX)
         output_pause(&daemon->output, true);
-    else if (unsettled_bytes < PENDING_BYTES_LOW)
+    else if (pending_bytes < PENDING_BYTES_LOW)
         output_pause(&daemon->output, false);
 }
 
@@ -238,7 +238,7 @@ static void on_store_ready(uv_poll_t *poll, int status, int events)
     struct event event = {0};
     (void)status;
     (void)events;
-    for (int i = 0; i < STORE_TURN_COUNT && !daemon->is_stopping && store_next(daemon->store, &event); i++) {
+    for (int i = 0; i < STORE_BATCH_COUNT && !daemon->is_stopping && store_next(daemon->store, &event); i++) {
         feed_event(&daemon->feed, &event);
         check_loaded(daemon, &event);
         event = (struct event){0};
@@ -249,8 +249,8 @@ static void warn_dropped(struct daemon *daemon)
 {
     uint64_t dropped = store_dropped(daemon->store);
     if (dropped != daemon->dropped && !daemon->dropped)
-        process_log_log(EFFECT_WARNING,
-                        "the store has reached its size limit; deleting the oldest output and history");
+        process_log(EFFECT_WARNING,
+                    "the store has reached its size limit; deleting the oldest output and history");
     daemon->dropped = dropped;
 }
 
@@ -265,7 +265,7 @@ static void on_addresses_changed(struct interfaces *interfaces)
 {
     struct daemon *daemon = CONTAINER_OF(interfaces, struct daemon, interfaces);
     struct event event = {.kind = EVENT_ADDRESSES};
-    if (!listen_refresh(&daemon->options.wish, &daemon->listen))
+    if (!listen_refresh(&daemon->options.listen, &daemon->listen))
         return;
     event.is.addresses.items = daemon->listen.advertised;
     event.is.addresses.count = daemon->listen.advertised_count;
@@ -284,7 +284,7 @@ static void beat(uv_timer_t *timer)
     runner_peer_beat(&daemon->runner);
     tcp_tick(&daemon->tcp, clock_now_ms());
     warn_dropped(daemon);
-    memory_beat();
+    memory_tick();
 }
 
 // Runs before the loop blocks: arms the timer for the core's next deadline and flushes store writes.
@@ -363,9 +363,8 @@ static bool open_modules(struct daemon *daemon)
                                      owner_of_control());
     daemon->control.has_guests = daemon->options.has_guests;
     if (result)
-        process_log_log(EFFECT_ERROR,
-                        "the network process cannot use the descriptors passed by the runner: %s",
-                        uv_strerror(result));
+        process_log(EFFECT_ERROR, "the network process cannot use the descriptors passed by the runner: %s",
+                    uv_strerror(result));
     return !result;
 }
 
@@ -405,29 +404,27 @@ static void boot(struct daemon *daemon, uint64_t generation)
 // operator.
 static int open_store(struct daemon *daemon, uint64_t *ret_generation)
 {
-    const struct store_options options = {0};
     uint32_t random_bits;
     clock_entropy(&random_bits, sizeof random_bits);
-    int outcome = store_open(store_name, &options, &daemon->store);
+    int outcome = store_open(store_name, &(struct store_options){0}, &daemon->store);
     if (!outcome)
         outcome = store_next_generation(daemon->store, random_bits, ret_generation);
-    if (outcome) {
-        explain_store(outcome);
-        return outcome == STORE_FULL ? CHILD_STATUS_FAILED : CHILD_STATUS_REFUSED;
-    }
-    return 0;
+    if (!outcome)
+        return 0;
+    explain_store(outcome);
+    return outcome == STORE_FULL ? CHILD_STATUS_FAILED : CHILD_STATUS_REFUSED;
 }
 
 static bool load_keys(struct agent_keys *ret_keys)
 {
     int result = agent_keys_load(CHILD_NET_FD, ret_keys);
     if (result == -ENOENT)
-        process_log_log(
+        process_log(
             EFFECT_ERROR,
             "this node has no keys; run `katydid init` to create a fleet or `katydid join` to join one");
     else if (result)
-        process_log_log(EFFECT_ERROR, "cannot load DIR/net/keys: %s",
-                        result == -EBADMSG ? "the file is corrupt" : strerror(-result));
+        process_log(EFFECT_ERROR, "cannot load DIR/net/keys: %s",
+                    result == -EBADMSG ? "the file is corrupt" : strerror(-result));
     return !result;
 }
 
@@ -447,11 +444,11 @@ static void confine(struct confine_report *report)
 static void run(struct daemon *daemon, uint64_t generation)
 {
     listen_log(&daemon->listen);
-    listen_save_ports(CHILD_NET_FD, &daemon->options.wish, &daemon->listen);
+    listen_save_ports(CHILD_NET_FD, &daemon->options.listen, &daemon->listen);
     if (daemon->options.http.ip_size) // jobs still run if the HTTP server fails to start
         daemon->http_thread =
-            http_thread_open(&daemon->control, &daemon->options.http, &daemon->options.gate, CHILD_NET_FD);
-    uv_signal_start(&daemon->terminate, terminated, SIGTERM);
+            http_thread_open(&daemon->control, &daemon->options.http, &daemon->options.auth, CHILD_NET_FD);
+    uv_signal_start(&daemon->terminate, on_terminate, SIGTERM);
     uv_prepare_start(&daemon->before_sleep, before_sleep);
     uv_timer_start(&daemon->beat, beat, 0, RUNNER_PEER_BEAT_MS);
     boot(daemon, generation);
@@ -472,8 +469,8 @@ static int start_and_run(struct daemon *daemon)
     if (!open_modules(daemon)) {
         daemon->exit_status = CHILD_STATUS_FAILED;
         close_all(daemon);
-    } else if (!listen_bind(&daemon->options.wish, &daemon->tcp, &daemon->udp, &daemon->listen)) {
-        process_log_log(EFFECT_ERROR, "%s", daemon->listen.why);
+    } else if (!listen_bind(&daemon->options.listen, &daemon->tcp, &daemon->udp, &daemon->listen)) {
+        process_log(EFFECT_ERROR, "%s", daemon->listen.why);
         daemon->exit_status = CHILD_STATUS_REFUSED;
         close_all(daemon);
     } else {
@@ -500,16 +497,15 @@ int daemon_main(int argc, char **argv)
         return CHILD_STATUS_FAILED;
     assert(argc >= 2);
     if (!daemon_options_parse((const char *const *)argv + 2, (size_t)argc - 2, &daemon.options)) {
-        process_log_log(EFFECT_ERROR, "%s", daemon.options.why);
+        process_log(EFFECT_ERROR, "%s", daemon.options.why);
         return CHILD_STATUS_REFUSED;
     }
     confine(&daemon.confined);
     if (daemon.confined.confined != MEMBER_CONFINED_FULL)
-        process_log_log(EFFECT_WARNING, "the network process is not fully confined: %s",
-                        daemon.confined.missing);
+        process_log(EFFECT_WARNING, "the network process is not fully confined: %s", daemon.confined.missing);
     if (!load_keys(&daemon.keys))
         return CHILD_STATUS_REFUSED;
-    listen_load_ports(CHILD_NET_FD, &daemon.options.wish);
+    listen_load_ports(CHILD_NET_FD, &daemon.options.listen);
     int exit_status = start_and_run(&daemon);
     agent_keys_wipe(&daemon.keys);
     return exit_status;

@@ -39,8 +39,8 @@ static bool read_other(const char *option, const char *text, struct daemon_optio
         options->has_guests = strcmp(text, "yes") == 0;
     else if (strcmp(option, "--http") == 0)
         return auth_parse_address(text, &options->http);
-    else if (strcmp(option, "--http-name") == 0 && options->gate.name_count < AUTH_NAME_COUNT_MAX)
-        options->gate.names[options->gate.name_count++] = text;
+    else if (strcmp(option, "--http-name") == 0 && options->auth.name_count < AUTH_NAME_COUNT_MAX)
+        options->auth.names[options->auth.name_count++] = text;
     else if (strcmp(option, "--queue") == 0)
         options->discipline = text;
     else if (strcmp(option, "--resource") == 0 && options->resource_count < RESOURCES_COUNT_MAX)
@@ -54,8 +54,8 @@ bool daemon_options_parse(const char *const *words, size_t count, struct daemon_
 {
     *options = (struct daemon_options){0};
     const struct list lists[] = {
-        {"--listen", options->wish.listen, &options->wish.listen_count, SOCKET_PORT_DEFAULT},
-        {"--advertise", options->wish.advertise, &options->wish.advertise_count, 0},
+        {"--listen", options->listen.listen, &options->listen.listen_count, SOCKET_PORT_DEFAULT},
+        {"--advertise", options->listen.advertise, &options->listen.advertise_count, 0},
         {"--seed", options->seeds, &options->seed_count, SOCKET_PORT_DEFAULT},
     };
     for (size_t i = 0; i < count; i += 2) {

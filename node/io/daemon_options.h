@@ -7,13 +7,13 @@
 #include "proto/record/resources.h"
 
 struct daemon_options {
-    struct listen_config wish;
+    struct listen_config listen;
     struct address seeds[LIMIT_ADDRESS_COUNT_MAX];
     size_t seed_count;
     bool has_no_beacon;
-    bool has_guests;     // other users may connect; see node/io/control_server.h
+    bool has_guests;     // true if other users may connect as unprivileged clients
     struct address http; // HTTP listen address, or all zero if HTTP is disabled
-    struct auth gate;    // accepted HTTP host names
+    struct auth auth;    // accepted HTTP host names
     struct resources_item resources[RESOURCES_COUNT_MAX];
     size_t resource_count;
     const char *discipline; // value of --queue (borrowed), or NULL if not given

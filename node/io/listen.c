@@ -36,17 +36,15 @@ static int bind_both(const struct address *address, struct tcp *tcp, struct udp 
 }
 
 // For a listen address with port 0, tries the port of the previous process. Returns true on success.
-static bool bind_again(const struct listen_config *wish, size_t index, struct tcp *tcp, struct udp *udp,
+static bool bind_again(const struct listen_config *config, size_t index, struct tcp *tcp, struct udp *udp,
                        struct listen_result *result)
 {
-    if (index >= wish->before_count || wish->listen[index].port)
+    if (index >= config->previous_count || config->listen[index].port)
         return false;
-    struct address address = wish->before[index];
+    struct address address = config->previous[index];
     address.port = 0;
-    if (!address_equal(&address, &wish->listen[index]))
-        return false;
-    address.port = wish->before[index].port;
-    return bind_both(&address, tcp, udp, result) == 0;
+    return address_equal(&address, &config->listen[index]) &&
+           bind_both(&config->previous[index], tcp, udp, result) == 0;
 }
 
 static const char *reason_of(int error)
@@ -77,13 +75,14 @@ static bool bind_one(const struct address *address, struct tcp *tcp, struct udp 
     return false;
 }
 
-static bool bind_all(const struct listen_config *wish, struct tcp *tcp, struct udp *udp,
+static bool bind_all(const struct listen_config *config, struct tcp *tcp, struct udp *udp,
                      struct listen_result *result)
 {
-    if (!wish->listen_count)
+    if (!config->listen_count)
         return bind_one(&any4, tcp, udp, false, result) && bind_one(&any6, tcp, udp, true, result);
-    for (size_t i = 0; i < wish->listen_count; i++)
-        if (!bind_again(wish, i, tcp, udp, result) && !bind_one(&wish->listen[i], tcp, udp, false, result))
+    for (size_t i = 0; i < config->listen_count; i++)
+        if (!bind_again(config, i, tcp, udp, result) &&
+            !bind_one(&config->listen[i], tcp, udp, false, result))
             return false;
     return true;
 }
@@ -114,16 +113,16 @@ static void add_interfaces(struct listen_result *result, const struct address *w
     uv_free_interface_addresses(interfaces, count);
 }
 
-static void find_advertised(const struct listen_config *wish, struct listen_result *result)
+static void find_advertised(const struct listen_config *config, struct listen_result *result)
 {
     result->advertised_count = 0;
-    for (size_t i = 0; i < wish->advertise_count; i++) {
-        struct address address = wish->advertise[i];
+    for (size_t i = 0; i < config->advertise_count; i++) {
+        struct address address = config->advertise[i];
         if (address.port == 0)
             address.port = result->bound[0].port;
         add_advertised(result, &address);
     }
-    if (wish->advertise_count)
+    if (config->advertise_count)
         return;
     for (size_t i = 0; i < result->bound_count; i++)
         if (socket_is_wildcard(&result->bound[i]))
@@ -134,26 +133,26 @@ static void find_advertised(const struct listen_config *wish, struct listen_resu
         add_interfaces(result, &result->bound[0], true);
 }
 
-bool listen_bind(const struct listen_config *wish, struct tcp *tcp, struct udp *udp,
+bool listen_bind(const struct listen_config *config, struct tcp *tcp, struct udp *udp,
                  struct listen_result *ret_result)
 {
     *ret_result = (struct listen_result){0};
-    if (!bind_all(wish, tcp, udp, ret_result))
+    if (!bind_all(config, tcp, udp, ret_result))
         return false;
-    find_advertised(wish, ret_result);
+    find_advertised(config, ret_result);
     return true;
 }
 
-bool listen_refresh(const struct listen_config *wish, struct listen_result *result)
+bool listen_refresh(const struct listen_config *config, struct listen_result *result)
 {
     struct listen_result now = *result;
-    bool is_new = false, is_reached = false;
-    find_advertised(wish, &now);
+    bool is_new = false, is_reachable = false;
+    find_advertised(config, &now);
     for (size_t i = 0; i < now.advertised_count; i++) {
         is_new |= i >= result->advertised_count || !address_equal(&now.advertised[i], &result->advertised[i]);
-        is_reached |= !socket_is_local(&now.advertised[i]);
+        is_reachable |= !socket_is_local(&now.advertised[i]);
     }
-    if (!is_reached || (!is_new && now.advertised_count == result->advertised_count))
+    if (!is_reachable || (!is_new && now.advertised_count == result->advertised_count))
         return false;
     *result = now;
     return true;
@@ -168,48 +167,47 @@ void listen_log(const struct listen_result *result)
         address_print(&result->bound[i], address);
         used += (size_t)snprintf(text + used, sizeof text - used, "%s%s", i ? ", " : "", address);
     }
-    process_log_log(EFFECT_INFO, "listening on %s", text);
+    process_log(EFFECT_INFO, "listening on %s", text);
 }
 
 // --- addresses saved in DIR/net ---
 
-void listen_load_ports(int directory, struct listen_config *wish)
+void listen_load_ports(int directory, struct listen_config *config)
 {
     char text[LIMIT_ADDRESS_COUNT_MAX * ADDRESS_TEXT_SIZE + 1], *line;
     char *rest = file_read_text(directory, "ports", O_NOFOLLOW, text, sizeof text);
-    wish->before_count = 0;
-    while ((line = strsep(&rest, "\n")) && *line && wish->before_count < LIMIT_ADDRESS_COUNT_MAX) {
-        if (!address_parse(line, 0, &wish->before[wish->before_count]))
+    config->previous_count = 0;
+    while ((line = strsep(&rest, "\n")) && *line && config->previous_count < LIMIT_ADDRESS_COUNT_MAX) {
+        if (!address_parse(line, 0, &config->previous[config->previous_count]))
             return;
-        wish->before_count++;
+        config->previous_count++;
     }
 }
 
-static bool has_dynamic_port(const struct listen_config *wish)
+static bool has_dynamic_port(const struct listen_config *config)
 {
-    for (size_t i = 0; i < wish->listen_count; i++)
-        if (wish->listen[i].port == 0)
+    for (size_t i = 0; i < config->listen_count; i++)
+        if (config->listen[i].port == 0)
             return true;
     return false;
 }
 
-void listen_save_ports(int directory, const struct listen_config *wish, const struct listen_result *result)
+void listen_save_ports(int directory, const struct listen_config *config, const struct listen_result *result)
 {
     CLEANUP(buffer_deinit) struct buffer text = {0};
-    if (!has_dynamic_port(wish))
+    if (!has_dynamic_port(config))
         return;
     for (size_t i = 0; i < result->bound_count; i++) {
         char line[ADDRESS_TEXT_SIZE];
         address_print(&result->bound[i], line);
-        buffer_add_text(&text, line);
-        buffer_add_u8(&text, '\n');
+        buffer_add_format(&text, "%s\n", line);
     }
     int file = openat(directory, "ports", O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, 0600);
     bool is_written = file >= 0 && write(file, text.data, text.size) == (ssize_t)text.size;
     if (file >= 0)
         close(file);
     if (!is_written)
-        process_log_log(EFFECT_WARNING, "cannot write DIR/net/ports; the port may change after a restart");
+        process_log(EFFECT_WARNING, "cannot write DIR/net/ports; the port may change after a restart");
 }
 
 size_t listen_load_seeds(int directory, struct address *ret_seeds, size_t capacity)

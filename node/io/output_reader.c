@@ -7,16 +7,16 @@
 #include <sys/ioctl.h>
 #include <unistd.h>
 
-enum { TURN_PIPE_COUNT = 64 }; // pipes read per loop iteration
+enum { BATCH_PIPE_COUNT = 64 }; // pipes read per loop iteration
 
 struct output_pipe { // stdout or stderr of a run
     struct output_run *run;
-    int descriptor; // -1 if closed
+    int fd; // -1 if closed
     uint8_t stream;
-    bool has_ended; // all writers have closed the pipe
-    bool is_late;   // became readable while reading was paused
-    uint64_t taken; // bytes consumed by the runner
-    uint64_t seen;  // stream offset up to which data has been delivered
+    bool has_ended;    // all writers have closed the pipe
+    bool is_late;      // became readable while reading was paused
+    uint64_t consumed; // bytes consumed by the runner
+    uint64_t seen;     // stream offset up to which data has been delivered
 };
 
 struct output_run {
@@ -24,18 +24,18 @@ struct output_run {
     struct output *output;
     struct run_id id;
     struct output_pipe pipes[2];
-    bool is_held; // reading is suspended until output_taken
+    bool is_held; // reading is suspended until output_consumed
 };
 
 // Removes the pipe from the epoll set and closes it. Closing alone would not remove it, because the runner
 // holds the same pipe.
 static void close_pipe(struct output_pipe *pipe)
 {
-    if (pipe->descriptor < 0)
+    if (pipe->fd < 0)
         return;
-    epoll_ctl(pipe->run->output->set, EPOLL_CTL_DEL, pipe->descriptor, NULL);
-    close(pipe->descriptor);
-    pipe->descriptor = -1;
+    epoll_ctl(pipe->run->output->set, EPOLL_CTL_DEL, pipe->fd, NULL);
+    close(pipe->fd);
+    pipe->fd = -1;
 }
 
 static struct output_run **find(struct output *output, const struct run_id *id)
@@ -75,7 +75,7 @@ static void end_pipe(struct output_pipe *pipe)
     struct output_run *run = pipe->run;
     struct event event = {.kind = EVENT_OUTPUT, .is.output = {.run = run->id, .end = true}};
     close_pipe(pipe);
-    if (run->pipes[0].descriptor >= 0 || run->pipes[1].descriptor >= 0)
+    if (run->pipes[0].fd >= 0 || run->pipes[1].fd >= 0)
         return;
     remove_run(run->output, find(run->output, &run->id));
     feed_event(run->output->feed, &event);
@@ -84,7 +84,7 @@ static void end_pipe(struct output_pipe *pipe)
 // Copies the start of the pipe into the read buffer without consuming it. Returns the number of bytes.
 static size_t peek_pipe(const struct output *output, const struct output_pipe *pipe)
 {
-    ssize_t size = tee(pipe->descriptor, output->copies[1], OUTPUT_READ_SIZE, SPLICE_F_NONBLOCK);
+    ssize_t size = tee(pipe->fd, output->copies[1], OUTPUT_READ_SIZE, SPLICE_F_NONBLOCK);
     for (ssize_t done = 0; done < size;) {
         ssize_t part = read(output->copies[0], output->memory + done, (size_t)(size - done));
         assert(part > 0);
@@ -96,20 +96,13 @@ static size_t peek_pipe(const struct output *output, const struct output_pipe *p
 static void deliver(struct output_pipe *pipe)
 {
     struct output *output = pipe->run->output;
-    size_t size = peek_pipe(output, pipe), known = (size_t)(pipe->seen - pipe->taken);
-    if (size <= known)
+    size_t size = peek_pipe(output, pipe), skip = (size_t)(pipe->seen - pipe->consumed);
+    if (size <= skip)
         return;
-    struct event event = {
-        .kind = EVENT_OUTPUT,
-        .is.output =
-            {
-                .run = pipe->run->id,
-                .stream = pipe->stream,
-                .position = pipe->seen,
-                .data = bytes_of(output->memory + known, size - known),
-            },
-    };
-    pipe->seen = pipe->taken + size;
+    struct event event = {.kind = EVENT_OUTPUT, .is.output = {.run = pipe->run->id, .stream = pipe->stream}};
+    event.is.output.position = pipe->seen;
+    event.is.output.data = bytes_of(output->memory + skip, size - skip);
+    pipe->seen = pipe->consumed + size;
     feed_event(output->feed, &event);
 }
 
@@ -118,17 +111,17 @@ static void deliver(struct output_pipe *pipe)
 static void check_pipe(struct output_pipe *pipe)
 {
     int size = 0;
-    if (pipe->descriptor < 0 || pipe->run->is_held)
+    if (pipe->fd < 0 || pipe->run->is_held)
         return;
     pipe->is_late = pipe->run->output->is_paused;
     if (pipe->is_late)
         return;
-    if (ioctl(pipe->descriptor, FIONREAD, &size) != 0)
+    if (ioctl(pipe->fd, FIONREAD, &size) != 0)
         size = 0;
-    uint64_t until = pipe->taken + (uint64_t)size;
+    uint64_t until = pipe->consumed + (uint64_t)size;
     if (until > pipe->seen)
         deliver(pipe);
-    if (pipe->has_ended && pipe->descriptor >= 0 && pipe->seen >= until)
+    if (pipe->has_ended && pipe->fd >= 0 && pipe->seen >= until)
         end_pipe(pipe);
 }
 
@@ -136,10 +129,10 @@ static void check_pipe(struct output_pipe *pipe)
 static void readable(uv_poll_t *poll, int status, int events)
 {
     struct output *output = poll->data;
-    struct epoll_event ready[TURN_PIPE_COUNT];
+    struct epoll_event ready[BATCH_PIPE_COUNT];
     (void)status;
     (void)events;
-    int count = epoll_wait(output->set, ready, TURN_PIPE_COUNT, 0);
+    int count = epoll_wait(output->set, ready, BATCH_PIPE_COUNT, 0);
     output->is_reading = true;
     for (int i = 0; i < count; i++) {
         struct output_pipe *pipe = ready[i].data.ptr;
@@ -150,22 +143,22 @@ static void readable(uv_poll_t *poll, int status, int events)
     free_removed(output);
 }
 
-static void open_pipe(struct output_run *run, size_t index, int descriptor, uint64_t taken)
+static void open_pipe(struct output_run *run, size_t index, int fd, uint64_t consumed)
 {
     struct output_pipe *pipe = &run->pipes[index];
     struct epoll_event event = {.events = EPOLLIN | EPOLLET, .data.ptr = pipe};
     *pipe = (struct output_pipe){
-        .run = run, .descriptor = descriptor, .stream = (uint8_t)(index + 1), .taken = taken, .seen = taken};
-    if (epoll_ctl(run->output->set, EPOLL_CTL_ADD, descriptor, &event) == 0)
+        .run = run, .fd = fd, .stream = (uint8_t)(index + 1), .consumed = consumed, .seen = consumed};
+    if (epoll_ctl(run->output->set, EPOLL_CTL_ADD, fd, &event) == 0)
         return;
-    close(descriptor); // not a pipe, so there is nothing to read
-    pipe->descriptor = -1;
+    close(fd); // not a pipe, so there is nothing to read
+    pipe->fd = -1;
 }
 
 void output_open(struct output *output, uv_loop_t *loop, struct feed *feed)
 {
     *output = (struct output){.feed = feed, .set = epoll_create1(EPOLL_CLOEXEC)};
-    // Not zeroed, so its pages cost nothing until used
+    // The buffer is not zeroed, so its pages use no memory until they are needed.
     output->memory = base_resize(NULL, OUTPUT_READ_SIZE, 1);
     output->poll.data = output;
     if (output->set < 0 || pipe2(output->copies, O_CLOEXEC | O_NONBLOCK) ||
@@ -174,15 +167,15 @@ void output_open(struct output *output, uv_loop_t *loop, struct feed *feed)
 }
 
 void output_add(struct output *output, const struct run_id *id, const int descriptors[2],
-                const uint64_t taken[2])
+                const uint64_t consumed[2])
 {
     output_remove(output, id);
     struct output_run *run = base_alloc(1, sizeof *run), **link = find(output, id);
     run->output = output;
     run->id = *id;
     *link = run;
-    open_pipe(run, 0, descriptors[0], taken[0]);
-    open_pipe(run, 1, descriptors[1], taken[1]);
+    open_pipe(run, 0, descriptors[0], consumed[0]);
+    open_pipe(run, 1, descriptors[1], consumed[1]);
 }
 
 void output_hold(struct output *output, const struct run_id *id)
@@ -192,7 +185,7 @@ void output_hold(struct output *output, const struct run_id *id)
         run->is_held = true;
 }
 
-void output_taken(struct output *output, const struct run_id *id, const uint64_t taken[2])
+void output_consumed(struct output *output, const struct run_id *id, const uint64_t consumed[2])
 {
     struct output_run *run = *find(output, id);
     if (!run)
@@ -200,8 +193,8 @@ void output_taken(struct output *output, const struct run_id *id, const uint64_t
     run->is_held = false;
     output->is_reading = true;
     for (size_t i = 0; i < COUNT_OF(run->pipes); i++) {
-        run->pipes[i].taken = taken[i];
-        run->pipes[i].seen = MAX_OF(run->pipes[i].seen, taken[i]);
+        run->pipes[i].consumed = consumed[i];
+        run->pipes[i].seen = MAX_OF(run->pipes[i].seen, consumed[i]);
     }
     for (size_t i = 0; i < COUNT_OF(run->pipes); i++)
         check_pipe(&run->pipes[i]);
@@ -220,8 +213,8 @@ void output_remove(struct output *output, const struct run_id *id)
 static void rearm(const struct output *output, struct output_pipe *pipe)
 {
     struct epoll_event event = {.events = EPOLLIN | EPOLLET, .data.ptr = pipe};
-    if (pipe->is_late && pipe->descriptor >= 0)
-        epoll_ctl(output->set, EPOLL_CTL_MOD, pipe->descriptor, &event);
+    if (pipe->is_late && pipe->fd >= 0)
+        epoll_ctl(output->set, EPOLL_CTL_MOD, pipe->fd, &event);
 }
 
 void output_pause(struct output *output, bool paused)

@@ -2,8 +2,8 @@
 //
 // Each pipe is read once per loop iteration, up to OUTPUT_READ_SIZE bytes, and the data is delivered as
 // EVENT_OUTPUT without buffering. Reads use tee(2) and consume nothing, so output that is not yet on disk
-// survives a crash of this process. The runner consumes the data when the core sends KEPT. Reading is
-// suspended from then (output_hold) until the runner replies (output_taken), so that both agree on the
+// survives a crash of this process. The runner consumes the data when the core sends SAVED. Reading is
+// suspended from then (output_hold) until the runner replies (output_consumed), so that both agree on the
 // offsets. While the disk lags (output_pause) nothing is read, so the pipes fill and jobs block. When both
 // pipes of a run are closed and fully delivered, an EVENT_OUTPUT with `end` follows.
 //
@@ -27,7 +27,7 @@ struct output {
     int set;
     struct output_run *runs[OUTPUT_SLOT_COUNT]; // owned; hash table keyed by the first byte of the run id
     int copies[2];                              // scratch pipe for tee(2): read end, write end
-    // Owned; runs removed during a read, freed afterwards because epoll events may point to them
+    // Owned; runs that were removed during a read. They are freed later, as epoll events may point to them.
     struct output_run *removed;
     bool is_reading;
     bool is_paused;
@@ -35,13 +35,13 @@ struct output {
 };
 
 void output_open(struct output *output, uv_loop_t *loop, struct feed *feed);
-// Starts reading a run's stdout and stderr, and takes ownership of the descriptors. `taken` is the number of
-// bytes already consumed from each. Replaces any earlier pipes of the run.
+// Starts reading a run's stdout and stderr, and takes ownership of the descriptors. `consumed` is the number
+// of bytes already consumed from each. Replaces any earlier pipes of the run.
 void output_add(struct output *output, const struct run_id *run, const int descriptors[2],
-                const uint64_t taken[2]);
-// Suspends reading while the runner consumes data; output_taken resumes it. Both ignore unknown runs.
+                const uint64_t consumed[2]);
+// Suspends reading while the runner consumes data; output_consumed resumes it. Both ignore unknown runs.
 void output_hold(struct output *output, const struct run_id *run);
-void output_taken(struct output *output, const struct run_id *run, const uint64_t taken[2]);
+void output_consumed(struct output *output, const struct run_id *run, const uint64_t consumed[2]);
 // Closes a run's pipes without emitting an event. Ignores unknown runs.
 void output_remove(struct output *output, const struct run_id *run);
 void output_pause(struct output *output, bool paused);

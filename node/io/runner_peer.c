@@ -2,7 +2,7 @@
 
 #include <unistd.h>
 
-enum { TURN_FRAME_COUNT = 256 }; // frames per loop iteration, so that the runner cannot starve other I/O
+enum { BATCH_FRAME_COUNT = 256 }; // frames per loop iteration, so that the runner cannot starve other I/O
 
 static void update_poll(struct runner_peer *peer);
 
@@ -22,7 +22,7 @@ static void deliver(struct runner_peer *peer, const struct link_delivery *delive
     if (delivery->descriptor_count == LINK_DESCRIPTOR_COUNT_MAX)
         output_add(peer->output, &delivery->frame.run, delivery->descriptors, delivery->frame.consumed);
     if (delivery->frame.kind == FRAME_DRAINED)
-        output_taken(peer->output, &delivery->frame.run, delivery->frame.consumed);
+        output_consumed(peer->output, &delivery->frame.run, delivery->frame.consumed);
     else
         feed_event(peer->feed, &event);
 }
@@ -30,7 +30,7 @@ static void deliver(struct runner_peer *peer, const struct link_delivery *delive
 static void receive(struct runner_peer *peer)
 {
     struct link_delivery delivery;
-    for (int count = 0; count < TURN_FRAME_COUNT && peer->is_reading && !peer->is_lost; count++) {
+    for (int count = 0; count < BATCH_FRAME_COUNT && peer->is_reading && !peer->is_lost; count++) {
         int outcome = link_receive(&peer->link, &delivery);
         if (outcome == LINK_EMPTY)
             return;

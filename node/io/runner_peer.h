@@ -38,8 +38,8 @@ int runner_peer_open(struct runner_peer *peer, uv_loop_t *loop, struct feed *fee
 void runner_peer_start(struct runner_peer *peer);
 void runner_peer_send(struct runner_peer *peer, const struct frame *frame);
 void runner_peer_beat(struct runner_peer *peer); // call once per second
-// Stops sending and receiving but leaves the socket open, because the runner kills this process soon after it
-// closes.
+// Stops sending and receiving. The socket stays open, because closing it would make the runner kill this
+// process before it has shut down.
 void runner_peer_close(struct runner_peer *peer);
 void runner_peer_deinit(struct runner_peer *peer); // closes the socket; call last, after runner_peer_close
 

@@ -41,7 +41,7 @@ static void stream_free(uv_handle_t *idle)
     free(idle->data);
 }
 
-// Closes the second handle after the first, so that its callback can free the stream.
+// Closes the idle handle once the socket is closed. The idle handle's close callback then frees the stream.
 static void handle_closed(uv_handle_t *handle)
 {
     struct tcp_stream *stream = handle->data;
@@ -322,9 +322,8 @@ void tcp_send(struct tcp *tcp, uint64_t id, struct bytes data)
 
 static void finished(uv_shutdown_t *request, int status)
 {
-    struct tcp_stream *stream = request->data;
     (void)status;
-    drop(stream);
+    drop(request->data);
 }
 
 void tcp_finish(struct tcp *tcp, uint64_t id)
@@ -343,7 +342,7 @@ void tcp_tick(struct tcp *tcp, uint64_t now_ms)
 {
     for (struct tcp_stream *stream = tcp->streams; stream; stream = stream->next)
         if (stream->deadline_ms && now_ms >= stream->deadline_ms)
-            // Deferred, because notifying the core may modify the list
+            // Fail the stream later, because notifying the core now could modify the list.
             uv_idle_start(&stream->idle, fail_later);
 }
 

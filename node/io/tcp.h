@@ -12,8 +12,9 @@
 #include "node/io/event_feed.h"
 
 enum {
-    TCP_LISTENER_COUNT_MAX = 4 * LIMIT_ADDRESS_COUNT_MAX, // includes listeners that were closed again
-    TCP_QUEUE_SIZE_MAX = 4 * 1024 * 1024,                 // a stream with more unsent data is closed
+    // Counts closed listeners too, as slots are not reused
+    TCP_LISTENER_COUNT_MAX = 4 * LIMIT_ADDRESS_COUNT_MAX,
+    TCP_QUEUE_SIZE_MAX = 4 * 1024 * 1024, // a stream with more unsent data is closed
     TCP_KEEP_ALIVE_S = 30,
     TCP_UNANSWERED_MS = 10000, // TCP_USER_TIMEOUT: data unacknowledged this long breaks the stream
     TCP_CONNECT_MS = 10000,

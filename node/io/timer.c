@@ -10,8 +10,8 @@
 static const int64_t never_ms = 4102444800000LL * 4;
 static_assert(sizeof(time_t) == 8, "the C library's time_t has 32 bits: build with _TIME_BITS=64");
 
-// Arms a timerfd. Returns false if the clock was set since the last call; the timer is armed anyway, and the
-// kernel reports the change only here.
+// Arms a timerfd. Returns false if the system clock was set since the last call. The timer is armed even
+// then, but it will not report that clock change, so the caller must handle it.
 static bool arm(int descriptor, int flags, uint64_t at_ms)
 {
     struct itimerspec at = {
@@ -26,9 +26,8 @@ static bool arm(int descriptor, int flags, uint64_t at_ms)
 
 static void set_monotonic(struct timer *timer)
 {
-    struct itimerspec off = {0};
     if (timer->now_ms == UINT64_MAX)
-        timerfd_settime(timer->monotonic.descriptor, 0, &off, NULL);
+        timerfd_settime(timer->monotonic.descriptor, 0, &(struct itimerspec){0}, NULL);
     else
         arm(timer->monotonic.descriptor, 0, timer->now_ms);
 }
@@ -58,8 +57,7 @@ static void fired(uv_poll_t *poll, int status, int events)
     } else {
         timer->now_ms = UINT64_MAX;
     }
-    struct event event = {.kind = EVENT_DEADLINE};
-    feed_event(timer->feed, &event);
+    feed_event(timer->feed, &(struct event){.kind = EVENT_DEADLINE});
 }
 
 static int open_clock(struct timer_clock *clock, struct timer *timer, uv_loop_t *loop, int which)

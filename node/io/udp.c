@@ -72,9 +72,9 @@ int udp_bind(struct udp *udp, const struct address *address)
         uv_close((uv_handle_t *)&socket->handle, NULL);
         return result;
     }
-    // A whole fleet may contact one node at startup; the default buffer holds only about 250 datagrams
-    int buffer_size = 512 * 1024;
-    (void)uv_recv_buffer_size((uv_handle_t *)&socket->handle, &buffer_size);
+    // Enlarge the receive buffer: a whole fleet may contact one node at startup, and the default buffer holds
+    // only about 250 datagrams.
+    (void)uv_recv_buffer_size((uv_handle_t *)&socket->handle, &(int){512 * 1024});
     allow_fragments(socket);
     return 0;
 }
@@ -91,9 +91,8 @@ static void received(uv_udp_t *handle, ssize_t size, const uv_buf_t *memory, con
 {
     struct udp_socket *socket = handle->data;
     struct event event = {.kind = EVENT_DATAGRAM};
-    if (size <= 0 || !from || (flags & UV_UDP_PARTIAL) || size > LIMIT_DATAGRAM_SIZE_MAX)
-        return;
-    if (!socket_to_address(from, &event.is.datagram.from))
+    if (size <= 0 || !from || (flags & UV_UDP_PARTIAL) || size > LIMIT_DATAGRAM_SIZE_MAX ||
+        !socket_to_address(from, &event.is.datagram.from))
         return;
     event.is.datagram.data = bytes_of(memory->base, (size_t)size);
     feed_event(socket->udp->feed, &event);
@@ -152,7 +151,7 @@ void udp_send(struct udp *udp, const struct address *to, struct bytes data)
         return;
     }
     socket_from_address(to, &system);
-    // uv_buf_t has no const variant
+    // The cast drops const because uv_buf_t has no const variant. The data is only read.
     uv_buf_t part = uv_buf_init((char *)(uintptr_t)data.data, (unsigned)data.size);
     int result = uv_udp_try_send(&socket->handle, &part, 1, (const struct sockaddr *)&system);
     if (result == UV_EAGAIN)
@@ -174,7 +173,7 @@ void udp_close(struct udp *udp)
 
 union control {
     struct cmsghdr header;
-    char room[CMSG_SPACE(sizeof(struct in6_pktinfo))];
+    char bytes[CMSG_SPACE(sizeof(struct in6_pktinfo))];
 };
 
 static size_t put_control(union control *control, int level, int type, struct bytes info)

@@ -10,7 +10,7 @@
 #include "node/io/event_feed.h"
 
 enum {
-    UDP_SOCKET_COUNT_MAX = 4 * LIMIT_ADDRESS_COUNT_MAX, // includes sockets that were closed again
+    UDP_SOCKET_COUNT_MAX = 4 * LIMIT_ADDRESS_COUNT_MAX, // counts closed sockets too, as slots are not reused
     UDP_UNSENT_COUNT_MAX = 16,
     UDP_QUEUE_SIZE_MAX = 1024 * 1024, // send queue limit; further datagrams are dropped
 };
@@ -28,10 +28,11 @@ struct udp {
     struct udp_socket sockets[UDP_SOCKET_COUNT_MAX];
     size_t count;
     uint64_t lost; // datagrams that could not be sent
-    // Destinations of failed sends, to be reported; any beyond this are only counted
+    // Destinations of failed sends that are not yet reported. When the array is full, failures are only
+    // counted.
     struct address unsent[UDP_UNSENT_COUNT_MAX];
     size_t unsent_count;
-    uv_async_t wake; // reports them from the event loop
+    uv_async_t wake; // triggers the report of `unsent` from the event loop
     char memory[2048];
 };
 

@@ -8,8 +8,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define KNOWN_CAUSE_MS (25 * 3600 * 1000LL) // how long a trigger event may still be redelivered
-#define KNOWN_RETRY_MS (24 * 3600 * 1000LL) // maximum delay before a retry
+#define CAUSE_KEEP_MS (25 * 3600 * 1000LL) // how long a trigger event may still be redelivered
+#define RETRY_KEEP_MS (24 * 3600 * 1000LL) // maximum delay before a retry
 
 void attempts_deinit(struct attempt_table *table)
 {
@@ -55,7 +55,7 @@ bool attempts_series_overlap(const struct ledger_occurrence *a, int64_t a_last_m
 
 static int compare(const void *element, const void *key)
 {
-    return attempts_key_compare(&((const struct attempts_due *)element)->key, key);
+    return attempts_key_compare(&((const struct attempts_row *)element)->key, key);
 }
 
 static bool find(const struct attempt_table *table, const struct attempts_key *key, size_t *ret_at)
@@ -63,13 +63,13 @@ static bool find(const struct attempt_table *table, const struct attempts_key *k
     return sorted_find(SORTED(table->items, table->count, compare), key, ret_at);
 }
 
-struct attempts_due *attempts_find(const struct attempt_table *table, const struct attempts_key *key)
+struct attempts_row *attempts_find(const struct attempt_table *table, const struct attempts_key *key)
 {
     size_t at;
     return find(table, key, &at) ? &table->items[at] : NULL;
 }
 
-static struct attempts_due *find_or_add(struct attempt_table *table,
+static struct attempts_row *find_or_add(struct attempt_table *table,
                                         const struct ledger_occurrence *occurrence, int64_t due_ms)
 {
     const struct attempts_key key = attempts_key_of(occurrence, due_ms);
@@ -101,28 +101,27 @@ struct ledger_occurrence attempts_occurrence(const char *job, uint64_t incarnati
     return occurrence;
 }
 
-struct attempts_entry *attempts_find_attempt(const struct attempts_due *due, const struct run_id *run)
+struct attempt *attempts_find_attempt(const struct attempts_row *due, const struct run_id *run)
 {
     return FIND_BY(due->attempts, due->attempt_count, run, run);
 }
 
-static struct attempts_entry *attempt_add(const struct attempt_table *table, struct attempts_due *due,
-                                          const struct row_run *run)
+static struct attempt *attempt_add(const struct attempt_table *table, struct attempts_row *due,
+                                   const struct row_run *run)
 {
     size_t at = due->attempt_count;
     while (at > 0 && row_run_is_before(run, due->attempts[at - 1].number, &due->attempts[at - 1].run))
         at--;
-    struct attempts_entry *added =
-        SORTED_INSERT(due->attempts, due->attempt_count, due->attempt_capacity, at);
-    *added = (struct attempts_entry){.number = run->attempt,
-                                     .run = run->id,
-                                     .executor = run->executor,
-                                     .generation = run->generation,
-                                     .takeover = table->takeover};
+    struct attempt *added = SORTED_INSERT(due->attempts, due->attempt_count, due->attempt_capacity, at);
+    *added = (struct attempt){.number = run->attempt,
+                              .run = run->id,
+                              .executor = run->executor,
+                              .generation = run->generation,
+                              .takeover = table->takeover};
     return added;
 }
 
-static void raise_status(struct attempts_due *due, enum ledger_status status, int64_t at_ms)
+static void raise_status(struct attempts_row *due, enum ledger_status status, int64_t at_ms)
 {
     assert(status != LEDGER_OPEN);
     due->status = MAX_OF(due->status, status);
@@ -137,8 +136,8 @@ void attempts_claim(struct attempt_table *table, const struct ledger_claim *clai
     const struct event_row row = {.kind = EVENT_ROW_CLAIM, .is.claim = *claim};
     struct row_run run;
     for (uint32_t i = 0; row_run(&row, i, &run); i++) {
-        struct attempts_due *due = find_or_add(table, &claim->occurrence, run.due_ms);
-        struct attempts_entry *attempt = attempts_find_attempt(due, &run.id);
+        struct attempts_row *due = find_or_add(table, &claim->occurrence, run.due_ms);
+        struct attempt *attempt = attempts_find_attempt(due, &run.id);
         if (!attempt)
             attempt = attempt_add(table, due, &run);
         else if (ledger_epoch_compare(&claim->epoch, &attempt->epoch) <= 0)
@@ -154,8 +153,8 @@ void attempts_result(struct attempt_table *table, const struct ledger_result *re
     const struct event_row row = {.kind = EVENT_ROW_RESULT, .signer = *signer, .is.result = *result};
     struct row_run run;
     for (uint32_t i = 0; row_run(&row, i, &run); i++) {
-        struct attempts_due *due = find_or_add(table, &result->occurrence, run.due_ms);
-        struct attempts_entry *attempt = attempts_find_attempt(due, &run.id);
+        struct attempts_row *due = find_or_add(table, &result->occurrence, run.due_ms);
+        struct attempt *attempt = attempts_find_attempt(due, &run.id);
         if (!attempt)
             attempt = attempt_add(table, due, &run);
         attempt->status = MAX_OF(attempt->status, result->status);
@@ -173,7 +172,7 @@ void attempts_skip(struct attempt_table *table, const struct ledger_skip *skip)
     if (!hash_is_zero(&first->cause))
         (void)find_or_add(table, first, first->due_ms);
     for (size_t i = 0; i < table->count; i++) {
-        struct attempts_due *due = &table->items[i];
+        struct attempts_row *due = &table->items[i];
         const struct attempts_key *key = &due->key;
         if (key->due_ms >= first->due_ms && key->due_ms <= skip->last_due_ms &&
             hash_equal(&key->cause, &first->cause) && attempts_key_compare_series(key, &one) == 0) {
@@ -186,7 +185,7 @@ void attempts_skip(struct attempt_table *table, const struct ledger_skip *skip)
 void attempts_clamp_times(struct attempt_table *table, int64_t now_ms)
 {
     for (size_t i = 0; i < table->count; i++) {
-        struct attempts_due *due = &table->items[i];
+        struct attempts_row *due = &table->items[i];
         due->settled_ms = MIN_OF(due->settled_ms, now_ms);
         for (size_t k = 0; k < due->attempt_count; k++) {
             due->attempts[k].claimed_ms = MIN_OF(due->attempts[k].claimed_ms, now_ms);
@@ -211,8 +210,8 @@ struct attempts_key attempts_parent_of(const struct attempts_key *key)
     return parent;
 }
 
-struct attempts_due *attempts_next_task(const struct attempt_table *table, const struct attempts_key *parent,
-                                        const struct attempts_due *last)
+struct attempts_row *attempts_next_task(const struct attempt_table *table, const struct attempts_key *parent,
+                                        const struct attempts_row *last)
 {
     size_t at = last ? (size_t)(last - table->items) + 1 : 0;
     if (!last)
@@ -225,12 +224,12 @@ struct attempts_due *attempts_next_task(const struct attempt_table *table, const
     return NULL;
 }
 
-bool attempts_is_remote(const struct attempts_entry *attempt)
+bool attempts_is_remote(const struct attempt *attempt)
 {
     return attempt->epoch.number && !node_id_equal(&attempt->executor, &attempt->epoch.node);
 }
 
-bool attempts_is_superseded(const struct attempts_entry *attempt, const struct attempts_entry *by)
+bool attempts_is_superseded(const struct attempt *attempt, const struct attempt *by)
 {
     int order = ledger_epoch_compare(&attempt->epoch, &by->epoch);
     if (!order)
@@ -238,7 +237,7 @@ bool attempts_is_superseded(const struct attempts_entry *attempt, const struct a
     return order ? order < 0 : attempts_is_remote(by) && !attempts_is_remote(attempt);
 }
 
-static const struct node_id *responsible_node(const struct attempts_entry *attempt)
+static const struct node_id *responsible_node(const struct attempt *attempt)
 {
     return attempt->epoch.number ? &attempt->epoch.node : &attempt->executor;
 }
@@ -256,8 +255,8 @@ void attempts_mark_running(struct attempt_table *table, const struct run_id *run
                            const struct ledger_epoch *epoch)
 {
     for (size_t i = 0; i < table->count; i++) {
-        struct attempts_entry *attempt = attempts_find_attempt(&table->items[i], run);
-        // The new owner tracks its own runs directly
+        struct attempt *attempt = attempts_find_attempt(&table->items[i], run);
+        // Runs on the new owner itself are not marked, because it tracks them as local runs.
         if (attempt && !node_id_equal(&attempt->executor, &epoch->node))
             attempt->running = *epoch;
     }
@@ -275,10 +274,10 @@ void attempts_clear_running(struct attempt_table *table)
             table->items[i].attempts[k].running = (struct ledger_epoch){0};
 }
 
-struct attempts_entry *attempts_find_fanout(const struct attempts_due *due)
+struct attempt *attempts_find_fanout(const struct attempts_row *due)
 {
     for (size_t i = due->attempt_count; i-- > 0;) {
-        struct attempts_entry *attempt = &due->attempts[i];
+        struct attempt *attempt = &due->attempts[i];
         if (attempt->status == LEDGER_OPEN && attempt->running.number &&
             node_id_equal(&attempt->executor, &attempt->running.node))
             return attempt;
@@ -290,14 +289,14 @@ bool attempts_was_running(const struct attempt_table *table, const struct run_id
                           const struct ledger_epoch *epoch)
 {
     for (size_t i = 0; i < table->count; i++) {
-        const struct attempts_entry *attempt = attempts_find_attempt(&table->items[i], run);
+        const struct attempt *attempt = attempts_find_attempt(&table->items[i], run);
         if (attempt)
             return ledger_epoch_compare(&attempt->running, epoch) == 0;
     }
     return false;
 }
 
-bool attempts_is_unqueried(const struct attempt_table *table, const struct attempts_due *due,
+bool attempts_is_unqueried(const struct attempt_table *table, const struct attempts_row *due,
                            const struct ledger_epoch *epoch)
 {
     for (size_t i = 0; i < due->attempt_count; i++)
@@ -307,11 +306,11 @@ bool attempts_is_unqueried(const struct attempt_table *table, const struct attem
     return false;
 }
 
-const struct attempts_entry *attempts_open_above(const struct attempts_due *due, uint32_t number)
+const struct attempt *attempts_open_above(const struct attempts_row *due, uint32_t number)
 {
-    const struct attempts_entry *open = NULL;
+    const struct attempt *open = NULL;
     for (size_t i = 0; i < due->attempt_count; i++) {
-        const struct attempts_entry *attempt = &due->attempts[i];
+        const struct attempt *attempt = &due->attempts[i];
         if (attempt->status == LEDGER_OPEN && attempt->number > number &&
             (!open || !attempts_is_superseded(attempt, open)))
             open = attempt;
@@ -319,17 +318,17 @@ const struct attempts_entry *attempts_open_above(const struct attempts_due *due,
     return open;
 }
 
-const struct attempts_entry *attempts_open_attempt(const struct attempts_due *due)
+const struct attempt *attempts_open_attempt(const struct attempts_row *due)
 {
     return attempts_open_above(due, 0);
 }
 
-uint32_t attempts_last_attempt(const struct attempts_due *due)
+uint32_t attempts_last_attempt(const struct attempts_row *due)
 {
     return due->attempt_count ? due->attempts[due->attempt_count - 1].number : 0;
 }
 
-const struct attempts_entry *attempts_last_ended(const struct attempts_due *due)
+const struct attempt *attempts_last_ended(const struct attempts_row *due)
 {
     for (size_t i = due->attempt_count; i-- > 0;)
         if (due->attempts[i].status != LEDGER_OPEN)
@@ -339,33 +338,33 @@ const struct attempts_entry *attempts_last_ended(const struct attempts_due *due)
 
 // Returns true if the occurrence is finished, even if an abandoned attempt has no result. It is not finished
 // while a retry may still start, or while we schedule its tasks: evicting it then would restart them.
-static bool is_settled(const struct attempts_due *due, int64_t before_ms)
+static bool is_settled(const struct attempts_row *due, int64_t before_ms)
 {
-    const struct attempts_entry *ended = attempts_last_ended(due);
-    const struct attempts_entry *open = attempts_open_above(due, ended ? ended->number : 0);
+    const struct attempt *ended = attempts_last_ended(due);
+    const struct attempt *open = attempts_open_above(due, ended ? ended->number : 0);
     bool waits = open && open->number > 1 && due->skip == LEDGER_OPEN && due->status < LEDGER_OK &&
-                 due->settled_ms > before_ms - KNOWN_RETRY_MS;
+                 due->settled_ms > before_ms - RETRY_KEEP_MS;
     return !waits && due->status != LEDGER_OPEN && !attempts_find_fanout(due);
 }
 
-enum { KNOWN_CAUSE_COUNT_MAX = 2048 };
+enum { CAUSE_COUNT_MAX = 2048 };
 
 // Returns true if the occurrence can be evicted. One with a cause is kept longer, so its event cannot fire
 // twice.
-static bool is_old(const struct attempts_due *due, int64_t before_ms, size_t sources)
+static bool is_old(const struct attempts_row *due, int64_t before_ms, size_t causes)
 {
-    bool is_kept = !hash_is_zero(&due->key.cause) && sources <= KNOWN_CAUSE_COUNT_MAX;
-    return due->settled_ms < before_ms - (is_kept ? KNOWN_CAUSE_MS : 0);
+    bool is_kept = !hash_is_zero(&due->key.cause) && causes <= CAUSE_COUNT_MAX;
+    return due->settled_ms < before_ms - (is_kept ? CAUSE_KEEP_MS : 0);
 }
 
-static const struct attempts_due *find_parent(const struct attempt_table *table,
-                                              const struct attempts_due *due)
+static const struct attempts_row *find_parent(const struct attempt_table *table,
+                                              const struct attempts_row *due)
 {
     const struct attempts_key parent = attempts_parent_of(&due->key);
     return node_id_is_zero(&due->key.target) ? NULL : attempts_find(table, &parent);
 }
 
-const struct attempts_entry *attempts_find_assigned(const struct attempts_due *due)
+const struct attempt *attempts_find_assigned(const struct attempts_row *due)
 {
     for (size_t i = due->attempt_count; i-- > 0;)
         if (due->attempts[i].is_assigned && due->attempts[i].status == LEDGER_OPEN)
@@ -380,8 +379,8 @@ static void evict_tasks(struct attempt_table *table, int64_t before_ms)
 {
     struct attempt_table kept = {.items = table->items};
     for (size_t i = 0; i < table->count; i++) {
-        struct attempts_due *due = &table->items[i];
-        const struct attempts_due *parent = find_parent(&kept, due);
+        struct attempts_row *due = &table->items[i];
+        const struct attempts_row *parent = find_parent(&kept, due);
         if (parent && is_settled(parent, before_ms) &&
             (parent->settled_ms < before_ms || !attempts_find_assigned(due)))
             free(due->attempts);
@@ -393,18 +392,18 @@ static void evict_tasks(struct attempt_table *table, int64_t before_ms)
 
 void attempts_evict(struct attempt_table *table, int64_t before_ms, size_t keep)
 {
-    size_t settled = 0, kept = 0, sources = 0;
+    size_t settled = 0, kept = 0, causes = 0;
     evict_tasks(table, before_ms);
     for (size_t i = 0; i < table->count; i++) {
         settled += is_settled(&table->items[i], before_ms);
-        sources += !hash_is_zero(&table->items[i].key.cause);
+        causes += !hash_is_zero(&table->items[i].key.cause);
     }
     for (size_t i = 0; i < table->count; i++) {
-        struct attempts_due *due = &table->items[i];
-        if (is_settled(due, before_ms) && is_old(due, before_ms, sources) && settled > keep &&
+        struct attempts_row *due = &table->items[i];
+        if (is_settled(due, before_ms) && is_old(due, before_ms, causes) && settled > keep &&
             !find_parent(&(struct attempt_table){.items = table->items, .count = kept}, due)) {
             free(due->attempts);
-            sources -= !hash_is_zero(&due->key.cause);
+            causes -= !hash_is_zero(&due->key.cause);
             settled--;
             continue;
         }

@@ -17,7 +17,7 @@
 #include "proto/base/ids.h"
 #include "proto/record/ledger.h"
 
-struct attempts_entry {
+struct attempt {
     uint32_t number;           // counts from 1
     enum ledger_status status; // LEDGER_OPEN until a result is known
     struct run_id run;
@@ -26,8 +26,9 @@ struct attempts_entry {
     struct ledger_epoch epoch;
     int64_t claimed_ms;
     int64_t ended_ms; // wall time of the result, or 0 if there is none
-    // Our ownership epoch in which this attempt counts as running without a local process, or zero. Set when
-    // its executor reports it during a takeover, when we dispatch it, or when we start its tasks.
+    // The epoch of our ownership during which this attempt is known to be running without a process on this
+    // node, or zero. Set when its executor reports it during a takeover, when we dispatch it, or when we
+    // start its tasks.
     struct ledger_epoch running;
     uint32_t takeover; // value of the table's takeover counter when this attempt was added
     bool has_started;  // the result shows that the command was started
@@ -43,18 +44,18 @@ struct attempts_key { // identifies an occurrence within a job
     struct hash cause;
 };
 
-struct attempts_due {
+struct attempts_row { // one occurrence and its attempts
     struct attempts_key key;
-    enum ledger_status status;       // highest status of any result or skip record, or LEDGER_OPEN
-    enum ledger_status skip;         // highest status of any skip record; if set, no attempt follows
-    int64_t settled_ms;              // wall time of the latest result or skip record
-    int64_t queued_ms;               // wall time since which it was queued here before a repeated takeover
-    struct attempts_entry *attempts; // owned, sorted by attempt number, then run id
+    enum ledger_status status; // highest status of any result or skip record, or LEDGER_OPEN
+    enum ledger_status skip;   // highest status of any skip record; if set, no attempt follows
+    int64_t settled_ms;        // wall time of the latest result or skip record
+    int64_t queued_ms; // wall time at which it entered our run queue, preserved across a repeated takeover
+    struct attempt *attempts; // owned, sorted by attempt number, then run id
     size_t attempt_count, attempt_capacity;
 };
 
 struct attempt_table {
-    struct attempts_due *items; // owned, sorted by key
+    struct attempts_row *items; // owned, sorted by key
     size_t count, capacity;
     uint32_t takeover; // number of takeovers that this node has started
 };
@@ -67,7 +68,7 @@ int attempts_key_compare(const struct attempts_key *a,
 // Compares keys by series: schedule version, trigger and target. Returns 0 for the same series.
 int attempts_key_compare_series(const struct attempts_key *a, const struct attempts_key *b);
 int attempts_series_compare(const struct ledger_occurrence *a,
-                            const struct ledger_occurrence *b); // across jobs
+                            const struct ledger_occurrence *b); // also compares jobs
 // Returns true if two ranges of due times overlap and have the same series and cause.
 bool attempts_series_overlap(const struct ledger_occurrence *a, int64_t a_last_ms,
                              const struct ledger_occurrence *b, int64_t b_last_ms);
@@ -79,7 +80,7 @@ bool attempts_is_event(const struct attempts_key *key);
 void attempts_deinit(struct attempt_table *table);
 // Returns the occurrence, or NULL if it is unknown or was evicted. The pointer is valid until the table
 // changes.
-struct attempts_due *attempts_find(const struct attempt_table *table, const struct attempts_key *key);
+struct attempts_row *attempts_find(const struct attempt_table *table, const struct attempts_key *key);
 
 // Adds an attempt for each due time that the claim covers.
 void attempts_claim(struct attempt_table *table, const struct ledger_claim *claim);
@@ -100,41 +101,40 @@ void attempts_evict(struct attempt_table *table, int64_t before_ms, size_t keep)
 
 struct attempts_key attempts_parent_of(const struct attempts_key *key); // the key of a task's fan-out run
 // Iterates over the tasks of a fan-out run. Pass NULL as `last` to start; returns NULL at the end.
-struct attempts_due *attempts_next_task(const struct attempt_table *table, const struct attempts_key *parent,
-                                        const struct attempts_due *last);
-// True if the executor is not the claiming owner
-bool attempts_is_remote(const struct attempts_entry *attempt);
+struct attempts_row *attempts_next_task(const struct attempt_table *table, const struct attempts_key *parent,
+                                        const struct attempts_row *last);
+// Returns true if the attempt's executor is not the owner that claimed it.
+bool attempts_is_remote(const struct attempt *attempt);
 // Returns true if `attempt` was abandoned in favor of `by`, another claim for the same occurrence.
-bool attempts_is_superseded(const struct attempts_entry *attempt, const struct attempts_entry *by);
-// NULL if not found
-struct attempts_entry *attempts_find_attempt(const struct attempts_due *due, const struct run_id *run);
+bool attempts_is_superseded(const struct attempt *attempt, const struct attempt *by);
+// Returns the occurrence's attempt with this run id, or NULL if there is none.
+struct attempt *attempts_find_attempt(const struct attempts_row *due, const struct run_id *run);
 
 // Returns the unfinished attempt that was claimed under the highest epoch, or NULL if there is none.
-const struct attempts_entry *attempts_open_attempt(const struct attempts_due *due);
+const struct attempt *attempts_open_attempt(const struct attempts_row *due);
 // Like attempts_open_attempt(), but considers only attempt numbers above `number`.
-const struct attempts_entry *attempts_open_above(const struct attempts_due *due, uint32_t number);
+const struct attempt *attempts_open_above(const struct attempts_row *due, uint32_t number);
 // Returns the finished attempt with the highest number, or NULL if none has finished.
-const struct attempts_entry *attempts_last_ended(const struct attempts_due *due);
+const struct attempt *attempts_last_ended(const struct attempts_row *due);
 // Returns the unfinished attempt that was dispatched to this node, or NULL if there is none.
-const struct attempts_entry *attempts_find_assigned(const struct attempts_due *due);
-uint32_t attempts_last_attempt(const struct attempts_due *due); // highest attempt number, or 0 if none
+const struct attempt *attempts_find_assigned(const struct attempts_row *due);
+uint32_t attempts_last_attempt(const struct attempts_row *due); // highest attempt number, or 0 if none
 // Counts the attempts that `node` claimed, plus those it executed for which no claim is known.
 size_t attempts_count_of(const struct attempt_table *table, const struct node_id *node);
 
 // Records that the run's executor reported it as running during the takeover with this epoch.
 void attempts_mark_running(struct attempt_table *table, const struct run_id *run,
                            const struct ledger_epoch *epoch);
-void attempts_begin_takeover(
-    struct attempt_table *table); // attempts learned from now on are new to attempts_is_unqueried()
-void attempts_clear_running(struct attempt_table *table); // call when this node stops being the owner
+void attempts_begin_takeover(struct attempt_table *table); // see attempts_is_unqueried()
+void attempts_clear_running(struct attempt_table *table);  // call when this node stops being the owner
 // Returns the attempt of a fan-out run whose tasks this node is scheduling, or NULL. Any node may have
 // claimed it.
-struct attempts_entry *attempts_find_fanout(const struct attempts_due *due);
+struct attempt *attempts_find_fanout(const struct attempts_row *due);
 bool attempts_was_running(const struct attempt_table *table, const struct run_id *run,
                           const struct ledger_epoch *epoch);
 // Returns true if the occurrence has an attempt from before `epoch` that we learned of only after the current
 // takeover started. No peer was asked about that attempt, so it may have a result that we do not know.
-bool attempts_is_unqueried(const struct attempt_table *table, const struct attempts_due *due,
+bool attempts_is_unqueried(const struct attempt_table *table, const struct attempts_row *due,
                            const struct ledger_epoch *epoch);
 
 #endif

@@ -64,14 +64,14 @@ void breaker_correct(struct breaker *breaker, int64_t until_ms)
 }
 
 // Returns true if the occurrence's failure is final. An evicted occurrence (`due` is NULL) counts as final.
-static bool has_failed(const struct definition *definition, const struct attempts_due *due)
+static bool has_failed(const struct definition *definition, const struct attempts_row *due)
 {
     struct retry retry;
     return !due || (due->status != LEDGER_OK && !retry_find(definition, due, &retry));
 }
 
 int64_t breaker_paused_ms(const struct breaker *breaker, const struct definition *definition,
-                          const struct attempt_table *known)
+                          const struct attempt_table *table)
 {
     int64_t after_ms = MAX_OF(breaker->since_ms, breaker->cleared_ms);
     uint32_t count = 0;
@@ -79,7 +79,7 @@ int64_t breaker_paused_ms(const struct breaker *breaker, const struct definition
         return breaker->recorded_ms;
     for (size_t i = 0; i < breaker->count; i++) {
         const struct breaker_failure *failure = &breaker->failures[i];
-        if (failure->at_ms > after_ms && has_failed(definition, attempts_find(known, &failure->key)) &&
+        if (failure->at_ms > after_ms && has_failed(definition, attempts_find(table, &failure->key)) &&
             ++count == definition->pause_after)
             return failure->at_ms;
     }

@@ -44,6 +44,6 @@ void breaker_correct(struct breaker *breaker, int64_t until_ms);
 // Returns the start time of the failure that tripped the breaker, or 0 if the job is not paused. The attempt
 // table is used to ignore failures that will be retried.
 int64_t breaker_paused_ms(const struct breaker *breaker, const struct definition *definition,
-                          const struct attempt_table *known);
+                          const struct attempt_table *table);
 
 #endif

@@ -11,7 +11,7 @@
 void history_deinit(struct history *history)
 {
     for (size_t i = 0; i < history->count; i++) {
-        struct history_due *due = &history->items[i];
+        struct history_item *due = &history->items[i];
         for (size_t k = 0; k < due->run_count; k++)
             free(due->runs[k].reason);
         free(due->runs);
@@ -21,25 +21,25 @@ void history_deinit(struct history *history)
     *history = (struct history){0};
 }
 
-static struct history_due *due_of(struct history *history, const struct ledger_occurrence *occurrence,
-                                  int64_t due_ms, uint64_t count)
+static struct history_item *due_of(struct history *history, const struct ledger_occurrence *occurrence,
+                                   int64_t due_ms, uint64_t count)
 {
     struct attempts_key key = attempts_key_of(occurrence, due_ms);
     assert(count > 0); // a count of 0 marks a row for removal (history_range.c)
     for (size_t i = history->count; i-- > 0;) {
-        struct history_due *due = &history->items[i];
+        struct history_item *due = &history->items[i];
         if (due->count == count && due->incarnation == occurrence->incarnation &&
             attempts_key_compare(&due->key, &key) == 0 && strcmp(due->job, occurrence->job) == 0)
             return due;
     }
-    struct history_due *due = APPEND(history->items, history->count, history->capacity);
-    *due = (struct history_due){
+    struct history_item *due = APPEND(history->items, history->count, history->capacity);
+    *due = (struct history_item){
         .incarnation = occurrence->incarnation, .key = key, .count = count, .last_due_ms = due_ms};
     memcpy(due->job, occurrence->job, sizeof due->job);
     return due;
 }
 
-static struct history_run *run_of(struct history_due *due, const struct row_run *run)
+static struct history_run *run_of(struct history_item *due, const struct row_run *run)
 {
     for (size_t i = 0; i < due->run_count; i++)
         if (run_id_equal(&due->runs[i].run, &run->id))
@@ -100,7 +100,7 @@ static void apply_result(struct history_run *run, const struct event_row *row, u
 static void apply_skip(struct history *history, const struct event_row *row, uint64_t holder)
 {
     const struct ledger_skip *skip = &row->is.skip;
-    struct history_due *due = due_of(history, &skip->occurrence, skip->occurrence.due_ms, skip->count);
+    struct history_item *due = due_of(history, &skip->occurrence, skip->occurrence.due_ms, skip->count);
     if (skip->status < due->skip)
         return;
     due->skip_holders = skip->status > due->skip ? holder : due->skip_holders | holder;
@@ -129,20 +129,20 @@ void history_row(struct history *history, const struct event_row *row, const str
         apply_skip(history, row, holder);
 }
 
-static int64_t own_time_ms(const struct history_due *due)
+static int64_t own_time_ms(const struct history_item *due)
 {
     if (due->key.due_ms || !due->run_count)
         return due->key.due_ms ? due->key.due_ms : due->at_ms;
     return due->runs[0].claimed_ms ? due->runs[0].claimed_ms : due->runs[0].started_ms;
 }
 
-int64_t history_time_ms(const struct history_due *due)
+int64_t history_time_ms(const struct history_item *due)
 {
     return due->is_task ? due->parent_ms : own_time_ms(due);
 }
 
 // Compares two rows, ignoring their targets, so that a fan-out run and its tasks compare equal.
-static int compare_parent(const struct history_due *left, const struct history_due *right)
+static int compare_parent(const struct history_item *left, const struct history_item *right)
 {
     struct attempts_key key = right->key;
     int order = strcmp(left->job, right->job);
@@ -155,16 +155,16 @@ static int compare_parent(const struct history_due *left, const struct history_d
 // Groups tasks after their fan-out run, which sorts first because its target is zero.
 static int by_parent(const void *a, const void *b)
 {
-    const struct history_due *left = a, *right = b;
+    const struct history_item *left = a, *right = b;
     int order = compare_parent(left, right);
     return order ? order : memcmp(&left->key.target, &right->key.target, sizeof left->key.target);
 }
 
 static void group_tasks(struct history *history)
 {
-    struct history_due *parent = NULL;
+    struct history_item *parent = NULL;
     qsort(history->items, history->count, sizeof *history->items, by_parent);
-    for (struct history_due *due = history->items; due < history->items + history->count; due++) {
+    for (struct history_item *due = history->items; due < history->items + history->count; due++) {
         bool has_target = !node_id_is_zero(&due->key.target);
         due->task_count = 0;
         due->is_task = has_target && parent && due->count == 1 && compare_parent(parent, due) == 0;
@@ -178,16 +178,16 @@ static void group_tasks(struct history *history)
 }
 
 // Returns the sort key within a fan-out run. Rolling tasks sort by claim time; shards tie and sort by target.
-static int64_t task_rank(const struct history_due *due)
+static int64_t task_rank(const struct history_item *due)
 {
-    if (!due->is_task || spread_place_of(&due->key.target).number)
+    if (!due->is_task || spread_task_of(&due->key.target).number)
         return due->task_count ? -1 : 0;
     return due->run_count ? due->runs[0].claimed_ms : due->at_ms;
 }
 
 static int newest_first(const void *a, const void *b)
 {
-    const struct history_due *left = a, *right = b;
+    const struct history_item *left = a, *right = b;
     int64_t left_ms = history_time_ms(left), right_ms = history_time_ms(right);
     if (left_ms != right_ms)
         return left_ms > right_ms ? -1 : 1;
@@ -207,8 +207,9 @@ void history_sort(struct history *history)
     qsort(history->items, history->count, sizeof *history->items, newest_first);
 }
 
-// True if the owner claimed the attempt for itself and then dispatched it to another node, so it never ran.
-static bool is_superseded(const struct history_due *due, const struct history_run *run)
+// Returns true if the owner claimed the attempt for itself but then dispatched it, so that this run never
+// started.
+static bool is_superseded(const struct history_item *due, const struct history_run *run)
 {
     if (run->status != LEDGER_OPEN || run->is_live || !node_id_equal(&run->owner, &run->executor))
         return false;
@@ -219,7 +220,7 @@ static bool is_superseded(const struct history_due *due, const struct history_ru
     return false;
 }
 
-bool history_has_open_attempt(const struct history_due *due)
+bool history_has_open_attempt(const struct history_item *due)
 {
     for (size_t i = due->run_count; i-- > 0 && due->runs[i].attempt == due->runs[due->run_count - 1].attempt;)
         if (due->runs[i].status != LEDGER_OPEN)
@@ -229,7 +230,7 @@ bool history_has_open_attempt(const struct history_due *due)
 
 // Returns true if `run` decides the outcome instead of `earlier`. A retry replaces an earlier attempt unless
 // its status is lower. For a task the latest attempt counts, because the fan-out run waits for that one.
-static bool decides_over(const struct history_due *due, const struct history_run *run,
+static bool decides_over(const struct history_item *due, const struct history_run *run,
                          const struct history_run *earlier)
 {
     bool is_final = run->status == LEDGER_OPEN ? due->is_task && due->skip == LEDGER_OPEN
@@ -239,7 +240,7 @@ static bool decides_over(const struct history_due *due, const struct history_run
     return run->status > earlier->status || (run->status == earlier->status && run->status == LEDGER_OPEN);
 }
 
-const struct history_run *history_deciding_run(const struct history_due *due)
+const struct history_run *history_deciding_run(const struct history_item *due)
 {
     const struct history_run *deciding = NULL;
     for (size_t i = 0; i < due->run_count; i++) {
@@ -250,13 +251,13 @@ const struct history_run *history_deciding_run(const struct history_due *due)
     return deciding;
 }
 
-enum ledger_status history_status(const struct history_due *due)
+enum ledger_status history_status(const struct history_item *due)
 {
     const struct history_run *run = history_deciding_run(due);
     return MAX_OF(run ? run->status : LEDGER_OPEN, due->skip);
 }
 
-uint64_t history_holders(const struct history_due *due)
+uint64_t history_holders(const struct history_item *due)
 {
     const struct history_run *run = history_deciding_run(due);
     if (!run || run->status < due->skip)
@@ -264,15 +265,12 @@ uint64_t history_holders(const struct history_due *due)
     return run->status == LEDGER_OPEN ? run->claim_holders : run->result_holders;
 }
 
-uint32_t history_copy_count(const struct history_due *due)
+uint32_t history_copy_count(const struct history_item *due)
 {
-    uint32_t count = 0;
-    for (uint64_t holders = history_holders(due); holders; holders &= holders - 1)
-        count++;
-    return count;
+    return (uint32_t)__builtin_popcountll(history_holders(due));
 }
 
-size_t history_duplicate_count(const struct history_due *due)
+size_t history_duplicate_count(const struct history_item *due)
 {
     size_t ran = 0;
     for (size_t i = 0; i < due->run_count; i++)

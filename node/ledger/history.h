@@ -32,7 +32,7 @@ struct history_run {
     uint64_t claim_holders, result_holders; // bit i is set if history.sources[i] stores the record
 };
 
-struct history_due {
+struct history_item {
     char job[NAME_JOB_SIZE];
     uint64_t incarnation;
     struct attempts_key key;
@@ -54,7 +54,7 @@ struct history_due {
 enum { HISTORY_SOURCE_MAX = 64 };
 
 struct history {
-    struct history_due *items; // owned; unsorted until history_sort()
+    struct history_item *items; // owned; unsorted until history_sort()
     size_t count, capacity;
     struct node_id sources[HISTORY_SOURCE_MAX]; // the nodes that supplied records
     size_t source_count;
@@ -69,7 +69,7 @@ void history_sort(struct history *history); // newest first; tasks follow their 
 
 // Callback that returns the calendar behind a range, or NULL if its due times are to be taken as evenly
 // spaced.
-typedef const struct due *history_find_trigger(const void *context, const struct history_due *range);
+typedef const struct due *history_find_trigger(const void *context, const struct history_item *range);
 
 // Splits overlapping ranges so that each due time appears once. Overlaps arise when several nodes wrote skip
 // records, or when some of the due times ran elsewhere. A single due time inside a range inherits the range's
@@ -80,26 +80,26 @@ void history_split(struct history *history, history_find_trigger *find_trigger, 
 // window.
 void history_clip(struct history *history, history_find_trigger *find_trigger, const void *context,
                   int64_t after_ms, int64_t until_ms);
-typedef bool history_filter(const void *context, const struct history_due *due);
-// Drops the other rows
+typedef bool history_filter(const void *context, const struct history_item *due);
+// Removes the rows for which `is_kept` returns false.
 void history_keep(struct history *history, history_filter *is_kept, const void *context);
 // Merges adjacent due times that were skipped for the same reason into one range, and drops their claims.
 void history_merge(struct history *history, history_find_trigger *find_trigger, const void *context);
 
 // --- one due time ---
 
-int64_t history_time_ms(const struct history_due *due); // the due time, or else the claim time
+int64_t history_time_ms(const struct history_item *due); // the due time, or else the claim time
 // Returns true if the last attempt is claimed but has no result.
-bool history_has_open_attempt(const struct history_due *due);
+bool history_has_open_attempt(const struct history_item *due);
 // Returns the attempt that decides the outcome, or NULL if there is only a skip record.
-const struct history_run *history_deciding_run(const struct history_due *due);
+const struct history_run *history_deciding_run(const struct history_item *due);
 // Returns the higher status of the deciding attempt and the skip record, or LEDGER_OPEN if neither has one.
-enum ledger_status history_status(const struct history_due *due);
+enum ledger_status history_status(const struct history_item *due);
 // Returns the number of duplicate executions: finished or running attempts beyond the first, excluding
 // retries.
-size_t history_duplicate_count(const struct history_due *due);
+size_t history_duplicate_count(const struct history_item *due);
 // Returns a bit mask over history.sources of the nodes that store the deciding record.
-uint64_t history_holders(const struct history_due *due);
-uint32_t history_copy_count(const struct history_due *due); // number of bits set in history_holders()
+uint64_t history_holders(const struct history_item *due);
+uint32_t history_copy_count(const struct history_item *due); // number of bits set in history_holders()
 
 #endif

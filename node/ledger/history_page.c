@@ -22,12 +22,13 @@ void history_page_free(struct history_page *page)
     if (!page)
         return;
     for (size_t i = 0; i < HISTORY_PAGE_BUCKETS; i++)
-        history_deinit(&page->buckets[i].gather);
+        history_deinit(&page->buckets[i].rows);
     free(page->ends);
     free(page);
 }
 
-// FNV-1a. Collisions are harmless: a node could only use one to hide rows that it could also withhold.
+// Adds `data` to an FNV-1a hash. Collisions are harmless: they can only hide rows that a node could withhold
+// anyway.
 static uint64_t mix(uint64_t hash, const void *data, size_t size)
 {
     for (const uint8_t *at = data; size--; at++)
@@ -64,14 +65,14 @@ static void add_end(struct history_page *page, struct history_page_end end)
     *SORTED_INSERT(page->ends, page->end_count, page->end_capacity, at) = end;
 }
 
-int64_t history_page_floor_ms(const struct history_page *page)
+int64_t history_page_cutoff_ms(const struct history_page *page)
 {
     return page->end_count == page->limit ? page->ends[page->limit - 1].at_ms : page->since_ms - 1;
 }
 
 bool history_page_is_crowded(const struct history_page *page)
 {
-    return page->end_count == page->limit && page->ends[0].at_ms == history_page_floor_ms(page);
+    return page->end_count == page->limit && page->ends[0].at_ms == history_page_cutoff_ms(page);
 }
 
 // An occurrence without a due time is dated by its first record. That record is kept however old it is;
@@ -81,24 +82,24 @@ void history_page_row(struct history_page *page, const struct event_row *row, co
     const struct ledger_occurrence *of = row_occurrence(row);
     int64_t last_ms = of->due_ms ? row_last_due_ms(row) : row_written_ms(row);
     bool is_inside =
-        of->due_ms <= page->until_ms && last_ms >= MAX_OF(page->since_ms, history_page_floor_ms(page));
+        of->due_ms <= page->until_ms && last_ms >= MAX_OF(page->since_ms, history_page_cutoff_ms(page));
     if (is_inside)
         add_end(page, (struct history_page_end){MIN_OF(last_ms, page->until_ms), hash_series(of)});
     if (is_inside || !of->due_ms)
-        history_row(&page->buckets[hash_job(of) % HISTORY_PAGE_BUCKETS].gather, row, source);
+        history_row(&page->buckets[hash_job(of) % HISTORY_PAGE_BUCKETS].rows, row, source);
 }
 
-static const struct history_due *top_of(const struct history_page_bucket *bucket)
+static const struct history_item *top_of(const struct history_page_bucket *bucket)
 {
-    return bucket->taken_count < bucket->gather.count ? &bucket->gather.items[bucket->taken_count] : NULL;
+    return bucket->next < bucket->rows.count ? &bucket->rows.items[bucket->next] : NULL;
 }
 
-const struct history_due *history_page_next(struct history_page *page)
+const struct history_item *history_page_next(struct history_page *page)
 {
     struct history_page_bucket *newest = NULL;
     for (struct history_page_bucket *bucket = page->buckets; bucket < page->buckets + HISTORY_PAGE_BUCKETS;
          bucket++)
         if (top_of(bucket) && (!newest || history_time_ms(top_of(bucket)) > history_time_ms(top_of(newest))))
             newest = bucket;
-    return newest ? &newest->gather.items[newest->taken_count++] : NULL;
+    return newest ? &newest->rows.items[newest->next++] : NULL;
 }

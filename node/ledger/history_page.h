@@ -16,12 +16,12 @@ enum { HISTORY_PAGE_BUCKETS = 64 };
 
 struct history_page_end { // the last due time of a record
     int64_t at_ms;
-    uint64_t series; // hash for deduplication: an end arrives from several nodes, as both claim and result
+    uint64_t series; // hash used to deduplicate copies from several nodes, and claims and results
 };
 
 struct history_page_bucket {
-    struct history gather;
-    size_t taken_count;
+    struct history rows;
+    size_t next;
 };
 
 struct history_page {
@@ -38,11 +38,11 @@ void history_page_free(struct history_page *page); // accepts NULL
 
 // Adds a claim, result or skip record, like history_row().
 void history_page_row(struct history_page *page, const struct event_row *row, const struct node_id *source);
-// Returns the time after which the page is complete. A value below since_ms means that the entire window is.
-int64_t history_page_floor_ms(const struct history_page *page);
+// Returns the time after which the page is complete. If it is below since_ms, the entire window is complete.
+int64_t history_page_cutoff_ms(const struct history_page *page);
 bool history_page_is_crowded(const struct history_page *page); // true if `limit` is too low for any page
 // Returns the next row from the sorted buckets, newest first, or NULL at the end. Its task rows follow it in
 // memory.
-const struct history_due *history_page_next(struct history_page *page);
+const struct history_item *history_page_next(struct history_page *page);
 
 #endif

@@ -2,12 +2,13 @@
 
 #include "node/calendar/due.h"
 #include "proto/base/ids.h"
+#include "proto/base/sorted.h"
 #include "proto/record/ledger.h"
 
 #include <stdlib.h>
 #include <string.h>
 
-static int compare_series(const struct history_due *a, const struct history_due *b)
+static int compare_series(const struct history_item *a, const struct history_item *b)
 {
     int order = strcmp(a->job, b->job);
     if (!order)
@@ -15,7 +16,7 @@ static int compare_series(const struct history_due *a, const struct history_due 
     return order ? order : attempts_key_compare_series(&a->key, &b->key);
 }
 
-static const char *reason_of(const struct history_due *due)
+static const char *reason_of(const struct history_item *due)
 {
     return due->reason ? due->reason : "";
 }
@@ -50,7 +51,8 @@ static uint64_t find_between(const struct series *series, int64_t after_ms, int6
     return (uint64_t)(until - before);
 }
 
-static bool find_series(const struct history_due *range, const struct due *trigger, struct series *ret_series)
+static bool find_series(const struct history_item *range, const struct due *trigger,
+                        struct series *ret_series)
 {
     int64_t length_ms = range->last_due_ms - range->key.due_ms, steps = (int64_t)range->count - 1;
     if (length_ms < 0 || steps > length_ms || (!trigger && length_ms % steps != 0))
@@ -61,14 +63,14 @@ static bool find_series(const struct history_due *range, const struct due *trigg
     return true;
 }
 
-static bool overlap(const struct history_due *a, const struct history_due *b)
+static bool overlap(const struct history_item *a, const struct history_item *b)
 {
     return a->key.due_ms <= b->last_due_ms && b->key.due_ms <= a->last_due_ms && compare_series(a, b) == 0;
 }
 
 // Returns true if row `a` takes precedence over the overlapping row `b`. A single due time beats a range;
 // then the higher status wins, then the earlier start, then the later end.
-static bool takes_precedence(const struct history_due *a, const struct history_due *b)
+static bool takes_precedence(const struct history_item *a, const struct history_item *b)
 {
     if ((a->count == 1) != (b->count == 1))
         return a->count == 1;
@@ -81,7 +83,7 @@ static bool takes_precedence(const struct history_due *a, const struct history_d
     return a->count > b->count;
 }
 
-static void raise_skip(struct history_due *single, const struct history_due *range)
+static void raise_skip(struct history_item *single, const struct history_item *range)
 {
     if (range->skip <= single->skip)
         return;
@@ -94,24 +96,18 @@ static void raise_skip(struct history_due *single, const struct history_due *ran
 }
 
 struct span {
-    int64_t first_ms, last_ms;
+    int64_t first_ms, last_ms; // first_ms must come first, for sorted_by_int64()
 };
-
-static int by_start(const void *a, const void *b)
-{
-    const struct span *left = a, *right = b;
-    return (left->first_ms > right->first_ms) - (left->first_ms < right->first_ms);
-}
 
 // Returns the spans within the range that rows of higher precedence cover, sorted by start. Single due times
 // among those rows inherit the range's skip status.
 static struct span *find_covered(struct history *history, size_t original_count,
-                                 const struct history_due *range, size_t *ret_count)
+                                 const struct history_item *range, size_t *ret_count)
 {
     struct span *covered = NULL;
     size_t count = 0, capacity = 0;
     for (size_t i = 0; i < original_count; i++) {
-        struct history_due *other = &history->items[i];
+        struct history_item *other = &history->items[i];
         if (other == range || !overlap(other, range) || !takes_precedence(other, range))
             continue;
         *APPEND(covered, count, capacity) = (struct span){other->key.due_ms, other->last_due_ms};
@@ -119,16 +115,16 @@ static struct span *find_covered(struct history *history, size_t original_count,
             raise_skip(other, range);
     }
     if (count)
-        qsort(covered, count, sizeof *covered, by_start);
+        qsort(covered, count, sizeof *covered, sorted_by_int64);
     *ret_count = count;
     return covered;
 }
 
-static void add_piece(struct history *history, const struct history_due *range, const struct span *span,
+static void add_piece(struct history *history, const struct history_item *range, const struct span *span,
                       uint64_t count)
 {
     assert(count > 0 && span->first_ms <= span->last_ms);
-    struct history_due *piece = APPEND(history->items, history->count, history->capacity);
+    struct history_item *piece = APPEND(history->items, history->count, history->capacity);
     *piece = *range;
     piece->reason = base_copy_text(reason_of(range));
     piece->key.due_ms = span->first_ms;
@@ -137,7 +133,7 @@ static void add_piece(struct history *history, const struct history_due *range, 
 }
 
 // Adds a row for each part of the range that lies between the covered spans.
-static void add_pieces(struct history *history, const struct history_due *range, const struct series *series,
+static void add_pieces(struct history *history, const struct history_item *range, const struct series *series,
                        const struct span *covered, size_t covered_count)
 {
     int64_t after_ms = range->key.due_ms - 1;
@@ -165,10 +161,10 @@ static void remove_marked(struct history *history)
 }
 
 // Returns true if a longer skip record contains this one, which happens when a growing range is rewritten.
-static bool is_contained(const struct history *history, const struct history_due *due)
+static bool is_contained(const struct history *history, const struct history_item *due)
 {
     for (size_t i = 0; !due->run_count && i < history->count; i++) {
-        const struct history_due *other = &history->items[i];
+        const struct history_item *other = &history->items[i];
         if (!other->run_count && other->count > due->count && other->skip >= due->skip &&
             other->key.due_ms <= due->key.due_ms && other->last_due_ms >= due->last_due_ms &&
             overlap(other, due) && hash_equal(&other->key.cause, &due->key.cause))
@@ -192,7 +188,7 @@ void history_split(struct history *history, history_find_trigger *find_trigger, 
     size_t original_count = history->count;
     AUTO_FREE bool *is_split = base_alloc(original_count + 1, sizeof *is_split);
     for (size_t i = 0; i < original_count; i++) {
-        const struct history_due range = history->items[i];
+        const struct history_item range = history->items[i];
         struct series series;
         size_t covered_count = 0;
         if (range.count == 1 || !find_series(&range, find_trigger(context, &range), &series))
@@ -209,7 +205,7 @@ void history_split(struct history *history, history_find_trigger *find_trigger, 
     remove_marked(history);
 }
 
-static void drop_runs(struct history_due *due)
+static void drop_runs(struct history_item *due)
 {
     for (size_t i = 0; i < due->run_count; i++)
         free(due->runs[i].reason);
@@ -219,7 +215,7 @@ static void drop_runs(struct history_due *due)
 }
 
 // Trims a row to the window and returns the number of due times left in it.
-static uint64_t clip(struct history_due *due, const struct due *trigger, int64_t after_ms, int64_t until_ms)
+static uint64_t clip(struct history_item *due, const struct due *trigger, int64_t after_ms, int64_t until_ms)
 {
     struct series series;
     if (!due->key.due_ms || (due->key.due_ms > after_ms && due->last_due_ms <= until_ms))
@@ -234,7 +230,7 @@ void history_clip(struct history *history, history_find_trigger *find_trigger, c
                   int64_t after_ms, int64_t until_ms)
 {
     for (size_t i = 0; i < history->count; i++) {
-        struct history_due *due = &history->items[i];
+        struct history_item *due = &history->items[i];
         due->count = clip(due, due->count > 1 ? find_trigger(context, due) : NULL, after_ms, until_ms);
         if (!due->count)
             drop_runs(due);
@@ -244,7 +240,7 @@ void history_clip(struct history *history, history_find_trigger *find_trigger, c
 
 void history_keep(struct history *history, history_filter *is_kept, const void *context)
 {
-    for (struct history_due *due = history->items; due && due < history->items + history->count; due++) {
+    for (struct history_item *due = history->items; due && due < history->items + history->count; due++) {
         if (is_kept(context, due))
             continue;
         due->count = 0;
@@ -257,12 +253,12 @@ void history_keep(struct history *history, history_filter *is_kept, const void *
 
 static int by_series(const void *a, const void *b)
 {
-    const struct history_due *left = a, *right = b;
+    const struct history_item *left = a, *right = b;
     int order = compare_series(left, right);
     return order ? order : attempts_key_compare(&left->key, &right->key);
 }
 
-static bool never_ran(const struct history_due *due)
+static bool never_ran(const struct history_item *due)
 {
     bool ran = due->skip == LEDGER_OPEN || due->count == 0 || !hash_is_zero(&due->key.cause) ||
                due->is_task || due->task_count;
@@ -271,7 +267,7 @@ static bool never_ran(const struct history_due *due)
     return !ran;
 }
 
-static int64_t step_ms(const struct history_due *range)
+static int64_t step_ms(const struct history_item *range)
 {
     return range->count > 1 ? (range->last_due_ms - range->key.due_ms) / ((int64_t)range->count - 1) : 0;
 }
@@ -283,7 +279,8 @@ static bool is_next(const struct due *trigger, int64_t after_ms, int64_t due_ms)
 }
 
 // Returns true if no due time lies between the end of `a` and the start of `b`.
-static bool are_adjacent(const struct history_due *a, const struct history_due *b, const struct due *trigger)
+static bool are_adjacent(const struct history_item *a, const struct history_item *b,
+                         const struct due *trigger)
 {
     int64_t last_ms = a->count > 1 ? a->last_due_ms : a->key.due_ms;
     if (trigger) // also check last_ms: a slow clock can produce due times from before the schedule
@@ -292,7 +289,7 @@ static bool are_adjacent(const struct history_due *a, const struct history_due *
     return step > 0 && b->key.due_ms - last_ms == step;
 }
 
-static void extend_range(struct history_due *range, struct history_due *due)
+static void extend_range(struct history_item *range, struct history_item *due)
 {
     assert(due->key.due_ms > range->key.due_ms); // the rows are sorted and adjacent
     range->last_due_ms = due->count > 1 ? due->last_due_ms : due->key.due_ms;
@@ -312,7 +309,7 @@ void history_merge(struct history *history, history_find_trigger *find_trigger, 
     history_sort(history); // marks fan-out runs and tasks, which must not be merged
     qsort(history->items, history->count, sizeof *history->items, by_series);
     for (size_t i = 1; i < history->count; i++) {
-        struct history_due *range = &history->items[kept], *due = &history->items[i];
+        struct history_item *range = &history->items[kept], *due = &history->items[i];
         bool can_merge = never_ran(range) && never_ran(due) && compare_series(range, due) == 0 &&
                          range->skip == due->skip && strcmp(reason_of(range), reason_of(due)) == 0 &&
                          are_adjacent(range, due, find_trigger(context, due));

@@ -32,7 +32,7 @@ bool retry_is_wanted(const struct definition *definition, uint32_t attempt, enum
 
 // Returns true if this is the last claim for its attempt number. Earlier claims were abandoned without
 // starting.
-static bool is_last_claim(const struct attempts_due *due, const struct attempts_entry *attempt)
+static bool is_last_claim(const struct attempts_row *due, const struct attempt *attempt)
 {
     for (size_t i = 0; i < due->attempt_count; i++)
         if (due->attempts[i].number == attempt->number && attempts_is_superseded(attempt, &due->attempts[i]))
@@ -41,13 +41,13 @@ static bool is_last_claim(const struct attempts_due *due, const struct attempts_
 }
 
 // Collects the nodes that died while running the occurrence. Returns true once there are two.
-static bool add_crashes(const struct attempts_due *due, const struct attempts_entry *lost, size_t *count,
+static bool add_crashes(const struct attempts_row *due, const struct attempt *lost, size_t *count,
                         struct retry_crashes *crashes)
 {
     uint32_t last = attempts_last_attempt(due);
     assert(*count < 2); // `ids` has a free slot
     for (size_t i = 0; i < due->attempt_count && *count < 2; i++) {
-        const struct attempts_entry *attempt = &due->attempts[i];
+        const struct attempt *attempt = &due->attempts[i];
         bool is_silent = attempt->status == LEDGER_OPEN && (attempt == lost || attempt->number < last);
         bool is_lost = (attempt->status == LEDGER_LOST && attempt->has_started) ||
                        (is_silent && is_last_claim(due, attempt));
@@ -59,19 +59,19 @@ static bool add_crashes(const struct attempts_due *due, const struct attempts_en
     return *count == 2;
 }
 
-bool retry_is_poison(const struct attempts_due *due, const struct attempts_entry *lost,
+bool retry_is_poison(const struct attempts_row *due, const struct attempt *lost,
                      struct retry_crashes *crashes)
 {
     size_t count = 0;
     return add_crashes(due, lost, &count, crashes);
 }
 
-bool retry_is_poison_job(const struct attempt_table *known, int64_t since_ms, struct retry_crashes *crashes)
+bool retry_is_poison_job(const struct attempt_table *table, int64_t since_ms, struct retry_crashes *crashes)
 {
     size_t count = 0;
-    for (size_t i = known->count; i-- > 0;) {
-        const struct attempts_due *due = &known->items[i];
-        const struct attempts_entry *lost = due->skip == LEDGER_LOST ? attempts_open_attempt(due) : NULL;
+    for (size_t i = table->count; i-- > 0;) {
+        const struct attempts_row *due = &table->items[i];
+        const struct attempt *lost = due->skip == LEDGER_LOST ? attempts_open_attempt(due) : NULL;
         if (due->status == LEDGER_OK)
             return false;
         if (due->settled_ms >= since_ms && add_crashes(due, lost, &count, crashes))
@@ -121,10 +121,10 @@ int64_t retry_wait_ms(const struct definition *definition, const struct attempts
 
 // Finds a claimed retry whose preceding attempt was already evicted from memory. The claim time stands in for
 // that attempt's end. It cannot have been lost, because a lost attempt stays open and is not evicted.
-static bool find_orphan_retry(const struct definition *definition, const struct attempts_due *due,
+static bool find_orphan_retry(const struct definition *definition, const struct attempts_row *due,
                               struct retry *ret)
 {
-    const struct attempts_entry *open = attempts_open_above(due, 1);
+    const struct attempt *open = attempts_open_above(due, 1);
     int64_t claimed_ms = INT64_MAX;
     if (!open)
         return false;
@@ -142,19 +142,19 @@ static bool find_orphan_retry(const struct definition *definition, const struct 
     return true;
 }
 
-bool retry_find(const struct definition *definition, const struct attempts_due *due, struct retry *ret)
+bool retry_find(const struct definition *definition, const struct attempts_row *due, struct retry *ret)
 {
-    const struct attempts_entry *ended = attempts_last_ended(due);
+    const struct attempt *ended = attempts_last_ended(due);
     if (due->skip != LEDGER_OPEN || due->status == LEDGER_OK)
         return false;
     if (!ended)
         return find_orphan_retry(definition, due, ret);
-    const struct attempts_entry *open = attempts_open_above(due, ended->number);
+    const struct attempt *open = attempts_open_above(due, ended->number);
     bool is_fanout =
-        definition->parts.kind && node_id_is_zero(&due->key.target); // only its tasks are retried
-    int64_t ended_ms = open ? INT64_MAX : ended->ended_ms;           // a claimed retry ignores retry_since
+        definition->fanout.kind && node_id_is_zero(&due->key.target); // only its tasks are retried
+    int64_t ended_ms = open ? INT64_MAX : ended->ended_ms;            // a claimed retry ignores retry_since
     bool is_wanted = !is_fanout && retry_is_wanted(definition, ended->number, ended->status, ended_ms);
-    if (!is_wanted && !(open && definition->parts.kind == SPREAD_ROLLING))
+    if (!is_wanted && !(open && definition->fanout.kind == SPREAD_ROLLING))
         return false;
     int64_t wait_ms = is_wanted ? retry_wait_ms(definition, &due->key, ended->number, ended->status) : 0;
     *ret = (struct retry){.attempt = open ? open->number : ended->number + 1,

@@ -11,16 +11,16 @@
 
 struct definition;
 struct attempt_table;
-struct attempts_due;
+struct attempts_row;
 struct attempts_key;
 
-enum { RETRY_PAUSE_MS = 3600 * 1000 }; // quarantine for a job during which two nodes died
+enum { RETRY_PAUSE_MS = 3600 * 1000 }; // how long a job is skipped after two nodes died while running it
 
 struct retry {
-    uint32_t attempt;                  // number of the next attempt
-    int64_t since_ms;                  // wall time at which the backoff started
-    int64_t start_ms;                  // earliest wall time at which the attempt may start
-    const struct attempts_entry *open; // the attempt if it is already claimed, otherwise NULL
+    uint32_t attempt;           // number of the next attempt
+    int64_t since_ms;           // wall time at which the backoff started
+    int64_t start_ms;           // earliest wall time at which the attempt may start
+    const struct attempt *open; // the attempt if it is already claimed, otherwise NULL
 };
 
 // Returns the maximum number of attempts per occurrence, including reruns of lost attempts.
@@ -37,21 +37,21 @@ int64_t retry_wait_ms(const struct definition *definition, const struct attempts
                       enum ledger_status status);
 // Finds the occurrence's next retry. Returns false if there is none; a first attempt is not a retry. In a
 // stopped or resumed rollout (rollout.h) a claimed attempt counts even if the policy wants no retry.
-bool retry_find(const struct definition *definition, const struct attempts_due *due, struct retry *ret);
+bool retry_find(const struct definition *definition, const struct attempts_row *due, struct retry *ret);
 
 struct retry_crashes {
-    // Optional check that rejects a ledger claim that the executor died, since any node can write such a
-    // record.
-    bool (*is_refuted)(const void *context, const struct attempts_entry *attempt);
+    // Optional callback that returns true if the attempt's executor did not really die. Any node can write a
+    // record that says it did.
+    bool (*is_refuted)(const void *context, const struct attempt *attempt);
     const void *context;
     struct node_id ids[2]; // output: the two nodes that died
 };
 
 // Poison-job guard: returns true if two nodes died while running this occurrence, so that no third should
 // try. `lost` is an open attempt that should be treated as lost, or NULL.
-bool retry_is_poison(const struct attempts_due *due, const struct attempts_entry *lost,
+bool retry_is_poison(const struct attempts_row *due, const struct attempt *lost,
                      struct retry_crashes *crashes);
 // Like retry_is_poison(), across all occurrences settled since `since_ms` and after the last success.
-bool retry_is_poison_job(const struct attempt_table *known, int64_t since_ms, struct retry_crashes *crashes);
+bool retry_is_poison_job(const struct attempt_table *table, int64_t since_ms, struct retry_crashes *crashes);
 
 #endif

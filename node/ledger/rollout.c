@@ -3,18 +3,18 @@
 #include "node/ledger/retry.h"
 #include "proto/record/definition.h"
 
-static bool is_open(const struct definition *definition, const struct attempts_due *task)
+static bool is_open(const struct definition *definition, const struct attempts_row *task)
 {
     struct retry retry;
     return task->status == LEDGER_OPEN || retry_find(definition, task, &retry);
 }
 
-static bool has_failed(const struct attempts_due *task)
+static bool has_failed(const struct attempts_row *task)
 {
     return ledger_status_is(task->status, LEDGER_IS_FAILURE) || task->status == LEDGER_DENIED;
 }
 
-static int64_t last_claimed_ms(const struct attempts_due *task)
+static int64_t last_claimed_ms(const struct attempts_row *task)
 {
     int64_t claimed_ms = 0;
     for (size_t i = 0; i < task->attempt_count; i++)
@@ -23,21 +23,21 @@ static int64_t last_claimed_ms(const struct attempts_due *task)
 }
 
 // Returns true if the task was last claimed before the last stop. Both times come from owners' clocks.
-static bool is_before_stop(const struct attempts_due *parent, const struct attempts_due *task)
+static bool is_before_stop(const struct attempts_row *parent, const struct attempts_row *task)
 {
-    const struct attempts_entry *stop = attempts_last_ended(parent);
+    const struct attempt *stop = attempts_last_ended(parent);
     return stop && last_claimed_ms(task) <= stop->ended_ms;
 }
 
-bool rollout_must_repeat(const struct definition *definition, const struct attempts_due *parent,
-                         const struct attempts_due *task)
+bool rollout_must_repeat(const struct definition *definition, const struct attempts_row *parent,
+                         const struct attempts_row *task)
 {
     return has_failed(task) && task->skip == LEDGER_OPEN && is_before_stop(parent, task) &&
            !is_open(definition, task) && attempts_last_attempt(task) < LIMIT_ATTEMPT_MAX;
 }
 
-static void count_end(struct rollout *rollout, const struct attempts_due *parent,
-                      const struct attempts_due *task)
+static void count_end(struct rollout *rollout, const struct attempts_row *parent,
+                      const struct attempts_row *task)
 {
     bool is_fresh = !is_before_stop(parent, task);
     if (task->status != LEDGER_OK && !has_failed(task)) {
@@ -52,14 +52,14 @@ static void count_end(struct rollout *rollout, const struct attempts_due *parent
         rollout->ended_ms = MAX_OF(rollout->ended_ms, task->settled_ms);
 }
 
-struct rollout rollout_of(const struct attempt_table *known, const struct definition *definition,
-                          const struct attempts_due *parent)
+struct rollout rollout_of(const struct attempt_table *table, const struct definition *definition,
+                          const struct attempts_row *parent)
 {
     struct rollout rollout = {0};
-    for (const struct attempts_due *task = NULL; (task = attempts_next_task(known, &parent->key, task));) {
+    for (const struct attempts_row *task = NULL; (task = attempts_next_task(table, &parent->key, task));) {
         int64_t claimed_ms = last_claimed_ms(task);
-        if (claimed_ms && (!rollout.begun_ms || claimed_ms < rollout.begun_ms))
-            rollout.begun_ms = claimed_ms;
+        if (claimed_ms && (!rollout.started_ms || claimed_ms < rollout.started_ms))
+            rollout.started_ms = claimed_ms;
         rollout.claimed_ms = MAX_OF(rollout.claimed_ms, claimed_ms);
         if (is_open(definition, task))
             rollout.open_count++;
@@ -69,9 +69,9 @@ struct rollout rollout_of(const struct attempt_table *known, const struct defini
     return rollout;
 }
 
-bool rollout_is_stopped(const struct attempts_due *parent, int64_t resumed_ms)
+bool rollout_is_stopped(const struct attempts_row *parent, int64_t resumed_ms)
 {
-    const struct attempts_entry *stop = attempts_last_ended(parent);
+    const struct attempt *stop = attempts_last_ended(parent);
     return stop && resumed_ms <= stop->ended_ms;
 }
 

@@ -39,7 +39,7 @@ int row_list_decode(const struct envelope *envelope, struct arena *arena, struct
 // Copies item `index` into `row`, leaving the fields that describe the record unchanged.
 void row_list_get(const struct row_list *list, size_t index, struct event_row *row);
 
-const char *row_job(const struct event_row *row);                            // not valid for output segments
+const char *row_job(const struct event_row *row); // must not be called for an output segment
 const struct ledger_occurrence *row_occurrence(const struct event_row *row); // NULL for a cursor
 int64_t row_last_due_ms(const struct event_row *row); // the last due time that the row covers
 // Returns the wall time at which the row was written, by its writer's clock. Also works for output segments.

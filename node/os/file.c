@@ -6,14 +6,15 @@
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 int file_read(int file, size_t size_max, struct buffer *out)
 {
-    uint8_t part[16 * 1024];
+    uint8_t chunk[16 * 1024];
     ssize_t size = 0;
-    while (out->size <= size_max && (size = read(file, part, sizeof part)) > 0)
-        buffer_add(out, part, (size_t)size);
+    while (out->size <= size_max && (size = read(file, chunk, sizeof chunk)) > 0)
+        buffer_add(out, chunk, (size_t)size);
     return size < 0 ? -errno : 0;
 }
 
@@ -54,9 +55,23 @@ bool file_exists(int directory, const char *name)
     return fstatat(directory, name, &status, AT_SYMLINK_NOFOLLOW) == 0;
 }
 
-int file_open_memfd(struct bytes content, bool is_kept_in_exec)
+void file_close_fd(int *fd)
 {
-    int file = memfd_create("katydid", is_kept_in_exec ? 0 : MFD_CLOEXEC);
+    if (*fd >= 0)
+        close(*fd);
+    *fd = -1;
+}
+
+void file_close_from(int first)
+{
+    if (syscall(SYS_close_range, (unsigned)first, ~0u, 0u) != 0)
+        for (long fd = sysconf(_SC_OPEN_MAX); fd-- > first;)
+            close((int)fd);
+}
+
+int file_open_memfd(struct bytes content, bool survives_exec)
+{
+    int file = memfd_create("katydid", survives_exec ? 0 : MFD_CLOEXEC);
     if (file >= 0 && content.size && pwrite(file, content.data, content.size, 0) != (ssize_t)content.size) {
         close(file);
         return -1;
@@ -66,13 +81,13 @@ int file_open_memfd(struct bytes content, bool is_kept_in_exec)
 
 int file_make_parents(const char *path, mode_t mode)
 {
-    char above[PATH_MAX];
-    if (strlen(path) >= sizeof above)
+    char parent[PATH_MAX];
+    if (strlen(path) >= sizeof parent)
         return -ENAMETOOLONG;
-    strcpy(above, path);
-    for (char *slash = strchr(above + 1, '/'); slash; slash = strchr(slash + 1, '/')) {
+    strcpy(parent, path);
+    for (char *slash = strchr(parent + 1, '/'); slash; slash = strchr(slash + 1, '/')) {
         *slash = '\0';
-        if (mkdir(above, mode) != 0 && errno != EEXIST)
+        if (mkdir(parent, mode) != 0 && errno != EEXIST)
             return -errno;
         *slash = '/';
     }

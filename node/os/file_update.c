@@ -10,7 +10,7 @@
 #include "node/os/clock.h"
 #include "node/os/file.h"
 
-// Length of `path` up to and including its last slash.
+// Returns the length of `path` up to and including its last slash.
 static int parent_size(const char *path)
 {
     const char *slash = strrchr(path, '/');

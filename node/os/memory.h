@@ -13,6 +13,6 @@
 void memory_prepare(void); // tunes malloc; call at startup, before creating threads
 // Returns free heap memory to the kernel. Thread-safe. Call it after a burst of work, not periodically.
 void memory_trim(void);
-void memory_beat(void); // call once per second from the main thread
+void memory_tick(void); // releases unused code and stack pages; call every second on the main thread
 
 #endif

@@ -14,15 +14,10 @@
 
 static const char *prefix_of(enum effect_level level, bool for_journal)
 {
-    switch (level) {
-    case EFFECT_ERROR:
-        return for_journal ? "<3>" : "error: ";
-    case EFFECT_WARNING:
-        return for_journal ? "<4>" : "warning: ";
-    case EFFECT_INFO:
-        return for_journal ? "<6>" : "";
-    }
-    return "";
+    static const char *const LEVELS[] = {
+        [EFFECT_ERROR] = "<3>", [EFFECT_WARNING] = "<4>", [EFFECT_INFO] = "<6>"};
+    static const char *const WORDS[] = {[EFFECT_ERROR] = "error: ", [EFFECT_WARNING] = "warning: "};
+    return for_journal ? TEXT_AT(LEVELS, level, "") : TEXT_AT(WORDS, level, "");
 }
 
 // Returns the length of the UTF-8 sequence at `text`, or 0 if it is invalid or a control character (C0, C1,
@@ -93,7 +88,7 @@ static bool write_line(const char *line, size_t size)
     return written >= 0 || errno != EAGAIN; // other errors are ignored: there is nowhere to report them
 }
 
-void process_log_log(enum effect_level level, const char *format, ...)
+void process_log(enum effect_level level, const char *format, ...)
 {
     static _Atomic unsigned dropped; // atomic because several threads log
     char text[PROCESS_LOG_SIZE_MAX], line[PROCESS_LOG_SIZE_MAX];
@@ -108,7 +103,7 @@ void process_log_log(enum effect_level level, const char *format, ...)
     }
 }
 
-void process_log_service(const char *state)
+void process_log_notify(const char *state)
 {
     struct sockaddr_un address = {.sun_family = AF_UNIX};
     const char *name = getenv("NOTIFY_SOCKET");

@@ -17,10 +17,10 @@ enum { PROCESS_LOG_SIZE_MAX = 2048 }; // longer lines are truncated
 // startup; child processes inherit the setting.
 void process_log_prepare(void);
 
-void process_log_log(enum effect_level level, const char *format, ...) PRINTF_LIKE(2, 3);
+void process_log(enum effect_level level, const char *format, ...) PRINTF_LIKE(2, 3);
 // Sends "READY=1" or "STOPPING=1" to the service manager, like sd_notify(3). Does nothing unless
 // $NOTIFY_SOCKET holds a socket path or abstract name.
-void process_log_service(const char *state);
+void process_log_notify(const char *state);
 
 // Formats one log line, including the newline. Returns its length.
 size_t process_log_format(enum effect_level level, bool for_journal, const char *text,

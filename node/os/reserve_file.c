@@ -8,15 +8,8 @@
 bool reserve_file_exists(int directory)
 {
     struct stat status;
-    return fstatat(directory, RESERVE_FILE_FILE, &status, AT_SYMLINK_NOFOLLOW) == 0 &&
+    return fstatat(directory, RESERVE_FILE_NAME, &status, AT_SYMLINK_NOFOLLOW) == 0 &&
            status.st_size == RESERVE_FILE_SIZE;
-}
-
-static bool has_space(int directory)
-{
-    struct statvfs disk;
-    return fstatvfs(directory, &disk) == 0 &&
-           (uint64_t)disk.f_bavail * disk.f_frsize > (uint64_t)RESERVE_FILE_FREE_MIN;
 }
 
 // Fills the file with pseudo-random bytes, so that a compressing file system cannot shrink it.
@@ -35,12 +28,13 @@ static bool fill(int file)
 
 bool reserve_file_make(int directory)
 {
+    struct statvfs disk;
     if (reserve_file_exists(directory))
         return true;
-    if (!has_space(directory))
+    if (fstatvfs(directory, &disk) != 0 || (uint64_t)disk.f_bavail * disk.f_frsize <= RESERVE_FILE_FREE_MIN)
         return false;
     int file =
-        openat(directory, RESERVE_FILE_FILE, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, 0600);
+        openat(directory, RESERVE_FILE_NAME, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, 0600);
     if (file < 0)
         return false;
     bool is_filled = fill(file);
@@ -52,5 +46,5 @@ bool reserve_file_make(int directory)
 
 void reserve_file_remove(int directory)
 {
-    unlinkat(directory, RESERVE_FILE_FILE, 0);
+    unlinkat(directory, RESERVE_FILE_NAME, 0);
 }

@@ -7,7 +7,7 @@
 
 #include "proto/base/base.h"
 
-#define RESERVE_FILE_FILE "ballast"
+#define RESERVE_FILE_NAME "ballast"
 
 enum {
     RESERVE_FILE_SIZE = 1024 * 1024,

@@ -1,8 +1,8 @@
 #include "node/os/sleep_gap.h"
 
-uint64_t gap_until_ms(const uv_timer_t *beat)
+uint64_t gap_until_ms(const uv_timer_t *heartbeat)
 {
-    return uv_timer_get_due_in(beat);
+    return uv_timer_get_due_in(heartbeat);
 }
 
 void gap_sleep(struct gap *gap, uint64_t wake_ns)
@@ -21,7 +21,7 @@ uint64_t gap_wake(struct gap *gap, uint64_t boottime_ns)
     return late_ns / 1000000;
 }
 
-void gap_work(struct gap *gap, uint64_t computed_ns)
+void gap_work(struct gap *gap, uint64_t cpu_ns)
 {
-    gap->wake_ns += computed_ns;
+    gap->wake_ns += cpu_ns;
 }

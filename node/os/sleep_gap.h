@@ -18,14 +18,14 @@ struct gap {
 
 // Returns the time until the heartbeat timer fires, which bounds the loop's sleep. uv_backend_timeout is
 // unsuitable: since libuv 1.43 it returns 0 if a descriptor was started or stopped since the last sleep.
-uint64_t gap_until_ms(const uv_timer_t *beat);
+uint64_t gap_until_ms(const uv_timer_t *heartbeat);
 // Records that the loop is about to sleep until `wake_ns` at the latest.
 void gap_sleep(struct gap *gap, uint64_t wake_ns);
 // Returns how many ms late the loop is, relative to the planned wake-up or, if it has not slept since, to the
 // previous call. Call before handling each event.
 uint64_t gap_wake(struct gap *gap, uint64_t boottime_ns);
-// Excludes `computed_ns` of CPU time from the next gap, so that slow processing is not mistaken for a
+// Postpones the planned wake-up by `cpu_ns` of CPU time, so that slow processing is not mistaken for a
 // suspend.
-void gap_work(struct gap *gap, uint64_t computed_ns);
+void gap_work(struct gap *gap, uint64_t cpu_ns);
 
 #endif

@@ -8,34 +8,34 @@
 
 enum { HOST_NAME_SIZE = 256 };
 
-void socket_from_address(const struct address *address, struct sockaddr_storage *ret_system)
+void socket_from_address(const struct address *address, struct sockaddr_storage *ret_sockaddr)
 {
-    memset(ret_system, 0, sizeof *ret_system);
+    memset(ret_sockaddr, 0, sizeof *ret_sockaddr);
     if (address->ip_size == 4) {
-        struct sockaddr_in *in = (struct sockaddr_in *)ret_system;
+        struct sockaddr_in *in = (struct sockaddr_in *)ret_sockaddr;
         in->sin_family = AF_INET;
         in->sin_port = htons(address->port);
         memcpy(&in->sin_addr, address->ip, 4);
         return;
     }
-    struct sockaddr_in6 *in6 = (struct sockaddr_in6 *)ret_system;
+    struct sockaddr_in6 *in6 = (struct sockaddr_in6 *)ret_sockaddr;
     in6->sin6_family = AF_INET6;
     in6->sin6_port = htons(address->port);
     memcpy(&in6->sin6_addr, address->ip, 16);
 }
 
-bool socket_to_address(const struct sockaddr *system, struct address *ret_address)
+bool socket_to_address(const struct sockaddr *sockaddr, struct address *ret_address)
 {
     struct address address = {0};
-    if (system->sa_family == AF_INET) {
+    if (sockaddr->sa_family == AF_INET) {
         struct sockaddr_in in;
-        memcpy(&in, system, sizeof in);
+        memcpy(&in, sockaddr, sizeof in);
         address.ip_size = 4;
         address.port = ntohs(in.sin_port);
         memcpy(address.ip, &in.sin_addr, 4);
-    } else if (system->sa_family == AF_INET6) {
+    } else if (sockaddr->sa_family == AF_INET6) {
         struct sockaddr_in6 in6;
-        memcpy(&in6, system, sizeof in6);
+        memcpy(&in6, sockaddr, sizeof in6);
         bool is_mapped = IN6_IS_ADDR_V4MAPPED(&in6.sin6_addr);
         address.ip_size = is_mapped ? 4 : 16;
         address.port = ntohs(in6.sin6_port);
@@ -84,9 +84,9 @@ bool socket_is_endpoint(const char *text, uint16_t port)
     return address_parse(text, port, &address) || split(text, name, &port);
 }
 
-bool socket_look_up(const char *text, uint16_t port, struct socket_lookup *ret)
+bool socket_resolve(const char *text, uint16_t port, struct socket_lookup *ret)
 {
-    const struct addrinfo wanted = {.ai_socktype = SOCK_DGRAM, .ai_flags = AI_ADDRCONFIG};
+    const struct addrinfo hints = {.ai_socktype = SOCK_DGRAM, .ai_flags = AI_ADDRCONFIG};
     struct addrinfo *found = NULL;
     char name[HOST_NAME_SIZE];
     *ret = (struct socket_lookup){0};
@@ -94,16 +94,16 @@ bool socket_look_up(const char *text, uint16_t port, struct socket_lookup *ret)
     if (ret->count)
         return true;
     if (!split(text, name, &port)) {
-        ret->why = "is not a valid host name or address";
+        ret->why = "not a valid host name or address";
         return false;
     }
-    int error = getaddrinfo(name, NULL, &wanted, &found);
+    int error = getaddrinfo(name, NULL, &hints, &found);
     for (const struct addrinfo *item = found; item && ret->count < COUNT_OF(ret->addresses);
          item = item->ai_next)
         if (socket_to_address(item->ai_addr, &ret->addresses[ret->count]))
             ret->addresses[ret->count++].port = port;
     if (!error)
         freeaddrinfo(found);
-    ret->why = error ? gai_strerror(error) : ret->count ? NULL : "has no address";
+    ret->why = error ? gai_strerror(error) : ret->count ? NULL : "no address found";
     return ret->count > 0;
 }

@@ -8,11 +8,11 @@
 
 enum { SOCKET_PORT_DEFAULT = 5289 }; // peer port, for both UDP and TCP
 
-void socket_from_address(const struct address *address, struct sockaddr_storage *ret_system);
+void socket_from_address(const struct address *address, struct sockaddr_storage *ret_sockaddr);
 // Converts a sockaddr. Returns false unless it is IPv4 or IPv6. An IPv4-mapped IPv6 address becomes IPv4.
-bool socket_to_address(const struct sockaddr *system, struct address *ret_address) WARN_UNUSED;
-bool socket_is_wildcard(const struct address *address); // 0.0.0.0 or ::
-bool socket_is_local(const struct address *address);    // loopback or link-local, so not worth advertising
+bool socket_to_address(const struct sockaddr *sockaddr, struct address *ret_address) WARN_UNUSED;
+bool socket_is_wildcard(const struct address *address); // true for 0.0.0.0 and ::
+bool socket_is_local(const struct address *address);    // true for loopback and link-local addresses
 
 struct socket_lookup {
     struct address addresses[LIMIT_ADDRESS_COUNT_MAX];
@@ -24,6 +24,6 @@ struct socket_lookup {
 // "nas.lan:5289". `port` is the default port.
 bool socket_is_endpoint(const char *text, uint16_t port) WARN_UNUSED;
 // Resolves HOST[:PORT], blocking as long as DNS takes. Returns false and sets `ret->why` on failure.
-bool socket_look_up(const char *text, uint16_t port, struct socket_lookup *ret) WARN_UNUSED;
+bool socket_resolve(const char *text, uint16_t port, struct socket_lookup *ret) WARN_UNUSED;
 
 #endif

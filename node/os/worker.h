@@ -11,8 +11,8 @@
 
 struct worker {
     pthread_mutex_t mutex;  // guards reference_count and the shared state
-    pthread_cond_t change;  // signalled by the users when the shared state changes
-    size_t reference_count; // the creator, plus one for each thread
+    pthread_cond_t change;  // signalled when the shared state changes
+    size_t reference_count; // one for the creator, plus one for each thread
 };
 
 void worker_init(struct worker *worker); // the caller holds the first reference

@@ -4,10 +4,10 @@
 import { useEffect, useState } from "preact/hooks";
 import { ask } from "./api.js";
 import { useLoad } from "./live.js";
-import { LoadState, Lines, Section } from "./parts.jsx";
-import { Outcome, ReadOnly, useOperator, useSigning } from "./person.jsx";
+import { LoadState, Lines, Section } from "./components.jsx";
+import { Outcome, ReadOnly, useOperator, useSigning } from "./operator.jsx";
 import { linkTo } from "./route.js";
-import { shortJob } from "./words.js";
+import { shortJob } from "./format.js";
 
 const TYPING_MS = 300;
 const NEW = { version: "", conflicts: [], text: "katydid: 1\njobs:\n  hello:\n    every: 1h\n    user: nobody\n    shell: date\n" };
@@ -42,7 +42,7 @@ const Conflicts = ({ conflicts, onSelect }) => conflicts.map(({ text, by }) => (
     </Section>
 ));
 
-function Editor({ job, stored, person, onSigned, signing }) {
+function Editor({ job, stored, session, onSigned, signing }) {
     const [draft, setDraft] = useState(drafts.get(job) ?? { text: stored.text, version: stored.version });
     const check = useCheck(draft), { answer } = check, hasConflicts = stored.conflicts.length > 0;
     const change = (text, version = draft.version) => {
@@ -76,9 +76,9 @@ function Editor({ job, stored, person, onSigned, signing }) {
                     {answer?.diff && <Lines class="difference" text={answer.diff} toneOf={toneOfLine} />}
                     {answer?.is_fine && !answer.diff && <p class="quiet">{hasConflicts ? "Signing keeps this version and resolves the conflict." : "No changes."}</p>}
                     <div class="tools">
-                        {person.canSign && (
+                        {session.canSign && (
                             <button class="primary" onClick={sign} disabled={!(check.isCurrent && answer?.is_fine && (answer.diff || hasConflicts))}>
-                                Sign as {person.operator}
+                                Sign as {session.operator}
                             </button>
                         )}
                         {drafts.has(job) && <button onClick={() => change(stored.text, stored.version)}>Discard changes</button>}
@@ -91,16 +91,16 @@ function Editor({ job, stored, person, onSigned, signing }) {
 }
 
 export function Edit({ route }) {
-    const job = shortJob(route.subject), person = useOperator();
+    const job = shortJob(route.subject), session = useOperator();
     const [round, setRound] = useState(0), signing = useSigning();
     const load = async (signal) => (job ? ask("/person/job", { job }, { signal }) : NEW);
-    const asked = useLoad(person?.isServed && `${job} ${round}`, load, { on: (kind, data) => kind === "job" && data.name === job, everyMs: 60000 });
+    const asked = useLoad(session?.isServed && `${job} ${round}`, load, { on: (kind, data) => kind === "job" && data.name === job, everyMs: 60000 });
     return (
         <>
             <h1>{job ? <>Edit <a href={linkTo("jobs", job)}>{job}</a></> : "New job"}</h1>
-            {!person?.canSign && <ReadOnly person={person} command={job ? `katydid edit ${job}` : "katydid add"} />}
-            {(!person || person.isServed) && <LoadState of={asked} />}
-            {asked.answer && <Editor key={round} job={job} stored={asked.answer} person={person} signing={signing} onSigned={() => setRound(round + 1)} />}
+            {!session?.canSign && <ReadOnly session={session} command={job ? `katydid edit ${job}` : "katydid add"} />}
+            {(!session || session.isServed) && <LoadState of={asked} />}
+            {asked.answer && <Editor key={round} job={job} stored={asked.answer} session={session} signing={signing} onSigned={() => setRound(round + 1)} />}
         </>
     );
 }

@@ -1,9 +1,9 @@
 // findings.jsx - problems that need attention, as listed by `katydid status`, each with a link to its job or node.
 import { itemsOf } from "./api.js";
 import { useQuery } from "./live.js";
-import { Linked, NodeLink, Relative } from "./parts.jsx";
+import { Linked, NodeLink, Relative } from "./components.jsx";
 import { linkTo, linkToRun } from "./route.js";
-import { count, isFailure, number, some } from "./words.js";
+import { count, isFailure, number, some } from "./format.js";
 
 const OFFLINE_COUNT_MAX = 3, JOB_COUNT = 5;
 

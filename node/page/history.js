@@ -5,7 +5,7 @@
 import { ask, itemsOf, runsWithTasks } from "./api.js";
 import { getGapMs, listen, nowMs } from "./live.js";
 import { loadRetries } from "./retries.js";
-import { outcomeOf, toneOf } from "./words.js";
+import { outcomeOf, toneOf } from "./format.js";
 
 // Bit flags that say how a run is drawn. Where runs overlap, the highest of the first five flags wins.
 export const QUIET = 1, GOOD = 2, BUSY = 4, WARN = 8, BAD = 16, DUPLICATE = 32, LATE = 64;

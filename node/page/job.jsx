@@ -2,12 +2,12 @@
 import { useState } from "preact/hooks";
 import { itemsOf, queueEntriesOf } from "./api.js";
 import { kinds, nowMs, useQuery } from "./live.js";
-import { LoadState, Facts, Lines, NodeLink, Relative, Section, Sentence, State } from "./parts.jsx";
-import { Outcome, ReadOnly, useOperator, useSigning } from "./person.jsx";
+import { LoadState, Facts, Lines, NodeLink, Relative, Section, Sentence, State } from "./components.jsx";
+import { Outcome, ReadOnly, useOperator, useSigning } from "./operator.jsx";
 import { QUEUE_LIMIT } from "./retries.js";
 import { linkTo } from "./route.js";
 import { RUN_FIELDS, RunTable, Strip, runsOf } from "./rows.jsx";
-import { shortJob, time } from "./words.js";
+import { shortJob, time } from "./format.js";
 
 const RUN_COUNT = 25;
 const FIELDS = "name,version,when_text,where_text,owner,keepers,paused,next_times,last,problem,needs_attention,conflict_count";
@@ -27,9 +27,9 @@ export function JobState({ job, running }) {
 }
 
 function Actions({ job }) {
-    const person = useOperator(), signing = useSigning(), { name } = job;
+    const session = useOperator(), signing = useSigning(), { name } = job;
     const act = (action, done) => () => signing.sign(action, { job: job.name }, done);
-    if (!person?.canSign) return <ReadOnly person={person} command={`katydid edit ${name}`} />;
+    if (!session?.canSign) return <ReadOnly session={session} command={`katydid edit ${name}`} />;
     return (
         <>
             <div class="tools">
@@ -80,7 +80,7 @@ const nextTimes = ({ next_times }) =>
     next_times?.map(Date.parse).map((atMs) => <div>{time(atMs, nowMs())} <span class="quiet"><Relative atMs={atMs} /></span></div>);
 
 export function Job({ subject }) {
-    const name = shortJob(subject), person = useOperator(), running = useRunning(name);
+    const name = shortJob(subject), session = useOperator(), running = useRunning(name);
     const refresh = { on: (kind, data) => kind === "member" || (data?.job ?? data?.name) === name, everyMs: 5000 };
     const asked = useQuery("/v1/job", { job: name, fields: FIELDS }, refresh);
     const history = useQuery("/v1/runs", { job: name, limit: RUN_COUNT, fields: RUN_FIELDS }, refresh);
@@ -116,7 +116,7 @@ export function Job({ subject }) {
                         <LoadState of={history} />
                     </Section>
                 )}
-                {job && person?.isServed && <Definition job={job} />}
+                {job && session?.isServed && <Definition job={job} />}
             </div>
         </>
     );

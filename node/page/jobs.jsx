@@ -4,12 +4,12 @@ import { useEffect } from "preact/hooks";
 import { itemsOf } from "./api.js";
 import { Job, JobState, useRunning } from "./job.jsx";
 import { kinds, useQuery } from "./live.js";
-import { NoJobs } from "./now.jsx";
-import { LoadState, JobLink, NodeLink, Relative, Search, Sentence, State, Table } from "./parts.jsx";
-import { useOperator } from "./person.jsx";
+import { NoJobs } from "./overview.jsx";
+import { LoadState, JobLink, NodeLink, Relative, Search, Sentence, State, Table } from "./components.jsx";
+import { useOperator } from "./operator.jsx";
 import { go, linkTo, replace } from "./route.js";
 import { JobStrip } from "./rows.jsx";
-import { count, number } from "./words.js";
+import { count, number } from "./format.js";
 
 const PAGE_COUNT = 50;
 const FIELDS = "name,when_text,where_text,owner,paused,next,last,problem,conflict_count,job_count,match_count";
@@ -38,13 +38,13 @@ function List({ query: { search = "", show = "", node = "", after = "" } }) {
         { on: kinds("run", "job", "member"), everyMs: 5000, keeps: true });
     const found = itemsOf(asked.answer, "job"), jobs = found.slice(0, PAGE_COUNT), [tally] = itemsOf(asked.answer, "tally");
     const link = (change) => linkTo("jobs", "", { search, show, node, ...change });
-    const person = useOperator(), running = useRunning(), isFiltered = search || show || node;
+    const session = useOperator(), running = useRunning(), isFiltered = search || show || node;
     useEffect(() => void scrollTo(0, 0), [after]);
     return (
         <>
             <div class="heading">
                 <h1>Jobs {tally && <small>{isFiltered && `${number(tally.match_count)} of `}{number(tally.job_count)}</small>}</h1>
-                {person?.canSign && <a class="button" href={linkTo("edit")}>New job</a>}
+                {session?.canSign && <a class="button" href={linkTo("edit")}>New job</a>}
             </div>
             <div class="tools">
                 <Search label="Search jobs" value={search} onChange={(text) => replace(link({ search: text }))} />

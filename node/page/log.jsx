@@ -1,8 +1,8 @@
 // log.jsx - live output of a run. Output is untrusted and unbounded, so only its tail is kept, and shown as plain text.
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { bytesOf, stream } from "./api.js";
-import { Section, Sentence } from "./parts.jsx";
-import { size, some } from "./words.js";
+import { Section, Sentence } from "./components.jsx";
+import { size, some } from "./format.js";
 
 const CHAR_COUNT_MAX = 200000, PIECE_COUNT_MAX = 2000;
 const SHOW_GAP_MS = 60, RETRY_MS = 3000;

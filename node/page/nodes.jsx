@@ -2,10 +2,10 @@
 import { itemsOf } from "./api.js";
 import { Findings } from "./findings.jsx";
 import { kinds, useQuery } from "./live.js";
-import { LoadState, Facts, JobLink, NodeLink, Search, Section, State, Table } from "./parts.jsx";
+import { LoadState, Facts, JobLink, NodeLink, Search, Section, State, Table } from "./components.jsx";
 import { linkTo, replace } from "./route.js";
 import { QueueTable } from "./rows.jsx";
-import { count, duration, number, size } from "./words.js";
+import { count, duration, number, size } from "./format.js";
 
 const JOB_COUNT = 20, QUEUE_LIMIT = 20;
 export const HEALTH_FIELDS = "id,name,state,isolated,takes_work,clock_trusted,silent_ms,clone_address";

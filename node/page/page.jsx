@@ -1,6 +1,6 @@
 // page.jsx - entry point: the token form, the navigation bar and the choice of view.
 //
-//   Import order: api.js < route.js, live.js, words.js < parts.jsx < one file per view < page.jsx
+//   Import order: api.js < route.js, live.js, format.js < components.jsx < one file per view < page.jsx
 //
 // A view is a component with the props { route, status }, where status is the useQuery result for /v1/status.
 import "./page.css";
@@ -12,21 +12,21 @@ import { Edit } from "./edit.jsx";
 import { Jobs } from "./jobs.jsx";
 import { connect, nowMs, setNode, useQuery, useLostMs } from "./live.js";
 import { Nodes } from "./nodes.jsx";
-import { Now } from "./now.jsx";
-import { State } from "./parts.jsx";
+import { Overview } from "./overview.jsx";
+import { State } from "./components.jsx";
 import { linkTo, useRoute } from "./route.js";
 import { Run } from "./run.jsx";
-import { Settle } from "./settle.jsx";
+import { Conflicts } from "./conflicts.jsx";
 import { Timeline } from "./timeline.jsx";
-import { shortJob, time } from "./words.js";
+import { shortJob, time } from "./format.js";
 
 // Views with a title appear in the navigation bar, in this order. The others highlight the entry named by `below`.
 const VIEWS = {
-    now: { title: "Overview", View: Now },
+    now: { title: "Overview", View: Overview },
     timeline: { title: "Timeline", View: Timeline },
     jobs: { title: "Jobs", View: Jobs },
     nodes: { title: "Nodes", View: Nodes },
-    settle: { title: "Conflicts", View: Settle },
+    settle: { title: "Conflicts", View: Conflicts },
     run: { below: "timeline", View: Run },
     edit: { below: "jobs", View: Edit },
 };
@@ -110,8 +110,8 @@ function Shell({ route }) {
 
 function Page() {
     const route = useRoute();
-    const [{ wasRefused }, setGate] = useState({});
-    useLayoutEffect(() => watchToken((refused) => setGate({ wasRefused: refused })), []);
+    const [{ wasRefused }, setLogin] = useState({});
+    useLayoutEffect(() => watchToken((refused) => setLogin({ wasRefused: refused })), []);
     return getToken() ? <Shell key={getToken()} route={route} /> : <TokenForm wasRefused={wasRefused} />;
 }
 

@@ -4,7 +4,7 @@
 // frame therefore costs little more for 100,000 runs than for ten, and one failure stays visible among any number of
 // successes. Marks differ in shape as well as in colour. Lengths are in CSS pixels.
 import { BAD, BUSY, DUPLICATE, GOOD, LATE, QUIET, TONE_BITS, WARN } from "./history.js";
-import { clock, count, shortJob } from "./words.js";
+import { clock, count, shortJob } from "./format.js";
 
 export const AXIS_HEIGHT = 26;
 const JOB_LANE_COUNT_MAX = 40; // above this number, all jobs of a node share one lane
@@ -116,14 +116,14 @@ class Pen {
         this.context.drawImage(this.theme.signs[name], Math.round((x - SIGN_SIZE / 2) * this.ratio), Math.round((y - SIGN_SIZE / 2) * this.ratio));
     }
 
-    // Draws text and returns its width. Text wider than `maxWidth` is elided in the middle, or omitted if `isWhole` is
+    // Draws text and returns its width. Text wider than `maxWidth` is elided in the middle, or omitted if `noElision` is
     // set.
-    text(words, x, y, { colour = this.theme.quiet, maxWidth = Infinity, weight = 400, isWhole = false } = {}) {
+    text(words, x, y, { colour = this.theme.quiet, maxWidth = Infinity, weight = 400, noElision = false } = {}) {
         const { ratio, context } = this, font = `${weight} ${12 * ratio}px ${this.theme.family}`;
         if (font !== this.font) context.font = this.font = font;
         const widthOf = (text) => context.measureText(text).width / ratio;
         let shown = words, width = widthOf(words);
-        if (isWhole && width > maxWidth) return 0;
+        if (noElision && width > maxWidth) return 0;
         for (let kept = Math.floor(words.length * maxWidth / width); width > maxWidth && kept > 1; kept--)
             width = widthOf((shown = `${words.slice(0, kept >> 1)}…${words.slice(words.length - ((kept - 1) >> 1))}`));
         context.fillStyle = this.colour = colour;
@@ -163,7 +163,7 @@ export const LEGEND = {
     "start delay": (pen) => [pen.late(2, 10, 16), pen.bar(GOOD, 18, 10, 4)],
     "duplicate run": (pen) => [pen.bar(GOOD, 10.5, 10, 3), pen.sign("double", 12, 10)],
     takeover: (pen) => pen.sign("takeover", 12, 10),
-    offline: (pen) => pen.band("away", 2, 1, 20, 18),
+    offline: (pen) => pen.band("offline", 2, 1, 20, 18),
     partitioned: (pen) => pen.band("cut", 2, 1, 20, 18),
     "not loaded": (pen) => pen.hatch(2, 1, 20, 18),
 };
@@ -244,7 +244,7 @@ function drawRuns(pen, frame, firstLane, laneCount) {
         drawCells(pen, cells.subarray(lane * width, (lane + 1) * width), frame.left, frame.yOf(firstLane + lane + 0.5));
 }
 
-export const bandLabel = ({ kind }, self) => (kind === "cut" ? `partitioned from ${self}` : kind === "away" ? "offline" : kind);
+export const bandLabel = ({ kind }, self) => (kind === "cut" ? `partitioned from ${self}` : kind);
 
 // Returns the rectangle [x, y, width, height] of a node's lanes between two times, or null if it is not visible.
 function areaOf(frame, node, fromMs, toMs) {
@@ -255,7 +255,7 @@ function areaOf(frame, node, fromMs, toMs) {
 }
 
 function drawBands(pen, frame) {
-    for (const band of frame.happenings.bands) {
+    for (const band of frame.incidents.bands) {
         const area = areaOf(frame, band.node, band.fromMs, band.toMs);
         if (area) pen.band(band.kind, ...area);
     }
@@ -263,7 +263,7 @@ function drawBands(pen, frame) {
 
 // Labels takeovers and outage bands in each node's header lane, from left to right, where there is space.
 function drawNotes(pen, frame) {
-    const { bands, takeovers, self } = frame.happenings, notes = new Map();
+    const { bands, takeovers, self } = frame.incidents, notes = new Map();
     const notesOf = (node) => notes.get(node) ?? notes.set(node, []).get(node);
     for (const { node, job, at_ms } of takeovers) {
         const [x] = areaOf(frame, node, at_ms, at_ms) ?? [];
@@ -286,7 +286,7 @@ function drawNotes(pen, frame) {
             const from = Math.max(x + 9, freeX), end = Math.min(signs.find((sign) => sign.x > x)?.x ?? frame.xOf(frame.toMs), endX);
             const choices = band ? [bandLabel(band, self), band.kind === "cut" ? "partitioned" : bandLabel(band)]
                 : [`took over ${jobs.size > 1 ? count(jobs.size, "job") : shortJob([...jobs][0])}`, "took over"];
-            const options = { maxWidth: end - from - 8, isWhole: true, colour: jobs && pen.theme.link };
+            const options = { maxWidth: end - from - 8, noElision: true, colour: jobs && pen.theme.link };
             if (frame.layout.byJob || band) freeX = from + 8 + (pen.text(choices[0], from, y, options) || pen.text(choices[1], from, y, options));
         }
     }
@@ -309,11 +309,11 @@ function drawAxis(pen, frame, ticks) {
     pen.box(theme.line, 0, AXIS_HEIGHT, width, 1);
     for (const [x, words] of ticks) {
         pen.box(theme.line, x, 6, 1, AXIS_HEIGHT - 6);
-        if (x >= left) pen.text(words, x + 5, 13, { maxWidth: Math.min(width, nowX - 2) - x - 5, isWhole: true });
+        if (x >= left) pen.text(words, x + 5, 13, { maxWidth: Math.min(width, nowX - 2) - x - 5, noElision: true });
     }
     if (nowX === Infinity) return;
     pen.box(theme.quiet, nowX, 6, 1, height);
-    pen.text("now", nowX + 4, 13, { colour: theme.ink, maxWidth: width - nowX - 4, isWhole: true });
+    pen.text("now", nowX + 4, 13, { colour: theme.ink, maxWidth: width - nowX - 4, noElision: true });
 }
 
 function drawChosen(pen, frame, { block, index }) {
@@ -323,7 +323,7 @@ function drawChosen(pen, frame, { block, index }) {
     for (const side of [[x, y, width, 1.5], [x, y + 18.5, width, 1.5], [x, y, 1.5, 20], [x + width - 1.5, y, 1.5, 20]]) pen.box(ink, ...side);
 }
 
-// Draws one frame. `frame` is the result of measure() for a scene that also has history, happenings and chosen.
+// Draws one frame. `frame` is the result of measure() for a scene that also has history, incidents and chosen.
 export function draw(canvas, theme, frame) {
     const pen = new Pen(canvas, theme, frame.width, frame.height), { left, scale, fromMs, toMs, height } = frame;
     const firstLane = Math.max(0, frame.laneAt(AXIS_HEIGHT));

@@ -1,7 +1,7 @@
 // retries.js - finds running retries in the nodes' queues. /v1/runs reports a due time as failed until its retry ends.
 import { ask, runsWithTasks, queueEntriesOf } from "./api.js";
 import { getGapMs } from "./live.js";
-import { toneOf } from "./words.js";
+import { toneOf } from "./format.js";
 
 export const QUEUE_LIMIT = 256; // queue entries to fetch per node; running entries come first
 

@@ -3,9 +3,9 @@ import { useEffect, useRef, useState } from "preact/hooks";
 import { ask, itemsOf } from "./api.js";
 import { endOf } from "./findings.jsx";
 import { nowMs, useLoad } from "./live.js";
-import { JobLink, NodeLink, Relative, State, Table } from "./parts.jsx";
+import { JobLink, NodeLink, Relative, State, Table } from "./components.jsx";
 import { linkToRun } from "./route.js";
-import { SIGNS, count, duration, outcomeOf, time, toneOf } from "./words.js";
+import { SIGNS, count, duration, outcomeOf, time, toneOf } from "./format.js";
 
 const STRIP_COUNT = 12;
 export const RUN_FIELDS = "job,run,due,last_due,count,node,outcome,reason,claimed,started,ended,is_part,duplicate_of";

@@ -5,10 +5,10 @@ import { useRef, useState } from "preact/hooks";
 import { ask, itemsOf, runsWithTasks } from "./api.js";
 import { useLoad, useNow } from "./live.js";
 import { Log } from "./log.jsx";
-import { LoadState, Facts, JobLink, Linked, NodeLink, Section, Sentence, State, Table } from "./parts.jsx";
+import { LoadState, Facts, JobLink, Linked, NodeLink, Section, Sentence, State, Table } from "./components.jsx";
 import { loadRetries } from "./retries.js";
 import { linkTo, linkToRun } from "./route.js";
-import { count, duration, outcomeOf, shortJob, size, time } from "./words.js";
+import { count, duration, outcomeOf, shortJob, size, time } from "./format.js";
 
 const INSTANTS = /\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?Z/g;
 const localised = (text, now) => text.replace(INSTANTS, (instant) => time(Date.parse(instant), now));

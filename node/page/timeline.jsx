@@ -1,18 +1,18 @@
 // timeline.jsx - runs by node and time. Route: #/timeline?span_ms=&until_ms=&job=&node=; without until_ms it stays
 // live.
 //
-//   history.js, happenings.js (data) < plot.js (drawing) < stage.js (input) < this file
+//   history.js, incidents.js (data) < plot.js (drawing) < viewport.js (input) < this file
 import "./timeline.css";
 import { useEffect, useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
 import { itemsOf } from "./api.js";
-import { loadEventLog, happeningsOf } from "./happenings.js";
+import { loadEventLog, incidentsOf } from "./incidents.js";
 import { BAD, DUPLICATE, History, ROW_COUNT_MAX, WARN } from "./history.js";
 import { kinds, nowMs, useQuery, useLoad, useNow } from "./live.js";
-import { Sentence, Unreachable, State } from "./parts.jsx";
+import { Sentence, Unreachable, State } from "./components.jsx";
 import { LEGEND, bandLabel, drawLegend } from "./plot.js";
 import { go, linkTo, linkToRun, replace } from "./route.js";
-import { Stage } from "./stage.js";
-import { count, duration, isToday, number, outcomeOf, shortJob, some, time } from "./words.js";
+import { Viewport } from "./viewport.js";
+import { count, duration, isToday, number, outcomeOf, shortJob, some, time } from "./format.js";
 
 const SPANS = { "1m": 60000, "15m": 900000, "1h": 3600000, "6h": 21600000, "1d": 86400000, "7d": 604800000, "30d": 2592000000 };
 const KEYS = "← → ↑ ↓ select a run, Enter opens it, + and − zoom, Shift ← → pan, End jumps to now.";
@@ -23,13 +23,13 @@ const historyOf = (job) => (cached = cached?.job === job ? cached : new History(
 
 // Loads outages, partitions and takeovers. Reads the whole event log, because an outage may have started long before
 // the window. If the log is too long, reads only the window's part.
-function useHappenings(job, { fromMs, toMs }, members) {
+function useIncidents(job, { fromMs, toMs }, members) {
     const options = { on: kinds("member", "job"), everyMs: 10000, keeps: true };
     const [isLong, setIsLong] = useState(false), stepMs = 2 ** Math.ceil(Math.log2(toMs - fromMs));
     const window = isLong ? { sinceMs: Math.floor(fromMs / stepMs) * stepMs || 1, untilMs: Math.ceil(toMs / stepMs) * stepMs } : { sinceMs: 1 };
     const { answer } = useLoad(JSON.stringify([job, window]), (signal) => loadEventLog({ job, ...window }, signal), options);
     useEffect(() => void (answer?.cutMs && setIsLong(true)), [answer]);
-    return useMemo(() => ({ cutMs: answer?.cutMs, hasAllOfNodes: answer?.hasAllOfNodes, ...happeningsOf(answer ?? { lines: [] }, members, nowMs()) }), [answer, members]);
+    return useMemo(() => ({ cutMs: answer?.cutMs, hasAllOfNodes: answer?.hasAllOfNodes, ...incidentsOf(answer ?? { lines: [] }, members, nowMs()) }), [answer, members]);
 }
 
 // Returns the default span: the shortest preset that covers the latest 200 runs, at most one day. Returns 0 while
@@ -104,14 +104,14 @@ function shareOf({ count: all, due_ms: firstMs, last_due_ms: lastMs }, fromMs, t
 }
 
 // Summarizes the visible window in words, and warns about missing data.
-function Summary({ history, happenings, window, only }) {
+function Summary({ history, incidents, window, only }) {
     const now = nowMs(), { fromMs, toMs } = window, sum = tally(history, window, only);
     const isLoading = !history.error && !history.isFull && history.gaps(fromMs, toMs).length > 0;
     const blocks = history.blocks.filter((block) => block.untilMs >= fromMs && block.sinceMs <= toMs);
     const silent = [...new Set([...new Set(blocks.map((block) => block.silent))].join().split(","))].filter(Boolean);
     const note = blocks.find((block) => block.note)?.note;
-    const takeovers = happenings.takeovers.filter(({ node, at_ms }) => at_ms >= fromMs && at_ms <= toMs && (!only || node === only));
-    const bands = (kind) => [...new Set(happenings.bands.filter((band) => band.kind === kind && band.fromMs <= toMs && band.toMs >= fromMs).map((band) => band.node))];
+    const takeovers = incidents.takeovers.filter(({ node, at_ms }) => at_ms >= fromMs && at_ms <= toMs && (!only || node === only));
+    const bands = (kind) => [...new Set(incidents.bands.filter((band) => band.kind === kind && band.fromMs <= toMs && band.toMs >= fromMs).map((band) => band.node))];
     const named = (nodes) => (nodes.length > 3 ? count(nodes.length, "node") : nodes.join(", "));
     const facts = [
         sum.runs || isLoading ? count(sum.runs, "run") : "no runs",
@@ -119,7 +119,7 @@ function Summary({ history, happenings, window, only }) {
         sum.duplicates && count(sum.duplicates, "duplicate"),
         sum.missed && `${number(sum.missed)} missed or blocked`,
         takeovers.length && count(takeovers.length, "takeover"),
-        bands("away").length && `${named(bands("away"))} offline`,
+        bands("offline").length && `${named(bands("offline"))} offline`,
         bands("cut").length && `${named(bands("cut"))} partitioned`,
     ];
     return (
@@ -132,9 +132,9 @@ function Summary({ history, happenings, window, only }) {
             <Unreachable names={silent} />
             {note && <p class="note warn">Incomplete: {note}.</p>}
             {history.isFull && <p class="note warn">Only {number(ROW_COUNT_MAX)} runs are loaded at once. Zoom in, or filter by job.</p>}
-            {happenings.cutMs > 0 && happenings.cutMs < toMs && (
+            {incidents.cutMs > 0 && incidents.cutMs < toMs && (
                 <p class="note warn">
-                    Takeovers {!happenings.hasAllOfNodes && "and partitions "}after {time(happenings.cutMs, now)} are not shown: there are
+                    Takeovers {!incidents.hasAllOfNodes && "and partitions "}after {time(incidents.cutMs, now)} are not shown: there are
                     too many events. Move to a later time, or filter by job.
                 </p>
             )}
@@ -157,18 +157,18 @@ function JobFilter({ job, onChange }) {
     );
 }
 
-function Tools({ stage, query, nodes, filter }) {
+function Tools({ viewport, query, nodes, filter }) {
     const step = (label, sign, act) => <button aria-label={label} title={label} onClick={act}>{sign}</button>;
-    const keepMiddle = (spanMs) => stage.move(spanMs, stage.untilMs && stage.untilMs + (spanMs - stage.spanMs) / 2);
+    const keepMiddle = (spanMs) => viewport.move(spanMs, viewport.untilMs && viewport.untilMs + (spanMs - viewport.spanMs) / 2);
     return (
         <div class="tools">
             <span class="joined" role="group" aria-label="Span">
-                {Object.entries(SPANS).map(([name, ms]) => <button aria-pressed={stage?.spanMs === ms} onClick={() => keepMiddle(ms)}>{name}</button>)}
+                {Object.entries(SPANS).map(([name, ms]) => <button aria-pressed={viewport?.spanMs === ms} onClick={() => keepMiddle(ms)}>{name}</button>)}
             </span>
             <span class="joined">
-                {step("Earlier", "‹", () => stage.pan(-0.5))}{step("Zoom out", "−", () => stage.zoom(2))}
-                {step("Zoom in", "+", () => stage.zoom(0.5))}{step("Later", "›", () => stage.pan(0.5))}
-                <button aria-pressed={!stage?.untilMs} onClick={() => stage.move(stage.spanMs, stage.untilMs ? 0 : nowMs())}>Follow now</button>
+                {step("Earlier", "‹", () => viewport.pan(-0.5))}{step("Zoom out", "−", () => viewport.zoom(2))}
+                {step("Zoom in", "+", () => viewport.zoom(0.5))}{step("Later", "›", () => viewport.pan(0.5))}
+                <button aria-pressed={!viewport?.untilMs} onClick={() => viewport.move(viewport.spanMs, viewport.untilMs ? 0 : nowMs())}>Follow now</button>
             </span>
             <JobFilter job={query.job ?? ""} onChange={(job) => filter({ job })} />
             <select aria-label="Filter by node" value={query.node ?? ""} onChange={(event) => filter({ node: event.target.value })}>
@@ -179,15 +179,15 @@ function Tools({ stage, query, nodes, filter }) {
     );
 }
 
-// Creates the Stage after mounting and returns it with its tooltip and theme. Updates the URL shortly after each move.
-function useStage(scroller, query) {
+// Creates the Viewport after mounting and returns it with its tooltip and theme. Updates the URL shortly after each move.
+function useViewport(scroller, query) {
     const [state, setState] = useState({}), latest = useRef();
     const change = (part) => setState((old) => ({ ...old, ...part }));
     latest.current = query;
     useLayoutEffect(() => {
         const control = new AbortController();
         let timer;
-        const linkOf = (part) => linkTo("timeline", "", { ...latest.current, span_ms: stage.spanMs, until_ms: stage.untilMs || "", ...part });
+        const linkOf = (part) => linkTo("timeline", "", { ...latest.current, span_ms: viewport.spanMs, until_ms: viewport.untilMs || "", ...part });
         const syncUrl = () => {
             clearTimeout(timer);
             timer = 0;
@@ -195,57 +195,57 @@ function useStage(scroller, query) {
         };
         const filter = (part) => [syncUrl(), go(linkOf(part))];
         const toggle = (name, value) => filter({ [name]: latest.current[name] === value ? "" : value });
-        const stage = new Stage(scroller.current, scroller.current.querySelector("canvas"), {
+        const viewport = new Viewport(scroller.current, scroller.current.querySelector("canvas"), {
             move: () => [clearTimeout(timer), (timer = setTimeout(syncUrl, ADDRESS_DELAY_MS))],
             choose: (chosen, x, y) => change({ tip: chosen && { chosen, x, y } }),
             open: (row) => [syncUrl(), go(linkToRun(row))],
             name: ({ node, job }) => (job ? toggle("job", job) : toggle("node", node)),
             theme: (theme) => change({ theme }),
         }, control.signal);
-        change({ stage, filter, isMoving: () => Boolean(timer) });
+        change({ viewport, filter, isMoving: () => Boolean(timer) });
         return () => [control.abort(), clearTimeout(timer)];
     }, []);
     return state;
 }
 
-function useLoading(history, stage) {
+function useLoading(history, viewport) {
     const [, setTick] = useState(0);
     useLayoutEffect(() => {
-        if (!stage) return;
+        if (!viewport) return;
         const control = new AbortController();
         let drawnMs = 0, timer = 0;
         const update = () => {
             [timer, drawnMs] = [0, performance.now()];
-            stage.redraw();
+            viewport.redraw();
             setTick(drawnMs);
         };
-        history.follow(() => stage.window, () => (timer ||= setTimeout(update, drawnMs + REDRAW_GAP_MS - performance.now())), control.signal);
+        history.follow(() => viewport.window, () => (timer ||= setTimeout(update, drawnMs + REDRAW_GAP_MS - performance.now())), control.signal);
         return () => [control.abort(), clearTimeout(timer)];
-    }, [history, stage]);
+    }, [history, viewport]);
 }
 
 export function Timeline({ route: { query } }) {
     const job = query.job ? shortJob(query.job) : "", history = historyOf(job), scroller = useRef();
-    const { stage, filter, isMoving, tip, theme } = useStage(scroller, query);
+    const { viewport, filter, isMoving, tip, theme } = useViewport(scroller, query);
     const fittingMs = useFittingSpan(!(query.span_ms > 0), job), spanMs = query.span_ms > 0 ? Number(query.span_ms) : fittingMs;
     const { answer } = useQuery("/v1/members", { fields: "name,state,self,silent_ms" }, { on: kinds("member") });
     const members = useMemo(() => itemsOf(answer, "member"), [answer]), now = useNow();
     const nodes = members.filter((member) => member.state !== "left").map((member) => member.name);
-    useMemo(() => spanMs && stage && !isMoving() && stage.setWindow(spanMs, Number(query.until_ms) || 0), [stage, spanMs, query.until_ms]);
-    const window = stage?.window ?? { fromMs: now - SPANS["1m"], toMs: now }, happenings = useHappenings(job, window, members);
-    useLayoutEffect(() => void (spanMs && stage?.show({ history, happenings, nodes, only: query.node })), [stage, history, happenings, query.node, spanMs]);
-    useLoading(history, spanMs ? stage : null);
+    useMemo(() => spanMs && viewport && !isMoving() && viewport.setWindow(spanMs, Number(query.until_ms) || 0), [viewport, spanMs, query.until_ms]);
+    const window = viewport?.window ?? { fromMs: now - SPANS["1m"], toMs: now }, incidents = useIncidents(job, window, members);
+    useLayoutEffect(() => void (spanMs && viewport?.show({ history, incidents, nodes, only: query.node })), [viewport, history, incidents, query.node, spanMs]);
+    useLoading(history, spanMs ? viewport : null);
     return (
         <div class="timeline">
             <h1>Timeline</h1>
-            <Tools stage={stage} query={query} nodes={nodes} filter={filter} />
+            <Tools viewport={viewport} query={query} nodes={nodes} filter={filter} />
             <div class="plot">
                 <div class="scroller" ref={scroller} tabIndex={-1}>
                     <div><canvas tabIndex={0} role="application" aria-label={`Runs by node and time. ${KEYS}`} /></div>
                 </div>
-                <Tip tip={tip} self={happenings.self} />
+                <Tip tip={tip} self={incidents.self} />
             </div>
-            <Summary history={history} happenings={happenings} window={window} only={query.node} />
+            <Summary history={history} incidents={incidents} window={window} only={query.node} />
             <Legend theme={theme} />
             <p class="quiet small">
                 A gap does not always mean that nothing was due. By default, a job keeps its last 100 runs for 30 days,

@@ -23,11 +23,10 @@ void arena_allow(struct arena *arena, size_t input_size)
 
 void arena_deinit(struct arena *arena)
 {
-    struct arena_block *block = arena->blocks;
-    while (block) {
-        struct arena_block *next = block->next;
+    while (arena->blocks) {
+        struct arena_block *block = arena->blocks;
+        arena->blocks = block->next;
         free(block);
-        block = next;
     }
     *arena = (struct arena){0};
 }
@@ -44,7 +43,7 @@ static struct arena_block *arena_add_block(struct arena *arena, size_t size)
     return block;
 }
 
-static void *arena_cut(struct arena *arena, size_t size, size_t alignment)
+static void *arena_bump(struct arena *arena, size_t size, size_t alignment)
 {
     struct arena_block *block = arena->blocks;
     size_t padding = block ? (alignment - block->used % alignment) % alignment : 0;
@@ -66,13 +65,12 @@ void *arena_alloc(struct arena *arena, size_t count, size_t size)
 {
     if (size && count > SIZE_MAX / size)
         return NULL;
-    size_t total = count * size;
-    return arena_cut(arena, total ? total : 1, alignof(max_align_t));
+    return arena_bump(arena, MAX_OF(count * size, 1), alignof(max_align_t));
 }
 
 const char *arena_text(struct arena *arena, struct bytes text)
 {
-    char *copy = text.size < SIZE_MAX ? arena_cut(arena, text.size + 1, 1) : NULL;
+    char *copy = text.size < SIZE_MAX ? arena_bump(arena, text.size + 1, 1) : NULL;
     if (copy && text.size)
         memcpy(copy, text.data, text.size);
     return copy; // blocks are zeroed, so the copy is already terminated

@@ -20,8 +20,7 @@ void *base_resize(void *memory, size_t count, size_t size)
 {
     if (size && count > SIZE_MAX / size)
         abort();
-    size_t total = count * size;
-    void *moved = realloc(memory, total ? total : 1);
+    void *moved = realloc(memory, MAX_OF(count * size, 1));
     if (!moved)
         abort();
     return moved;

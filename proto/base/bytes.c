@@ -22,9 +22,7 @@ int bytes_compare(struct bytes a, struct bytes b)
 {
     size_t shared = MIN_OF(a.size, b.size);
     int order = shared ? memcmp(a.data, b.data, shared) : 0;
-    if (order)
-        return order;
-    return (a.size > b.size) - (a.size < b.size);
+    return order ? order : (a.size > b.size) - (a.size < b.size);
 }
 
 void buffer_deinit(struct buffer *buffer)
@@ -103,18 +101,18 @@ struct bytes reader_bytes(struct reader *reader, size_t size)
         reader->failed = true;
         return (struct bytes){0};
     }
-    struct bytes taken = {reader->rest.data, size};
+    struct bytes slice = {reader->rest.data, size};
     if (size) {
         reader->rest.data += size;
         reader->rest.size -= size;
     }
-    return taken;
+    return slice;
 }
 
 static uint64_t reader_number(struct reader *reader, size_t size)
 {
-    struct bytes taken = reader_bytes(reader, size);
-    return bytes_load(taken.data, taken.size);
+    struct bytes slice = reader_bytes(reader, size);
+    return bytes_load(slice.data, slice.size);
 }
 
 uint8_t reader_u8(struct reader *reader)
@@ -139,9 +137,9 @@ uint64_t reader_u64(struct reader *reader)
 
 void reader_copy(struct reader *reader, void *out, size_t size)
 {
-    struct bytes taken = reader_bytes(reader, size);
-    if (taken.size == size && size)
-        memcpy(out, taken.data, size);
+    struct bytes slice = reader_bytes(reader, size);
+    if (slice.size == size && size)
+        memcpy(out, slice.data, size);
     else if (size)
         memset(out, 0, size);
 }

@@ -48,7 +48,7 @@ void buffer_deinit(struct buffer *buffer); // frees and zeroes the buffer; safe 
 void buffer_clear(struct buffer *buffer);  // empties the buffer but keeps its memory
 void buffer_add(struct buffer *buffer, const void *data, size_t size);
 void buffer_add_text(struct buffer *buffer, const char *text); // does not append a NUL
-// Does not append a NUL
+// Appends printf-style formatted text, without a terminating NUL.
 void buffer_add_format(struct buffer *buffer, const char *format, ...) PRINTF_LIKE(2, 3);
 // Appends UTF-8 `text` as a quoted JSON string.
 void buffer_add_quoted(struct buffer *buffer, const char *text);
@@ -65,7 +65,7 @@ uint16_t reader_u16(struct reader *reader);
 uint32_t reader_u32(struct reader *reader);
 uint64_t reader_u64(struct reader *reader);
 void reader_copy(struct reader *reader, void *out, size_t size); // zeroes `out` if the input is too short
-// Returns a slice of the input, empty if it is too short
+// Consumes `size` bytes and returns them as a slice of the input, or an empty slice if too few are left.
 struct bytes reader_bytes(struct reader *reader, size_t size);
 bool reader_is_done(const struct reader *reader); // true if all input was consumed without error
 

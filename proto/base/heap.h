@@ -32,7 +32,7 @@ void heap_put(struct heap *heap, struct heap_entry entry);
 void heap_set(struct heap *heap, uint32_t index, int64_t due_ms);
 bool heap_remove(struct heap *heap, uint32_t index); // returns false if the index is absent
 bool heap_has(const struct heap *heap, uint32_t index);
-// Peeks at the earliest entry; false if the heap is empty
+// Copies the earliest entry to `ret` without removing it. Returns false if the heap is empty.
 bool heap_first(const struct heap *heap, struct heap_entry *ret);
 
 #endif

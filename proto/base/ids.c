@@ -42,11 +42,11 @@ struct hash hasher_finish(struct hasher *hasher)
     return hash;
 }
 
-struct hash hash_tagged(const char *tag, struct bytes part)
+struct hash hash_tagged(const char *tag, struct bytes data)
 {
     struct hasher hasher;
     hasher_start(&hasher, tag);
-    hasher_add(&hasher, part.data, part.size);
+    hasher_add(&hasher, data.data, data.size);
     return hasher_finish(&hasher);
 }
 

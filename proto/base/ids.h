@@ -68,11 +68,11 @@ struct hasher {
 void hasher_start(struct hasher *hasher, const char *tag);
 void hasher_add(struct hasher *hasher, const void *data, size_t size);
 void hasher_add_u64(struct hasher *hasher, uint64_t value);
-// length-prefixed, so that adjacent strings are unambiguous
+// Hashes a string with a length prefix, so that adjacent strings are unambiguous.
 void hasher_add_text(struct hasher *hasher, const char *text);
 struct hash hasher_finish(struct hasher *hasher);
 // Returns the tagged BLAKE2b-256 of a single byte string.
-struct hash hash_tagged(const char *tag, struct bytes part);
+struct hash hash_tagged(const char *tag, struct bytes data);
 
 // Returns SipHash-2-4 of `bytes`: a fast keyed hash whose output an attacker cannot choose.
 uint64_t short_hash(const uint8_t key[16], struct bytes bytes);

@@ -9,7 +9,7 @@ enum {
     // Names of jobs, namespaces, nodes, labels and events match [A-Za-z0-9][A-Za-z0-9._-]{0,62}.
     LIMIT_NAME_SIZE_MAX = 63,
     LIMIT_LABEL_VALUE_SIZE_MAX = 63,
-    LIMIT_TEXT_SIZE_MAX = 1024, // reasons, notes, addresses
+    LIMIT_TEXT_SIZE_MAX = 1024, // maximum size of a reason, note or address
 
     // Signed records.
     LIMIT_RECORD_SIZE_MAX = 64 * 1024, // a complete envelope
@@ -18,8 +18,7 @@ enum {
     LIMIT_AUTHORITY_COUNT_MAX = 4096,
     LIMIT_KEEP_COUNT_MAX = 400,        // records that one revocation entry can keep valid
     LIMIT_RUMOR_RECORD_SIZE_MAX = 900, // larger records are announced, then fetched over a stream
-    LIMIT_ARENA_BASE_SIZE =
-        64 * 1024, // decoding n bytes may allocate 8 n plus this, enough for full lists of tiny items
+    LIMIT_ARENA_BASE_SIZE = 64 * 1024, // extra memory that decoding may use, besides 8 bytes per input byte
 
     // Lists inside records.
     LIMIT_ROOT_COUNT_MAX = 8,
@@ -88,7 +87,7 @@ enum {
 #define LIMIT_PERIOD_MS_MIN         1000LL                          // shortest `every` interval
 #define LIMIT_PERIOD_MS_MAX         (10LL * 366 * 24 * 3600 * 1000) // longest interval, time limit or window
 #define LIMIT_JITTER_MS_MAX         (24LL * 3600 * 1000)
-#define LIMIT_WALL_MS_MAX           4102444800000LL * 4 // latest valid time, in the year 2488
+#define LIMIT_WALL_MS_MAX           4102444800000LL * 4 // latest valid time, in the year 2490
 #define LIMIT_PROBE_INTERVAL_MS_MIN 10
 #define LIMIT_PROBE_INTERVAL_MS_MAX (10 * 60 * 1000)
 #define LIMIT_RUN_REQUEST_MS_MAX    (7LL * 24 * 3600 * 1000) // longest validity of a run request

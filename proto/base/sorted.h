@@ -21,7 +21,7 @@ struct sorted {
 
 // Comparators for structs whose first member is a node id, and for pointers to such structs.
 sorted_compare sorted_by_node, sorted_pointers_by_node;
-// Ascending order of int64_t; also fits qsort.
+// Comparator for ascending int64_t values, also usable with qsort.
 sorted_compare sorted_by_int64;
 
 // Returns true if an element matches `key`. *ret_at is its index, or else the insertion point.

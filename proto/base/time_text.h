@@ -13,11 +13,12 @@ enum {
 // `out` must hold DURATION_TEXT_SIZE bytes. duration_parse reads the text back exactly.
 void duration_print(uint64_t duration_ms, char *out);
 
-// Prints "2027-03-28T01:30:00.250Z". `out` holds INSTANT_TEXT_SIZE.
+// Prints a UTC time such as "2027-03-28T01:30:00.250Z". `out` must hold INSTANT_TEXT_SIZE bytes.
 void instant_print(int64_t ms, char *out);
-// Clamps a time to the range from 1970 in which the year has four digits in every zone.
+// Clamps a time to between 1970 and 9999, so that the year has four digits in every time zone.
 int64_t instant_printable_ms(int64_t ms);
-// Prints "2027-03-28T01:30:00.250" for a printable time plus a UTC offset, and returns the length.
+// Prints a local time such as "2027-03-28T01:30:00.250" and returns its length. The caller has clamped
+// `wall_ms` and added the UTC offset.
 size_t instant_print_wall(int64_t wall_ms, char *out);
 
 #endif

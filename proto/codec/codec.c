@@ -1,6 +1,7 @@
 #include "proto/codec/codec.h"
 #include "proto/codec/wire.h"
 
+#include <sodium.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -156,8 +157,6 @@ static void codec_read_array(struct codec *codec, const struct codec_field *fiel
 static void codec_read_data(struct codec *codec, const struct codec_field *field, struct bytes in, void *out)
 {
     char job[NAME_JOB_SIZE];
-    const char *text;
-    struct bytes bytes;
     switch (field->rule) {
     case CODEC_IS_JOB:
         codec_read_job(codec, in, out);
@@ -166,12 +165,10 @@ static void codec_read_data(struct codec *codec, const struct codec_field *field
     case CODEC_IS_JOB_TEXT:
         if (field->rule == CODEC_IS_JOB_TEXT && in.size)
             codec_read_job(codec, in, job);
-        text = codec_read_text(codec, field, in);
-        memcpy(out, &text, sizeof text);
+        *(const char **)out = codec_read_text(codec, field, in);
         break;
     case CODEC_IS_BYTES:
-        bytes = codec_read_bytes(codec, field, in);
-        memcpy(out, &bytes, sizeof bytes);
+        *(struct bytes *)out = codec_read_bytes(codec, field, in);
         break;
     default:
         codec_read_array(codec, field, in, out);
@@ -184,14 +181,6 @@ static ProtobufCBinaryData codec_put(const void *data, size_t size)
     return (ProtobufCBinaryData){size, (uint8_t *)(uintptr_t)data};
 }
 
-static bool codec_is_zero(const uint8_t *bytes, size_t size)
-{
-    for (size_t i = 0; i < size; i++)
-        if (bytes[i])
-            return false;
-    return true;
-}
-
 static ProtobufCBinaryData codec_put_text(const char *text)
 {
     return codec_put(text, text ? strlen(text) : 0);
@@ -199,23 +188,19 @@ static ProtobufCBinaryData codec_put_text(const char *text)
 
 static ProtobufCBinaryData codec_write_data(const struct codec_field *field, const void *in)
 {
-    const char *text;
-    struct bytes bytes;
     switch (field->rule) {
     case CODEC_IS_TEXT:
     case CODEC_IS_JOB_TEXT:
-        memcpy(&text, in, sizeof text);
-        return codec_put_text(text);
+        return codec_put_text(*(const char *const *)in);
     case CODEC_IS_NAME:
     case CODEC_IS_JOB:
     case CODEC_IS_WORD:
         return codec_put_text(in);
     case CODEC_IS_BYTES:
-        memcpy(&bytes, in, sizeof bytes);
-        return codec_put(bytes.data, bytes.size);
+        return codec_put(((const struct bytes *)in)->data, ((const struct bytes *)in)->size);
     default:
         assert(field->rule == CODEC_IS_ID);
-        return codec_put(in, field->is_optional && codec_is_zero(in, field->size) ? 0 : field->size);
+        return codec_put(in, field->is_optional && sodium_is_zero(in, field->size) ? 0 : field->size);
     }
 }
 

@@ -28,7 +28,7 @@ void wire_number(struct wire *wire, void *member, size_t member_size, size_t siz
 void wire_bool(struct wire *wire, bool *member);
 #define WIRE_BYTES(wire, array) wire_bytes(wire, array, sizeof(array))
 void wire_bytes(struct wire *wire, void *member, size_t size);
-// The remaining bytes; when reading, a slice of the input
+// Reads or writes all remaining bytes. When reading, `member` becomes a slice of the input.
 void wire_rest(struct wire *wire, struct bytes *member);
 
 // Loads an integer of 1, 2, 4 or 8 bytes from a possibly unaligned address. Inline because a record has

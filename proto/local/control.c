@@ -42,7 +42,7 @@ CODEC_FUNCTIONS(control_request, struct control_request, REQUEST);
 // ---- reply payloads ----
 
 static const struct codec_field PROBLEM_FIELDS[] = {
-    CODEC_NUMBER(1, struct control_problem, matter, 0, CONTROL_OF_MORE),
+    CODEC_NUMBER(1, struct control_problem, topic, 0, CONTROL_OF_MORE),
     CODEC_TEXT(2, struct control_problem, subject, LIMIT_TEXT_SIZE_MAX),
     CODEC_REASON(3, struct control_problem, text),
 };
@@ -66,7 +66,7 @@ static const struct codec_field STATUS_FIELDS[] = {
     CODEC_ANY(15, struct control_status, jobs_owned),
     CODEC_ANY(16, struct control_status, running),
     CODEC_ANY(17, struct control_status, queued),
-    CODEC_ANY(18, struct control_status, takes_work),
+    CODEC_ANY(18, struct control_status, accepts_work),
     CODEC_ANY(19, struct control_status, drained),
     CODEC_ANY(20, struct control_status, clock_trusted),
     CODEC_NUMBER(21, struct control_status, confined, 0, MEMBER_CONFINED_FULL),
@@ -93,7 +93,7 @@ static const struct codec_field STATUS_FIELDS[] = {
 static const struct codec_field MEMBER_FIELDS[] = {
     CODEC_ID_OR_ZERO(1, struct control_member, node),
     CODEC_TEXT(2, struct control_member, name, LIMIT_TEXT_SIZE_MAX),
-    CODEC_NUMBER(3, struct control_member, state, 0, CONTROL_UNHEARD),
+    CODEC_NUMBER(3, struct control_member, state, 0, CONTROL_UNCONFIRMED),
     CODEC_TEXT(4, struct control_member, address, LIMIT_TEXT_SIZE_MAX),
     CODEC_LABELS(5, struct control_member, labels),
     CODEC_ANY(6, struct control_member, self),
@@ -101,7 +101,7 @@ static const struct codec_field MEMBER_FIELDS[] = {
     CODEC_NUMBER(8, struct control_member, confined, 0, MEMBER_CONFINED_FULL),
     CODEC_TEXT(9, struct control_member, version, LIMIT_TEXT_SIZE_MAX),
     CODEC_ANY(10, struct control_member, generation),
-    CODEC_ANY(11, struct control_member, takes_work),
+    CODEC_ANY(11, struct control_member, accepts_work),
     CODEC_ANY(12, struct control_member, clock_trusted),
     CODEC_ANY(13, struct control_member, silent_ms),
     CODEC_ANY(14, struct control_member, clock_known),
@@ -160,10 +160,10 @@ static const struct codec_field RUN_FIELDS[] = {
     CODEC_TEXT(22, struct control_run, trigger_text, LIMIT_TEXT_SIZE_MAX),
     CODEC_ANY(23, struct control_run, jitter_ms),
     CODEC_PART_OR_NONE(24, struct control_run, usage, &ledger_usage_record),
-    CODEC_ANY(25, struct control_run, part_count),
-    CODEC_ANY(26, struct control_run, is_part),
-    CODEC_ANY(27, struct control_run, part_number),
-    CODEC_TEXT(28, struct control_run, part_text, LIMIT_TEXT_SIZE_MAX),
+    CODEC_ANY(25, struct control_run, task_count),
+    CODEC_ANY(26, struct control_run, is_task),
+    CODEC_ANY(27, struct control_run, task_number),
+    CODEC_TEXT(28, struct control_run, task_text, LIMIT_TEXT_SIZE_MAX),
     CODEC_ANY(70, struct control_run, duplicate_count),
 };
 
@@ -172,7 +172,6 @@ static void read_run(struct codec *codec, void *out)
 {
     const Katydid__Control__Run *in = codec->message;
     struct control_run *run = out;
-    (void)codec;
     run->has_run = in->run.len > 0;
     run->is_duplicate = in->duplicate_of.len > 0;
 }
@@ -213,7 +212,6 @@ static void read_why(struct codec *codec, void *out)
 {
     const Katydid__Control__Why *in = codec->message;
     struct control_why *why = out;
-    (void)codec;
     why->has_run = in->run.len > 0;
 }
 
@@ -225,7 +223,7 @@ static void write_why(const void *in, struct arena *scratch, void *message)
     out->run.len = why->has_run ? sizeof why->run : 0;
 }
 
-static const struct codec_field STORY_FIELDS[] = {
+static const struct codec_field LOG_ENTRY_FIELDS[] = {
     CODEC_ANY(1, struct control_log_entry, at_ms),
     CODEC_TEXT(2, struct control_log_entry, node, LIMIT_TEXT_SIZE_MAX),
     CODEC_REASON(3, struct control_log_entry, what),
@@ -275,7 +273,7 @@ static const struct codec_field QUEUE_FIELDS[] = {
     CODEC_ANY(40, struct control_queue, jobs_owned),
 };
 
-static const struct codec_field TURN_FIELDS[] = {
+static const struct codec_field QUEUE_ENTRY_FIELDS[] = {
     CODEC_TEXT(1, struct control_queue_entry, node, LIMIT_NAME_SIZE_MAX),
     CODEC_JOB_TEXT(2, struct control_queue_entry, job),
     CODEC_ID_OR_ZERO(3, struct control_queue_entry, run),
@@ -318,11 +316,11 @@ static const struct codec_record TRAFFIC = {CODEC_ROWS(TRAFFIC_FIELDS, struct co
 
 static const struct codec_field METRICS_FIELDS[] = {
     CODEC_TEXT(1, struct control_metrics, node, LIMIT_NAME_SIZE_MAX),
-    CODEC_NUMBER(2, struct control_metrics, state, 0, CONTROL_UNHEARD),
+    CODEC_NUMBER(2, struct control_metrics, state, 0, CONTROL_UNCONFIRMED),
     CODEC_TEXT(3, struct control_metrics, version, LIMIT_NAME_SIZE_MAX),
     CODEC_ANY(4, struct control_metrics, answered),
     CODEC_ANY(5, struct control_metrics, up_ms),
-    CODEC_ANY(6, struct control_metrics, takes_work),
+    CODEC_ANY(6, struct control_metrics, accepts_work),
     CODEC_ANY(7, struct control_metrics, clock_trusted),
     CODEC_ANY(8, struct control_metrics, clock_offset_ms),
     CODEC_ANY(9, struct control_metrics, members_alive),
@@ -345,10 +343,10 @@ static const struct codec_field METRICS_FIELDS[] = {
                 struct control_traffic, &TRAFFIC),
 };
 
-static const struct codec_field STANDING_FIELDS[] = {
+static const struct codec_field HEALTH_FIELDS[] = {
     CODEC_JOB_TEXT(1, struct control_job_health, job),
     CODEC_ANY(2, struct control_job_health, paused),
-    CODEC_ANY(3, struct control_job_health, known),
+    CODEC_ANY(3, struct control_job_health, is_reported),
     CODEC_ANY(4, struct control_job_health, failing),
     CODEC_INSTANT(5, struct control_job_health, last_success_ms),
     CODEC_INSTANT(6, struct control_job_health, last_failure_ms),
@@ -376,14 +374,15 @@ static const struct {
     [CONTROL_REPLY_RUN] = PART(run, RUN_FIELDS, struct control_run, read_run, write_run),
     [CONTROL_REPLY_LOG] = PART(log, LOG_FIELDS, struct control_log, NULL, NULL),
     [CONTROL_REPLY_WHY] = PART(why, WHY_FIELDS, struct control_why, read_why, write_why),
-    [CONTROL_REPLY_EVENT_LOG] = PART(story, STORY_FIELDS, struct control_log_entry, NULL, NULL),
+    [CONTROL_REPLY_EVENT_LOG] = PART(log_entry, LOG_ENTRY_FIELDS, struct control_log_entry, NULL, NULL),
     [CONTROL_REPLY_OWNER] = PART(owner, OWNER_FIELDS, struct control_owner, NULL, NULL),
     [CONTROL_REPLY_QUEUE] = PART(queue, QUEUE_FIELDS, struct control_queue, NULL, NULL),
-    [CONTROL_REPLY_TURN] = PART(turn, TURN_FIELDS, struct control_queue_entry, NULL, NULL),
+    [CONTROL_REPLY_QUEUE_ENTRY] =
+        PART(queue_entry, QUEUE_ENTRY_FIELDS, struct control_queue_entry, NULL, NULL),
     [CONTROL_REPLY_TALLY] = PART(tally, TALLY_FIELDS, struct control_tally, NULL, NULL),
     [CONTROL_REPLY_WATCH] = PART(watch, WATCH_FIELDS, struct control_watch, NULL, NULL),
     [CONTROL_REPLY_METRICS] = PART(metrics, METRICS_FIELDS, struct control_metrics, NULL, NULL),
-    [CONTROL_REPLY_STANDING] = PART(standing, STANDING_FIELDS, struct control_job_health, NULL, NULL),
+    [CONTROL_REPLY_HEALTH] = PART(job_health, HEALTH_FIELDS, struct control_job_health, NULL, NULL),
 };
 
 // ---- replies ----
@@ -467,7 +466,7 @@ bool control_is_unprivileged(enum control_request_kind kind)
     case CONTROL_INVITES:
     case CONTROL_QUEUE:
     case CONTROL_METRICS:
-    case CONTROL_LOOK:
+    case CONTROL_PREFLIGHT:
     case CONTROL_WATCH:
     case CONTROL_EVENT_LOG:
         return true;

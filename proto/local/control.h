@@ -23,9 +23,9 @@ enum {
 enum control_request_kind {
     CONTROL_STATUS = 1,
     CONTROL_MEMBERS,
-    CONTROL_AUTHORITY, // reply.record for genesis, authority entries from from_number on, then node records
-    // Stores signed records, with one reply.put each. With `follow` the reply is immediate; the reply to a
-    // later put without it means that all are durable
+    CONTROL_AUTHORITY, // returns genesis, authority entries from from_number on, and node records
+    // Stores signed records and sends one reply.put for each. With `follow` set, the agent replies before
+    // they are on disk; the reply to a later put without `follow` means that all are durable.
     CONTROL_PUT,
     // Lists jobs by name as reply.job, filtered by `search`, `failed`, `paused`, `conflicts`, `node` and
     // `after`. With at_ms, lists those due by then, soonest first. With `limit`, ends with reply.tally. With
@@ -37,34 +37,34 @@ enum control_request_kind {
     // page, and `limit` is only its approximate size.
     CONTROL_RUNS,
     CONTROL_LOGS, // output of `run`, or of the last run of `job`; for a fan-out run, reply.run per task
-    CONTROL_WHY,  // reply.why, then reply.run per task and reply.story per event-log entry
+    CONTROL_WHY,  // explains a due time: reply.why, then its tasks and event-log entries
     // Returns reply.owner for `job`, assuming that the nodes in `names` are dead. Without a job, does so for
     // each job that those nodes own (paged by `limit` and `after`; with `failed`, only jobs that no node
     // could take over), then sends reply.tally.
     CONTROL_OWNER,
     CONTROL_DRAIN,
     CONTROL_LEAVE,
-    CONTROL_WAIT, // waits for the run of request `run` (a record id) to end; reply.run for it and its tasks
+    CONTROL_WAIT, // waits for the run of request `run` (a record id) to end, then returns it and its tasks
     CONTROL_CLOCK_TRUST, // marks this node's clock as trusted; `undo` reverts that
-    CONTROL_EMIT, // emits event `job`, signed by this node, with expiry at_ms and data records[0]; reply.put
-    // reply.record (id, then envelope) for each record in effect from the signer with id `run`
+    CONTROL_EMIT, // emits the event named `job`, signed by this node, with expiry at_ms and data records[0]
+    // Returns a reply.record (id, then envelope) for each record in effect that the key with id `run` signed.
     CONTROL_SIGNED,
     CONTROL_INVITES, // reply.record for each invite that is still usable
     CONTROL_REJOIN,  // contacts the fleet at the addresses in `names`
-    // For each node, or those in `names`: reply.queue, then reply.turn for its first `limit` runs (of `job`,
-    // if set), running ones first and the rest in queue order
+    // Lists the run queue of every node, or of those in `names`: reply.queue, then reply.queue_entry for the
+    // first `limit` runs (of `job`, if set). Running ones come first, and the rest in queue order.
     CONTROL_QUEUE,
     // Exports data as reply.record: the table without run requests; with `job`, `limit` due times of its
     // history; with `run` as well, `limit` output segments starting at from_number.
     CONTROL_BACKUP,
-    CONTROL_LOOK, // preflight check of `job` on its other nodes; reply.story per problem
-    // Lists up to `limit` event-log entries from since_ms to until_ms as reply.story, oldest first. The final
-    // reply's next_ms is the since_ms of the next page.
+    CONTROL_PREFLIGHT, // preflight check of `job` on its other nodes; one reply.log_entry per problem
+    // Lists up to `limit` event-log entries from since_ms to until_ms as reply.log_entry, oldest first. The
+    // final reply's next_ms is the since_ms of the next page.
     CONTROL_EVENT_LOG,
-    // Streams without end: reply.watch at once, then reply.run, reply.member and reply.job for changes
-    // anywhere in the fleet.
+    // Subscribes to changes anywhere in the fleet: sends reply.watch immediately, then reply.run,
+    // reply.member and reply.job until the client disconnects.
     CONTROL_WATCH,
-    CONTROL_METRICS, // reply.meter per node, then reply.standing per job unless `without_jobs`
+    CONTROL_METRICS, // returns reply.metrics per node, then reply.health per job unless `without_jobs`
 };
 
 // Returns true if members of the agent's --group may make this request: it only reads, or only submits signed
@@ -89,7 +89,7 @@ struct control_request {
     bool without_jobs;
 };
 
-enum control_state { CONTROL_ALIVE, CONTROL_SUSPECT, CONTROL_DEAD, CONTROL_LEFT, CONTROL_UNHEARD };
+enum control_state { CONTROL_ALIVE, CONTROL_SUSPECT, CONTROL_DEAD, CONTROL_LEFT, CONTROL_UNCONFIRMED };
 
 enum control_topic { // the subject of a health finding
     CONTROL_OF_FLEET,
@@ -102,7 +102,7 @@ enum control_topic { // the subject of a health finding
 };
 
 struct control_problem {
-    enum control_topic matter;
+    enum control_topic topic;
     const char *subject;
     const char *text; // a packed reason: REASON_FINDING_*
 };
@@ -119,7 +119,7 @@ struct control_status {
     struct hash authority_head;
     uint32_t members_alive, members_suspect, members_dead;
     uint32_t jobs, jobs_paused, jobs_owned, running, queued;
-    bool takes_work, drained, clock_trusted;
+    bool accepts_work, drained, clock_trusted;
     bool isolated;            // no other node responds to this one
     bool is_clone;            // this node is a clone of one that runs elsewhere
     const char *clock_reason; // packed reason why the clock is not trusted
@@ -148,7 +148,7 @@ struct control_member {
     enum control_state state;
     const char *address;
     struct labels labels;
-    bool self, takes_work, clock_trusted, clock_known;
+    bool self, accepts_work, clock_trusted, clock_known;
     bool isolated;    // set only for the local node
     bool is_tcp_only; // the node answers pings over TCP but no longer over UDP
     bool lacks_zones; // the node lacks all zone data, or a zone that a job uses
@@ -210,10 +210,10 @@ struct control_run { // one row per run, due time or range of due times
     struct hash cause;
     struct ledger_usage usage;
     // For fan-out runs (proto/record/spread.h):
-    uint32_t part_count;   // number of known tasks of a fan-out run, or 0 for other runs
-    bool is_part;          // this is a task of the preceding fan-out run
-    uint32_t part_number;  // task number from 1, or 0 if not numbered
-    const char *part_text; // label of a task, such as "shard 3/8", or "" if not a task
+    uint32_t task_count;   // number of known tasks of a fan-out run, or 0 for other runs
+    bool is_task;          // this is a task of the preceding fan-out run
+    uint32_t task_number;  // task number from 1, or 0 if not numbered
+    const char *task_text; // label of a task, such as "shard 3/8", or "" if not a task
 };
 
 struct control_log {
@@ -241,7 +241,7 @@ struct control_log_entry {
     const char *job;
     enum control_event_log_kind kind;
     const char *about; // the other node involved
-    bool is_internal;  // routine; `why` shows it only with --all
+    bool is_internal;  // the entry is routine, so `why` shows it only with --all
 };
 
 struct control_why {
@@ -335,8 +335,8 @@ struct control_metrics { // metrics of one node; counters start with its network
     const char *node;
     enum control_state state; // as seen by the queried node
     const char *version;
-    bool answered; // false: the node is offline, slow or does not support the query
-    bool takes_work, clock_trusted;
+    bool answered; // false if the node is offline, slow or does not support the query
+    bool accepts_work, clock_trusted;
     uint64_t up_ms;
     int64_t clock_offset_ms; // offset from the median of the other clocks
     uint32_t members_alive, members_suspect, members_dead;
@@ -356,7 +356,7 @@ struct control_metrics { // metrics of one node; counters start with its network
 struct control_job_health { // health of one job; times as in node/core/alerts/job_health.h
     const char *job;
     bool paused;
-    bool known;              // a replica of the job has reported the fields below
+    bool is_reported;        // a replica of the job has reported the fields below
     uint32_t failing;        // 0 or 1; for a per-node job, the number of failing nodes
     int64_t last_success_ms; // for a per-node job, the oldest among its nodes
     int64_t last_failure_ms;
@@ -376,13 +376,13 @@ enum control_reply_kind {
     CONTROL_REPLY_EVENT_LOG,
     CONTROL_REPLY_OWNER,
     CONTROL_REPLY_QUEUE,
-    CONTROL_REPLY_TURN,
+    CONTROL_REPLY_QUEUE_ENTRY,
     CONTROL_REPLY_TALLY,
     CONTROL_REPLY_WATCH,
     CONTROL_REPLY_METRICS,
-    CONTROL_REPLY_STANDING,
+    CONTROL_REPLY_HEALTH,
 };
-enum { CONTROL_REPLY_KIND_MAX = CONTROL_REPLY_STANDING };
+enum { CONTROL_REPLY_KIND_MAX = CONTROL_REPLY_HEALTH };
 
 struct control_reply {
     enum control_reply_kind kind;
@@ -402,14 +402,14 @@ struct control_reply {
         struct control_run run;
         struct control_log log;
         struct control_why why;
-        struct control_log_entry story;
+        struct control_log_entry log_entry;
         struct control_owner owner;
         struct control_queue queue;
-        struct control_queue_entry turn;
+        struct control_queue_entry queue_entry;
         struct control_tally tally;
         struct control_watch watch;
         struct control_metrics metrics;
-        struct control_job_health standing;
+        struct control_job_health health;
     } is;
 };
 

@@ -5,7 +5,7 @@
 #include "proto/peer/message.h"
 #include "proto/reason/reason.h"
 
-// Each outcome ends with a row of REASON_CLASS_OTHER, which counts the rest.
+// The last row of each outcome has REASON_CLASS_OTHER and counts all of that outcome's remaining reasons.
 const struct metrics_reason metrics_reasons[] = {
     {LEDGER_OK, "", REASON_CLASS_OTHER},
     {LEDGER_FAILED, "pattern", REASON_CLASS_PATTERN},

@@ -34,21 +34,21 @@ static void run(struct wire *wire, struct frame *frame)
     WIRE_BYTES(wire, frame->run.b);
 }
 
-// One byte for the kind of target; the shard number and count follow for a numbered task only.
+// Encodes or decodes a start's target: one byte for its kind, then the number and count of a numbered task.
 static void target(struct wire *wire, struct frame_start *start)
 {
     enum { ANY_NODE, THIS_NODE, NUMBERED };
-    struct spread_place *part = &start->part;
-    uint8_t kind = part->number ? NUMBERED : start->targeted ? THIS_NODE : ANY_NODE;
+    struct spread_task *task = &start->task;
+    uint8_t kind = task->number ? NUMBERED : start->targeted ? THIS_NODE : ANY_NODE;
     WIRE_NUMBER(wire, kind, 1);
     wire_check(wire, kind <= NUMBERED);
     if (!wire->out)
         start->targeted = kind == THIS_NODE;
     if (kind != NUMBERED)
         return;
-    WIRE_NUMBER(wire, part->number, 2);
-    WIRE_NUMBER(wire, part->count, 2);
-    wire_check(wire, part->number && part->number <= part->count && part->count <= SPREAD_COUNT_MAX);
+    WIRE_NUMBER(wire, task->number, 2);
+    WIRE_NUMBER(wire, task->count, 2);
+    wire_check(wire, task->number && task->number <= task->count && task->count <= SPREAD_COUNT_MAX);
 }
 
 static void start(struct wire *wire, struct frame *frame)
@@ -171,7 +171,7 @@ static void item(struct wire *wire, struct frame *frame)
                          frame->index < LIMIT_LEDGER_ITEM_COUNT_MAX);
 }
 
-static void taken(struct wire *wire, struct frame *frame)
+static void consumed(struct wire *wire, struct frame *frame)
 {
     for (size_t i = 0; i < COUNT_OF(frame->consumed); i++)
         WIRE_NUMBER(wire, frame->consumed[i], 8);
@@ -204,14 +204,14 @@ static void (*const PARTS[FRAME_KIND_COUNT][PART_COUNT_MAX])(struct wire *wire, 
     [FRAME_ENDED] = {run, start, reason, process, end, usage},
     [FRAME_FILE_CHANGED] = {start, name},
     [FRAME_WATCH] = {start, reason},
-    [FRAME_RUNNING] = {run, start, process, taken},
-    [FRAME_DRAINED] = {run, taken},
+    [FRAME_RUNNING] = {run, start, process, consumed},
+    [FRAME_DRAINED] = {run, consumed},
     [FRAME_RECORD] = {data},
     [FRAME_PROOF] = {cause, item, data},
     [FRAME_START] = {start, offset},
     [FRAME_SIGNAL] = {run, action},
     [FRAME_ENDED_ACK] = {data},
-    [FRAME_SAVED] = {run, taken},
+    [FRAME_SAVED] = {run, consumed},
     [FRAME_ZONE_REQUEST] = {name},
     [FRAME_RESUME] = {boottime},
     [FRAME_HEARTBEAT] = {accepts_starts},

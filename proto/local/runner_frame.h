@@ -94,11 +94,11 @@ enum {
 #define FRAME_ZONE_VERSION "+VERSION"
 
 struct frame_start {
-    struct hash definition;   // record id
-    uint16_t trigger;         // index in the definition, or FRAME_TRIGGER_MANUAL
-    bool targeted;            // the occurrence targets this specific node
-    struct spread_place part; // shard to run; its number is 0 if the job has no shards
-    int64_t due_ms;           // nominal due time, or 0 for a manual run
+    struct hash definition;  // record id
+    uint16_t trigger;        // index in the definition, or FRAME_TRIGGER_MANUAL
+    bool targeted;           // the occurrence targets this specific node
+    struct spread_task task; // shard to run; its number is 0 if the job has no shards
+    int64_t due_ms;          // nominal due time, or 0 for a manual run
     enum frame_cause cause;
     struct hash cause_record;   // id of the run request or event, hash of another cause, or zero
     struct frame_member member; // for a membership trigger, the change that cause_record hashes
@@ -131,10 +131,11 @@ enum {
 
 struct frame {
     enum frame_kind kind;
-    // STARTED DENIED ENDED RUNNING DRAINED SIGNAL SAVED; zero in a DENIED if the definition is unknown
+    // Run id, in STARTED, DENIED, ENDED, RUNNING, DRAINED, SIGNAL and SAVED. It is zero in a DENIED if the
+    // definition is unknown.
     struct run_id run;
-    struct frame_start start;         // START; echoed in STARTED DENIED ENDED RUNNING
-    struct frame_preflight preflight; // PREFLIGHT
+    struct frame_start start;         // set in START and echoed in STARTED, DENIED, ENDED and RUNNING
+    struct frame_preflight preflight; // PREFLIGHT: the requested check
     struct hash record;               // RECORD_ACK NEED: record id
     struct hash cause;                // PROOF: the cause that the upstream result belongs to
     uint8_t upstream_index;           // PROOF: index of the upstream job in the trigger
@@ -143,26 +144,25 @@ struct frame {
     bool accepts_starts;              // HEARTBEAT of the runner
     uint8_t rule;                     // DENIED: number of the runner rule; 0 if stale or shutting down
     char reason[FRAME_REASON_SIZE];   // RECORD_ACK DENIED ENDED WATCH PREFLIGHT: packed reason, or ""
-    int32_t pid;                      // STARTED RUNNING
+    int32_t pid;                      // STARTED, RUNNING: process id of the command
     int64_t started_ms;               // STARTED RUNNING ENDED: wall time of the start
     uint64_t consumed[2];             // RUNNING DRAINED SAVED: bytes consumed from stdout and stderr so far
-    int64_t ended_ms;                 // ENDED
-    enum ledger_status status;        // ENDED: ok failed timeout cancelled lost
+    int64_t ended_ms;                 // ENDED: wall time of the end
+    enum ledger_status status;        // ENDED: ok, failed, timeout, cancelled or lost
     int32_t exit_code;                // ENDED: exit code, or -1 if none
     int32_t signal;                   // ENDED: signal that ended the command, or 0
-    uint64_t user_ms, system_ms, memory_bytes; // ENDED
-    uint64_t written_bytes, frozen_ms;         // ENDED
-    enum frame_signal action;                  // SIGNAL
+    uint64_t user_ms, system_ms, memory_bytes; // ENDED: CPU times and peak memory use
+    uint64_t written_bytes, frozen_ms;         // ENDED: bytes written and time spent frozen
+    enum frame_signal action;                  // SIGNAL: what to do to the run
     union {                                    // one text; the kind selects the member
         char zone[FRAME_NAME_SIZE];            // ZONE ZONE_REQUEST: name of the time zone
         char build[FRAME_NAME_SIZE];           // HELLO: version of the runner
         char file_change[FRAME_NAME_SIZE];     // FILE_CHANGED: description of the change, for the event log
     };
-    uint8_t boot[16];     // HELLO
+    uint8_t boot[16];     // HELLO: the kernel's boot id
     uint64_t boottime_ns; // RESUME: clock_boottime_ns() when sent
     enum member_confined
-        // HELLO: best confinement level that the network process may claim; partial if it shares the runner's
-        // uid
+        // HELLO: the best sandbox level possible; partial if both processes share a uid
         confined;
     bool is_root;   // HELLO: the runner can switch users
     uint16_t slots; // HELLO: maximum concurrent runs, or 0 if the journal cannot be written
@@ -173,7 +173,7 @@ struct frame {
 
 int frame_decode(struct bytes input, struct frame *ret_frame) WARN_UNUSED;
 void frame_encode(const struct frame *frame, struct buffer *out);
-// Returns the run ids in an ENDED_ACK
+// Returns the run ids in an ENDED_ACK.
 const struct run_id *frame_acknowledged(const struct frame *frame, size_t *ret_count);
 
 #endif

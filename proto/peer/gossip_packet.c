@@ -6,7 +6,7 @@
 
 enum {
     TYPE_MASK = 0x0f,
-    FLAG_WHOLE = 0x10,
+    FLAG_FULL = 0x10,
 };
 
 #define WALL_DOUBTED (UINT64_C(1) << 47)
@@ -16,7 +16,7 @@ static bool has_summary(enum packet_type type)
     return type == PACKET_PING || type == PACKET_ACK;
 }
 
-static void wire_clock(struct wire *wire, struct decoded_record *packet)
+static void wire_clock(struct wire *wire, struct packet *packet)
 {
     assert(packet->wall_ms < WALL_DOUBTED);
     uint64_t bits = packet->wall_ms | (packet->is_doubted ? WALL_DOUBTED : 0);
@@ -26,15 +26,15 @@ static void wire_clock(struct wire *wire, struct decoded_record *packet)
 }
 
 // Reads or writes, depending on `wire`, everything after the first byte.
-static void wire_body(struct wire *wire, struct decoded_record *packet)
+static void wire_body(struct wire *wire, struct packet *packet)
 {
-    if (packet->type != PACKET_NEWS)
+    if (packet->type != PACKET_RUMORS)
         WIRE_NUMBER(wire, packet->sequence, 4);
     if (packet->type == PACKET_PING && !packet->is_full)
         WIRE_BYTES(wire, packet->digest.b);
     if (packet->type == PACKET_ACK)
         wire_clock(wire, packet);
-    if (packet->type == PACKET_ASK) {
+    if (packet->type == PACKET_PING_REQ) {
         WIRE_BYTES(wire, packet->target.b);
         WIRE_NUMBER(wire, packet->wait_ms, 2);
     }
@@ -55,15 +55,14 @@ static bool are_complete(struct bytes items)
     return items.size == 0;
 }
 
-int packet_decode(struct bytes input, struct decoded_record *ret_packet)
+int packet_decode(struct bytes input, struct packet *ret_packet)
 {
     struct wire wire = wire_reading(input);
     uint8_t first = reader_u8(&wire.reader);
-    struct decoded_record packet = {.type = (enum packet_type)(first & TYPE_MASK),
-                                    .is_full = first & FLAG_WHOLE};
-    if (input.size > PACKET_SIZE_MAX || packet.type < PACKET_PING || packet.type > PACKET_NEWS)
+    struct packet packet = {.type = (enum packet_type)(first & TYPE_MASK), .is_full = first & FLAG_FULL};
+    if (input.size > PACKET_SIZE_MAX || packet.type < PACKET_PING || packet.type > PACKET_RUMORS)
         return PACKET_MALFORMED;
-    if ((first & ~(TYPE_MASK | FLAG_WHOLE)) || (packet.is_full && !has_summary(packet.type)))
+    if ((first & ~(TYPE_MASK | FLAG_FULL)) || (packet.is_full && !has_summary(packet.type)))
         return PACKET_MALFORMED;
     wire_body(&wire, &packet);
     if (!wire_is_done(&wire) || !are_complete(packet.items))
@@ -72,12 +71,12 @@ int packet_decode(struct bytes input, struct decoded_record *ret_packet)
     return 0;
 }
 
-void packet_encode(const struct decoded_record *packet, struct buffer *out)
+void packet_encode(const struct packet *packet, struct buffer *out)
 {
     struct wire wire = wire_writing(out);
-    struct decoded_record copy = *packet;
+    struct packet copy = *packet;
     assert(!packet->is_full || has_summary(packet->type));
-    buffer_add_u8(out, (uint8_t)(packet->type | (packet->is_full ? FLAG_WHOLE : 0)));
+    buffer_add_u8(out, (uint8_t)(packet->type | (packet->is_full ? FLAG_FULL : 0)));
     wire_body(&wire, &copy);
 }
 

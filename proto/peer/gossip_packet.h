@@ -3,20 +3,20 @@
 // This is the plaintext of an encrypted datagram, so the sender is already authenticated. The layout is fixed
 // and little endian rather than protobuf, because every node sends a ping every second.
 //
-//   type and flags u8 | sequence u32 (except NEWS) | fields by type | items
+//   type and flags u8 | sequence u32 (except RUMORS) | fields by type | items
 //   PING     summary                       direct probe
 //   ACK      wall clock u47, doubt u1 |    reply with the ping's sequence; the top bit is set if the sender
 //            summary                       does not trust its clock
-//   ASK      target 16 | wait ms u16       request for an indirect probe, with the requester's timeout
-//   RELAYED                                the target answered; has the ASK's sequence
-//   NACK                                   the target is silent or unknown; has the ASK's sequence
-//   NEWS                                   items only
+//   PING_REQ target 16 | wait ms u16       request for an indirect probe, with the requester's timeout
+//   RELAYED                                the target answered; has the PING_REQ's sequence
+//   NACK                                   the target is silent or unknown; has the PING_REQ's sequence
+//   RUMORS                                 items only
 //   item     class u8 | size u16 | bytes   repeated to the end of the packet; class 0 is padding
 //
 // Padding is zeros. A padding item of one non-zero byte instead carries the sender's free run slots plus 1.
 //
 // The summary holds the digests that nodes compare for anti-entropy. They are usually equal, so a ping
-// carries only an 8-byte hash of them and a matching ack nothing; flag WHOLE means that the full summary
+// carries only an 8-byte hash of them and a matching ack nothing; flag FULL means that the full summary
 // follows. Unknown types or flags and truncated fields or items give PACKET_MALFORMED. Each packet has
 // exactly one encoding.
 #ifndef PROTO_PEER_GOSSIP_PACKET_H
@@ -44,10 +44,10 @@ enum {
 enum packet_type {
     PACKET_PING = 1,
     PACKET_ACK,
-    PACKET_ASK,
+    PACKET_PING_REQ,
     PACKET_RELAYED,
     PACKET_NACK,
-    PACKET_NEWS,
+    PACKET_RUMORS,
 };
 
 struct packet_fingerprint {
@@ -61,7 +61,7 @@ struct packet_summary {
     uint64_t authority_number;
 };
 
-struct decoded_record {
+struct packet {
     enum packet_type type;
     uint32_t sequence;
     bool is_full; // PING, ACK: the packet carries the full `summary` instead of `digest`
@@ -70,8 +70,8 @@ struct decoded_record {
     struct packet_summary summary;
     uint64_t wall_ms;      // ACK: the sender's wall clock, 47 bits
     bool is_doubted;       // ACK: the sender does not trust its wall clock
-    struct node_id target; // ASK: the member to ping
-    uint16_t wait_ms;      // ASK: the requester's timeout
+    struct node_id target; // PING_REQ: the member to ping
+    uint16_t wait_ms;      // PING_REQ: the requester's timeout
     struct bytes items;    // encoded items; iterate with packet_next_item
 };
 
@@ -82,9 +82,9 @@ struct packet_item {
 
 // Decodes a packet and validates the framing of its items. Returns 0 or PACKET_MALFORMED. Slices point into
 // `input`.
-int packet_decode(struct bytes input, struct decoded_record *ret_packet) WARN_UNUSED;
+int packet_decode(struct bytes input, struct packet *ret_packet) WARN_UNUSED;
 // Appends the encoded header and packet->items to `out`.
-void packet_encode(const struct decoded_record *packet, struct buffer *out);
+void packet_encode(const struct packet *packet, struct buffer *out);
 
 // Removes the first item from `items`. Returns false if there is none.
 bool packet_next_item(struct bytes *items, struct packet_item *ret_item);

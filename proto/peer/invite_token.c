@@ -8,7 +8,7 @@ enum {
     FIXED_SIZE = 1 + HASH_SIZE + 8 + HASH_SIZE + PUBLIC_KEY_SIZE + TOKEN_SEED_SIZE,
     ADDRESS_SIZE_MAX = 1 + 16 + 2,
     SIZE_MIN = FIXED_SIZE + 1 + CHECKSUM_SIZE,
-    SIZE_MAX_OF_ALL = SIZE_MIN + LIMIT_ADDRESS_COUNT_MAX * ADDRESS_SIZE_MAX,
+    DECODED_SIZE_MAX = SIZE_MIN + LIMIT_ADDRESS_COUNT_MAX * ADDRESS_SIZE_MAX,
 };
 
 static const char alphabet[] = "0123456789abcdefghjkmnpqrstvwxyz";
@@ -52,7 +52,7 @@ static int value_of(uint8_t character)
 }
 
 struct decoded {
-    uint8_t data[SIZE_MAX_OF_ALL];
+    uint8_t data[DECODED_SIZE_MAX];
     size_t size;
     uint8_t rest;        // leftover bits after the last complete byte
     unsigned rest_count; // number of leftover bits; 5 or more means an extra character
@@ -74,7 +74,7 @@ static int base32_decode(struct bytes text, struct decoded *decoded, size_t *ret
         count += 5;
         if (count < 8)
             continue;
-        if (decoded->size == SIZE_MAX_OF_ALL)
+        if (decoded->size == DECODED_SIZE_MAX)
             return TOKEN_TOO_LONG;
         count -= 8;
         decoded->data[decoded->size++] = (uint8_t)(bits >> count);
@@ -147,17 +147,15 @@ static enum shape read_contents(struct bytes data, struct token *token)
 // Returns the most likely cause of a checksum mismatch.
 static int guess_damage(uint8_t version, enum shape shape)
 {
-    if (version == TOKEN_VERSION && shape == SHAPE_SHORT)
-        return TOKEN_CUT_SHORT;
-    if (version == TOKEN_VERSION && shape == SHAPE_LONG)
-        return TOKEN_TOO_LONG;
-    return TOKEN_BAD_CHECKSUM;
+    if (version != TOKEN_VERSION)
+        return TOKEN_BAD_CHECKSUM;
+    return shape == SHAPE_SHORT ? TOKEN_TRUNCATED : shape == SHAPE_LONG ? TOKEN_TOO_LONG : TOKEN_BAD_CHECKSUM;
 }
 
 static int read_token(struct bytes data, struct token *token)
 {
     if (data.size <= CHECKSUM_SIZE)
-        return TOKEN_CUT_SHORT;
+        return TOKEN_TRUNCATED;
     struct bytes contents = bytes_of(data.data, data.size - CHECKSUM_SIZE);
     enum shape shape = read_contents(contents, token);
     struct hash checksum = checksum_of(contents);
@@ -198,11 +196,11 @@ const char *token_outcome_text(int outcome)
         [0] = "ok",
         [TOKEN_EMPTY] = "there is no token in the input",
         [TOKEN_BAD_CHARACTER] = "the token contains an invalid character",
-        [TOKEN_CUT_SHORT] = "the token is truncated: its end is missing",
+        [TOKEN_TRUNCATED] = "the token is truncated: its end is missing",
         [TOKEN_TOO_LONG] = "the token is too long: extra text was pasted with it",
         [TOKEN_BAD_CHECKSUM] = "the token is mistyped: its checksum does not match",
         [TOKEN_OTHER_VERSION] =
-            "the token was made by another version of katydid: use the same on both machines",
+            "the token was created by another version of katydid: install the same version on both machines",
         [TOKEN_MALFORMED] = "the token's contents are invalid: ask for a new one",
     };
     return TEXT_AT(TEXTS, outcome, "unknown");

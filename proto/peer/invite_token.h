@@ -23,7 +23,7 @@ enum {
 enum {
     TOKEN_EMPTY = 1,
     TOKEN_BAD_CHARACTER,
-    TOKEN_CUT_SHORT,
+    TOKEN_TRUNCATED,
     TOKEN_TOO_LONG,
     TOKEN_BAD_CHECKSUM,
     TOKEN_OTHER_VERSION, // valid checksum, but an unsupported version

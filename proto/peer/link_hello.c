@@ -2,23 +2,23 @@
 
 #include <sodium.h>
 
-void link_hello_encode(const struct link_hello *caller, struct buffer *out)
+void link_hello_encode(const struct link_hello *hello, struct buffer *out)
 {
-    buffer_add(out, caller->id.b, sizeof caller->id.b);
-    buffer_add(out, caller->signature.b, sizeof caller->signature.b);
-    buffer_add(out, caller->records.data, caller->records.size);
+    buffer_add(out, hello->id.b, sizeof hello->id.b);
+    buffer_add(out, hello->signature.b, sizeof hello->signature.b);
+    buffer_add(out, hello->records.data, hello->records.size);
 }
 
 int link_hello_decode(struct bytes payload, struct link_hello *ret)
 {
-    struct link_hello caller;
+    struct link_hello hello;
     struct reader reader = reader_of(payload);
-    reader_copy(&reader, caller.id.b, sizeof caller.id.b);
-    reader_copy(&reader, caller.signature.b, sizeof caller.signature.b);
+    reader_copy(&reader, hello.id.b, sizeof hello.id.b);
+    reader_copy(&reader, hello.signature.b, sizeof hello.signature.b);
     if (reader.failed)
         return LINK_HELLO_MALFORMED;
-    caller.records = reader.rest;
-    *ret = caller;
+    hello.records = reader.rest;
+    *ret = hello;
     return 0;
 }
 
@@ -30,15 +30,15 @@ static struct buffer signed_bytes(struct bytes stream_hash)
     return bytes;
 }
 
-void link_hello_sign(struct link_hello *caller, struct bytes stream_hash, const struct secret_key *node)
+void link_hello_sign(struct link_hello *hello, struct bytes stream_hash, const struct secret_key *node)
 {
     CLEANUP(buffer_deinit) struct buffer bytes = signed_bytes(stream_hash);
-    crypto_sign_detached(caller->signature.b, NULL, bytes.data, bytes.size, node->b);
+    crypto_sign_detached(hello->signature.b, NULL, bytes.data, bytes.size, node->b);
 }
 
-bool link_hello_verify(const struct link_hello *caller, struct bytes stream_hash,
+bool link_hello_verify(const struct link_hello *hello, struct bytes stream_hash,
                        const struct public_key *node)
 {
     CLEANUP(buffer_deinit) struct buffer bytes = signed_bytes(stream_hash);
-    return crypto_sign_verify_detached(caller->signature.b, bytes.data, bytes.size, node->b) == 0;
+    return crypto_sign_verify_detached(hello->signature.b, bytes.data, bytes.size, node->b) == 0;
 }

@@ -23,11 +23,11 @@ struct link_hello {
     struct bytes records; // a view into the payload
 };
 
-void link_hello_encode(const struct link_hello *caller, struct buffer *out);
+void link_hello_encode(const struct link_hello *hello, struct buffer *out);
 int link_hello_decode(struct bytes payload, struct link_hello *ret) WARN_UNUSED;
 
-void link_hello_sign(struct link_hello *caller, struct bytes stream_hash, const struct secret_key *node);
-bool link_hello_verify(const struct link_hello *caller, struct bytes stream_hash,
+void link_hello_sign(struct link_hello *hello, struct bytes stream_hash, const struct secret_key *node);
+bool link_hello_verify(const struct link_hello *hello, struct bytes stream_hash,
                        const struct public_key *node) WARN_UNUSED;
 
 #endif

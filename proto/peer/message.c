@@ -60,13 +60,12 @@ struct list {
 
 static void *alloc_list(struct wire *wire, struct arena *arena, const struct list *list, uint32_t count)
 {
-    void *items = NULL;
     wire_check(wire, !wire->reader.failed && count <= list->max_count &&
                          count <= wire->reader.rest.size / list->wire_size);
     if (wire->failed)
         return NULL;
     arena_allow(arena, count * list->item_size);
-    items = arena_alloc(arena, count ? count : 1, list->item_size);
+    void *items = arena_alloc(arena, count ? count : 1, list->item_size);
     wire_check(wire, items != NULL);
     memcpy(list->items, &items, sizeof items);
     *list->count = items ? count : 0;
@@ -87,9 +86,9 @@ static void transcode_list(struct wire *wire, struct arena *arena, const struct 
         list->layout(wire, arena, items + i * list->item_size);
 }
 
-#define LIST(pointer, length, least, max, function)                                                          \
+#define LIST(pointer, length, min_size, max, function)                                                       \
     {                                                                                                        \
-        .items = &(pointer), .count = &(length), .item_size = sizeof *(pointer), .wire_size = (least),       \
+        .items = &(pointer), .count = &(length), .item_size = sizeof *(pointer), .wire_size = (min_size),    \
         .max_count = (max), .layout = (function)                                                             \
     }
 
@@ -135,8 +134,7 @@ int message_list_decode(struct bytes body, struct arena *arena, struct message_l
 
 size_t message_list_encode(const struct bytes *items, size_t count, struct buffer *out)
 {
-    const struct list list = LIST(items, count, 4, MESSAGE_LIST_MAX, blob_item);
-    return write_list(out, &list);
+    return write_list(out, &(struct list)LIST(items, count, 0, 0, blob_item));
 }
 
 int message_ids_decode(struct bytes body, const struct hash **ret_ids, size_t *ret_count)
@@ -205,16 +203,16 @@ int message_dispatch_decode(struct bytes body, struct message_dispatch *ret)
     struct ledger_claim *claims;
     size_t count;
     struct reader reader = reader_of(body);
-    uint8_t word = reader_u8(&reader), is_overdue = reader_u8(&reader);
+    uint8_t kind = reader_u8(&reader), is_overdue = reader_u8(&reader);
     uint64_t since_ms = reader_u64(&reader);
-    bool is_one = !reader.failed && word >= MESSAGE_DISPATCH_OFFER && word <= MESSAGE_DISPATCH_REFUSED &&
-                  is_overdue <= 1 && since_ms <= LIMIT_WALL_MS_MAX &&
-                  !ledger_claims_decode(reader.rest, &arena, &claims, &count) && count == 1 &&
-                  claims->count == 1;
-    if (is_one)
-        *ret = (struct message_dispatch){(enum message_dispatch_kind)word, is_overdue, (int64_t)since_ms,
+    bool is_valid = !reader.failed && kind >= MESSAGE_DISPATCH_OFFER && kind <= MESSAGE_DISPATCH_REFUSED &&
+                    is_overdue <= 1 && since_ms <= LIMIT_WALL_MS_MAX &&
+                    !ledger_claims_decode(reader.rest, &arena, &claims, &count) && count == 1 &&
+                    claims->count == 1;
+    if (is_valid)
+        *ret = (struct message_dispatch){(enum message_dispatch_kind)kind, is_overdue, (int64_t)since_ms,
                                          *claims};
-    return is_one ? 0 : MESSAGE_MALFORMED;
+    return is_valid ? 0 : MESSAGE_MALFORMED;
 }
 
 void message_dispatch_encode(const struct message_dispatch *dispatch, struct buffer *out)
@@ -369,8 +367,7 @@ int message_takeover_decode(struct bytes body, struct arena *arena, struct messa
 
 size_t message_takeover_encode(const struct message_takeover_job *jobs, size_t count, struct buffer *out)
 {
-    const struct list list = LIST(jobs, count, TAKEOVER_JOB_SIZE_MIN, MESSAGE_LIST_MAX, takeover_job);
-    return write_list(out, &list);
+    return write_list(out, &(struct list)LIST(jobs, count, 0, 0, takeover_job));
 }
 
 static void cursor(struct wire *wire, struct arena *arena, void *item)
@@ -397,7 +394,7 @@ static void promise_job(struct wire *wire, struct arena *arena, void *item)
         LIST(job->running, job->running_count, RUN_ID_SIZE, LIMIT_RUNNING_COUNT_MAX, run);
     job_name(wire, job->job);
     WIRE_NUMBER(wire, job->incarnation, 8);
-    WIRE_NUMBER(wire, job->asked_number, 8);
+    WIRE_NUMBER(wire, job->request_epoch, 8);
     WIRE_NUMBER(wire, job->epoch_number, 8);
     WIRE_BYTES(wire, job->epoch_node.b);
     WIRE_BYTES(wire, job->previous_owner.b);
@@ -420,8 +417,7 @@ int message_promise_decode(struct bytes body, struct arena *arena, struct messag
 
 size_t message_promise_encode(const struct message_promise_job *jobs, size_t count, struct buffer *out)
 {
-    const struct list list = LIST(jobs, count, PROMISE_JOB_SIZE_MIN, MESSAGE_LIST_MAX, promise_job);
-    return write_list(out, &list);
+    return write_list(out, &(struct list)LIST(jobs, count, 0, 0, promise_job));
 }
 
 // ---- job health ----

@@ -46,7 +46,7 @@ enum message_type {
     MESSAGE_HEALTH_WANT,  // requests MESSAGE_HEALTH for the named jobs; same layout
     MESSAGE_WATCH,        // starts, renews or ends a subscription to the receiver's runs
     MESSAGE_WATCH_EVENTS, // list of encoded control replies (proto/local/control.h) for a subscriber
-    MESSAGE_MEMBERS_WANT, // requests MESSAGE_MEMBERS: u8 is_return_request | u16 count | u64 marks to omit
+    MESSAGE_MEMBERS_WANT, // requests MESSAGE_MEMBERS: u8 is_return_request | u16 count | u64 claims to omit
     // Queries (struct message_query). The first six read the database: see enum effect_query_kind.
     MESSAGE_QUERY_RUNS,
     MESSAGE_QUERY_RUN,
@@ -99,9 +99,9 @@ int message_watch_decode(struct bytes body, uint32_t *ret_lease_ms) WARN_UNUSED;
 void message_watch_encode(uint32_t lease_ms, struct buffer *out);
 
 enum {
-    MESSAGE_DIGEST_SIZE = 8, // short is enough: a forged collision lasts only until the windows move
+    MESSAGE_DIGEST_SIZE = 8, // 8 bytes suffice: a forged collision lasts only until the windows move
     MESSAGE_WINDOW_COUNT = 8,
-    // Age limit of the first window; each next one is four times larger, the last unbounded
+    // Age limit of the first window. Each later window is four times larger, and the last is unbounded.
     MESSAGE_WINDOW_MS = 16 * 1024,
 };
 
@@ -196,8 +196,8 @@ struct message_cursor {
 struct message_promise_job {
     char job[NAME_JOB_SIZE];
     uint64_t incarnation;
-    uint64_t asked_number; // epoch number of the request being answered
-    uint64_t epoch_number; // highest epoch that the sender has promised; above asked_number means refused
+    uint64_t request_epoch; // epoch number of the request being answered
+    uint64_t epoch_number;  // highest epoch that the sender has promised; above request_epoch means refused
     struct node_id epoch_node;
     struct node_id previous_owner;  // owner of the highest earlier epoch seen, or zero if none
     struct message_cursor *cursors; // in the arena; cursors beyond the requester's decided_ms
@@ -217,7 +217,7 @@ enum message_dispatch_kind {
     MESSAGE_DISPATCH_OFFER = 1, // owner asks whether the node could start the run now; nothing is claimed yet
     MESSAGE_DISPATCH_ACCEPT,
     MESSAGE_DISPATCH_FULL,
-    // Owner has claimed the run for the node and replicated the claim; repeated until it ends
+    // The owner has claimed the run for the receiver and replicated the claim. Repeated until the run ends.
     MESSAGE_DISPATCH_START,
     MESSAGE_DISPATCH_CANCEL,  // like the start message, but the executor must cancel the run
     MESSAGE_DISPATCH_REFUSED, // executor rejects an outdated epoch or generation
@@ -239,7 +239,7 @@ struct message_query {
     char job[NAME_JOB_SIZE]; // all but METRICS: the job, or "" for any
     uint32_t limit;          // history, QUEUE: maximum number of rows
     bool failed;             // history, STATUS: failures only
-    // History; the meanings are those of struct effect_query.
+    // The fields of history queries, with the same meanings as in struct effect_query.
     char run_prefix[2 * RUN_ID_SIZE + 1];
     struct run_id run;
     struct hash cause;
@@ -247,9 +247,9 @@ struct message_query {
     int64_t since_ms, until_ms;
     struct hash definition;        // PREFLIGHT: record id of the definition to check
     bool wants_jobs;               // METRICS: false requests the node's own metrics only
-    char after_job[NAME_JOB_SIZE]; // METRICS: the page starts after this job; "": first page
+    char after_job[NAME_JOB_SIZE]; // METRICS: the page starts after this job; "" for the first page
 };
-// `type` must be a query type.
+// Decodes the body of a query. `type` must be one of MESSAGE_QUERY_*.
 int message_query_decode(enum message_type type, struct bytes body, struct message_query *ret) WARN_UNUSED;
 void message_query_encode(const struct message_query *query, struct buffer *out);
 
@@ -283,7 +283,7 @@ int message_health_decode(struct bytes body, struct arena *arena,
 // Encodes as many items as fit in one message, at least one, and returns their number.
 size_t message_health_encode(const struct message_health *items, size_t count, struct buffer *out);
 
-// One page of a node's metrics. A page with neither `meter` nor `last_job` means "not ready, retry later".
+// One page of a node's metrics. A page with neither `metrics` nor `last_job` means "not ready, retry later".
 struct message_metrics {
     struct message_health_list jobs;
     char last_job[NAME_JOB_SIZE]; // the next page starts after this job
@@ -305,8 +305,8 @@ struct message_reply {
     const struct node_id *offline; // unreachable nodes that may hold more records; set with `done`
     size_t offline_count;
     struct message_list queue;      // QUEUE: encoded control replies, the node first and then its entries
-    const char *preflight_problem;  // PREFLIGHT: in the arena; "" (or NULL when encoding): none
-    struct message_metrics metrics; // METRICS
+    const char *preflight_problem;  // PREFLIGHT: why the job could not start, or ""; in the arena
+    struct message_metrics metrics; // METRICS: the requested page
 };
 int message_reply_decode(struct bytes body, struct arena *arena, struct message_reply *ret) WARN_UNUSED;
 void message_reply_encode(const struct message_reply *reply, struct buffer *out);

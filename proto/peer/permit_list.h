@@ -18,7 +18,7 @@ struct permit_list_item {
     uint64_t scope; // permits with the same scope share one limit
     int64_t due_ms;
     uint16_t limit;      // 1 to LIMIT_GROUP_COUNT_MAX
-    uint16_t held_count; // from the owner, for a waiting permit: number held in its scope
+    uint16_t held_count; // set by the owner for a waiting permit: permits held in its scope
     uint8_t priority;
     bool is_held;            // the permit is held or, from the owner, granted
     char job[NAME_JOB_SIZE]; // the job; from the owner with a held_count, a job that holds a permit

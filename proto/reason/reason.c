@@ -11,7 +11,7 @@ enum {
     CLAUSE_END = 0x03,
     ARGUMENT_START = 0x1f,
     NESTING_MAX = 6,         // deeper reasons, which only a malicious peer sends, are rendered as ""
-    SHORTENED_SIZE_MIN = 24, // bytes that a shortened argument keeps; more than any number has
+    SHORTENED_SIZE_MIN = 24, // minimum size of a shortened argument; every number is shorter
 };
 
 // ---- the table ----
@@ -194,7 +194,7 @@ static bool shorten_argument(char *packed, size_t excess)
     if (!longest)
         return false;
     size_t kept = length - MIN_OF(excess + 3, length - SHORTENED_SIZE_MIN);
-    while (kept && (longest[kept] & 0xc0) == 0x80) // inside a UTF-8 character
+    while (kept && (longest[kept] & 0xc0) == 0x80) // do not cut inside a UTF-8 character
         kept--;
     memset(longest + kept, '.', 3);
     memmove(longest + kept + 3, longest + length, strlen(longest + length) + 1);
@@ -281,6 +281,7 @@ struct rendering {
     struct buffer out;
     const struct reason_clock *clock;
     unsigned depth;
+    bool omits_advice;
 };
 
 static void render(struct rendering *rendering, const char *packed);
@@ -313,12 +314,12 @@ static void render_clause(struct rendering *rendering, const char *clause)
     const char *at = template_of(reason_code(clause));
     if (reason_code(clause) == REASON_UNKNOWN)
         buffer_add_text(&rendering->out, reason_name(clause).text);
-    for (; *at; at++) {
+    for (; *at && !(*at == '|' && rendering->omits_advice); at++) {
         if (*at == '[' && !find_argument(clause, read_parameter(strchr(at, '{')).name).value.size)
             at = strchr(at, ']');
         else if (*at == '{' && at[1] != '?')
             render_argument(rendering, find_argument(clause, read_parameter(at).name));
-        else if (*at != '{' && *at != '[' && *at != ']')
+        else if (!strchr("{[]|", *at))
             buffer_add_u8(&rendering->out, (uint8_t)*at);
         if (*at == '{')
             at = strchr(at, '}');
@@ -333,7 +334,8 @@ static void render(struct rendering *rendering, const char *packed)
     }
     rendering->depth++;
     for (const char *at = packed; at && rendering->depth <= NESTING_MAX; at = next_clause(at)) {
-        buffer_add_text(&rendering->out, at == packed ? "" : "; ");
+        bool is_omitted = rendering->omits_advice && template_of(reason_code(at))[0] == '|';
+        buffer_add_text(&rendering->out, at == packed || is_omitted ? "" : "; ");
         render_clause(rendering, at);
     }
     rendering->depth--;
@@ -359,9 +361,8 @@ static void scramble(char *text)
 }
 #endif
 
-struct reason_text reason_text_local(const char *packed, const struct reason_clock *clock)
+static struct reason_text render_text(struct rendering rendering, const char *packed)
 {
-    struct rendering rendering = {.clock = clock};
     render(&rendering, packed ? packed : "");
     struct reason_text out = text_of(buffer_view(&rendering.out));
     buffer_deinit(&rendering.out);
@@ -369,6 +370,16 @@ struct reason_text reason_text_local(const char *packed, const struct reason_clo
     scramble(out.text);
 #endif
     return out;
+}
+
+struct reason_text reason_text_local(const char *packed, const struct reason_clock *clock)
+{
+    return render_text((struct rendering){.clock = clock}, packed);
+}
+
+struct reason_text reason_text_brief(const char *packed, const struct reason_clock *clock)
+{
+    return render_text((struct rendering){.clock = clock, .omits_advice = true}, packed);
 }
 
 struct reason_text reason_text(const char *packed)

@@ -19,7 +19,7 @@
 //     {job:job} "namespace/name", shown without "main/"       [ by {user}] omitted if the argument is "" or 0
 //
 // An argument may be used again by name alone. One that only programs need is written {?name} or
-// {?name:type}.
+// {?name:type}. A `|` marks the rest of a template as advice, which reason_text_brief() omits.
 #ifndef PROTO_REASON_REASON_H
 #define PROTO_REASON_REASON_H
 
@@ -28,8 +28,8 @@
 
 enum {
     REASON_ARGUMENT_COUNT_MAX = 8,
-    REASON_SIZE = 512,          // of a packed reason, with its terminator; see reason_copy
-    REASON_ARGUMENT_SIZE = 256, // of one text argument; the excess is cut off
+    REASON_SIZE = 512,          // maximum size of a packed reason, including its NUL; see reason_copy
+    REASON_ARGUMENT_SIZE = 256, // maximum size of a text argument; longer ones are truncated
 };
 
 enum reason_code {
@@ -84,6 +84,8 @@ struct reason_clock { // appends a time to `out` in the reader's format
 // Render a reason as English text. Times are RFC 3339 in UTC unless `clock` is given.
 struct reason_text reason_text(const char *packed);
 struct reason_text reason_text_local(const char *packed, const struct reason_clock *clock);
+// Like reason_text_local(), but omits advice, for callers that suggest the same command themselves.
+struct reason_text reason_text_brief(const char *packed, const struct reason_clock *clock);
 // Returns the stable lower-case name of the first clause's code, such as "paused"; "" for no reason.
 struct reason_text reason_name(const char *packed);
 // Appends a JSON array with one object per clause: [{"code":"paused","user":"ann","until":0}].

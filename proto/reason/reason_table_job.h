@@ -8,7 +8,7 @@
     ROW(PAUSED, PAUSED, \
         "paused[ by {user}][ until {until:time}][: {note}][ (the first of {count:number} pauses)]") \
     ROW(SELF_PAUSED, SELF_PAUSED, \
-        "paused itself after the run of {run:time}, failure {count:number} in a row; `katydid resume " \
+        "paused itself after the run of {run:time}, failure {count:number} in a row|; `katydid resume " \
         "{job:job}`") \
     ROW(DRAINED, DRAINED, "the node is drained") \
     ROW(BLACKOUT_UNTIL, BLACKOUT, "blackout until {until:time}") \
@@ -18,7 +18,7 @@
     ROW(AFTER_NOT_AFTER, OTHER, "after the job's not_after time") \
     /* Job problems */ \
     ROW(JOB_DENIED, DENIED, "denied: {cause:reason}") \
-    ROW(ZONE_LOADING, OTHER, "waiting for its time zone") \
+    ROW(ZONE_LOADING, OTHER, "waiting for time zone data") \
     ROW(SIGNER_REVOKED, OTHER, "signer revoked; `katydid key revoke {signer} --adopt` takes over its jobs") \
     ROW(SIGNER_INVALID, OTHER, "the key that signed it is no longer valid") \
     ROW(SIGNER_EXPIRED, OTHER, "the signer's key has expired; `katydid key grant {signer} --expires TIME`") \
@@ -38,7 +38,7 @@
     ROW(UPSTREAM_TOO_FREQUENT, OTHER, \
         "rate limit reached: [{upstream:job} triggered ]more than {limit:number} runs in an hour, so " \
         "dependent runs are skipped") \
-    ROW(SEE_RUNS, OTHER, "`katydid runs {job:job}`") \
+    ROW(SEE_RUNS, OTHER, "|`katydid runs {job:job}`") \
     ROW(EVENTS_QUEUED, OTHER, \
         "rate limit reached: more than {limit:number} {event:job} events an hour; further events wait or " \
         "expire") \
@@ -90,11 +90,11 @@
     ROW(JOB_DELETED, OTHER, "the job was deleted") \
     ROW(CANCELLED_BEFORE_START, OTHER, "cancelled before it started") \
     ROW(OWNER_CHANGED, OTHER, "the job moved to another node before the run started") \
-    ROW(EXECUTOR_UNABLE, OTHER, "the node it was dispatched to cannot run it") \
-    ROW(EXECUTOR_NOT_DUE, OTHER, "it is not due by the clock of the node it was dispatched to") \
+    ROW(EXECUTOR_UNABLE, OTHER, "the target node cannot run the job") \
+    ROW(EXECUTOR_NOT_DUE, OTHER, "the run is not yet due by the target node's clock") \
     ROW(EXECUTOR_LACKS_DEFINITION, OTHER, \
-        "the node it was dispatched to does not have the job's definition") \
-    ROW(EXECUTOR_LACKS_CAUSE, OTHER, "the node it was dispatched to does not know the trigger event") \
+        "the target node does not have the job's definition") \
+    ROW(EXECUTOR_LACKS_CAUSE, OTHER, "the target node has not received the trigger event") \
     ROW(EXECUTOR_EXPELLED, OTHER, "its node was expelled before reporting the result") \
     ROW(EXECUTOR_DIED, OTHER, "{node} died after claiming the run") \
     ROW(CLAIM_ABANDONED, OTHER, "{node} claimed the run but did not start it") \
@@ -115,7 +115,7 @@
     ROW(WAITED_BEHIND, OTHER, "waited {waited:duration} behind {job:job}, priority {priority:number}") \
     ROW(WAITED_FOR_GROUP, OTHER, "waited {waited:duration} for group {group}[, behind {job:job}]") \
     ROW(FROZEN, OTHER, "frozen for {frozen:duration}") \
-    ROW(SUPERSEDED, OTHER, "the next due time takes its place") \
+    ROW(SUPERSEDED, OTHER, "superseded by the next due time") \
     ROW(TOO_MANY_WAITING, OTHER, "too many runs of the job are already waiting") \
     /* Runs */ \
     ROW(CLAIMED, OTHER, "claimed, not started yet") \
@@ -132,10 +132,10 @@
         "{count:number} of {total:number} {unit} failed[, {unfinished:number} did not finish]") \
     ROW(TASKS_UNFINISHED, OTHER, "{count:number} of {total:number} {unit} did not finish") \
     ROW(ROLLOUT_STOPPED, OTHER, "stopped: continue with `katydid resume {job:job}`") \
-    ROW(ROLLOUT_STOPPED_TOO_OFTEN, OTHER, "stopped too often") \
+    ROW(ROLLOUT_STOPPED_TOO_OFTEN, OTHER, "the rollout was stopped too many times") \
     ROW(ROLLOUT_REMOVED, OTHER, "the job is no longer a rolling job") \
     ROW(FANOUT_SCHEDULE_CHANGED, OTHER, "the schedule was changed") \
-    ROW(FANOUT_SUPERSEDED, OTHER, "a later due time took its place") \
+    ROW(FANOUT_SUPERSEDED, OTHER, "superseded by a later due time") \
     ROW(FANOUT_TOO_MANY_NODES, OTHER, "too many nodes match") \
     ROW(FANOUT_TOTAL_LIMIT, TOTAL_LIMIT, "its total limit has passed") \
     ROW(FANOUT_TOO_LONG, OTHER, "not finished within 23h") \

@@ -116,13 +116,14 @@
     ROW(FINDING_NODE_OFFLINE, OTHER, \
         "node {node} has been offline for {silent:duration}; to remove it permanently, run `katydid expel " \
         "{node}`") \
-    ROW(FINDING_NODE_DISK_FULL, OTHER, "node {node} is degraded: its disk is full; `katydid status` there") \
+    ROW(FINDING_NODE_DISK_FULL, OTHER, \
+        "node {node} is degraded: its disk is full|; run `katydid status` there") \
     ROW(FINDING_NODE_DISK_FAILED, OTHER, \
-        "node {node} is degraded: its disk writes are failing; `katydid status` there") \
+        "node {node} is degraded: its disk writes are failing|; run `katydid status` there") \
     ROW(FINDING_NODE_RUNNER_FAILED, OTHER, \
-        "node {node} is degraded: its runner cannot write its journal; `katydid status` there") \
+        "node {node} is degraded: its runner cannot write its journal|; run `katydid status` there") \
     ROW(FINDING_NODE_CLOCK_UNTRUSTED, OTHER, \
-        "node {node} is degraded: its clock is not trusted; `katydid status` there") \
+        "node {node} is degraded: its clock is not trusted|; run `katydid status` there") \
     ROW(FINDING_TAKEOVER_BLOCKED, OTHER, \
         "node {node} does not answer takeover requests, so some jobs cannot run; restart its agent, or " \
         "run `katydid expel {node}`") \

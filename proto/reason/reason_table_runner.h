@@ -14,7 +14,7 @@
     ROW(DEFINITION_DIFFERS, OTHER, "another definition of {job} is active") \
     ROW(DEFINITION_PAUSED, OTHER, "{job} is paused") \
     ROW(FEATURE_MISSING, OTHER, "needs {feature}") \
-    ROW(TRIGGER_UNSUPPORTED, OTHER, "needs newer triggers") \
+    ROW(TRIGGER_UNSUPPORTED, OTHER, "uses a trigger type that this version does not support") \
     ROW(AT_MOST_ONCE_UNSUPPORTED, OTHER, "this version does not support at-most-once") \
     ROW(VARIABLE_RESERVED, OTHER, "a definition may not set {variable}") \
     ROW(USER_NEEDS_ROOT, OTHER, \
@@ -47,7 +47,7 @@
     ROW(LATE_BEYOND_WINDOW, OTHER, "the run is {late_s:number} s late, beyond its catch-up window") \
     ROW(ZONE_NOT_LOADED, OTHER, "time zone {zone} is unknown on this node") \
     ROW(LOCAL_ZONE_NEEDS_NODE, OTHER, \
-        "time zone local needs a job that runs on one named node or on every node") \
+        "time zone `local` requires a job that runs on one named node or on every node") \
     ROW(TRIGGER_WITHOUT_DUE_TIMES, OTHER, "the trigger has no due times") \
     ROW(TRIGGER_NOT_COMPUTABLE, OTHER, "the trigger is invalid: {error}") \
     ROW(BLACKOUT_NOT_COMPUTABLE, OTHER, "a blackout is invalid: {error}") \
@@ -104,11 +104,11 @@
     ROW(POLICY_SYNTAX, OTHER, "policy: line {line:number} of {path} is invalid, so no job starts") \
     ROW(POLICY_UNREADABLE, OTHER, "policy: {path}: {error}, so no job starts") \
     ROW(POLICY_NOT_TEXT, OTHER, "policy: {path} is too long or not text, so no job starts") \
-    ROW(POLICY_WRITABLE, OTHER, "policy: others may write {path}, so no job starts") \
+    ROW(POLICY_WRITABLE, OTHER, "policy: {path} is writable by other users, so no job starts") \
     ROW(POLICY_DENIED, OTHER, "policy: denied by line {line:number} of {path}") \
     ROW(RUNNER_SUSPENDED, OTHER, "the runner was suspended for {gap_ms:number} ms") \
     ROW(AGENT_STOPPING, OTHER, "the agent is being stopped") \
-    ROW(RECORD_NOT_WRITTEN, OTHER, "cannot be written: {error}") \
+    ROW(RECORD_NOT_WRITTEN, OTHER, "cannot write the record: {error}") \
     ROW(RECORD_REFUSED, OTHER, "{error}") \
     ROW(STATE_FILE_ERROR, OTHER, "runner/{file}: {error}") \
     ROW(AUTHORITY_OTHER_FLEET, OTHER, "runner/authority does not begin with the genesis of this fleet") \

@@ -127,20 +127,10 @@ static void entry_write(const void *in, struct arena *scratch, void *message)
     Katydid__Authority__Entry *out = message;
     const struct codec_record *change = &CHANGES[entry->change];
     void *part = codec_write(change, change->descriptor, entry, scratch);
-    switch (entry->change) {
-    case AUTHORITY_OPERATOR:
-        out->operator_ = part;
-        break;
-    case AUTHORITY_REVOKE:
-        out->revoke = part;
-        break;
-    case AUTHORITY_VOTERS:
-        out->voters = part;
-        break;
-    case AUTHORITY_SETTING:
-        out->setting = part;
-        break;
-    }
+    out->operator_ = entry->change == AUTHORITY_OPERATOR ? part : NULL;
+    out->revoke = entry->change == AUTHORITY_REVOKE ? part : NULL;
+    out->voters = entry->change == AUTHORITY_VOTERS ? part : NULL;
+    out->setting = entry->change == AUTHORITY_SETTING ? part : NULL;
 }
 
 static const struct codec_field ENTRY_FIELDS[] = {

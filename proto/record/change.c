@@ -53,75 +53,75 @@ CODEC_FUNCTIONS(removal, struct removal, REMOVAL);
 // actions, so they cannot run the request without its overrides.
 enum { WIRE_RUN_CHANGED = RUN_REQUEST_EMIT + 1 };
 
-bool run_request_changes_command(const struct run_request *order)
+bool run_request_changes_command(const struct run_request *request)
 {
-    return order->user[0] != 0;
+    return request->user[0] != 0;
 }
 
-const char *run_request_variable_problem(const struct run_request *order, size_t index)
+const char *run_request_variable_problem(const struct run_request *request, size_t index)
 {
-    const char *variable = order->variables[index];
+    const char *variable = request->variables[index];
     size_t name_size = strcspn(variable, "=");
     if (name_size == 0 || !variable[name_size])
         return "is not of the form NAME=VALUE";
     if (text_starts_with(variable, "KATYDID_"))
         return "starts with KATYDID_, which is reserved for the agent";
     for (size_t i = 0; i < index; i++)
-        if (strncmp(order->variables[i], variable, name_size + 1) == 0)
+        if (strncmp(request->variables[i], variable, name_size + 1) == 0)
             return "is given twice";
     return NULL;
 }
 
-size_t run_request_override_size(const struct run_request *order)
+size_t run_request_override_size(const struct run_request *request)
 {
     size_t size = 0;
-    for (size_t i = 0; i < order->argument_count; i++)
-        size += strlen(order->arguments[i]);
-    for (size_t i = 0; i < order->variable_count; i++)
-        size += strlen(order->variables[i]);
+    for (size_t i = 0; i < request->argument_count; i++)
+        size += strlen(request->arguments[i]);
+    for (size_t i = 0; i < request->variable_count; i++)
+        size += strlen(request->variables[i]);
     return size;
 }
 
-static void order_read_changes(struct codec *codec, struct run_request *order)
+static void read_overrides(struct codec *codec, struct run_request *request)
 {
-    bool is_changed = (int)order->action == WIRE_RUN_CHANGED;
+    bool is_changed = (int)request->action == WIRE_RUN_CHANGED;
     if (is_changed)
-        order->action = RUN_REQUEST_RUN;
-    codec_check(codec, is_changed == run_request_changes_command(order));
-    codec_check(codec, is_changed == (order->has_arguments || order->variable_count > 0));
-    codec_check(codec, order->has_arguments || order->argument_count == 0);
-    codec_check(codec, !is_changed || order->from_ms == 0);
-    codec_check(codec, run_request_override_size(order) <= RUN_REQUEST_OVERRIDE_SIZE_MAX);
-    for (size_t i = 0; i < order->variable_count; i++)
-        codec_check(codec, !run_request_variable_problem(order, i));
+        request->action = RUN_REQUEST_RUN;
+    codec_check(codec, is_changed == run_request_changes_command(request));
+    codec_check(codec, is_changed == (request->has_arguments || request->variable_count > 0));
+    codec_check(codec, request->has_arguments || request->argument_count == 0);
+    codec_check(codec, !is_changed || request->from_ms == 0);
+    codec_check(codec, run_request_override_size(request) <= RUN_REQUEST_OVERRIDE_SIZE_MAX);
+    for (size_t i = 0; i < request->variable_count; i++)
+        codec_check(codec, !run_request_variable_problem(request, i));
 }
 
-static void order_write(const void *in, struct arena *scratch, void *message)
+static void request_write(const void *in, struct arena *scratch, void *message)
 {
-    const struct run_request *order = in;
+    const struct run_request *request = in;
     (void)scratch;
-    if (order->action == RUN_REQUEST_RUN && run_request_changes_command(order))
-        ((Katydid__Change__Order *)message)->action = WIRE_RUN_CHANGED;
+    if (request->action == RUN_REQUEST_RUN && run_request_changes_command(request))
+        ((Katydid__Change__RunRequest *)message)->action = WIRE_RUN_CHANGED;
 }
 
-static void order_check(struct codec *codec, void *out)
+static void request_check(struct codec *codec, void *out)
 {
-    const Katydid__Change__Order *in = codec->message;
-    struct run_request *order = out;
-    codec_check(codec, !order->user[0] || name_is_user(bytes_of_text(order->user)));
-    order_read_changes(codec, order);
+    const Katydid__Change__RunRequest *in = codec->message;
+    struct run_request *request = out;
+    codec_check(codec, !request->user[0] || name_is_user(bytes_of_text(request->user)));
+    read_overrides(codec, request);
     bool is_range =
-        order->from_ms > 0 && order->until_ms >= order->from_ms && order->action == RUN_REQUEST_RUN;
+        request->from_ms > 0 && request->until_ms >= request->from_ms && request->action == RUN_REQUEST_RUN;
     // A request to emit names an event, and events have no incarnation.
-    codec_check(codec,
-                order->action == RUN_REQUEST_EMIT ? order->incarnation == 0 : order->incarnation % 2 == 1);
-    codec_check(codec, order->action == RUN_REQUEST_CANCEL || in->run.len == 0);
-    codec_check(codec, order->not_after_ms >= order->not_before_ms &&
-                           order->not_after_ms - order->not_before_ms <= LIMIT_RUN_REQUEST_MS_MAX);
-    codec_check(codec, is_range || (order->from_ms == 0 && order->until_ms == 0));
+    codec_check(codec, request->action == RUN_REQUEST_EMIT ? request->incarnation == 0
+                                                           : request->incarnation % 2 == 1);
+    codec_check(codec, request->action == RUN_REQUEST_CANCEL || in->run.len == 0);
+    codec_check(codec, request->not_after_ms >= request->not_before_ms &&
+                           request->not_after_ms - request->not_before_ms <= LIMIT_RUN_REQUEST_MS_MAX);
+    codec_check(codec, is_range || (request->from_ms == 0 && request->until_ms == 0));
 }
 
-static const struct codec_field ORDER_FIELDS[] = {
+static const struct codec_field REQUEST_FIELDS[] = {
     CODEC_ID(1, struct run_request, random),
     CODEC_NUMBER(2, struct run_request, action, RUN_REQUEST_RUN, WIRE_RUN_CHANGED),
     CODEC_NAME(3, struct run_request, namespace_name),
@@ -142,11 +142,11 @@ static const struct codec_field ORDER_FIELDS[] = {
     CODEC_TEXTS(17, struct run_request, variables, variable_count, RUN_REQUEST_VARIABLE_COUNT_MAX,
                 RUN_REQUEST_OVERRIDE_SIZE_MAX),
 };
-static const struct codec_record ORDER = {CODEC_ROWS(ORDER_FIELDS, struct run_request),
-                                          .descriptor = &katydid__change__order__descriptor,
-                                          .read = order_check, .write = order_write};
+static const struct codec_record REQUEST = {CODEC_ROWS(REQUEST_FIELDS, struct run_request),
+                                            .descriptor = &katydid__change__run_request__descriptor,
+                                            .read = request_check, .write = request_write};
 
-CODEC_FUNCTIONS(run_request, struct run_request, ORDER);
+CODEC_FUNCTIONS(run_request, struct run_request, REQUEST);
 
 static const struct codec_field EVENT_FIELDS[] = {
     CODEC_NAME(1, struct event_record, namespace_name),

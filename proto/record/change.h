@@ -82,11 +82,11 @@ void pause_encode(const struct pause *pause, struct buffer *out);
 int removal_decode(struct bytes body, struct arena *arena, struct removal *ret) WARN_UNUSED;
 void removal_encode(const struct removal *removal, struct buffer *out);
 int run_request_decode(struct bytes body, struct arena *arena, struct run_request *ret) WARN_UNUSED;
-void run_request_encode(const struct run_request *order, struct buffer *out);
-bool run_request_changes_command(const struct run_request *order);
+void run_request_encode(const struct run_request *request, struct buffer *out);
+bool run_request_changes_command(const struct run_request *request);
 // Returns why variable `index` is invalid, as a phrase such as "is given twice", or NULL if it is valid.
-const char *run_request_variable_problem(const struct run_request *order, size_t index);
-size_t run_request_override_size(const struct run_request *order); // total size of arguments and variables
+const char *run_request_variable_problem(const struct run_request *request, size_t index);
+size_t run_request_override_size(const struct run_request *request); // total size of arguments and variables
 int event_record_decode(struct bytes body, struct arena *arena, struct event_record *ret) WARN_UNUSED;
 void event_record_encode(const struct event_record *event, struct buffer *out);
 

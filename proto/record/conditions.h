@@ -50,7 +50,7 @@ extern const struct codec_record conditions_record;
 // The job-file key of each condition, indexed by kind - 1.
 extern const char *const conditions_keys[CONDITIONS_COUNT_MAX];
 
-// Returns NULL if there is no command condition
+// Returns the shell command of the command condition, or NULL if there is none.
 const char *conditions_command(const struct conditions *conditions);
 bool conditions_is_link(const char *name); // true for a valid interface name
 

@@ -2,12 +2,13 @@
 
 #include <string.h>
 
+#include "proto/base/text.h"
 #include "proto/codec/codec.h"
 #include "proto/record/definition.pb-c.h"
 
 _Static_assert((int)DEFINITION_MALFORMED == (int)CODEC_MALFORMED, "error codes must match");
 
-const char *const definition_from_words[] = {"operators", "nodes", "any"};
+const char *const definition_from_names[] = {"operators", "nodes", "any"};
 const char *const definition_outcomes[] = {"ok", "not-ok", "any"};
 const char *const definition_file_changes[] = {"create", "change", "remove", "move"};
 const char *const definition_member_changes[] = {"join", "leave", "dead"};
@@ -49,11 +50,6 @@ static bool definition_is_pattern(const char *pattern)
            (slash ? slash > pattern && slash[1] && !strchr(slash + 1, '/') : strcmp(pattern, "*") == 0);
 }
 
-static bool definition_is_path(const char *path)
-{
-    return path && path[0] == '/';
-}
-
 static void definition_check_kind(struct codec *codec, const struct definition_trigger *trigger)
 {
     switch (trigger->kind) {
@@ -77,22 +73,13 @@ static void definition_check_kind(struct codec *codec, const struct definition_t
     case DEFINITION_MEMBER:
         codec_check(codec, trigger->changes && trigger->changes <= DEFINITION_MEMBER_ALL);
         break;
-    case DEFINITION_NEWS:
+    case DEFINITION_ALERT:
         codec_check(codec, trigger->changes && trigger->changes <= DEFINITION_OF_ALL);
         break;
     case DEFINITION_FILE:
         codec_check(codec, trigger->changes && trigger->changes <= DEFINITION_FILE_ALL);
-        codec_check(codec, definition_is_path(trigger->path));
+        codec_check(codec, trigger->path && trigger->path[0] == '/');
         break;
-    }
-}
-
-static void definition_check_upstream(struct codec *codec, const struct definition_trigger *trigger)
-{
-    for (size_t i = 0; i < trigger->job_count; i++) {
-        codec_check(codec, definition_is_pattern(trigger->jobs[i]));
-        for (size_t k = 0; k < i; k++)
-            codec_check(codec, strcmp(trigger->jobs[i], trigger->jobs[k]) != 0);
     }
 }
 
@@ -101,12 +88,16 @@ static void definition_check_trigger(struct codec *codec, void *out)
     const struct definition_trigger *trigger = out;
     for (size_t i = 1; i < trigger->instant_count; i++)
         codec_check(codec, trigger->instants_ms[i] > trigger->instants_ms[i - 1]);
-    definition_check_upstream(codec, trigger);
+    for (size_t i = 0; i < trigger->job_count; i++) {
+        codec_check(codec, definition_is_pattern(trigger->jobs[i]));
+        for (size_t k = 0; k < i; k++)
+            codec_check(codec, strcmp(trigger->jobs[i], trigger->jobs[k]) != 0);
+    }
     definition_check_kind(codec, trigger);
 }
 
 static const struct codec_field TRIGGER_FIELDS[] = {
-    CODEC_NUMBER(1, struct definition_trigger, kind, DEFINITION_CRON, DEFINITION_NEWS),
+    CODEC_NUMBER(1, struct definition_trigger, kind, DEFINITION_CRON, DEFINITION_ALERT),
     CODEC_TEXT_OR_NULL(2, struct definition_trigger, expression, LIMIT_TEXT_SIZE_MAX),
     CODEC_SPAN(3, struct definition_trigger, period_ms),
     CODEC_INSTANT(4, struct definition_trigger, anchor_ms),
@@ -157,7 +148,7 @@ static void definition_check_environment(struct codec *codec, const struct defin
 {
     for (size_t i = 0; i < definition->environment_count; i++) {
         const char *key = definition->environment[i].key;
-        codec_check(codec, *key && !strchr(key, '=') && strncmp(key, "KATYDID_", 8) != 0);
+        codec_check(codec, *key && !strchr(key, '=') && !text_starts_with(key, "KATYDID_"));
         for (size_t k = 0; k < i; k++)
             codec_check(codec, strcmp(definition->environment[k].key, key) != 0);
     }
@@ -165,7 +156,7 @@ static void definition_check_environment(struct codec *codec, const struct defin
 
 const char *definition_zone_rule(const char *zone)
 {
-    return name_glob(DEFINITION_ZONE_RULE "*", zone) ? zone + strlen(DEFINITION_ZONE_RULE) : NULL;
+    return text_after(zone, DEFINITION_ZONE_RULE);
 }
 
 static bool definition_is_rule_zone(const char *zone)
@@ -193,23 +184,23 @@ static void definition_check(struct codec *codec, void *out)
     codec_check(codec, !definition->group.name[0] == !definition->group.limit);
     codec_check(codec, definition->group.name[0] || !definition->group.per[0]);
     codec_check(codec, !definition->retry_is_linear || !definition->retry_growth_milli);
-    codec_check(codec, spread_are_valid(&definition->parts));
-    codec_check(codec, !definition->parts.kind || definition->spread == DEFINITION_SPREAD_ONE);
+    codec_check(codec, spread_is_valid(&definition->fanout));
+    codec_check(codec, !definition->fanout.kind || definition->spread == DEFINITION_SPREAD_ONE);
     definition_check_environment(codec, definition);
 }
 
-#define SPAN(number, member, most)             CODEC_NUMBER(number, struct definition, member, 0, most),
-#define SIZE(number, member, most)             CODEC_COUNTER(number, struct definition, member),
-#define NAME(number, member, most)             CODEC_NAME_OR_EMPTY(number, struct definition, member),
-#define USER(number, member, most)             CODEC_WORD(number, struct definition, member),
-#define TEXT(number, member, most)             CODEC_TEXT_OR_NULL(number, struct definition, member, LIMIT_TEXT_SIZE_MAX),
-#define PATH(number, member, most)             TEXT(number, member, most)
-#define WORD(number, member, most)             SPAN(number, member, most)
-#define COUNT(number, member, most)            SPAN(number, member, most)
-#define LEVEL(number, member, most)            SPAN(number, member, (most) + 1)
-#define MILLI(number, member, most)            SPAN(number, member, most)
-#define LIST(number, member, most)             TEXT(number, member, most)
-#define OPTION_ROW(number, kind, member, most) kind(number, member, most)
+#define SPAN(number, member, max)             CODEC_NUMBER(number, struct definition, member, 0, max),
+#define SIZE(number, member, max)             CODEC_COUNTER(number, struct definition, member),
+#define NAME(number, member, max)             CODEC_NAME_OR_EMPTY(number, struct definition, member),
+#define USER(number, member, max)             CODEC_WORD(number, struct definition, member),
+#define TEXT(number, member, max)             CODEC_TEXT_OR_NULL(number, struct definition, member, LIMIT_TEXT_SIZE_MAX),
+#define PATH(number, member, max)             TEXT(number, member, max)
+#define WORD(number, member, max)             SPAN(number, member, max)
+#define COUNT(number, member, max)            SPAN(number, member, max)
+#define LEVEL(number, member, max)            SPAN(number, member, (max) + 1)
+#define MILLI(number, member, max)            SPAN(number, member, max)
+#define LIST(number, member, max)             TEXT(number, member, max)
+#define OPTION_ROW(number, kind, member, max) kind(number, member, max)
 
 static const struct codec_field FIELDS[] = {
     DEFINITION_OPTIONS(OPTION_ROW) // the single-valued options
@@ -264,13 +255,13 @@ static const struct codec_field FIELDS[] = {
     CODEC_ANY(80, struct definition, retry_is_linear),
     CODEC_SPAN(81, struct definition, retry_jitter_ms),
     CODEC_NUMBER(50, struct definition, spread, 0, DEFINITION_SPREAD_ALL),
-    CODEC_NUMBER(100, struct definition, parts.kind, 0, SPREAD_ROLLING),
-    CODEC_NUMBER(101, struct definition, parts.count, 0, SPREAD_COUNT_MAX),
-    CODEC_NUMBER(102, struct definition, parts.canary_count, 0, SPREAD_COUNT_MAX),
-    CODEC_NUMBER(103, struct definition, parts.batch_count, 0, SPREAD_COUNT_MAX),
-    CODEC_NUMBER(104, struct definition, parts.batch_percent, 0, 100),
-    CODEC_SPAN(105, struct definition, parts.wait_ms),
-    CODEC_NUMBER(106, struct definition, parts.failed_percent, 0, 100),
+    CODEC_NUMBER(100, struct definition, fanout.kind, 0, SPREAD_ROLLING),
+    CODEC_NUMBER(101, struct definition, fanout.count, 0, SPREAD_COUNT_MAX),
+    CODEC_NUMBER(102, struct definition, fanout.canary_count, 0, SPREAD_COUNT_MAX),
+    CODEC_NUMBER(103, struct definition, fanout.batch_count, 0, SPREAD_COUNT_MAX),
+    CODEC_NUMBER(104, struct definition, fanout.batch_percent, 0, 100),
+    CODEC_SPAN(105, struct definition, fanout.wait_ms),
+    CODEC_NUMBER(106, struct definition, fanout.failed_percent, 0, 100),
 };
 static const struct codec_record DEFINITION = {
     CODEC_ROWS(FIELDS, struct definition), .descriptor = &katydid__definition__definition__descriptor,
@@ -313,8 +304,7 @@ bool definition_chooses_nodes(const struct definition *definition)
 
 const char *definition_channel_name(const char *job)
 {
-    static const char PREFIX[] = DEFINITION_CHANNELS "/";
-    return strncmp(job, PREFIX, strlen(PREFIX)) == 0 ? job + strlen(PREFIX) : NULL;
+    return text_after(job, DEFINITION_CHANNELS "/");
 }
 
 void definition_set_version(struct definition *definition, const struct definition *of)
@@ -352,7 +342,7 @@ struct hash definition_schedule(const struct definition *definition)
         .blackouts = definition->blackouts,
         .blackout_count = definition->blackout_count,
         .spread = definition->spread,
-        .parts = {.kind = definition->parts.kind, .count = definition->parts.count},
+        .fanout = {.kind = definition->fanout.kind, .count = definition->fanout.count},
     };
     return definition_hash("katydid-schedule-1", &schedule);
 }

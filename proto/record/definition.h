@@ -21,7 +21,7 @@ enum definition_trigger_kind {
     DEFINITION_BOOT,
     DEFINITION_MEMBER,
     DEFINITION_FILE,
-    DEFINITION_NEWS,
+    DEFINITION_ALERT,
 };
 enum definition_from { DEFINITION_FROM_OPERATORS, DEFINITION_FROM_NODES, DEFINITION_FROM_ANY };
 enum definition_outcome { DEFINITION_OUTCOME_OK, DEFINITION_OUTCOME_NOT_OK, DEFINITION_OUTCOME_ANY };
@@ -51,7 +51,7 @@ enum {
     DEFINITION_MEMBER_CHANGE_COUNT = 3,
     DEFINITION_SUBJECT_COUNT = 2,
 };
-extern const char *const definition_from_words[DEFINITION_FROM_COUNT];
+extern const char *const definition_from_names[DEFINITION_FROM_COUNT];
 extern const char *const definition_outcomes[DEFINITION_OUTCOME_COUNT];
 extern const char *const definition_file_changes[DEFINITION_FILE_CHANGE_COUNT];
 extern const char *const definition_member_changes[DEFINITION_MEMBER_CHANGE_COUNT];
@@ -67,7 +67,7 @@ const char *definition_file_change_text(enum definition_file_change change);
 #define DEFINITION_KEEP_MS_DEFAULT       (30LL * 24 * 3600 * 1000)
 #define DEFINITION_KEEP_RUNS_DEFAULT     100
 #define DEFINITION_PRIORITY_DEFAULT      50
-// The runner denies a start that has waited for a day
+// Longest wait limit. It is below one day because the runner denies a start that has waited that long.
 #define DEFINITION_WAIT_LIMIT_MS_MAX (23LL * 3600 * 1000)
 
 struct definition_trigger {
@@ -86,13 +86,13 @@ struct definition_trigger {
     uint64_t quiet_ms;         // event, file: debounce; fire after this long without further events
     uint64_t throttle_ms;      // event, file: minimum interval between runs
     const char *path;          // file: absolute path to watch
-    uint32_t changes;          // file, member, news: non-empty bit set of what to react to
-    const char *const *jobs;   // after, news: distinct "namespace/name" patterns
+    uint32_t changes;          // file, member, alert: non-empty bit set of what to react to
+    const char *const *jobs;   // after, alert: distinct "namespace/name" patterns
     size_t job_count;
     bool all;    // after: fire when all upstream jobs have ended, instead of on each
     bool latest; // after, with `all`: use each job's latest result, not those of one due time
     enum definition_outcome outcome; // after: the required upstream outcome
-    uint64_t delay_ms; // boot: delay after boot; news: how long a problem must last before alerting
+    uint64_t delay_ms; // boot: delay after boot; alert: how long a problem must last before alerting
 };
 
 struct definition_pair {
@@ -158,7 +158,7 @@ struct definition {
     const char *const *argv; // exactly one of `argv` and `shell` is set
     size_t argument_count;
     const char *shell; // shell command, or NULL if `argv` is used
-    // Keys are distinct, have no '=' and do not start with KATYDID_
+    // Environment variables. Keys are distinct, contain no '=' and do not start with KATYDID_.
     const struct definition_pair *environment;
     size_t environment_count;
     const char *standard_input; // text for stdin, or NULL for /dev/null
@@ -171,7 +171,7 @@ struct definition {
     struct resources demand;
     struct definition_group group;
     enum definition_spread spread;
-    struct spread parts; // fan-out settings; if set, `spread` is DEFINITION_SPREAD_ONE
+    struct spread fanout; // fan-out settings; if set, `spread` is DEFINITION_SPREAD_ONE
     enum definition_guarantee guarantee;
     uint32_t retry_times; // <= LIMIT_RETRY_COUNT_MAX
     uint64_t retry_delay_ms;
@@ -196,7 +196,7 @@ void definition_encode(const struct definition *definition, struct buffer *out);
 // so a later version lists a feature in `needs` if ignoring it would run the job incorrectly. This version
 // writes no `needs` and provides none.
 const char *definition_find_unmet_need(const struct definition *definition);
-// Maximum concurrent runs of the job on one node
+// Returns the maximum number of concurrent runs of the job on one node.
 uint32_t definition_parallel_count(const struct definition *definition);
 
 // Returns true if the job's `node` and `not_nodes` settings allow the node with this name.

@@ -31,7 +31,7 @@ static size_t envelope_body_max(uint8_t kind)
 
 int envelope_parse(struct bytes input, struct envelope *ret_envelope)
 {
-    struct envelope envelope = {.whole = input};
+    struct envelope envelope = {.raw = input};
     struct reader reader = reader_of(input);
     envelope.kind = reader_u8(&reader);
     envelope.version = reader_u8(&reader);
@@ -77,7 +77,7 @@ static struct record_id envelope_hash(struct bytes signed_bytes)
     return (struct record_id){hash_tagged(envelope_tag, untagged)};
 }
 
-static struct hash join(const struct hash *left, const struct hash *right)
+static struct hash hash_pair(const struct hash *left, const struct hash *right)
 {
     const struct hash both[] = {*left, *right};
     return hash_tagged("katydid-join-1", bytes_of(both, sizeof both));
@@ -88,7 +88,7 @@ static struct hash root_of(const struct hash *id, struct bytes proof)
     struct hash node = *id, other;
     for (unsigned place = proof.data[0], level = 0; level < 3; place /= 2, level++) {
         memcpy(&other, proof.data + 1 + level * sizeof other, sizeof other);
-        node = place % 2 ? join(&other, &node) : join(&node, &other);
+        node = place % 2 ? hash_pair(&other, &node) : hash_pair(&node, &other);
     }
     return node;
 }
@@ -149,7 +149,7 @@ static void sign(const struct envelope_signer *signer, struct bytes message, str
     assert(failed == 0);
 }
 
-static void write(const struct envelope *envelope, struct buffer *out)
+static void write_envelope(const struct envelope *envelope, struct buffer *out)
 {
     buffer_add_u8(out, envelope->kind);
     buffer_add_u8(out, envelope->version);
@@ -174,7 +174,7 @@ struct record_id envelope_sign(const struct envelope_signer *signer, enum envelo
     envelope_signed_bytes(&envelope, &signer->fleet, &signer->key, &message);
     sign(signer, buffer_view(&message), &envelope.signature);
     struct record_id id = envelope_hash(buffer_view(&message));
-    write(&envelope, out);
+    write_envelope(&envelope, out);
     return id;
 }
 
@@ -193,7 +193,7 @@ static void sign_group(const struct envelope_signer *signer, struct envelope_dra
         tree[ENVELOPE_GROUP_COUNT + i] = drafts[i].id.hash;
     }
     for (size_t i = ENVELOPE_GROUP_COUNT; --i > 0;)
-        tree[i] = join(&tree[2 * i], &tree[2 * i + 1]);
+        tree[i] = hash_pair(&tree[2 * i], &tree[2 * i + 1]);
     group_signed_bytes(&tree[1], &message);
     sign(signer, buffer_view(&message), &envelope.signature);
     for (size_t i = 0; i < ENVELOPE_GROUP_COUNT; i++) {
@@ -205,7 +205,7 @@ static void sign_group(const struct envelope_signer *signer, struct envelope_dra
         envelope.body = buffer_view(&body);
         envelope.proof = bytes_of(proof, sizeof proof);
         *drafts[i].record = (struct buffer){0};
-        write(&envelope, drafts[i].record);
+        write_envelope(&envelope, drafts[i].record);
     }
 }
 

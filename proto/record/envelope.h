@@ -59,7 +59,7 @@ struct envelope {
     struct signature signature;
     struct bytes body;
     struct bytes proof; // Merkle proof, or empty if the record was signed alone
-    struct bytes whole; // the complete envelope
+    struct bytes raw;   // the complete envelope
 };
 
 struct envelope_group { // cache of the last verified group signature; zeroed if none

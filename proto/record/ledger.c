@@ -174,7 +174,7 @@ static void ledger_write_claim(const void *in, struct arena *scratch, void *mess
     const struct ledger_claim *claim = in;
     Katydid__Ledger__Claim *out = message;
     (void)scratch;
-    if (ledger_epoch_compare(&claim->follows, &none) == 0)
+    if (ledger_epoch_compare(&claim->prev_epoch, &none) == 0)
         out->follows = NULL;
 }
 
@@ -185,7 +185,7 @@ static const struct codec_field CLAIM_FIELDS[] = {
     CODEC_COUNTER(4, struct ledger_claim, executor_generation),
     CODEC_NUMBER(5, struct ledger_claim, attempt, 1, LIMIT_ATTEMPT_MAX),
     CODEC_PART(6, struct ledger_claim, epoch, &EPOCH),
-    CODEC_PART_OR_NONE(7, struct ledger_claim, follows, &EPOCH),
+    CODEC_PART_OR_NONE(7, struct ledger_claim, prev_epoch, &EPOCH),
     CODEC_ID(8, struct ledger_claim, definition),
     CODEC_COUNT(9, struct ledger_claim, count),
     CODEC_SPAN(10, struct ledger_claim, step_ms),
@@ -203,15 +203,14 @@ static void ledger_check_uneventful(struct codec *codec, const struct ledger_res
     codec_check(codec, result->output_bytes == 0 && hash_is_zero(&result->log) && !result->reason[0]);
 }
 
-static const uint32_t *ledger_read_times(struct codec *codec, const uint32_t *in, size_t in_count,
+static const uint32_t *ledger_read_times(struct codec *codec, const uint32_t *in, size_t count,
                                          uint32_t range_count)
 {
-    size_t count = in_count;
-    codec_check(codec, in_count == range_count - 1);
+    codec_check(codec, count == range_count - 1);
     uint32_t *times = codec_array(codec, &count, LIMIT_CLAIM_COUNT_MAX - 1, sizeof *times);
     for (size_t i = 0; i < count; i++)
         times[i] = in[i];
-    return count ? times : NULL;
+    return times;
 }
 
 // Decodes the timing of a range result. The first run has absolute times; the others have a start delay and a

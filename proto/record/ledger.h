@@ -62,7 +62,7 @@ struct ledger_claim { // kind 40: assigns an attempt of an occurrence to a node
     uint64_t executor_generation;
     uint32_t attempt; // 1..LIMIT_ATTEMPT_MAX
     struct ledger_epoch epoch;
-    struct ledger_epoch follows; // the preceding epoch, or zero if none
+    struct ledger_epoch prev_epoch; // the preceding epoch, or zero if none
     struct hash definition;
     uint32_t count; // number of due times covered, step_ms apart; 1..LIMIT_CLAIM_COUNT_MAX
     uint64_t step_ms;
@@ -77,7 +77,7 @@ struct ledger_usage {      // timing and resource usage of a run; 0 means none o
     uint64_t written_bytes;
     int64_t predicted_start_ms, predicted_end_ms; // the first prediction made for the run
 };
-// Codec table, usable from any .proto file (proto/codec/codec.h)
+// Codec table for struct ledger_usage, shared by several .proto files (proto/codec/codec.h).
 extern const struct codec_record ledger_usage_record;
 
 struct ledger_result { // kind 42: the result of a run, signed by its executor
@@ -100,7 +100,7 @@ struct ledger_result { // kind 42: the result of a run, signed by its executor
     struct hash definition;
     struct ledger_usage usage; // for a range, the usage of its first run
 };
-// Returns the claim's index-th due time
+// Returns the claim's index-th due time.
 int64_t ledger_claim_due_ms(const struct ledger_claim *claim, uint32_t index);
 // Return the due, start and end time of the index-th run in a result.
 int64_t ledger_result_due_ms(const struct ledger_result *result, uint32_t index);
@@ -132,7 +132,7 @@ struct ledger_segment { // kind 45: a hash-chained chunk of a run's output
     struct hash previous;
     struct hash hash; // hash of previous, run, index, offset, stream, time and data; checked by the decoder
     uint64_t offset;  // position in the run's output, counting dropped bytes
-    uint8_t stream;   // 1 stdout, 2 stderr, 0 a note from the agent that output was dropped
+    uint8_t stream;   // 1 stdout, 2 stderr, 0 a note from the agent, as a packed reason
     int64_t at_ms;
     struct bytes data;
 };

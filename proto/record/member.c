@@ -93,7 +93,7 @@ static const struct codec_field ALIVE_FIELDS[] = {
     CODEC_NUMBER(5, struct member_alive, probe_interval_ms, LIMIT_PROBE_INTERVAL_MS_MIN,
                  LIMIT_PROBE_INTERVAL_MS_MAX),
     CODEC_NUMBER(6, struct member_alive, slots, 0, LIMIT_RUNNING_COUNT_MAX),
-    CODEC_ANY(7, struct member_alive, takes_work),
+    CODEC_ANY(7, struct member_alive, accepts_work),
     CODEC_ANY(8, struct member_alive, clock_trusted),
     CODEC_COUNTER(9, struct member_alive, authority_number),
     CODEC_ID(10, struct member_alive, authority_head),

@@ -20,9 +20,8 @@ enum {
 enum member_storage { MEMBER_STORAGE_OK, MEMBER_STORAGE_FULL, MEMBER_STORAGE_FAILED };
 enum member_confined { MEMBER_CONFINED_NO, MEMBER_CONFINED_PARTLY, MEMBER_CONFINED_FULL };
 
-// The time zones used by jobs for which a node has no usable data. `knows_none` covers a node without any
-// zone data, including zones that future jobs name. Zones beyond the array's size are not reported, which
-// takes that many nonexistent names.
+// The time zones that jobs use and for which a node has no usable data. `knows_none` is set if the node has
+// no zone data at all. Unknown zones that do not fit in the array are not reported.
 struct member_zones {
     bool knows_none;
     // member_zone_tag of each unknown zone, followed by zeroes
@@ -38,7 +37,7 @@ struct member_alive {
     uint32_t probe_interval_ms; // LIMIT_PROBE_INTERVAL_MS_MIN..MAX
     uint32_t slots;             // maximum concurrent runs, at most LIMIT_RUNNING_COUNT_MAX
     struct resources capacity;
-    bool takes_work;
+    bool accepts_work;
     bool clock_trusted;
     bool clock_synced;       // the clock is synchronized to a time source
     uint32_t clock_error_ms; // estimated maximum clock error, or 0 if unknown

@@ -8,10 +8,10 @@
 #include "proto/base/bytes.h"
 #include "proto/base/limits.h"
 
-void record_batch_add(struct buffer *parcel, struct bytes envelope);
+void record_batch_add(struct buffer *batch, struct bytes envelope);
 
-// Walks from reader = reader_of(parcel) on. False at the end, and where a length does not fit what is left
-// or is out of bounds: then reader.failed is set.
+// Reads the next envelope from a reader over a batch. Returns false at the end of the batch, or if a length
+// is invalid, in which case reader->failed is set.
 bool record_batch_next(struct reader *reader, struct bytes *ret_envelope) WARN_UNUSED;
 
 #endif

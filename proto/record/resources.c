@@ -59,17 +59,17 @@ const struct resources_item *resources_find_shortage(const struct resources *cap
 // invalid.
 static const char *read_milli(const char *text, uint64_t *ret_milli)
 {
-    size_t whole = strspn(text, "0123456789");
-    size_t part = text[whole] == '.' ? strspn(text + whole + 1, "0123456789") : 0;
+    size_t digits = strspn(text, "0123456789");
+    size_t decimals = text[digits] == '.' ? strspn(text + digits + 1, "0123456789") : 0;
     uint64_t milli = 0;
-    if (!whole || whole > 15 || part > 3)
+    if (!digits || digits > 15 || decimals > 3)
         return NULL;
-    for (size_t i = 0; i < whole; i++)
+    for (size_t i = 0; i < digits; i++)
         milli = 10 * milli + (uint64_t)(text[i] - '0');
     for (size_t i = 0; i < 3; i++)
-        milli = 10 * milli + (i < part ? (uint64_t)(text[whole + 1 + i] - '0') : 0);
+        milli = 10 * milli + (i < decimals ? (uint64_t)(text[digits + 1 + i] - '0') : 0);
     *ret_milli = milli;
-    return text + whole + (part ? part + 1 : 0);
+    return text + digits + (decimals ? decimals + 1 : 0);
 }
 
 uint64_t resources_parse_size(const char *text, uint64_t base, uint64_t max_bytes)

@@ -40,7 +40,7 @@ extern const struct codec_record resources_record;
     }
 
 uint64_t resources_amount(const struct resources *resources, const char *name); // returns 0 if not listed
-// Like resources_amount, with the default for slots
+// Like resources_amount(), but returns LIMIT_RUNNING_COUNT_MAX for slots if they are not listed.
 uint64_t resources_capacity(const struct resources *capacity, const char *name);
 // Returns the first item of `demand` that exceeds the capacity, or NULL if everything fits.
 const struct resources_item *resources_find_shortage(const struct resources *capacity,
@@ -49,7 +49,7 @@ const struct resources_item *resources_find_shortage(const struct resources *cap
 // Parses a resource name and amount, such as "cpu" and "0.5" or "memory" and "64M". Returns NULL on success,
 // or a message that says what was expected.
 const char *resources_parse(const char *name, const char *amount, struct resources_item *ret_item);
-// Parses the form "gpu=2"
+// Like resources_parse(), for a NAME=AMOUNT pair such as "gpu=2".
 const char *resources_parse_pair(const char *text, struct resources_item *ret_item);
 // Prints an amount in the syntax that resources_parse accepts. With `is_short`, memory may be rounded for
 // display.

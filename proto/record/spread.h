@@ -30,15 +30,14 @@ struct spread {
     uint32_t failed_percent; // stop when more than this percentage of the nodes have failed
 };
 
-struct spread_place {
+struct spread_task {
     uint16_t number; // task number from 1, or 0 if not a numbered task
     uint16_t count;
 };
 
-bool spread_are_valid(const struct spread *parts);
-struct node_id
-spread_target(struct spread_place place); // encodes a task number as a target; zero for number 0
-// Decodes a target; number 0 if it is zero or a real node
-struct spread_place spread_place_of(const struct node_id *target);
+bool spread_is_valid(const struct spread *spread);
+struct node_id spread_target(struct spread_task task); // encodes a task number as a target; zero for number 0
+// Decodes the task number from a target. The number is 0 if the target is zero or a real node id.
+struct spread_task spread_task_of(const struct node_id *target);
 
 #endif

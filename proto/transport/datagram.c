@@ -82,14 +82,9 @@ static int open_hello(const struct datagram_local *local, struct datagram_peer *
 
 size_t datagram_payload_max(const struct datagram_peer *peer)
 {
-    switch (peer->state) {
-    case DATAGRAM_GREETED:
-        return DATAGRAM_PAYLOAD_SIZE_MAX;
-    case DATAGRAM_ESTABLISHED:
+    if (peer->state == DATAGRAM_ESTABLISHED)
         return LIMIT_DATAGRAM_SIZE_MAX - DATAGRAM_OVERHEAD_SIZE;
-    default:
-        return 0;
-    }
+    return peer->state == DATAGRAM_GREETED ? DATAGRAM_PAYLOAD_SIZE_MAX : 0;
 }
 
 static void seal_established(struct datagram_local *local, struct datagram_peer *peer, struct bytes payload,
@@ -141,9 +136,9 @@ void datagram_ask(struct datagram_local *local, struct datagram_peer *peer,
     static const uint8_t padding[QUESTION_PADDING_SIZE];
     CLEANUP(buffer_deinit) struct buffer plain = {0};
     size_t start = out->size;
-    if (!peer->asked)
+    if (!peer->is_pending)
         peer->question = *question;
-    peer->asked = true;
+    peer->is_pending = true;
     buffer_add_u8(&plain, DATAGRAM_SUITE);
     buffer_add(&plain, peer->question.b, DATAGRAM_QUESTION_SIZE);
     buffer_add_u32(&plain, peer->index);
@@ -212,18 +207,18 @@ struct first {
 // Accepts a decrypted first packet, establishing its session if new. Rejects replays and earlier sessions.
 static int accept_first(struct datagram_local *local, struct datagram_peer *peer, const struct first *first)
 {
-    bool is_present = datagram_local_is_in(peer, &first->session);
+    bool is_current = datagram_local_is_current(peer, &first->session);
     bool is_newer = first->answer_number > peer->settled && first->answer_number <= local->sequence;
-    if (is_present && !replay_window_accept(&peer->window, first->sequence))
+    if (is_current && !replay_window_accept(&peer->window, first->sequence))
         return DATAGRAM_REPLAYED;
-    if (!is_present && !is_newer)
+    if (!is_current && !is_newer)
         return DATAGRAM_OLD_SESSION;
-    if (!is_present)
+    if (!is_current)
         datagram_local_adopt(local, peer, &first->session, first->sequence);
     if (is_newer) {
         peer->settled = first->answer_number;
         peer->remote_index = first->index;
-        peer->asked = false;
+        peer->is_pending = false;
     }
     peer->state = DATAGRAM_ESTABLISHED;
     return 0;
@@ -235,7 +230,7 @@ static bool open_first(const struct datagram_local *local, struct datagram_peer 
     uint8_t key[DATAGRAM_KEY_SIZE];
     struct bytes header = bytes_of(packet.data, FIRST_HEADER_SIZE);
     struct bytes sealed = bytes_of(packet.data + FIRST_HEADER_SIZE, packet.size - FIRST_HEADER_SIZE);
-    if (datagram_local_is_in(peer, &first->session))
+    if (datagram_local_is_current(peer, &first->session))
         return open_numbered(header, sealed, peer->receive_key, first->sequence, out);
     datagram_local_key(local, peer, &first->session, DATAGRAM_RECEIVING, key);
     bool opened = open_numbered(header, sealed, key, first->sequence, out);
@@ -300,15 +295,15 @@ static int receive_answer(struct datagram_local *local, struct bytes packet,
         return outcome;
     reader = reader_of(bytes_of(plain + 1, sizeof plain - 1));
     struct bytes name = reader_bytes(&reader, DATAGRAM_QUESTION_SIZE);
-    if (!peer->asked || memcmp(name.data, peer->question.b, name.size) != 0)
+    if (!peer->is_pending || memcmp(name.data, peer->question.b, name.size) != 0)
         return DATAGRAM_UNSOLICITED;
     reader_copy(&reader, session.b, sizeof session.b);
     uint32_t remote_index = reader_u32(&reader);
     uint64_t number = reader_u64(&reader);
-    if (!datagram_local_is_in(peer, &session))
+    if (!datagram_local_is_current(peer, &session))
         datagram_local_adopt(local, peer, &session, number);
     peer->state = DATAGRAM_GREETED;
-    peer->asked = false;
+    peer->is_pending = false;
     peer->remote_index = remote_index;
     peer->answer_number = number;
     peer->settled = local->sequence;

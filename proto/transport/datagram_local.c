@@ -59,7 +59,7 @@ void datagram_local_deinit(struct datagram_local *local)
 static void forget_session(struct datagram_local *local, struct datagram_peer *peer)
 {
     peer->state = DATAGRAM_STRANGER;
-    peer->asked = false;
+    peer->is_pending = false;
     peer->settled = local->sequence;
     sodium_memzero(peer->send_key, sizeof peer->send_key);
     sodium_memzero(peer->receive_key, sizeof peer->receive_key);
@@ -92,9 +92,7 @@ struct datagram_peer *datagram_local_find_index(const struct datagram_local *loc
 // Stores the peer in the lowest free slot, which keeps the array short, and returns its index.
 static uint32_t insert_by_index(struct datagram_local *local, struct datagram_peer *peer)
 {
-    size_t slot = 0;
-    if (local->peer_count == local->index_count)
-        slot = local->index_count;
+    size_t slot = local->peer_count == local->index_count ? local->index_count : 0;
     while (slot < local->index_count && local->by_index[slot])
         slot++;
     if (slot == local->index_count)
@@ -128,15 +126,15 @@ void datagram_local_remove(struct datagram_local *local, struct datagram_peer *p
 }
 
 void datagram_local_adopt(const struct datagram_local *local, struct datagram_peer *peer,
-                          const struct datagram_session *session, uint64_t floor)
+                          const struct datagram_session *session, uint64_t last_seen)
 {
     peer->session = *session;
     datagram_local_key(local, peer, session, DATAGRAM_SENDING, peer->send_key);
     datagram_local_key(local, peer, session, DATAGRAM_RECEIVING, peer->receive_key);
-    replay_window_init(&peer->window, floor);
+    replay_window_init(&peer->window, last_seen);
 }
 
-bool datagram_local_is_in(const struct datagram_peer *peer, const struct datagram_session *session)
+bool datagram_local_is_current(const struct datagram_peer *peer, const struct datagram_session *session)
 {
     return peer->state != DATAGRAM_STRANGER && memcmp(&peer->session, session, sizeof *session) == 0;
 }

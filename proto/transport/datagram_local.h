@@ -34,7 +34,7 @@ struct datagram_peer {
     bool has_secret;
     uint8_t secret[DATAGRAM_KEY_SIZE]; // pairwise secret, computed on first use
     uint64_t settled;                  // our answers numbered up to this can no longer start a new session
-    bool asked;                        // `question` is waiting for an answer
+    bool is_pending;                   // `question` is waiting for an answer
     struct datagram_question question;
     // Valid in the GREETED and ESTABLISHED states:
     struct datagram_session session; // the peer's session
@@ -76,7 +76,7 @@ void datagram_local_renew(struct datagram_local *local, const struct datagram_se
 // Initializes `peer` and adds it. Returns false if the id or key is our own, or the id is already present.
 bool datagram_local_add(struct datagram_local *local, struct datagram_peer *peer, const struct node_id *id,
                         const struct public_key *key) WARN_UNUSED;
-// Also erases the peer's keys
+// Removes a peer from the table and erases its keys.
 void datagram_local_remove(struct datagram_local *local, struct datagram_peer *peer);
 struct datagram_peer *datagram_local_find(const struct datagram_local *local, const struct node_id *id);
 struct datagram_peer *datagram_local_find_index(const struct datagram_local *local, uint32_t index);
@@ -88,10 +88,10 @@ void datagram_local_key(const struct datagram_local *local, struct datagram_peer
                         uint8_t ret_key[DATAGRAM_KEY_SIZE]);
 
 // Returns true if `session` is the peer's current session.
-bool datagram_local_is_in(const struct datagram_peer *peer, const struct datagram_session *session);
-// Makes `session` the peer's current session and treats sequence numbers up to `floor` as used. Does not
+bool datagram_local_is_current(const struct datagram_peer *peer, const struct datagram_session *session);
+// Makes `session` the peer's current session and treats sequence numbers up to `last_seen` as used. Does not
 // change peer->state.
 void datagram_local_adopt(const struct datagram_local *local, struct datagram_peer *peer,
-                          const struct datagram_session *session, uint64_t floor);
+                          const struct datagram_session *session, uint64_t last_seen);
 
 #endif

@@ -134,7 +134,7 @@ static void mix_shared(struct noise_handshake *handshake)
 
 // Mixes an ephemeral key into both the hash and the cipher key. Otherwise all handshakes would start with the
 // same key and nonce.
-static void mix_one_time(struct noise_handshake *handshake, const struct public_key *key)
+static void mix_ephemeral(struct noise_handshake *handshake, const struct public_key *key)
 {
     mix_hash(handshake, bytes_of(key->b, PUBLIC_KEY_SIZE));
     mix_key(handshake, key->b);
@@ -147,8 +147,8 @@ static int mix_token(struct noise_handshake *handshake, enum token token)
     bool ours_is_identity = handshake->initiator ? token == TOKEN_SE : token == TOKEN_ES;
     bool theirs_is_identity = token != TOKEN_EE && !ours_is_identity;
     uint8_t shared[DH_SIZE];
-    if (!dh_agree(ours_is_identity ? &handshake->identity : &handshake->one_time,
-                  theirs_is_identity ? &handshake->remote_identity : &handshake->remote_one_time, shared))
+    if (!dh_agree(ours_is_identity ? &handshake->identity : &handshake->ephemeral,
+                  theirs_is_identity ? &handshake->remote_identity : &handshake->remote_ephemeral, shared))
         return NOISE_BAD_KEY;
     mix_key(handshake, shared);
     sodium_memzero(shared, sizeof shared);
@@ -178,9 +178,9 @@ void noise_handshake_init(struct noise_handshake *handshake, const struct noise_
                    "the protocol name must be short enough to be padded");
     *handshake = (struct noise_handshake){.initiator = options->initiator,
                                           .identity = options->identity,
-                                          .one_time = options->one_time,
+                                          .ephemeral = options->ephemeral,
                                           .identity_key = dh_public_of(&options->identity),
-                                          .one_time_key = dh_public_of(&options->one_time)};
+                                          .ephemeral_key = dh_public_of(&options->ephemeral)};
     memcpy(handshake->shared, options->shared, sizeof handshake->shared);
     memcpy(handshake->hash, protocol_name, sizeof protocol_name - 1);
     memcpy(handshake->chain, handshake->hash, sizeof handshake->chain);
@@ -201,8 +201,8 @@ static int write_token(struct noise_handshake *handshake, enum token token, stru
         mix_shared(handshake);
         return 0;
     case TOKEN_E:
-        buffer_add(out, handshake->one_time_key.b, PUBLIC_KEY_SIZE);
-        mix_one_time(handshake, &handshake->one_time_key);
+        buffer_add(out, handshake->ephemeral_key.b, PUBLIC_KEY_SIZE);
+        mix_ephemeral(handshake, &handshake->ephemeral_key);
         return 0;
     case TOKEN_S:
         return seal_and_mix(handshake, bytes_of(handshake->identity_key.b, PUBLIC_KEY_SIZE), out);
@@ -213,22 +213,22 @@ static int write_token(struct noise_handshake *handshake, enum token token, stru
 
 static int read_token(struct noise_handshake *handshake, enum token token, struct reader *reader)
 {
-    struct bytes taken;
+    struct bytes sealed;
     switch (token) {
     case TOKEN_PSK:
         mix_shared(handshake);
         return 0;
     case TOKEN_E:
-        reader_copy(reader, handshake->remote_one_time.b, PUBLIC_KEY_SIZE);
+        reader_copy(reader, handshake->remote_ephemeral.b, PUBLIC_KEY_SIZE);
         if (reader->failed)
             return NOISE_MALFORMED;
-        mix_one_time(handshake, &handshake->remote_one_time);
+        mix_ephemeral(handshake, &handshake->remote_ephemeral);
         return 0;
     case TOKEN_S:
-        taken = reader_bytes(reader, PUBLIC_KEY_SIZE + NOISE_TAG_SIZE);
+        sealed = reader_bytes(reader, PUBLIC_KEY_SIZE + NOISE_TAG_SIZE);
         if (reader->failed)
             return NOISE_MALFORMED;
-        return open_and_mix(handshake, taken, handshake->remote_identity.b);
+        return open_and_mix(handshake, sealed, handshake->remote_identity.b);
     default:
         return mix_token(handshake, token);
     }

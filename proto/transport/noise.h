@@ -9,7 +9,7 @@
 //
 // The pre-shared key is mixed in first, so every payload is encrypted and a party without that key gets no
 // reply. Reading a message successfully proves that both sides have the same transcript so far. The caller
-// supplies the ephemeral ("one-time") secret and must never reuse it. noise_handshake_deinit erases all keys.
+// supplies the ephemeral secret and must never reuse it. noise_handshake_deinit erases all keys.
 #ifndef PROTO_TRANSPORT_NOISE_H
 #define PROTO_TRANSPORT_NOISE_H
 
@@ -49,7 +49,7 @@ int noise_cipher_open(struct noise_cipher *cipher, struct bytes associated, stru
 struct noise_options {
     bool initiator;
     struct dh_secret identity;      // static (long-term) key
-    struct dh_secret one_time;      // ephemeral key, fresh for this handshake
+    struct dh_secret ephemeral;     // ephemeral key, fresh for this handshake
     uint8_t shared[NOISE_KEY_SIZE]; // pre-shared key
     struct bytes prologue;          // must be equal on both sides; hashed, not stored
 };
@@ -59,12 +59,12 @@ struct noise_handshake {
     bool failed;
     int message; // index of the next message, 0 to 2, or 3 when done
     struct dh_secret identity;
-    struct dh_secret one_time;
+    struct dh_secret ephemeral;
     uint8_t shared[NOISE_KEY_SIZE];
     struct public_key identity_key;
-    struct public_key one_time_key;
+    struct public_key ephemeral_key;
     struct public_key remote_identity; // set by message 2 for the initiator, message 3 for the responder
-    struct public_key remote_one_time;
+    struct public_key remote_ephemeral;
     uint8_t chain[NOISE_HASH_SIZE];
     uint8_t hash[NOISE_HASH_SIZE]; // transcript hash; identifies the connection once the handshake is done
     struct noise_cipher cipher;

@@ -12,9 +12,9 @@ static uint64_t bit_of(uint64_t number)
     return (uint64_t)1 << (number % 64);
 }
 
-void replay_window_init(struct replay_window *window, uint64_t floor)
+void replay_window_init(struct replay_window *window, uint64_t last_seen)
 {
-    window->top = floor;
+    window->top = last_seen;
     memset(window->seen, 0xff, sizeof window->seen);
 }
 

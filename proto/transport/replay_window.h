@@ -17,8 +17,8 @@ struct replay_window {
     uint64_t seen[REPLAY_WINDOW_SIZE / 64];
 };
 
-// Initializes the window with all numbers up to and including `floor` marked as seen.
-void replay_window_init(struct replay_window *window, uint64_t floor);
+// Initializes the window with all numbers up to and including `last_seen` marked as seen.
+void replay_window_init(struct replay_window *window, uint64_t last_seen);
 
 // Marks `number` as seen. Returns false if it is a duplicate or below the window.
 bool replay_window_accept(struct replay_window *window, uint64_t number) WARN_UNUSED;

@@ -10,7 +10,7 @@ enum {
     CALL_SIZE = VERSION_SIZE + DH_SIZE + REQUEST_SIZE + NOISE_TAG_SIZE,
     ANSWER_SIZE = DH_SIZE + DH_SIZE + NOISE_TAG_SIZE + NOISE_TAG_SIZE,
     CONFIRM_SIZE_MIN = DH_SIZE + NOISE_TAG_SIZE + NOISE_TAG_SIZE,
-    CONFIRM_SIZE_MAX = CONFIRM_SIZE_MIN + STREAM_PAYLOAD_OF_CONFIRM_MAX,
+    CONFIRM_SIZE_MAX = CONFIRM_SIZE_MIN + STREAM_CONFIRM_PAYLOAD_MAX,
     FRAME_SIZE_MIN = 1 + NOISE_TAG_SIZE,
     FRAME_SIZE_MAX = FRAME_SIZE_MIN + LIMIT_STREAM_FRAME_SIZE_MAX,
     KEPT_INPUT_SIZE = 4096, // largest input buffer that an idle stream keeps
@@ -71,7 +71,7 @@ static void start_handshake(struct stream *stream)
     buffer_add(&prologue, stream->options.fleet.hash.b, HASH_SIZE);
     struct noise_options options = {.initiator = stream->options.initiator,
                                     .identity = stream->options.identity,
-                                    .one_time = stream->options.one_time,
+                                    .ephemeral = stream->options.ephemeral,
                                     .prologue = buffer_view(&prologue)};
     // The fleet id is known only to members and token holders, so it can serve as a shared secret.
     struct hash shared =
@@ -79,7 +79,7 @@ static void start_handshake(struct stream *stream)
     memcpy(options.shared, shared.b, NOISE_KEY_SIZE);
     noise_handshake_init(&stream->handshake, &options);
     sodium_memzero(&options, sizeof options);
-    sodium_memzero(&stream->options.one_time, sizeof stream->options.one_time);
+    sodium_memzero(&stream->options.ephemeral, sizeof stream->options.ephemeral);
     sodium_memzero(&stream->options.identity, sizeof stream->options.identity);
 }
 
@@ -131,17 +131,12 @@ static int read_call(struct stream *stream, struct bytes message, struct stream_
     return 0;
 }
 
-static void save_hash(struct stream *stream)
-{
-    memcpy(stream->hash, stream->handshake.hash, sizeof stream->hash);
-}
-
 static int read_answer(struct stream *stream, struct bytes message, struct stream_event *ret_event)
 {
     int outcome = read_message(stream, message);
     if (outcome)
         return outcome;
-    save_hash(stream);
+    memcpy(stream->hash, stream->handshake.hash, sizeof stream->hash);
     move(stream, STREAM_ANSWERED);
     *ret_event = (struct stream_event){.kind = STREAM_EVENT_ANSWERED,
                                        .purpose = stream->options.purpose,
@@ -238,7 +233,7 @@ void stream_receive(struct stream *stream, struct bytes bytes)
 // arrives.
 static int next_message(struct stream *stream, struct bytes *ret_message)
 {
-    struct reader reader = reader_of(bytes_of(stream->input.data, stream->input.size));
+    struct reader reader = reader_of(buffer_view(&stream->input));
     reader_bytes(&reader, stream->consumed);
     uint32_t size = reader_u32(&reader);
     if (reader.failed)
@@ -290,7 +285,7 @@ int stream_accept(struct stream *stream)
     int outcome = write_message(stream, bytes_of(NULL, 0), bytes_of(NULL, 0));
     if (outcome)
         return fail(stream, outcome);
-    save_hash(stream);
+    memcpy(stream->hash, stream->handshake.hash, sizeof stream->hash);
     move(stream, STREAM_ACCEPTED);
     return 0;
 }
@@ -300,7 +295,7 @@ int stream_confirm(struct stream *stream, struct bytes payload)
     if (stream->state == STREAM_BROKEN)
         return stream->outcome;
     assert(stream->state == STREAM_ANSWERED);
-    if (payload.size > STREAM_PAYLOAD_OF_CONFIRM_MAX)
+    if (payload.size > STREAM_CONFIRM_PAYLOAD_MAX)
         return STREAM_TOO_LARGE;
     int outcome = write_message(stream, bytes_of(NULL, 0), payload);
     if (outcome)

@@ -4,9 +4,9 @@
 // false, and writes out stream_output.
 //
 // Every message is a little-endian length u32 followed by that many bytes:
-//   message 1   version u8 | one-time key 32 | {purpose u8, tag 8, zeroes} 47 + 16
-//   message 2   one-time key 32 | identity 32 + 16 | tag 16                  no payload
-//   message 3   identity 32 + 16 | payload 0..STREAM_PAYLOAD_OF_CONFIRM_MAX + 16
+//   message 1   version u8 | ephemeral key 32 | {purpose u8, tag 8, zeroes} 47 + 16
+//   message 2   ephemeral key 32 | identity 32 + 16 | tag 16                 no payload
+//   message 3   identity 32 + 16 | payload 0..STREAM_CONFIRM_PAYLOAD_MAX + 16
 //   frames      encrypted {type u8, payload 0..LIMIT_STREAM_FRAME_SIZE_MAX} + 16
 // The handshake is Noise (proto/transport/noise.h) with the prologue "katydid/1 stream" | fleet id 32. Its
 // pre-shared key is derived from the fleet id, so outsiders get no reply and learn no identities. Messages 1
@@ -35,7 +35,7 @@
 enum {
     STREAM_VERSION = 1,
     STREAM_TAG_SIZE = 8,
-    STREAM_PAYLOAD_OF_CONFIRM_MAX = 4096,
+    STREAM_CONFIRM_PAYLOAD_MAX = 4096,
 };
 
 enum stream_purpose {
@@ -70,8 +70,8 @@ struct stream_options {
     enum stream_purpose purpose;  // set by the initiator; the responder reads it from message 1
     uint8_t tag[STREAM_TAG_SIZE]; // set by the initiator; zero for STREAM_PEER
     struct fleet_id fleet;
-    struct dh_secret identity; // the node's datagram key
-    struct dh_secret one_time; // random ephemeral key, for this stream only
+    struct dh_secret identity;  // the node's datagram key
+    struct dh_secret ephemeral; // random ephemeral key, for this stream only
 };
 
 struct stream {

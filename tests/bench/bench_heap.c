@@ -114,7 +114,7 @@ static void measure_size(size_t count)
 // ---- due times per second ----
 
 struct run {
-    size_t rate, told_count;
+    size_t rate, fired_count;
     int64_t begin_ms, end_ms;
     uv_loop_t loop; // this and the next three fields are for katydid mode
     struct feed feed;
@@ -132,7 +132,7 @@ static void on_timer(struct feed *feed, struct event *event)
     int64_t wall_ms = clock_wall_ms(), due_ms;
     (void)event;
     while (heap_first(&run->heap, &first) && first.due_ms <= wall_ms) {
-        run->told_count++;
+        run->fired_count++;
         if (every_next(&run->jobs[first.index], first.due_ms, &due_ms))
             heap_set(&run->heap, first.index, due_ms);
     }
@@ -198,7 +198,7 @@ static void run_bare(struct run *run)
         wall_ms = now_ns(CLOCK_REALTIME) / 1000000;
         while (run->entries[0].due_ms <= wall_ms) {
             struct heap_entry first = run->entries[0];
-            run->told_count++;
+            run->fired_count++;
             first.due_ms += PERIOD_MS;
             sift_down(run->entries, run->rate, 0, first);
         }
@@ -232,7 +232,7 @@ int main(int argc, char **argv)
     run.end_ms = run.begin_ms + strtol(argv[3], NULL, 10) * 1000;
     double before_ns = cpu_ns();
     (strcmp(argv[1], "bare") == 0 ? run_bare : run_ours)(&run);
-    printf("{\"due_times\": %zu, \"cpu_ns\": %.0f}\n", run.told_count,
-           (cpu_ns() - before_ns) / (double)run.told_count);
+    printf("{\"due_times\": %zu, \"cpu_ns\": %.0f}\n", run.fired_count,
+           (cpu_ns() - before_ns) / (double)run.fired_count);
     return 0;
 }

@@ -56,10 +56,10 @@ static size_t allocated_bytes(void)
 static int64_t add(struct queue_entry **place)
 {
     const struct resources_item memory = {RESOURCES_MEMORY, (1 + random_below(demand_count)) << 20};
-    struct queue_params wish = {.due_ms = (int64_t)now_ms, .length_ms = 1000 + random_below(60000)};
-    wish.priority = (uint8_t)random_below(101);
+    struct queue_params params = {.due_ms = (int64_t)now_ms, .length_ms = 1000 + random_below(60000)};
+    params.priority = (uint8_t)random_below(101);
     int64_t begin_ns = now_ns();
-    *place = queue_add(&queue, &wish, &(struct resources){&memory, 1}, now_ms);
+    *place = queue_add(&queue, &params, &(struct resources){&memory, 1}, now_ms);
     int64_t took_ns = now_ns() - begin_ns;
     (*place)->owner = place;
     return took_ns;

@@ -50,18 +50,18 @@ FIELDS = [
 
 PLAIN = {"star": 20, "question": 3, "value": 45, "range": 22, "wrap": 5, "open": 5}
 EXTENDED = {"day": {"last": 12}, "weekday": {"last_of": 10, "nth": 12}}
-WHOLE = {"day": {"last": 8, "before_last": 8, "workday": 12, "last_workday": 8}, "weekday": {"last_of": 8, "nth": 12}}
+ALL_SYNTAX = {"day": {"last": 8, "before_last": 8, "workday": 12, "last_workday": 8}, "weekday": {"last_of": 8, "nth": 12}}
 
 
 class Item:
     """One list item of a cron field, in our syntax and, where possible, in croniter's."""
 
-    def __init__(self, rng, field, whole):
+    def __init__(self, rng, field, all_syntax):
         self.field = field
         self.low, self.high, self.last_value = field[1], field[2], field[3]
         self.free = self.counted = False
-        weights = dict(PLAIN, **(WHOLE if whole else EXTENDED).get(field[0], {}))
-        if whole:
+        weights = dict(PLAIN, **(ALL_SYNTAX if all_syntax else EXTENDED).get(field[0], {}))
+        if all_syntax:
             weights["spread"] = 15
         kind = rng.choices(list(weights), list(weights.values()))[0]
         if kind == "question" and field[0] not in ("day", "weekday"):
@@ -141,7 +141,7 @@ class Item:
 
 
 class Expression:
-    def __init__(self, rng, seconds, whole=False):
+    def __init__(self, rng, seconds, all_syntax=False):
         self.items = []
         for index, field in enumerate(FIELDS):
             if index == 0 and not seconds:
@@ -150,19 +150,19 @@ class Expression:
                 self.items.append([Item(random.Random(0), (field[0], field[1], field[2], field[3], []), False)])
                 self.items[-1][0].star(rng, 0)
             else:
-                self.items.append([Item(rng, field, whole) for _ in range(rng.choices([1, 2, 3], [75, 18, 7])[0])])
+                self.items.append([Item(rng, field, all_syntax) for _ in range(rng.choices([1, 2, 3], [75, 18, 7])[0])])
         self.ours = " ".join(",".join(item.ours for item in items) for items in self.items if items)
         self.brute = Brute(self.ours, JOB)
         self.either = not self.brute.free[3] and not self.brute.free[5]
         self.follows_clock = self.brute.follows_clock
-        self.whole = whole
+        self.all_syntax = all_syntax
 
     def never_fires(self):
         return self.brute.never_fires()
 
     def reference(self, start_s):
         """Yields the expected due times after start_s, from brute.py or croniter."""
-        return self.brute.walk(start_s) if self.whole else self.by_croniter(start_s)
+        return self.brute.walk(start_s) if self.all_syntax else self.by_croniter(start_s)
 
     def by_croniter(self, start_s):
         days, weekdays = self.day_parts(), self.weekday_parts()

@@ -11,7 +11,7 @@ import tree
 RELEASE = "version 14."
 
 
-def breaches_in(files):
+def violations_in(files):
     out = subprocess.run(["clang-format", f"--style=file:{os.path.join(tree.ROOT, '.clang-format')}", "--dry-run",
                           "--ferror-limit=1", *files], cwd=tree.ROOT, capture_output=True, text=True).stderr
     return [line.split(" warning:")[0] + " clang-format -i would change this" for line in out.splitlines()
@@ -22,7 +22,7 @@ def self_test():
     with tempfile.NamedTemporaryFile("w", suffix=".c") as file:
         file.write("int  f( void )\n{\n  return 0;\n}\n")
         file.flush()
-        assert breaches_in([file.name])
+        assert violations_in([file.name])
 
 
 if __name__ == "__main__":
@@ -35,4 +35,4 @@ if __name__ == "__main__":
         sys.exit(77)
     self_test()
     files = tree.files(".c", ".h")
-    tree.end("format", breaches_in(files), len(files))
+    tree.end("format", violations_in(files), len(files))

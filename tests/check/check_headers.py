@@ -5,7 +5,7 @@ import re
 import tree
 
 
-def breaches_of(path, lines):
+def violations_of(path, lines):
     name = os.path.basename(path)
     if not lines or not re.match(rf"// {re.escape(name)} - \S", lines[0]):
         yield f"{path}:1: the first line must be '// {name} - description'"
@@ -15,10 +15,10 @@ def breaches_of(path, lines):
 
 
 def main():
-    assert len(list(breaches_of("proto/base/base.h", ["// basic types"]))) == 2
-    assert not list(breaches_of("proto/base/base.h", ["// base.h - basic types", "#ifndef PROTO_BASE_BASE_H"]))
+    assert len(list(violations_of("proto/base/base.h", ["// basic types"]))) == 2
+    assert not list(violations_of("proto/base/base.h", ["// base.h - basic types", "#ifndef PROTO_BASE_BASE_H"]))
     paths = tree.files(".h")
-    tree.end("headers", [breach for path in paths for breach in breaches_of(path, tree.lines_of(path))], len(paths))
+    tree.end("headers", [violation for path in paths for violation in violations_of(path, tree.lines_of(path))], len(paths))
 
 
 main()

@@ -29,7 +29,7 @@ def allowed_for(path):
     return ("",)
 
 
-def breaches_of(path, lines, generated):
+def violations_of(path, lines, generated):
     """Yields the include violations of one file. Records in `generated` which files include each *.pb-c.h."""
     for number, line in enumerate(lines, 1):
         match = INCLUDE.match(line)
@@ -55,19 +55,19 @@ def self_test():
         ("node/core/a.c", '#include "proto/record/ledger.pb-c.h"'),
     ]
     for path, line in planted:
-        assert list(breaches_of(path, [line], {})), (path, line)
-    assert not list(breaches_of("crdt/a.c", ['#include "proto/base/base.h"'], {}))
+        assert list(violations_of(path, [line], {})), (path, line)
+    assert not list(violations_of("crdt/a.c", ['#include "proto/base/base.h"'], {}))
 
 
 def main():
     self_test()
     generated = {}
     paths = tree.files(".c", ".h")
-    breaches = [breach for path in paths for breach in breaches_of(path, tree.lines_of(path), generated)]
+    violations = [violation for path in paths for violation in violations_of(path, tree.lines_of(path), generated)]
     for header, users in sorted(generated.items()):
         if len(users) > 1:
-            breaches.append(f"{header}: included by {', '.join(users)}; only one codec may include it")
-    tree.end("layers", breaches, len(paths))
+            violations.append(f"{header}: included by {', '.join(users)}; only one codec may include it")
+    tree.end("layers", violations, len(paths))
 
 
 main()

@@ -26,12 +26,12 @@ ORDER = [
     *modules("node/core", "state+clock/clock_trust membership+clone/clone_state transport+join/join_sessions job groups "
                           "replication query/pending_answer+query/subscriptions "
                           "triggers/sources+alerts/job_health+alerts/alert_policy run scheduler triggers+alerts "
-                          "ownership ingest+clock+join query api handlers+clone+core+core_setup+core_state"),
+                          "ownership ingest+clock+join+query api+query/peer_reply handlers+clone+core+core_setup+core_state"),
     ["node/os"],
     *modules("node/runner", "disk dns sandbox trust exec conditions watch authorize upgrade loop"),
     *modules("node/io", "store json event_feed+control_server http ."),
     *modules("node/cli", "command+command_group+nearest output command_line jobfile "
-                         "import import/cron import/systemd import/kubernetes keys setup/service_manager client setup options "
+                         "import import/cron import/systemd import/kubernetes keys client/location setup/service_manager client setup options "
                          "validate notify doctor commands/jobs+commands/history+commands/fleet+."),
     ["node/main"],
 ]
@@ -82,7 +82,7 @@ def cycles_in(calls):
     return sorted((sorted(cycle) for cycle in cycles if cycle), key=len)
 
 
-def call_breaches(calls):
+def call_violations(calls):
     for path, others in calls.items():
         yield from (f"{path}: calls {other}, which is in a higher module" for other in sorted(others) if points_up(path, other))
     for cycle in cycles_in(calls):
@@ -92,7 +92,7 @@ def call_breaches(calls):
             yield f"a call cycle crosses folders: {', '.join(cycle)}"
 
 
-def include_breaches(path, text):
+def include_violations(path, text):
     if rank_of(path) is None:
         yield f"{path}: its folder is missing from ORDER in this check"
     yield from (f"{path}: includes {header}, which is in a higher module"
@@ -105,19 +105,19 @@ def self_test():
     assert points_up("node/runner/loop/runner.c", "node/io/daemon.h")
     assert not points_up("node/core/job/a.c", "node/core/state/self.h")
     assert not points_up("node/core/core.c", "node/core/core_state.h")
-    assert list(include_breaches("node/cli/unlisted/a.c", ""))
+    assert list(include_violations("node/cli/unlisted/a.c", ""))
     assert cycles_in({"a": {"b"}, "b": {"c"}, "c": {"b"}}) == [["b", "c"]]
-    assert list(call_breaches({"x/a.c": {"y/a.c"}, "y/a.c": {"x/a.c"}}))
-    assert not list(call_breaches({"x/a.c": {"x/b.c"}, "x/b.c": {"y/a.c"}}))
-    assert list(call_breaches({f"x/{i}.c": {f"x/{(i + 1) % (CYCLE_MAX + 1)}.c"} for i in range(CYCLE_MAX + 1)}))
+    assert list(call_violations({"x/a.c": {"y/a.c"}, "y/a.c": {"x/a.c"}}))
+    assert not list(call_violations({"x/a.c": {"x/b.c"}, "x/b.c": {"y/a.c"}}))
+    assert list(call_violations({f"x/{i}.c": {f"x/{(i + 1) % (CYCLE_MAX + 1)}.c"} for i in range(CYCLE_MAX + 1)}))
 
 
 def main(build):
     self_test()
     paths = [path for path in tree.files(".c", ".h") if path.startswith("node/")]
-    breaches = [breach for path in paths for breach in include_breaches(path, tree.text_of(path))]
-    breaches += call_breaches(calls_in(build, [path for path in paths if path.endswith(".c")]))
-    tree.end("modules", breaches, len(paths))
+    violations = [violation for path in paths for violation in include_violations(path, tree.text_of(path))]
+    violations += call_violations(calls_in(build, [path for path in paths if path.endswith(".c")]))
+    tree.end("modules", violations, len(paths))
 
 
 main(sys.argv[1])

@@ -33,7 +33,7 @@ def arguments(text, start):
     return found
 
 
-def breaches(sources, counts, makers):
+def violations(sources, counts, makers):
     unused = set(counts)
     for path, text in sources:
         unused -= set(re.findall(CODE, text) + re.findall(r"REASON_CONST\((\w+)\)", text))
@@ -58,8 +58,8 @@ def find_makers():
 
 def main():
     counts, makers = parameter_counts(), find_makers()
-    assert len(list(breaches([("a.c", 'reason_make(REASON_A, f(1, 2), ",")')], {"A": 1, "B": 0}, makers))) == 2
-    tree.end("reasons", list(breaches(read("node/.*"), counts, makers)), len(counts))
+    assert len(list(violations([("a.c", 'reason_make(REASON_A, f(1, 2), ",")')], {"A": 1, "B": 0}, makers))) == 2
+    tree.end("reasons", list(violations(read("node/.*"), counts, makers)), len(counts))
 
 
 main()

@@ -39,9 +39,9 @@ def undocumented(page, names):
 def main():
     variables = found_in_product(r'\(environment,\s+"([A-Z_]+)"')
     exit_codes = found_in_product(r"\bCOMMAND_[A-Z_]+ = (\d+),")
-    breaches = [*stale_pages(sys.argv[1]), *undocumented("environment.md", variables),
+    violations = [*stale_pages(sys.argv[1]), *undocumented("environment.md", variables),
                 *undocumented("exit-codes.md", exit_codes)]
-    tree.end("reference", breaches, len(list(REFERENCE.iterdir())))
+    tree.end("reference", violations, len(list(REFERENCE.iterdir())))
 
 
 main()

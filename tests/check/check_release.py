@@ -39,14 +39,14 @@ def main():
         print("KATYDID_RELEASE does not name a release build; tools/test --slow makes one")
         sys.exit(SKIP)
     release, testing = os.path.join(folder, "katydid"), os.path.join(sys.argv[1], "katydid")
-    breaches, checked = check_symbols.breaches_in(folder)
-    breaches += [f"{release}: has the hook {name}" for name in sorted(names_in(release) - KNOWN)]
+    violations, checked = check_symbols.violations_in(folder)
+    violations += [f"{release}: has the hook {name}" for name in sorted(names_in(release) - KNOWN)]
     if not names_in(testing) - KNOWN:
-        breaches.append(f"{testing}: no hook found, though it is built with them: this check cannot fail")
+        violations.append(f"{testing}: no hook found, though it is built with them: this check cannot fail")
     symbols = subprocess.run(["nm", "-D", release], check=True, capture_output=True, text=True).stdout
     if re.search(r"__(asan|ubsan)_", symbols):
-        breaches.append(f"{release}: is built with sanitizers")
-    tree.end("release", breaches, checked)
+        violations.append(f"{release}: is built with sanitizers")
+    tree.end("release", violations, checked)
 
 
 main()

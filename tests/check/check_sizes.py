@@ -40,7 +40,7 @@ def parameters_in(signature):
     return 0 if text.strip("( ") in ("", "void") else commas + 1
 
 
-def breaches_of(path, lines):
+def violations_of(path, lines):
     if len(lines) > FILE_LINES_MAX:
         yield f"{path}: {len(lines)} lines, at most {FILE_LINES_MAX}: split it by topic"
     if not path.endswith((".c", ".h")):
@@ -57,22 +57,22 @@ def self_test():
     assert [length for _, _, length in functions_of(long_function)] == [72]
     assert parameters_in("static int f(int a, int (*b)(int, int), void *c)") == 3
     assert parameters_in("int f(void)") == 0
-    assert len(list(breaches_of("a.c", long_function))) == 1
-    assert len(list(breaches_of("a.c", ["void f(int a, int b, int c, int d, int e, int g)", "{", "}"]))) == 1
-    assert len(list(breaches_of("a.py", [""] * 701))) == 1
+    assert len(list(violations_of("a.c", long_function))) == 1
+    assert len(list(violations_of("a.c", ["void f(int a, int b, int c, int d, int e, int g)", "{", "}"]))) == 1
+    assert len(list(violations_of("a.py", [""] * 701))) == 1
 
 
 def main():
     self_test()
     paths = [path for path in tree.files() if path.endswith((".c", ".h", ".py", ".js", ".jsx", ".mjs", ".css"))
              or path.startswith("tools/")]
-    breaches = []
+    violations = []
     for path in paths:
         lines = tree.lines_of(path)
-        breaches += breaches_of(path, lines)
+        violations += violations_of(path, lines)
         if FILE_LINES_WARN < len(lines) <= FILE_LINES_MAX:
             print(f"{path}: {len(lines)} lines; consider splitting files of more than {FILE_LINES_WARN}")
-    tree.end("sizes", breaches, len(paths))
+    tree.end("sizes", violations, len(paths))
 
 
 main()

@@ -58,7 +58,7 @@ def is_allowed(symbol):
     return bool(ALLOWED.fullmatch(symbol)) and not OUTSIDE_OF_SODIUM.fullmatch(symbol)
 
 
-def breaches_of(layer, library, known):
+def violations_of(layer, library, known):
     for member, symbol in undefined(library):
         if symbol not in known and not is_allowed(symbol):
             yield f"{layer}: {member} reaches outside the core: {symbol}"
@@ -76,22 +76,22 @@ def self_test(compiler):
                        "long planted(const char *s) { return (long)strlen(s) + (long)time(NULL); }\n")
         subprocess.run([compiler, "-c", planted + ".c", "-o", planted + ".o"], check=True)
         subprocess.run(["ar", "rc", planted + ".a", planted + ".o"], check=True)
-        found = list(breaches_of("gossip", planted + ".a", set()))
+        found = list(violations_of("gossip", planted + ".a", set()))
         assert len(found) == 1 and found[0].endswith(": time"), found
 
 
-def breaches_in(build):
+def violations_in(build):
     """Returns the forbidden symbol uses in a build directory, and the number of symbols checked."""
     libraries = {name: os.path.join(build, f"lib{name}.a") for layer in LAYERS.values() for name in layer}
     definitions = {name: defined(path) for name, path in libraries.items()}
-    breaches, checked = [], 0
+    violations, checked = [], 0
     for layer, below in LAYERS.items():
         known = set().union(*(definitions[name] for name in below))
-        breaches += sorted(set(breaches_of(layer, libraries[layer], known)))
+        violations += sorted(set(violations_of(layer, libraries[layer], known)))
         checked += len(undefined(libraries[layer]))
-    return breaches, checked
+    return violations, checked
 
 
 if __name__ == "__main__":
     self_test(sys.argv[2])
-    tree.end("symbols", *breaches_in(sys.argv[1]))
+    tree.end("symbols", *violations_in(sys.argv[1]))

@@ -15,7 +15,7 @@ TEXT = (".c", ".h", ".py", ".md", ".txt", ".cmake", ".json", ".proto", ".yaml", 
         ".js", ".jsx", ".mjs", ".css", ".html")
 
 
-def breaches_of(path, lines):
+def violations_of(path, lines):
     for number, line in enumerate(lines, 1):
         for pattern, advice in FORBIDDEN:
             match = pattern.search(line)
@@ -29,10 +29,10 @@ def is_text(path):
 
 def main():
     for planted in ("// " + "TO" + "DO: later", "see /wo" + "rk/main", "/ro" + "ot/x", "an A" + "I wrote"):
-        assert list(breaches_of("a.c", [planted])), planted
-    assert not list(breaches_of("a.c", ['mkstemp("a.' + "X" * 6 + '")', "tests/work/x", "hacking on it"]))
+        assert list(violations_of("a.c", [planted])), planted
+    assert not list(violations_of("a.c", ['mkstemp("a.' + "X" * 6 + '")', "tests/work/x", "hacking on it"]))
     paths = [path for path in tree.files() if is_text(path)]
-    tree.end("words", [breach for path in paths for breach in breaches_of(path, tree.lines_of(path))], len(paths))
+    tree.end("words", [violation for path in paths for violation in violations_of(path, tree.lines_of(path))], len(paths))
 
 
 main()

@@ -18,20 +18,20 @@ import tree
 # A struct, or one "struct.member", and the files that may write to it. A member's row overrides its struct's row.
 WRITERS = {
     "cursor": ["node/core/job/cursor.c"],
-    "trigger_state": ["node/core/job/jobs.c", "node/core/intake/job_compile.c"],
+    "trigger_state": ["node/core/job/jobs.c", "node/core/ingest/job_compile.c"],
     "trigger_drops": ["node/core/triggers/triggers.c", "node/core/triggers/event_trigger.c",
                       "node/core/triggers/dependency_trigger.c"],
-    "job": ["node/core/job/jobs.c", "node/core/intake/job_compile.c"],
+    "job": ["node/core/job/jobs.c", "node/core/ingest/job_compile.c"],
     "job.run_count": ["node/core/run/local_runs.c"],
     "job.has_open_fanout": ["node/core/scheduler/fanout.c"],
     "job.is_sent_to_runner": ["node/core/scheduler/launch.c"],
-    "job.stall": ["node/core/scheduler/suspension.c"],
-    "job.streak": ["node/core/scheduler/self_pause.c"],
-    "job_spec": ["node/core/intake/job_compile.c"],
+    "job.suspension": ["node/core/scheduler/suspension.c"],
+    "job.breaker": ["node/core/scheduler/self_pause.c"],
+    "job_spec": ["node/core/ingest/job_compile.c"],
     "job_events": ["node/core/triggers/triggers.c", "node/core/triggers/dependency_trigger.c"],
     "job_pending_list": ["node/core/job/jobs.c", "node/core/scheduler/schedule.c", "node/core/scheduler/suspension.c"],
-    "known": ["node/ledger/attempts.c"],
-    "tenure": ["node/core/job/owner_state.c"],
+    "attempt_table": ["node/ledger/attempts.c"],
+    "owner_state": ["node/core/job/owner_state.c"],
     "job_ranking": ["node/core/job/owner.c", "node/core/ownership/owner_update.c"],
     "job_takeover": ["node/core/ownership/takeover.c", "node/core/ownership/takeover_promise.c"],
     "job_outcomes": ["node/core/replication/ledger_writer.c"],
@@ -110,10 +110,10 @@ def main(build):
     sources = {path for path in texts if path.startswith(CORE) and path.endswith(".c")
                and path not in EXEMPT and includes_any(path, headers, texts, cache)}
     writers = {path for paths in WRITERS.values() for path in paths}
-    breaches = [f"{path}: listed as a writer, but does not exist" for path in sorted(writers - set(texts))]
+    violations = [f"{path}: listed as a writer, but does not exist" for path in sorted(writers - set(texts))]
     for group in [sorted(sources - writers)] + [[path] for path in sorted(writers & set(texts))]:
-        breaches += errors_of([os.path.join(tree.ROOT, path) for path in group], group[0], headers, flags)
-    tree.end("writers", breaches, len(sources | writers))
+        violations += errors_of([os.path.join(tree.ROOT, path) for path in group], group[0], headers, flags)
+    tree.end("writers", violations, len(sources | writers))
 
 
 main(sys.argv[1])

@@ -24,11 +24,11 @@ def lines_of(path):
     return text_of(path).splitlines()
 
 
-def end(name, breaches, checked):
+def end(name, violations, checked):
     """Prints the violations and exits, with status 1 if there were any."""
-    for breach in breaches:
-        print(breach)
-    print(f"{name}: {checked} checked, {len(breaches)} violations")
+    for violation in violations:
+        print(violation)
+    print(f"{name}: {checked} checked, {len(violations)} violations")
     if checked == 0:
         print(f"{name}: found nothing to check")
-    sys.exit(1 if breaches or checked == 0 else 0)
+    sys.exit(1 if violations or checked == 0 else 0)

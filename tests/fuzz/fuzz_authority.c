@@ -3,14 +3,14 @@
 #include "proto/record/authority.h"
 #include "proto/record/envelope.h"
 #include "tests/fuzz/fuzz.h"
-#include "tests/fuzz/round.h"
+#include "tests/fuzz/round_trip.h"
 
-ROUND(genesis, genesis)
-ROUND(authority_entry, authority_entry)
-ROUND(invite, invite)
-ROUND(admission, admission)
-ROUND(node_keys, node_keys)
-ROUND(node_record, node_record)
+ROUND_TRIP(genesis, genesis)
+ROUND_TRIP(authority_entry, authority_entry)
+ROUND_TRIP(invite, invite)
+ROUND_TRIP(admission, admission)
+ROUND_TRIP(node_keys, node_keys)
+ROUND_TRIP(node_record, node_record)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {

@@ -3,12 +3,12 @@
 #include "proto/record/change.h"
 #include "proto/record/envelope.h"
 #include "tests/fuzz/fuzz.h"
-#include "tests/fuzz/round.h"
+#include "tests/fuzz/round_trip.h"
 
-ROUND(pause, pause)
-ROUND(removal, removal)
-ROUND(run_request, run_request)
-ROUND(event_record, event_record)
+ROUND_TRIP(pause, pause)
+ROUND_TRIP(removal, removal)
+ROUND_TRIP(run_request, run_request)
+ROUND_TRIP(event_record, event_record)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {

@@ -1,9 +1,9 @@
 // fuzz_definition.c - round-trips the bodies of job definitions.
 #include "proto/record/definition.h"
 #include "tests/fuzz/fuzz.h"
-#include "tests/fuzz/round.h"
+#include "tests/fuzz/round_trip.h"
 
-ROUND(definition, definition)
+ROUND_TRIP(definition, definition)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {

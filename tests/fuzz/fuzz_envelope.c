@@ -14,7 +14,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (envelope_parse(bytes_of(data, size), &envelope) != 0)
         return 0;
     assert(size <= LIMIT_RECORD_SIZE_MAX);
-    assert(envelope.whole.data == data && envelope.whole.size == size);
+    assert(envelope.raw.data == data && envelope.raw.size == size);
     assert(envelope.kind == data[0] && envelope.version == data[1]);
     assert(envelope.body.size == size - ENVELOPE_HEADER_SIZE - envelope.proof.size);
     assert(envelope.proof.size == (envelope.version == ENVELOPE_VERSION ? 0 : ENVELOPE_PROOF_SIZE));

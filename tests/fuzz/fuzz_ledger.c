@@ -3,13 +3,13 @@
 #include "proto/record/envelope.h"
 #include "proto/record/ledger.h"
 #include "tests/fuzz/fuzz.h"
-#include "tests/fuzz/round.h"
+#include "tests/fuzz/round_trip.h"
 
-ROUND_LIST(ledger_claim, ledger_claims)
-ROUND_LIST(ledger_result, ledger_results)
-ROUND_LIST(ledger_skip, ledger_skips)
-ROUND_LIST(ledger_cursor, ledger_cursors)
-ROUND_LIST(ledger_segment, ledger_segments)
+ROUND_TRIP_LIST(ledger_claim, ledger_claims)
+ROUND_TRIP_LIST(ledger_result, ledger_results)
+ROUND_TRIP_LIST(ledger_skip, ledger_skips)
+ROUND_TRIP_LIST(ledger_cursor, ledger_cursors)
+ROUND_TRIP_LIST(ledger_segment, ledger_segments)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {

@@ -5,11 +5,11 @@
 #include "proto/record/envelope.h"
 #include "proto/record/member.h"
 #include "tests/fuzz/fuzz.h"
-#include "tests/fuzz/round.h"
+#include "tests/fuzz/round_trip.h"
 
-ROUND(member_alive, member_alive)
-ROUND(member_leave, member_leave)
-ROUND(member_suspicion, member_suspicion)
+ROUND_TRIP(member_alive, member_alive)
+ROUND_TRIP(member_leave, member_leave)
+ROUND_TRIP(member_suspicion, member_suspicion)
 
 static void check_address(struct bytes text)
 {

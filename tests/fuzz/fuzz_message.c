@@ -52,14 +52,14 @@ static void try_permits(struct bytes input)
 
 static void try_dispatch(struct bytes input)
 {
-    struct message_dispatch tell, same;
+    struct message_dispatch dispatch, same;
     struct buffer again = {0};
-    if (message_dispatch_decode(input, &tell))
+    if (message_dispatch_decode(input, &dispatch))
         return;
-    assert(tell.claim.count == 1 && tell.claim.attempt > 0 && tell.since_ms >= 0);
-    message_dispatch_encode(&tell, &again);
+    assert(dispatch.claim.count == 1 && dispatch.claim.attempt > 0 && dispatch.since_ms >= 0);
+    message_dispatch_encode(&dispatch, &again);
     int outcome = message_dispatch_decode(buffer_view(&again), &same);
-    assert(outcome == 0 && same.kind == tell.kind && run_id_equal(&same.claim.run, &tell.claim.run));
+    assert(outcome == 0 && same.kind == dispatch.kind && run_id_equal(&same.claim.run, &dispatch.claim.run));
     buffer_deinit(&again);
 }
 
@@ -70,7 +70,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct message_list list;
     struct message_takeover take;
     struct message_promise taken;
-    struct message_reply told;
+    struct message_reply reply;
     struct message_compare compare;
     struct message_compared compared;
     struct message_offer offer;
@@ -81,15 +81,15 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     bool is_list = message_list_decode(input, &arena, &list) == 0;
     bool is_take = message_takeover_decode(input, &arena, &take) == 0;
     bool is_ids = message_ids_decode(input, &ids, &count) == 0;
-    bool is_told = message_reply_decode(input, &arena, &told) == 0;
+    bool is_reply = message_reply_decode(input, &arena, &reply) == 0;
     bool is_compare = message_compare_decode(input, &arena, &compare) == 0;
     bool is_compared = message_compared_decode(input, &compared) == 0;
     bool is_offer = message_offer_decode(input, &offer) == 0;
     assert(!is_list || list.count <= MESSAGE_LIST_MAX);
     assert(!is_take || take.count <= MESSAGE_LIST_MAX);
     assert(!is_ids || count * HASH_SIZE + 2 <= size);
-    assert(!is_told || (told.live_count <= size && told.envelopes.count <= MESSAGE_LIST_MAX &&
-                        told.log_entry_count <= MESSAGE_LIST_MAX));
+    assert(!is_reply || (reply.live_count <= size && reply.envelopes.count <= MESSAGE_LIST_MAX &&
+                         reply.log_entry_count <= MESSAGE_LIST_MAX));
     assert(!is_compare || compare.count <= LIMIT_COMPARED_JOB_COUNT_MAX);
     assert(!is_compared || compared.count <= LIMIT_COMPARED_JOB_COUNT_MAX);
     assert(!is_offer || (offer.count <= MESSAGE_LIST_MAX && offer.count * HASH_SIZE + 10 <= size));

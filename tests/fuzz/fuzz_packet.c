@@ -5,7 +5,7 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    struct decoded_record packet;
+    struct packet packet;
     if (packet_decode(bytes_of(data, size), &packet) != 0)
         return 0;
     struct buffer out = {0};

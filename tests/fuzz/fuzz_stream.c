@@ -12,7 +12,7 @@ static void start(struct stream *stream, int side)
 {
     struct stream_options options = {.initiator = side == CALLER, .purpose = STREAM_PEER};
     memset(options.identity.b, 1 + side, DH_SIZE);
-    memset(options.one_time.b, 3 + side, DH_SIZE);
+    memset(options.ephemeral.b, 3 + side, DH_SIZE);
     stream_init(stream, &options);
 }
 

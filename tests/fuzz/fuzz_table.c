@@ -133,7 +133,7 @@ static void put_delete(struct sequence *sequence, int signer, const char *name, 
 static void put_run_request(struct sequence *sequence, int signer, const char *name, uint8_t number,
                             uint8_t stamp)
 {
-    struct run_request order = {
+    struct run_request request = {
         .random = {number},
         .action = RUN_REQUEST_RUN,
         .namespace_name = "main",
@@ -143,8 +143,8 @@ static void put_run_request(struct sequence *sequence, int signer, const char *n
         .authority_number = 2,
     };
     struct buffer body = {0};
-    memcpy(order.name, name, strlen(name) + 1);
-    run_request_encode(&order, &body);
+    memcpy(request.name, name, strlen(name) + 1);
+    run_request_encode(&request, &body);
     put(sequence, signer, ENVELOPE_RUN_REQUEST, buffer_view(&body));
     buffer_deinit(&body);
 }

@@ -86,12 +86,12 @@ class Static:
 def own_namespaces():
     """Yields the command prefix for a new user and mount namespace with an identity mapping of users."""
     with subprocess.Popen(["unshare", "--user", "--mount", "sh", "-c", "echo; read -r _"],
-                          stdin=subprocess.PIPE, stdout=subprocess.PIPE) as keeper:
-        if not keeper.stdout.readline():
+                          stdin=subprocess.PIPE, stdout=subprocess.PIPE) as holder:
+        if not holder.stdout.readline():
             raise shell.Failure("this kernel does not allow user namespaces")
         for name in ("uid_map", "gid_map"):
-            Path(f"/proc/{keeper.pid}/{name}").write_text(Path(f"/proc/self/{name}").read_text())
-        yield ["nsenter", f"--target={keeper.pid}", "--user", "--mount", f"--wd={shell.ROOT}"]
+            Path(f"/proc/{holder.pid}/{name}").write_text(Path(f"/proc/self/{name}").read_text())
+        yield ["nsenter", f"--target={holder.pid}", "--user", "--mount", f"--wd={shell.ROOT}"]
 
 
 def native_target():

@@ -83,24 +83,21 @@ static void add_change(struct phrase *phrase, const struct dst_note_change *chan
 
 void dst_note_print(const struct dst_note *note, char *out)
 {
+    // The text before the local time, between it and the offset change, and after the change.
+    static const char *const TEXTS[][3] = {
+        [DST_NOTE_MISSING] = {"", " does not exist (the clock jumps ", ")"},
+        [DST_NOTE_FIRST] = {"", " occurs twice (the clock goes back ", "): this is the first"},
+        [DST_NOTE_SECOND] = {"", " occurs twice (the clock goes back ", "): this is the second"},
+        [DST_NOTE_MOVED] = {"moved from ", " by the jump ", ""}};
     struct phrase phrase;
     phrase_init(&phrase, out, DST_NOTE_TEXT_SIZE);
     if (note->kind == DST_NOTE_NONE)
         return;
-    if (note->kind == DST_NOTE_MOVED)
-        phrase_add(&phrase, "moved from ");
+    phrase_add(&phrase, "%s", TEXTS[note->kind][0]);
     add_time(&phrase, note->local_s);
-    if (note->kind == DST_NOTE_MISSING)
-        phrase_add(&phrase, " does not exist (the clock jumps ");
-    else if (note->kind == DST_NOTE_MOVED)
-        phrase_add(&phrase, " by the jump ");
-    else
-        phrase_add(&phrase, " occurs twice (the clock goes back ");
+    phrase_add(&phrase, "%s", TEXTS[note->kind][1]);
     add_change(&phrase, &note->change, false);
-    if (note->kind == DST_NOTE_MISSING)
-        phrase_add(&phrase, ")");
-    else if (note->kind != DST_NOTE_MOVED)
-        phrase_add(&phrase, "): this is the %s", note->kind == DST_NOTE_FIRST ? "first" : "second");
+    phrase_add(&phrase, "%s", TEXTS[note->kind][2]);
 }
 
 void dst_note_print_change(const struct dst_note_change *change, char *out)

@@ -199,8 +199,8 @@ static const uint32_t all_days = 0xfffffffe;
 
 static const char *const weekday_names[] = {"Sunday",   "Monday", "Tuesday", "Wednesday",
                                             "Thursday", "Friday", "Saturday"};
-static const char *const weekday_plurals[] = {"Sundays",   "Mondays", "Tuesdays", "Wednesdays",
-                                              "Thursdays", "Fridays", "Saturdays"};
+static const char *const weekday_plurals[] = {"Mondays", "Tuesdays",  "Wednesdays", "Thursdays",
+                                              "Fridays", "Saturdays", "Sundays"};
 static const char *const month_names[] = {"",        "January",  "February", "March",  "April",
                                           "May",     "June",     "July",     "August", "September",
                                           "October", "November", "December"};
@@ -265,17 +265,14 @@ static void add_plain_weekdays(struct phrase *phrase, uint32_t weekdays, bool is
     if (weekdays == WORKDAYS) {
         phrase_add(phrase, "on weekdays");
     } else if (weekdays == WEEKEND) {
-        phrase_add(phrase, "at weekends");
+        phrase_add(phrase, "on weekends");
     } else if (is_alone && !(weekdays & (weekdays - 1))) {
-        phrase_add(phrase, "on every %s", weekday_names[__builtin_ctz(weekdays)]);
+        phrase_add(phrase, "every %s", weekday_names[__builtin_ctz(weekdays)]);
     } else {
         // Weekdays are listed from Monday, so Sunday comes last.
         uint64_t from_monday = (weekdays >> 1) | (weekdays & 1) << 6;
-        const char *const *names = weekday_plurals;
-        const char *const by_monday[] = {names[1], names[2], names[3], names[4],
-                                         names[5], names[6], names[0]};
         phrase_add(phrase, "on ");
-        phrase_add_values(phrase, from_monday, by_monday);
+        phrase_add_values(phrase, from_monday, weekday_plurals);
     }
 }
 
@@ -326,8 +323,7 @@ static void write_months(struct phrase *phrase, const struct cron_days *days, bo
     phrase_add_values(phrase, days->months, month_names);
 }
 
-// Describes the day and month fields, with a leading space. If every day matches, appends `all`, which may be
-// "".
+// Describes the day and month fields, with a leading space. If every day matches, appends `all` instead.
 static void add_day_fields(const struct cron_days *days, const char *all, struct phrase *phrase)
 {
     bool left_all = days->days == all_days, right_all = days->weekdays == ALL_WEEKDAYS;
@@ -374,7 +370,7 @@ void explain_cron(const struct cron *cron, const char *zone_name, char *out)
     struct phrase phrase;
     phrase_init(&phrase, out, EXPLAIN_TEXT_SIZE);
     add_day_fields(&cron->days, add_times(&phrase, &times), &phrase);
-    if (cron->is_spread)
+    if (cron->is_hashed)
         phrase_add(&phrase, " (%c: chosen by the job's name)", cron->has_tilde ? '~' : 'H');
     add_zone(&phrase, zone_name);
 }

@@ -44,7 +44,7 @@ static void add_cron(const char *expression, struct buffer *out)
         buffer_add_text(out, expression);
 }
 
-static void add_trigger(const struct definition_trigger *trigger, const struct job_text_reader *reader,
+static void add_trigger(const struct definition_trigger *trigger, const struct job_text_viewer *reader,
                         struct buffer *out)
 {
     char text[TRIGGER_TEXT_SIZE];
@@ -60,14 +60,15 @@ static void add_trigger(const struct definition_trigger *trigger, const struct j
 }
 
 // Returns the zone name to show, or NULL if none is needed.
-static const char *zone_to_name(const struct definition *definition, const struct job_text_reader *reader)
+static const char *zone_to_name(const struct definition *definition, const struct job_text_viewer *reader)
 {
     if (due_count_kind(definition, DEFINITION_CRON))
-        return reader->is_far || strcmp(definition->zone, reader->zone_name) != 0 ? definition->zone : NULL;
-    return reader->is_far && due_count_kind(definition, DEFINITION_AT) ? reader->zone_name : NULL;
+        return reader->is_remote || strcmp(definition->zone, reader->zone_name) != 0 ? definition->zone
+                                                                                     : NULL;
+    return reader->is_remote && due_count_kind(definition, DEFINITION_AT) ? reader->zone_name : NULL;
 }
 
-void job_text_when(const struct definition *definition, const struct job_text_reader *reader,
+void job_text_when(const struct definition *definition, const struct job_text_viewer *reader,
                    struct buffer *out)
 {
     const char *zone = zone_to_name(definition, reader), *slash = zone ? strrchr(zone, '/') : NULL;
@@ -80,14 +81,14 @@ void job_text_when(const struct definition *definition, const struct job_text_re
     buffer_add_u8(out, 0);
 }
 
-static void add_spread(const struct definition *definition, const char *joint, struct buffer *out)
+static void add_spread(const struct definition *definition, const char *separator, struct buffer *out)
 {
-    const struct spread *parts = &definition->parts;
+    const struct spread *parts = &definition->fanout;
     if (parts->count)
-        buffer_add_format(out, "%s%u %s", joint, (unsigned)parts->count,
+        buffer_add_format(out, "%s%u %s", separator, (unsigned)parts->count,
                           parts->kind == SPREAD_SHARDS ? "shards" : "nodes");
     else if (parts->kind || definition->spread == DEFINITION_SPREAD_ALL)
-        buffer_add_format(out, "%s%s", joint, parts->kind ? "rolling" : "all");
+        buffer_add_format(out, "%s%s", separator, parts->kind ? "rolling" : "all");
 }
 
 void job_text_where(const struct definition *definition, struct buffer *out)
@@ -109,7 +110,7 @@ void job_text_where(const struct definition *definition, struct buffer *out)
 
 struct job_text_word job_text_spread(const struct definition *definition)
 {
-    const struct spread *parts = &definition->parts;
+    const struct spread *parts = &definition->fanout;
     struct job_text_word word = {"one"};
     if (parts->count)
         snprintf(word.text, sizeof word.text, "%s%u", parts->kind == SPREAD_SHARDS ? "shards " : "",

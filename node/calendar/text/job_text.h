@@ -5,16 +5,16 @@
 #include "node/calendar/zone.h"
 #include "proto/record/definition.h"
 
-struct job_text_reader {
+struct job_text_viewer {
     const struct zone *zone; // zone in which instants are shown
     const char *zone_name;
     int64_t now_ms;
-    bool is_far; // the viewer's zone is unknown, so the zone name is always shown
+    bool is_remote; // the viewer's zone is unknown, so the zone name is always shown
 };
 
 // Appends a NUL-terminated summary of the triggers, such as "02:30 daily (Berlin)", "0 3 1 * *", "every 5m",
 // "at Sun 02:30" or "after backup-nas ok; event usb/*".
-void job_text_when(const struct definition *definition, const struct job_text_reader *reader,
+void job_text_when(const struct definition *definition, const struct job_text_viewer *reader,
                    struct buffer *out);
 // Appends a NUL-terminated summary of the placement, such as "nas", "role=gateway, all" or "any".
 void job_text_where(const struct definition *definition, struct buffer *out);

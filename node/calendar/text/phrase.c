@@ -54,18 +54,12 @@ static void add_value(struct phrase *phrase, int32_t value, const char *const *n
         phrase_add(phrase, "%d", (int)value);
 }
 
-// Returns the number of consecutive set bits, starting at the lowest one.
-static int32_t run_length(uint64_t bits)
-{
-    uint64_t shifted = bits >> __builtin_ctzll(bits);
-    return ~shifted ? __builtin_ctzll(~shifted) : 64;
-}
-
 // Returns how many values the next list item covers. Three or more consecutive values form one item, "9 to
 // 17".
 static int32_t item_length(uint64_t bits)
 {
-    int32_t length = run_length(bits);
+    uint64_t shifted = bits >> __builtin_ctzll(bits);
+    int32_t length = ~shifted ? __builtin_ctzll(~shifted) : 64;
     return length >= LONG_RUN ? length : 1;
 }
 

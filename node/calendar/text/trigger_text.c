@@ -5,20 +5,6 @@
 
 #include <string.h>
 
-static void add_every(struct phrase *phrase, const struct definition_trigger *trigger)
-{
-    char text[DURATION_TEXT_SIZE];
-    duration_print(trigger->period_ms, text);
-    phrase_add(phrase, "every %s%s", text, trigger->from_end ? " from the end" : "");
-}
-
-static void add_at(struct phrase *phrase, const struct definition_trigger *trigger)
-{
-    char text[INSTANT_TEXT_SIZE];
-    instant_print(trigger->instant_count ? trigger->instants_ms[0] : 0, text);
-    phrase_add(phrase, "at %s%s", text, trigger->instant_count > 1 ? " ..." : "");
-}
-
 static void add_after(struct phrase *phrase, const struct definition_trigger *trigger)
 {
     static const char *const OUTCOMES[] = {"", " not-ok", " any"};
@@ -30,13 +16,6 @@ static void add_after(struct phrase *phrase, const struct definition_trigger *tr
                                   : " or ",
                    name_short_job(trigger->jobs[i]));
     phrase_add(phrase, "%s", OUTCOMES[trigger->outcome]);
-}
-
-static void add_boot(struct phrase *phrase, const struct definition_trigger *trigger)
-{
-    char text[DURATION_TEXT_SIZE];
-    duration_print(trigger->delay_ms, text);
-    phrase_add(phrase, trigger->delay_ms ? "boot + %s" : "boot", text);
 }
 
 static void add_member(struct phrase *phrase, const struct definition_trigger *trigger)
@@ -66,6 +45,7 @@ static void add_file(struct phrase *phrase, const struct definition_trigger *tri
 
 void trigger_text_print(const struct definition_trigger *trigger, char *out)
 {
+    char duration[DURATION_TEXT_SIZE], instant[INSTANT_TEXT_SIZE];
     struct phrase phrase;
     phrase_init(&phrase, out, TRIGGER_TEXT_SIZE);
     switch (trigger->kind) {
@@ -73,10 +53,12 @@ void trigger_text_print(const struct definition_trigger *trigger, char *out)
         phrase_add(&phrase, "cron %s", trigger->expression);
         break;
     case DEFINITION_EVERY:
-        add_every(&phrase, trigger);
+        duration_print(trigger->period_ms, duration);
+        phrase_add(&phrase, "every %s%s", duration, trigger->from_end ? " from the end" : "");
         break;
     case DEFINITION_AT:
-        add_at(&phrase, trigger);
+        instant_print(trigger->instant_count ? trigger->instants_ms[0] : 0, instant);
+        phrase_add(&phrase, "at %s%s", instant, trigger->instant_count > 1 ? " ..." : "");
         break;
     case DEFINITION_EVENT:
         phrase_add(&phrase, "event %s", name_short_job(trigger->name));
@@ -85,7 +67,8 @@ void trigger_text_print(const struct definition_trigger *trigger, char *out)
         add_after(&phrase, trigger);
         break;
     case DEFINITION_BOOT:
-        add_boot(&phrase, trigger);
+        duration_print(trigger->delay_ms, duration);
+        phrase_add(&phrase, trigger->delay_ms ? "boot + %s" : "boot", duration);
         break;
     case DEFINITION_MEMBER:
         add_member(&phrase, trigger);
@@ -93,7 +76,7 @@ void trigger_text_print(const struct definition_trigger *trigger, char *out)
     case DEFINITION_FILE:
         add_file(&phrase, trigger);
         break;
-    case DEFINITION_NEWS:
+    case DEFINITION_ALERT:
         phrase_add(&phrase, "news");
         break;
     }

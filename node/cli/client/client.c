@@ -161,7 +161,7 @@ static bool wait_for_bytes(struct client *client)
         else if (waited_ms >= CLIENT_NOTICE_MS && !is_notified)
             print_notice("waiting for the agent at %s to answer ...", client->directory);
         is_notified = is_notified || waited_ms >= CLIENT_NOTICE_MS;
-        if (waited_ms >= CLIENT_ANSWER_MS)
+        if (waited_ms >= CLIENT_TIMEOUT_MS)
             return fail_request(
                 client, "the agent does not respond; check that it is not suspended, and see its log");
     }
@@ -204,15 +204,15 @@ static bool fill_message(struct client *client, struct bytes *ret_message)
             *ret_message = message;
             return true;
         }
-        uint8_t part[64 * 1024];
+        uint8_t chunk[64 * 1024];
         buffer_drop_front(&client->input, client->decoded_size);
         client->decoded_size = 0;
         if (!wait_for_bytes(client))
             return false;
-        ssize_t got = recv(client->socket, part, sizeof part, 0);
-        if (got > 0)
-            buffer_add(&client->input, part, (size_t)got);
-        else if ((got == 0 || errno != EINTR) && !reconnect(client))
+        ssize_t received = recv(client->socket, chunk, sizeof chunk, 0);
+        if (received > 0)
+            buffer_add(&client->input, chunk, (size_t)received);
+        else if ((received == 0 || errno != EINTR) && !reconnect(client))
             return false;
     }
 }
@@ -314,8 +314,8 @@ bool client_find(struct client *client, const struct control_request *request, e
     return is_found;
 }
 
-int client_ask(struct client *client, const struct control_request *request, enum control_reply_kind kind,
-               struct control_reply *ret_reply)
+int client_query(struct client *client, const struct control_request *request, enum control_reply_kind kind,
+                 struct control_reply *ret_reply)
 {
     bool is_found = client_find(client, request, kind, ret_reply);
     int status = client_end(client);
@@ -327,8 +327,8 @@ int client_ask(struct client *client, const struct control_request *request, enu
                          "are the same version");
 }
 
-int client_ask_self(struct client *client, struct control_reply *ret_reply)
+int client_query_self(struct client *client, struct control_reply *ret_reply)
 {
     const struct control_request request = {.kind = CONTROL_STATUS, .local = true};
-    return client_ask(client, &request, CONTROL_REPLY_STATUS, ret_reply);
+    return client_query(client, &request, CONTROL_REPLY_STATUS, ret_reply);
 }

@@ -1,7 +1,7 @@
 // client.h - client for the agent's control socket, DIR/control.
 //
 // The runner process holds the socket, so a request survives a restart of the network process. The client
-// prints a notice to stderr if a reply is slow, and times out after CLIENT_ANSWER_MS.
+// prints a notice to stderr if a reply is slow, and times out after CLIENT_TIMEOUT_MS.
 #ifndef NODE_CLI_CLIENT_CLIENT_H
 #define NODE_CLI_CLIENT_CLIENT_H
 
@@ -10,7 +10,7 @@
 
 enum {
     CLIENT_NOTICE_MS = 3000,
-    CLIENT_ANSWER_MS = 60000,
+    CLIENT_TIMEOUT_MS = 60000,
 };
 
 // Callback that blocks until the socket is readable. Returns false to abandon the request.
@@ -30,8 +30,8 @@ struct client {
     struct buffer request; // encoded request; resent if the agent restarts before it replies
     size_t reply_count;
     unsigned reconnect_count; // reconnects since the request was sent
-    bool is_ended;
-    bool is_truncated; // true if the agent disconnected in the middle of its response
+    bool is_ended;            // true once the final reply has arrived or the request has failed
+    bool is_truncated;        // true if the agent disconnected in the middle of its response
     struct arena end_arena;
     struct control_reply end; // the final reply; valid once client_next() has returned false
 };
@@ -63,9 +63,9 @@ bool client_find(struct client *client, const struct control_request *request, e
                  struct control_reply *ret_reply);
 // Like client_find(), but prints errors to stderr and returns a command_status. Returns COMMAND_DONE if a
 // matching reply arrived, regardless of the agent's exit status.
-int client_ask(struct client *client, const struct control_request *request, enum control_reply_kind kind,
-               struct control_reply *ret_reply);
+int client_query(struct client *client, const struct control_request *request, enum control_reply_kind kind,
+                 struct control_reply *ret_reply);
 // Requests the status of the local agent only; no other node is queried.
-int client_ask_self(struct client *client, struct control_reply *ret_reply);
+int client_query_self(struct client *client, struct control_reply *ret_reply);
 
 #endif

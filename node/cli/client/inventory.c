@@ -18,13 +18,13 @@ struct print_text inventory_print(const struct inventory *inventory)
     return print_format("%s%s, %s, %s, %s history", print_count(inventory->jobs, "job").text,
                         inventory->paused ? paused.text : "",
                         print_count(inventory->operators, "operator").text,
-                        print_count(inventory->machines, "node").text, inventory->history ? "their" : "no");
+                        print_count(inventory->nodes, "node").text, inventory->history ? "their" : "no");
 }
 
 json_t *inventory_document(const struct inventory *inventory)
 {
     return json_pack("{s:o, s:o, s:o, s:o, s:o}", "jobs", document_number(inventory->jobs), "paused",
                      document_number(inventory->paused), "operators", document_number(inventory->operators),
-                     "machines", document_number(inventory->machines), "history_records",
+                     "machines", document_number(inventory->nodes), "history_records",
                      document_number(inventory->history));
 }

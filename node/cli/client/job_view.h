@@ -10,7 +10,7 @@
 struct job_view {
     char job[NAME_JOB_SIZE];         // "namespace/name"
     const struct control_job *row;   // the agent's unverified data, or NULL if there is no such job
-    struct control_reply reply;      // backs `row`; its strings are valid until the next request
+    struct control_reply reply;      // the reply that `row` points into; valid until the next request
     struct trust_definition signed_; // the verified definition, as signed by an operator
     uint64_t dead_incarnation;       // incarnation of the deleted job (even), or 0 if the name is unused
 };
@@ -43,8 +43,8 @@ struct job_view_names {
 int job_view_each_of(struct client *client, const struct trust *trust, const struct job_view_names *names,
                      job_view_visit *visit, void *context) WARN_UNUSED;
 
-// Fills in the base version for an edit of this job, with the conflicting versions that the edit resolves.
-// Conflicts that fail verification are left out.
+// Fills in the version that an edit of this job is based on, and lists the conflicting versions that the edit
+// will resolve. Conflicting versions that fail verification are left out.
 void job_view_base(const struct trust *trust, const struct job_view *view, struct job_change_base *ret);
 
 #endif

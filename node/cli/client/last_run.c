@@ -7,17 +7,17 @@
 #include "node/os/clock.h"
 #include "proto/reason/reason.h"
 
-enum { READ_SIZE_MIN = 64 * 1024 }; // this much of a log is read even after the deadline
+enum { READ_SIZE_MIN = 64 * 1024 }; // number of log bytes that are read even after the deadline
 
 bool last_run_failed(const struct control_job *row)
 {
-    return jobs_is_failure(&(struct jobs_last){row->last_due_ms, row->last_status});
+    return jobs_is_failure(&(struct job_last){row->last_due_ms, row->last_status});
 }
 
 static void copy_newest(struct last_run *last, const struct control_run *row)
 {
     last->run = row->run;
-    last->output_bytes = row->has_run && !row->part_count ? row->output_bytes : 0;
+    last->output_bytes = row->has_run && !row->task_count ? row->output_bytes : 0;
     snprintf(last->node, sizeof last->node, "%s", row->node);
     snprintf(last->reason, sizeof last->reason, "%s", reason_text(row->reason).text);
 }
@@ -36,10 +36,10 @@ struct last_run last_run_fetch(struct client *client, const char *job, uint64_t 
                 &(struct control_request){.kind = CONTROL_RUNS, .job = job, .limit = LAST_RUN_ROWS_MAX});
     while (client_next(client, CONTROL_REPLY_RUN, &reply)) {
         const struct control_run *row = &reply.is.run;
-        row_count += !row->is_part;
-        is_over |= last.count && !row->is_part && row->status == LEDGER_OK;
-        if (is_over || row->is_part || row->due_ms == counted_ms ||
-            !jobs_is_failure(&(struct jobs_last){row->due_ms, row->status}))
+        row_count += !row->is_task;
+        is_over |= last.count && !row->is_task && row->status == LEDGER_OK;
+        if (is_over || row->is_task || row->due_ms == counted_ms ||
+            !jobs_is_failure(&(struct job_last){row->due_ms, row->status}))
             continue;
         if (!last.count)
             copy_newest(&last, row);
@@ -65,7 +65,7 @@ static void track_last_line(struct bytes data, struct print_text *line, size_t *
     }
 }
 
-struct print_text last_run_fetch_line(const struct client *beside, const struct run_id *run,
+struct print_text last_run_fetch_line(const struct client *origin, const struct run_id *run,
                                       uint64_t until_ms)
 {
     const struct print_text id = print_hex(run, sizeof *run);
@@ -73,7 +73,7 @@ struct print_text last_run_fetch_line(const struct client *beside, const struct 
     struct client client = {0};
     struct control_reply reply;
     size_t size = 0;
-    if (clock_now_ms() <= until_ms && client_open_quietly(beside->directory, &client)) {
+    if (clock_now_ms() <= until_ms && client_open_quietly(origin->directory, &client)) {
         client_send(&client, &(struct control_request){.kind = CONTROL_LOGS, .run = id.text});
         while (client_next(&client, CONTROL_REPLY_LOG, &reply) &&
                (reply.is.log.offset < READ_SIZE_MIN || clock_now_ms() <= until_ms))

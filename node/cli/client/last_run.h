@@ -10,7 +10,7 @@
 #include "node/cli/output/print.h"
 
 enum {
-    LAST_RUN_TIMEOUT_MS = 1500, // total for all queries of one command
+    LAST_RUN_TIMEOUT_MS = 1500, // time limit for all queries of one command together
     LAST_RUN_ROWS_MAX = 20,     // maximum number of history rows to read
 };
 
@@ -29,8 +29,8 @@ bool last_run_failed(const struct control_job *row);
 // Fetches details of the job's most recent failed due time. `until_ms` is a deadline on clock_now_ms().
 struct last_run last_run_fetch(struct client *client, const char *job, uint64_t until_ms);
 // Returns the run's last non-blank line of output, truncated to fit. Reads the log from its start over a
-// separate connection to the same agent as `beside`. Returns an empty text if the deadline passes first.
-struct print_text last_run_fetch_line(const struct client *beside, const struct run_id *run,
+// second connection to the agent of `origin`. Returns an empty text if the deadline passes first.
+struct print_text last_run_fetch_line(const struct client *origin, const struct run_id *run,
                                       uint64_t until_ms);
 
 #endif

@@ -9,7 +9,7 @@
 #include "proto/base/typo.h"
 #include "proto/record/record_batch.h"
 
-enum { PASS_COUNT_MAX = 64 }; // records in a sensible order need only one or two passes
+enum { PASS_COUNT_MAX = 64 }; // limit for add_all(); well-ordered records need one or two passes
 
 static bool is_node_record(struct bytes record)
 {
@@ -37,17 +37,16 @@ static bool add_all(struct bytes *records, size_t count, const struct authority_
     return true;
 }
 
-bool nodes_fill(struct bytes parcel, const struct authority_log *log, struct directory *directory)
+bool nodes_fill(struct bytes batch, const struct authority_log *log, struct directory *directory)
 {
-    struct bytes record, *records = NULL;
+    struct bytes record;
+    AUTO_FREE struct bytes *records = NULL;
     size_t count = 0, capacity = 0;
-    struct reader reader = reader_of(parcel);
+    struct reader reader = reader_of(batch);
     while (record_batch_next(&reader, &record))
         if (is_node_record(record))
             *APPEND(records, count, capacity) = record;
-    bool is_genuine = add_all(records, count, log, directory);
-    free(records);
-    return is_genuine;
+    return add_all(records, count, log, directory);
 }
 
 bool nodes_verify(const struct directory *directory, const struct fleet_id *fleet, struct bytes record,

@@ -7,10 +7,9 @@
 #include "crdt/directory.h"
 #include "node/cli/client/session.h"
 
-// Adds the node records in a parcel (proto/record/record_batch.h) that are valid under `log` to the
-// directory. The records may be in any order. Returns false if one is forged or malformed.
-bool nodes_fill(struct bytes parcel, const struct authority_log *log,
-                struct directory *directory) WARN_UNUSED;
+// Adds the node records in `batch` (proto/record/record_batch.h) to the directory if they are valid under
+// `log`. The records may be in any order. Returns false if one is forged or malformed.
+bool nodes_fill(struct bytes batch, const struct authority_log *log, struct directory *directory) WARN_UNUSED;
 
 // Returns true if `record` is a ledger record with a valid signature from a known node that has not been
 // purged.

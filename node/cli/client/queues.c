@@ -21,7 +21,7 @@ static void copy_resources(struct arena *arena, struct resources *resources)
 static void add_node(struct queues *queues, const struct control_queue *queue)
 {
     struct queues_node *node = APPEND(queues->nodes, queues->node_count, queues->node_capacity);
-    *node = (struct queues_node){.queue = *queue, .turn_index = queues->turn_count};
+    *node = (struct queues_node){.queue = *queue, .first = queues->entry_count};
     copy_text(&queues->arena, &node->queue.node);
     copy_text(&queues->arena, &node->queue.discipline);
     copy_resources(&queues->arena, &node->queue.capacity);
@@ -31,12 +31,12 @@ static void add_node(struct queues *queues, const struct control_queue *queue)
 static void add_entry(struct queues *queues, const struct control_queue_entry *entry)
 {
     struct queues_node *node = &queues->nodes[queues->node_count - 1];
-    struct control_queue_entry *turn = APPEND(queues->turns, queues->turn_count, queues->turn_capacity);
-    *turn = *entry;
-    turn->node = node->queue.node;
-    copy_text(&queues->arena, &turn->job);
-    copy_text(&queues->arena, &turn->behind);
-    node->turn_count++;
+    struct control_queue_entry *copy = APPEND(queues->entries, queues->entry_count, queues->entry_capacity);
+    *copy = *entry;
+    copy->node = node->queue.node;
+    copy_text(&queues->arena, &copy->job);
+    copy_text(&queues->arena, &copy->behind);
+    node->count++;
 }
 
 static int compare_nodes(const void *a, const void *b)
@@ -53,8 +53,8 @@ bool queues_fetch(struct client *client, const struct control_request *request, 
     while (client_next(client, CONTROL_REPLY_END, &reply)) {
         if (reply.kind == CONTROL_REPLY_QUEUE)
             add_node(queues, &reply.is.queue);
-        else if (reply.kind == CONTROL_REPLY_TURN && queues->node_count)
-            add_entry(queues, &reply.is.turn);
+        else if (reply.kind == CONTROL_REPLY_QUEUE_ENTRY && queues->node_count)
+            add_entry(queues, &reply.is.queue_entry);
     }
     if (queues->node_count)
         qsort(queues->nodes, queues->node_count, sizeof *queues->nodes, compare_nodes);
@@ -64,7 +64,7 @@ bool queues_fetch(struct client *client, const struct control_request *request, 
 void queues_deinit(struct queues *queues)
 {
     free(queues->nodes);
-    free(queues->turns);
+    free(queues->entries);
     arena_deinit(&queues->arena);
     *queues = (struct queues){0};
 }
@@ -77,7 +77,7 @@ static bool is_among(const char *name, const char *const *names, size_t count)
     return false;
 }
 
-void queues_fetch_extra(const struct client *asked, const char *job, const char *const *nodes,
+void queues_fetch_extra(const struct client *origin, const char *job, const char *const *nodes,
                         size_t node_count, struct queues *queues)
 {
     const char *names[CONTROL_NAME_COUNT_MAX];
@@ -86,13 +86,13 @@ void queues_fetch_extra(const struct client *asked, const char *job, const char 
     struct control_reply reply;
     struct client client;
     queues->arena.ceiling = SIZE_MAX;
-    if (client_open_quietly(asked->directory, &client)) {
+    if (client_open_quietly(origin->directory, &client)) {
         client_send(&client, &(struct control_request){.kind = CONTROL_MEMBERS});
         while (client_next(&client, CONTROL_REPLY_MEMBER, &reply)) {
             const char *name = reply.is.member.name;
             if (reply.is.member.state == CONTROL_ALIVE && request.name_count < COUNT_OF(names) &&
                 (!nodes || is_among(name, nodes, node_count)) &&
-                !is_among(name, asked->end.unreachable, asked->end.unreachable_count))
+                !is_among(name, origin->end.unreachable, origin->end.unreachable_count))
                 names[request.name_count++] = arena_text(&queues->arena, bytes_of_text(name));
         }
     }
@@ -112,25 +112,25 @@ const struct control_queue_entry *queues_find_run(const struct queues *queues, c
                                                   const struct run_id *run)
 {
     const struct queues_node *node = queues_find_node(queues, name);
-    for (size_t i = 0; node && i < node->turn_count; i++)
-        if (run_id_equal(&queues->turns[node->turn_index + i].run, run))
-            return &queues->turns[node->turn_index + i];
+    for (size_t i = 0; node && i < node->count; i++)
+        if (run_id_equal(&queues->entries[node->first + i].run, run))
+            return &queues->entries[node->first + i];
     return NULL;
 }
 
 uint64_t queues_count_more(const struct queues_node *node)
 {
     uint64_t count = (uint64_t)node->queue.running + node->queue.frozen + node->queue.waiting;
-    return count > node->turn_count ? count - node->turn_count : 0;
+    return count > node->count ? count - node->count : 0;
 }
 
 static json_t *node_document(const struct queues *queues, const struct queues_node *node)
 {
     struct control_reply reply = {.kind = CONTROL_REPLY_QUEUE, .is.queue = node->queue};
     json_t *object = reply_json(&reply, NULL);
-    reply.kind = CONTROL_REPLY_TURN;
-    for (size_t i = 0; i < node->turn_count; i++) {
-        reply.is.turn = queues->turns[node->turn_index + i];
+    reply.kind = CONTROL_REPLY_QUEUE_ENTRY;
+    for (size_t i = 0; i < node->count; i++) {
+        reply.is.queue_entry = queues->entries[node->first + i];
         reply_json_nest(object, CONTROL_REPLY_QUEUE, &reply, NULL);
     }
     return object;

@@ -11,16 +11,16 @@ enum { QUEUES_LIMIT_MAX = 1000 }; // maximum number of queue entries per node in
 
 struct queues_node {
     struct control_queue queue;
-    size_t turn_index, turn_count; // the range of this node's entries in `turns`
+    size_t first, count; // position of this node's entries in `entries`
 };
 
 struct queues {
     struct queues_node *nodes; // owned; sorted by name
     size_t node_count, node_capacity;
-    // Owned; queue entries by node: started runs first, then waiting runs in order
-    struct control_queue_entry *turns;
-    size_t turn_count, turn_capacity;
-    struct arena arena; // memory that `nodes` and `turns` point into
+    // Owned; all queue entries, grouped by node: started runs first, then waiting runs in queue order.
+    struct control_queue_entry *entries;
+    size_t entry_count, entry_capacity;
+    struct arena arena; // memory that `nodes` and `entries` point into
 };
 
 // Sends a CONTROL_QUEUE request and fills in the zeroed `queues`. Returns false if not even a partial result
@@ -29,16 +29,16 @@ bool queues_fetch(struct client *client, const struct control_request *request, 
 void queues_deinit(struct queues *queues);
 
 // Fetches the queue entries of `job` ("" for all jobs) on `nodes` (NULL for all nodes), to supplement the
-// response that `asked` has just received. Uses a separate connection, so that response stays valid. Skips
-// nodes that are offline or did not reply to the earlier query, to avoid a second timeout. Errors are
-// ignored.
-void queues_fetch_extra(const struct client *asked, const char *job, const char *const *nodes,
+// response that the client `origin` has just received. Uses a separate connection, so that response stays
+// valid. Skips nodes that are offline or did not reply to the earlier query, to avoid a second timeout.
+// Errors are ignored.
+void queues_fetch_extra(const struct client *origin, const char *job, const char *const *nodes,
                         size_t node_count, struct queues *queues);
 
 const struct queues_node *queues_find_node(const struct queues *queues, const char *name);
 const struct control_queue_entry *queues_find_run(const struct queues *queues, const char *node,
                                                   const struct run_id *run);
-// Returns how many of the node's runs are not listed in `turns`.
+// Returns how many of the node's runs were left out of the fetched entries.
 uint64_t queues_count_more(const struct queues_node *node);
 
 // Builds the output of `queue --json`. `end` is the final reply of the response.

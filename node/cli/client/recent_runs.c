@@ -12,7 +12,7 @@ static void add_run(struct recent *recent, const struct control_run *row)
     *run = *row;
     run->job = arena_text(&recent->arena, bytes_of_text(row->job));
     run->node = arena_text(&recent->arena, bytes_of_text(row->node));
-    run->owner = run->reason = run->trigger_text = run->part_text = "";
+    run->owner = run->reason = run->trigger_text = run->task_text = "";
 }
 
 bool recent_fetch(struct client *client, int64_t since_ms, uint32_t limit, struct recent *recent)
@@ -25,9 +25,9 @@ bool recent_fetch(struct client *client, int64_t since_ms, uint32_t limit, struc
                                                   .limit = limit});
     while (client_next(client, CONTROL_REPLY_RUN, &reply)) {
         const struct control_run *run = &reply.is.run;
-        if (!run->part_count && MAX_OF(run->started_ms, run->ended_ms) >= since_ms)
+        if (!run->task_count && MAX_OF(run->started_ms, run->ended_ms) >= since_ms)
             add_run(recent, run);
-        if (!run->is_part && ++count == limit && run->due_ms > since_ms)
+        if (!run->is_task && ++count == limit && run->due_ms > since_ms)
             recent->complete_since_ms = run->due_ms;
     }
     return client->end.exit_status == COMMAND_DONE || client->end.exit_status == COMMAND_PARTIAL;
@@ -44,7 +44,7 @@ void recent_fill(const struct recent *recent, const struct queues *queues, struc
 {
     for (size_t i = 0; i < recent->count; i++)
         timeline_add_run(timeline, &recent->runs[i]);
-    for (size_t i = 0; i < queues->turn_count; i++)
-        timeline_add_turn(timeline, &queues->turns[i]);
+    for (size_t i = 0; i < queues->entry_count; i++)
+        timeline_add_entry(timeline, &queues->entries[i]);
     timeline_finish(timeline);
 }

@@ -9,10 +9,8 @@ struct recent {
     struct control_run *runs; // owned; newest first; the only strings kept are job and node
     size_t count, capacity;
     struct arena arena;
-    int64_t
-        // Runs that were due before this time may be missing because the row limit was reached. 0 if the list
-        // is complete.
-        complete_since_ms;
+    // Due time before which runs may be missing because of the row limit, or 0 if the list is complete.
+    int64_t complete_since_ms;
 };
 
 // Fills the zeroed `recent` with the runs that ended since `since_ms`. Fan-out runs appear only as their

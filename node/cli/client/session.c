@@ -69,7 +69,7 @@ struct buffer *session_add(struct session *session)
 
 int session_put(struct session *session)
 {
-    struct bytes *views = base_alloc(session->record_count + 1, sizeof *views);
+    AUTO_FREE struct bytes *views = base_alloc(session->record_count + 1, sizeof *views);
     for (size_t i = 0; i < session->record_count; i++)
         views[i] = buffer_view(&session->records[i]);
     int status = COMMAND_DONE;
@@ -77,7 +77,6 @@ int session_put(struct session *session)
         sign_print(views, session->record_count);
     else
         status = sign_put(&session->client, views, session->record_count);
-    free(views);
     drop_records(session);
     return status;
 }

@@ -15,7 +15,7 @@ struct session {
     struct directory directory; // set by nodes_open(), otherwise zeroed
     struct buffer *records;     // owned; signed records that are not yet submitted
     size_t record_count, record_capacity;
-    // --print-records: write the records (and nothing else) to stdout instead of submitting them
+    // True with --print-records: the records are written to stdout instead of being submitted.
     bool is_printing;
 };
 

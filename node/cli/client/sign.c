@@ -12,8 +12,8 @@
 #include "node/os/clock.h"
 
 enum {
-    BATCH_SIZE_MAX = // record bytes per request, leaving space for framing
-    LIMIT_CONTROL_FRAME_SIZE_MAX - 8 * CONTROL_RECORD_COUNT_MAX - 1024,
+    // Maximum record bytes per request, which leaves space for framing.
+    BATCH_SIZE_MAX = LIMIT_CONTROL_FRAME_SIZE_MAX - 8 * CONTROL_RECORD_COUNT_MAX - 1024,
     BATCH_DURABLE_COUNT = 16, // every Nth request waits for the disk; the agent buffers the others in memory
 };
 
@@ -67,7 +67,7 @@ static int sync_clock(struct client *client, struct signer *signer)
 {
     struct control_reply reply;
     int64_t own_ms = clock_wall_ms();
-    RETURN_IF_ERROR(client_ask_self(client, &reply));
+    RETURN_IF_ERROR(client_query_self(client, &reply));
     int64_t ahead_ms = reply.is.status.wall_ms - own_ms;
     if (llabs(ahead_ms) > LIMIT_STAMP_AHEAD_MS)
         return print_failure(
@@ -141,7 +141,7 @@ uint64_t sign_stamp(struct signer *signer)
         record->authority_number = signer->authority_number;                                                 \
         type##_encode(record, &body);                                                                        \
         const struct record_id id = envelope_sign(&signer->key, kind, buffer_view(&body), out);              \
-        signature_cache_add(signer->trust->proven, &id);                                                     \
+        signature_cache_add(signer->trust->cache, &id);                                                      \
         buffer_deinit(&body);                                                                                \
         return id;                                                                                           \
     }
@@ -155,24 +155,24 @@ void sign_all(const struct signer *signer, struct envelope_draft *drafts, size_t
 {
     envelope_sign_all(&signer->key, drafts, count);
     for (size_t i = 0; i < count; i++)
-        signature_cache_add(signer->trust->proven, &drafts[i].id);
+        signature_cache_add(signer->trust->cache, &drafts[i].id);
 }
 
 static int put_batch(struct client *client, const struct bytes *records, size_t count, bool follow)
 {
     struct control_reply reply;
     int status = COMMAND_DONE;
-    size_t answered = 0;
+    size_t reply_count = 0;
     struct control_request request = {
         .kind = CONTROL_PUT, .records = records, .record_count = count, .follow = follow};
     client_send(client, &request);
     while (client_next(client, CONTROL_REPLY_PUT, &reply)) {
-        answered++;
+        reply_count++;
         if (reply.is.put.outcome == CONTROL_PUT_REFUSED)
             status = print_failure("refused: %s", reply.is.put.text);
     }
     int end = client_end(client);
-    if (status == COMMAND_DONE && end == COMMAND_DONE && answered != count)
+    if (status == COMMAND_DONE && end == COMMAND_DONE && reply_count != count)
         return print_failure("the agent did not confirm every record; check the result with `katydid jobs`");
     return status != COMMAND_DONE ? status : end;
 }
@@ -180,11 +180,11 @@ static int put_batch(struct client *client, const struct bytes *records, size_t 
 // Returns how many of the records fit into one request.
 static size_t batch_length(const struct bytes *records, size_t count)
 {
-    size_t taken = 0, size = 0;
-    while (taken < count && taken < CONTROL_RECORD_COUNT_MAX &&
-           (!taken || size + records[taken].size <= BATCH_SIZE_MAX))
-        size += records[taken++].size;
-    return taken;
+    size_t length = 0, size = 0;
+    while (length < count && length < CONTROL_RECORD_COUNT_MAX &&
+           (!length || size + records[length].size <= BATCH_SIZE_MAX))
+        size += records[length++].size;
+    return length;
 }
 
 int sign_put(struct client *client, const struct bytes *records, size_t count)

@@ -43,7 +43,8 @@ struct record_id sign_definition(const struct signer *signer, struct definition 
                                  struct buffer *out);
 struct record_id sign_pause(const struct signer *signer, struct pause *pause, struct buffer *out);
 struct record_id sign_removal(const struct signer *signer, struct removal *removal, struct buffer *out);
-struct record_id sign_run_request(const struct signer *signer, struct run_request *order, struct buffer *out);
+struct record_id sign_run_request(const struct signer *signer, struct run_request *request,
+                                  struct buffer *out);
 struct record_id sign_event(const struct signer *signer, struct event_record *event, struct buffer *out);
 
 // Signs many records at once. Each draft's body must already contain the signer's authority number.

@@ -21,36 +21,37 @@ static struct record_prefix prefix_of(const struct record_id *id)
 }
 
 // Returns the slot that holds `prefix`, or the free slot where it belongs (linear probing).
-static struct record_prefix *find_slot(const struct signature_cache *proven,
+static struct record_prefix *find_slot(const struct signature_cache *cache,
                                        const struct record_prefix *prefix)
 {
     static const struct record_prefix free_slot;
-    for (uint64_t at = bytes_load(prefix->b, sizeof at);; at++) { // the prefix is already a hash
-        struct record_prefix *slot = &proven->slots[at & (proven->slot_count - 1)];
+    // The prefix is a hash, so it serves as the index
+    for (uint64_t at = bytes_load(prefix->b, sizeof at);; at++) {
+        struct record_prefix *slot = &cache->slots[at & (cache->slot_count - 1)];
         if (memcmp(slot, prefix, sizeof *slot) == 0 || memcmp(slot, &free_slot, sizeof *slot) == 0)
             return slot;
     }
 }
 
-static void reserve(struct signature_cache *proven, size_t count)
+static void reserve(struct signature_cache *cache, size_t count)
 {
-    struct signature_cache larger = {.slot_count = MAX_OF(proven->slot_count, (size_t)SLOT_COUNT_MIN)};
+    struct signature_cache larger = {.slot_count = MAX_OF(cache->slot_count, (size_t)SLOT_COUNT_MIN)};
     while (larger.slot_count < 2 * count)
         larger.slot_count *= 2;
-    if (larger.slot_count == proven->slot_count)
+    if (larger.slot_count == cache->slot_count)
         return;
     larger.slots = base_alloc(larger.slot_count, sizeof *larger.slots);
-    for (size_t i = 0; i < proven->slot_count; i++)
-        *find_slot(&larger, &proven->slots[i]) = proven->slots[i];
-    free(proven->slots);
-    proven->slots = larger.slots;
-    proven->slot_count = larger.slot_count;
+    for (size_t i = 0; i < cache->slot_count; i++)
+        *find_slot(&larger, &cache->slots[i]) = cache->slots[i];
+    free(cache->slots);
+    cache->slots = larger.slots;
+    cache->slot_count = larger.slot_count;
 }
 
-static void insert(struct signature_cache *proven, const struct record_prefix *prefix)
+static void insert(struct signature_cache *cache, const struct record_prefix *prefix)
 {
-    reserve(proven, ++proven->count);
-    *find_slot(proven, prefix) = *prefix;
+    reserve(cache, ++cache->count);
+    *find_slot(cache, prefix) = *prefix;
 }
 
 static bool is_usable(int file, size_t *ret_count)
@@ -67,57 +68,57 @@ static bool is_usable(int file, size_t *ret_count)
     return ftruncate(file, 0) == 0;
 }
 
-static void load(struct signature_cache *proven, size_t count)
+static void load(struct signature_cache *cache, size_t count)
 {
-    struct record_prefix part[1024];
+    struct record_prefix chunk[1024];
     ssize_t size;
-    reserve(proven, count);
-    while ((size = read(proven->file, part, sizeof part)) > 0)
-        for (size_t i = 0; i < (size_t)size / sizeof *part; i++)
-            insert(proven, &part[i]);
+    reserve(cache, count);
+    while ((size = read(cache->file, chunk, sizeof chunk)) > 0)
+        for (size_t i = 0; i < (size_t)size / sizeof *chunk; i++)
+            insert(cache, &chunk[i]);
 }
 
 struct signature_cache *signature_cache_open(const char *directory)
 {
-    struct signature_cache *proven = base_alloc(1, sizeof *proven);
+    struct signature_cache *cache = base_alloc(1, sizeof *cache);
     AUTO_FREE char *path = keystore_path(directory, "proven");
     size_t count = 0;
-    reserve(proven, 0);
-    proven->file = open(path, O_RDWR | O_CREAT | O_APPEND | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK, 0600);
-    if (proven->file >= 0 && is_usable(proven->file, &count)) {
-        load(proven, count);
-    } else if (proven->file >= 0) {
-        close(proven->file);
-        proven->file = -1;
+    reserve(cache, 0);
+    cache->file = open(path, O_RDWR | O_CREAT | O_APPEND | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK, 0600);
+    if (cache->file >= 0 && is_usable(cache->file, &count)) {
+        load(cache, count);
+    } else if (cache->file >= 0) {
+        close(cache->file);
+        cache->file = -1;
     }
-    return proven;
+    return cache;
 }
 
-void signature_cache_close(struct signature_cache *proven)
+void signature_cache_close(struct signature_cache *cache)
 {
-    if (!proven)
+    if (!cache)
         return;
-    if (proven->file >= 0) {
+    if (cache->file >= 0) {
         // If this write fails, the signatures are simply verified again next time.
-        (void)!write(proven->file, proven->fresh.data, proven->fresh.size);
-        close(proven->file);
+        (void)!write(cache->file, cache->unsaved.data, cache->unsaved.size);
+        close(cache->file);
     }
-    buffer_deinit(&proven->fresh);
-    free(proven->slots);
-    free(proven);
+    buffer_deinit(&cache->unsaved);
+    free(cache->slots);
+    free(cache);
 }
 
-bool signature_cache_has(const struct signature_cache *proven, const struct record_id *id)
+bool signature_cache_has(const struct signature_cache *cache, const struct record_id *id)
 {
     struct record_prefix prefix = prefix_of(id);
-    return memcmp(find_slot(proven, &prefix), &prefix, sizeof prefix) == 0;
+    return memcmp(find_slot(cache, &prefix), &prefix, sizeof prefix) == 0;
 }
 
-void signature_cache_add(struct signature_cache *proven, const struct record_id *id)
+void signature_cache_add(struct signature_cache *cache, const struct record_id *id)
 {
     struct record_prefix prefix = prefix_of(id);
-    if (signature_cache_has(proven, id))
+    if (signature_cache_has(cache, id))
         return;
-    insert(proven, &prefix);
-    buffer_add(&proven->fresh, &prefix, sizeof prefix);
+    insert(cache, &prefix);
+    buffer_add(&cache->unsaved, &prefix, sizeof prefix);
 }

@@ -133,7 +133,7 @@ void trigger_view_explain(const struct definition *definition, size_t index, con
     case DEFINITION_MEMBER:
         explain_member(trigger, &phrase);
         return;
-    case DEFINITION_NEWS:
+    case DEFINITION_ALERT:
         explain_alert(trigger, &phrase);
         return;
     case DEFINITION_FILE:

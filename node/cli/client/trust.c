@@ -106,7 +106,7 @@ int trust_open(const struct command_line *line, struct client *client, struct tr
     RETURN_IF_ERROR(trust_load_pin(client->directory, &pin));
     ret_trust->node = node_id_of(&pin.node_key);
     ret_trust->keys = location_keys(line, &pin.fleet);
-    ret_trust->proven = signature_cache_open(ret_trust->keys);
+    ret_trust->cache = signature_cache_open(ret_trust->keys);
     RETURN_IF_ERROR(fetch_log(client, &pin, ret_trust));
     if (ret_trust->log.has_fork)
         print_notice("the root key signed two different entries with the same number: it may be compromised");
@@ -117,7 +117,7 @@ void trust_close(struct trust *trust)
 {
     authority_log_deinit(&trust->log);
     free(trust->keys);
-    signature_cache_close(trust->proven);
+    signature_cache_close(trust->cache);
     *trust = (struct trust){0};
 }
 
@@ -131,11 +131,11 @@ static int verify_once(const struct trust *trust, const struct envelope *envelop
                        const struct public_key *key, struct record_id *ret_id)
 {
     *ret_id = envelope_id(envelope, &trust->log.fleet, key);
-    if (signature_cache_has(trust->proven, ret_id))
+    if (signature_cache_has(trust->cache, ret_id))
         return 0;
     int outcome = envelope_verify(envelope, &trust->log.fleet, key, ret_id);
     if (!outcome)
-        signature_cache_add(trust->proven, ret_id);
+        signature_cache_add(trust->cache, ret_id);
     return outcome;
 }
 

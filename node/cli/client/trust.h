@@ -17,9 +17,9 @@
 
 struct trust {
     struct authority_log log;
-    struct node_id node;            // id of the node in DIR, from its pin file
-    char *keys;                     // owned; path of the user's key directory, which may not exist
-    struct signature_cache *proven; // owned
+    struct node_id node;           // id of the node in DIR, from its pin file
+    char *keys;                    // owned; path of the user's key directory, which may not exist
+    struct signature_cache *cache; // owned; records whose signatures are already verified
 };
 
 // Fetches the agent's authority log and verifies it. Returns a command_status and prints errors to stderr.
@@ -38,7 +38,7 @@ struct trust_definition {
     struct record_id id;
     struct node_id signer_id;
     const char *signer;         // the operator's name
-    enum permission permission; // granted, revoked or narrowed; all three are accepted
+    enum permission permission; // the signer's permission: granted, or since revoked or narrowed
 };
 
 // Verifies and decodes a definition that the agent returned for `job` ("namespace/name").

@@ -49,12 +49,12 @@ bool doctor_has_time(const struct doctor_context *doctor);
 void doctor_fetch_members(struct doctor_context *doctor);
 // Returns true if the node is dead, has left or is not in the fleet.
 bool doctor_is_offline(const struct doctor_context *doctor, const char *node);
-void doctor_add_unreachable(
-    struct doctor_context *doctor); // Adds the list of unreachable nodes to the report.
+// Adds the list of unreachable nodes to the report.
+void doctor_add_unreachable(struct doctor_context *doctor);
 
 const char *doctor_copy(struct doctor_context *doctor, const char *text);
-struct reason_text doctor_text(const struct doctor_context *doctor,
-                               const char *reason); // Formats a packed reason, with times in the local zone.
+// Formats a packed reason, with times in the local zone.
+struct reason_text doctor_text(const struct doctor_context *doctor, const char *reason);
 // Formats a local time, like "Sun 02:30".
 struct print_text doctor_time(const struct doctor_context *doctor, int64_t at_ms);
 

@@ -20,7 +20,7 @@ struct failures {
 // count.
 static bool is_failure(const struct control_run *row)
 {
-    return ledger_status_is(row->status, LEDGER_IS_FAILURE) && !row->part_count;
+    return ledger_status_is(row->status, LEDGER_IS_FAILURE) && !row->task_count;
 }
 
 // Returns the newest failure to report, or NULL. For a fan-out run this is its first failed task, or the run
@@ -31,10 +31,10 @@ static const struct control_run *find_newest(const struct doctor_context *doctor
     for (const struct control_run *row = facts->rows; row < facts->rows + facts->row_count; row++) {
         if (!ledger_status_is(row->status, LEDGER_IS_FAILURE) || !facts_is_of_interest(facts, doctor, row))
             continue;
-        for (const struct control_run *part = row + 1; part < facts->rows + facts->row_count && part->is_part;
-             part++)
-            if (row->part_count && is_failure(part))
-                return part;
+        for (const struct control_run *task = row + 1; task < facts->rows + facts->row_count && task->is_task;
+             task++)
+            if (row->task_count && is_failure(task))
+                return task;
         return row;
     }
     return NULL;
@@ -67,8 +67,8 @@ static struct print_text describe_where(const struct job_facts *facts, const str
 {
     const char *node = failures->newest->node, *other_node = NULL, *ok_node = NULL;
     // Each shard does different work, so the success of other shards says nothing about their nodes.
-    if (facts->has_shards && failures->newest->is_part)
-        return print_format(" in %s%s%s", failures->newest->part_text, node[0] ? " on " : "", node);
+    if (facts->has_shards && failures->newest->is_task)
+        return print_format(" in %s%s%s", failures->newest->task_text, node[0] ? " on " : "", node);
     for (const struct control_run *row = facts->rows; node[0] && row < facts->rows + facts->row_count;
          row++) {
         if (!row->node[0] || strcmp(row->node, node) == 0)
@@ -132,7 +132,7 @@ static void advise(struct doctor_context *doctor, const struct job_facts *facts,
     const char *channel = definition_channel_name(facts->job);
     if (channel)
         report_command(&doctor->report, "katydid notify test %s", channel);
-    else if (row->output_bytes && !row->part_count)
+    else if (row->output_bytes && !row->task_count)
         facts_advise_logs(doctor, row);
     else
         facts_advise_why(facts, doctor, row);
@@ -143,7 +143,7 @@ static void add_cancelled(struct doctor_context *doctor, const struct job_facts 
     const struct control_run *newest = NULL;
     size_t count = 0;
     for (const struct control_run *row = facts->rows; row < facts->rows + facts->row_count; row++)
-        if (row->status == LEDGER_CANCELLED && !row->is_part && row->due_ms >= doctor->since_ms && !count++)
+        if (row->status == LEDGER_CANCELLED && !row->is_task && row->due_ms >= doctor->since_ms && !count++)
             newest = row;
     if (!newest)
         return;
@@ -166,7 +166,7 @@ void fail_check_job(struct doctor_context *doctor, const struct job_facts *facts
                              reason_code(facts->problem) == REASON_SELF_PAUSED;
     const uint64_t count = still_fails ? failures.row_count : failures.count;
     const struct print_text line =
-        row->output_bytes && !row->part_count && doctor_has_time(doctor)
+        row->output_bytes && !row->task_count && doctor_has_time(doctor)
             ? last_run_fetch_line(&doctor->client, &row->run, clock_now_ms() + READ_MS)
             : print_format("%s", "");
     const struct print_text at = doctor_time(doctor, still_fails ? failures.first->due_ms : row->due_ms);

@@ -9,10 +9,11 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
-#include "node/cli/import/import_text.h"
 #include "node/cli/options/option.h"
+#include "node/cli/output/arena_text.h"
 #include "node/cli/setup/service_manager.h"
 #include "node/os/file.h"
+#include "node/os/socket.h"
 #include "proto/base/text.h"
 
 enum {
@@ -34,17 +35,17 @@ static const struct manager *find_service(const struct doctor_context *doctor)
 
 // ---- the agent ----
 
-static bool is_port_taken(int type)
+static bool is_port_in_use(int type)
 {
-    const struct sockaddr_in any = {.sin_family = AF_INET, .sin_port = htons(OPTION_PORT_DEFAULT)};
+    const struct sockaddr_in any = {.sin_family = AF_INET, .sin_port = htons(SOCKET_PORT_DEFAULT)};
     const int reuse = type == SOCK_STREAM; // ignore connections in TIME_WAIT
     int probe = socket(AF_INET, type | SOCK_CLOEXEC, 0);
     if (probe < 0)
         return false;
-    bool is_taken = setsockopt(probe, SOL_SOCKET, SO_REUSEADDR, &reuse, sizeof reuse) == 0 &&
-                    bind(probe, (const struct sockaddr *)&any, sizeof any) != 0 && errno == EADDRINUSE;
+    bool is_in_use = setsockopt(probe, SOL_SOCKET, SO_REUSEADDR, &reuse, sizeof reuse) == 0 &&
+                     bind(probe, (const struct sockaddr *)&any, sizeof any) != 0 && errno == EADDRINUSE;
     close(probe);
-    return is_taken;
+    return is_in_use;
 }
 
 void host_check_absent(struct doctor_context *doctor)
@@ -60,12 +61,12 @@ void host_check_absent(struct doctor_context *doctor)
         report_add(report, &AGENT, "the agent is not running, so no jobs start on this node");
         report_command(report, "katydid agent");
     }
-    if (!is_port_taken(SOCK_STREAM) && !is_port_taken(SOCK_DGRAM))
+    if (!is_port_in_use(SOCK_STREAM) && !is_port_in_use(SOCK_DGRAM))
         return;
     report_add(report, &(struct report_finding){.kind = "port"},
                "another program is using port %d, the agent's default; free it or use --listen",
-               OPTION_PORT_DEFAULT);
-    report_command(report, "ss -lntup sport = :%d", OPTION_PORT_DEFAULT);
+               SOCKET_PORT_DEFAULT);
+    report_command(report, "ss -lntup sport = :%d", SOCKET_PORT_DEFAULT);
 }
 
 // Returns the pid of the runner, which listens on the control socket, or 0 if unknown.
@@ -80,7 +81,7 @@ static pid_t find_runner(const struct doctor_context *doctor)
 static const char *read_proc(struct doctor_context *doctor, long pid, const char *file)
 {
     CLEANUP(buffer_deinit) struct buffer text = {0};
-    return doctor_copy(doctor, import_text_load(print_format("/proc/%ld/%s", pid, file).text, &text));
+    return doctor_copy(doctor, arena_text_load(print_format("/proc/%ld/%s", pid, file).text, &text));
 }
 
 // Returns true if the process is stopped and has the runner's command name. The name check excludes the
@@ -133,12 +134,12 @@ void host_check_hung(struct doctor_context *doctor)
 // Returns the directory of the database, which may be on its own file system.
 static const char *store_path(struct doctor_context *doctor)
 {
-    return import_text_format(&doctor->arena, "%s/net", doctor->client.directory);
+    return arena_text_format(&doctor->arena, "%s/net", doctor->client.directory);
 }
 
 void host_check_advise_disk(struct doctor_context *doctor)
 {
-    report_command(&doctor->report, "df -h %s", import_text_quote(&doctor->arena, store_path(doctor)));
+    report_command(&doctor->report, "df -h %s", arena_text_quote(&doctor->arena, store_path(doctor)));
 }
 
 void host_check_disk(struct doctor_context *doctor)
@@ -185,12 +186,12 @@ void host_check_boot(struct doctor_context *doctor)
 void host_check_advise_zones(struct doctor_context *doctor)
 {
     static const struct {
-        const char *sign, *command;
+        const char *marker, *command;
     } PACKAGERS[] = {{"/usr/bin/dnf", "dnf install tzdata"},
                      {"/etc/alpine-release", "apk add --upgrade tzdata"},
                      {"/bin/opkg", "opkg install zoneinfo-all"}};
     const char *command = "apt-get install tzdata";
     for (size_t i = 0; i < COUNT_OF(PACKAGERS); i++)
-        command = access(PACKAGERS[i].sign, F_OK) == 0 ? PACKAGERS[i].command : command;
+        command = access(PACKAGERS[i].marker, F_OK) == 0 ? PACKAGERS[i].command : command;
     report_command(&doctor->report, "%s", command);
 }

@@ -10,15 +10,15 @@
 #include "node/cli/doctor/not_run_check.h"
 
 enum {
-    RUN_COUNT_MAX = 2000, // row limit of a fleet-wide history query
-    TURN_COUNT_MAX = 100, // queue entries fetched per node
+    RUN_COUNT_MAX = 2000,  // row limit of a fleet-wide history query
+    QUEUE_ENTRY_MAX = 100, // queue entries fetched per node
 };
 
 struct survey {
     struct doctor_context *doctor;
     struct trust trust;
     struct queues queues;
-    struct job_facts *charts; // owned; sorted by job name
+    struct job_facts *jobs; // owned; sorted by job name
     size_t count, capacity;
 };
 
@@ -26,11 +26,11 @@ static int add_job(void *context, const struct job_view *view)
 {
     struct survey *survey = context;
     if (view->row)
-        facts_init(APPEND(survey->charts, survey->count, survey->capacity), survey->doctor, view);
+        facts_init(APPEND(survey->jobs, survey->count, survey->capacity), survey->doctor, view);
     return COMMAND_DONE;
 }
 
-static int compare_charts(const void *left, const void *right)
+static int compare_jobs(const void *left, const void *right)
 {
     return strcmp(((const struct job_facts *)left)->job, ((const struct job_facts *)right)->job);
 }
@@ -38,7 +38,7 @@ static int compare_charts(const void *left, const void *right)
 static struct job_facts *find(const struct survey *survey, const char *job)
 {
     const struct job_facts key = {.job = job};
-    return survey->count ? bsearch(&key, survey->charts, survey->count, sizeof key, compare_charts) : NULL;
+    return survey->count ? bsearch(&key, survey->jobs, survey->count, sizeof key, compare_jobs) : NULL;
 }
 
 // ---- screening ----
@@ -54,7 +54,7 @@ static void find_absent_upstreams(const struct survey *survey, struct job_facts 
     }
 }
 
-// Sets chart->blocker to an upstream job that failed or is stuck. Returns true if this call set it.
+// Sets facts->blocker to an upstream job that failed or is stuck. Returns true if this call set it.
 static bool find_blocker(const struct survey *survey, struct job_facts *facts)
 {
     for (size_t i = 0; !facts->blocker && i < facts->upstream_count; i++) {
@@ -72,27 +72,27 @@ static void find_blockers(const struct survey *survey)
     const int depth_max = 16; // longest dependency chain that is followed
     bool has_more = true;
     for (size_t i = 0; i < survey->count; i++)
-        find_absent_upstreams(survey, &survey->charts[i]);
+        find_absent_upstreams(survey, &survey->jobs[i]);
     for (int depth = 0; has_more && depth < depth_max; depth++) {
         has_more = false;
         for (size_t i = 0; i < survey->count; i++)
-            has_more |= find_blocker(survey, &survey->charts[i]);
+            has_more |= find_blocker(survey, &survey->jobs[i]);
     }
 }
 
 static void screen_queues(struct survey *survey)
 {
     const struct control_request request = {
-        .kind = CONTROL_QUEUE, .job = survey->doctor->job, .limit = TURN_COUNT_MAX};
+        .kind = CONTROL_QUEUE, .job = survey->doctor->job, .limit = QUEUE_ENTRY_MAX};
     if (!doctor_has_time(survey->doctor) || !queues_fetch(&survey->doctor->client, &request, &survey->queues))
         report_skipped(&survey->doctor->report, "the queues");
-    for (size_t i = 0; i < survey->queues.turn_count; i++) {
-        const struct control_queue_entry *turn = &survey->queues.turns[i];
-        struct job_facts *facts = turn->state == CONTROL_WAITING && turn->waited_ms >= FACTS_LATE_MS
-                                      ? find(survey, turn->job)
+    for (size_t i = 0; i < survey->queues.entry_count; i++) {
+        const struct control_queue_entry *entry = &survey->queues.entries[i];
+        struct job_facts *facts = entry->state == CONTROL_WAITING && entry->waited_ms >= FACTS_LATE_MS
+                                      ? find(survey, entry->job)
                                       : NULL;
-        if (facts && (!facts->turn || turn->waited_ms > facts->turn->waited_ms))
-            facts->turn = turn;
+        if (facts && (!facts->queued || entry->waited_ms > facts->queued->waited_ms))
+            facts->queued = entry;
     }
 }
 
@@ -112,8 +112,8 @@ static void screen_runs(struct survey *survey, bool failed)
             facts->is_suspect |= (row->status != LEDGER_OK && row->status != LEDGER_OPEN) ||
                                  row->duplicate_count ||
                                  facts_late_ms(row, doctor->now_ms) >= FACTS_LATE_MS ||
-                                 (!row->part_count && row->output_bytes > facts->output_limit_bytes);
-        if (!row->is_part && ++count == RUN_COUNT_MAX)
+                                 (!row->task_count && row->output_bytes > facts->output_limit_bytes);
+        if (!row->is_task && ++count == RUN_COUNT_MAX)
             report_skipped(&doctor->report,
                            "%s before %s (too many runs; `katydid doctor JOB` looks further back)",
                            failed ? "failures" : "late starts", doctor_time(doctor, row->due_ms).text);
@@ -130,7 +130,7 @@ static enum urgency urgency_of(const struct job_facts *facts)
         return facts->blocker ? BLOCKED_UPSTREAM : NEEDS_ACTION;
     if (facts->is_paused || facts->problem[0] || facts->paused_upstream)
         return PAUSED;
-    return facts->is_suspect || facts->turn || facts->has_conflict ? HAD_PROBLEM : HEALTHY;
+    return facts->is_suspect || facts->queued || facts->has_conflict ? HAD_PROBLEM : HEALTHY;
 }
 
 // Reports a failed last run that the fetched history does not show. The job's owner may have newer
@@ -178,7 +178,7 @@ static bool examine_job(struct survey *survey, struct job_facts *facts)
     facts_fetch_rows(facts, doctor);
     fail_check_job(doctor, facts);
     not_run_check_job(doctor, &survey->trust, facts);
-    if (facts->has_failed && !report_count_needs(&doctor->report, facts->job))
+    if (facts->has_failed && !report_count_urgent(&doctor->report, facts->job))
         add_last_failure(doctor, facts);
     late_check_job(doctor, facts);
     log_check_job(doctor, facts);
@@ -191,7 +191,7 @@ static bool examine_job(struct survey *survey, struct job_facts *facts)
 static void group_alike(const struct survey *survey, struct job_facts *facts)
 {
     for (struct job_facts *other = facts + 1;
-         facts->problem[0] && !facts->is_paused && other < survey->charts + survey->count; other++) {
+         facts->problem[0] && !facts->is_paused && other < survey->jobs + survey->count; other++) {
         if (urgency_of(other) != urgency_of(facts) || other->is_paused ||
             strcmp(other->problem, facts->problem) != 0)
             continue;
@@ -226,24 +226,24 @@ static void examine_fleet(struct survey *survey)
 {
     struct doctor_context *doctor = survey->doctor;
     struct rest rest = {0};
-    size_t seen = 0, troubled = 0;
+    size_t seen = 0, unhealthy = 0;
     screen_runs(survey, false);
     screen_runs(survey, true);
     for (enum urgency urgency = 0; urgency < HEALTHY; urgency++)
-        for (struct job_facts *facts = survey->charts; facts < survey->charts + survey->count; facts++) {
+        for (struct job_facts *facts = survey->jobs; facts < survey->jobs + survey->count; facts++) {
             if (urgency_of(facts) != urgency || facts->is_reported)
                 continue;
             if (seen++ < JOB_CHECK_COUNT_MAX && doctor_has_time(doctor)) {
                 group_alike(survey, facts);
-                troubled += examine_job(survey, facts) + facts->alike_count;
+                unhealthy += examine_job(survey, facts) + facts->alike_count;
                 continue;
             }
             rest.first = rest.count++ ? rest.first : facts;
             rest.urgent_count += urgency < HAD_PROBLEM;
         }
     add_remainder(doctor, &rest);
-    if (troubled + rest.count < survey->count)
-        report_ok(&doctor->report, "%zu of %s", survey->count - troubled - rest.count,
+    if (unhealthy + rest.count < survey->count)
+        report_ok(&doctor->report, "%zu of %s", survey->count - unhealthy - rest.count,
                   print_count(survey->count, "job").text);
 }
 
@@ -264,7 +264,7 @@ static void add_summary(struct doctor_context *doctor, const struct job_facts *f
 {
     size_t count = 0, due_count = 0;
     for (const struct control_run *row = facts->rows; row < facts->rows + facts->row_count; row++) {
-        bool counts = !row->is_part && row->last_due_ms >= doctor->since_ms;
+        bool counts = !row->is_task && row->last_due_ms >= doctor->since_ms;
         due_count += counts;
         count += counts && row->status == LEDGER_OK && facts_late_ms(row, doctor->now_ms) < FACTS_LATE_MS;
     }
@@ -292,7 +292,7 @@ static int examine_one(struct survey *survey)
 static int examine_all(struct survey *survey)
 {
     if (survey->count)
-        qsort(survey->charts, survey->count, sizeof *survey->charts, compare_charts);
+        qsort(survey->jobs, survey->count, sizeof *survey->jobs, compare_jobs);
     find_blockers(survey);
     screen_queues(survey);
     if (survey->doctor->job)
@@ -311,8 +311,8 @@ int job_check_all(struct doctor_context *doctor, const struct command_line *line
     if (status == COMMAND_DONE)
         status = examine_all(&survey);
     while (survey.count)
-        facts_deinit(&survey.charts[--survey.count]);
-    free(survey.charts);
+        facts_deinit(&survey.jobs[--survey.count]);
+    free(survey.jobs);
     queues_deinit(&survey.queues);
     trust_close(&survey.trust);
     return status;

@@ -10,7 +10,7 @@
 
 enum { JOB_CHECK_COUNT_MAX = 10 };
 
-// Checks checkup->job, or all jobs if that is NULL. Returns a command_status and prints errors to stderr.
+// Checks doctor->job, or all jobs if that is NULL. Returns a command_status and prints errors to stderr.
 int job_check_all(struct doctor_context *doctor, const struct command_line *line) WARN_UNUSED;
 
 #endif

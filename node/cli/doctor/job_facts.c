@@ -45,8 +45,8 @@ void facts_init(struct job_facts *facts, struct doctor_context *doctor, const st
         .is_paused = view->row->paused,
         .has_failed = last_run_failed(view->row) && !view->row->paused,
         .is_each = definition->spread == DEFINITION_SPREAD_ALL,
-        .is_spread = definition->spread == DEFINITION_SPREAD_ALL || definition->parts.kind,
-        .has_shards = definition->parts.kind == SPREAD_SHARDS,
+        .is_spread = definition->spread == DEFINITION_SPREAD_ALL || definition->fanout.kind,
+        .has_shards = definition->fanout.kind == SPREAD_SHARDS,
         .replaces = definition->busy == DEFINITION_BUSY_REPLACE,
         .has_conflict = view->row->conflict_total > 0,
         .next_ms = view->row->next_ms,
@@ -72,7 +72,7 @@ static void add_row(struct job_facts *facts, struct doctor_context *doctor, stru
     row.node = doctor_copy(doctor, row.node);
     row.reason = doctor_copy(doctor, row.reason);
     row.owner = doctor_copy(doctor, row.owner);
-    row.part_text = doctor_copy(doctor, row.part_text);
+    row.task_text = doctor_copy(doctor, row.task_text);
     row.trigger_text = "";
     *APPEND(facts->rows, facts->row_count, facts->row_capacity) = row;
 }
@@ -87,7 +87,7 @@ void facts_fetch_rows(struct job_facts *facts, struct doctor_context *doctor)
                             .kind = CONTROL_RUNS, .job = facts->job, .limit = FACTS_ROW_COUNT_MAX});
     while (doctor_next(doctor, CONTROL_REPLY_RUN, &reply)) {
         add_row(facts, doctor, reply.is.run);
-        count += !reply.is.run.is_part;
+        count += !reply.is.run.is_task;
     }
     const int64_t oldest_ms = count ? facts->rows[facts->row_count - 1].due_ms : 0;
     if (!doctor->job || oldest_ms <= doctor->since_ms)
@@ -115,7 +115,7 @@ int64_t facts_late_ms(const struct control_run *row, int64_t now_ms)
     const bool is_backfill =
         reason_find(row->reason, REASON_BACKFILL) ||
         (!hash_is_zero(&row->cause) && row->claimed_ms > row->due_ms + FACTS_LATE_MS && row->attempt == 1);
-    if (!row->has_run || row->is_part || row->count > 1 || is_backfill ||
+    if (!row->has_run || row->is_task || row->count > 1 || is_backfill ||
         (row->attempt > 1 && ledger_status_is(row->status, LEDGER_IS_FAILURE)))
         return 0;
     return MAX_OF(start_ms - row->due_ms - (int64_t)row->jitter_ms, 0);

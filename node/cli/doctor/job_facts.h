@@ -1,6 +1,6 @@
 // job_facts.h - the facts that `doctor` collects about one job: its definition, status and recent history.
 //
-// Strings are allocated in the arena of struct checkup.
+// Strings are allocated in the arena of struct doctor_context.
 #ifndef NODE_CLI_DOCTOR_JOB_FACTS_H
 #define NODE_CLI_DOCTOR_JOB_FACTS_H
 
@@ -31,10 +31,10 @@ struct job_facts {
     const char **upstreams; // owned; jobs that must all succeed before this job becomes due
     size_t upstream_count, upstream_capacity;
 
-    const struct job_facts *blocker;         // an upstream job that did not succeed, or NULL
-    const char *missing;                     // name of an upstream job that does not exist, or NULL
-    const struct job_facts *paused_upstream; // an upstream job that is paused, or NULL
-    const struct control_queue_entry *turn;  // queue entry of a waiting run of this job, or NULL
+    const struct job_facts *blocker;          // an upstream job that did not succeed, or NULL
+    const char *missing;                      // name of an upstream job that does not exist, or NULL
+    const struct job_facts *paused_upstream;  // an upstream job that is paused, or NULL
+    const struct control_queue_entry *queued; // queue entry of a waiting run of this job, or NULL
     size_t alike_count;       // number of other jobs with the same problem, reported with this one
     bool is_reported;         // true if the problem is reported together with another job's
     bool is_suspect;          // true if the fleet's history has a run of this job to examine

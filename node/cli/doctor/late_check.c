@@ -35,16 +35,16 @@ struct cause {
     struct print_text text;
 };
 
-static void rank_entry(const struct control_run *row, const struct control_log_entry *line,
+static void rank_entry(const struct control_run *row, const struct control_log_entry *entry,
                        struct cause *best)
 {
     for (size_t i = 0; i < best->rank; i++) {
-        if (reason_code(line->what) != CAUSES[i].code ||
-            (CAUSES[i].is_of_its_node && strcmp(line->node, row->node) != 0))
+        if (reason_code(entry->what) != CAUSES[i].code ||
+            (CAUSES[i].is_of_its_node && strcmp(entry->node, row->node) != 0))
             continue;
-        const struct reason_text condition = reason_text(reason_string(line->what, "condition").text);
+        const struct reason_text condition = reason_text(reason_string(entry->what, "condition").text);
         *best = (struct cause){i, CAUSES[i].after
-                                      ? print_format("%s%s%s", CAUSES[i].before, line->node, CAUSES[i].after)
+                                      ? print_format("%s%s%s", CAUSES[i].before, entry->node, CAUSES[i].after)
                                       : print_format("%s%s", CAUSES[i].before, condition.text)};
     }
 }
@@ -56,8 +56,8 @@ static void scan_event_log(struct doctor_context *doctor, const struct control_r
     struct control_reply reply;
     doctor_send(doctor, &(struct control_request){.kind = CONTROL_WHY, .job = row->job, .at_ms = at_ms});
     while (doctor_next(doctor, CONTROL_REPLY_EVENT_LOG, &reply))
-        if (reply.is.story.at_ms >= row->due_ms && reply.is.story.at_ms <= start_ms + SLACK_MS)
-            rank_entry(row, &reply.is.story, best);
+        if (reply.is.log_entry.at_ms >= row->due_ms && reply.is.log_entry.at_ms <= start_ms + SLACK_MS)
+            rank_entry(row, &reply.is.log_entry, best);
 }
 
 static bool waited_for_previous(const struct job_facts *facts, const struct control_run *row)
@@ -78,9 +78,9 @@ static const char *find_dead_node(const struct doctor_context *doctor, const str
 {
     for (size_t i = 0; row->claimed_ms > row->due_ms && i < doctor->member_count; i++) {
         const struct control_member *member = &doctor->members[i];
-        const int64_t heard_ms = doctor->now_ms - (int64_t)member->silent_ms;
-        if (member->state == CONTROL_DEAD && heard_ms <= row->claimed_ms &&
-            heard_ms > row->due_ms - DETECTION_MS)
+        const int64_t seen_ms = doctor->now_ms - (int64_t)member->silent_ms;
+        if (member->state == CONTROL_DEAD && seen_ms <= row->claimed_ms &&
+            seen_ms > row->due_ms - DETECTION_MS)
             return member->name;
     }
     return NULL;
@@ -156,11 +156,12 @@ static void add_unconfirmed(struct doctor_context *doctor, const struct job_fact
 
 static void add_waiting(struct doctor_context *doctor, const struct job_facts *facts)
 {
-    const struct control_queue_entry *turn = facts->turn;
+    const struct control_queue_entry *entry = facts->queued;
     const struct report_finding finding = {
-        .kind = "late", .job = facts->job, .needs_action = turn->waited_ms >= PROBLEMS_WAIT_MS};
-    report_add(&doctor->report, &finding, "%s is late on %s%s: %s", facts->name, turn->node,
-               turn->group[0] ? "" : ", which is at capacity", queue_row_sentence(turn, doctor->now_ms).text);
+        .kind = "late", .job = facts->job, .needs_action = entry->waited_ms >= PROBLEMS_WAIT_MS};
+    report_add(&doctor->report, &finding, "%s is late on %s%s: %s", facts->name, entry->node,
+               entry->group[0] ? "" : ", which is at capacity",
+               queue_row_sentence(entry, doctor->now_ms).text);
     report_command(&doctor->report, "katydid queue");
 }
 
@@ -182,7 +183,7 @@ void late_check_job(struct doctor_context *doctor, const struct job_facts *facts
     for (const struct control_run *row = facts->rows; row < facts->rows + facts->row_count; row++) {
         const int64_t late_ms = facts_late_ms(row, doctor->now_ms);
         if (late_ms < FACTS_LATE_MS || row->due_ms < doctor->since_ms ||
-            (facts->turn && row->status == LEDGER_OPEN))
+            (facts->queued && row->status == LEDGER_OPEN))
             continue;
         if (!row->started_ms && row->node[0] && doctor_is_offline(doctor, row->node)) {
             unconfirmed = row;
@@ -191,7 +192,7 @@ void late_check_job(struct doctor_context *doctor, const struct job_facts *facts
         count++;
         worst = !worst || late_ms > facts_late_ms(worst, doctor->now_ms) ? row : worst;
     }
-    if (facts->turn)
+    if (facts->queued)
         add_waiting(doctor, facts);
     if (unconfirmed)
         add_unconfirmed(doctor, facts, unconfirmed);

@@ -15,7 +15,7 @@ static const struct control_run *choose_run(const struct doctor_context *doctor,
 {
     const struct control_run *newest = NULL;
     for (const struct control_run *row = facts->rows; row < facts->rows + facts->row_count; row++) {
-        if (row->part_count || !row->has_run || row->status == LEDGER_OPEN || row->due_ms < doctor->since_ms)
+        if (row->task_count || !row->has_run || row->status == LEDGER_OPEN || row->due_ms < doctor->since_ms)
             continue;
         if (row->status == LEDGER_LOST || row->output_bytes > facts->output_limit_bytes)
             return row;
@@ -106,7 +106,7 @@ static void check_copies(struct doctor_context *doctor, const struct job_facts *
 static void add_running(struct doctor_context *doctor, const struct job_facts *facts)
 {
     const struct control_run *row = facts->rows;
-    if (doctor->job && facts->row_count && row->status == LEDGER_OPEN && row->started_ms && !row->part_count)
+    if (doctor->job && facts->row_count && row->status == LEDGER_OPEN && row->started_ms && !row->task_count)
         add_gap(doctor, facts, row,
                 print_format("is not complete yet: the job has been running for %s on %s",
                              print_duration(MAX_OF(doctor->now_ms - row->started_ms, 0)).text, row->node)

@@ -14,11 +14,6 @@ static bool is_online(const struct control_member *member)
     return member->state == CONTROL_ALIVE || member->state == CONTROL_SUSPECT;
 }
 
-static const char *place_of(const struct control_member *member)
-{
-    return member->self ? NULL : member->name;
-}
-
 // Adds an "and N more" finding if only the first DOCTOR_NAMED_MAX of `count` nodes were named.
 static void add_remainder(struct doctor_context *doctor, struct report_finding finding, size_t count,
                           const char *what)
@@ -159,7 +154,7 @@ static void check_unheard(struct doctor_context *doctor)
     struct report_finding finding = {.kind = "node"};
     size_t count = 0;
     for (size_t i = 0; i < doctor->member_count; i++) {
-        if (doctor->members[i].state != CONTROL_UNHEARD || count++ >= DOCTOR_NAMED_MAX)
+        if (doctor->members[i].state != CONTROL_UNCONFIRMED || count++ >= DOCTOR_NAMED_MAX)
             continue;
         finding.on = doctor->members[i].name;
         report_add(&doctor->report, &finding,
@@ -218,7 +213,7 @@ static void add_clock(struct doctor_context *doctor, const struct control_member
                      : apart_ms < 0         ? "its jobs start late"
                                             : "its jobs start early";
     struct report_finding finding = CLOCK;
-    finding.on = place_of(member);
+    finding.on = member->self ? NULL : member->name;
     if (llabs(apart_ms) < CLOCK_APART_MS)
         report_add(&doctor->report, &finding, "%s does not trust its clock, so %s", member->name, so);
     else
@@ -290,7 +285,7 @@ static void check_zones(struct doctor_context *doctor)
         const struct control_member *member = &doctor->members[i];
         if (!is_online(member) || !member->lacks_zones || count++ >= DOCTOR_NAMED_MAX)
             continue;
-        finding.on = place_of(member);
+        finding.on = member->self ? NULL : member->name;
         report_add(&doctor->report, &finding,
                    "%s is missing time zone data and cannot run jobs that use those zones", member->name);
         if (member->self)
@@ -322,7 +317,7 @@ static void check_drained(struct doctor_context *doctor)
     size_t count = 0;
     for (size_t i = 0; i < doctor->member_count; i++) {
         const struct control_member *member = &doctor->members[i];
-        if (member->self || !is_online(member) || !member->version[0] || member->takes_work ||
+        if (member->self || !is_online(member) || !member->version[0] || member->accepts_work ||
             is_degraded(doctor, member) || count++ >= DOCTOR_NAMED_MAX)
             continue;
         finding.on = member->name;

@@ -8,7 +8,7 @@
 
 #include "node/cli/doctor/doctor_context.h"
 
-void member_check_all(
-    struct doctor_context *doctor); // Runs all node checks. Call doctor_fetch_members() first.
+// Runs all node checks. Call doctor_fetch_members() first.
+void member_check_all(struct doctor_context *doctor);
 
 #endif

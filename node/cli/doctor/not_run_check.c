@@ -2,6 +2,7 @@
 
 #include "crdt/hlc_stamp.h"
 #include "node/cli/doctor/host_check.h"
+#include "node/cli/output/local_time.h"
 #include "proto/reason/reason.h"
 
 // ---- what blocks the job now ----
@@ -104,7 +105,7 @@ static void add_current_state(struct doctor_context *doctor, const struct trust 
                        ? print_format(" and %s", print_count(facts->alike_count, "more job").text).text
                        : "",
                    is_rate_limited(facts->problem) ? "hit a rate limit" : "will not run",
-                   doctor_text(doctor, facts->problem).text);
+                   local_time_reason_brief(doctor->zone.zone, facts->problem, doctor->now_ms).text);
         advise_problem(doctor, facts);
     } else if (facts->missing) {
         report_add(&doctor->report, &finding, "%s will not run: it depends on %s, which does not exist",
@@ -194,7 +195,7 @@ static void add_tally(struct doctor_context *doctor, const struct job_facts *fac
     report_add(&doctor->report, &finding, "%s did not run %sat %s: %s", facts->name,
                tally.count > 1 ? print_format("%llu times, last ", (unsigned long long)tally.count).text : "",
                doctor_time(doctor, row->last_due_ms).text, cause);
-    if (running && running->status == LEDGER_OPEN && !running->part_count)
+    if (running && running->status == LEDGER_OPEN && !running->task_count)
         facts_advise_logs(doctor, running);
     else if (obstacle == ALL_OFF && finding.needs_action)
         report_command(&doctor->report, "katydid run %s", facts->name);
@@ -219,7 +220,7 @@ void not_run_check_job(struct doctor_context *doctor, const struct trust *trust,
     struct tally tallies[OBSTACLE_COUNT] = {0};
     add_current_state(doctor, trust, facts);
     for (const struct control_run *row = facts->rows; row < facts->rows + facts->row_count; row++) {
-        if (row->is_part || !ledger_status_is(row->status, LEDGER_IS_NOT_RUN) ||
+        if (row->is_task || !ledger_status_is(row->status, LEDGER_IS_NOT_RUN) ||
             !facts_is_of_interest(facts, doctor, row))
             continue;
         struct tally *tally = &tallies[obstacle_of(row)];

@@ -4,14 +4,14 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "node/cli/import/import_text.h"
+#include "node/cli/output/arena_text.h"
 #include "node/cli/output/json_output.h"
 #include "node/cli/output/terminal.h"
 #include "node/cli/output/wrap.h"
 #include "proto/base/text.h"
 
 enum {
-    WIDTH = 80, // also in a pipe, because reports get pasted into mail
+    WIDTH = 80, // maximum line width, even in a pipe, because reports get pasted into mail
     TEXT_SIZE = 1024,
 };
 
@@ -39,23 +39,15 @@ void report_add(struct report *report, const struct report_finding *finding, con
                               .text = copy(report, text)};
 }
 
-static const char *without_advice(struct arena *arena, const char *text, const char *command)
-{
-    const char *advice = import_text_format(arena, "; `%s`", command), *at = strstr(text, advice);
-    bool is_last = at && (!at[strlen(advice)] || strcmp(at + strlen(advice), " there") == 0);
-    return is_last ? import_text_trim(arena, text, (size_t)(at - text)) : text;
-}
-
 void report_command(struct report *report, const char *format, ...)
 {
     char command[TEXT_SIZE];
     FORMAT_TEXT(command, format);
     assert(report->count && !report->entries[report->count - 1].command);
     struct report_entry *entry = &report->entries[report->count - 1];
-    entry->text = without_advice(&report->arena, entry->text, command);
     if (report->directory && !entry->on[0] && text_starts_with(command, "katydid "))
-        entry->command = import_text_format(&report->arena, "%s --dir %s", command,
-                                            import_text_quote(&report->arena, report->directory));
+        entry->command = arena_text_format(&report->arena, "%s --dir %s", command,
+                                           arena_text_quote(&report->arena, report->directory));
     else
         entry->command = copy(report, command);
 }
@@ -90,7 +82,7 @@ bool report_has_kind(const struct report *report, const char *kind)
     return false;
 }
 
-size_t report_count_needs(const struct report *report, const char *job)
+size_t report_count_urgent(const struct report *report, const char *job)
 {
     size_t count = 0;
     for (size_t i = 0; i < report->count; i++)
@@ -100,21 +92,10 @@ size_t report_count_needs(const struct report *report, const char *job)
 
 // ---- text output ----
 
-static size_t width(void)
-{
-    return MIN_OF(terminal_columns(stdout), (size_t)WIDTH);
-}
-
 static void print_wrapped(const char *text, size_t column, size_t indent)
 {
-    wrap_print(text, (struct wrap){column, indent, width()}, stdout);
+    wrap_print(text, (struct wrap){column, indent, MIN_OF(terminal_columns(stdout), (size_t)WIDTH)}, stdout);
     putchar('\n');
-}
-
-static void print_quote(const char *quote)
-{
-    fputs("    > ", stdout);
-    print_wrapped(quote, 6, 6);
 }
 
 // Prints one finding. Its command is never wrapped, and the node to run it on is appended as a shell comment,
@@ -126,17 +107,17 @@ static void print_entry(const struct report_entry *entry)
     printf("%s%c%s ", terminal_start(colour), entry->needs_action ? '!' : '-', terminal_reset(colour));
     print_wrapped(entry->text, 2, 2);
     if (entry->quote[0])
-        print_quote(entry->quote);
+        print_wrapped(entry->quote, (size_t)printf("    > "), 6);
     print_line("    $ %s%s%s", entry->command, entry->on[0] ? "   # on " : "", entry->on);
 }
 
-static void print_entries(const struct report *report, bool needs_person)
+static void print_entries(const struct report *report, bool needs_action)
 {
-    size_t shown = 0;
+    size_t printed = 0;
     for (size_t i = 0; i < report->count; i++) {
-        if (report->entries[i].needs_action != needs_person)
+        if (report->entries[i].needs_action != needs_action)
             continue;
-        fputs(shown++ ? "" : "\n", stdout);
+        fputs(printed++ ? "" : "\n", stdout);
         print_entry(&report->entries[i]);
     }
 }
@@ -153,7 +134,7 @@ static void print_texts(const char *title, const struct report_texts *texts)
 
 void report_print(const struct report *report, const char *subject, const char *since)
 {
-    const size_t needs = report_count_needs(report, NULL);
+    const size_t needs = report_count_urgent(report, NULL);
     AUTO_FREE char *head =
         print_new("%s, since %s: %s need%s attention", subject, since,
                   needs ? print_count(needs, "problem").text : "nothing", needs > 1 ? "" : "s");
@@ -189,7 +170,7 @@ void report_print_document(const struct report *report, int64_t since_ms)
     for (size_t i = 0; i < report->count; i++)
         json_array_append_new(findings, entry_document(&report->entries[i]));
     document_print(json_pack("{s:b, s:o, s:o, s:o, s:o}", "needs_person",
-                             report_count_needs(report, NULL) > 0, "since", document_time(since_ms),
+                             report_count_urgent(report, NULL) > 0, "since", document_time(since_ms),
                              "findings", findings, "well", texts_document(&report->passed), "not_looked_at",
                              texts_document(&report->skipped)));
 }

@@ -35,8 +35,7 @@ struct report {
 // Adds a finding and copies all its strings except `kind`. The caller must call report_command() next.
 void report_add(struct report *report, const struct report_finding *finding, const char *format, ...)
     PRINTF_LIKE(3, 4);
-// Sets the suggested command of the most recent finding. If the finding's sentence ends with the same
-// command, that ending is removed.
+// Sets the suggested command of the most recent finding.
 void report_command(struct report *report, const char *format, ...) PRINTF_LIKE(2, 3);
 // report_ok() records a check that passed, and report_skipped() one that was skipped. Duplicate texts are
 // ignored.
@@ -45,7 +44,7 @@ void report_skipped(struct report *report, const char *format, ...) PRINTF_LIKE(
 
 bool report_has_kind(const struct report *report, const char *kind);
 // Counts the findings that need attention for `job`, or for all jobs and nodes if it is NULL.
-size_t report_count_needs(const struct report *report, const char *job);
+size_t report_count_urgent(const struct report *report, const char *job);
 
 // Prints the report as text. `subject` names the fleet or job that was examined.
 void report_print(const struct report *report, const char *subject, const char *since);

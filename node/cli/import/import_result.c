@@ -7,10 +7,10 @@
 
 #include "node/calendar/ascii.h"
 #include "node/calendar/due.h"
-#include "node/cli/import/import_text.h"
 #include "node/cli/jobfile/job_set.h"
 #include "node/cli/jobfile/job_yaml.h"
 #include "node/cli/jobfile/yaml_writer.h"
+#include "node/cli/output/arena_text.h"
 #include "node/cli/output/print.h"
 #include "node/os/clock.h"
 #include "proto/base/name.h"
@@ -41,7 +41,7 @@ void import_result_advise(struct import_result *imported, const char *format, ..
 {
     char text[8 * NOTE_SIZE];
     FORMAT_TEXT(text, format);
-    const char *line = import_text_format(&imported->arena, "%s\n", text);
+    const char *line = arena_text_format(&imported->arena, "%s\n", text);
     if (!imported->advice.size || !memmem(imported->advice.data, imported->advice.size, line, strlen(line)))
         buffer_add_text(&imported->advice, line);
 }
@@ -55,7 +55,7 @@ void import_result_comment(struct import_result *imported, const char *text)
 
 static void add_note(struct import_result_job *job, const char *title, const char *text)
 {
-    const char *note = import_text_format(job->arena, "%s: %s", title, text);
+    const char *note = arena_text_format(job->arena, "%s: %s", title, text);
     job->notes = job_file_extend(job->arena, job->notes, &job->note_count, &note, sizeof note);
 }
 
@@ -64,7 +64,7 @@ void import_result_note_dropped(struct import_result_job *job, const char *forma
     char text[NOTE_SIZE];
     FORMAT_TEXT(text, format);
     add_note(job, "not carried over", text);
-    job->last_dropped = import_text_format(job->arena, "%s", text);
+    job->last_dropped = arena_text_format(job->arena, "%s", text);
     job->dropped_count++;
 }
 
@@ -103,9 +103,9 @@ const char *import_result_add_trigger(struct import_result_job *job, struct defi
 const char *import_result_set_user(struct import_result_job *job, const char *user)
 {
     if (!name_is_user(bytes_of_text(user)))
-        return import_text_format(job->arena, "invalid user name %s", user);
+        return arena_text_format(job->arena, "invalid user name %s", user);
     if (job->machine->is_local && !getpwnam(user))
-        return import_text_format(job->arena, "there is no user %s on this machine", user);
+        return arena_text_format(job->arena, "there is no user %s on this machine", user);
     snprintf(job->definition.user, sizeof job->definition.user, "%s", user);
     return NULL;
 }
@@ -203,7 +203,7 @@ bool import_result_name(struct import_result *imported, const char *hint, const 
 {
     struct arena *arena = &imported->arena;
     const char *full_name =
-        import_text_format(arena, "%s.%s", imported->machine.name, import_text_name(arena, hint, true));
+        arena_text_format(arena, "%s.%s", imported->machine.name, arena_text_name(arena, hint, true));
     bool is_truncated = snprintf(ret_name, NAME_SIZE, "%s", full_name) >= NAME_SIZE;
     for (size_t round = 0; is_truncated || is_name_used(imported, ret_name); round++, is_truncated = false) {
         if (round == NAME_ATTEMPT_COUNT_MAX)
@@ -253,7 +253,7 @@ static const char *validate_job(const struct import_result_job *job)
     buffer_add_text(&file, "katydid: 1\njobs:\n");
     job_yaml_print(&job->definition, job->definition.name, &file);
     bool is_valid = job_set_add(&set, buffer_view(&file), &context, &error);
-    return is_valid ? NULL : import_text_format(job->arena, "%s", error.text);
+    return is_valid ? NULL : arena_text_format(job->arena, "%s", error.text);
 }
 
 bool import_result_end(struct import_result *imported, struct import_result_job *job, const char *hint,
@@ -268,10 +268,10 @@ bool import_result_end(struct import_result *imported, struct import_result_job 
     buffer_add_text(&imported->yaml, "\n");
     report_line(imported, "", job->source);
     if (why)
-        report_line(imported, "    -> ", import_text_format(job->arena, "not carried over: %s", why));
+        report_line(imported, "    -> ", arena_text_format(job->arena, "not carried over: %s", why));
     else
         buffer_add_format(&imported->report, "    -> job %s\n", job->definition.name);
-    // The notes of a rejected job would describe a job that does not exist.
+    // A rejected job gets its notes only if it has no trigger, because they then explain why.
     for (size_t i = 0; (!why || !job->definition.trigger_count) && i < job->note_count; i++)
         report_line(imported, "       ", job->notes[i]);
     imported->skipped_count += why != NULL;

@@ -5,9 +5,9 @@
 
 #include "node/calendar/instant.h"
 #include "node/calendar/trigger_error.h"
-#include "node/cli/import/import_text.h"
 #include "node/cli/jobfile/job_keys.h"
 #include "node/cli/jobfile/zone_file.h"
+#include "node/cli/output/arena_text.h"
 #include "node/cli/output/print.h"
 #include "node/cli/output/typed_time.h"
 #include "node/os/clock.h"
@@ -66,7 +66,7 @@ static const char *resolve_blackout(const struct command_line *line, const char 
     }
     if (!from_ms || !to)
         return text;
-    return import_text_format(arena, "%s until %s", from, to);
+    return arena_text_format(arena, "%s until %s", from, to);
 }
 
 // Converts one value of a row's option into the text that a job file would have.
@@ -80,7 +80,7 @@ static const char *text_of(const struct command_line *line, const struct job_key
     if (strcmp(option, "blackout") == 0)
         return resolve_blackout(line, text, arena);
     if (strcmp(option, "shards") == 0)
-        return import_text_format(arena, "shards %s", text);
+        return arena_text_format(arena, "shards %s", text);
     return row->option.argument ? text : "true";
 }
 

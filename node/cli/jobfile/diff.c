@@ -2,7 +2,7 @@
 
 #include <stdlib.h>
 
-#include "node/cli/import/import_text.h"
+#include "node/cli/output/arena_text.h"
 #include "node/cli/output/terminal.h"
 
 struct lines {
@@ -15,7 +15,7 @@ static struct bytes split(struct bytes text, struct lines *ret)
 {
     ret->count = 0;
     while (text.size && ret->count < DIFF_LINE_COUNT_MAX) {
-        struct bytes line = import_text_next_raw_line(&text);
+        struct bytes line = arena_text_next_raw_line(&text);
         ret->items[ret->count++] = bytes_of(line.data, line.size - (line.data[line.size - 1] == '\n'));
     }
     return text;

@@ -26,8 +26,8 @@ bool job_change_is_signed(const struct definition *definition, const struct defi
     CLEANUP(buffer_deinit) struct buffer encoded = {0};
     definition_set_version(&same, base);
     definition_encode(&same, &encoded);
-    bool is_equal = bytes_equal(buffer_view(&encoded), body);
-    return is_equal || job_change_is_none(definition, base); // encodings may differ by version
+    // Another version of katydid may encode the same content differently.
+    return bytes_equal(buffer_view(&encoded), body) || job_change_is_none(definition, base);
 }
 
 void job_change_set_first(struct definition *definition, uint64_t incarnation, uint64_t stamp)

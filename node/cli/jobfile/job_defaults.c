@@ -3,8 +3,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "node/cli/import/import_text.h"
 #include "node/cli/jobfile/job_schema.h"
+#include "node/cli/output/arena_text.h"
 
 enum {
     NAME_INDENT = 2,
@@ -83,7 +83,7 @@ static void extract_default(struct blocks *blocks, const char *key, struct buffe
     for (size_t i = 0; i < blocks->count; i++)
         blocks->items[i].is_default |= bytes_equal(blocks->items[i].text, text);
     while (text.size) {
-        struct bytes line = import_text_next_raw_line(&text);
+        struct bytes line = arena_text_next_raw_line(&text);
         buffer_add(defaults, line.data + NAME_INDENT, line.size - NAME_INDENT);
     }
 }
@@ -104,7 +104,7 @@ void job_defaults_print_file(struct bytes jobs, struct buffer *out)
     struct blocks blocks = {0};
     CLEANUP(buffer_deinit) struct buffer defaults = {0};
     while (jobs.size)
-        add_line(&blocks, import_text_next_raw_line(&jobs));
+        add_line(&blocks, arena_text_next_raw_line(&jobs));
     extract_defaults(&blocks, &defaults);
     buffer_add_text(out, defaults.size ? "katydid: 1\ndefaults:\n" : "katydid: 1\n");
     buffer_add(out, defaults.data, defaults.size);

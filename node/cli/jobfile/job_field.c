@@ -4,8 +4,8 @@
 #include <string.h>
 
 #include "node/calendar/duration.h"
-#include "node/cli/import/import_text.h"
 #include "node/cli/jobfile/yaml_writer.h"
+#include "node/cli/output/arena_text.h"
 #include "node/cli/output/print.h"
 #include "proto/base/number_list.h"
 
@@ -122,7 +122,7 @@ static bool read_pattern(struct job_reading *reading, const struct job_file_node
         return job_reading_fail(reading, node, "`%.70s`: expected a name like deploy, usb/* or backup-?",
                                 text);
     *ret_pattern =
-        slash || strcmp(text, "*") == 0 ? text : import_text_format(reading->value.arena, "main/%s", name);
+        slash || strcmp(text, "*") == 0 ? text : arena_text_format(reading->value.arena, "main/%s", name);
     return true;
 }
 

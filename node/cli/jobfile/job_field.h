@@ -18,8 +18,8 @@ enum job_field_kind {
     JOB_FIELD_LEVEL,
     JOB_FIELD_MILLI,
     JOB_FIELD_LIST,
-    JOB_FIELD_NUMBER,  // 0 to max
-    JOB_FIELD_PERCENT, // "10%"
+    JOB_FIELD_NUMBER,  // an integer from 0 to `max`
+    JOB_FIELD_PERCENT, // a percentage like "10%"
     JOB_FIELD_INSTANT,
     JOB_FIELD_WORDS,   // one or more choices; bit i is set for the i-th
     JOB_FIELD_PATTERN, // a job or event name with wildcards
@@ -28,9 +28,9 @@ enum job_field_kind {
     // Lists with at most `max` items, each stored in the members named here.
     JOB_FIELD_INSTANTS,    // the trigger's instants_ms
     JOB_FIELD_PATTERNS,    // the trigger's jobs
-    JOB_FIELD_ARGUMENTS,   // argv
-    JOB_FIELD_ENVIRONMENT, // environment
-    JOB_FIELD_NODES,       // not_nodes
+    JOB_FIELD_ARGUMENTS,   // the definition's argv
+    JOB_FIELD_ENVIRONMENT, // the definition's environment
+    JOB_FIELD_NODES,       // the definition's not_nodes
     JOB_FIELD_CONDITION,   // one item of `when`; `max` is its enum conditions_kind
 };
 
@@ -38,7 +38,7 @@ enum job_field_kind {
 struct job_field {
     enum job_field_kind kind;
     uint64_t max;        // largest number, longest text in bytes, or last enumerator
-    size_t offset, size; // of the member
+    size_t offset, size; // position of the member in the record
 };
 
 // Parses `node` into the record that is being read. `choices` lists the words of a WORD or WORDS field in the

@@ -254,8 +254,8 @@ static bool has_anchor_or_tag(const yaml_event_t *event)
     }
 }
 
-// Handles one parser event. Returns false on error. Sets *ret_done at the end of the stream.
-static bool handle_event(struct parse *parse, const yaml_event_t *event, bool *ret_done)
+// Handles one parser event. Returns false on error.
+static bool handle_event(struct parse *parse, const yaml_event_t *event)
 {
     struct job_file_position place = place_of(event->start_mark);
     if (has_anchor_or_tag(event))
@@ -279,9 +279,6 @@ static bool handle_event(struct parse *parse, const yaml_event_t *event, bool *r
     case YAML_SEQUENCE_END_EVENT:
         parse->depth--;
         return true;
-    case YAML_STREAM_END_EVENT:
-        *ret_done = true;
-        return true;
     default:
         return true;
     }
@@ -294,7 +291,8 @@ static bool run(struct parse *parse)
         yaml_event_t event;
         if (!yaml_parser_parse(&parse->parser, &event))
             return refuse_syntax(parse);
-        bool is_ok = handle_event(parse, &event, &is_done);
+        bool is_ok = handle_event(parse, &event);
+        is_done = event.type == YAML_STREAM_END_EVENT;
         yaml_event_delete(&event);
         if (!is_ok)
             return false;

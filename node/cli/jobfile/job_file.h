@@ -34,10 +34,10 @@ struct job_file_entry { // one key and value of a map
 struct job_file_node {
     enum job_file_kind kind;
     struct job_file_position place; // start of the value, after any opening quote
-    const char *text;               // scalar
+    const char *text;               // value of a scalar
     union {
-        struct job_file_node **items;   // list
-        struct job_file_entry *entries; // map, in file order
+        struct job_file_node **items;   // items of a list
+        struct job_file_entry *entries; // entries of a map, in file order
     };
     size_t count; // number of items or entries
 };

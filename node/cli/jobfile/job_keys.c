@@ -190,7 +190,7 @@ const struct job_key job_keys[] = {
     {"member", "node", TRIGGER(NAME, node, 0), NO_OPTION("watch only this node")},
     {"news", "on", TRIGGER(WORDS, changes, DEFINITION_OF_ALL),
      OPTION(NULL, "jobs|machines", "run for alerts about jobs or nodes; `katydid notify add` writes this "
-            "trigger", .default_text = "both"), .trigger = DEFINITION_NEWS},
+            "trigger", .default_text = "both"), .trigger = DEFINITION_ALERT},
     {"news", "jobs", TYPE(PATTERNS, LIMIT_UPSTREAM_COUNT_MAX),
      NO_OPTION("alert only about these jobs", .default_text = "all jobs")},
     {"news", "after", TRIGGER(SPAN, delay_ms, ANY_SPAN),
@@ -296,11 +296,11 @@ const struct job_key job_keys[] = {
     {"rolling", "batch", TYPE(TEXT, 0),
      OPTION("rolling", "N|N%", "run on all matching nodes (up to 256), this many at a time"),
      .read = job_spread_read_batch, .print = job_spread_print_batch, .check = job_spread_check_rolling},
-    {"rolling", "canary", JOB(NUMBER, parts.canary_count, SPREAD_COUNT_MAX),
+    {"rolling", "canary", JOB(NUMBER, fanout.canary_count, SPREAD_COUNT_MAX),
      OPTION("canary", "N", "run on this many nodes first, and stop the rollout if one of them fails")},
-    {"rolling", "wait", JOB(SPAN, parts.wait_ms, DEFINITION_WAIT_LIMIT_MS_MAX),
+    {"rolling", "wait", JOB(SPAN, fanout.wait_ms, DEFINITION_WAIT_LIMIT_MS_MAX),
      OPTION("rolling-wait", "DUR", "pause between the batches of a rollout; less than 23h")},
-    {"rolling", "max_failures", JOB(PERCENT, parts.failed_percent, 100),
+    {"rolling", "max_failures", JOB(PERCENT, fanout.failed_percent, 100),
      OPTION("max-failures", "N%", "stop the rollout when more than this share of the nodes has failed; "
             "`katydid resume` continues it", .default_text = "0%")},
 

@@ -12,7 +12,7 @@ struct job_reading {
     struct job_schema_job *job;
     struct definition *definition;       // the job's definition
     struct definition_trigger *triggers; // the job's triggers
-    struct definition_trigger *trigger;  // the one being read; NULL while the key is not a trigger
+    struct definition_trigger *trigger;  // the trigger being read, or NULL if the key is not a trigger
     struct job_file_position trigger_places[LIMIT_TRIGGER_COUNT_MAX];
     struct zone_file zone; // the job's time zone, for times without an offset
     bool has_spread;       // the `spread` key was given explicitly

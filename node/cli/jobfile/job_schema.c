@@ -222,7 +222,7 @@ bool job_schema_read(const struct job_file_node *map, const struct job_schema_co
     set_default_zone(&reading);
     bool is_read = check_keys(&reading.value, map, false) && read_keys(&reading, map) &&
                    fill_user(&reading, map) && check_triggers(&reading, map);
-    if (!job->has_zone && !job->needs_zone) // zone is unused, so make it the same everywhere
+    if (!job->has_zone && !job->needs_zone) // store UTC, so that the job is the same on any machine
         job->definition.zone = "UTC";
     is_read = is_read && check_job(&reading, map);
     job->triggers = arena_alloc(arena, job->definition.trigger_count, sizeof *triggers);

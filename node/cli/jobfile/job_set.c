@@ -57,13 +57,13 @@ bool job_set_has_job(const struct job_set *set, const char *namespace_name, cons
 static bool read_name(const struct job_file_entry *entry, const char *namespace_name,
                       struct definition *definition, struct job_file_error *error)
 {
-    char part[NAME_SIZE];
-    if (!name_split_job(entry->key, part, definition->name))
+    char prefix[NAME_SIZE];
+    if (!name_split_job(entry->key, prefix, definition->name))
         return job_file_fail(error, entry->place,
                              "`%.80s` is not a valid job name: use letters, digits, `.`, `_` and `-`, at "
                              "most %d, starting with a letter or digit",
                              entry->key, LIMIT_NAME_SIZE_MAX);
-    snprintf(definition->namespace_name, NAME_SIZE, "%s", strchr(entry->key, '/') ? part : namespace_name);
+    snprintf(definition->namespace_name, NAME_SIZE, "%s", strchr(entry->key, '/') ? prefix : namespace_name);
     return true;
 }
 
@@ -139,13 +139,6 @@ int job_set_read_text(const char *path, struct buffer *ret_text)
     return error ? print_failure("%s: %s", path, strerror(-error)) : COMMAND_DONE;
 }
 
-static int print_error(const char *name, const struct job_file_error *error)
-{
-    if (!error->place.line)
-        return print_failure("%s: %s", name, error->text);
-    return print_failure("%s:%zu:%zu: %s", name, error->place.line, error->place.column, error->text);
-}
-
 static void warn_default_zone(const struct job_set *set, size_t first, const char *path)
 {
     char names[256] = "";
@@ -181,7 +174,9 @@ int job_set_add_file(struct job_set *set, const char *path, const struct job_sch
     const char *name = strcmp(path, "-") == 0 ? "stdin" : path;
     RETURN_IF_ERROR(job_set_read_text(path, &text));
     if (!job_set_add(set, buffer_view(&text), context, &error))
-        return print_error(name, &error);
+        return error.place.line
+                   ? print_failure("%s:%zu:%zu: %s", name, error.place.line, error.place.column, error.text)
+                   : print_failure("%s: %s", name, error.text);
     warn_default_zone(set, first, name);
     warn_dst_times(set, first, name);
     return COMMAND_DONE;

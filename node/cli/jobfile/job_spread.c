@@ -38,19 +38,19 @@ bool job_spread_read(struct job_reading *reading, const struct job_file_node *no
                                 "`%.40s`: expected one, all, a number of nodes N, or shards N; N is 1 to %d",
                                 node->text, SPREAD_COUNT_MAX);
     if (count > 1)
-        reading->definition->parts =
+        reading->definition->fanout =
             (struct spread){.kind = is_sharded ? SPREAD_SHARDS : SPREAD_NODES, .count = count};
     return true;
 }
 
 bool job_spread_read_batch(struct job_reading *reading, const struct job_file_node *node)
 {
-    struct spread *parts = &reading->definition->parts;
+    struct spread *spread = &reading->definition->fanout;
     if (!job_value_is(&reading->value, node, JOB_FILE_SCALAR, "a batch like 2 or 25%"))
         return false;
-    if (!parse(node->text, "%", 100, &parts->batch_percent))
-        (void)parse(node->text, "", SPREAD_COUNT_MAX, &parts->batch_count);
-    return parts->batch_count || parts->batch_percent ||
+    if (!parse(node->text, "%", 100, &spread->batch_percent))
+        (void)parse(node->text, "", SPREAD_COUNT_MAX, &spread->batch_count);
+    return spread->batch_count || spread->batch_percent ||
            job_reading_fail(reading, node, "`%.40s`: a batch is 1 to %d nodes, or 1%% to 100%% of them",
                             node->text, SPREAD_COUNT_MAX);
 }
@@ -60,12 +60,12 @@ bool job_spread_check_rolling(struct job_reading *reading, const struct job_file
     struct definition *definition = reading->definition;
     if (reading->has_spread && definition->spread != DEFINITION_SPREAD_ALL)
         return job_reading_fail(reading, node, "a rollout covers all matching nodes; leave out `spread`");
-    if (definition->parts.wait_ms >= DEFINITION_WAIT_LIMIT_MS_MAX)
+    if (definition->fanout.wait_ms >= DEFINITION_WAIT_LIMIT_MS_MAX)
         return job_reading_fail(reading, job_file_find(node, "wait"),
                                 "a rollout must finish within 23h; use a shorter wait between batches");
     definition->spread = DEFINITION_SPREAD_ONE;
-    definition->parts.kind = SPREAD_ROLLING;
-    definition->parts.batch_count += !job_file_find(node, "batch");
+    definition->fanout.kind = SPREAD_ROLLING;
+    definition->fanout.batch_count += !job_file_find(node, "batch");
     return true;
 }
 
@@ -74,7 +74,7 @@ static const char *check_retry_on(const struct definition *definition)
     if (!definition->retry_times)
         return "`retry_on: other` has no effect without retries; add `retry`";
     if (definition->node[0] || definition->spread == DEFINITION_SPREAD_ALL ||
-        definition->parts.kind == SPREAD_ROLLING)
+        definition->fanout.kind == SPREAD_ROLLING)
         return "`retry_on: other` conflicts with `node`, `spread: all` and `rolling`, which tie a run to its "
                "node";
     return NULL;
@@ -83,7 +83,7 @@ static const char *check_retry_on(const struct definition *definition)
 static const char *check_node_names(const struct definition *definition)
 {
     bool has_choice = !definition->node[0] && definition->spread != DEFINITION_SPREAD_ALL &&
-                      definition->parts.kind != SPREAD_ROLLING;
+                      definition->fanout.kind != SPREAD_ROLLING;
     if (definition->node[0] && !definition_allows_name(definition, definition->node))
         return "`node` names a node that `not_node` rules out; remove one of them";
     if (definition->prefer[0] && !has_choice)
@@ -95,7 +95,7 @@ static const char *check_node_names(const struct definition *definition)
 
 const char *job_spread_find_conflict(const struct definition *definition)
 {
-    enum spread_kind kind = definition->parts.kind;
+    enum spread_kind kind = definition->fanout.kind;
     if (check_node_names(definition))
         return check_node_names(definition);
     if (kind && kind != SPREAD_SHARDS && definition->node[0])
@@ -112,52 +112,52 @@ const char *job_spread_find_conflict(const struct definition *definition)
 
 // ---- printing ----
 
-static struct print_text describe_batch(const struct spread *parts)
+static struct print_text describe_batch(const struct spread *spread)
 {
-    return parts->batch_percent ? print_format("%u%%", (unsigned)parts->batch_percent)
-                                : print_format("%u", (unsigned)MAX_OF(parts->batch_count, 1U));
+    return spread->batch_percent ? print_format("%u%%", (unsigned)spread->batch_percent)
+                                 : print_format("%u", (unsigned)MAX_OF(spread->batch_count, 1U));
 }
 
 void job_spread_print(struct buffer *out, const void *record)
 {
     const struct definition *definition = record;
-    if (definition->parts.kind || definition->spread != DEFINITION_SPREAD_ONE)
+    if (definition->fanout.kind || definition->spread != DEFINITION_SPREAD_ONE)
         buffer_add_text(out, job_text_spread(definition).text);
 }
 
 void job_spread_print_batch(struct buffer *out, const void *record)
 {
-    const struct spread *parts = &((const struct definition *)record)->parts;
-    if (parts->kind == SPREAD_ROLLING)
-        buffer_add_text(out, describe_batch(parts).text);
+    const struct spread *spread = &((const struct definition *)record)->fanout;
+    if (spread->kind == SPREAD_ROLLING)
+        buffer_add_text(out, describe_batch(spread).text);
 }
 
-static void explain_rolling(const struct spread *parts, struct phrase *phrase)
+static void explain_rolling(const struct spread *spread, struct phrase *phrase)
 {
     char wait[DURATION_TEXT_SIZE];
-    duration_print(parts->wait_ms, wait);
+    duration_print(spread->wait_ms, wait);
     phrase_add(phrase, "on all nodes: ");
-    if (parts->canary_count)
-        phrase_add(phrase, "%u first, then ", (unsigned)parts->canary_count);
-    phrase_add(phrase, "%s at a time", describe_batch(parts).text);
-    if (parts->wait_ms)
+    if (spread->canary_count)
+        phrase_add(phrase, "%u first, then ", (unsigned)spread->canary_count);
+    phrase_add(phrase, "%s at a time", describe_batch(spread).text);
+    if (spread->wait_ms)
         phrase_add(phrase, ", %s apart", wait);
-    if (parts->failed_percent)
-        phrase_add(phrase, "; stops when %sover %u%% fail", parts->canary_count ? "a canary or " : "",
-                   (unsigned)parts->failed_percent);
+    if (spread->failed_percent)
+        phrase_add(phrase, "; stops when %sover %u%% fail", spread->canary_count ? "a canary or " : "",
+                   (unsigned)spread->failed_percent);
     else
         phrase_add(phrase, "; stops when one fails");
 }
 
-void job_spread_explain(const struct spread *parts, char ret_text[JOB_SPREAD_TEXT_SIZE])
+void job_spread_explain(const struct spread *spread, char ret_text[JOB_SPREAD_TEXT_SIZE])
 {
     struct phrase phrase;
-    unsigned count = parts->count;
+    unsigned count = spread->count;
     phrase_init(&phrase, ret_text, JOB_SPREAD_TEXT_SIZE);
-    if (parts->kind == SPREAD_ROLLING)
-        explain_rolling(parts, &phrase);
-    else if (parts->kind)
+    if (spread->kind == SPREAD_ROLLING)
+        explain_rolling(spread, &phrase);
+    else if (spread->kind)
         phrase_add(&phrase, "%s %u %s, with KATYDID_SHARD 0 to %u; ok when all are",
-                   parts->kind == SPREAD_SHARDS ? "in" : "on", count,
-                   parts->kind == SPREAD_SHARDS ? "shards" : "nodes", count - 1);
+                   spread->kind == SPREAD_SHARDS ? "in" : "on", count,
+                   spread->kind == SPREAD_SHARDS ? "shards" : "nodes", count - 1);
 }

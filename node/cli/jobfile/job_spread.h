@@ -24,6 +24,6 @@ const char *job_spread_find_conflict(const struct definition *definition);
 enum { JOB_SPREAD_TEXT_SIZE = 256 };
 
 // Describes the fan-out in plain words. The text is empty if the job has no fan-out.
-void job_spread_explain(const struct spread *parts, char ret_text[JOB_SPREAD_TEXT_SIZE]);
+void job_spread_explain(const struct spread *spread, char ret_text[JOB_SPREAD_TEXT_SIZE]);
 
 #endif

@@ -46,11 +46,11 @@ int job_time_open_zone(const struct command_line *line, const struct definition 
 
 enum fit { // how a cron trigger treats a local time at a DST change
     FIT_NONE,
-    FIT_MOVED,  // skipped time: due right after the change instead
-    FIT_GONE,   // skipped time: matches, but has no replacement
-    FIT_FIRST,  // repeated time: due the first time
-    FIT_SECOND, // repeated time: due the second time
-    FIT_BOTH,   // repeated time: due both times
+    FIT_MOVED,   // skipped time: due right after the change instead
+    FIT_DROPPED, // skipped time: matches, but has no replacement
+    FIT_FIRST,   // repeated time: due the first time
+    FIT_SECOND,  // repeated time: due the second time
+    FIT_BOTH,    // repeated time: due both times
 };
 
 static enum fit fit_of_gap(const struct trigger *trigger, const struct trigger *on_wall,
@@ -60,7 +60,7 @@ static enum fit fit_of_gap(const struct trigger *trigger, const struct trigger *
         return FIT_NONE;
     return trigger_is_due(trigger, time->ms) && trigger_dst_note(trigger, time->ms).kind == DST_NOTE_MOVED
                ? FIT_MOVED
-               : FIT_GONE;
+               : FIT_DROPPED;
 }
 
 static enum fit fit_of_overlap(const struct trigger *trigger, int64_t first_ms, int64_t second_ms)
@@ -97,7 +97,7 @@ static const char *describe(const struct definition *definition, const struct zo
     switch (find_fit(definition, zone, time)) {
     case FIT_MOVED:
         return "it is due right after the jump (gap: run-after)";
-    case FIT_GONE:
+    case FIT_DROPPED:
         return definition->gap == DEFINITION_GAP_SKIP ? "nothing is due instead (gap: skip)"
                                                       : "it is due every elapsed hour, so no run is skipped";
     case FIT_FIRST:

@@ -9,16 +9,17 @@
 #include "node/calendar/shorthand.h"
 #include "node/calendar/text/wall_time.h"
 #include "node/calendar/trigger_error.h"
-#include "node/cli/import/import_text.h"
 #include "node/cli/jobfile/job_field.h"
 #include "node/cli/jobfile/preview.h"
 #include "node/cli/jobfile/yaml_writer.h"
 #include "node/cli/nearest.h"
+#include "node/cli/output/arena_text.h"
 
 enum {
     SIGNING_MS = 30 * 1000, // the longest expected time between reading a job and signing it
     PHASE_SPAN_MS = 60 * 1000,
-    PHASE_STEP_MS = 10, // jobs due in the same step share a wake-up, which is a fifth of a run's cost
+    // Phases are rounded to this step so that jobs share timer wake-ups, each a fifth of a run's cost.
+    PHASE_STEP_MS = 10,
     TIME_OF_DAY_SIZE_MAX = 80,
 };
 
@@ -91,7 +92,7 @@ bool job_trigger_read_cron(struct job_reading *reading, const struct job_file_no
     const char *meant = text[0] == '@' ? NULL : nearest_find(text, SHORTHANDS, COUNT_OF(SHORTHANDS));
     if (meant)
         return job_reading_fail(reading, node, "`%s`: did you mean @%s?", text, meant);
-    text = arena_text(reading->value.arena, bytes_of(text, ascii_trimmed_size(text))); // strip final \n
+    text = arena_text(reading->value.arena, bytes_of(text, ascii_trimmed_size(text))); // strip trailing space
     switch (shorthand_read(text, &trigger->period_ms, &error)) {
     case SHORTHAND_EVERY:
         trigger->kind = DEFINITION_EVERY;
@@ -113,9 +114,9 @@ bool job_trigger_read_cron(struct job_reading *reading, const struct job_file_no
 static bool set_time_of_day(struct job_reading *reading, int64_t second, const char *days)
 {
     struct arena *arena = reading->value.arena;
-    const char *seconds = second % 60 ? import_text_format(arena, "%d ", (int)(second % 60)) : "";
-    reading->trigger->expression = import_text_format(arena, "%s%d %d * * %s", seconds,
-                                                      (int)(second / 60 % 60), (int)(second / 3600), days);
+    const char *seconds = second % 60 ? arena_text_format(arena, "%d ", (int)(second % 60)) : "";
+    reading->trigger->expression = arena_text_format(arena, "%s%d %d * * %s", seconds,
+                                                     (int)(second / 60 % 60), (int)(second / 3600), days);
     reading->job->needs_zone = true;
     return true;
 }

@@ -254,16 +254,16 @@ bool job_value_variables(const struct job_value *reader, const struct job_file_n
 }
 
 bool job_value_check_keys(const struct job_value *reader, const struct job_file_node *map,
-                          const char *const *known, size_t count)
+                          const char *const *names, size_t count)
 {
     for (size_t i = 0; map->kind == JOB_FILE_MAP && i < map->count; i++) {
         const char *key = map->entries[i].key;
-        bool is_known = false;
-        for (size_t k = 0; k < count && !is_known; k++)
-            is_known = known[k][0] == key[0] && strcmp(known[k], key) == 0;
-        if (is_known)
+        bool is_valid = false;
+        for (size_t k = 0; k < count && !is_valid; k++)
+            is_valid = names[k][0] == key[0] && strcmp(names[k], key) == 0;
+        if (is_valid)
             continue;
-        const char *near = nearest_find(key, known, count);
+        const char *near = nearest_find(key, names, count);
         if (near)
             return job_file_fail(reader->error, map->entries[i].place,
                                  "unknown key `%.60s`; did you mean `%s`?", key, near);

@@ -44,10 +44,10 @@ bool job_value_variables(const struct job_value *reader, const struct job_file_n
 // Records a parse error for the text of `node`, at the column that `error` gives. Always returns false.
 bool job_value_fail(const struct job_value *reader, const struct job_file_node *node,
                     const struct trigger_error *error);
-// Fails if `map` has a key that is not in `known`, and suggests the closest known key. A node that is not a
+// Fails if `map` has a key that is not in `names`, and suggests the closest known key. A node that is not a
 // map passes.
 bool job_value_check_keys(const struct job_value *reader, const struct job_file_node *map,
-                          const char *const *known, size_t count) WARN_UNUSED;
+                          const char *const *names, size_t count) WARN_UNUSED;
 bool job_value_is(const struct job_value *reader, const struct job_file_node *node, enum job_file_kind kind,
                   const char *what) WARN_UNUSED;
 

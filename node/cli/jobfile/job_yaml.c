@@ -1,7 +1,5 @@
 #include "node/cli/jobfile/job_yaml.h"
 
-#include <stdio.h>
-
 #include "node/calendar/due.h"
 #include "node/cli/jobfile/job_keys.h"
 #include "node/cli/jobfile/job_trigger.h"
@@ -96,11 +94,4 @@ void job_yaml_print_brief(const struct definition *definition, const char *name,
             triggers[i].anchor_ms = JOB_TRIGGER_NO_ANCHOR;
     }
     job_yaml_print(&brief, name, out);
-}
-
-void job_yaml_print_file(struct bytes jobs, bool has_jobs)
-{
-    printf("katydid: 1\njobs:%s\n", has_jobs ? "" : " {}");
-    if (jobs.size)
-        fwrite(jobs.data, 1, jobs.size, stdout);
 }

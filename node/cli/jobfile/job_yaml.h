@@ -11,7 +11,5 @@ void job_yaml_print(const struct definition *definition, const char *name, struc
 // Like job_yaml_print for a signed job, but omits automatically chosen `every` anchors. Applying the output
 // keeps the anchors of an existing job; a new job gets new ones.
 void job_yaml_print_brief(const struct definition *definition, const char *name, struct buffer *out);
-// Writes a complete job file to stdout. `jobs` is the output of the functions above.
-void job_yaml_print_file(struct bytes jobs, bool has_jobs);
 
 #endif

@@ -42,12 +42,12 @@ int preview_open_cron(const char *expression, const char *zone, struct preview *
 int preview_open_definition(const struct definition *definition, const char *zone, struct preview *ret,
                             struct preview_error *ret_error)
 {
-    struct definition begun = *definition;
+    struct definition copy = *definition;
     char why[ZONE_FILE_WHY_SIZE];
     *ret = (struct preview){0};
     *ret_error = (struct preview_error){0};
-    if (begun.due_count && !begun.since) // not signed yet, so count due times from now
-        begun.since = stamp_of_wall_ms(clock_wall_ms());
+    if (copy.due_count && !copy.since) // not signed yet, so count due times from now
+        copy.since = stamp_of_wall_ms(clock_wall_ms());
     if (!zone_file_open_typed(zone ? zone : definition->zone, &ret->zone, why)) {
         (void)trigger_error_set(&ret_error->error, 0, "%s", why);
         return PREVIEW_BAD_ZONE;
@@ -56,7 +56,7 @@ int preview_open_definition(const struct definition *definition, const char *zon
     for (size_t i = 0; i < definition->trigger_count; i++) {
         struct due *due;
         ret_error->index = i;
-        int opened = due_open(&begun, i, ret->zone.zone, &due, &ret_error->error);
+        int opened = due_open(&copy, i, ret->zone.zone, &due, &ret_error->error);
         if (opened == DUE_REFUSED) {
             preview_close(ret);
             return PREVIEW_BAD_TRIGGER;
@@ -137,20 +137,19 @@ const char *preview_why_never(const struct preview *preview, const struct defini
         return "the time of `not_after` has passed";
     if (preview->due_count < definition->trigger_count) // an event may still trigger the job
         return NULL;
-    if (definition->not_after_ms && !preview_next(preview, now_ms, &due_ms))
-        return "there is no due time before `not_after`";
     if (!preview_next(preview, now_ms, &due_ms))
-        return "all of its scheduled times have passed";
+        return definition->not_after_ms ? "there is no due time before `not_after`"
+                                        : "all of its scheduled times have passed";
     if (next_outside(preview, now_ms, &due_ms, &until_ms))
         return NULL;
-    snprintf(buffer, PREVIEW_WHY_SIZE, "every due time is in a blackout");
+    if (until_ms == INT64_MAX)
+        return "every due time is in a blackout";
     instant_print(until_ms, until);
-    if (until_ms != INT64_MAX)
-        snprintf(buffer + strlen(buffer), PREVIEW_WHY_SIZE - strlen(buffer), " (checked until %.10s)", until);
+    snprintf(buffer, PREVIEW_WHY_SIZE, "every due time is in a blackout (checked until %.10s)", until);
     return buffer;
 }
 
-struct print_text preview_mark(const struct preview *preview, const struct zone *shown, int64_t due_ms,
+struct print_text preview_mark(const struct preview *preview, const struct zone *zone, int64_t due_ms,
                                int64_t now_ms)
 {
     int64_t end_ms = preview_blackout_end_ms(preview, due_ms), later_ms;
@@ -158,7 +157,7 @@ struct print_text preview_mark(const struct preview *preview, const struct zone 
         return (struct print_text){""};
     return print_format("(blackout until %s%s)",
                         due_is_blacked_out(preview->dues[0], end_ms, &later_ms) ? "at least " : "",
-                        local_time_short(shown, end_ms, now_ms).text);
+                        local_time_short(zone, end_ms, now_ms).text);
 }
 
 void preview_print(const struct preview *preview, const char *title, int64_t due_ms, int64_t now_ms)
@@ -169,13 +168,13 @@ void preview_print(const struct preview *preview, const char *title, int64_t due
                mark.text[0] ? "  " : "", mark.text);
 }
 
-struct print_text preview_outside(const struct preview *preview, const struct zone *shown, int64_t last_ms)
+struct print_text preview_outside(const struct preview *preview, const struct zone *zone, int64_t last_ms)
 {
     int64_t due_ms, until_ms;
     if (next_outside(preview, last_ms, &due_ms, &until_ms))
-        return print_format("first outside a blackout: %s", local_time_long(shown, due_ms).text);
+        return print_format("first outside a blackout: %s", local_time_long(zone, due_ms).text);
     if (until_ms == INT64_MAX)
         return print_format("first outside a blackout: never");
     return print_format("first outside a blackout: none found until %s",
-                        local_time_long(shown, until_ms).text);
+                        local_time_long(zone, until_ms).text);
 }

@@ -50,12 +50,12 @@ const char *preview_why_never(const struct preview *preview, const struct defini
                               int64_t now_ms, char buffer[PREVIEW_WHY_SIZE]);
 
 // Returns a label such as "(blackout until Sun 18:00)" for a due time in a blackout, or else an empty text.
-struct print_text preview_mark(const struct preview *preview, const struct zone *shown, int64_t due_ms,
+struct print_text preview_mark(const struct preview *preview, const struct zone *zone, int64_t due_ms,
                                int64_t now_ms);
 // Prints `title` and a due time in the job's zone, with the relative time and any blackout label.
 void preview_print(const struct preview *preview, const char *title, int64_t due_ms, int64_t now_ms);
 // Returns a line such as "first outside a blackout: Sun 2026-11-22 18:00:00 CET". Used when all due times
 // shown, up to last_ms, were in blackouts.
-struct print_text preview_outside(const struct preview *preview, const struct zone *shown, int64_t last_ms);
+struct print_text preview_outside(const struct preview *preview, const struct zone *zone, int64_t last_ms);
 
 #endif

@@ -60,11 +60,11 @@ static int unset(const struct command_line *line, const char *typed, struct job_
         of.key = "cron";
     if (strcmp(of.key, "event") == 0 && of.subkey && !find_entry(job, "event"))
         of.key = "file"; // event and file triggers share options
-    const char *part = dot ? dot + 1 : of.subkey;
+    const char *subkey = dot ? dot + 1 : of.subkey;
     struct job_file_entry *entry = find_entry(job, of.key);
-    if (!entry || (part && !remove_key(entry->value, part)))
+    if (!entry || (subkey && !remove_key(entry->value, subkey)))
         print_notice("--unset %.60s: the job does not have this setting", typed);
-    else if (!part || !entry->value->count)
+    else if (!subkey || !entry->value->count)
         remove_key(job, of.key);
     return COMMAND_DONE;
 }

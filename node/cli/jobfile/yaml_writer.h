@@ -8,14 +8,14 @@
 
 // Appends a string, quoted if YAML or a reader could mistake it for something else.
 void yaml_writer_value(struct buffer *out, const char *text);
-void yaml_writer_text(struct buffer *out, const char *text); // the same, but nothing for NULL or ""
+void yaml_writer_text(struct buffer *out, const char *text); // appends nothing for NULL or ""
 // Like yaml_writer_text, but several lines become a literal block, indented for a key of a job.
 void yaml_writer_lines(struct buffer *out, const char *text);
 void yaml_writer_comment(struct buffer *out, const char *text); // replaces unsafe characters with ?
 void yaml_writer_duration(struct buffer *out, uint64_t ms);
 void yaml_writer_instant(struct buffer *out, int64_t at_ms);
-void yaml_writer_values(struct buffer *out, const char *const *texts, size_t count); // "[a, b]"
-void yaml_writer_labels(struct buffer *out, const struct labels *labels);            // "{a: b}"
+void yaml_writer_values(struct buffer *out, const char *const *texts, size_t count); // appends "[a, b]"
+void yaml_writer_labels(struct buffer *out, const struct labels *labels);            // appends "{a: b}"
 // Appends a block map, each pair on a new line, indented for a key of a job.
 void yaml_writer_pairs(struct buffer *out, const struct definition_pair *pairs, size_t count);
 

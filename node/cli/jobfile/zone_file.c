@@ -8,7 +8,7 @@
 #include <unistd.h>
 
 #include "node/calendar/zone_link.h"
-#include "node/cli/import/import_text.h"
+#include "node/cli/output/arena_text.h"
 #include "node/os/file.h"
 #include "node/os/zone_source.h"
 #include "proto/base/limits.h"
@@ -18,20 +18,20 @@
 // Suggests a zone for a misspelled name, comparing it with the full names or the cities in zone.tab.
 static struct typo_hint suggest_zone(const char *name)
 {
-    struct typo whole = {.typed = name}, city = {.typed = name};
+    struct typo full = {.typed = name}, city = {.typed = name};
     char line[512], zone[TYPO_WORD_SIZE_MAX + 1];
     FILE *table = fopen(ZONE_SOURCE_FOLDER "/zone.tab", "re");
     while (table && fgets(line, sizeof line, table)) {
         if (line[0] == '#' || sscanf(line, "%*s %*s %40s", zone) != 1 || !strchr(zone, '/'))
             continue;
         const struct typo before = city;
-        typo_offer(strchr(name, '/') ? &whole : &city, strchr(name, '/') ? zone : strrchr(zone, '/') + 1);
+        typo_offer(strchr(name, '/') ? &full : &city, strchr(name, '/') ? zone : strrchr(zone, '/') + 1);
         if (strcmp(before.meant, city.meant) != 0)
-            memcpy(whole.meant, zone, sizeof zone);
+            memcpy(full.meant, zone, sizeof zone);
     }
     if (table)
         fclose(table);
-    return typo_hint(&whole, "see " ZONE_SOURCE_FOLDER " or write UTC");
+    return typo_hint(&full, "see " ZONE_SOURCE_FOLDER " or write UTC");
 }
 
 static bool refuse(const char *name, int error, int outcome, char ret_why[ZONE_FILE_WHY_SIZE])
@@ -56,7 +56,7 @@ struct cached {
     struct cached *next;
     struct zone_file file;
 };
-static struct cached *cached_zones; // cache; kept until the process exits
+static struct cached *cached_zones; // loaded zones, kept until the process exits
 
 static const struct cached *find(const char *name)
 {
@@ -113,7 +113,7 @@ static bool find_original(const char *list, struct bytes copy, char out[ZONE_FIL
 {
     CLEANUP(buffer_deinit) struct buffer text = {0};
     bool is_found = false;
-    for (char *rest = import_text_load(list, &text), *word; !is_found && (word = strsep(&rest, " \t\n"));)
+    for (char *rest = arena_text_load(list, &text), *word; !is_found && (word = strsep(&rest, " \t\n"));)
         if ((is_found = strchr(word, '/') && is_original(word, copy)))
             snprintf(out, ZONE_FILE_NAME_SIZE, "%s", word);
     return is_found;

@@ -14,7 +14,7 @@ enum {
 };
 
 struct zone_file {
-    char name[ZONE_FILE_NAME_SIZE]; // "Europe/Berlin"
+    char name[ZONE_FILE_NAME_SIZE]; // zone name, like "Europe/Berlin"
     const struct zone *zone;        // valid until the process exits
 };
 

@@ -32,13 +32,12 @@ static void wipe(struct buffer *buffer)
 
 static int load_passphrase(const char *path, char **ret_passphrase)
 {
-    struct buffer text = {0};
+    CLEANUP(wipe) struct buffer text = {0};
     int error = file_load(path, PASSPHRASE_SIZE_MAX, &text);
     buffer_add_u8(&text, 0);
     text.data[strcspn((const char *)text.data, "\r\n")] = 0;
     if (!error)
         *ret_passphrase = base_copy_text((const char *)text.data);
-    wipe(&text);
     return error ? print_failure("--passphrase-file %s: %s", path, strerror(-error)) : COMMAND_DONE;
 }
 
@@ -73,21 +72,19 @@ int archive_begin(struct archive_writer *writer, FILE *file, const char *passphr
 static void write_item(struct archive_writer *writer, struct bytes plain, uint8_t tag)
 {
     size_t size = plain.size + SEAL_SIZE;
-    uint8_t *sealed = base_alloc(4 + size, 1);
+    AUTO_FREE uint8_t *sealed = base_alloc(4 + size, 1);
     bytes_store(size, sealed, 4);
     crypto_secretstream_xchacha20poly1305_push(&writer->stream, sealed + 4, NULL, plain.data, plain.size,
                                                NULL, 0, tag);
     fwrite(sealed, 1, 4 + size, writer->file);
-    free(sealed);
 }
 
 void archive_add(struct archive_writer *writer, enum archive_kind kind, struct bytes item)
 {
-    struct buffer plain = {0};
+    CLEANUP(wipe) struct buffer plain = {0};
     buffer_add_u8(&plain, (uint8_t)kind);
     buffer_add(&plain, item.data, item.size);
     write_item(writer, buffer_view(&plain), 0);
-    wipe(&plain);
 }
 
 void archive_end(struct archive_writer *writer)

@@ -66,22 +66,17 @@ static int check_private(const char *path, const struct stat *status, const char
     return COMMAND_DONE;
 }
 
-static int check_directory(const char *directory)
-{
-    struct stat status;
-    if (stat(directory, &status))
-        return print_failure("%s: %s", directory, strerror(errno));
-    return check_private(directory, &status, "700");
-}
-
 int keystore_prepare(const char *directory)
 {
+    struct stat status;
     int error = file_make_parents(directory, 0700);
     if (!error && mkdir(directory, 0700) && errno != EEXIST)
         error = -errno;
     if (error)
         return print_failure("%s: %s; choose another directory with --keys", directory, strerror(-error));
-    return check_directory(directory);
+    if (stat(directory, &status))
+        return print_failure("%s: %s", directory, strerror(errno));
+    return check_private(directory, &status, "700");
 }
 
 int keystore_create(const char *directory)
@@ -188,11 +183,9 @@ static int open_seed(const char *path, const char *text, struct keystore_key *ke
     if (!find_hex(text, "sealed", sealed, sizeof sealed))
         return print_failure("%s: not a key file of this version", path);
     RETURN_IF_ERROR(passphrase_ask("the key", false, &passphrase));
-    int status = COMMAND_DONE;
-    if (!passphrase_open(passphrase, sealed, key->seed))
-        status = print_failure("%s: wrong passphrase", path);
+    bool is_open = passphrase_open(passphrase, sealed, key->seed);
     passphrase_wipe(passphrase);
-    return status;
+    return is_open ? COMMAND_DONE : print_failure("%s: wrong passphrase", path);
 }
 
 static bool parse_key(const char *text, struct keystore_key *key)

@@ -36,8 +36,8 @@ static void restore_echo(void)
         sigaction(SIGNALS[i], &saved.actions[i], NULL);
 }
 
-// Restores terminal echo before the signal ends the process. A shell would do this for its own child, but not
-// for a child of `katydid web`.
+// Restores terminal echo before a signal ends the process. A shell would restore it after its own child, but
+// not after a command that `katydid web` started.
 static void on_signal(int number)
 {
     restore_echo();
@@ -68,18 +68,18 @@ static bool prompt(const char *question, char **ret_answer)
         return false;
     }
     char answer[PASSPHRASE_SIZE_MAX + 1];
-    bool is_asked = dprintf(terminal, "%s", question) > 0;
-    ssize_t part =
-        is_asked ? read(terminal, answer, sizeof answer - 1) : -1; // a terminal read returns one line
+    bool is_prompted = dprintf(terminal, "%s", question) > 0;
+    ssize_t size =
+        is_prompted ? read(terminal, answer, sizeof answer - 1) : -1; // a terminal read returns one line
     restore_echo();
     dprintf(terminal, "\n");
     close(terminal);
-    answer[MAX_OF(part, (ssize_t)0)] = '\0';
+    answer[MAX_OF(size, (ssize_t)0)] = '\0';
     answer[strcspn(answer, "\n")] = '\0';
-    if (part > 0)
+    if (size > 0)
         *ret_answer = base_copy_text(answer);
     sodium_memzero(answer, sizeof answer);
-    return part > 0;
+    return size > 0;
 }
 
 int passphrase_ask(const char *what, bool is_new, char **ret_passphrase)
@@ -141,9 +141,8 @@ bool passphrase_open(const char *passphrase, const uint8_t sealed[PASSPHRASE_SEA
     uint8_t key[32];
     struct reader reader = reader_of(bytes_of(sealed, PASSPHRASE_SEALED_SIZE));
     uint32_t operations = reader_u32(&reader), memory_kib = reader_u32(&reader);
-    if (operations == 0 || operations > OPERATIONS_MAX || memory_kib < 8 || memory_kib > MEMORY_KIB_MAX)
-        return false;
-    if (!derive(passphrase, sealed + 8, operations, memory_kib, key))
+    if (operations == 0 || operations > OPERATIONS_MAX || memory_kib < 8 || memory_kib > MEMORY_KIB_MAX ||
+        !derive(passphrase, sealed + 8, operations, memory_kib, key))
         return false;
     bool is_open = crypto_aead_xchacha20poly1305_ietf_decrypt(ret_seed, NULL, NULL, sealed + HEAD, 32 + 16,
                                                               sealed, HEAD, sealed + 8 + 16, key) == 0;

@@ -15,7 +15,7 @@
 enum {
     TAIL_SIZE = 16 * 1024,
     ROW_COUNT = 100, // number of history rows to fetch
-    CLAIM_MS = 2000, // clock tolerance for runs that are listed by claim time, not due time
+    CLAIM_MS = 2000, // time tolerance for matching event-triggered runs, which are listed by claim time
 };
 
 void alert_message_deinit(struct alert_message *message)
@@ -113,12 +113,12 @@ static void add_tail(struct client *client, const struct run_id *run, struct ale
 struct findings {
     struct arena arena; // holds the strings of this struct
     char job[NAME_JOB_SIZE];
-    const char *problem;     // why the job cannot run, or ""
-    struct control_run bad;  // the run that the alert is about; status is LEDGER_OPEN if not found
-    struct control_run part; // the first failed task of `bad`, if that is a fan-out run
-    struct control_run good; // the newest successful run
-    uint64_t in_a_row;       // consecutive failures up to `bad`, within the fetched rows
-    bool is_count_exact;     // true if `in_a_row` is exact rather than a lower bound
+    const char *problem;        // why the job cannot run, or ""
+    struct control_run failed;  // the run that the alert is about; status is LEDGER_OPEN if not found
+    struct control_run task;    // the first failed task of `failed`, if that is a fan-out run
+    struct control_run success; // the newest successful run
+    uint64_t failures;          // consecutive failures up to `failed`, within the fetched rows
+    bool is_count_exact;        // true if `failures` is exact rather than a lower bound
 };
 
 static struct control_run copy_row(struct findings *found, const struct control_run *row)
@@ -126,18 +126,18 @@ static struct control_run copy_row(struct findings *found, const struct control_
     struct control_run kept = *row;
     kept.node = arena_text(&found->arena, bytes_of_text(row->node));
     kept.reason = arena_text(&found->arena, bytes_of_text(row->reason));
-    kept.part_text = arena_text(&found->arena, bytes_of_text(row->part_text));
+    kept.task_text = arena_text(&found->arena, bytes_of_text(row->task_text));
     kept.job = kept.owner = kept.trigger_text = "";
     return kept;
 }
 
-static int find_job(struct client *client, const struct alert *news, struct findings *found)
+static int find_job(struct client *client, const struct alert *alert, struct findings *found)
 {
     struct control_reply reply;
     client_send(client, &(struct control_request){.kind = CONTROL_JOBS, .local = true});
     while (client_next(client, CONTROL_REPLY_JOB, &reply)) {
         const struct node_id subject = alert_subject(reply.is.job.job, reply.is.job.incarnation);
-        if (!node_id_equal(&subject, &news->subject))
+        if (!node_id_equal(&subject, &alert->subject))
             continue;
         snprintf(found->job, sizeof found->job, "%s", reply.is.job.job);
         found->problem = arena_text(&found->arena, bytes_of_text(reply.is.job.problem));
@@ -147,27 +147,27 @@ static int find_job(struct client *client, const struct alert *news, struct find
 
 static bool has_failed(const struct control_run *row)
 {
-    return jobs_is_failure(&(struct jobs_last){row->due_ms, row->status});
+    return jobs_is_failure(&(struct job_last){row->due_ms, row->status});
 }
 
 // Updates `found` with one history row; rows arrive newest first. Returns true if this is the run that the
 // alert is about.
-static bool scan_row(struct findings *found, const struct alert *news, const struct control_run *row)
+static bool scan_row(struct findings *found, const struct alert *alert, const struct control_run *row)
 {
-    bool is_match = !found->bad.status && row->status == news->status &&
-                    row->due_ms <= news->bad_ms + CLAIM_MS * !hash_is_zero(&row->cause);
+    bool is_match = !found->failed.status && row->status == alert->status &&
+                    row->due_ms <= alert->bad_ms + CLAIM_MS * !hash_is_zero(&row->cause);
     if (is_match)
-        found->bad = copy_row(found, row);
-    if (row->status == LEDGER_OK && !found->good.status)
-        found->good = copy_row(found, row);
-    found->is_count_exact |= found->bad.status && row->status == LEDGER_OK;
-    if (found->bad.status && !found->is_count_exact && has_failed(row))
-        found->in_a_row += MAX_OF(row->count, UINT64_C(1));
+        found->failed = copy_row(found, row);
+    if (row->status == LEDGER_OK && !found->success.status)
+        found->success = copy_row(found, row);
+    found->is_count_exact |= found->failed.status && row->status == LEDGER_OK;
+    if (found->failed.status && !found->is_count_exact && has_failed(row))
+        found->failures += MAX_OF(row->count, UINT64_C(1));
     return is_match;
 }
 
 // Fetches the job's recent history. Errors are ignored, because the alert is sent even without these details.
-static void find_rows(struct client *client, const struct alert *news, struct findings *found)
+static void find_rows(struct client *client, const struct alert *alert, struct findings *found)
 {
     struct control_reply reply;
     size_t count = 0;
@@ -176,88 +176,88 @@ static void find_rows(struct client *client, const struct alert *news, struct fi
                 &(struct control_request){.kind = CONTROL_RUNS, .job = found->job, .limit = ROW_COUNT});
     while (client_next(client, CONTROL_REPLY_RUN, &reply)) {
         const struct control_run *row = &reply.is.run;
-        count += !row->is_part;
-        if (!row->is_part)
-            is_match = scan_row(found, news, row);
-        else if (is_match && !found->part.status && has_failed(row))
-            found->part = copy_row(found, row);
+        count += !row->is_task;
+        if (!row->is_task)
+            is_match = scan_row(found, alert, row);
+        else if (is_match && !found->task.status && has_failed(row))
+            found->task = copy_row(found, row);
     }
     found->is_count_exact |= count < ROW_COUNT;
 }
 
 static const struct control_run *failed_row(const struct findings *found)
 {
-    return found->part.status ? &found->part : &found->bad;
+    return found->task.status ? &found->task : &found->failed;
 }
 
 // Describes the outcome for the title, like "failed on nas: exit 12".
-static struct print_text describe_end(const struct alert *news, const struct findings *found)
+static struct print_text describe_end(const struct alert *alert, const struct findings *found)
 {
     const struct control_run *row = failed_row(found);
-    bool has_node = row->status && news->status > LEDGER_MISSED && row->node[0],
+    bool has_node = row->status && alert->status > LEDGER_MISSED && row->node[0],
          is_failure = row->status == LEDGER_FAILED;
     struct print_text how = {""};
     if (is_failure && row->signal > 0)
         how = print_format(": signal %d", (int)row->signal);
     else if (is_failure && row->exit_code > 0)
         how = print_format(": exit %d", (int)row->exit_code);
-    return print_format("%s%s%s%s", print_outcome(news->status), has_node ? " on " : "",
+    return print_format("%s%s%s%s", print_outcome(alert->status), has_node ? " on " : "",
                         has_node ? checked_name(row->node) : "", how.text);
 }
 
 // Adds a line like "due Sun 02:30, took 48s, 3 times in a row", followed by the reason for the failure.
-static void add_facts(const struct alert *news, const struct findings *found, struct alert_message *message)
+static void add_facts(const struct alert *alert, const struct findings *found, struct alert_message *message)
 {
-    const struct control_run *bad = &found->bad, *row = failed_row(found);
+    const struct control_run *failed = &found->failed, *row = failed_row(found);
     CLEANUP(buffer_deinit) struct buffer line = {0};
-    buffer_add_format(&line, "%s %s", hash_is_zero(&bad->cause) ? "due" : "started",
-                      time_text(bad->status ? bad->due_ms : news->bad_ms).text);
-    if (bad->count > 1)
-        buffer_add_format(&line, " to %s", time_text(bad->last_due_ms).text);
+    buffer_add_format(&line, "%s %s", hash_is_zero(&failed->cause) ? "due" : "started",
+                      time_text(failed->status ? failed->due_ms : alert->bad_ms).text);
+    if (failed->count > 1)
+        buffer_add_format(&line, " to %s", time_text(failed->last_due_ms).text);
     if (row->started_ms && row->ended_ms > row->started_ms)
         buffer_add_format(&line, ", took %s", print_duration(row->ended_ms - row->started_ms).text);
     if (row->attempt > 1)
         buffer_add_format(&line, ", %u attempts", (unsigned)row->attempt);
-    if (found->in_a_row > 1)
+    if (found->failures > 1)
         buffer_add_format(&line, ", %s%llu times in a row", found->is_count_exact ? "" : "at least ",
-                          (unsigned long long)found->in_a_row);
+                          (unsigned long long)found->failures);
     add_escaped(message, buffer_view(&line));
-    const char *reason = news->status == LEDGER_BLOCKED && found->problem[0] ? found->problem
-                         : row->status                                       ? row->reason
-                                                                             : "";
-    // The title already has the exit code.
+    const char *reason = alert->status == LEDGER_BLOCKED && found->problem[0] ? found->problem
+                         : row->status                                        ? row->reason
+                                                                              : "";
+    // Omit a reason that only repeats the exit code, because the title already shows it.
     bool is_in_title = row->status == LEDGER_FAILED && row->exit_code > 0 &&
                        strcmp(reason, reason_make(REASON_EXIT, row->exit_code, "").packed) == 0;
     if (reason[0] && !is_in_title)
-        add_line(message, "%s%s%s", found->part.status ? row->part_text : "", found->part.status ? ": " : "",
+        add_line(message, "%s%s%s", found->task.status ? row->task_text : "", found->task.status ? ": " : "",
                  reason_text(reason).text);
 }
 
 static void add_last_success(const struct findings *found, struct alert_message *message)
 {
-    const struct control_run *good = &found->good;
-    if (good->status)
-        add_line(message, "ok %s%s%s", time_text(MAX_OF(good->ended_ms, good->last_due_ms)).text,
-                 good->node[0] ? " on " : "", good->node);
+    const struct control_run *success = &found->success;
+    if (success->status)
+        add_line(message, "ok %s%s%s", time_text(MAX_OF(success->ended_ms, success->last_due_ms)).text,
+                 success->node[0] ? " on " : "", success->node);
 }
 
-static void format_job_alert(struct client *client, const struct alert *news, const struct findings *found,
+static void format_job_alert(struct client *client, const struct alert *alert, const struct findings *found,
                              struct alert_message *message)
 {
     const struct control_run *row = failed_row(found);
     const char *name = message->subject;
     const char *channel = definition_channel_name(found->job);
-    if (news->kind == ALERT_RECOVERED) {
+    if (alert->kind == ALERT_RECOVERED) {
         set_title(message, "%s has recovered", name);
         add_last_success(found, message);
         buffer_add_u8(&message->text, '\n');
         add_line(message, "katydid runs %s", name);
         return;
     }
-    set_title(message, "%s%s %s%s", news->kind == ALERT_REMINDER ? "still: " : "", name,
-              describe_end(news, found).text, news->kind == ALERT_TRANSIENT ? ", and has recovered" : "");
-    add_facts(news, found, message);
-    if (found->good.last_due_ms > news->bad_ms)
+    set_title(message, "%s%s %s%s", alert->kind == ALERT_REMINDER ? "still: " : "", name,
+              describe_end(alert, found).text, alert->kind == ALERT_TRANSIENT ? ", and has recovered" : "");
+    add_facts(alert, found, message);
+    if (found->success.last_due_ms > alert->bad_ms)
         add_last_success(found, message);
     if (row->output_bytes)
         add_tail(client, &row->run, message);
@@ -267,17 +267,17 @@ static void format_job_alert(struct client *client, const struct alert *news, co
     else if (row->output_bytes)
         add_line(message, "katydid logs %s", print_hex(&row->run, 4).text);
     else
-        add_line(message, "katydid %s %s", news->status == LEDGER_MISSED ? "runs" : "why", name);
+        add_line(message, "katydid %s %s", alert->status == LEDGER_MISSED ? "runs" : "why", name);
 }
 
-static int write_job_alert(struct client *client, const struct alert *news, struct alert_message *message)
+static int write_job_alert(struct client *client, const struct alert *alert, struct alert_message *message)
 {
     struct findings found = {.arena.ceiling = SIZE_MAX};
-    int status = find_job(client, news, &found);
+    int status = find_job(client, alert, &found);
     if (status == COMMAND_DONE && found.job[0]) {
         snprintf(message->subject, sizeof message->subject, "%s", name_short_job(found.job));
-        find_rows(client, news, &found);
-        format_job_alert(client, news, &found, message);
+        find_rows(client, alert, &found);
+        format_job_alert(client, alert, &found, message);
     }
     arena_deinit(&found.arena);
     return status;
@@ -285,53 +285,51 @@ static int write_job_alert(struct client *client, const struct alert *news, stru
 
 // --- nodes ---
 
-static void format_node_alert(const struct alert *news, struct alert_message *message)
+static void format_node_alert(const struct alert *alert, struct alert_message *message)
 {
     const char *name = message->subject;
-    const struct print_text since = time_text(news->bad_ms),
-                            span = print_duration((news->at_ms - news->bad_ms) / 1000 * 1000);
-    if (news->kind == ALERT_RECOVERED) {
+    const struct print_text since = time_text(alert->bad_ms),
+                            span = print_duration((alert->at_ms - alert->bad_ms) / 1000 * 1000);
+    if (alert->kind == ALERT_RECOVERED) {
         set_title(message, "%s is back", name);
         add_line(message, "it had been offline since %s, for %s", since.text, span.text);
         return;
     }
-    set_title(message, "%s%s is offline", news->kind == ALERT_REMINDER ? "still: " : "", name);
+    set_title(message, "%s%s is offline", alert->kind == ALERT_REMINDER ? "still: " : "", name);
     add_line(message, "it has not responded since %s, for %s", since.text, span.text);
     add_line(message, "to remove it permanently: katydid expel %s", name);
     buffer_add_text(&message->text, "\nkatydid status\n");
 }
 
-static int write_node_alert(struct client *client, const struct alert *news, struct alert_message *message)
+static int write_node_alert(struct client *client, const struct alert *alert, struct alert_message *message)
 {
     struct control_reply reply;
     client_send(client, &(struct control_request){.kind = CONTROL_MEMBERS});
     while (client_next(client, CONTROL_REPLY_MEMBER, &reply))
-        if (node_id_equal(&reply.is.member.node, &news->subject))
+        if (node_id_equal(&reply.is.member.node, &alert->subject))
             snprintf(message->subject, sizeof message->subject, "%s", checked_name(reply.is.member.name));
     if (message->subject[0])
-        format_node_alert(news, message);
+        format_node_alert(alert, message);
     return client_end(client);
 }
 
-int alert_message_write(struct client *client, const struct alert *news, const char *channel,
-                        struct alert_message *ret_letter)
+int alert_message_write(struct client *client, const struct alert *alert, const char *channel,
+                        struct alert_message *message)
 {
     static const char *const KINDS[] = {[ALERT_FAILING] = "bad",
                                         [ALERT_REMINDER] = "reminder",
                                         [ALERT_RECOVERED] = "well",
                                         [ALERT_TRANSIENT] = "passed"};
-    struct alert_message *message = ret_letter;
     struct control_reply reply;
     char fleet[NAME_SIZE];
-    *message = (struct alert_message){.kind = news ? KINDS[news->kind] : "test"};
-    int status = client_ask_self(client, &reply);
-    if (status != COMMAND_DONE)
-        return status;
+    *message = (struct alert_message){.kind = alert ? KINDS[alert->kind] : "test"};
+    int status = COMMAND_DONE;
+    RETURN_IF_ERROR(client_query_self(client, &reply));
     snprintf(message->node, sizeof message->node, "%s", reply.is.status.node_name);
     snprintf(fleet, sizeof fleet, "%s", reply.is.status.fleet_name);
-    if (news) {
-        status =
-            news->status ? write_job_alert(client, news, message) : write_node_alert(client, news, message);
+    if (alert) {
+        status = alert->status ? write_job_alert(client, alert, message)
+                               : write_node_alert(client, alert, message);
     } else {
         set_title(message, "a test of %s", channel);
         add_line(message, "Alerts about jobs and nodes will arrive here.");

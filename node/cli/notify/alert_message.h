@@ -12,7 +12,7 @@
 enum {
     ALERT_MESSAGE_TITLE_SIZE = 256,
     ALERT_MESSAGE_LINE_COUNT = 5, // number of log lines to quote
-    // Bytes per line; keeps the message below 4096 bytes, above which ntfy sends an attachment
+    // Maximum bytes per line. This keeps a message below 4096 bytes, above which ntfy sends an attachment.
     ALERT_MESSAGE_LINE_SIZE = 300,
 };
 
@@ -24,10 +24,10 @@ struct alert_message {
     char node[NAME_SIZE];                 // name of the sending node
 };
 
-// Composes the message for an alert with details from the agent, or a test message if `news` is NULL. Returns
-// a command_status and prints errors to stderr. Call alert_message_deinit() even after a failure.
-int alert_message_write(struct client *client, const struct alert *news, const char *channel,
-                        struct alert_message *ret_letter) WARN_UNUSED;
+// Composes the message for an alert with details from the agent, or a test message if `alert` is NULL.
+// Returns a command_status and prints errors. Call alert_message_deinit() even after a failure.
+int alert_message_write(struct client *client, const struct alert *alert, const char *channel,
+                        struct alert_message *message) WARN_UNUSED;
 void alert_message_deinit(struct alert_message *message);
 
 // Appends the last `line_count` lines of a run's output, unescaped. Appends nothing if the log is

@@ -62,7 +62,7 @@ static int set_heartbeat(const struct command_line *line, struct arena *arena, s
 
 static int set_alert(const struct command_line *line, struct arena *arena, struct job_file_node *map)
 {
-    struct job_file_node *news = job_file_map(arena);
+    struct job_file_node *alert = job_file_map(arena);
     const char *about = command_line_find(line, "about");
     uint64_t delay_ms;
     if (command_line_has(line, "every"))
@@ -70,10 +70,10 @@ static int set_alert(const struct command_line *line, struct arena *arena, struc
     if (about && strcmp(about, "jobs") != 0 &&
         (strcmp(about, "machines") != 0 || command_line_has(line, "job")))
         return print_usage("--about %s: expected jobs, or machines without --job", about);
-    set_text(arena, news, "on", about);
-    set_list(line, "job", "jobs", arena, news);
-    set_text(arena, news, "after", command_line_find(line, "after"));
-    job_file_set(arena, map, "news", news);
+    set_text(arena, alert, "on", about);
+    set_list(line, "job", "jobs", arena, alert);
+    set_text(arena, alert, "after", command_line_find(line, "after"));
+    job_file_set(arena, map, "news", alert);
     return option_duration(line, "after", &delay_ms);
 }
 
@@ -129,7 +129,7 @@ int channel_read(const struct command_line *line, struct arena *arena, struct jo
     if (!name_split_job(name, ret_job->definition.namespace_name, ret_job->definition.name) ||
         !job_file_parse(bytes_of_text(SETTINGS), arena, &map, &error))
         assert(false);
-    arena->ceiling = SIZE_MAX; // the size of argv already limits the allocation
+    arena->ceiling = SIZE_MAX; // no limit is needed, because the input comes from argv
     RETURN_IF_ERROR(fill(line, arena, map));
     if (!job_schema_read(map, &context, arena, ret_job, &error))
         return add_options_print_error(&error);

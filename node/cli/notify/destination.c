@@ -82,7 +82,7 @@ const char *destination_parse(const char *text, struct destination *ret_destinat
     static const struct {
         const char *prefix;
         enum destination_kind kind;
-        bool is_part; // true if the prefix is part of the text passed to `read`
+        bool has_prefix; // true if the prefix is part of the text passed to `read`
         const char *(*read)(const char *text, struct destination *destination);
     } FORMS[] = {
         {"https://hooks.slack.com/", DESTINATION_SLACK, true, read_url},
@@ -106,7 +106,7 @@ const char *destination_parse(const char *text, struct destination *ret_destinat
         if (!rest)
             continue;
         *ret_destination = (struct destination){.kind = FORMS[i].kind};
-        return FORMS[i].read(FORMS[i].is_part ? text : rest, ret_destination);
+        return FORMS[i].read(FORMS[i].has_prefix ? text : rest, ret_destination);
     }
     return strchr(text, '@') && !strchr(text, ':')
                ? "for mail, write mailto: in front of it"

@@ -9,6 +9,7 @@
 #include "node/cli/jobfile/zone_file.h"
 #include "node/cli/output/print.h"
 #include "node/os/clock.h"
+#include "node/os/socket.h"
 
 void option_host_name(char ret_name[NAME_SIZE])
 {
@@ -32,7 +33,7 @@ int option_name(const struct command_line *line, const char *option, char ret_na
 
 int option_labels(const struct command_line *line, struct arena *arena, struct labels *ret_labels)
 {
-    arena->ceiling = SIZE_MAX; // the size of argv already limits the allocation
+    arena->ceiling = SIZE_MAX; // no limit is needed, because the input comes from argv
     struct job_file_node *map = job_file_map(arena);
     struct job_file_error error;
     int status = add_options_pairs(line, "label", arena, map);
@@ -47,13 +48,13 @@ int option_check_host(const char *where, const char *text)
     if (socket_is_endpoint(text, 0))
         return COMMAND_DONE;
     return print_usage("%s %s: expected a host name or address with an optional port, like 192.0.2.7:%d",
-                       where, text, OPTION_PORT_DEFAULT);
+                       where, text, SOCKET_PORT_DEFAULT);
 }
 
 int option_find_host(const char *where, const char *text, uint16_t port, struct socket_lookup *ret_host)
 {
     RETURN_IF_ERROR(option_check_host(where, text));
-    if (!socket_look_up(text, port, ret_host))
+    if (!socket_resolve(text, port, ret_host))
         return print_failure("%s %s: %s", where, text, ret_host->why);
     return COMMAND_DONE;
 }

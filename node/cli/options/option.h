@@ -17,8 +17,6 @@ int option_name(const struct command_line *line, const char *option, char ret_na
 int option_labels(const struct command_line *line, struct arena *arena,
                   struct labels *ret_labels) WARN_UNUSED;
 
-enum { OPTION_PORT_DEFAULT = 5289 };
-
 // option_check_host() validates a host given by the user: an IP address or a name, with an optional port.
 // option_find_host() also resolves it, with `port` as the default. Error messages start with `where`, the
 // name of the option or argument.

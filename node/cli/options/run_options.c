@@ -8,17 +8,17 @@
 #include "node/cli/output/print.h"
 
 static int read_variables(const struct command_line *line, struct run_options *storage,
-                          struct run_request *order)
+                          struct run_request *request)
 {
     const char *text;
-    order->variables = storage->variables;
+    request->variables = storage->variables;
     for (size_t i = 0; (text = command_line_find_nth(line, "env", i)); i++) {
         if (i == RUN_REQUEST_VARIABLE_COUNT_MAX)
             return print_usage(
                 "--env: a manual run accepts at most %d variables; put the others into the job",
                 RUN_REQUEST_VARIABLE_COUNT_MAX);
-        storage->variables[order->variable_count++] = text;
-        const char *problem = run_request_variable_problem(order, i);
+        storage->variables[request->variable_count++] = text;
+        const char *problem = run_request_variable_problem(request, i);
         if (problem)
             return print_usage("--env: `%.*s` %s", (int)MIN_OF(strcspn(text, "="), (size_t)80), text,
                                problem);
@@ -34,37 +34,37 @@ static bool are_utf8(const char *const *words, size_t count)
     return true;
 }
 
-static int check_changes(const struct command_line *line, const struct run_request *order)
+static int check_changes(const struct command_line *line, const struct run_request *request)
 {
     if (command_line_has(line, "from"))
         return print_usage(
             "--from: past due times run as the job is defined; omit --env and replacement arguments");
-    if (order->argument_count > RUN_REQUEST_ARGUMENT_COUNT_MAX)
+    if (request->argument_count > RUN_REQUEST_ARGUMENT_COUNT_MAX)
         return print_usage("%zu arguments given, but a manual run accepts at most %d; pass them in a file",
-                           order->argument_count, RUN_REQUEST_ARGUMENT_COUNT_MAX);
-    if (run_request_override_size(order) > RUN_REQUEST_OVERRIDE_SIZE_MAX)
+                           request->argument_count, RUN_REQUEST_ARGUMENT_COUNT_MAX);
+    if (run_request_override_size(request) > RUN_REQUEST_OVERRIDE_SIZE_MAX)
         return print_usage("arguments and variables total %zu bytes, but a manual run accepts at most %d; "
                            "pass them in a file",
-                           run_request_override_size(order), RUN_REQUEST_OVERRIDE_SIZE_MAX);
-    if (!are_utf8(order->arguments, order->argument_count) ||
-        !are_utf8(order->variables, order->variable_count))
+                           run_request_override_size(request), RUN_REQUEST_OVERRIDE_SIZE_MAX);
+    if (!are_utf8(request->arguments, request->argument_count) ||
+        !are_utf8(request->variables, request->variable_count))
         return print_usage("an argument or variable is not UTF-8 text; pass it in a file");
     return COMMAND_DONE;
 }
 
 static int read_changes(const struct command_line *line, const struct session *session,
-                        struct run_options *storage, struct run_request *order)
+                        struct run_options *storage, struct run_request *request)
 {
     const struct definition *definition = &session->view.signed_.definition;
-    order->has_arguments = line->has_rest;
-    order->arguments = line->rest;
-    order->argument_count = line->rest_count;
-    RETURN_IF_ERROR(read_variables(line, storage, order));
-    if (!order->has_arguments && !order->variable_count)
+    request->has_arguments = line->has_rest;
+    request->arguments = line->rest;
+    request->argument_count = line->rest_count;
+    RETURN_IF_ERROR(read_variables(line, storage, request));
+    if (!request->has_arguments && !request->variable_count)
         return COMMAND_DONE;
-    memcpy(order->user, definition->user, sizeof order->user);
-    RETURN_IF_ERROR(check_changes(line, order));
-    return sign_check(&session->signer, SCOPE_DEFINE, order->namespace_name, order->user);
+    memcpy(request->user, definition->user, sizeof request->user);
+    RETURN_IF_ERROR(check_changes(line, request));
+    return sign_check(&session->signer, SCOPE_DEFINE, request->namespace_name, request->user);
 }
 
 static int check_node(const struct session *session, const struct directory_node *node)
@@ -84,9 +84,9 @@ static int check_node(const struct session *session, const struct directory_node
     if (!labels_cover(&node->labels, &definition->where))
         return print_failure("--on %s: the node lacks labels that %s requires; see `katydid show %s`",
                              node->name, job, job);
-    if (definition->parts.kind == SPREAD_NODES)
+    if (definition->fanout.kind == SPREAD_NODES)
         return print_failure("--on %s: %s must run on %u nodes to succeed; omit --on", node->name, job,
-                             (unsigned)definition->parts.count);
+                             (unsigned)definition->fanout.count);
     if (!scope_has_node(&by->grants[by->grant_count - 1].scope, &node->labels))
         return print_failure("--on %s: operator %s may only use nodes with the labels of its scope",
                              node->name, by->name);
@@ -115,7 +115,7 @@ static int check_alive(struct session *session, const struct directory_node *nod
 // Resolves --on and sets the request's target node. A pinned job gets no target, which lets other nodes
 // record that its node was offline.
 static int read_target(const char *text, struct session *session, struct run_options *storage,
-                       struct run_request *order)
+                       struct run_request *request)
 {
     const struct directory_node *node = NULL;
     RETURN_IF_ERROR(nodes_load(session));
@@ -124,16 +124,16 @@ static int read_target(const char *text, struct session *session, struct run_opt
     RETURN_IF_ERROR(check_alive(session, node));
     if (!session->view.signed_.definition.node[0]) {
         storage->target = node->id;
-        order->targets = &storage->target;
-        order->target_count = 1;
+        request->targets = &storage->target;
+        request->target_count = 1;
     }
     return COMMAND_DONE;
 }
 
 int run_options_read(const struct command_line *line, struct session *session, struct run_options *storage,
-                     struct run_request *order)
+                     struct run_request *request)
 {
     const char *node = command_line_find(line, "on");
-    RETURN_IF_ERROR(read_changes(line, session, storage, order));
-    return node ? read_target(node, session, storage, order) : COMMAND_DONE;
+    RETURN_IF_ERROR(read_changes(line, session, storage, request));
+    return node ? read_target(node, session, storage, request) : COMMAND_DONE;
 }

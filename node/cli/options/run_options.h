@@ -14,6 +14,6 @@ struct run_options { // storage that the run request points into, in addition to
 // Applies the options to a run request for the job loaded by session_open_job(), and checks that the signer
 // is allowed to use them. Returns a command_status and prints errors to stderr.
 int run_options_read(const struct command_line *line, struct session *session, struct run_options *storage,
-                     struct run_request *order) WARN_UNUSED;
+                     struct run_request *request) WARN_UNUSED;
 
 #endif

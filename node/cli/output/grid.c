@@ -35,15 +35,11 @@ void grid_deinit(struct grid *grid)
     *grid = (struct grid){0};
 }
 
-static void fill(struct grid_cell *cell, const char *text, enum terminal_colour colour)
-{
-    *cell = (struct grid_cell){.text = terminal_escape_text(text), .colour = colour};
-    cell->width = terminal_width(cell->text);
-}
-
 void grid_add_colour(struct grid *grid, const char *text, enum terminal_colour colour)
 {
-    fill(APPEND(grid->cells, grid->cell_count, grid->cell_capacity), text, colour);
+    struct grid_cell *cell = APPEND(grid->cells, grid->cell_count, grid->cell_capacity);
+    *cell = (struct grid_cell){.text = terminal_escape_text(text), .colour = colour};
+    cell->width = terminal_width(cell->text);
 }
 
 void grid_add(struct grid *grid, const char *text)

@@ -55,6 +55,12 @@ struct reason_text local_time_reason(const struct zone *zone, const char *packed
     return reason_text_local(packed, &(struct reason_clock){add_short_time, &clock});
 }
 
+struct reason_text local_time_reason_brief(const struct zone *zone, const char *packed, int64_t now_ms)
+{
+    return reason_text_brief(packed,
+                             &(struct reason_clock){add_short_time, &(struct reader_clock){zone, now_ms}});
+}
+
 bool local_time_same_day(const struct zone *zone, int64_t a_ms, int64_t b_ms)
 {
     return wall_time_of(zone, a_ms).day == wall_time_of(zone, b_ms).day;

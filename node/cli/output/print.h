@@ -30,7 +30,7 @@ void print_line(const char *format, ...) PRINTF_LIKE(1, 2);
 // Prints escaped text to stdout, preserving newlines and tabs. Adds no final newline.
 void print_lines(struct bytes text);
 
-// These format into memory and do not escape the text.
+// print_format() and print_new() format into memory like sprintf(). They do not escape the text.
 struct print_text print_format(const char *format, ...) PRINTF_LIKE(1, 2); // truncates to fit
 char *print_new(const char *format, ...) PRINTF_LIKE(1, 2);                // the caller frees the result
 

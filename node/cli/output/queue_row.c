@@ -4,70 +4,69 @@
 
 #include "proto/base/name.h"
 
-const char *queue_row_state(const struct control_queue_entry *turn)
+const char *queue_row_state(const struct control_queue_entry *run)
 {
-    return turn->state == CONTROL_RUNNING ? "running" : turn->state == CONTROL_FROZEN ? "frozen" : "waiting";
+    return run->state == CONTROL_RUNNING ? "running" : run->state == CONTROL_FROZEN ? "frozen" : "waiting";
 }
 
-enum terminal_colour queue_row_colour(const struct control_queue_entry *turn)
+enum terminal_colour queue_row_colour(const struct control_queue_entry *run)
 {
-    return turn->state == CONTROL_RUNNING  ? TERMINAL_GREEN
-           : turn->state == CONTROL_FROZEN ? TERMINAL_BLUE
-                                           : TERMINAL_YELLOW;
+    return run->state == CONTROL_RUNNING  ? TERMINAL_GREEN
+           : run->state == CONTROL_FROZEN ? TERMINAL_BLUE
+                                          : TERMINAL_YELLOW;
 }
 
 // Formats a predicted time. A prediction that has already passed is shown as "any moment", because the event
 // has not happened yet.
-static struct print_text describe_ahead(const struct control_queue_entry *turn, int64_t at_ms, int64_t now_ms)
+static struct print_text describe_ahead(const struct control_queue_entry *run, int64_t at_ms, int64_t now_ms)
 {
     if (at_ms < now_ms + 1000)
         return print_format("any moment");
-    return print_format("in %s%s", turn->is_guess ? "about " : "",
+    return print_format("in %s%s", run->is_guess ? "about " : "",
                         print_duration((at_ms - now_ms + 500) / 1000 * 1000).text);
 }
 
-static struct print_text describe_future(const struct control_queue_entry *turn, int64_t now_ms)
+static struct print_text describe_future(const struct control_queue_entry *run, int64_t now_ms)
 {
-    bool is_waiting = turn->state == CONTROL_WAITING;
-    struct print_text start = describe_ahead(turn, turn->start_ms, now_ms);
-    struct print_text end = describe_ahead(turn, turn->end_ms, now_ms);
-    if (is_waiting && !turn->start_ms)
+    bool is_waiting = run->state == CONTROL_WAITING;
+    struct print_text start = describe_ahead(run, run->start_ms, now_ms);
+    struct print_text end = describe_ahead(run, run->end_ms, now_ms);
+    if (is_waiting && !run->start_ms)
         return print_format("; its start is too far ahead to predict");
     if (is_waiting)
-        return print_format("; to start %s%s%s", start.text, turn->end_ms ? ", end " : "",
-                            turn->end_ms ? end.text : "");
-    return turn->end_ms ? print_format("; to end %s", end.text) : (struct print_text){""};
+        return print_format("; to start %s%s%s", start.text, run->end_ms ? ", end " : "",
+                            run->end_ms ? end.text : "");
+    return run->end_ms ? print_format("; to end %s", end.text) : (struct print_text){""};
 }
 
-static struct queue_row_sentence describe_group(const struct control_queue_entry *turn)
+static struct queue_row_sentence describe_group(const struct control_queue_entry *run)
 {
     struct queue_row_sentence sentence;
     struct print_text why = {""};
-    if (turn->group_awaited[0])
-        why = print_format(" (until %s has answered)", turn->group_awaited);
-    else if (turn->behind[0])
-        why = print_format(" (%u of %u held, %sby %s)", turn->group_held, turn->group_limit,
-                           turn->group_held > 1 ? "one " : "", name_short_job(turn->behind));
+    if (run->group_awaited[0])
+        why = print_format(" (until %s has answered)", run->group_awaited);
+    else if (run->behind[0])
+        why = print_format(" (%u of %u held, %sby %s)", run->group_held, run->group_limit,
+                           run->group_held > 1 ? "one " : "", name_short_job(run->behind));
     snprintf(sentence.text, sizeof sentence.text, "waiting for %s for group %s%s",
-             print_duration((int64_t)turn->waited_ms).text, turn->group, why.text);
+             print_duration((int64_t)run->waited_ms).text, run->group, why.text);
     return sentence;
 }
 
-struct queue_row_sentence queue_row_sentence(const struct control_queue_entry *turn, int64_t now_ms)
+struct queue_row_sentence queue_row_sentence(const struct control_queue_entry *run, int64_t now_ms)
 {
-    if (turn->group[0])
-        return describe_group(turn);
+    if (run->group[0])
+        return describe_group(run);
     struct queue_row_sentence sentence;
-    bool is_frozen = turn->state == CONTROL_FROZEN, is_running = turn->state == CONTROL_RUNNING;
-    bool is_behind = turn->behind[0] && !is_running;
-    uint64_t span_ms = is_running ? turn->ran_ms : is_frozen ? turn->frozen_ms : turn->waited_ms;
-    snprintf(sentence.text, sizeof sentence.text, "%s for %s%s%s%s%s%s", queue_row_state(turn),
+    bool is_frozen = run->state == CONTROL_FROZEN, is_running = run->state == CONTROL_RUNNING;
+    bool is_behind = run->behind[0] && !is_running;
+    uint64_t span_ms = is_running ? run->ran_ms : is_frozen ? run->frozen_ms : run->waited_ms;
+    snprintf(sentence.text, sizeof sentence.text, "%s for %s%s%s%s%s%s", queue_row_state(run),
              print_duration((int64_t)span_ms).text, is_behind ? " behind " : "",
-             is_behind ? name_short_job(turn->behind) : "",
-             is_behind ? print_format(", priority %u", turn->behind_priority).text : "",
-             is_frozen ? print_format(", having run %s", print_duration((int64_t)turn->ran_ms).text).text
-                       : "",
-             describe_future(turn, now_ms).text);
+             is_behind ? name_short_job(run->behind) : "",
+             is_behind ? print_format(", priority %u", run->behind_priority).text : "",
+             is_frozen ? print_format(", having run %s", print_duration((int64_t)run->ran_ms).text).text : "",
+             describe_future(run, now_ms).text);
     return sentence;
 }
 
@@ -76,52 +75,51 @@ struct print_text queue_row_span(uint64_t span_ms)
     return span_ms ? print_duration((int64_t)span_ms) : print_format("-");
 }
 
-struct print_text queue_row_length(const struct control_queue_entry *turn)
+struct print_text queue_row_length(const struct control_queue_entry *run)
 {
-    struct print_text length = print_duration((int64_t)turn->length_ms);
-    if (turn->length_from == CONTROL_LENGTH_STATED)
+    struct print_text length = print_duration((int64_t)run->length_ms);
+    if (run->length_from == CONTROL_LENGTH_STATED)
         return print_format("%s stated", length.text);
-    if (turn->length_from == CONTROL_LENGTH_LEARNT)
-        return print_format("%s +-%s learnt", length.text, print_duration((int64_t)turn->spread_ms).text);
+    if (run->length_from == CONTROL_LENGTH_LEARNT)
+        return print_format("%s +-%s learnt", length.text, print_duration((int64_t)run->spread_ms).text);
     return print_format("unknown");
 }
 
-static struct print_text describe_predicted(const struct control_queue_entry *turn, int64_t at_ms,
+static struct print_text describe_predicted(const struct control_queue_entry *run, int64_t at_ms,
                                             int64_t now_ms)
 {
     if (!at_ms)
         return print_format("-");
-    return print_format("%s%s", turn->is_guess ? "~" : "",
-                        print_relative(MAX_OF(at_ms, now_ms), now_ms).text);
+    return print_format("%s%s", run->is_guess ? "~" : "", print_relative(MAX_OF(at_ms, now_ms), now_ms).text);
 }
 
-struct print_text queue_row_start(const struct control_queue_entry *turn, int64_t now_ms)
+struct print_text queue_row_start(const struct control_queue_entry *run, int64_t now_ms)
 {
-    if (turn->state != CONTROL_WAITING && turn->start_ms)
-        return print_relative(MIN_OF(turn->start_ms, now_ms), now_ms);
-    return describe_predicted(turn, turn->start_ms, now_ms);
+    if (run->state != CONTROL_WAITING && run->start_ms)
+        return print_relative(MIN_OF(run->start_ms, now_ms), now_ms);
+    return describe_predicted(run, run->start_ms, now_ms);
 }
 
-struct print_text queue_row_end(const struct control_queue_entry *turn, int64_t now_ms)
+struct print_text queue_row_end(const struct control_queue_entry *run, int64_t now_ms)
 {
-    return describe_predicted(turn, turn->end_ms, now_ms);
+    return describe_predicted(run, run->end_ms, now_ms);
 }
 
-struct print_text queue_row_behind(const struct control_queue_entry *turn)
+struct print_text queue_row_behind(const struct control_queue_entry *run)
 {
-    if (turn->group[0])
-        return print_format("group %s", turn->group);
-    if (!turn->behind[0] || turn->state == CONTROL_RUNNING)
+    if (run->group[0])
+        return print_format("group %s", run->group);
+    if (!run->behind[0] || run->state == CONTROL_RUNNING)
         return (struct print_text){""};
-    return print_format("%s (%u)", name_short_job(turn->behind), turn->behind_priority);
+    return print_format("%s (%u)", name_short_job(run->behind), run->behind_priority);
 }
 
 static void print_share(const struct resources_item *total, uint64_t amount, struct buffer *out)
 {
     char used[RESOURCES_TEXT_SIZE], all[RESOURCES_TEXT_SIZE];
-    struct resources_item part = *total;
-    part.amount = amount;
-    resources_print(&part, true, used);
+    struct resources_item share = *total;
+    share.amount = amount;
+    resources_print(&share, true, used);
     resources_print(total, true, all);
     buffer_add_format(out, "%s %s/%s", total->name, used, all);
 }

@@ -13,22 +13,21 @@ struct queue_row_sentence {
     char text[6 * PRINT_SIZE];
 };
 
-const char *queue_row_state(const struct control_queue_entry *turn);
-enum terminal_colour queue_row_colour(const struct control_queue_entry *turn);
+const char *queue_row_state(const struct control_queue_entry *run);
+enum terminal_colour queue_row_colour(const struct control_queue_entry *run);
 
 // Describes a queue entry, like "waiting for 41s behind backup, priority 80; to start in 12s, end in 20s".
-struct queue_row_sentence queue_row_sentence(const struct control_queue_entry *turn, int64_t now_ms);
+struct queue_row_sentence queue_row_sentence(const struct control_queue_entry *run, int64_t now_ms);
 
 // These functions format table cells, with "-" for an absent value.
 struct print_text queue_row_span(uint64_t span_ms);
 // Formats the expected run length, like "8s stated" or "8s +-1s learnt".
-struct print_text queue_row_length(const struct control_queue_entry *turn);
-struct print_text
-queue_row_start(const struct control_queue_entry *turn,
-                int64_t now_ms); // Formats the start time, like "in 12s", "~in 12s" or "3s ago".
-struct print_text queue_row_end(const struct control_queue_entry *turn, int64_t now_ms);
+struct print_text queue_row_length(const struct control_queue_entry *run);
+// Formats the start time, like "in 12s", "~in 12s" or "3s ago".
+struct print_text queue_row_start(const struct control_queue_entry *run, int64_t now_ms);
+struct print_text queue_row_end(const struct control_queue_entry *run, int64_t now_ms);
 // Names the job or group that the run waits for, like "backup (80)", or "" if none.
-struct print_text queue_row_behind(const struct control_queue_entry *turn);
+struct print_text queue_row_behind(const struct control_queue_entry *run);
 
 // Appends the node's resource usage as a NUL-terminated string, like "slots 1/8, gpu 1/1, cpu 0/2, memory
 // 0/3.8G". Resources in use come first.

@@ -10,15 +10,15 @@
 
 enum { SHOWN_ID_SIZE = 4 };
 
-void task_rows_add(struct task_rows *parts, const struct control_run *row)
+void task_rows_add(struct task_rows *tasks, const struct control_run *row)
 {
-    struct control_run *copy = APPEND(parts->rows, parts->count, parts->capacity);
-    parts->texts.ceiling = SIZE_MAX;
+    struct control_run *copy = APPEND(tasks->rows, tasks->count, tasks->capacity);
+    tasks->texts.ceiling = SIZE_MAX;
     *copy = *row;
     const char **texts[] = {&copy->job,    &copy->owner,        &copy->node,
-                            &copy->reason, &copy->trigger_text, &copy->part_text};
+                            &copy->reason, &copy->trigger_text, &copy->task_text};
     for (size_t i = 0; i < COUNT_OF(texts); i++)
-        *texts[i] = arena_text(&parts->texts, bytes_of_text(*texts[i]));
+        *texts[i] = arena_text(&tasks->texts, bytes_of_text(*texts[i]));
 }
 
 static int compare_nodes(const void *a, const void *b)
@@ -26,23 +26,23 @@ static int compare_nodes(const void *a, const void *b)
     return strcmp(((const struct control_run *)a)->node, ((const struct control_run *)b)->node);
 }
 
-void task_rows_sort(struct task_rows *parts)
+void task_rows_sort(struct task_rows *tasks)
 {
-    if (parts->count)
-        qsort(parts->rows, parts->count, sizeof *parts->rows, compare_nodes);
+    if (tasks->count)
+        qsort(tasks->rows, tasks->count, sizeof *tasks->rows, compare_nodes);
 }
 
-void task_rows_deinit(struct task_rows *parts)
+void task_rows_deinit(struct task_rows *tasks)
 {
-    free(parts->rows);
-    arena_deinit(&parts->texts);
-    *parts = (struct task_rows){0};
+    free(tasks->rows);
+    arena_deinit(&tasks->texts);
+    *tasks = (struct task_rows){0};
 }
 
 static void add_row(struct grid *grid, const struct control_run *row)
 {
     bool has_duration = row->started_ms && row->ended_ms;
-    grid_add(grid, row->part_text);
+    grid_add(grid, row->task_text);
     grid_add_colour(grid, ledger_status_text(row->status), terminal_colour_of(row->status));
     grid_add(grid, row->node[0] ? row->node : "-");
     grid_add(grid, row->has_run ? print_format("%u", (unsigned)row->attempt).text : "-");
@@ -51,21 +51,21 @@ static void add_row(struct grid *grid, const struct control_run *row)
     grid_add(grid, reason_text(row->reason).text);
 }
 
-void task_rows_print(const struct task_rows *parts)
+void task_rows_print(const struct task_rows *tasks)
 {
     static const char *const HEADINGS[] = {"PART", "OUTCOME", "NODE", "ATTEMPT", "TOOK", "RUN", "REASON"};
     CLEANUP(grid_deinit) struct grid grid = {0};
     grid_init(&grid, HEADINGS, COUNT_OF(HEADINGS));
-    for (size_t i = 0; i < parts->count; i++)
-        add_row(&grid, &parts->rows[i]);
-    if (parts->count)
+    for (size_t i = 0; i < tasks->count; i++)
+        add_row(&grid, &tasks->rows[i]);
+    if (tasks->count)
         grid_print(&grid, stdout);
 }
 
-json_t *task_rows_document(const struct task_rows *parts)
+json_t *task_rows_document(const struct task_rows *tasks)
 {
     json_t *list = json_array();
-    for (size_t i = 0; i < parts->count; i++)
-        json_array_append_new(list, reply_json_run(&parts->rows[i]));
+    for (size_t i = 0; i < tasks->count; i++)
+        json_array_append_new(list, reply_json_run(&tasks->rows[i]));
     return list;
 }

@@ -12,12 +12,12 @@ struct task_rows {            // a zeroed struct is empty
     struct arena texts;
 };
 
-void task_rows_add(struct task_rows *parts, const struct control_run *row);
-void task_rows_sort(struct task_rows *parts); // Sorts the tasks by node name.
-void task_rows_deinit(struct task_rows *parts);
+void task_rows_add(struct task_rows *tasks, const struct control_run *row);
+void task_rows_sort(struct task_rows *tasks); // Sorts the tasks by node name.
+void task_rows_deinit(struct task_rows *tasks);
 
 // Prints the tasks as a table, or nothing if there are none.
-void task_rows_print(const struct task_rows *parts);
-json_t *task_rows_document(const struct task_rows *parts);
+void task_rows_print(const struct task_rows *tasks);
+json_t *task_rows_document(const struct task_rows *tasks);
 
 #endif

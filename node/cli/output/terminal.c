@@ -38,10 +38,9 @@ static const struct range DECEPTIVE[] = {
 
 static bool is_within(uint32_t character, const struct range *ranges, size_t count)
 {
-    for (size_t i = 0; i < count && character >= ranges[i].first; i++) {
+    for (size_t i = 0; i < count && character >= ranges[i].first; i++)
         if (character <= ranges[i].last)
             return true;
-    }
     return false;
 }
 
@@ -63,15 +62,12 @@ size_t terminal_decode(struct bytes text, uint32_t *ret_character)
 
 static void add_escape(struct buffer *out, uint32_t character)
 {
-    char text[16];
-    int size;
     if (character == '\n' || character == '\t' || character == '\r')
-        size = snprintf(text, sizeof text, "\\%c", character == '\n' ? 'n' : character == '\t' ? 't' : 'r');
+        buffer_add_format(out, "\\%c", character == '\n' ? 'n' : character == '\t' ? 't' : 'r');
     else if (character < 0x100)
-        size = snprintf(text, sizeof text, "\\x%02x", (unsigned)character);
+        buffer_add_format(out, "\\x%02x", (unsigned)character);
     else
-        size = snprintf(text, sizeof text, character < 0x10000 ? "\\u%04x" : "\\U%06x", (unsigned)character);
-    buffer_add(out, text, (size_t)size);
+        buffer_add_format(out, character < 0x10000 ? "\\u%04x" : "\\U%06x", (unsigned)character);
 }
 
 // Returns the length of the leading run of printable ASCII. This is the fast path for almost all text.
@@ -118,8 +114,8 @@ char *terminal_escape_text(const char *text)
 static size_t next_width(struct bytes *rest)
 {
     uint32_t character = 0;
-    size_t size = terminal_decode(*rest, &character), taken = MAX_OF(size, (size_t)1);
-    *rest = bytes_of(rest->data + taken, rest->size - taken);
+    size_t size = terminal_decode(*rest, &character), step = MAX_OF(size, (size_t)1);
+    *rest = bytes_of(rest->data + step, rest->size - step);
     if (size && is_within(character, ZERO_WIDTH, COUNT_OF(ZERO_WIDTH)))
         return 0;
     return size && is_within(character, WIDE, COUNT_OF(WIDE)) ? 2 : 1;

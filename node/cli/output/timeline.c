@@ -54,7 +54,8 @@ static void add_wait(struct timeline *timeline, struct timeline_span span, uint6
 void timeline_add_run(struct timeline *timeline, const struct control_run *run)
 {
     const struct ledger_usage *usage = &run->usage;
-    bool is_left_out = run->status == LEDGER_SKIPPED && !usage->waited_ms; // skipped without using the node
+    // Skipped without ever being queued
+    bool is_left_out = run->status == LEDGER_SKIPPED && !usage->waited_ms;
     if (!run->has_run || run->status == LEDGER_OPEN || is_left_out)
         return;
     struct timeline_span span = {.node = run->node, .job = run->job, .run = run->run};
@@ -67,14 +68,14 @@ void timeline_add_run(struct timeline *timeline, const struct control_run *run)
     add(timeline, span);
 }
 
-void timeline_add_turn(struct timeline *timeline, const struct control_queue_entry *turn)
+void timeline_add_entry(struct timeline *timeline, const struct control_queue_entry *run)
 {
-    bool has_started = turn->state != CONTROL_WAITING;
-    struct timeline_span span = {.node = turn->node, .job = turn->job, .run = turn->run};
-    span.kind = turn->frozen_ms || turn->state == CONTROL_FROZEN ? TIMELINE_FROZEN : TIMELINE_RUNNING;
-    span.from_ms = has_started && turn->start_ms ? turn->start_ms : timeline->until_ms;
+    bool has_started = run->state != CONTROL_WAITING;
+    struct timeline_span span = {.node = run->node, .job = run->job, .run = run->run};
+    span.kind = run->frozen_ms || run->state == CONTROL_FROZEN ? TIMELINE_FROZEN : TIMELINE_RUNNING;
+    span.from_ms = has_started && run->start_ms ? run->start_ms : timeline->until_ms;
     span.until_ms = timeline->until_ms;
-    add_wait(timeline, span, turn->waited_ms);
+    add_wait(timeline, span, run->waited_ms);
     if (has_started)
         add(timeline, span);
 }
@@ -138,8 +139,8 @@ static struct layout lay_out(const struct timeline *timeline, size_t row_count, 
     }
     node_width = MIN_OF(node_width, width / 6);
     job_width = MIN_OF(job_width, width / 4);
-    size_t taken = node_width + job_width + 2 * GAP_WIDTH;
-    return (struct layout){node_width, job_width, width > taken ? width - taken : 1};
+    size_t used = node_width + job_width + 2 * GAP_WIDTH;
+    return (struct layout){node_width, job_width, width > used ? width - used : 1};
 }
 
 static size_t column_of(const struct timeline *timeline, const struct layout *layout, int64_t at_ms)
@@ -205,7 +206,8 @@ static void draw_times(const struct timeline *timeline, const struct layout *lay
 static void draw_bar(const struct timeline *timeline, const struct layout *layout,
                      const struct timeline_row *row, struct page *page)
 {
-    uint8_t *cells = base_alloc(layout->bar_width, 1); // per column: timeline_kind + 1, or 0 if empty
+    // One cell per column, holding its timeline_kind + 1, or 0 if the column is empty.
+    AUTO_FREE uint8_t *cells = base_alloc(layout->bar_width, 1);
     AUTO_FREE char *marks = base_alloc(layout->bar_width + 1, 1);
     for (size_t i = 0; i < row->span_count; i++) {
         const struct timeline_span *span = &timeline->spans[row->span_index + i];
@@ -223,7 +225,6 @@ static void draw_bar(const struct timeline *timeline, const struct layout *layou
             page_skip(page, count);
     }
     page_end_line(page);
-    free(cells);
 }
 
 static void draw_legend(size_t more_count, struct page *page)

@@ -43,7 +43,7 @@ void timeline_deinit(struct timeline *timeline);
 // Adds a run from the history. Ignores runs that have not ended.
 void timeline_add_run(struct timeline *timeline, const struct control_run *run);
 // Adds a queue entry: a run that is waiting or in progress.
-void timeline_add_turn(struct timeline *timeline, const struct control_queue_entry *turn);
+void timeline_add_entry(struct timeline *timeline, const struct control_queue_entry *run);
 void timeline_finish(struct timeline *timeline);
 
 // Draws the chart onto `page`. If there are more than `row_count` rows, the most recently active ones are

@@ -15,9 +15,7 @@ bool typed_time_parse_clock(const char *text, int64_t *ret_second)
 {
     unsigned hour, minute, second = 0;
     int used = 0;
-    if (!isdigit((unsigned char)text[0]))
-        return false;
-    if (sscanf(text, "%2u:%2u%n", &hour, &minute, &used) != 2)
+    if (!isdigit((unsigned char)text[0]) || sscanf(text, "%2u:%2u%n", &hour, &minute, &used) != 2)
         return false;
     if (text[used] == ':') {
         int more = 0;
@@ -52,27 +50,23 @@ static struct typed_time nearest(const struct typed_time_context *context, int64
 {
     bool is_past = context->direction == TYPED_TIME_PAST;
     struct typed_time found = at_local(context, day, second);
-    if (is_past && found.ms > context->now_ms)
-        found = at_local(context, day - stride, second);
-    else if (!is_past && found.ms <= context->now_ms)
-        found = at_local(context, day + stride, second);
-    return found;
+    if (is_past == (found.ms <= context->now_ms))
+        return found;
+    return at_local(context, is_past ? day - stride : day + stride, second);
 }
 
 // Parses "02:30", "sun 02:30", "today 02:30", "yesterday 02:30" or "tomorrow 02:30". "tomorrow" alone means
 // midnight at the start of that day.
 static bool parse_day(const char *text, const struct typed_time_context *context, struct typed_time *ret)
 {
-    int64_t second, day = today(context);
+    int64_t second = 0, day = today(context);
     size_t word = strcspn(text, " ");
     const char *clock = text + word + strspn(text + word, " ");
     if (typed_time_parse_clock(text, &second)) {
         *ret = nearest(context, day, 1, second);
         return true;
     }
-    if (*clock == '\0')
-        second = 0;
-    else if (!typed_time_parse_clock(clock, &second))
+    if (*clock && !typed_time_parse_clock(clock, &second))
         return false;
     int weekday = *clock ? wall_time_find_weekday(text, word) : -1;
     if (weekday >= 0) {
@@ -138,7 +132,7 @@ bool typed_time_parse_duration(const char *text, uint64_t *ret_ms, struct trigge
 // Parses a relative time: "in 5m", "5m ago", or a bare "5m", which uses the context's direction.
 static bool parse_distance(const char *text, const struct typed_time_context *context, struct typed_time *ret)
 {
-    char part[LIMIT_TIME_TEXT_SIZE_MAX + 1];
+    char duration[LIMIT_TIME_TEXT_SIZE_MAX + 1];
     uint64_t distance_ms;
     struct trigger_error ignored;
     size_t size = strlen(text);
@@ -147,14 +141,14 @@ static bool parse_distance(const char *text, const struct typed_time_context *co
         return false;
     if (strncasecmp(text, "in ", 3) == 0) {
         is_past = false;
-        snprintf(part, sizeof part, "%s", text + 3);
+        snprintf(duration, sizeof duration, "%s", text + 3);
     } else if (size > 4 && strcasecmp(text + size - 4, " ago") == 0) {
         is_past = true;
-        snprintf(part, sizeof part, "%.*s", (int)size - 4, text);
+        snprintf(duration, sizeof duration, "%.*s", (int)size - 4, text);
     } else {
-        snprintf(part, sizeof part, "%s", text);
+        snprintf(duration, sizeof duration, "%s", text);
     }
-    if (!typed_time_parse_duration(part, &distance_ms, &ignored))
+    if (!typed_time_parse_duration(duration, &distance_ms, &ignored))
         return false;
     *ret =
         (struct typed_time){.ms = context->now_ms + (is_past ? -(int64_t)distance_ms : (int64_t)distance_ms)};

@@ -35,24 +35,24 @@ struct join_client_options {
 struct join_client {
     struct join_client_options options;
     struct stream stream;
-    int outcome;                // a JOINER_ outcome, or 0 while the join is in progress
+    int outcome;                // one of JOIN_CLIENT_*, or 0 while the join is in progress
     int stream_outcome;         // the stream's error, if `outcome` is JOIN_CLIENT_BROKEN
-    struct buffer records;      // owned; the received records as a parcel (proto/record/record_batch.h)
+    struct buffer records;      // owned; the received records (proto/record/record_batch.h)
     struct record_id admission; // id of our admission record (unverified), after JOIN_CLIENT_ADMITTED
     char refusal[LIMIT_TEXT_SIZE_MAX + 1];
 };
 
-void join_client_init(struct join_client *join_client, const struct join_client_options *options);
-void join_client_deinit(struct join_client *join_client); // safe on a zeroed struct
+void join_client_init(struct join_client *client, const struct join_client_options *options);
+void join_client_deinit(struct join_client *client); // safe on a zeroed struct
 
 // Processes bytes received from the inviting node. Returns 0 while the join is in progress, and the final
 // outcome from then on.
-int join_client_receive(struct join_client *join_client, struct bytes bytes);
+int join_client_receive(struct join_client *client, struct bytes bytes);
 // Returns the buffer of bytes to send. The caller removes what it has sent from the front.
-struct buffer *join_client_output(struct join_client *join_client);
+struct buffer *join_client_output(struct join_client *client);
 
 // Sends our keys record after JOIN_CLIENT_ADMITTED, so that the fleet knows this node before its agent
 // starts.
-void join_client_send_keys(struct join_client *join_client, struct bytes envelope);
+void join_client_send_keys(struct join_client *client, struct bytes envelope);
 
 #endif

@@ -30,20 +30,20 @@ struct join_verify_claim {
     const struct token *token;
     struct public_key node_key;
     struct record_id admission; // id of our admission record, according to the inviting node
-    struct bytes records;       // a parcel (proto/record/record_batch.h); borrowed until join_verify_deinit()
+    struct bytes records;       // a record batch (proto/record/record_batch.h); borrowed until deinit
 };
 
 struct join_verify {
     struct authority_log log;
     struct directory directory;
     const struct directory_node *self; // this node's entry in `directory`
-    struct bytes *members;             // owned array of views of the known nodes' alive records (kind 30)
+    struct bytes *members; // owned array; the other nodes' alive records, which point into the batch
     size_t member_count;
 };
 
-// Verifies the received records. Returns 0 or a NEWCOMER_ error. Call join_verify_deinit() in both cases.
-int join_verify_init(struct join_verify *new_node, const struct join_verify_claim *claim) WARN_UNUSED;
-void join_verify_deinit(struct join_verify *new_node); // safe on a zeroed struct
+// Verifies the received records. Returns 0 or a JOIN_VERIFY_* error. Call join_verify_deinit() in both cases.
+int join_verify_init(struct join_verify *verify, const struct join_verify_claim *claim) WARN_UNUSED;
+void join_verify_deinit(struct join_verify *verify); // safe on a zeroed struct
 
 const char *join_verify_outcome_text(int outcome);
 

@@ -53,7 +53,7 @@ struct effect_write *node_setup_add_record(struct node_setup_records *records, c
     return &records->writes[records->count - 1];
 }
 
-// The key must match the one under which the core stores known members.
+// The meta key "member/ID" must match the key under which the core stores alive records.
 void node_setup_add_member(struct node_setup_records *records, struct bytes envelope)
 {
     const struct node_id signer = parse(envelope).signer;
@@ -77,12 +77,12 @@ static int make_store(const struct agent_dir *dir, const struct node_setup_recor
     struct store *store = NULL;
     if (snprintf(path, sizeof path, "%s/runner/" STORE_FILE, dir->path) >= (int)sizeof path)
         return -ENAMETOOLONG;
-    unlinkat(dir->runner, STORE_FILE, 0); // left over from an earlier attempt
+    unlinkat(dir->runner, STORE_FILE, 0); // remove any database left by an earlier attempt
     int outcome = store_open(path, &(struct store_options){0}, &store);
     if (!outcome)
         outcome = store_write_now(store, records->writes, records->count);
     store_close(store);
-    // A leftover WAL means that the disk is full
+    // SQLite removes the WAL on close, so a leftover WAL means that the disk is full.
     bool is_log_left = unlinkat(dir->runner, STORE_FILE "-wal", 0) == 0;
     return outcome == STORE_FULL || is_log_left ? -ENOSPC : outcome ? -EIO : 0;
 }
@@ -95,10 +95,10 @@ static int move_to_net(const struct agent_dir *dir, const char *name)
     return is_done ? 0 : -errno;
 }
 
-// Creates the ballast files that reserve disk space. If the disk is too full, the agent retries later.
-static void make_ballasts(const struct agent_dir *dir)
+// Creates the reserve files, which set disk space aside. If the disk is too full, the agent retries later.
+static void make_reserves(const struct agent_dir *dir)
 {
-    if (reserve_file_make(dir->runner) && move_to_net(dir, RESERVE_FILE_FILE) == 0)
+    if (reserve_file_make(dir->runner) && move_to_net(dir, RESERVE_FILE_NAME) == 0)
         (void)reserve_file_make(dir->runner);
 }
 
@@ -129,7 +129,8 @@ static int save_store(const struct agent_dir *dir, const struct node_setup_recor
     return error ? error : move_to_net(dir, STORE_FILE);
 }
 
-// The network process owns the directory, so an existing entry of that name is replaced and never opened.
+// Writes a file into net/. The network process controls that directory, so an existing entry of the same name
+// is replaced and never opened.
 static int save_file(const struct agent_dir *dir, const char *name, struct bytes content)
 {
     struct file_update update = {.directory = dir->net, .path = name, .is_sole_writer = true};
@@ -149,7 +150,7 @@ int node_setup_save(const struct agent_dir *dir, const struct node_setup *setup)
         unlinkat(dir->net, SEEDS, 0);
         return print_failure("%s: %s", dir->path, strerror(-error));
     }
-    make_ballasts(dir);
+    make_reserves(dir);
     return COMMAND_DONE;
 }
 
@@ -168,31 +169,31 @@ static struct bytes *collect_proof(const struct directory *directory, const stru
     return views;
 }
 
-static void add_known(struct node_setup_records *records, const struct node_setup_known *known)
+static void add_fleet(struct node_setup_records *records, const struct node_setup_fleet *fleet)
 {
-    const struct authority_log *log = known->log;
-    const struct reconcile_view nodes = directory_live(known->directory);
+    const struct authority_log *log = fleet->log;
+    const struct reconcile_view nodes = directory_live(fleet->directory);
     node_setup_add_record(records, &log->fleet.hash, buffer_view(&log->genesis_envelope));
     for (size_t i = 0; i < log->entry_count; i++)
         node_setup_add_record(records, &log->entries[i]->id.hash, buffer_view(&log->entries[i]->envelope));
     for (size_t i = 0; i < nodes.count; i++) {
         const struct record_id id = {nodes.items[i].id};
         node_setup_add_record(records, &id.hash,
-                              directory_record_bytes(directory_find_record(known->directory, &id)));
+                              directory_record_bytes(directory_find_record(fleet->directory, &id)));
     }
 }
 
-int node_setup_save_member(const struct agent_dir *dir, const struct node_setup_known *known,
+int node_setup_save_member(const struct agent_dir *dir, const struct node_setup_fleet *fleet,
                            const struct agent_keys *keys, struct node_setup_records *records,
                            struct bytes seeds)
 {
-    const struct authority_log *log = known->log;
+    const struct authority_log *log = fleet->log;
     const struct public_key key = agent_keys_node_key(keys);
     const struct node_id self = node_id_of(&key);
     size_t node_count = 0;
-    add_known(records, known);
-    struct bytes *node = collect_proof(known->directory, &self, &node_count);
-    struct bytes *authority = base_alloc(log->entry_count + 1, sizeof *authority);
+    add_fleet(records, fleet);
+    AUTO_FREE struct bytes *node = collect_proof(fleet->directory, &self, &node_count);
+    AUTO_FREE struct bytes *authority = base_alloc(log->entry_count + 1, sizeof *authority);
     for (size_t i = 0; i < log->entry_count; i++)
         authority[i] = buffer_view(&log->entries[i]->envelope);
     struct node_setup setup = {.keys = keys,
@@ -204,9 +205,6 @@ int node_setup_save_member(const struct agent_dir *dir, const struct node_setup_
                                           .authority_count = log->entry_count,
                                           .node = node,
                                           .node_count = node_count}};
-    snprintf(setup.runner.pin.node_name, NAME_SIZE, "%s", directory_find(known->directory, &self)->name);
-    int status = node_setup_save(dir, &setup);
-    free(authority);
-    free(node);
-    return status;
+    snprintf(setup.runner.pin.node_name, NAME_SIZE, "%s", directory_find(fleet->directory, &self)->name);
+    return node_setup_save(dir, &setup);
 }

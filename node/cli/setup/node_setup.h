@@ -9,8 +9,8 @@
 
 enum { NODE_SETUP_WEIGHT = 100 }; // placement weight of a node that an operator adds directly
 
-// Signs the node's keys record (kind 12), which refers to the node's admission record, and appends it to
-// `out`. Returns the id of the new record.
+// Signs the node's keys record (ENVELOPE_KEYS), which refers to the node's admission record, and appends it
+// to `out`. Returns the id of the new record.
 struct record_id node_setup_sign_keys(const struct agent_keys *keys, const struct record_id *admission,
                                       struct buffer *out);
 
@@ -21,8 +21,9 @@ struct node_setup_records {
     struct arena arena;
 };
 
-// node_setup_add_record() adds a verified record of kinds 01-23, and node_setup_add_member() a member's alive
-// record. The bytes are borrowed. The returned write may be modified until the next one is added.
+// node_setup_add_record() adds a verified record for the store's `record` table (node/io/store/schema.h), and
+// node_setup_add_member() adds another node's alive record. The bytes are borrowed. The returned write may be
+// modified until the next one is added.
 struct effect_write *node_setup_add_record(struct node_setup_records *records, const struct hash *id,
                                            struct bytes envelope);
 void node_setup_add_member(struct node_setup_records *records, struct bytes envelope);
@@ -39,14 +40,14 @@ struct node_setup {
 // the directory as set up. On error, prints a message and returns COMMAND_FAILED.
 int node_setup_save(const struct agent_dir *dir, const struct node_setup *setup) WARN_UNUSED;
 
-struct node_setup_known { // verified state of an existing fleet
+struct node_setup_fleet { // verified state of an existing fleet
     const struct authority_log *log;
     struct directory *directory; // node directory, which must include this node
 };
 
 // Like node_setup_save(), for a node that joins an existing fleet. First adds the authority log and node
-// records in `known` to `records`.
-int node_setup_save_member(const struct agent_dir *dir, const struct node_setup_known *known,
+// records in `fleet` to `records`.
+int node_setup_save_member(const struct agent_dir *dir, const struct node_setup_fleet *fleet,
                            const struct agent_keys *keys, struct node_setup_records *records,
                            struct bytes seeds) WARN_UNUSED;
 

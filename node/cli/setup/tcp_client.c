@@ -88,9 +88,9 @@ int tcp_client_send(int socket, struct buffer *data)
     uint64_t until_ms = clock_now_ms() + TCP_CLIENT_SEND_MS;
     size_t sent = 0;
     while (sent < data->size) {
-        ssize_t part = send(socket, data->data + sent, data->size - sent, MSG_NOSIGNAL);
-        if (part >= 0) {
-            sent += (size_t)part;
+        ssize_t size = send(socket, data->data + sent, data->size - sent, MSG_NOSIGNAL);
+        if (size >= 0) {
+            sent += (size_t)size;
             continue;
         }
         if (errno != EAGAIN && errno != EINTR)

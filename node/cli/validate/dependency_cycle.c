@@ -92,10 +92,8 @@ static void format_cycle(const struct cycle_job *start, char text[CYCLE_TEXT_SIZ
 {
     const struct cycle_job *at = start;
     size_t used = 0;
-    text[0] = 0;
     do {
-        int size = snprintf(text + used, CYCLE_TEXT_SIZE - used, "%s -> ", name_short_job(at->name));
-        used += (size_t)size;
+        used += (size_t)snprintf(text + used, CYCLE_TEXT_SIZE - used, "%s -> ", name_short_job(at->name));
         at = at->back;
     } while (at != start && used < CYCLE_TEXT_SIZE - NAME_JOB_SIZE - 16);
     snprintf(text + used, CYCLE_TEXT_SIZE - used, "%s%s", at == start ? "" : "... -> ",
@@ -195,10 +193,10 @@ static void notice_missing(const struct cycle *cycle, const struct cycle_job *jo
 
 void cycle_notice_missing(const struct cycle *cycle, const char *job)
 {
-    const struct cycle_job *known = find(cycle, job);
-    for (const char *pattern = NULL; known && (pattern = next_pattern(known, pattern));)
+    const struct cycle_job *found = find(cycle, job);
+    for (const char *pattern = NULL; found && (pattern = next_pattern(found, pattern));)
         if (is_name(pattern) && !find(cycle, pattern))
-            notice_missing(cycle, known, pattern);
+            notice_missing(cycle, found, pattern);
 }
 
 int cycle_check(struct session *session, const struct definition *definition)

@@ -52,9 +52,9 @@ static void check_directory(const struct check *check, const char *path)
 static void check_user(const struct check *check)
 {
     const char *user = check->definition->user;
-    char *known = check->warnings->known_user;
-    if (strcmp(user, known) == 0 || getpwnam(user))
-        memcpy(known, user, NAME_SIZE);
+    char *last_user = check->warnings->last_user;
+    if (strcmp(user, last_user) == 0 || getpwnam(user))
+        memcpy(last_user, user, NAME_SIZE);
     else
         print_warning(check, "there is no user %s on %s", user, check->node);
 }
@@ -105,7 +105,7 @@ size_t warnings_check_local(struct warnings *warnings, struct session *session,
 static bool selects_nodes(const struct definition *definition)
 {
     return definition->node[0] || definition->prefer[0] || definition->where.count ||
-           definition->spread == DEFINITION_SPREAD_ALL || definition->parts.kind == SPREAD_ROLLING;
+           definition->spread == DEFINITION_SPREAD_ALL || definition->fanout.kind == SPREAD_ROLLING;
 }
 
 void warnings_check_remote(struct warnings *warnings, struct session *session,
@@ -119,8 +119,8 @@ void warnings_check_remote(struct warnings *warnings, struct session *session,
         warnings->notice_count > WARNINGS_NOTICE_COUNT_MAX)
         return;
     name_join_job(definition->namespace_name, definition->name, job);
-    client_send(&session->client, &(struct control_request){.kind = CONTROL_LOOK, .job = job});
+    client_send(&session->client, &(struct control_request){.kind = CONTROL_PREFLIGHT, .job = job});
     while (client_next(&session->client, CONTROL_REPLY_EVENT_LOG, &reply))
-        print_warning(&check, "%s", reason_text(reply.is.story.what).text);
+        print_warning(&check, "%s", reason_text(reply.is.log_entry.what).text);
     warnings->waited_ms += session->client.end.exit_status ? WARNINGS_WAIT_MS : clock_now_ms() - start_ms;
 }

@@ -18,7 +18,7 @@ struct warnings { // state shared by all jobs of one command; starts zeroed
     struct demand_nodes nodes;
     size_t notice_count;
     uint64_t waited_ms;
-    char known_user[NAME_SIZE]; // last user found on this machine; saves repeated lookups
+    char last_user[NAME_SIZE]; // last user found on this machine; saves repeated lookups
 };
 
 void warnings_deinit(struct warnings *warnings);

@@ -74,40 +74,40 @@ static void describe_missing(const struct control_member *member, const struct r
 {
     const char *separator = "";
     for (size_t i = 0; i < demand->count; i++) {
-        struct resources_item had = demand->items[i];
-        had.amount = resources_capacity(&member->capacity, had.name);
-        if (had.amount >= demand->items[i].amount)
+        struct resources_item offered = demand->items[i];
+        offered.amount = resources_capacity(&member->capacity, offered.name);
+        if (offered.amount >= demand->items[i].amount)
             continue;
-        buffer_add_format(out, "%s%s", separator, describe(&had, true).text);
+        buffer_add_format(out, "%s%s", separator, describe(&offered, true).text);
         separator = " and ";
     }
 }
 
-struct skip {
+struct survey {
     const struct control_member *nearest; // node that comes closest, or NULL if none reported a capacity
     const struct control_member *silent;  // a node that has not reported its capacity, or NULL
     bool is_narrowed;                     // true if the job is restricted to some of the nodes
 };
 
-static int refuse(const struct definition *definition, const struct skip *skip)
+static int refuse(const struct definition *definition, const struct survey *survey)
 {
     const struct resources *demand = &definition->demand;
-    const struct resources_item *lack = resources_find_shortage(&skip->nearest->capacity, demand);
+    const struct resources_item *item = resources_find_shortage(&survey->nearest->capacity, demand);
     CLEANUP(buffer_deinit) struct buffer text = {0};
     char job[NAME_JOB_SIZE];
     name_join_job(definition->namespace_name, definition->name, job);
     for (size_t i = 0; i < demand->count; i++)
         buffer_add_format(&text, "%s%s", i ? " with " : "", describe(&demand->items[i], false).text);
     buffer_add_format(&text, " fits no node%s; the nearest is %s with ",
-                      skip->is_narrowed ? " that the job may run on" : "", skip->nearest->name);
-    describe_missing(skip->nearest, demand, &text);
-    if (skip->silent)
-        buffer_add_format(&text, ", and %s has not reported its capacity", skip->silent->name);
-    if (strcmp(lack->name, RESOURCES_SLOTS) == 0)
-        buffer_add_format(&text, "; request less, or start an agent with --slots %u", (unsigned)lack->amount);
+                      survey->is_narrowed ? " that the job may run on" : "", survey->nearest->name);
+    describe_missing(survey->nearest, demand, &text);
+    if (survey->silent)
+        buffer_add_format(&text, ", and %s has not reported its capacity", survey->silent->name);
+    if (strcmp(item->name, RESOURCES_SLOTS) == 0)
+        buffer_add_format(&text, "; request less, or start an agent with --slots %u", (unsigned)item->amount);
     else
         buffer_add_format(&text, "; request less, or start an agent with --resource %s",
-                          describe(lack, false).text);
+                          describe(item, false).text);
     return print_failure("%s: %.*s", name_short_job(job), (int)text.size, (const char *)text.data);
 }
 
@@ -115,19 +115,19 @@ static int check_capacity(const struct session *session, const struct definition
                           const struct demand_nodes *nodes)
 {
     const struct resources *demand = &definition->demand;
-    struct skip skip = {0};
+    struct survey survey = {0};
     for (size_t i = 0; i < nodes->count; i++) {
         const struct control_member *member = &nodes->members[i];
         if (!demand_may_run(&session->signer, definition, member))
-            skip.is_narrowed = true;
+            survey.is_narrowed = true;
         else if (!resources_find_shortage(&member->capacity, demand))
             return COMMAND_DONE;
         else if (!member->capacity.count)
-            skip.silent = member;
-        else if (!skip.nearest || distance_of(member, demand) < distance_of(skip.nearest, demand))
-            skip.nearest = member;
+            survey.silent = member;
+        else if (!survey.nearest || distance_of(member, demand) < distance_of(survey.nearest, demand))
+            survey.nearest = member;
     }
-    return skip.nearest ? refuse(definition, &skip) : COMMAND_DONE;
+    return survey.nearest ? refuse(definition, &survey) : COMMAND_DONE;
 }
 
 static size_t count_matching(const struct session *session, const struct definition *definition,
@@ -142,23 +142,23 @@ static size_t count_matching(const struct session *session, const struct definit
     return count;
 }
 
-static int check_parts(const struct definition *definition, size_t matching)
+static int check_spread(const struct definition *definition, size_t matching)
 {
-    const struct spread *parts = &definition->parts;
+    const struct spread *spread = &definition->fanout;
     const struct print_text match =
         print_format("%zu node%s", matching, matching == 1 ? " matches" : "s match");
-    unsigned count = parts->count;
+    unsigned count = spread->count;
     char full[NAME_JOB_SIZE];
     name_join_job(definition->namespace_name, definition->name, full);
     const char *job = name_short_job(full);
-    if (parts->kind == SPREAD_NODES && matching < count)
+    if (spread->kind == SPREAD_NODES && matching < count)
         return print_failure(
             "%s: needs %u nodes, but only %s; request fewer nodes, or %u shards, which can share a node", job,
             count, match.text, count);
-    if (parts->kind == SPREAD_ROLLING && matching > SPREAD_COUNT_MAX)
+    if (spread->kind == SPREAD_ROLLING && matching > SPREAD_COUNT_MAX)
         return print_failure("%s: a rolling run covers at most %d nodes, but %s; select fewer with a label",
                              job, SPREAD_COUNT_MAX, match.text);
-    if (parts->kind == SPREAD_SHARDS && matching && matching < count)
+    if (spread->kind == SPREAD_SHARDS && matching && matching < count)
         print_notice("%s: %u shards, but only %s; some nodes will run several shards", job, count,
                      match.text);
     return COMMAND_DONE;
@@ -192,13 +192,13 @@ static void warn_unknown_nodes(const struct definition *definition, struct deman
 int demand_check_among(struct session *session, const struct definition *definition,
                        struct demand_nodes *nodes)
 {
-    if (!definition->demand.count && !definition->parts.kind && !definition_chooses_nodes(definition))
+    if (!definition->demand.count && !definition->fanout.kind && !definition_chooses_nodes(definition))
         return COMMAND_DONE;
     RETURN_IF_ERROR(demand_nodes_load(&session->client, nodes));
     warn_unknown_nodes(definition, nodes);
     if (definition->demand.count)
         RETURN_IF_ERROR(check_capacity(session, definition, nodes));
-    return check_parts(definition, count_matching(session, definition, nodes));
+    return check_spread(definition, count_matching(session, definition, nodes));
 }
 
 int demand_check(struct session *session, const struct definition *definition)

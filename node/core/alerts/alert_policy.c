@@ -11,12 +11,12 @@ enum { // byte offsets within an encoded alert
     AT_KIND,
     AT_STATUS,
     AT_TRIES,
-    AT_MADE,
+    AT_CREATED,
     TIME_SIZE = 6,
-    AT_BAD = AT_MADE + TIME_SIZE,
+    AT_BAD = AT_CREATED + TIME_SIZE,
     MARK = 'N',
     TRIES_MAX = 16,
-    FREE_COUNT = 2, // alerts per job and day before flap damping applies
+    UNDAMPED_COUNT = 2, // alerts per job and day before flap damping applies
 };
 _Static_assert((int)AT_BAD + (int)TIME_SIZE == (int)HASH_SIZE,
                "an encoded alert must fill a cause hash exactly");
@@ -29,32 +29,32 @@ struct node_id alert_subject(const char *job, uint64_t incarnation)
     return subject;
 }
 
-struct hash alert_encode(const struct alert *news)
+struct hash alert_encode(const struct alert *alert)
 {
     struct hash cause = {.b = {[AT_MARK] = MARK,
-                               [AT_KIND] = (uint8_t)news->kind,
-                               [AT_STATUS] = (uint8_t)news->status,
-                               [AT_TRIES] = news->tries}};
-    memcpy(cause.b, news->subject.b, NODE_ID_SIZE);
-    bytes_store((uint64_t)news->at_ms, cause.b + AT_MADE, TIME_SIZE);
-    bytes_store((uint64_t)news->bad_ms, cause.b + AT_BAD, TIME_SIZE);
+                               [AT_KIND] = (uint8_t)alert->kind,
+                               [AT_STATUS] = (uint8_t)alert->status,
+                               [AT_TRIES] = alert->tries}};
+    memcpy(cause.b, alert->subject.b, NODE_ID_SIZE);
+    bytes_store((uint64_t)alert->at_ms, cause.b + AT_CREATED, TIME_SIZE);
+    bytes_store((uint64_t)alert->bad_ms, cause.b + AT_BAD, TIME_SIZE);
     return cause;
 }
 
 bool alert_decode(const struct hash *cause, struct alert *ret_alert)
 {
     const uint8_t *b = cause->b;
-    struct alert news = {.kind = (enum alert_kind)b[AT_KIND],
-                         .status = (enum ledger_status)b[AT_STATUS],
-                         .tries = b[AT_TRIES],
-                         .at_ms = (int64_t)bytes_load(b + AT_MADE, TIME_SIZE),
-                         .bad_ms = (int64_t)bytes_load(b + AT_BAD, TIME_SIZE)};
+    struct alert alert = {.kind = (enum alert_kind)b[AT_KIND],
+                          .status = (enum ledger_status)b[AT_STATUS],
+                          .tries = b[AT_TRIES],
+                          .at_ms = (int64_t)bytes_load(b + AT_CREATED, TIME_SIZE),
+                          .bad_ms = (int64_t)bytes_load(b + AT_BAD, TIME_SIZE)};
     if (b[AT_MARK] != MARK || b[AT_KIND] < ALERT_FAILING || b[AT_KIND] > ALERT_TRANSIENT ||
-        b[AT_STATUS] >= LEDGER_OK || news.tries > TRIES_MAX || news.at_ms > LIMIT_WALL_MS_MAX ||
-        news.bad_ms > LIMIT_WALL_MS_MAX)
+        b[AT_STATUS] >= LEDGER_OK || alert.tries > TRIES_MAX || alert.at_ms > LIMIT_WALL_MS_MAX ||
+        alert.bad_ms > LIMIT_WALL_MS_MAX)
         return false;
-    memcpy(news.subject.b, b, NODE_ID_SIZE);
-    *ret_alert = news;
+    memcpy(alert.subject.b, b, NODE_ID_SIZE);
+    *ret_alert = alert;
     return true;
 }
 
@@ -64,24 +64,24 @@ enum reason_code alert_reason(const struct hash *cause)
                                                [ALERT_REMINDER] = REASON_BY_ALERT_STILL_FAILING,
                                                [ALERT_RECOVERED] = REASON_BY_ALERT_RECOVERED,
                                                [ALERT_TRANSIENT] = REASON_BY_ALERT_FAILED_AND_RECOVERED};
-    struct alert news;
-    if (!alert_decode(cause, &news))
+    struct alert alert;
+    if (!alert_decode(cause, &alert))
         return REASON_BY_ALERT;
-    if (news.status)
-        return OF_JOBS[news.kind];
-    return news.kind == ALERT_RECOVERED ? REASON_BY_ALERT_NODE_ONLINE : REASON_BY_ALERT_NODE_OFFLINE;
+    if (alert.status)
+        return OF_JOBS[alert.kind];
+    return alert.kind == ALERT_RECOVERED ? REASON_BY_ALERT_NODE_ONLINE : REASON_BY_ALERT_NODE_OFFLINE;
 }
 
 // --- alert history ---
 
-void alert_add(struct alert_history *history, const struct alert *news, enum alert_delivery delivery)
+void alert_add(struct alert_history *history, const struct alert *alert, enum alert_delivery delivery)
 {
-    if (news->at_ms >= history->last.at_ms) {
-        history->last = *news;
+    if (alert->at_ms >= history->last.at_ms) {
+        history->last = *alert;
         history->delivery = delivery;
     }
-    if (delivery == ALERT_DELIVERED && news->at_ms >= history->delivered.at_ms)
-        history->delivered = *news;
+    if (delivery == ALERT_DELIVERED && alert->at_ms >= history->delivered.at_ms)
+        history->delivered = *alert;
     history->delivered_count += delivery == ALERT_DELIVERED;
 }
 
@@ -104,14 +104,14 @@ static bool is_absence(enum ledger_status status)
     return status == LEDGER_OPEN || status == LEDGER_BLOCKED;
 }
 
-static bool is_owed(const struct alert_history *history)
+static bool needs_resend(const struct alert_history *history)
 {
     return history->delivery == ALERT_UNDELIVERED && !is_absence(history->last.status);
 }
 
 bool alert_is_pending(const struct alert_history *history)
 {
-    return find_open_alert(history) || is_owed(history);
+    return find_open_alert(history) || needs_resend(history);
 }
 
 // --- choosing the next alert ---
@@ -126,10 +126,10 @@ static bool has_to_wait(const struct alert_history *history, int64_t wall_ms)
 }
 
 static bool is_flapping(const struct alert_history *history, const struct alert_state *state,
-                        uint32_t free_count, int64_t wall_ms)
+                        uint32_t undamped, int64_t wall_ms)
 {
-    return !is_absence(state->status) && history->delivered_count >= free_count &&
-           wall_ms - state->bad_ms < ALERT_CALM_MS;
+    return !is_absence(state->status) && history->delivered_count >= undamped &&
+           wall_ms - state->bad_ms < ALERT_STABLE_MS;
 }
 
 static enum alert_kind next_when_ok(const struct alert_history *history, const struct alert_state *state,
@@ -139,9 +139,9 @@ static enum alert_kind next_when_ok(const struct alert_history *history, const s
         return 0;
     if (is_absence(state->status))
         return state->is_bad && rules->wall_ms - state->bad_ms >= rules->grace_ms ? ALERT_FAILING : 0;
-    if (state->is_bad || is_flapping(history, state, FREE_COUNT, rules->wall_ms))
+    if (state->is_bad || is_flapping(history, state, UNDAMPED_COUNT, rules->wall_ms))
         return ALERT_FAILING;
-    return is_owed(history) || state->bad_ms > MAX_OF(rules->since_ms, rules->wall_ms - ALERT_FRESH_MS)
+    return needs_resend(history) || state->bad_ms > MAX_OF(rules->since_ms, rules->wall_ms - ALERT_FRESH_MS)
                ? ALERT_TRANSIENT
                : 0;
 }
@@ -151,7 +151,7 @@ static enum alert_kind next_when_failing(const struct alert_history *history, co
 {
     if (!state->is_bad && state->good_ms < open_alert->bad_ms) // the reporter has not seen the failure yet
         return 0;
-    if (!state->is_bad && !is_flapping(history, state, FREE_COUNT + 1, wall_ms))
+    if (!state->is_bad && !is_flapping(history, state, UNDAMPED_COUNT + 1, wall_ms))
         return ALERT_RECOVERED;
     if (open_alert->status <= LEDGER_MISSED && state->status >= LEDGER_TIMEOUT &&
         state->bad_ms >= open_alert->bad_ms)
@@ -165,22 +165,22 @@ bool alert_next(const struct alert_history *history, const struct alert_state *s
     const struct alert *open_alert = find_open_alert(history);
     if (has_to_wait(history, rules->wall_ms))
         return false;
-    struct alert news = {.subject = state->subject,
-                         .kind = open_alert ? next_when_failing(history, open_alert, state, rules->wall_ms)
-                                            : next_when_ok(history, state, rules),
-                         .status = state->status,
-                         .tries = history->last.kind && history->delivery != ALERT_DELIVERED
-                                      ? (uint8_t)MIN_OF(history->last.tries + 1, TRIES_MAX)
-                                      : 0,
-                         .at_ms = MAX_OF(rules->wall_ms, history->last.at_ms + 1),
-                         .bad_ms = state->bad_ms};
+    struct alert alert = {.subject = state->subject,
+                          .kind = open_alert ? next_when_failing(history, open_alert, state, rules->wall_ms)
+                                             : next_when_ok(history, state, rules),
+                          .status = state->status,
+                          .tries = history->last.kind && history->delivery != ALERT_DELIVERED
+                                       ? (uint8_t)MIN_OF(history->last.tries + 1, TRIES_MAX)
+                                       : 0,
+                          .at_ms = MAX_OF(rules->wall_ms, history->last.at_ms + 1),
+                          .bad_ms = state->bad_ms};
     // Keep the failure time of the open alert for an offline node, or if the current state is older than that
     // alert.
     if (open_alert && (!state->status || state->bad_ms < open_alert->bad_ms)) {
-        news.status = open_alert->status;
-        news.bad_ms = open_alert->bad_ms;
+        alert.status = open_alert->status;
+        alert.bad_ms = open_alert->bad_ms;
     }
-    if (news.kind)
-        *ret_alert = news;
-    return news.kind != 0;
+    if (alert.kind)
+        *ret_alert = alert;
+    return alert.kind != 0;
 }

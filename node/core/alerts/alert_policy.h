@@ -13,7 +13,7 @@
 // again with current content.
 //
 // Rate limiting is per subject, and never delays a failure alert. A flapping job counts as failing until it
-// has had no failure for ALERT_CALM_MS, so it causes at most two alerts per hour.
+// has had no failure for ALERT_STABLE_MS, so it causes at most two alerts per hour.
 #ifndef NODE_CORE_ALERTS_ALERT_POLICY_H
 #define NODE_CORE_ALERTS_ALERT_POLICY_H
 
@@ -22,10 +22,11 @@
 #include "proto/record/ledger.h"
 
 enum {
-    ALERT_GRACE_MS_DEFAULT = 600 * 1000,  // grace period for an offline node or blocked job; covers a reboot
-    ALERT_REMINDER_MS = 24 * 3600 * 1000, // must be less than the retention of ledger/attempts.h
-    ALERT_FRESH_MS = 12 * 3600 * 1000,    // an older failure that has since recovered is not reported
-    ALERT_CALM_MS = 3600 * 1000,
+    ALERT_GRACE_MS_DEFAULT = 600 * 1000, // grace period for an offline node or blocked job; covers a reboot
+    // Must be less than the time for which ledger/attempts.h keeps due times
+    ALERT_REMINDER_MS = 24 * 3600 * 1000,
+    ALERT_FRESH_MS = 12 * 3600 * 1000, // an older failure that has since recovered is not reported
+    ALERT_STABLE_MS = 3600 * 1000,
     ALERT_RETRY_MS = 60 * 1000, // delay before retrying an undelivered alert; doubles each time
     ALERT_RETRY_MS_MAX = 3600 * 1000,
     ALERT_STARTS_PER_HOUR = 600, // the runner's limit per channel; denied alerts are retried
@@ -57,14 +58,15 @@ struct alert_history {            // a channel's past alerts about one subject; 
     uint32_t delivered_count;
 };
 
-void alert_add(struct alert_history *history, const struct alert *alert,
-               enum alert_delivery delivery);               // order is irrelevant
-bool alert_is_pending(const struct alert_history *history); // true if an alert is due now or on recovery
+// Adds a past alert to the history. Alerts may be added in any order.
+void alert_add(struct alert_history *history, const struct alert *alert, enum alert_delivery delivery);
+// Returns true if an alert is outstanding: a reported failure has not recovered, or delivery failed.
+bool alert_is_pending(const struct alert_history *history);
 
 struct alert_state { // the current health of a job or node
     struct node_id subject;
     bool is_bad;
-    enum ledger_status status; // as in struct news
+    enum ledger_status status; // as in struct alert
     int64_t bad_ms;            // wall time of the latest failure, or 0 if none is known
     int64_t good_ms;           // failures up to this wall time are resolved
 };

@@ -58,7 +58,7 @@ static const struct definition_trigger *trigger_of(const struct scan *scan)
 
 // --- alerts already sent ---
 
-static enum alert_delivery fate_of(const struct scan *scan, const struct attempts_due *due)
+static enum alert_delivery delivery_of(const struct scan *scan, const struct attempts_row *due)
 {
     struct retry retry;
     if (due->status == LEDGER_OK)
@@ -75,15 +75,15 @@ static void add_sent_alerts(struct scan *scan)
 {
     int64_t wall_ms = scan->schedule->self->wall_ms;
     for (size_t i = 0; i < scan->job->attempts.count; i++) {
-        const struct attempts_due *due = &scan->job->attempts.items[i];
-        struct alert news;
+        const struct attempts_row *due = &scan->job->attempts.items[i];
+        struct alert alert;
         if (!attempts_is_event(&due->key) || jobs_is_task(scan->job, &due->key.target) ||
-            !alert_decode(&due->key.cause, &news) || news.at_ms > wall_ms + ALERT_RETRY_MS ||
-            news.at_ms < wall_ms - 2 * ALERT_REMINDER_MS)
+            !alert_decode(&due->key.cause, &alert) || alert.at_ms > wall_ms + ALERT_RETRY_MS ||
+            alert.at_ms < wall_ms - 2 * ALERT_REMINDER_MS)
             continue;
-        enum alert_delivery fate = fate_of(scan, due);
-        scan->in_flight_count += fate == ALERT_IN_FLIGHT && wall_ms - news.at_ms < ALERT_RETRY_MS_MAX;
-        alert_add(&get_subject(scan, &news.subject)->history, &news, fate);
+        enum alert_delivery delivery = delivery_of(scan, due);
+        scan->in_flight_count += delivery == ALERT_IN_FLIGHT && wall_ms - alert.at_ms < ALERT_RETRY_MS_MAX;
+        alert_add(&get_subject(scan, &alert.subject)->history, &alert, delivery);
     }
 }
 
@@ -136,7 +136,7 @@ static void add_node(struct scan *scan, const struct members_node *member)
     const struct directory_node *node = directory_find(&self->directory, &member->id);
     enum fleet_state state = fleet_state_of(fleet, &member->id);
     bool is_online = state == FLEET_ALIVE || node_id_equal(&member->id, &self->id);
-    bool is_offline = !is_online && state != FLEET_LEFT && node && fleet_is_gone(fleet, &member->id) &&
+    bool is_offline = !is_online && state != FLEET_LEFT && node && fleet_is_offline(fleet, &member->id) &&
                       !fleet_is_obsolete(fleet, node);
     struct subject *subject = is_offline  ? get_subject(scan, &member->id)
                               : is_online ? find_subject(scan, &member->id)
@@ -144,7 +144,7 @@ static void add_node(struct scan *scan, const struct members_node *member)
     if (!subject)
         return;
     uint64_t since_ms =
-        MAX_OF(state == FLEET_DEAD ? member->state_ms : member->unheard_ms, fleet->returned_ms);
+        MAX_OF(state == FLEET_DEAD ? member->state_ms : member->unconfirmed_ms, fleet->returned_ms);
     subject->has_state = true;
     subject->state.is_bad = is_offline;
     subject->state.bad_ms = is_offline ? MAX_OF(self->wall_ms - (int64_t)(self->now_ms - since_ms), 1) : 0;
@@ -193,11 +193,11 @@ static void send_alerts(struct scan *scan, bool is_first_try)
                                       .grace_ms = (int64_t)trigger_of(scan)->delay_ms};
     for (size_t i = 0; i < scan->count && scan->in_flight_count < ALERT_TRIGGER_IN_FLIGHT_MAX; i++) {
         const struct subject *subject = &scan->subjects[i];
-        struct alert news;
-        if (!subject->has_state || !alert_next(&subject->history, &subject->state, &rules, &news) ||
-            !news.tries != is_first_try)
+        struct alert alert;
+        if (!subject->has_state || !alert_next(&subject->history, &subject->state, &rules, &alert) ||
+            !alert.tries != is_first_try)
             continue;
-        const struct hash cause = alert_encode(&news);
+        const struct hash cause = alert_encode(&alert);
         scan->in_flight_count += schedule_fire(scan->schedule, scan->job, scan->trigger, &cause);
     }
 }

@@ -18,7 +18,7 @@ struct schedule;
 
 enum { ALERT_TRIGGER_IN_FLIGHT_MAX = 32 }; // alerts in flight per channel; further ones wait
 
-// Called once per second
+// Starts the alerts that are due on the channel `job`. Called once per second.
 void alert_trigger_scan(struct schedule *schedule, struct job *job, uint16_t trigger);
 
 #endif

@@ -45,12 +45,12 @@ static bool can_report(const struct job *job)
 
 // --- reading history ---
 
-static void begin_reading(struct schedule *schedule, const struct effect_query *query)
+static void start_query(struct schedule *schedule, const struct effect_query *query)
 {
     struct health *health = &schedule->sources->health;
     struct health_query *reading = APPEND(health->queries, health->query_count, health->query_capacity);
     reading->query = query->query;
-    reading->is_recall = query->kind == EFFECT_QUERY_ENDS;
+    reading->is_recall = query->kind == EFFECT_QUERY_LATEST;
     snprintf(reading->job, sizeof reading->job, "%s", query->job);
     outbox_query(&schedule->self->outbox, query);
 }
@@ -68,44 +68,42 @@ static void read_disk(struct schedule *schedule, struct job *job)
         .since_ms = job->health.is_channel ? MAX_OF(schedule->self->wall_ms - READ_CHANNEL_MS, 0) : 0,
         .until_ms = schedule->self->wall_ms,
         .limit = job->health.is_channel ? READ_CHANNEL_COUNT : READ_COUNT};
-    begin_reading(schedule, &query);
+    start_query(schedule, &query);
 }
 
-static struct health_query *find_reading(const struct health *health, uint64_t query)
+static struct health_query *find_query(const struct health *health, uint64_t query)
 {
     return FIND_BY(health->queries, health->query_count, query, &query);
 }
 
-bool health_report_row(struct schedule *schedule, uint64_t query, const struct event_row *row)
+void health_report_row(struct schedule *schedule, uint64_t query, const struct event_row *row)
 {
-    const struct health_query *reading = find_reading(&schedule->sources->health, query);
+    const struct health_query *reading = find_query(&schedule->sources->health, query);
     struct job *job = reading ? jobs_find(schedule->jobs, reading->job) : NULL;
     if (!job || (row->kind != EVENT_ROW_RESULT && row->kind != EVENT_ROW_SKIP) ||
         fleet_is_expelled(schedule->fleet, &row->signer))
-        return reading != NULL;
+        return;
     health_apply(schedule->sources, row);
     const struct ledger_result *result = &row->is.result;
-    struct alert news;
+    struct alert alert;
     if (job->health.is_channel && !reading->is_recall && row->kind == EVENT_ROW_RESULT &&
         result->status == LEDGER_OK && result->count == 1 &&
-        result->occurrence.incarnation == job->incarnation && alert_decode(&result->occurrence.cause, &news))
+        result->occurrence.incarnation == job->incarnation && alert_decode(&result->occurrence.cause, &alert))
         attempts_result(&job->attempts, result, &row->signer);
-    return true;
 }
 
-bool health_report_rows_done(struct schedule *schedule, uint64_t query)
+void health_report_rows_done(struct schedule *schedule, uint64_t query)
 {
     struct health *health = &schedule->sources->health;
-    const struct health_query *reading = find_reading(health, query);
+    const struct health_query *reading = find_query(health, query);
     if (!reading)
-        return false;
+        return;
     struct job *job = jobs_find(schedule->jobs, reading->job);
     if (job && reading->is_recall)
-        job->health.is_recalled = job->health.is_recalling;
+        job->health.metrics_read = job->health.metrics_queried;
     else if (job)
         job->health.is_read = job->health.is_queried;
     SORTED_REMOVE(health->queries, health->query_count, (size_t)(reading - health->queries));
-    return true;
 }
 
 // --- sending reports ---
@@ -152,7 +150,7 @@ static struct hash find_recipients(struct schedule *schedule)
     return hasher_finish(&hasher);
 }
 
-enum { SOON_MS = 5000 }; // early repeat, as a new channel owner may not be listening yet
+enum { SOON_MS = 5000 }; // delay of the first repeat, as a new channel owner may not be listening yet
 
 void health_report_tick(struct schedule *schedule)
 {
@@ -171,15 +169,15 @@ void health_report_tick(struct schedule *schedule)
 
 // Marks a blocked job as failing at once. Its skip record is written only after the catch-up window, up to a
 // day later.
-static void note_blocked(const struct schedule *schedule, struct job *job)
+static void mark_if_blocked(const struct schedule *schedule, struct job *job)
 {
     int64_t due_ms;
     for (size_t i = 0; suspension_may_settle(schedule, job) && job->suspension->status == LEDGER_BLOCKED &&
                        i < job->trigger_count;
          i++) {
-        const struct trigger_state *slot = &job->triggers[i];
-        if (slot->compiled &&
-            due_next(slot->compiled, MAX_OF(slot->cursor.decided_ms, job->health.good_ms), &due_ms) &&
+        const struct trigger_state *state = &job->triggers[i];
+        if (state->compiled &&
+            due_next(state->compiled, MAX_OF(state->cursor.decided_ms, job->health.good_ms), &due_ms) &&
             due_ms <= schedule->self->wall_ms)
             health_set_failed(job, LEDGER_BLOCKED, due_ms);
     }
@@ -188,17 +186,17 @@ static void note_blocked(const struct schedule *schedule, struct job *job)
 bool health_report_load(struct schedule *schedule, struct job *job)
 {
     struct job_health *own = &job->health;
-    if (own->is_recalled && is_responsible(job))
-        note_blocked(schedule, job);
-    if (own->is_recalling || schedule->sources->health.query_count >= HEALTH_QUERY_COUNT_MAX)
-        return own->is_recalled;
-    own->is_recalling = true;
-    begin_reading(schedule, &(struct effect_query){.query = query_id_new(schedule->self, QUERY_HEALTH),
-                                                   .kind = EFFECT_QUERY_ENDS,
-                                                   .job = job->name,
-                                                   .target = jobs_target(schedule->jobs, job),
-                                                   .until_ms = schedule->self->wall_ms,
-                                                   .limit = RECALL_COUNT});
+    if (own->metrics_read && is_responsible(job))
+        mark_if_blocked(schedule, job);
+    if (own->metrics_queried || schedule->sources->health.query_count >= HEALTH_QUERY_COUNT_MAX)
+        return own->metrics_read;
+    own->metrics_queried = true;
+    start_query(schedule, &(struct effect_query){.query = query_id_new(schedule->self, QUERY_HEALTH),
+                                                 .kind = EFFECT_QUERY_LATEST,
+                                                 .job = job->name,
+                                                 .target = jobs_target(schedule->jobs, job),
+                                                 .until_ms = schedule->self->wall_ms,
+                                                 .limit = RECALL_COUNT});
     return false;
 }
 
@@ -209,11 +207,11 @@ void health_report_tick_job(struct schedule *schedule, struct job *job)
     if (own->wait_s)
         own->wait_s--;
     if (!is_responsible(job))
-        own->is_unreported = own->bad_ms != 0; // report it if this node becomes responsible
+        own->is_unreported = own->bad_ms != 0; // the failure is reported if this node becomes responsible
     if (!health->channel_count || !is_responsible(job))
         return;
     read_disk(schedule, job);
-    note_blocked(schedule, job);
+    mark_if_blocked(schedule, job);
     bool is_recent_failure =
         own->bad_ms > own->good_ms || own->bad_ms > schedule->self->wall_ms - ALERT_FRESH_MS;
     if (!own->bad_ms || !can_report(job) ||
@@ -236,11 +234,11 @@ void health_report_send(struct schedule *schedule)
 
 void health_report_request(struct schedule *schedule, const struct job *job)
 {
-    struct message_health asked = health_of(job);
+    struct message_health wanted = health_of(job);
     struct owner_rank rank;
     owner_rank(schedule->jobs, job, NULL, 0, &rank);
     if (rank.count)
-        send_to(schedule, &rank.nodes[0], MESSAGE_HEALTH_WANT, &(struct message_health_list){&asked, 1});
+        send_to(schedule, &rank.nodes[0], MESSAGE_HEALTH_WANT, &(struct message_health_list){&wanted, 1});
 }
 
 // Replies with the requested reports, reusing the request's list.

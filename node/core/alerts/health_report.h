@@ -16,7 +16,8 @@ struct event_row;
 struct job;
 struct schedule;
 
-// Called once per second in this order; the last two for one batch of jobs at a time.
+// Called once per second in this order: the first updates the recipients, the second queues a job's report if
+// needed, and the third sends the queued reports after each batch of jobs.
 void health_report_tick(struct schedule *schedule);
 void health_report_tick_job(struct schedule *schedule, struct job *job);
 void health_report_send(struct schedule *schedule);
@@ -31,8 +32,8 @@ void health_report_request(struct schedule *schedule,
 bool health_report_received(struct schedule *schedule, const struct node_id *from, enum message_type type,
                             struct bytes body);
 
-// Deliver results from the local disk. Both return false if the query does not belong to this module.
-bool health_report_row(struct schedule *schedule, uint64_t query, const struct event_row *row);
-bool health_report_rows_done(struct schedule *schedule, uint64_t query);
+// Handle a row, and the end, of a disk query for a job's history.
+void health_report_row(struct schedule *schedule, uint64_t query, const struct event_row *row);
+void health_report_rows_done(struct schedule *schedule, uint64_t query);
 
 #endif

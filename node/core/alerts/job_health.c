@@ -15,8 +15,8 @@
 
 enum {
     AHEAD_MS = 60 * 1000, // maximum skew between trusted clocks
-    MISSED_WAIT_S = 10,   // wait for catch-up runs, so that a gap and its recovery give one alert
-    OLD_MS = 60 * 1000,   // older records arrive through history sync, possibly out of order
+    MISSED_WAIT_S = 10,   // delay before reporting a missed run, so that a catch-up run can clear it first
+    OLD_MS = 60 * 1000,   // a record older than this came from history sync, so more may follow
     OLD_WAIT_S = 30,
 };
 
@@ -102,8 +102,8 @@ void health_apply(struct trigger_sources *sources, const struct event_row *row)
     if (!job || !job->row || job->incarnation != of->incarnation)
         return;
     const struct node_id target = jobs_target(sources->jobs, job);
-    const struct jobs_last end = {time_of(row), row->kind == EVENT_ROW_RESULT ? row->is.result.status
-                                                                              : row->is.skip.status};
+    const struct job_last end = {time_of(row),
+                                 row->kind == EVENT_ROW_RESULT ? row->is.result.status : row->is.skip.status};
     if ((!node_id_is_zero(&of->target) && !node_id_equal(&of->target, &target)) ||
         end.due_ms > sources->self->wall_ms + AHEAD_MS)
         return;
@@ -140,7 +140,7 @@ void health_receive(struct trigger_sources *sources, const struct node_id *from,
 {
     struct health *health = &sources->health;
     const struct job *job = jobs_find(sources->jobs, message->job);
-    const struct jobs_last last = {message->bad_ms, message->status};
+    const struct job_last last = {message->bad_ms, message->status};
     if (!health->channel_count || !job || !job->row || job->incarnation != message->incarnation ||
         MAX_OF(message->bad_ms, message->good_ms) > sources->self->wall_ms + AHEAD_MS ||
         (message->bad_ms && !jobs_is_failure(&last)))

@@ -23,15 +23,15 @@ enum {
 };
 
 struct health_report {
-    struct node_id subject; // from alert_subject(); must be first
-    struct node_id from;    // reporting node for a per-node job; otherwise zero, and the latest report wins
+    struct node_id subject; // from alert_subject(); must be the first field
+    struct node_id from; // the reporting node for a per-node job; otherwise zero, and the latest report wins
     struct message_health message;
     uint64_t received_ms; // monotonic time of receipt
 };
 
 struct health_query { // a disk query in progress
     uint64_t query;
-    bool is_recall;
+    bool is_recall; // the query is for the last success and failure, however old
     char job[NAME_JOB_SIZE];
 };
 
@@ -56,7 +56,8 @@ struct health {
 void health_deinit(struct health *health);
 void health_set_channel(struct trigger_sources *sources, struct job *job,
                         bool is_channel); // updates the channel list
-void health_reset_job(struct job *job);   // for a new incarnation: forgets past failures and successes
+// Forgets the job's past failures and successes. Called for a new incarnation.
+void health_reset_job(struct job *job);
 
 void health_apply(struct trigger_sources *sources,
                   const struct event_row *row); // applies a result or skip record

@@ -19,7 +19,8 @@
 
 typedef void api_continue(struct api *api, struct answer *answer);
 
-// Handlers by request kind. If `start` sends a query, `finish` is called once all nodes have replied.
+// Handlers by request kind. If `start` sends a query, `finish` is called once all nodes have replied; without
+// a `finish` handler the request simply ends.
 static const struct {
     void (*start)(struct api *api, uint64_t client, const struct control_request *request);
     api_continue *finish;
@@ -44,8 +45,8 @@ static const struct {
     [CONTROL_REJOIN] = {api_rejoin, NULL},
     [CONTROL_QUEUE] = {api_queue, api_queue_done},
     [CONTROL_METRICS] = {api_metrics, NULL},
-    [CONTROL_BACKUP] = {api_backup, api_backup_done},
-    [CONTROL_LOOK] = {api_look, api_look_done},
+    [CONTROL_BACKUP] = {api_backup, NULL},
+    [CONTROL_PREFLIGHT] = {api_preflight, NULL},
     [CONTROL_WATCH] = {api_watch, NULL},
     [CONTROL_EVENT_LOG] = {api_event_log, api_event_log_done},
 };
@@ -93,13 +94,13 @@ void api_row(struct api *api, uint64_t query, const struct event_row *row, const
     if (answer->stage == ANSWER_SEGMENTS)
         answer_logs_row(answer, row);
     else if (row->kind == EVENT_ROW_LOG_ENTRY && answer->kind == CONTROL_EVENT_LOG)
-        api_event_log_row(answer, &row->is.story);
+        api_event_log_row(answer, &row->is.log_entry);
     else if (row->kind == EVENT_ROW_LOG_ENTRY)
         api_why_row(answer, row);
     else if (answer->page && row_occurrence(row))
         history_page_row(answer->page, row, source);
     else
-        history_row(&answer->gather, row, source);
+        history_row(&answer->history, row, source);
 }
 
 // Caches a peer's report of a job's latest result. For a per-node job, a failure on any node takes
@@ -110,8 +111,8 @@ void api_latest(struct api *api, uint64_t query, const struct message_latest *la
     struct job *job = answer ? jobs_find(api->jobs, latest->job) : NULL;
     if (!job)
         return;
-    const struct jobs_last reported = {latest->due_ms, latest->status};
-    bool is_first = job->reported.received_ms + ASK_TIMEOUT_MS < answer->deadline_ms;
+    const struct job_last reported = {latest->due_ms, latest->status};
+    bool is_first = job->reported.received_ms + QUERY_TIMEOUT_MS < answer->deadline_ms;
     if (is_first ||
         (job->spec.is_per_node ? jobs_is_failure(&reported) : reported.due_ms >= job->reported.last.due_ms))
         job->reported.last = reported;
@@ -126,15 +127,17 @@ static void finish_query(struct api *api, struct answer *answer)
 {
     answer->query = 0;
     if (api->ingest->retired.client && answer->client == api->ingest->retired.client)
-        retired_answered(api->ingest, answer);
-    else
+        retired_on_reply(api->ingest, answer);
+    else if (KINDS[answer->kind].finish)
         KINDS[answer->kind].finish(api, answer);
+    else
+        answer_finish_anyway(api->answers, answer);
 }
 
-void api_ask_latest(struct api *api, struct answer *answer)
+void api_query_latest(struct api *api, struct answer *answer)
 {
     answer->query = query_id_new(api->self, QUERY_API);
-    answer->deadline_ms = api->self->now_ms + ASK_TIMEOUT_MS;
+    answer->deadline_ms = api->self->now_ms + QUERY_TIMEOUT_MS;
     answer->waiting = peer_query_latest(api->ingest, answer);
     if (!answer->waiting)
         finish_query(api, answer);
@@ -159,11 +162,16 @@ void api_rows_done(struct api *api, uint64_t query, bool failed)
 void api_tick(struct api *api)
 {
     static api_continue *const MORE[ANSWER_STAGE_COUNT] = {
-        [ANSWER_WAITING] = api_wait_poll,         [ANSWER_POLLING] = api_logs_more,
-        [ANSWER_DRAINING] = api_drain_more,       [ANSWER_REJOINING] = api_rejoin_more,
-        [ANSWER_FINDING_PEER] = api_leave_met,    [ANSWER_HANDING_OVER] = api_leave_handed_over,
-        [ANSWER_LEAVING] = api_leave_more,        [ANSWER_LISTING] = api_list_more,
-        [ANSWER_PAGING] = api_window_more,        [ANSWER_METRICS_QUERY] = api_metrics_more,
+        [ANSWER_WAITING] = api_wait_poll,
+        [ANSWER_POLLING] = api_logs_more,
+        [ANSWER_DRAINING] = api_drain_more,
+        [ANSWER_REJOINING] = api_rejoin_more,
+        [ANSWER_FINDING_PEER] = api_leave_find_peer,
+        [ANSWER_REPLICATING] = api_leave_replicate,
+        [ANSWER_LEAVING] = api_leave_more,
+        [ANSWER_LISTING] = api_list_more,
+        [ANSWER_PAGING] = api_window_more,
+        [ANSWER_METRICS_QUERY] = api_metrics_more,
         [ANSWER_METRICS_SEND] = api_metrics_list,
     };
     for (size_t i = api->answers->count; i-- > 0;) {

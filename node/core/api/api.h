@@ -14,7 +14,7 @@ struct directory_node;
 struct event_row;
 struct event_log_entry;
 struct history;
-struct history_due;
+struct history_item;
 struct history_run;
 struct job;
 struct message_latest;
@@ -34,29 +34,30 @@ struct api {
 };
 
 // Sends the final error reply for an unknown job ("namespace/name"), suggesting a similar name.
-void api_refuse_job(struct api *api, uint64_t client, const char *name);
+void api_no_such_job(struct api *api, uint64_t client, const char *name);
 // Resolves the request's node names to ids. If a name is unknown, sends an error reply and returns false.
 bool api_find_nodes(struct api *api, uint64_t client, const struct control_request *request,
                     struct node_id *out) WARN_UNUSED;
 
-// Sends one signed record to the client, as one reply of several.
+// Sends one signed record to the client, without ending the request.
 void api_reply_record(struct api *api, uint64_t client, struct bytes envelope);
 
 void api_request(struct api *api, uint64_t client, const struct control_request *request);
-void api_drained(struct api *api, uint64_t client); // the client has read all pending replies
+void api_drained(struct api *api, uint64_t client); // called when the client has read all pending replies
 void api_tick(struct api *api);                     // resumes polling answers; called after every event
 void api_settled(struct api *api);                  // called when more writes have become durable
 void api_disk_failed(struct api *api);              // called when the disk has failed for good
 
-// Deliver results of `query` from the local disk or from a peer; ignored if the query is no longer pending.
-// `source` is the node that stored the row.
+// Handle one result of `query` from the local disk or from a peer. Results are ignored if the query is no
+// longer pending. `source` is the node that stored the row.
 void api_row(struct api *api, uint64_t query, const struct event_row *row, const struct node_id *source);
 void api_latest(struct api *api, uint64_t query, const struct message_latest *latest);
 void api_rows_done(struct api *api, uint64_t query, bool failed); // the local disk has returned all rows
-// `silent_node`: name of a peer that did not reply, or NULL
+// Handles the end of one node's reply to `query`. `silent_node` is the node's name if it failed to reply,
+// otherwise NULL.
 void api_peer_done(struct api *api, uint64_t query, const char *silent_node);
 // Queries the job owners for the latest result of each job.
-void api_ask_latest(struct api *api, struct answer *answer);
+void api_query_latest(struct api *api, struct answer *answer);
 
 // --- handlers by request kind ---
 //
@@ -74,22 +75,21 @@ void api_clock_trusted(struct api *api, struct answer *answer); // called once t
 // api_backup.c
 void api_backup(struct api *api, uint64_t client, const struct control_request *request);
 void api_backup_row(struct api *api, struct answer *answer, const struct event_row *row);
-void api_backup_done(struct api *api, struct answer *answer);
 
 // api_jobs.c
 void api_jobs(struct api *api, uint64_t client, const struct control_request *request);
 void api_job(struct api *api, uint64_t client, const struct control_request *request);
 void api_job_done(struct api *api, struct answer *answer);
 void api_owner(struct api *api, uint64_t client, const struct control_request *request);
-struct api_job_state {   // local knowledge combined with the owner's latest reply
+struct api_job_state {   // a job's state, from local data and the owner's latest reply
     const char *problem; // the job's current problem, or NULL
-    bool is_paused, needs_person;
+    bool is_paused, needs_attention;
 };
 struct api_job_state api_job_state(const struct api *api, const struct job *job);
 int64_t api_job_next_ms(const struct api *api, const struct job *job); // next due time, or 0 if unknown
-// Each sends one row of a listing to the client.
+// Each of these functions sends one row of a job listing to the client.
 void api_job_reply(struct api *api, uint64_t client, const struct job *job);
-void api_job_changed_reply(struct api *api, uint64_t client, const char *name); // skips the owner ranking
+void api_job_changed_reply(struct api *api, uint64_t client, const char *name); // omits the owner and status
 void api_owner_reply(struct api *api, uint64_t client, const struct job *job, const struct owner_rank *rank);
 
 // api_list.c: filtered job listings.
@@ -98,11 +98,10 @@ void api_list_successors(struct api *api, uint64_t client, const struct control_
 void api_list_more(struct api *api, struct answer *answer);
 
 // api_preflight.c
-void api_look(struct api *api, uint64_t client, const struct control_request *request);
+void api_preflight(struct api *api, uint64_t client, const struct control_request *request);
 // Forwards a node's preflight result to the client. An empty `problem` is not forwarded.
-void api_look_received(struct api *api, const struct answer *answer, const char *problem,
-                       const struct node_id *from);
-void api_look_done(struct api *api, struct answer *answer);
+void api_preflight_received(struct api *api, const struct answer *answer, const char *problem,
+                            const struct node_id *from);
 
 // api_runs.c
 void api_runs(struct api *api, uint64_t client, const struct control_request *request);
@@ -112,31 +111,31 @@ void api_wait_done(struct api *api, struct answer *answer);
 void api_wait_poll(struct api *api, struct answer *answer); // polls the status of the awaited run request
 // Builds the history row for one due time. The row points into `trigger_text`, which receives the trigger's
 // description.
-struct control_run api_run_row(struct api *api, const struct history_due *due,
+struct control_run api_run_row(struct api *api, const struct history_item *due,
                                char trigger_text[TRIGGER_TEXT_SIZE]);
 // Sends one row for each task of a fan-out run. The answer's history must be sorted.
-void api_reply_tasks(struct api *api, const struct answer *answer, const struct history_due *fanout);
+void api_reply_tasks(struct api *api, const struct answer *answer, const struct history_item *fanout);
 // Splits overlapping ranges in the collected history so that each due time appears once. A single due time
 // inherits the skip status of the range that contained it.
 void api_split_history(const struct api *api, struct answer *answer);
 // Like api_split_history, but also drops entries whose due time is outside (`after_ms`, `until_ms`].
-void api_clip_history(const struct api *api, struct history *gather, int64_t after_ms, int64_t until_ms);
+void api_clip_history(const struct api *api, struct history *history, int64_t after_ms, int64_t until_ms);
 void api_sort_history(struct api *api, const struct answer *answer,
-                      struct history *gather); // also marks runs in progress
+                      struct history *history); // also marks runs in progress
 // Sends the rows for one due time of the sorted history. Returns false if the client's filter excludes it.
-bool api_reply_if_asked(struct api *api, const struct answer *answer, const struct history_due *due);
+bool api_reply_if_match(struct api *api, const struct answer *answer, const struct history_item *due);
 
 // api_window.c: paged listing of the runs and event-log entries in a time window.
 void api_window(struct api *api, struct answer *answer, const struct control_request *request);
 void api_window_done(struct api *api, struct answer *answer);
 void api_window_more(struct api *api, struct answer *answer);
 void api_event_log(struct api *api, uint64_t client, const struct control_request *request);
-void api_event_log_row(struct answer *answer, const struct event_log_entry *story);
+void api_event_log_row(struct answer *answer, const struct event_log_entry *entry);
 void api_event_log_done(struct api *api, struct answer *answer);
 
 // api_logs.c
 // Finds the collected run whose id has the requested prefix. Returns its due time entry, or NULL.
-const struct history_due *api_find_run(const struct answer *answer, const struct history_run **ret_run);
+const struct history_item *api_find_run(const struct answer *answer, const struct history_run **ret_run);
 void api_logs(struct api *api, uint64_t client, const struct control_request *request);
 void api_logs_more(struct api *api, struct answer *answer);
 void api_logs_done(struct api *api, struct answer *answer);
@@ -153,7 +152,7 @@ void api_watch(struct api *api, uint64_t client, const struct control_request *r
 // Handle MESSAGE_WATCH and MESSAGE_WATCH_EVENTS. Both return false if the message is malformed.
 bool api_watch_subscribe(struct api *api, const struct node_id *from, struct bytes body);
 bool api_watch_receive(struct api *api, const struct node_id *from, struct bytes body);
-void api_watch_forward(struct api *api, const struct message_list *notes, const struct node_id *from);
+void api_watch_forward(struct api *api, const struct message_list *updates, const struct node_id *from);
 void api_watch_record(struct api *api, struct bytes record); // reports a record submitted by a local client
 void api_watch_tick(struct api *api);                        // called at the end of every step
 uint64_t api_watch_deadline_ms(const struct api *api);       // UINT64_MAX if no notification is pending
@@ -186,9 +185,9 @@ void api_invites(struct api *api, uint64_t client, const struct control_request 
 void api_drain(struct api *api, uint64_t client, const struct control_request *request);
 void api_drain_more(struct api *api, struct answer *answer);
 void api_leave(struct api *api, uint64_t client, const struct control_request *request);
-void api_leave_met(struct api *api, struct answer *answer);
-void api_leave_handed_over(struct api *api, struct answer *answer);
-// Called once gossip has had time to spread the departure
+void api_leave_find_peer(struct api *api, struct answer *answer);
+void api_leave_replicate(struct api *api, struct answer *answer);
+// Replies and stops the agent, once gossip has had time to spread the departure.
 void api_leave_more(struct api *api, struct answer *answer);
 
 // api_rejoin.c: reconnects to the fleet at addresses given by the operator.

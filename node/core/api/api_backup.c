@@ -46,8 +46,3 @@ void api_backup_row(struct api *api, struct answer *answer, const struct event_r
     answer->cause = row->record;
     api_reply_record(api, answer->client, row->envelope);
 }
-
-void api_backup_done(struct api *api, struct answer *answer)
-{
-    answer_finish_anyway(api->answers, answer);
-}

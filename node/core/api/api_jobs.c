@@ -21,12 +21,12 @@ enum {
 };
 
 // Finds the trigger's next due time outside any blackout. Returns false if there is none.
-static bool next_trigger_due(const struct trigger_state *slot, int64_t after_ms, int64_t *ret_due_ms)
+static bool next_trigger_due(const struct trigger_state *trigger, int64_t after_ms, int64_t *ret_due_ms)
 {
-    for (int i = 0; slot->compiled && i < ANSWER_BLACKOUT_MAX; i++) {
-        if (!due_next(slot->compiled, after_ms, ret_due_ms))
+    for (int i = 0; trigger->compiled && i < ANSWER_BLACKOUT_MAX; i++) {
+        if (!due_next(trigger->compiled, after_ms, ret_due_ms))
             return false;
-        int64_t end_ms = blackout_end_ms(slot->compiled, *ret_due_ms);
+        int64_t end_ms = blackout_end_ms(trigger->compiled, *ret_due_ms);
         if (!end_ms)
             return true;
         after_ms = end_ms - 1;
@@ -40,11 +40,11 @@ static int64_t due_after_ms(const struct api *api, const struct job *job, int64_
 {
     int64_t next_ms = 0;
     for (size_t i = 0; i < job->trigger_count; i++) {
-        const struct trigger_state *slot = &job->triggers[i];
+        const struct trigger_state *trigger = &job->triggers[i];
         int64_t due_ms;
-        bool has_one = fixed_delay_is(slot) ? fixed_delay_due_ms(api->jobs, job, slot, &due_ms) &&
-                                                  (is_first || due_ms > after_ms)
-                                            : next_trigger_due(slot, after_ms, &due_ms);
+        bool has_one = fixed_delay_is(trigger) ? fixed_delay_due_ms(api->jobs, job, trigger, &due_ms) &&
+                                                     (is_first || due_ms > after_ms)
+                                               : next_trigger_due(trigger, after_ms, &due_ms);
         if (has_one && (!next_ms || due_ms < next_ms))
             next_ms = due_ms;
     }
@@ -57,8 +57,8 @@ int64_t api_job_next_ms(const struct api *api, const struct job *job)
 }
 
 // Fills in the names of the replicas. Returns the owner's name, or "" if no node is eligible.
-static const char *name_rank(struct api *api, const struct owner_rank *rank,
-                             const char *replicas[OWNER_REPLICA_COUNT])
+static const char *name_replicas(struct api *api, const struct owner_rank *rank,
+                                 const char *replicas[OWNER_REPLICA_COUNT])
 {
     for (size_t i = 0; i < rank->count; i++)
         replicas[i] = fleet_node_name(api->fleet, &rank->nodes[i]);
@@ -67,7 +67,7 @@ static const char *name_rank(struct api *api, const struct owner_rank *rank,
 
 // Returns the job's latest result, from local state if this node is the owner and otherwise from the owner's
 // reply.
-static struct jobs_last latest_result(const struct job *job)
+static struct job_last latest_result(const struct job *job)
 {
     bool is_reported = job->reported.last.due_ms && job->ownership.role != OWNER_STATE_OWNER;
     bool is_worse = job->spec.is_per_node && jobs_is_failure(&job->reported.last) &&
@@ -92,14 +92,14 @@ static struct control_reply build_signed_reply(const struct job *job, struct sig
                                 .definition = table_record_bytes(job->row->active),
                                 .conflicts = storage ? storage->conflicts : NULL,
                                 .pauses = storage ? storage->pauses : NULL};
-    for (const struct table_record *record = NULL; storage && out->conflict_count < ANSWER_LIST_MAX &&
-                                                   (record = table_job_next_conflict(job->row, record));)
-        storage->conflicts[out->conflict_count++] = table_record_bytes(record);
     for (const struct table_record *record = NULL;
          storage && out->pause_count < ANSWER_LIST_MAX && (record = table_job_next_pause(job->row, record));)
         storage->pauses[out->pause_count++] = table_record_bytes(record);
-    for (const struct table_record *record = NULL; (record = table_job_next_conflict(job->row, record));)
+    for (const struct table_record *record = NULL; (record = table_job_next_conflict(job->row, record));) {
         out->conflict_total++;
+        if (storage && out->conflict_count < ANSWER_LIST_MAX)
+            storage->conflicts[out->conflict_count++] = table_record_bytes(record);
+    }
     return reply;
 }
 
@@ -107,23 +107,24 @@ static struct control_reply build_signed_reply(const struct job *job, struct sig
 // none.
 static const char *owner_problem(const struct api *api, const struct job *job)
 {
-    bool is_fresh = job->reported.received_ms + ASK_TIMEOUT_MS >= api->self->now_ms &&
+    bool is_fresh = job->reported.received_ms + QUERY_TIMEOUT_MS >= api->self->now_ms &&
                     job->ownership.role != OWNER_STATE_OWNER;
     return is_fresh ? job->reported.warning : jobs_warning(job);
 }
 
 struct api_job_state api_job_state(const struct api *api, const struct job *job)
 {
-    // Only the owner knows whether the job paused itself or the owner's version is too old to run it.
+    // Only the owner knows whether the circuit breaker paused the job, or whether the owner's version is too
+    // old to run it.
     const char *reported = owner_problem(api, job),
                *pause = reason_code(reported) == REASON_SELF_PAUSED ? reported : NULL;
     const char *problem = pause ? pause : jobs_diagnostic(api->jobs, job);
-    const struct jobs_last last = latest_result(job);
+    const struct job_last last = latest_result(job);
     if (!problem && reason_code(reported) == REASON_JOB_DENIED)
         problem = reported;
     return (struct api_job_state){.problem = problem,
                                   .is_paused = job->spec.is_paused || pause,
-                                  .needs_person =
+                                  .needs_attention =
                                       problem || (jobs_is_failure(&last) && !job->spec.is_paused)};
 }
 
@@ -145,9 +146,9 @@ static void describe_job(const struct api *api, const struct job *job, struct bu
 {
     const struct definition *definition = jobs_definition(api->jobs, job);
     const struct zones_item *cached = zones_find_item(&api->self->zones, definition->zone);
-    struct job_text_reader reader = {zone_utc(), "UTC", api->self->wall_ms, true};
+    struct job_text_viewer reader = {zone_utc(), "UTC", api->self->wall_ms, true};
     if (cached && cached->zone)
-        reader = (struct job_text_reader){cached->zone, cached->name, api->self->wall_ms, true};
+        reader = (struct job_text_viewer){cached->zone, cached->name, api->self->wall_ms, true};
     job_text_when(definition, &reader, when);
     job_text_where(definition, where);
 }
@@ -156,7 +157,7 @@ static void describe_job(const struct api *api, const struct job *job, struct bu
 static void reply_job(struct api *api, uint64_t client, const struct job *job, struct control_reply reply)
 {
     const struct api_job_state state = api_job_state(api, job);
-    const struct jobs_last last = latest_result(job);
+    const struct job_last last = latest_result(job);
     const char *replicas[OWNER_REPLICA_COUNT] = {0};
     struct control_job *out = &reply.is.job;
     CLEANUP(buffer_deinit) struct buffer when = {0}, where = {0};
@@ -166,14 +167,14 @@ static void reply_job(struct api *api, uint64_t client, const struct job *job, s
     describe_job(api, job, &when, &where);
     out->paused = state.is_paused;
     out->running = job->run_count > 0;
-    out->owner = name_rank(api, &rank, replicas);
+    out->owner = name_replicas(api, &rank, replicas);
     out->replicas = replicas;
     out->replica_count = rank.count;
     out->next_ms = api_job_next_ms(api, job);
     out->last_due_ms = last.due_ms;
     out->last_status = last.status;
     out->problem = state.problem ? state.problem : blackout.packed;
-    out->needs_attention = state.needs_person;
+    out->needs_attention = state.needs_attention;
     out->when = truncated_text(&when);
     out->where = truncated_text(&where);
     answer_reply(api->answers, client, &reply);
@@ -194,7 +195,7 @@ static struct job *find_or_refuse(struct api *api, uint64_t client, const char *
         answer_last(api->answers, client, 4, "%s was deleted; `katydid runs %s` shows its history",
                     name_short_job(name), name_short_job(name));
     else
-        api_refuse_job(api, client, name);
+        api_no_such_job(api, client, name);
     return NULL;
 }
 
@@ -253,7 +254,7 @@ void api_job(struct api *api, uint64_t client, const struct control_request *req
     if (!job || !job->row)
         reply_deleted(api, client, request->job);
     if (find_or_refuse(api, client, request->job))
-        api_ask_latest(api, answer_new(api->answers, client, request));
+        api_query_latest(api, answer_new(api->answers, client, request));
 }
 
 static void reply_details(struct api *api, uint64_t client, const struct job *job)
@@ -285,7 +286,7 @@ void api_owner_reply(struct api *api, uint64_t client, const struct job *job, co
     const char *replicas[OWNER_REPLICA_COUNT] = {0};
     struct control_reply reply = {.kind = CONTROL_REPLY_OWNER,
                                   .is.owner = {.job = job->name,
-                                               .owner = name_rank(api, rank, replicas),
+                                               .owner = name_replicas(api, rank, replicas),
                                                .replicas = replicas,
                                                .replica_count = rank->count,
                                                .is_per_node = job->spec.is_per_node}};

@@ -17,9 +17,9 @@
 
 enum {
     ANSWER_DRAIN_POLL_MS = 100,
-    ANSWER_KNOWN_MS = 2000, // time after startup until peers can verify this node's messages
-    ANSWER_MEET_MS = 5000,  // maximum wait to reach a peer and share the latest changes
-    ANSWER_COPY_MS = 15000, // maximum wait for this node's history to be replicated
+    STARTUP_MS = 2000,      // time after startup until peers can verify this node's messages
+    FIND_PEER_MS = 5000,    // maximum wait to reach a peer and share the latest changes
+    REPLICATE_MS = 15000,   // maximum wait for this node's history to be replicated
     ANSWER_LEAVE_MS = 1500, // time allowed for gossip to spread the departure
 };
 
@@ -67,14 +67,15 @@ void api_drain_more(struct api *api, struct answer *answer)
         return;
     }
     coalesce_write_all(api->runs);
-    if (api->runs->count || api->runs->end_count || may_move(api)) {
+    if (api->runs->count || api->runs->finished_count || may_move(api)) {
         answer->poll_ms = api->self->now_ms + ANSWER_DRAIN_POLL_MS;
         return;
     }
     for (size_t i = 0; i < api->jobs->count; i++)
         kept += api->jobs->items[i]->ownership.role == OWNER_STATE_OWNER;
     if (kept)
-        answer_close(api->answers, answer, 0, "drained; %zu job%s, because no other node may run %s", kept,
+        answer_close(api->answers, answer, 0,
+                     "drained; %zu job%s here because no other node is eligible to run %s", kept,
                      kept == 1 ? " stays" : "s stay", kept == 1 ? "it" : "them");
     else
         answer_close(api->answers, answer, 0, "drained; this node owns no jobs and has no runs in progress");
@@ -84,7 +85,7 @@ void api_leave(struct api *api, uint64_t client, const struct control_request *r
 {
     struct answer *answer = answer_new(api->answers, client, request);
     answer->stage = ANSWER_FINDING_PEER;
-    answer->deadline_ms = api->self->now_ms + ANSWER_MEET_MS;
+    answer->deadline_ms = api->self->now_ms + FIND_PEER_MS;
     answer->poll_ms = api->self->now_ms;
     gossip_share(api->fleet->gossip);
 }
@@ -101,21 +102,21 @@ static bool has_others(const struct api *api)
 
 // Waits until this node has reached a peer and shared its recent changes. Leaving earlier would lose those
 // changes, and no peer would learn of the departure.
-void api_leave_met(struct api *api, struct answer *answer)
+void api_leave_find_peer(struct api *api, struct answer *answer)
 {
-    bool is_new = api->self->now_ms - api->self->booted_ms < ANSWER_KNOWN_MS || fleet_is_alone(api->fleet);
+    bool is_new = api->self->now_ms - api->self->booted_ms < STARTUP_MS || fleet_is_alone(api->fleet);
     bool is_early = is_new || !gossip_is_shared(api->fleet->gossip);
     answer->poll_ms = api->self->now_ms + ANSWER_DRAIN_POLL_MS;
     if (has_others(api) && is_early && api->self->now_ms < answer->deadline_ms)
         return;
-    answer->stage = ANSWER_HANDING_OVER;
-    answer->deadline_ms = api->self->now_ms + ANSWER_COPY_MS;
-    api_leave_handed_over(api, answer);
+    answer->stage = ANSWER_REPLICATING;
+    answer->deadline_ms = api->self->now_ms + REPLICATE_MS;
+    api_leave_replicate(api, answer);
 }
 
 // Waits until the history is replicated, then leaves. This node may hold the only record of runs made while
 // it was isolated.
-void api_leave_handed_over(struct api *api, struct answer *answer)
+void api_leave_replicate(struct api *api, struct answer *answer)
 {
     bool is_done = anti_entropy_is_synced(api->ledger) && !replication_is_pending(api->ledger);
     answer->poll_ms = api->self->now_ms + ANSWER_DRAIN_POLL_MS;
@@ -129,7 +130,8 @@ void api_leave_handed_over(struct api *api, struct answer *answer)
 
 void api_leave_more(struct api *api, struct answer *answer)
 {
-    // Peers do not wait for a clone, and its name belongs to the original
+    // Warn if the peers may lack data. A clone or an expelled node gets no warning, as peers do not wait for
+    // it.
     bool is_lost = !fleet_is_out(api->fleet) && has_others(api) &&
                    (!gossip_is_shared(api->fleet->gossip) || replication_is_pending(api->ledger));
     if (is_lost)

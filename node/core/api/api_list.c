@@ -53,7 +53,7 @@ void api_list_jobs(struct api *api, uint64_t client, const struct control_reques
                                           .name_count = request->node && request->node[0]};
     struct node_id owner;
     if (api_find_nodes(api, client, &named, &owner))
-        api_ask_latest(api, list_new(api, client, request, &owner, named.name_count));
+        api_query_latest(api, list_new(api, client, request, &owner, named.name_count));
 }
 
 void api_list_successors(struct api *api, uint64_t client, const struct control_request *request)
@@ -116,7 +116,7 @@ static void filter_job(struct step *step, const struct job *job)
 {
     struct answer_list *list = step->list;
     if (!matches_search(job, list->search) || (list->conflicts && !table_job_next_conflict(job->row, NULL)) ||
-        (list->failed && !api_job_state(step->api, job).needs_person) ||
+        (list->failed && !api_job_state(step->api, job).needs_attention) ||
         (list->paused && !api_job_state(step->api, job).is_paused) || !matches_owner(step, job))
         return;
     if (step->answer->at_ms) {

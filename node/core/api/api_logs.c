@@ -33,7 +33,7 @@ void api_logs(struct api *api, uint64_t client, const struct control_request *re
         return;
     }
     if (!request->run[0] && !jobs_row(api->jobs, request->job)) {
-        api_refuse_job(api, client, request->job);
+        api_no_such_job(api, client, request->job);
         return;
     }
     struct answer *answer = answer_new(api->answers, client, request);
@@ -47,31 +47,26 @@ void api_logs(struct api *api, uint64_t client, const struct control_request *re
 
 // Returns true if the run may have output: it has ended, is running, or its node died after sending output to
 // the replicas.
-static bool may_have_output(const struct api *api, const struct answer *answer, const struct history_due *due,
-                            const struct history_run *run)
+static bool may_have_output(const struct api *api, const struct answer *answer,
+                            const struct history_item *due, const struct history_run *run)
 {
     return run->status != LEDGER_OPEN || due->skip == LEDGER_LOST || runs_has(api->runs, &run->run) ||
-           answer_is_live(answer, &run->run) || fleet_is_gone(api->fleet, &run->executor);
+           answer_is_live(answer, &run->run) || fleet_is_offline(api->fleet, &run->executor);
 }
 
-struct chosen {
-    const struct history_due *due;
-    const struct history_run *run; // NULL if no run was found
-};
-
-// Selects the newest run that has started. For a task, selects its fan-out run.
-static struct chosen choose_run(const struct api *api, const struct answer *answer)
+// Returns the newest due time whose run has started, or NULL. For a task, returns its fan-out run.
+static const struct history_item *choose_due(const struct api *api, const struct answer *answer)
 {
-    for (size_t i = 0; i < answer->gather.count; i++) {
-        const struct history_due *due = &answer->gather.items[i];
+    for (size_t i = 0; i < answer->history.count; i++) {
+        const struct history_item *due = &answer->history.items[i];
         const struct history_run *run = history_deciding_run(due);
         if (!run || !may_have_output(api, answer, due, run))
             continue;
         while (due->is_task)
             due--;
-        return (struct chosen){due, history_deciding_run(due)};
+        return due;
     }
-    return (struct chosen){0};
+    return NULL;
 }
 
 static void page_done(struct api *api, struct answer *answer)
@@ -108,40 +103,39 @@ void api_drained(struct api *api, uint64_t client)
     }
 }
 
-const struct history_due *api_find_run(const struct answer *answer, const struct history_run **ret_run)
+const struct history_item *api_find_run(const struct answer *answer, const struct history_run **ret_run)
 {
-    for (size_t i = 0; i < answer->gather.count; i++)
-        for (size_t k = 0; k < answer->gather.items[i].run_count; k++) {
+    for (size_t i = 0; i < answer->history.count; i++)
+        for (size_t k = 0; k < answer->history.items[i].run_count; k++) {
             char hex[2 * RUN_ID_SIZE + 1];
-            hex_encode(answer->gather.items[i].runs[k].run.b, RUN_ID_SIZE, hex);
+            hex_encode(answer->history.items[i].runs[k].run.b, RUN_ID_SIZE, hex);
             if (strncmp(hex, answer->run_prefix, strlen(answer->run_prefix)) != 0)
                 continue;
-            *ret_run = &answer->gather.items[i].runs[k];
-            return &answer->gather.items[i];
+            *ret_run = &answer->history.items[i].runs[k];
+            return &answer->history.items[i];
         }
     return NULL;
 }
 
 void api_logs_done(struct api *api, struct answer *answer)
 {
-    if (answer->run_is_known) {
+    if (answer->has_run) {
         page_done(api, answer);
         return;
     }
-    api_sort_history(api, answer, &answer->gather);
-    struct chosen chosen = {0};
-    if (answer->run_prefix[0])
-        chosen.due = api_find_run(answer, &chosen.run);
-    else
-        chosen = choose_run(api, answer);
-    const struct history_run *run = chosen.run;
-    if (run && chosen.due->task_count) {
-        api_reply_tasks(api, answer, chosen.due);
+    api_sort_history(api, answer, &answer->history);
+    const struct history_run *run = NULL;
+    const struct history_item *due =
+        answer->run_prefix[0] ? api_find_run(answer, &run) : choose_due(api, answer);
+    if (due && !run)
+        run = history_deciding_run(due);
+    if (run && due->task_count) {
+        api_reply_tasks(api, answer, due);
         answer_finish(api->answers, answer, 0);
     } else if (run) {
         answer->run = run->run;
         answer->output_bytes = run->output_bytes;
-        answer->run_is_known = true;
+        answer->has_run = true;
         api_logs_more(api, answer);
     } else if (answer->run_prefix[0]) {
         answer_close(api->answers, answer, 4, "no run id starts with that prefix; `katydid runs` lists them");

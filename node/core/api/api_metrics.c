@@ -18,7 +18,7 @@
 #include <string.h>
 
 enum {
-    STEP_ASK_COUNT = 4,      // queries per step; each may open a link
+    STEP_QUERY_COUNT = 4,    // queries per step; each may open a link
     STEP_REPLY_COUNT = 128,  // rows per step when listing jobs and unresponsive nodes
     RETRY_MS = 10,           // retry delay for a node that is waiting for its disk
     TIMEOUT_MS = 8000,       // overall timeout; Prometheus gives up after 10 s
@@ -46,20 +46,20 @@ static bool is_listed(const struct api *api, const struct directory_node *node)
 void api_metrics(struct api *api, uint64_t client, const struct control_request *request)
 {
     struct answer *answer = answer_new(api->answers, client, request);
-    struct answer_metrics *metering = &answer->metrics;
-    metering->has_jobs = !request->without_jobs;
-    metering->end_ms = api->self->now_ms + TIMEOUT_MS;
+    struct answer_metrics *metrics = &answer->metrics;
+    metrics->has_jobs = !request->without_jobs;
+    metrics->end_ms = api->self->now_ms + TIMEOUT_MS;
     for (const struct directory_node *node = NULL; (node = directory_next(&api->self->directory, node));) {
         bool is_own = is_self(api, &node->id);
         if (request->local ? !is_own : !is_listed(api, node))
             continue;
         bool can_reply = is_own || is_reachable(fleet_state_of(api->fleet, &node->id));
-        *APPEND(metering->sources, metering->source_count, metering->source_capacity) =
+        *APPEND(metrics->sources, metrics->source_count, metrics->source_capacity) =
             (struct answer_source){.node = node->id, .query_ms = can_reply ? api->self->now_ms : UINT64_MAX};
     }
     answer->stage = ANSWER_METRICS_QUERY;
     answer->query = query_id_new(api->self, QUERY_API);
-    answer->waiting = 1; // held by api_metrics_more, which decides when the query is complete
+    answer->waiting = 1; // api_metrics_more decides when the query is complete, so this count never reaches 0
     answer->poll_ms = api->self->now_ms;
 }
 
@@ -75,16 +75,16 @@ static uint32_t tag_of(const struct job *job)
     return tag | 1;
 }
 
-static struct answer_job_status *find_status(struct api *api, struct answer_metrics *metering,
+static struct answer_job_status *find_status(struct api *api, struct answer_metrics *metrics,
                                              const struct job *job)
 {
-    if (!metering->statuses) {
-        metering->status_count = api->jobs->index_count;
-        metering->statuses = base_alloc(metering->status_count, sizeof *metering->statuses);
+    if (!metrics->statuses) {
+        metrics->status_count = api->jobs->index_count;
+        metrics->statuses = base_alloc(metrics->status_count, sizeof *metrics->statuses);
     }
-    if (job->index >= metering->status_count)
+    if (job->index >= metrics->status_count)
         return NULL;
-    struct answer_job_status *entry = &metering->statuses[job->index];
+    struct answer_job_status *entry = &metrics->statuses[job->index];
     const uint32_t tag = tag_of(job);
     if (entry->tag != tag)
         *entry = (struct answer_job_status){.tag = tag};
@@ -93,15 +93,14 @@ static struct answer_job_status *find_status(struct api *api, struct answer_metr
 
 // Merges one node's report on a job. The latest due time wins, except for per-node jobs, where failing nodes
 // are counted.
-static void merge_report(struct api *api, struct answer_metrics *metering,
-                         const struct message_health *report)
+static void merge_report(struct api *api, struct answer_metrics *metrics, const struct message_health *report)
 {
     const struct job *job = jobs_find(api->jobs, report->job);
     bool is_plausible = MAX_OF(report->good_ms, report->bad_ms) <= api->self->wall_ms + SKEW_MAX_MS ||
                         !clock_is_sure(api->self);
     struct answer_job_status *entry =
         job && job->row && job->incarnation == report->incarnation && is_plausible
-            ? find_status(api, metering, job)
+            ? find_status(api, metrics, job)
             : NULL;
     if (!entry)
         return;
@@ -114,7 +113,7 @@ static void merge_report(struct api *api, struct answer_metrics *metering,
         entry->failing_count = entry->bad_ms > entry->good_ms;
         return;
     }
-    if (report->bad_ms > report->good_ms && entry->failing_count < metering->source_count)
+    if (report->bad_ms > report->good_ms && entry->failing_count < metrics->source_count)
         entry->failing_count++;
     if (report->good_ms && (!entry->good_ms || report->good_ms < entry->good_ms))
         entry->good_ms = report->good_ms;
@@ -149,7 +148,8 @@ static void request_next_page(struct api *api, struct answer_source *source, con
     source->query_ms = api->self->now_ms + (last_job[0] ? 0 : RETRY_MS);
 }
 
-// After an invalid page the node is not queried again and counts as not having answered.
+// Merges one page of a node's metrics. After an invalid page the node is not queried again and counts as not
+// having answered.
 static void handle_page(struct api *api, struct answer *answer, struct answer_source *source,
                         const struct message_metrics *page)
 {
@@ -179,44 +179,38 @@ void api_metrics_received(struct api *api, struct answer *answer, const struct m
 
 // --- queries ---
 
-static void query_self(struct api *api, struct answer *answer, struct answer_source *source,
-                       const char *after)
-{
-    struct message_metrics page;
-    node_metrics_page(api->ingest, after, &page);
-    handle_page(api, answer, source, &page);
-    node_metrics_page_deinit(&page);
-}
-
 // Requests a node's next page. Near the timeout only node metrics are requested, since other replicas may
 // have reported its jobs.
 static void query_node(struct api *api, struct answer *answer, struct answer_source *source)
 {
-    bool is_late = api->self->now_ms + ASK_TIMEOUT_MS >= answer->metrics.end_ms;
+    bool is_late = api->self->now_ms + QUERY_TIMEOUT_MS >= answer->metrics.end_ms;
     const char *after = answer->metrics.has_jobs && !is_late ? source->after : NULL;
     if (answer->metrics.has_jobs && is_late)
         answer_unreachable(answer, fleet_node_name(api->fleet, &source->node));
     source->query_ms = UINT64_MAX;
-    answer->deadline_ms = MIN_OF(api->self->now_ms + ASK_TIMEOUT_MS, answer->metrics.end_ms);
-    if (is_self(api, &source->node))
-        query_self(api, answer, source, after);
-    else
+    answer->deadline_ms = MIN_OF(api->self->now_ms + QUERY_TIMEOUT_MS, answer->metrics.end_ms);
+    if (!is_self(api, &source->node)) {
         answer->waiting += peer_query_metrics(api->ingest, answer, &source->node, after);
+        return;
+    }
+    CLEANUP(node_metrics_page_deinit) struct message_metrics page = {0};
+    node_metrics_page(api->ingest, after, &page);
+    handle_page(api, answer, source, &page);
 }
 
 // Queries the nodes round-robin, so that a node with many pages cannot starve the others.
 void api_metrics_more(struct api *api, struct answer *answer)
 {
-    struct answer_metrics *metering = &answer->metrics;
+    struct answer_metrics *metrics = &answer->metrics;
     const uint64_t now_ms = api->self->now_ms;
     uint64_t next_ms = UINT64_MAX;
-    for (size_t i = 0, asked = 0, first = metering->next_source;
-         now_ms < metering->end_ms && i < metering->source_count; i++) {
-        struct answer_source *source = &metering->sources[(first + i) % metering->source_count];
-        if (source->query_ms <= now_ms && asked < STEP_ASK_COUNT) {
+    for (size_t i = 0, sent = 0, first = metrics->next_source;
+         now_ms < metrics->end_ms && i < metrics->source_count; i++) {
+        struct answer_source *source = &metrics->sources[(first + i) % metrics->source_count];
+        if (source->query_ms <= now_ms && sent < STEP_QUERY_COUNT) {
             query_node(api, answer, source);
-            asked++;
-            metering->next_source = (first + i + 1) % metering->source_count;
+            sent++;
+            metrics->next_source = (first + i + 1) % metrics->source_count;
         }
         next_ms = MIN_OF(next_ms, source->query_ms);
     }
@@ -233,20 +227,20 @@ void api_metrics_more(struct api *api, struct answer *answer)
 
 static void reply_job_status(struct api *api, const struct answer *answer, const struct job *job)
 {
-    const struct answer_metrics *metering = &answer->metrics;
+    const struct answer_metrics *metrics = &answer->metrics;
     const struct answer_job_status *report =
-        job->index < metering->status_count ? &metering->statuses[job->index] : NULL;
-    struct control_reply reply = {.kind = CONTROL_REPLY_STANDING,
-                                  .is.standing = {.job = job->name, .paused = job->spec.is_paused}};
-    struct control_job_health *out = &reply.is.standing;
-    out->known = report && report->tag == tag_of(job);
-    if (out->known) {
+        job->index < metrics->status_count ? &metrics->statuses[job->index] : NULL;
+    struct control_reply reply = {.kind = CONTROL_REPLY_HEALTH,
+                                  .is.health = {.job = job->name, .paused = job->spec.is_paused}};
+    struct control_job_health *out = &reply.is.health;
+    out->is_reported = report && report->tag == tag_of(job);
+    if (out->is_reported) {
         out->failing = report->failing_count;
         out->last_success_ms = report->good_ms;
         out->last_failure_ms = report->bad_ms;
         out->last_failure = (enum ledger_status)report->status;
     }
-    if (out->known || !answer->local)
+    if (out->is_reported || !answer->local)
         answer_reply(api->answers, answer->client, &reply);
 }
 
@@ -265,15 +259,15 @@ static bool list_jobs(struct api *api, struct answer *answer)
 
 void api_metrics_list(struct api *api, struct answer *answer)
 {
-    struct answer_metrics *metering = &answer->metrics;
-    for (size_t i = 0; metering->source_count && i < STEP_REPLY_COUNT; i++) {
-        const struct answer_source *source = &metering->sources[--metering->source_count];
+    struct answer_metrics *metrics = &answer->metrics;
+    for (size_t i = 0; metrics->source_count && i < STEP_REPLY_COUNT; i++) {
+        const struct answer_source *source = &metrics->sources[--metrics->source_count];
         if (source->has_answered)
             continue;
         reply_metrics(api, answer, source, &(struct control_metrics){0});
         answer_unreachable(answer, fleet_node_name(api->fleet, &source->node));
     }
-    if (!metering->source_count && (!metering->has_jobs || list_jobs(api, answer)))
+    if (!metrics->source_count && (!metrics->has_jobs || list_jobs(api, answer)))
         answer_finish_anyway(api->answers, answer);
     else
         answer->poll_ms = api->self->now_ms;

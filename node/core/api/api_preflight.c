@@ -31,31 +31,26 @@ static size_t choose_nodes(const struct api *api, const struct job *job, struct 
     return count;
 }
 
-void api_look(struct api *api, uint64_t client, const struct control_request *request)
+void api_preflight(struct api *api, uint64_t client, const struct control_request *request)
 {
     const struct job *job = jobs_find(api->jobs, request->job);
     struct node_id nodes[CHECK_NODES_MAX];
     size_t count = job && job->row ? choose_nodes(api, job, nodes) : 0;
     struct answer *answer = answer_new(api->answers, client, request);
     answer->query = query_id_new(api->self, QUERY_API);
-    answer->deadline_ms = api->self->now_ms + ASK_TIMEOUT_MS;
+    answer->deadline_ms = api->self->now_ms + QUERY_TIMEOUT_MS;
     answer->waiting = count ? peer_query_preflight(api->ingest, answer, job, nodes, count) : 0;
     if (!answer->waiting)
-        api_look_done(api, answer);
+        answer_finish_anyway(api->answers, answer);
 }
 
-void api_look_received(struct api *api, const struct answer *answer, const char *problem,
-                       const struct node_id *from)
+void api_preflight_received(struct api *api, const struct answer *answer, const char *problem,
+                            const struct node_id *from)
 {
     struct control_reply reply = {
         .kind = CONTROL_REPLY_EVENT_LOG,
-        .is.story = {
+        .is.log_entry = {
             .node = fleet_node_name(api->fleet, from), .what = problem, .job = answer->job, .about = ""}};
     if (problem[0])
         answer_reply(api->answers, answer->client, &reply);
-}
-
-void api_look_done(struct api *api, struct answer *answer)
-{
-    answer_finish_anyway(api->answers, answer);
 }

@@ -15,9 +15,9 @@
 static bool is_run_request(const struct envelope *envelope)
 {
     CLEANUP(arena_deinit) struct arena arena = {0};
-    struct run_request order;
-    return envelope->kind == ENVELOPE_RUN_REQUEST && !run_request_decode(envelope->body, &arena, &order) &&
-           order.action == RUN_REQUEST_RUN;
+    struct run_request request;
+    return envelope->kind == ENVELOPE_RUN_REQUEST && !run_request_decode(envelope->body, &arena, &request) &&
+           request.action == RUN_REQUEST_RUN;
 }
 
 // Returns why this node cannot accept the record, or NULL. A full disk rejects records that start runs,
@@ -43,24 +43,24 @@ static const char *refuse_record(const struct api *api, struct bytes record)
 static void ingest_one(struct api *api, struct answer *answer, struct bytes record)
 {
     struct control_put *put = &answer->puts[answer->put_count++];
-    struct ingest_result note = {.text = refuse_record(api, record)};
-    int outcome = note.text ? INGEST_REFUSED : ingest_record(api->ingest, record, INGEST_CLIENT, &note);
+    struct ingest_result result = {.text = refuse_record(api, record)};
+    int outcome = result.text ? INGEST_REFUSED : ingest_record(api->ingest, record, INGEST_CLIENT, &result);
     if (outcome == 0) {
-        fleet_spread(api->fleet, &note.id, record, NULL);
+        fleet_spread(api->fleet, &result.id, record, NULL);
         api_watch_record(api, record);
     }
     // Unlike a peer's record, a client's record with an unknown signer is rejected rather than held back. An
     // already known record may not be on disk yet, so the reply waits for pending writes.
     api->self->rejected += outcome == INGEST_SIGNER_UNKNOWN;
     if (outcome == INGEST_KNOWN)
-        note.ticket = api->self->outbox.ticket;
-    put->record = note.id.hash;
+        result.ticket = api->self->outbox.ticket;
+    put->record = result.id.hash;
     put->text =
-        base_copy_text(outcome == INGEST_REFUSED || outcome == INGEST_SIGNER_UNKNOWN ? note.text : "");
+        base_copy_text(outcome == INGEST_REFUSED || outcome == INGEST_SIGNER_UNKNOWN ? result.text : "");
     put->outcome = outcome == 0              ? CONTROL_PUT_ADDED
                    : outcome == INGEST_KNOWN ? CONTROL_PUT_KNOWN
                                              : CONTROL_PUT_REFUSED;
-    answer->ticket = MAX_OF(answer->ticket, note.ticket);
+    answer->ticket = MAX_OF(answer->ticket, result.ticket);
 }
 
 void api_put(struct api *api, uint64_t client, const struct control_request *request)
@@ -93,16 +93,16 @@ void api_put_done(struct api *api, struct answer *answer)
 // --- events ---
 
 // Signs an event with this node's key and ingests it. Returns the same values as custom_events_add.
-static int emit(struct api *api, struct event_record *event, struct ingest_result *note)
+static int emit(struct api *api, struct event_record *event, struct ingest_result *result)
 {
     CLEANUP(buffer_deinit) struct buffer body = {0}, envelope = {0};
     random_fill(&api->self->random, event->random, sizeof event->random);
     event->stamp = stamp_next(&api->self->stamps, api->self->wall_ms);
     event_record_encode(event, &body);
     envelope_sign(&api->self->signer, ENVELOPE_EVENT, buffer_view(&body), &envelope);
-    int outcome = ingest_record(api->ingest, buffer_view(&envelope), INGEST_CLIENT, note);
+    int outcome = ingest_record(api->ingest, buffer_view(&envelope), INGEST_CLIENT, result);
     if (outcome == 0)
-        fleet_spread(api->fleet, &note->id, buffer_view(&envelope), NULL);
+        fleet_spread(api->fleet, &result->id, buffer_view(&envelope), NULL);
     return outcome;
 }
 
@@ -130,18 +130,18 @@ static bool read_event(const struct control_request *request, struct event_recor
 void api_emit(struct api *api, uint64_t client, const struct control_request *request)
 {
     struct event_record event;
-    struct ingest_result note = {.text = refuse_event(api)};
-    if (!note.text && !read_event(request, &event))
-        note.text = "an event needs a valid name and at most 4096 bytes of data";
-    int outcome = note.text ? INGEST_REFUSED : emit(api, &event, &note);
+    struct ingest_result result = {.text = refuse_event(api)};
+    if (!result.text && !read_event(request, &event))
+        result.text = "an event needs a valid name and at most 4096 bytes of data";
+    int outcome = result.text ? INGEST_REFUSED : emit(api, &event, &result);
     if (outcome != 0) {
-        answer_last(api->answers, client, 1, "%s", note.text);
+        answer_last(api->answers, client, 1, "%s", result.text);
         return;
     }
     struct answer *answer = answer_new(api->answers, client, request);
     answer->stage = ANSWER_STORING;
     answer->puts = base_alloc(1, sizeof *answer->puts);
     answer->puts[answer->put_count++] = (struct control_put){
-        .record = note.id.hash, .outcome = CONTROL_PUT_ADDED, .text = base_copy_text("")};
-    answer->ticket = note.ticket;
+        .record = result.id.hash, .outcome = CONTROL_PUT_ADDED, .text = base_copy_text("")};
+    answer->ticket = result.ticket;
 }

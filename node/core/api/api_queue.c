@@ -33,7 +33,7 @@ void api_queue(struct api *api, uint64_t client, const struct control_request *r
         queue_view_list(api->ingest->schedule,
                         &(struct queue_view){answer->job, answer->limit, forward_reply, &listener});
     answer->query = query_id_new(api->self, QUERY_API);
-    answer->deadline_ms = api->self->now_ms + ASK_TIMEOUT_MS;
+    answer->deadline_ms = api->self->now_ms + QUERY_TIMEOUT_MS;
     answer->waiting = peer_query_queues(api->ingest, answer, nodes, request->name_count);
     if (!answer->waiting)
         api_queue_done(api, answer);
@@ -45,11 +45,12 @@ static bool forward_peer_reply(struct listener *listener, struct bytes message, 
                                const char *node)
 {
     CLEANUP(arena_deinit) struct arena arena = {0};
-    struct control_reply decoded, reply = {.kind = is_first ? CONTROL_REPLY_QUEUE : CONTROL_REPLY_TURN};
+    struct control_reply decoded,
+        reply = {.kind = is_first ? CONTROL_REPLY_QUEUE : CONTROL_REPLY_QUEUE_ENTRY};
     bool is_valid = !control_reply_decode(message, &arena, &decoded) && decoded.kind == reply.kind;
     if (is_valid) {
         reply.is = decoded.is;
-        *(is_first ? &reply.is.queue.node : &reply.is.turn.node) = node;
+        *(is_first ? &reply.is.queue.node : &reply.is.queue_entry.node) = node;
         forward_reply(listener, &reply);
     }
     return is_valid;

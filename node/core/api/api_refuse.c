@@ -8,7 +8,7 @@
 #include "node/core/state/self.h"
 #include "proto/base/typo.h"
 
-void api_refuse_job(struct api *api, uint64_t client, const char *name)
+void api_no_such_job(struct api *api, uint64_t client, const char *name)
 {
     struct typo typo = {.typed = name_short_job(name)};
     for (size_t i = 0; i < api->jobs->count; i++)

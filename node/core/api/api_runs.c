@@ -29,7 +29,7 @@ enum {
 };
 
 // Adds the state of runs in progress, here or on peers, which is not on disk yet.
-static void add_live(struct api *api, const struct answer *answer, struct history_due *due)
+static void add_live(struct api *api, const struct answer *answer, struct history_item *due)
 {
     for (size_t i = 0; i < due->run_count; i++) {
         struct history_run *run = &due->runs[i];
@@ -48,7 +48,7 @@ static void add_live(struct api *api, const struct answer *answer, struct histor
 }
 
 // Returns the job of this due time, or NULL if the job was deleted or its schedule has changed.
-static const struct job *find_job(const struct api *api, const struct history_due *due)
+static const struct job *find_job(const struct api *api, const struct history_item *due)
 {
     const struct job *job = jobs_find(api->jobs, due->job);
     return job && job->row && job->incarnation == due->incarnation &&
@@ -58,14 +58,14 @@ static const struct job *find_job(const struct api *api, const struct history_du
 }
 
 // Returns the compiled trigger that produced the due time, or NULL if it no longer exists.
-static const struct due *find_trigger(const void *api, const struct history_due *due)
+static const struct due *find_trigger(const void *api, const struct history_item *due)
 {
     const struct job *job = find_job(api, due);
     return job && due->key.trigger < job->trigger_count ? job->triggers[due->key.trigger].compiled : NULL;
 }
 
 // Returns the interval between the due times of a range, or 0 if they are not evenly spaced.
-static uint64_t step_ms(const struct api *api, const struct history_due *due)
+static uint64_t step_ms(const struct api *api, const struct history_item *due)
 {
     if (due->count <= 1 || !find_trigger(api, due))
         return 0;
@@ -75,7 +75,7 @@ static uint64_t step_ms(const struct api *api, const struct history_due *due)
 }
 
 // Writes the trigger's description to `text`, or "" if the schedule has changed since.
-static void describe_trigger(const struct api *api, const struct history_due *due,
+static void describe_trigger(const struct api *api, const struct history_item *due,
                              char text[TRIGGER_TEXT_SIZE])
 {
     const struct job *job = find_job(api, due);
@@ -96,7 +96,7 @@ static const char *open_reason(const struct history_run *run)
 
 // Returns the start delay due to jitter. Uses the current definition, because jitter is not versioned with
 // the schedule.
-static uint64_t jitter_ms(const struct api *api, const struct history_due *due)
+static uint64_t jitter_ms(const struct api *api, const struct history_item *due)
 {
     const struct job *job = due->key.due_ms ? find_job(api, due) : NULL;
     return job ? (uint64_t)(start_time_first_ms(api->jobs, job, &due->key, due->key.due_ms) - due->key.due_ms)
@@ -105,8 +105,7 @@ static uint64_t jitter_ms(const struct api *api, const struct history_due *due)
 
 // Returns true if an open run can never finish because its executor was expelled. An owner that knew of the
 // claim would have retried by now; later owners ignore the claim.
-static bool is_lost_for_good(const struct api *api, const struct history_due *due,
-                             const struct history_run *run)
+static bool is_abandoned(const struct api *api, const struct history_item *due, const struct history_run *run)
 {
     return !run->is_live && fleet_is_expelled(api->fleet, &run->executor) &&
            api->self->wall_ms - history_time_ms(due) > ANSWER_SETTLED_MS;
@@ -121,7 +120,7 @@ static bool is_total_limit(const char *reason)
 
 // Returns the reason if the total time limit ended the retries, otherwise "". The row shows the earlier
 // failed attempt, so the limit would not be visible without this.
-static const char *limit_reason(const struct history_due *due)
+static const char *limit_reason(const struct history_item *due)
 {
     for (size_t i = 0; i < due->run_count; i++)
         if (is_total_limit(due->runs[i].reason))
@@ -130,30 +129,30 @@ static const char *limit_reason(const struct history_due *due)
 }
 
 // Returns true if a failed rolling run was resumed, meaning that tasks were claimed after it ended. Other
-// fan-out runs never resume, even if tasks were claimed across a partition (ledger/retry.c).
-static bool was_resumed(const struct api *api, const struct history_due *fanout,
+// fan-out runs never resume, even if tasks were claimed during a partition (ledger/retry.c).
+static bool was_resumed(const struct api *api, const struct history_item *fanout,
                         const struct history_run *run)
 {
     const struct job *job = jobs_find(api->jobs, fanout->job);
     if (!job || job->spec.fanout_kind != SPREAD_ROLLING || fanout->skip != LEDGER_OPEN ||
         run->status == LEDGER_OK || !history_has_open_attempt(fanout))
         return false;
-    for (const struct history_due *part = fanout + 1; part <= fanout + fanout->task_count; part++)
-        if (part->run_count && part->runs[part->run_count - 1].claimed_ms > run->ended_ms)
+    for (const struct history_item *task = fanout + 1; task <= fanout + fanout->task_count; task++)
+        if (task->run_count && task->runs[task->run_count - 1].claimed_ms > run->ended_ms)
             return true;
     return false;
 }
 
 // Completes the row of a fan-out run from its tasks: no node, the earliest start time and the total output
 // size.
-static void fill_fanout_row(const struct api *api, const struct history_due *fanout,
+static void fill_fanout_row(const struct api *api, const struct history_item *fanout,
                             const struct history_run *run, struct control_run *row)
 {
-    row->part_count = (uint32_t)fanout->task_count;
+    row->task_count = (uint32_t)fanout->task_count;
     row->node = "";
     row->exit_code = -1;
     row->started_ms = 0;
-    for (const struct history_due *task = fanout + 1; task <= fanout + fanout->task_count; task++)
+    for (const struct history_item *task = fanout + 1; task <= fanout + fanout->task_count; task++)
         for (const struct history_run *attempt = task->runs; attempt < task->runs + task->run_count;
              attempt++) {
             if (attempt->started_ms && (!row->started_ms || attempt->started_ms < row->started_ms))
@@ -167,7 +166,7 @@ static void fill_fanout_row(const struct api *api, const struct history_due *fan
     row->reason = REASON_CONST(IN_PROGRESS);
 }
 
-struct control_run api_run_row(struct api *api, const struct history_due *due,
+struct control_run api_run_row(struct api *api, const struct history_item *due,
                                char trigger_text[TRIGGER_TEXT_SIZE])
 {
     describe_trigger(api, due, trigger_text);
@@ -182,9 +181,9 @@ struct control_run api_run_row(struct api *api, const struct history_due *due,
                               .trigger = due->key.trigger,
                               .trigger_text = trigger_text,
                               .cause = due->key.cause,
-                              .is_part = due->is_task,
-                              .part_number = spread_place_of(&due->key.target).number,
-                              .part_text = "",
+                              .is_task = due->is_task,
+                              .task_number = spread_task_of(&due->key.target).number,
+                              .task_text = "",
                               .owner = "",
                               .node = "",
                               .reason = due->reason ? due->reason : "",
@@ -207,7 +206,7 @@ struct control_run api_run_row(struct api *api, const struct history_due *due,
     row.signal = run->signal;
     row.output_bytes = run->output_bytes;
     row.usage = run->usage;
-    if (row.status == LEDGER_OPEN && is_lost_for_good(api, due, run)) {
+    if (row.status == LEDGER_OPEN && is_abandoned(api, due, run)) {
         row.status = LEDGER_LOST;
         row.reason = REASON_CONST(EXECUTOR_EXPELLED);
     } else if (row.status == LEDGER_OPEN)
@@ -227,55 +226,55 @@ static void reply_row(struct api *api, const struct answer *answer, const struct
     answer_reply(api->answers, answer->client, &reply);
 }
 
-enum { PART_TEXT_SIZE = NAME_SIZE + 16 };
+enum { TASK_TEXT_SIZE = NAME_SIZE + 16 };
 
-static void name_task(const struct api *api, const struct history_due *due, char text[PART_TEXT_SIZE])
+static void name_task(const struct api *api, const struct history_item *due, char text[TASK_TEXT_SIZE])
 {
-    const struct spread_place place = spread_place_of(&due->key.target);
+    const struct spread_task place = spread_task_of(&due->key.target);
     const struct job *job = jobs_find(api->jobs, due->job);
     const struct definition *definition = job && place.number ? jobs_definition(api->jobs, job) : NULL;
     text[0] = 0;
     if (place.number)
-        snprintf(text, PART_TEXT_SIZE, "%s %u/%u",
-                 definition && definition->parts.kind == SPREAD_SHARDS ? "shard" : "part", place.number,
+        snprintf(text, TASK_TEXT_SIZE, "%s %u/%u",
+                 definition && definition->fanout.kind == SPREAD_SHARDS ? "shard" : "part", place.number,
                  place.count);
     else if (due->is_task)
-        snprintf(text, PART_TEXT_SIZE, "node %s", fleet_node_name(api->fleet, &due->key.target));
+        snprintf(text, TASK_TEXT_SIZE, "node %s", fleet_node_name(api->fleet, &due->key.target));
 }
 
-static void reply_due(struct api *api, const struct answer *answer, const struct history_due *due)
+static void reply_due(struct api *api, const struct answer *answer, const struct history_item *due)
 {
-    char trigger[TRIGGER_TEXT_SIZE], part[PART_TEXT_SIZE];
+    char trigger[TRIGGER_TEXT_SIZE], task[TASK_TEXT_SIZE];
     struct control_run row = api_run_row(api, due, trigger);
-    name_task(api, due, part);
-    row.part_text = part;
+    name_task(api, due, task);
+    row.task_text = task;
     reply_row(api, answer, &row);
 }
 
-void api_reply_tasks(struct api *api, const struct answer *answer, const struct history_due *fanout)
+void api_reply_tasks(struct api *api, const struct answer *answer, const struct history_item *fanout)
 {
-    for (const struct history_due *part = fanout + 1; part <= fanout + fanout->task_count; part++)
-        if (!answer->failed || history_status(part) != LEDGER_OK)
-            reply_due(api, answer, part);
+    for (const struct history_item *task = fanout + 1; task <= fanout + fanout->task_count; task++)
+        if (!answer->failed || history_status(task) != LEDGER_OK)
+            reply_due(api, answer, task);
 }
 
 // Sends every attempt of a due time that ran more than once. Later attempts are marked as duplicates of the
 // first.
-static void reply_duplicates(struct api *api, const struct answer *answer, const struct history_due *due)
+static void reply_duplicates(struct api *api, const struct answer *answer, const struct history_item *due)
 {
     const struct history_run *first = NULL;
     for (size_t i = 0; i < due->run_count; i++) {
         const struct history_run *run = &due->runs[i];
         if (run->status < LEDGER_TIMEOUT && !run->is_live)
             continue;
-        struct history_due alone = *due;
-        alone.runs = &due->runs[i];
-        alone.run_count = 1;
-        char trigger[TRIGGER_TEXT_SIZE], part[PART_TEXT_SIZE];
-        struct control_run row = api_run_row(api, &alone, trigger);
-        name_task(api, due, part);
-        row.part_text = part;
-        row.is_part = false; // the fan-out run's own row is not sent
+        struct history_item single = *due;
+        single.runs = &due->runs[i];
+        single.run_count = 1;
+        char trigger[TRIGGER_TEXT_SIZE], task[TASK_TEXT_SIZE];
+        struct control_run row = api_run_row(api, &single, trigger);
+        name_task(api, due, task);
+        row.task_text = task;
+        row.is_task = false; // the fan-out run's own row is not sent
         row.is_duplicate = first != NULL;
         if (first)
             row.duplicate_of = first->run;
@@ -289,7 +288,7 @@ void api_runs(struct api *api, uint64_t client, const struct control_request *re
 {
     if (request->job[0] && !request->run[0] && !jobs_find(api->jobs, request->job) &&
         !jobs_row(api->jobs, request->job)) {
-        api_refuse_job(api, client, request->job);
+        api_no_such_job(api, client, request->job);
         return;
     }
     struct answer *answer = answer_new(api->answers, client, request);
@@ -314,7 +313,7 @@ void api_runs(struct api *api, uint64_t client, const struct control_request *re
 
 // Returns false if the entry's target contradicts the job's schedule (per-node or any node). Only a malicious
 // node writes such claims; they stay open (ingest/ledger_apply.c) and would be shown as a fan-out run.
-static bool is_plausible(const void *api, const struct history_due *due)
+static bool is_plausible(const void *api, const struct history_item *due)
 {
     const struct job *job = due->key.trigger != OCCURRENCE_RUN_REQUEST ? find_job(api, due) : NULL;
     bool is_for_any = node_id_is_zero(&due->key.target) || jobs_is_task(job, &due->key.target);
@@ -323,27 +322,27 @@ static bool is_plausible(const void *api, const struct history_due *due)
 
 void api_split_history(const struct api *api, struct answer *answer)
 {
-    history_keep(&answer->gather, is_plausible, api);
-    history_split(&answer->gather, find_trigger, api);
+    history_keep(&answer->history, is_plausible, api);
+    history_split(&answer->history, find_trigger, api);
 }
 
-void api_clip_history(const struct api *api, struct history *gather, int64_t after_ms, int64_t until_ms)
+void api_clip_history(const struct api *api, struct history *history, int64_t after_ms, int64_t until_ms)
 {
-    history_keep(gather, is_plausible, api);
-    history_split(gather, find_trigger, api);
-    history_clip(gather, find_trigger, api, after_ms, until_ms);
+    history_keep(history, is_plausible, api);
+    history_split(history, find_trigger, api);
+    history_clip(history, find_trigger, api, after_ms, until_ms);
 }
 
-void api_sort_history(struct api *api, const struct answer *answer, struct history *gather)
+void api_sort_history(struct api *api, const struct answer *answer, struct history *history)
 {
-    for (size_t i = 0; i < gather->count; i++)
-        add_live(api, answer, &gather->items[i]);
-    history_sort(gather);
+    for (size_t i = 0; i < history->count; i++)
+        add_live(api, answer, &history->items[i]);
+    history_sort(history);
 }
 
 // Returns true if the entry passes the client's filters. A fan-out run executes no command, so only its tasks
 // can be duplicates.
-static bool passes_filter(struct api *api, const struct answer *answer, const struct history_due *due)
+static bool passes_filter(struct api *api, const struct answer *answer, const struct history_item *due)
 {
     char trigger[TRIGGER_TEXT_SIZE];
     if (history_time_ms(due) > api->self->wall_ms)
@@ -356,7 +355,7 @@ static bool passes_filter(struct api *api, const struct answer *answer, const st
     return ledger_status_is(status, LEDGER_IS_UNSUCCESSFUL);
 }
 
-bool api_reply_if_asked(struct api *api, const struct answer *answer, const struct history_due *due)
+bool api_reply_if_match(struct api *api, const struct answer *answer, const struct history_item *due)
 {
     if (!passes_filter(api, answer, due))
         return false;
@@ -376,13 +375,13 @@ void api_runs_done(struct api *api, struct answer *answer)
         return;
     }
     api_split_history(api, answer);
-    api_sort_history(api, answer, &answer->gather);
+    api_sort_history(api, answer, &answer->history);
     if (!answer->run_prefix[0])
-        history_merge(&answer->gather, find_trigger, api);
-    history_sort(&answer->gather);
-    size_t shown = 0;
-    for (size_t i = 0; i < answer->gather.count && shown < answer->limit; i++)
-        shown += api_reply_if_asked(api, answer, &answer->gather.items[i]);
+        history_merge(&answer->history, find_trigger, api);
+    history_sort(&answer->history);
+    size_t sent = 0;
+    for (size_t i = 0; i < answer->history.count && sent < answer->limit; i++)
+        sent += api_reply_if_match(api, answer, &answer->history.items[i]);
     answer_finish(api->answers, answer, 0);
 }
 
@@ -406,17 +405,17 @@ enum {
 };
 
 // Returns true if the run request has expired without any node recording a claim or skip for it.
-static bool has_expired(const struct api *api, const struct answer *answer, const struct history_due *due)
+static bool has_expired(const struct api *api, const struct answer *answer, const struct history_item *due)
 {
     const struct table_run_request *row =
         table_find_run_request(&api->self->table, &(struct record_id){answer->cause});
-    return !due && row && api->self->wall_ms - row->order.not_after_ms > ANSWER_WAIT_LONGEST_MS;
+    return !due && row && api->self->wall_ms - row->body.not_after_ms > ANSWER_WAIT_LONGEST_MS;
 }
 
 // Returns true if a retry is expected but not yet claimed. A remote attempt's result can arrive before the
 // owner's next claim.
 static bool is_retry_expected(const struct api *api, const struct definition *definition,
-                              const struct history_due *due)
+                              const struct history_item *due)
 {
     const struct history_run *last = due->run_count ? &due->runs[due->run_count - 1] : NULL;
     return definition && last && retry_is_wanted(definition, last->attempt, last->status, last->ended_ms) &&
@@ -424,13 +423,14 @@ static bool is_retry_expected(const struct api *api, const struct definition *de
 }
 
 // Returns true if the outcome is final, with no retry to come. A stopped rollout counts as final, since it
-// needs an operator. A task seen before its fan-out run does not.
-static bool is_settled(struct api *api, const struct history_due *due)
+// needs an operator. A task whose fan-out run has not been received yet is not final.
+static bool is_settled(struct api *api, const struct history_item *due)
 {
     const struct job *job = jobs_find(api->jobs, due->job);
     const struct definition *definition = job ? jobs_definition(api->jobs, job) : NULL;
     enum ledger_status status = history_status(due);
-    if (status == LEDGER_OPEN || (definition && definition->parts.kind && !node_id_is_zero(&due->key.target)))
+    if (status == LEDGER_OPEN ||
+        (definition && definition->fanout.kind && !node_id_is_zero(&due->key.target)))
         return false;
     if (due->task_count)
         return !was_resumed(api, due, history_deciding_run(due));
@@ -438,22 +438,17 @@ static bool is_settled(struct api *api, const struct history_due *due)
            !(history_has_open_attempt(due) || is_retry_expected(api, definition, due));
 }
 
-static bool has_due_of(const struct history *gather, const struct node_id *node)
-{
-    return FIND_BY(gather->items, gather->count, key.target, node) != NULL;
-}
-
 // Returns true if a target node of the run request has yet to record a claim or skip for it.
 static bool awaits_node(const struct api *api, const struct answer *answer, const struct job *job)
 {
     const struct table_run_request *row =
         table_find_run_request(&api->self->table, &(struct record_id){answer->cause});
-    if (!row || row->order.target_count ||
-        api->self->wall_ms - stamp_wall_ms(row->order.stamp) > ANSWER_WAIT_EACH_MS)
+    if (!row || row->body.target_count ||
+        api->self->wall_ms - stamp_wall_ms(row->body.stamp) > ANSWER_WAIT_EACH_MS)
         return false;
     for (const struct directory_node *node = NULL; (node = directory_next(&api->self->directory, node));)
         if (fleet_may_own(api->fleet, &node->id) && jobs_runs_on(api->jobs, job, &node->id) &&
-            !has_due_of(&answer->gather, &node->id))
+            !FIND_BY(answer->history.items, answer->history.count, key.target, &node->id))
             return true;
     return false;
 }
@@ -462,21 +457,21 @@ static bool awaits_node(const struct api *api, const struct answer *answer, cons
 // pending. Dead nodes are not waited for.
 static size_t count_ended(struct api *api, const struct answer *answer)
 {
-    const struct history *gather = &answer->gather;
-    const struct job *job = gather->count ? jobs_find(api->jobs, gather->items[0].job) : NULL;
+    const struct history *history = &answer->history;
+    const struct job *job = history->count ? jobs_find(api->jobs, history->items[0].job) : NULL;
     if (!job || !job->row || !job->spec.is_per_node)
-        return gather->count && is_settled(api, &gather->items[0]);
-    for (const struct history_due *due = gather->items; due < gather->items + gather->count; due++)
-        if (!is_settled(api, due) && !fleet_is_gone(api->fleet, &due->key.target))
+        return history->count && is_settled(api, &history->items[0]);
+    for (const struct history_item *due = history->items; due < history->items + history->count; due++)
+        if (!is_settled(api, due) && !fleet_is_offline(api->fleet, &due->key.target))
             return 0;
-    return awaits_node(api, answer, job) ? 0 : gather->count;
+    return awaits_node(api, answer, job) ? 0 : history->count;
 }
 
 // Replies if all runs of the request have finished; otherwise schedules another poll.
 void api_wait_done(struct api *api, struct answer *answer)
 {
-    history_sort(&answer->gather);
-    const struct history_due *dues = answer->gather.count ? answer->gather.items : NULL;
+    history_sort(&answer->history);
+    const struct history_item *dues = answer->history.count ? answer->history.items : NULL;
     if (has_expired(api, answer, dues)) {
         answer_close(api->answers, answer, 1,
                      "no node started the run before the request expired; `katydid members` shows which "
@@ -487,7 +482,7 @@ void api_wait_done(struct api *api, struct answer *answer)
     if (!count) {
         answer->stage = ANSWER_WAITING;
         answer->poll_ms = api->self->now_ms + ANSWER_WAIT_POLL_MS;
-        history_deinit(&answer->gather);
+        history_deinit(&answer->history);
         return;
     }
     bool is_ok = true;

@@ -35,7 +35,7 @@ void api_status(struct api *api, uint64_t client, const struct control_request *
 {
     struct answer *answer = answer_new(api->answers, client, request);
     answer->failed = true;
-    api_ask_latest(api, answer);
+    api_query_latest(api, answer);
 }
 
 void api_status_done(struct api *api, struct answer *answer)
@@ -47,7 +47,7 @@ void api_status_done(struct api *api, struct answer *answer)
         address_print(&api->self->addresses[i], listen_text[i]);
         listen[i] = listen_text[i];
     }
-    problems_find(api, answer->deadline_ms - ASK_TIMEOUT_MS, &problems);
+    problems_find(api, answer->deadline_ms - QUERY_TIMEOUT_MS, &problems);
     struct authority_log_head head = authority_log_get_head(&api->self->authority);
     struct control_reply reply = {.kind = CONTROL_REPLY_STATUS};
     reply.is.status = (struct control_status){
@@ -60,7 +60,7 @@ void api_status_done(struct api *api, struct answer *answer)
         .wall_ms = api->self->clock.system_ms,
         .authority_number = head.number,
         .authority_head = head.id.hash,
-        .takes_work = fleet_takes_work(api->fleet),
+        .accepts_work = fleet_takes_work(api->fleet),
         .drained = api->self->drained,
         .isolated = fleet_is_isolated(api->fleet),
         .is_clone = api->fleet->clone.is_passive,
@@ -97,8 +97,8 @@ void api_member_reply(struct api *api, uint64_t client, const struct directory_n
     struct control_reply reply = {.kind = CONTROL_REPLY_MEMBER};
     const struct members_node *member = gossip_find(api->fleet->gossip, &node->id);
     fleet_show_member(api->fleet, node, &reply.is.member, address);
-    if (member && member->copy.ip_size && members_is_live(member))
-        address_print(&member->copy, copy);
+    if (member && member->clone.ip_size && members_is_live(member))
+        address_print(&member->clone, copy);
     reply.is.member.clone_address = copy;
     answer_reply(api->answers, client, &reply);
 }
@@ -107,11 +107,9 @@ void api_members(struct api *api, uint64_t client, const struct control_request 
 {
     (void)request;
     for (const struct directory_node *node = NULL; (node = directory_next(&api->self->directory, node));) {
-        if (node->is_revoked && !node_id_equal(&node->id, &api->self->id))
-            continue; // expelled nodes are not listed
-        if (fleet_is_obsolete(api->fleet, node))
-            continue;
-        api_member_reply(api, client, node);
+        bool is_expelled_peer = node->is_revoked && !node_id_equal(&node->id, &api->self->id);
+        if (!is_expelled_peer && !fleet_is_obsolete(api->fleet, node))
+            api_member_reply(api, client, node);
     }
     answer_last(api->answers, client, 0, "%s", "");
 }

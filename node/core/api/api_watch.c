@@ -35,10 +35,10 @@ static void broadcast(struct api *api, struct control_reply reply)
         answer_reply(api->answers, client, &reply);
 }
 
-static struct control_reply watch_reply(const struct api *api, uint64_t left_out_count)
+static struct control_reply watch_reply(const struct api *api, uint64_t dropped)
 {
     return (struct control_reply){.kind = CONTROL_REPLY_WATCH,
-                                  .is.watch = {api->self->clock.system_ms, left_out_count}};
+                                  .is.watch = {api->self->clock.system_ms, dropped}};
 }
 
 // --- member changes and peer subscriptions ---
@@ -71,7 +71,7 @@ static uint64_t fingerprint_of(const struct api *api, const struct directory_nod
                         fleet_trusts_clock(api->fleet, &node->id, 0),
                         node->is_revoked,
                         member ? member->generation : 0,
-                        member ? (uint64_t)member->storage << 8 | member->copy.ip_size : 0,
+                        member ? (uint64_t)member->storage << 8 | member->clone.ip_size : 0,
                         0};
     for (const struct label *label = node->labels.items;
          label && label < node->labels.items + node->labels.count; label++)
@@ -80,14 +80,14 @@ static uint64_t fingerprint_of(const struct api *api, const struct directory_nod
     return short_hash(key, bytes_of(facts, sizeof facts));
 }
 
-static bool has_changed(struct subscriptions *watch, const struct node_id *id, uint64_t print)
+static bool has_changed(struct subscriptions *watch, const struct node_id *id, uint64_t fingerprint)
 {
     size_t at;
     if (!sorted_find(SORTED(watch->members, watch->member_count, sorted_by_node), id, &at))
         SORTED_INSERT(watch->members, watch->member_count, watch->member_capacity, at)->id = *id;
-    else if (watch->members[at].fingerprint == print)
+    else if (watch->members[at].fingerprint == fingerprint)
         return false;
-    watch->members[at].fingerprint = print;
+    watch->members[at].fingerprint = fingerprint;
     return true;
 }
 
@@ -137,25 +137,25 @@ static void forward_run(struct api *api, struct control_run run, const char *sen
     broadcast(api, (struct control_reply){.kind = CONTROL_REPLY_RUN, .is.run = run});
 }
 
-// Handles one notification from the named node. Returns false if it is malformed.
-static bool handle_note(struct api *api, struct bytes note, const char *sender)
+// Handles one live update from the named node. Returns false if it is malformed.
+static bool handle_update(struct api *api, struct bytes update, const char *sender)
 {
     CLEANUP(arena_deinit) struct arena arena = {0};
     struct control_reply decoded;
-    bool is_note = !control_reply_decode(note, &arena, &decoded) &&
-                   (decoded.kind == CONTROL_REPLY_RUN || decoded.kind == CONTROL_REPLY_WATCH);
-    if (is_note && decoded.kind == CONTROL_REPLY_RUN)
+    bool is_valid = !control_reply_decode(update, &arena, &decoded) &&
+                    (decoded.kind == CONTROL_REPLY_RUN || decoded.kind == CONTROL_REPLY_WATCH);
+    if (is_valid && decoded.kind == CONTROL_REPLY_RUN)
         forward_run(api, decoded.is.run, sender);
-    else if (is_note)
+    else if (is_valid)
         api->answers->watch.fleet_drops += MIN_OF(decoded.is.watch.dropped_count, (uint64_t)UINT32_MAX);
-    return is_note;
+    return is_valid;
 }
 
-void api_watch_forward(struct api *api, const struct message_list *notes, const struct node_id *from)
+void api_watch_forward(struct api *api, const struct message_list *updates, const struct node_id *from)
 {
     const char *sender = fleet_node_name(api->fleet, from);
-    for (size_t i = 0; api->answers->watch.is_watched && i < notes->count; i++) {
-        if (!handle_note(api, notes->items[i], sender)) {
+    for (size_t i = 0; api->answers->watch.is_watched && i < updates->count; i++) {
+        if (!handle_update(api, updates->items[i], sender)) {
             api->self->rejected++;
             return;
         }
@@ -175,11 +175,11 @@ bool api_watch_subscribe(struct api *api, const struct node_id *from, struct byt
 bool api_watch_receive(struct api *api, const struct node_id *from, struct bytes body)
 {
     CLEANUP(arena_deinit) struct arena arena = {0};
-    struct message_list notes;
-    const bool is_valid = message_list_decode(body, &arena, &notes) == 0;
-    if (is_valid)
-        api_watch_forward(api, &notes, from);
-    return is_valid;
+    struct message_list updates;
+    if (message_list_decode(body, &arena, &updates))
+        return false;
+    api_watch_forward(api, &updates, from);
+    return true;
 }
 
 static void send_to_peers(struct api *api, enum message_type type, struct bytes body)
@@ -190,7 +190,7 @@ static void send_to_peers(struct api *api, enum message_type type, struct bytes 
             (void)links_send(api->net, &watch->peers[i].id, type, body);
 }
 
-static void flush_notes(struct api *api)
+static void flush_updates(struct api *api)
 {
     struct subscriptions *watch = &api->answers->watch;
     CLEANUP(buffer_deinit) struct buffer body = {0};
@@ -271,7 +271,7 @@ static void begin_second(struct api *api)
     watch->second_ms = api->self->now_ms;
     watch->queued_count = watch->received_count = watch->record_count = 0;
     if (watch->is_watched)
-        report_members(api, false); // changes to this node's own state bump no counter
+        report_members(api, false); // changes to this node's own state do not increase the change count
     if (watch->is_watched && api->self->now_ms >= watch->renew_ms)
         send_leases(api, SUBSCRIPTIONS_LEASE_MS);
 }
@@ -289,7 +289,7 @@ void api_watch_tick(struct api *api)
         if (has_new_members(api))
             report_members(api, false);
         flush_jobs(api);
-        flush_notes(api);
+        flush_updates(api);
     }
     if (now_ms >= drop_report_ms(watch)) {
         broadcast(api, watch_reply(api, watch->fleet_drops));

@@ -25,12 +25,12 @@ enum {
     ANSWER_WHY_LINE_MAX = 400,
 };
 
-static void add_line(struct answer *answer, const struct answer_line *shape, const char *entry)
+static void add_line(struct answer *answer, const struct answer_line *fields, const char *entry)
 {
     if (answer->line_count >= ANSWER_WHY_LINE_MAX)
         return;
     struct answer_line *line = APPEND(answer->lines, answer->line_count, answer->line_capacity);
-    *line = *shape;
+    *line = *fields;
     line->what = base_copy_text(entry);
 }
 
@@ -41,20 +41,14 @@ static struct reason outcome_entry(enum ledger_status status, const char *cause)
 
 void api_why_row(struct answer *answer, const struct event_row *row)
 {
-    const struct event_log_entry *story = &row->is.story;
-    if (!hash_is_zero(&story->occurrence) && !hash_equal(&story->occurrence, &answer->cause))
+    const struct event_log_entry *entry = &row->is.log_entry;
+    if (!hash_is_zero(&entry->occurrence) && !hash_equal(&entry->occurrence, &answer->cause))
         return; // the entry concerns another occurrence
-    const struct answer_line shape = {.at_ms = stamp_wall_ms(story->stamp),
-                                      .stamp = story->stamp,
-                                      .node = story->node,
-                                      .is_node_wide = !story->job[0]};
-    add_line(answer, &shape, story->what);
-}
-
-static struct occurrence_id occurrence_of(const struct history_due *due)
-{
-    const struct ledger_occurrence occurrence = attempts_occurrence(due->job, due->incarnation, &due->key);
-    return occurrence_id_of(&occurrence);
+    const struct answer_line fields = {.at_ms = stamp_wall_ms(entry->stamp),
+                                       .stamp = entry->stamp,
+                                       .node = entry->node,
+                                       .is_node_wide = !entry->job[0]};
+    add_line(answer, &fields, entry->what);
 }
 
 // Finds the nearest due times before and after `at_ms`. `job` may be NULL.
@@ -78,7 +72,7 @@ static struct control_why nearest_due(const struct job *job, int64_t at_ms)
     return why;
 }
 
-static void query_story(struct api *api, struct answer *answer)
+static void query_event_log(struct api *api, struct answer *answer)
 {
     answer->stage = ANSWER_FOLLOWING;
     struct effect_query query = {.kind = EFFECT_QUERY_EVENT_LOG,
@@ -96,7 +90,8 @@ static int64_t precision_ms(int64_t at_ms)
     return at_ms % 60000 == 0 ? 59999 : at_ms % 1000 == 0 ? 999 : 0;
 }
 
-// Returns true if `at_ms` is a whole second and `due_ms` falls within that second, which is how users see it.
+// Returns true if `at_ms` is a whole second and `due_ms` falls within that second. Users see due times
+// without milliseconds.
 static bool is_within_second(int64_t at_ms, int64_t due_ms)
 {
     return at_ms % 1000 == 0 && due_ms > at_ms && due_ms < at_ms + 1000;
@@ -112,7 +107,7 @@ void api_why(struct api *api, uint64_t client, const struct control_request *req
 {
     struct job *job = jobs_find(api->jobs, request->job);
     if (!job && !jobs_row(api->jobs, request->job)) {
-        api_refuse_job(api, client, request->job);
+        api_no_such_job(api, client, request->job);
         return;
     }
     struct answer *answer = answer_new(api->answers, client, request);
@@ -140,7 +135,7 @@ static void add_fanout_lines(struct answer *answer, const struct history_run *ru
         add_line(answer, &ended, outcome_entry(run->status, run->reason).packed);
 }
 
-// The entry for the end of a run. The exit code is added unless the run's reason already gives it.
+// Builds the entry for the end of a run. The exit code is added unless the run's reason already gives it.
 static struct reason end_entry(const struct history_run *run, const char *id)
 {
     const char *outcome = ledger_status_text(run->status);
@@ -180,7 +175,7 @@ static void add_run_lines(struct api *api, struct answer *answer, const struct h
 }
 
 // Adds an entry that lists the queried nodes storing this run, and the expected number of replicas.
-static void add_replica_line(struct api *api, struct answer *answer, const struct history_due *due)
+static void add_replica_line(struct api *api, struct answer *answer, const struct history_item *due)
 {
     const struct job *job = jobs_find(api->jobs, answer->job);
     const struct answer_line now = {.at_ms = api->self->wall_ms, .stamp = UINT64_MAX, .node = api->self->id};
@@ -189,17 +184,17 @@ static void add_replica_line(struct api *api, struct answer *answer, const struc
     struct owner_rank rank = {0};
     if (job && job->row)
         owner_rank(api->jobs, job, NULL, 0, &rank);
-    for (size_t i = 0, used = 0; i < answer->gather.source_count && used < sizeof names; i++)
+    for (size_t i = 0, used = 0; i < answer->history.source_count && used < sizeof names; i++)
         if (holders >> i & 1)
             used += (size_t)snprintf(names + used, sizeof names - used, "%s%s", used ? ", " : "",
-                                     fleet_node_name(api->fleet, &answer->gather.sources[i]));
+                                     fleet_node_name(api->fleet, &answer->history.sources[i]));
     const size_t count = history_copy_count(due);
     add_line(answer, &now, reason_make(REASON_LOG_REPLICAS, count, MAX_OF(rank.count, count), names).packed);
 }
 
 // Adds an entry for the run request if the event log has none, as happens after a long wait or when no owner
 // accepted the request.
-static void add_request_line(struct api *api, struct answer *answer, const struct history_due *due)
+static void add_request_line(struct api *api, struct answer *answer, const struct history_item *due)
 {
     const struct table_run_request *row =
         table_find_run_request(&api->self->table, &(struct record_id){due->key.cause});
@@ -208,11 +203,11 @@ static void add_request_line(struct api *api, struct answer *answer, const struc
     for (size_t i = 0; i < answer->line_count; i++)
         if (reason_code(answer->lines[i].what) == REASON_LOG_MANUAL_RUN)
             return;
-    const struct answer_line given = {.at_ms = stamp_wall_ms(row->order.stamp), .node = api->self->id};
-    add_line(answer, &given, manual_runs_describe(api->self, row).packed);
+    const struct answer_line line = {.at_ms = stamp_wall_ms(row->body.stamp), .node = api->self->id};
+    add_line(answer, &line, manual_runs_describe(api->self, row).packed);
 }
 
-static void add_due_lines(struct api *api, struct answer *answer, const struct history_due *due)
+static void add_due_lines(struct api *api, struct answer *answer, const struct history_item *due)
 {
     add_request_line(api, answer, due);
     for (size_t i = 0; i < due->run_count; i++) {
@@ -280,7 +275,7 @@ static struct reason explain_absence(const struct api *api, const struct job *jo
     return job->suspension ? suspension_of(job) : copy_of(problem ? problem : REASON_CONST(WHY_NO_RECORD));
 }
 
-static void reply_why(struct api *api, struct answer *answer, const struct history_due *due)
+static void reply_why(struct api *api, struct answer *answer, const struct history_item *due)
 {
     struct job *job = jobs_find(api->jobs, answer->job);
     struct control_reply reply = {.kind = CONTROL_REPLY_WHY};
@@ -315,7 +310,7 @@ static void reply_why(struct api *api, struct answer *answer, const struct histo
 }
 
 // Returns true if `node` claimed, ran, skipped or logged this due time, or owns the job.
-static bool is_involved(struct api *api, const struct answer *answer, const struct history_due *due,
+static bool is_involved(struct api *api, const struct answer *answer, const struct history_item *due,
                         const struct node_id *node)
 {
     const struct job *job = jobs_find(api->jobs, answer->job);
@@ -344,8 +339,8 @@ static bool is_repeated(const struct answer *answer, size_t index)
     return false;
 }
 
-// Is this an entry that clients hide by default? For a missed or lost run, restarts and takeovers are the
-// explanation, so they are shown.
+// Returns true for an entry that clients hide by default. For a missed or lost run, restarts and takeovers
+// are the explanation, so they are shown.
 static bool is_internal(const char *entry, enum ledger_status status)
 {
     const bool is_routine = status != LEDGER_MISSED && status != LEDGER_LOST;
@@ -368,7 +363,7 @@ static bool is_internal(const char *entry, enum ledger_status status)
     }
 }
 
-static void reply_lines(struct api *api, struct answer *answer, const struct history_due *due)
+static void reply_lines(struct api *api, struct answer *answer, const struct history_item *due)
 {
     char trigger[TRIGGER_TEXT_SIZE];
     const enum ledger_status status = due ? api_run_row(api, due, trigger).status : LEDGER_OPEN;
@@ -378,23 +373,23 @@ static void reply_lines(struct api *api, struct answer *answer, const struct his
         if (is_repeated(answer, i) || (line->is_node_wide && !is_involved(api, answer, due, &line->node)))
             continue;
         struct control_reply reply = {.kind = CONTROL_REPLY_EVENT_LOG,
-                                      .is.story = {.at_ms = line->at_ms,
-                                                   .stamp = line->stamp,
-                                                   .node = fleet_node_name(api->fleet, &line->node),
-                                                   .what = line->what,
-                                                   .job = answer->job,
-                                                   .kind = event_log_kind(line->what),
-                                                   .is_internal = is_internal(line->what, status),
-                                                   .about = ""}};
+                                      .is.log_entry = {.at_ms = line->at_ms,
+                                                       .stamp = line->stamp,
+                                                       .node = fleet_node_name(api->fleet, &line->node),
+                                                       .what = line->what,
+                                                       .job = answer->job,
+                                                       .kind = event_log_kind(line->what),
+                                                       .is_internal = is_internal(line->what, status),
+                                                       .about = ""}};
         answer_reply(api->answers, answer->client, &reply);
     }
 }
 
 // Finds the occurrence of the requested run id, which distinguishes occurrences with the same due time.
 // Returns NULL if there is none.
-static const struct history_due *find_named(const struct answer *answer)
+static const struct history_item *find_named(const struct answer *answer)
 {
-    const struct history_due *due =
+    const struct history_item *due =
         answer->run_prefix[0] ? api_find_run(answer, &(const struct history_run *){0}) : NULL;
     while (due && due->is_task)
         due--;
@@ -403,13 +398,13 @@ static const struct history_due *find_named(const struct answer *answer)
 
 // Selects the occurrence to explain: an exact match, else the range containing the time, else the first
 // within the given second or minute. If no time was given, selects the newest past one.
-static const struct history_due *choose_due(const struct api *api, const struct answer *answer)
+static const struct history_item *choose_due(const struct api *api, const struct answer *answer)
 {
-    const struct history_due *range = NULL, *meant = NULL; // `meant` is the earliest approximate match
+    const struct history_item *range = NULL, *closest = NULL; // `closest` is the earliest approximate match
     if (find_named(answer))
         return find_named(answer);
-    for (size_t i = 0; i < answer->gather.count; i++) {
-        const struct history_due *due = &answer->gather.items[i];
+    for (size_t i = 0; i < answer->history.count; i++) {
+        const struct history_item *due = &answer->history.items[i];
         int64_t time_ms = history_time_ms(due);
         if (due->is_task)
             continue;
@@ -421,16 +416,16 @@ static const struct history_due *choose_due(const struct api *api, const struct 
                               time_ms <= answer->at_ms + precision_ms(answer->at_ms);
         if (answer->at_ms &&
             (is_event_match || (due->count == 1 && is_within_second(answer->at_ms, time_ms))))
-            meant = due;
+            closest = due;
     }
-    if (range || !meant)
+    if (range || !closest)
         return range;
     // An approximate match does not apply if the current schedule has exactly this due time.
-    return nearest_due(jobs_find(api->jobs, answer->job), answer->at_ms).is_due ? NULL : meant;
+    return nearest_due(jobs_find(api->jobs, answer->job), answer->at_ms).is_due ? NULL : closest;
 }
 
 // Returns the most recent past due time, whether or not the ledger has a record of it.
-static int64_t newest_ms(const struct api *api, const struct answer *answer, const struct history_due *due)
+static int64_t newest_ms(const struct api *api, const struct answer *answer, const struct history_item *due)
 {
     const struct job *job = jobs_find(api->jobs, answer->job);
     int64_t recorded_ms = due ? MAX_OF(due->last_due_ms, history_time_ms(due)) : 0;
@@ -444,18 +439,20 @@ static int64_t newest_ms(const struct api *api, const struct answer *answer, con
 void api_why_done(struct api *api, struct answer *answer)
 {
     api_split_history(api, answer);
-    api_sort_history(api, answer, &answer->gather);
-    const struct history_due *due = choose_due(api, answer);
+    api_sort_history(api, answer, &answer->history);
+    const struct history_item *due = choose_due(api, answer);
     if (answer->stage == ANSWER_GATHERING) {
         if (!answer->at_ms) {
             answer->at_ms = newest_ms(api, answer, due);
             due = choose_due(api, answer);
         }
-        if (due)
-            answer->cause = occurrence_of(due).hash;
+        if (due) {
+            const struct ledger_occurrence of = attempts_occurrence(due->job, due->incarnation, &due->key);
+            answer->cause = occurrence_id_of(&of).hash;
+        }
         if (due && due->count == 1)
             answer->at_ms = history_time_ms(due);
-        query_story(api, answer);
+        query_event_log(api, answer);
         return;
     }
     if (due)

@@ -15,9 +15,9 @@
 #include <stdlib.h>
 
 enum {
-    WINDOW_RECORD_COUNT_MAX = 200,  // records requested from each node per page
-    WINDOW_CROWD_COUNT_MAX = 10000, // raised limit if one millisecond has more records than fit on a page
-    WINDOW_CROWD_GROWTH = 8,
+    WINDOW_RECORD_COUNT_MAX = 200, // records requested from each node per page
+    WINDOW_RAISED_LIMIT = 10000,   // raised limit if one millisecond has more records than fit on a page
+    WINDOW_GROWTH = 8,
     WINDOW_STEP_COUNT = 128, // due times sorted or sent in one step
     WINDOW_LINE_COUNT_MAX = 500,
 };
@@ -45,26 +45,26 @@ void api_window(struct api *api, struct answer *answer, const struct control_req
 void api_window_done(struct api *api, struct answer *answer)
 {
     const struct history_page *page = answer->page;
-    if (history_page_is_crowded(page) && page->limit < WINDOW_CROWD_COUNT_MAX) {
-        uint32_t limit = MIN_OF(page->limit * WINDOW_CROWD_GROWTH, (uint32_t)WINDOW_CROWD_COUNT_MAX);
+    if (history_page_is_crowded(page) && page->limit < WINDOW_RAISED_LIMIT) {
+        uint32_t limit = MIN_OF(page->limit * WINDOW_GROWTH, (uint32_t)WINDOW_RAISED_LIMIT);
         query_page(api, answer, history_page_new(page->since_ms, page->until_ms, limit));
         return;
     }
     // If one millisecond has more records than even the raised limit, the page is marked as truncated and the
     // next page skips the rest.
     answer->is_truncated = history_page_is_crowded(page);
-    answer->at_ms = history_page_floor_ms(page) - answer->is_truncated;
+    answer->at_ms = history_page_cutoff_ms(page) - answer->is_truncated;
     answer->next_ms = answer->at_ms >= page->since_ms ? answer->at_ms : 0;
     answer->stage = ANSWER_PAGING;
     api_window_more(api, answer);
 }
 
-static size_t sort_pile(struct api *api, struct answer *answer)
+static size_t sort_bucket(struct api *api, struct answer *answer)
 {
-    struct history *pile = &answer->page->buckets[answer->page->sorted_count++].gather;
-    size_t count = pile->count;
-    api_clip_history(api, pile, answer->at_ms, answer->page->until_ms);
-    api_sort_history(api, answer, pile);
+    struct history *bucket = &answer->page->buckets[answer->page->sorted_count++].rows;
+    size_t count = bucket->count;
+    api_clip_history(api, bucket, answer->at_ms, answer->page->until_ms);
+    api_sort_history(api, answer, bucket);
     return count;
 }
 
@@ -72,16 +72,16 @@ void api_window_more(struct api *api, struct answer *answer)
 {
     size_t count = 0;
     while (count < WINDOW_STEP_COUNT && answer->page->sorted_count < HISTORY_PAGE_BUCKETS)
-        count += sort_pile(api, answer);
+        count += sort_bucket(api, answer);
     for (; count < WINDOW_STEP_COUNT; count++) {
-        const struct history_due *due = history_page_next(answer->page);
+        const struct history_item *due = history_page_next(answer->page);
         if (!due) {
             answer_finish(api->answers, answer, 0);
             return;
         }
         if (history_time_ms(due) <= answer->page->until_ms &&
             MAX_OF(history_time_ms(due), due->last_due_ms) > answer->at_ms)
-            (void)api_reply_if_asked(api, answer, due);
+            (void)api_reply_if_match(api, answer, due);
     }
     answer->poll_ms = api->self->now_ms + 1;
 }
@@ -109,10 +109,10 @@ static int by_stamp(const void *element, const void *key)
 
 // Inserts an entry in stamp order. Keeps the oldest `limit` entries, plus one that marks the start of the
 // next page.
-void api_event_log_row(struct answer *answer, const struct event_log_entry *story)
+void api_event_log_row(struct answer *answer, const struct event_log_entry *entry)
 {
     size_t at;
-    (void)sorted_find(SORTED(answer->lines, answer->line_count, by_stamp), &story->stamp, &at);
+    (void)sorted_find(SORTED(answer->lines, answer->line_count, by_stamp), &entry->stamp, &at);
     if (at > answer->limit)
         return;
     if (answer->line_count > answer->limit) {
@@ -120,25 +120,25 @@ void api_event_log_row(struct answer *answer, const struct event_log_entry *stor
         free(answer->lines[answer->line_count].job);
     }
     *SORTED_INSERT(answer->lines, answer->line_count, answer->line_capacity, at) =
-        (struct answer_line){.at_ms = stamp_wall_ms(story->stamp),
-                             .stamp = story->stamp,
-                             .node = story->node,
-                             .about = event_log_about(story),
-                             .job = base_copy_text(story->job),
-                             .what = base_copy_text(story->what)};
+        (struct answer_line){.at_ms = stamp_wall_ms(entry->stamp),
+                             .stamp = entry->stamp,
+                             .node = entry->node,
+                             .about = event_log_about(entry),
+                             .job = base_copy_text(entry->job),
+                             .what = base_copy_text(entry->what)};
 }
 
 static void reply_line(struct api *api, const struct answer *answer, const struct answer_line *line)
 {
     const char *about = node_id_is_zero(&line->about) ? "" : fleet_node_name(api->fleet, &line->about);
     struct control_reply reply = {.kind = CONTROL_REPLY_EVENT_LOG,
-                                  .is.story = {.at_ms = line->at_ms,
-                                               .stamp = line->stamp,
-                                               .node = fleet_node_name(api->fleet, &line->node),
-                                               .what = line->what,
-                                               .job = line->job,
-                                               .kind = event_log_kind(line->what),
-                                               .about = about}};
+                                  .is.log_entry = {.at_ms = line->at_ms,
+                                                   .stamp = line->stamp,
+                                                   .node = fleet_node_name(api->fleet, &line->node),
+                                                   .what = line->what,
+                                                   .job = line->job,
+                                                   .kind = event_log_kind(line->what),
+                                                   .about = about}};
     answer_reply(api->answers, answer->client, &reply);
 }
 

@@ -34,9 +34,9 @@ struct found {
     size_t unlisted_count, unlisted_capacity;
 };
 
-static struct control_problem about(enum control_topic matter, const char *subject)
+static struct control_problem about(enum control_topic topic, const char *subject)
 {
-    return (struct control_problem){matter, subject, ""};
+    return (struct control_problem){topic, subject, ""};
 }
 
 static struct control_problem about_node(const struct api *api, const struct node_id *id)
@@ -59,7 +59,7 @@ static void add_line(struct problems *problems, struct control_problem finding, 
 
 static void add_problem(struct found *found, struct control_problem finding, struct reason reason)
 {
-    static const uint8_t key[16]; // a forced collision only lowers the count in "and N more"
+    static const uint8_t key[16]; // the key is zero: a forced collision only lowers the count in "and N more"
     struct problems *problems = found->problems;
     for (size_t i = 0; i < problems->count; i++)
         if (strcmp(problems->list[i], reason.packed) == 0)
@@ -139,10 +139,10 @@ static void find_clones(const struct api *api, struct found *found)
     const struct members *members = gossip_members(api->fleet->gossip);
     char address[ADDRESS_TEXT_SIZE];
     for (size_t i = 0; i < members->count; i++) {
-        if (!members->nodes[i]->copy.ip_size || !members_is_live(members->nodes[i]))
+        if (!members->nodes[i]->clone.ip_size || !members_is_live(members->nodes[i]))
             continue;
         const char *name = fleet_node_name(api->fleet, &members->nodes[i]->id);
-        address_print(&members->nodes[i]->copy, address);
+        address_print(&members->nodes[i]->clone, address);
         add_problem(found, about(CONTROL_OF_CLONE, name),
                     reason_make(REASON_FINDING_NODE_CLONED, name, address));
     }
@@ -208,7 +208,7 @@ static void find_dead(const struct api *api, struct found *found)
         if (fleet_state_of(api->fleet, &node->id) != FLEET_DEAD)
             continue;
         const char *name = fleet_node_name(api->fleet, &node->id);
-        const uint64_t silent_ms = api->self->now_ms - MAX_OF(node->heard_ms, api->self->booted_ms);
+        const uint64_t silent_ms = api->self->now_ms - MAX_OF(node->contact_ms, api->self->booted_ms);
         add_problem(found, about(CONTROL_OF_NODE, name),
                     reason_make(REASON_FINDING_NODE_OFFLINE, name, silent_ms / 1000 * 1000));
     }
@@ -254,11 +254,11 @@ static void find_silent(const struct api *api, struct found *found)
 }
 
 // Reports jobs whose latest run failed, according to their owners.
-static void find_failures(const struct api *api, uint64_t asked_ms, struct found *found)
+static void find_failures(const struct api *api, uint64_t since_ms, struct found *found)
 {
     for (size_t i = 0; i < api->jobs->count; i++) {
         const struct job *job = api->jobs->items[i];
-        bool is_reported = job->reported.received_ms >= asked_ms && jobs_is_failure(&job->reported.last);
+        bool is_reported = job->reported.received_ms >= since_ms && jobs_is_failure(&job->reported.last);
         bool is_own = job->ownership.role == OWNER_STATE_OWNER && jobs_is_failure(&job->outcomes.last);
         if (!job->row || job->spec.is_paused || jobs_diagnostic(api->jobs, job) || !(is_reported || is_own))
             continue;
@@ -272,7 +272,7 @@ static void find_failures(const struct api *api, uint64_t asked_ms, struct found
     }
 }
 
-// Does the problem name its own remedy? All others are fixed by editing the job.
+// Returns true if the problem names its own remedy. All other problems are fixed by editing the job.
 static bool has_next_step(const char *problem)
 {
     static const enum reason_code CODES[] = {REASON_SELF_PAUSED,    REASON_SIGNER_REVOKED,
@@ -285,12 +285,12 @@ static bool has_next_step(const char *problem)
 }
 
 // Reports jobs that cannot run. A problem that another node reported is marked, because it may be forged.
-static void find_job_problems(const struct api *api, uint64_t asked_ms, struct found *found)
+static void find_job_problems(const struct api *api, uint64_t since_ms, struct found *found)
 {
     for (size_t i = 0; i < api->jobs->count; i++) {
         const struct job *job = api->jobs->items[i];
         const char *problem = jobs_diagnostic(api->jobs, job);
-        const bool is_reported = !problem && job->row && job->reported.received_ms >= asked_ms;
+        const bool is_reported = !problem && job->row && job->reported.received_ms >= since_ms;
         problem = is_reported ? job->reported.warning : problem;
         if (!problem)
             continue;
@@ -333,29 +333,25 @@ static void find_waiting(const struct api *api, struct found *found)
                     reason_make(REASON_FINDING_LONG_WAIT, ((const struct job *)first->owner)->name));
 }
 
-static void find_all(const struct api *api, uint64_t asked_ms, struct found *found)
-{
-    find_own(api, found);
-    find_waiting(api, found);
-    find_dead(api, found);
-    find_degraded(api, found);
-    find_silent(api, found);
-    find_key_problems(api, found);
-    compare_zone_data(api, found);
-    compare_names(api, found);
-    find_clones(api, found);
-    if (api->self->authority.has_fork)
-        add_problem(found, about(CONTROL_OF_FLEET, ""), reason_make(REASON_FINDING_AUTHORITY_FORK));
-    // Job problems come last, because there may be thousands and they would crowd out the others.
-    find_failures(api, asked_ms, found);
-    find_job_problems(api, asked_ms, found);
-}
-
-void problems_find(const struct api *api, uint64_t asked_ms, struct problems *ret)
+void problems_find(const struct api *api, uint64_t since_ms, struct problems *ret)
 {
     struct found found = {.problems = ret};
     *ret = (struct problems){0};
-    if (!find_excluded(api, &found))
-        find_all(api, asked_ms, &found);
+    if (find_excluded(api, &found))
+        return;
+    find_own(api, &found);
+    find_waiting(api, &found);
+    find_dead(api, &found);
+    find_degraded(api, &found);
+    find_silent(api, &found);
+    find_key_problems(api, &found);
+    compare_zone_data(api, &found);
+    compare_names(api, &found);
+    find_clones(api, &found);
+    if (api->self->authority.has_fork)
+        add_problem(&found, about(CONTROL_OF_FLEET, ""), reason_make(REASON_FINDING_AUTHORITY_FORK));
+    // Job problems come last, because there may be thousands and they would crowd out the others.
+    find_failures(api, since_ms, &found);
+    find_job_problems(api, since_ms, &found);
     add_rest(&found);
 }

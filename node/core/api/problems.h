@@ -23,8 +23,8 @@ struct problems {
     size_t count;
 };
 
-// Collects all current problems. Results reported by other owners count only if received at `asked_ms` or
-// later (node/core/api/api.h).
-void problems_find(const struct api *api, uint64_t asked_ms, struct problems *ret);
+// Collects all current problems. Results reported by other owners count only if they were received at or
+// after the monotonic time `since_ms`.
+void problems_find(const struct api *api, uint64_t since_ms, struct problems *ret);
 
 #endif

@@ -56,8 +56,8 @@ static void update_error(struct ingest *ingest)
 
 // --- evidence ---
 
-// Returns true if the clock was set or is synchronized, which outweighs stored times. A clock behind the
-// stored time must also have run for CLOCK_SURE_MS.
+// Returns true if the clock was set or is synchronized, in which case it overrides the stored times. If the
+// clock is behind the stored time, it must also have run for CLOCK_SURE_MS without a step.
 static bool is_confirmed(const struct ingest *ingest)
 {
     const struct clock *clock = &ingest->self->clock;
@@ -138,8 +138,8 @@ static void advance_age(struct ingest *ingest)
         is_sure ? ingest->self->wall_ms : MIN_OF(ingest->self->wall_ms, clock->aging_ms + passed_ms);
     clock->aged_ms = ingest->self->now_ms;
     bool was_ahead = clock_is_sure(ingest->self) && clock->aging_stored_ms > clock->aging_ms + CLOCK_BACK_MS;
-    if (was_ahead || llabs(clock->aging_ms - clock->aging_stored_ms) >= CLOCK_OLD_MS)
-        (void)clock_store(ingest->self, CLOCK_OLD_KEY, clock->aging_stored_ms = clock->aging_ms);
+    if (was_ahead || llabs(clock->aging_ms - clock->aging_stored_ms) >= CLOCK_AGING_MS)
+        (void)clock_store(ingest->self, CLOCK_AGING_KEY, clock->aging_stored_ms = clock->aging_ms);
 }
 
 // Sets the offset that is added to the system clock. Small changes are ignored.
@@ -164,14 +164,14 @@ static struct gossip_clock peer_clocks(const struct ingest *ingest)
     return is_lost ? gossip_clock(ingest->fleet->gossip, true, clock->correction_ms) : others;
 }
 
-// Returns true while startup waits for the job table to match a peer's. With a stale table, a job that was
-// paused meanwhile might be caught up.
+// Returns true while startup waits for the job table to match a peer's. With a stale table, this node might
+// start catch-up runs of a job that was paused in the meantime.
 static bool awaits_table(const struct ingest *ingest, const struct gossip_clock *others)
 {
     const struct clock *clock = &ingest->self->clock;
     return !clock->was_checked && others->peer_count &&
            !gossip_was_equal(ingest->fleet->gossip, GOSSIP_TABLE) &&
-           ingest->self->now_ms + CLOCK_ASK_MS < clock->query_until_ms + CLOCK_TABLE_MS;
+           ingest->self->now_ms + CLOCK_QUERY_MS < clock->query_until_ms + CLOCK_TABLE_MS;
 }
 
 static bool has_enough_peers(const struct ingest *ingest, const struct gossip_clock *others)
@@ -180,12 +180,11 @@ static bool has_enough_peers(const struct ingest *ingest, const struct gossip_cl
         return false;
     struct node_id other;
     bool is_alone = !fleet_list(ingest->fleet, UINT64_MAX, &other, 1);
-    // When two clocks disagree, wait longer: the peer may have a time source, which becomes known slightly
-    // later.
+    // If this clock and the peer's disagree, wait longer: the peer may yet report that it is synchronized.
     bool is_far = llabs(gossip_clock(ingest->fleet->gossip, true, 0).offset_ms) > CLOCK_FAR_MS;
     bool has_all =
         fleet_is_settled(ingest->fleet) && !others->unmeasured_count && (!is_far || others->offset_ms);
-    return is_alone || has_all || others->peer_count >= CLOCK_ASK_COUNT ||
+    return is_alone || has_all || others->peer_count >= CLOCK_REPLY_COUNT ||
            ingest->self->now_ms >= ingest->self->clock.query_until_ms;
 }
 
@@ -268,7 +267,7 @@ void clock_evaluate(struct ingest *ingest)
     clock->apart_ms = gossip_clock(ingest->fleet->gossip, true, 0).offset_ms;
     clock->peer_count = others.peer_count;
     evaluate(ingest, &others);
-    if (clock->was_checked) // nothing is scheduled by this clock before then
+    if (clock->was_checked) // no job is scheduled before the first clock check
         clock->reached_ms = MAX_OF(clock->reached_ms, ingest->self->wall_ms);
     advance_age(ingest);
     undo_future(ingest);
@@ -293,28 +292,28 @@ void clock_tick(struct ingest *ingest)
 void clock_begin(struct ingest *ingest)
 {
     struct clock *clock = &ingest->self->clock;
-    clock->written_ms = clock->aging_stored_ms; // lower bound for a disk that has no jobs
+    clock->written_ms = clock->aging_stored_ms; // lower bound, in case there are no jobs and thus no cursors
     clock->certain_ms = MAX_OF(clock->aging_stored_ms - CLOCK_BACK_MS, 0);
     for (size_t i = 0; i < ingest->jobs->count; i++) {
         struct job *job = ingest->jobs->items[i];
         for (size_t k = 0; k < job->trigger_count; k++) {
-            struct trigger_state *slot = &job->triggers[k];
-            cursor_mark_loaded(&slot->cursor);
-            cursor_merge(&slot->cursor, stamp_wall_ms(job->spec.since));
-            clock->written_ms = MAX_OF(clock->written_ms, slot->cursor.decided_ms);
-            clock->certain_ms = MAX_OF(clock->certain_ms, slot->cursor.loaded_ms - CLOCK_BACK_MS);
+            struct trigger_state *state = &job->triggers[k];
+            cursor_mark_loaded(&state->cursor);
+            cursor_merge(&state->cursor, stamp_wall_ms(job->spec.since));
+            clock->written_ms = MAX_OF(clock->written_ms, state->cursor.decided_ms);
+            clock->certain_ms = MAX_OF(clock->certain_ms, state->cursor.loaded_ms - CLOCK_BACK_MS);
         }
     }
     clock->set_ms = clock->aged_ms = ingest->self->now_ms;
 }
 
-// Returns true if the job has claims due after `back_ms`, which may be all that remains of a replaced
-// schedule. Running attempts are ignored, as the runner reports them again after any undo
-// (scheduler/run_events.c).
-static bool has_claims_ahead(const struct ingest *ingest, const struct attempt_table *known, int64_t back_ms)
+// Returns true if the job has claims that are due after `back_ms`; a replaced schedule may have left such
+// claims without a cursor. Attempts running here are ignored, because the runner reports them again after
+// their records are deleted (scheduler/run_events.c).
+static bool has_claims_ahead(const struct ingest *ingest, const struct attempt_table *table, int64_t back_ms)
 {
-    for (size_t i = known->count; i > 0 && known->items[i - 1].key.due_ms > back_ms; i--)
-        if (!takeover_is_running_here(ingest->takeovers, &known->items[i - 1]))
+    for (size_t i = table->count; i > 0 && table->items[i - 1].key.due_ms > back_ms; i--)
+        if (!takeover_is_running_here(ingest->takeovers, &table->items[i - 1]))
             return true;
     return false;
 }
@@ -341,7 +340,7 @@ void clock_handle_jump(struct ingest *ingest)
     struct clock *clock = &ingest->self->clock;
     if (has_jumped(ingest) && !clock->query_until_ms)
         clock_evaluate(ingest);
-    // A pending `clock trust` must be answered first
+    // Wait until a pending `clock trust` command has been answered.
     bool is_answered = clock->vouched_ticket <= ingest->self->settled_ticket;
     if (!clock_is_known(ingest->self) || !is_answered || !has_jumped(ingest))
         return;
@@ -354,25 +353,25 @@ void clock_handle_jump(struct ingest *ingest)
         jobs_on_time_jump(ingest);
 }
 
-// Returns the trigger's cursor from before the clock jump. If that is unknown, goes back far enough for the
-// next process to rebuild it from disk, and before the first skip record of the jump, as the current time may
-// be wrong too.
-static int64_t certain_ms(const struct ingest *ingest, const struct trigger_state *slot)
+// Returns the position that the trigger's cursor had before the clock jump. If that is unknown, returns a
+// time early enough for the next process to rebuild the cursor from disk. That time also precedes the first
+// skip record caused by the jump, because the current time may be wrong too.
+static int64_t certain_ms(const struct ingest *ingest, const struct trigger_state *state)
 {
     int64_t reload_ms = ingest->self->wall_ms - CLOCK_LOADED_MS;
-    if (slot->cursor.loaded_ms <= ingest->self->wall_ms)
-        return slot->cursor.loaded_ms;
-    return slot->cursor.first_skip_ms ? MIN_OF(slot->cursor.first_skip_ms - 1, reload_ms) : reload_ms;
+    if (state->cursor.loaded_ms <= ingest->self->wall_ms)
+        return state->cursor.loaded_ms;
+    return state->cursor.first_skip_ms ? MIN_OF(state->cursor.first_skip_ms - 1, reload_ms) : reload_ms;
 }
 
-// Writes earlier cursors to replace the undone ones, which had overwritten their predecessors.
+// Writes the job's cursors at their positions from before the jump, replacing the deleted future ones.
 static void write_cursors(struct ingest *ingest, const struct job *job)
 {
     for (size_t i = 0; i < job->trigger_count; i++) {
-        const struct trigger_state *slot = &job->triggers[i];
+        const struct trigger_state *state = &job->triggers[i];
         const struct ledger_cursor cursor =
-            jobs_cursor(ingest->jobs, job, slot->trigger, certain_ms(ingest, slot));
-        if (slot->cursor.decided_ms > ingest->self->wall_ms && cursor.decided_ms > 0)
+            jobs_cursor(ingest->jobs, job, state->trigger, certain_ms(ingest, state));
+        if (state->cursor.decided_ms > ingest->self->wall_ms && cursor.decided_ms > 0)
             ledger_writer_cursor(ingest->ledger, &cursor);
     }
 }
@@ -405,8 +404,8 @@ void clock_end(struct ingest *ingest)
 
 // --- clock events ---
 
-// Handles a clock step. The previous time is kept, through the correction, until the peers have been
-// consulted.
+// Handles a step of the system clock. The correction cancels the step until the peers' clocks have been
+// queried.
 static void handle_step(struct ingest *ingest, int64_t step_ms)
 {
     struct clock *clock = &ingest->self->clock;
@@ -420,22 +419,22 @@ static void handle_step(struct ingest *ingest, int64_t step_ms)
     if (!others.peer_count && !others.unmeasured_count && !clock->correction_ms)
         return;
     clock->correction_ms -= step_ms;
-    clock->query_until_ms = ingest->self->now_ms + CLOCK_ASK_MS;
+    clock->query_until_ms = ingest->self->now_ms + CLOCK_QUERY_MS;
 }
 
-void clock_advance(struct ingest *ingest, int64_t shown_ms)
+void clock_advance(struct ingest *ingest, int64_t system_ms)
 {
     struct clock *clock = &ingest->self->clock;
     // Boot time is used because it includes time spent suspended.
     uint64_t boottime_ms = ingest->self->boottime_ns / 1000000;
     int64_t passed_ms = (int64_t)(boottime_ms - clock->last_boottime_ms),
-            step_ms = shown_ms - clock->last_wall_ms - passed_ms;
-    clock->system_ms = shown_ms;
+            step_ms = system_ms - clock->last_wall_ms - passed_ms;
+    clock->system_ms = system_ms;
     if (clock->last_wall_ms && llabs(step_ms) >= CLOCK_STEP_MS)
         handle_step(ingest, step_ms);
-    clock->last_wall_ms = shown_ms;
+    clock->last_wall_ms = system_ms;
     clock->last_boottime_ms = boottime_ms;
-    ingest->self->wall_ms = shown_ms + clock->correction_ms;
+    ingest->self->wall_ms = system_ms + clock->correction_ms;
 }
 
 void clock_kernel(struct ingest *ingest, const struct event_clock *kernel)
@@ -453,7 +452,7 @@ uint64_t clock_vouch(struct ingest *ingest, bool is_right)
     struct clock *clock = &ingest->self->clock;
     clock->vouched_ms = is_right ? MAX_OF(clock->system_ms, 1) : 0;
     uint64_t ticket = clock_store(ingest->self, CLOCK_VOUCHED_KEY, clock->vouched_ms);
-    if (is_right) { // the operator's word overrides any stored time
+    if (is_right) { // an operator's confirmation overrides any stored time
         clock->stored_ms = 0;
         ticket = clock_store(ingest->self, CLOCK_STORED_KEY, 0);
         set_correction(ingest, 0);

@@ -24,7 +24,7 @@ void clock_load(struct self *self, const char *key, struct bytes value)
         self->clock.stored_ms = value_ms;
     else if (strcmp(key, CLOCK_VOUCHED_KEY) == 0)
         self->clock.vouched_ms = value_ms;
-    else if (strcmp(key, CLOCK_OLD_KEY) == 0)
+    else if (strcmp(key, CLOCK_AGING_KEY) == 0)
         self->clock.aging_ms = self->clock.aging_stored_ms = value_ms;
 }
 
@@ -61,7 +61,7 @@ int64_t clock_horizon_ms(const struct self *self)
         return INT64_MAX;
     if (!self->is_ready) // during startup our own clock may be the one that is behind
         wall_ms = MAX_OF(wall_ms, clock->stored_ms + CLOCK_STORE_MS);
-    return wall_ms + LEARN_AHEAD_MS;
+    return wall_ms + CLOCK_HORIZON_MS;
 }
 
 bool clock_is_known(const struct self *self)

@@ -32,7 +32,7 @@
 // recur, and nothing runs twice. Records that peers wrote with a wrong clock are kept while our own clock
 // could be the wrong one, and removed once the peers agree with it.
 //
-// After a clock step the peers are queried again. Until they reply, for at most CLOCK_ASK_MS, the core
+// After a clock step the peers are queried again. Until they reply, for at most CLOCK_QUERY_MS, the core
 // ignores the step and starts no calendar jobs. A new process also queries before it starts anything. A lone
 // node accepts its clock as it is.
 //
@@ -56,10 +56,10 @@ enum {
     CLOCK_BACK_MS = 1800 * 1000,
     CLOCK_AHEAD_MS = 120 * 1000, // upper bound on how far ahead claims are made, including clock skew
     CLOCK_AGING_SPEED = 24,      // without time sync, the aging clock runs at most this many times real time
-    CLOCK_OLD_MS = 6 * 3600 * 1000, // interval for persisting the aging clock
-    CLOCK_ASK_MS = 6000,
-    CLOCK_TABLE_MS = 2000,   // part of CLOCK_ASK_MS that startup waits for the peers' job table
-    CLOCK_ASK_COUNT = 3,     // number of peer replies that is sufficient
+    CLOCK_AGING_MS = 6 * 3600 * 1000, // interval for persisting the aging clock
+    CLOCK_QUERY_MS = 6000,
+    CLOCK_TABLE_MS = 2000,   // part of CLOCK_QUERY_MS that startup waits for the peers' job table
+    CLOCK_REPLY_COUNT = 3,   // number of peer replies that is sufficient
     CLOCK_CORRECT_MS = 1000, // the correction is recomputed when it is off by more than this
     CLOCK_BETTER_MS = 10000, // a lower error estimate is adopted after holding for this long
     CLOCK_ERROR_UNKNOWN = 0,
@@ -67,13 +67,13 @@ enum {
 
 #define CLOCK_STORED_KEY  "clock/stored" // keys in the meta table
 #define CLOCK_VOUCHED_KEY "clock/vouched"
-#define CLOCK_OLD_KEY     "clock/old"
+#define CLOCK_AGING_KEY   "clock/old"
 
 struct clock {
     int64_t built_ms;        // build time of this program, or 0 if unknown
     int64_t stored_ms;       // latest persisted time from a stable or synchronized clock
     int64_t written_ms;      // latest time mentioned in local records at startup
-    int64_t certain_ms;      // written_ms minus the lead that is normal with a correct clock
+    int64_t certain_ms;      // lower bound for a correct clock: written_ms minus a safety margin
     int64_t vouched_ms;      // clock reading when an operator ran `clock trust`, or 0 if never
     uint64_t vouched_ticket; // ticket of the write that stores vouched_ms
     bool is_synchronised;    // the kernel reports that the clock is synchronized
@@ -105,19 +105,19 @@ struct clock {
     int64_t step_ms; // size of a clock step that has not been logged yet
 };
 
-enum { LEARN_AHEAD_MS = 62000 }; // claim lead time plus one minute of clock skew
+enum { CLOCK_HORIZON_MS = 62000 }; // how far a peer's timestamp may be ahead: claim lead plus 1 min of skew
 
 void clock_load(struct self *self, const char *key, struct bytes value); // restores a "clock/..." meta row
 // Writes a "clock/..." row to the meta table and returns the write ticket.
 uint64_t clock_store(struct self *self, const char *key, int64_t value_ms);
 
 bool clock_is_trusted(const struct self *self);
-bool clock_is_known(const struct self *self); // true if our clock is trusted or corrected by peers
+bool clock_is_known(const struct self *self); // true if our clock is trusted, or corrected from the peers'
 // Returns true while peers are being queried to confirm the clock, after startup or a clock step.
 bool clock_is_in_doubt(const struct self *self);
 // Returns true if the clock is trusted but far from all peers, so that it is unclear which side is right.
 bool clock_is_disputed(const struct self *self);
-bool clock_is_sure(const struct self *self); // true if known and not disputed
+bool clock_is_sure(const struct self *self); // true if clock_is_known() and not clock_is_disputed()
 // Returns the maximum clock error in ms, rounded up so that it rarely changes, or CLOCK_ERROR_UNKNOWN.
 uint32_t clock_error_ms(const struct self *self);
 

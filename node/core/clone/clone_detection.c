@@ -52,7 +52,7 @@ static void send_to_clone(struct core *core, enum kind kind)
 
 void clone_on_beacon(struct core *core, const struct address *from)
 {
-    if (core->fleet.clone.heard_ms || fleet_is_out(&core->fleet) || !core->self.is_ready)
+    if (core->fleet.clone.seen_ms || fleet_is_out(&core->fleet) || !core->self.is_ready)
         return;
     core->fleet.clone.address = *from;
     send_to_clone(core, KIND_CLAIM);
@@ -72,10 +72,10 @@ void clone_on_signed(struct core *core, struct bytes envelope)
             sent_count += links_send(&core->net, &members->nodes[i]->id, MESSAGE_RECORDS, buffer_view(&body));
 }
 
-static bool is_senior(const struct core *core, const struct member_alive *other)
+static bool is_older(const struct core *core, const struct member_alive *other)
 {
     const struct clone *clone = &core->fleet.clone;
-    // Uptime at the estimated moment the other signed
+    // Estimate how long this process had been active when the other one signed its record.
     uint64_t own_ms = (clone->refuted_ms + core->self.now_ms) / 2 - clone->active_ms;
     bool is_tie = own_ms < other->active_ms + CLONE_TIE_MS && other->active_ms < own_ms + CLONE_TIE_MS;
     if (is_tie || clone->round_count > CLONE_ROUNDS_MAX)
@@ -91,7 +91,7 @@ void clone_load(struct core *core, struct bytes value)
     if (!address_parse(text, 0, &clone->address))
         return;
     clone->is_passive = true;
-    clone->heard_ms = clone->probe_ms = core->self.now_ms;
+    clone->seen_ms = clone->probe_ms = core->self.now_ms;
 }
 
 static void become_passive(struct core *core, const struct member_alive *other)
@@ -102,7 +102,7 @@ static void become_passive(struct core *core, const struct member_alive *other)
     ledger_flush(&core->runs);
     clone->is_passive = true;
     clone->address = other->addresses[0];
-    clone->heard_ms = core->self.now_ms;
+    clone->seen_ms = core->self.now_ms;
     clone->probe_ms = core->self.now_ms; // contact the active node at once, to report this clone and its runs
     address_print(&clone->address, address);
     // Persist the passive state, or a restarted clone would run due jobs before it hears from the original.
@@ -134,13 +134,13 @@ static void become_active(struct core *core, uint64_t generation)
 static void record_clone(struct core *core, const struct member_alive *copy)
 {
     struct clone *clone = &core->fleet.clone;
-    bool is_new = !clone->heard_ms || !address_equal(&clone->address, &copy->addresses[0]);
-    clone->heard_ms = core->self.now_ms;
+    bool is_new = !clone->seen_ms || !address_equal(&clone->address, &copy->addresses[0]);
+    clone->seen_ms = core->self.now_ms;
     clone->address = copy->addresses[0];
     if (!is_new)
         return;
     fleet_renew(&core->fleet);
-    takeover_repeat_all(&core->takeovers); // the clone may have promised this node's jobs to others
+    takeover_repeat_all(&core->takeovers); // the clone may have let other nodes take over our jobs
 }
 
 static void handle_rival(struct core *core, const struct member_alive *other)
@@ -148,10 +148,10 @@ static void handle_rival(struct core *core, const struct member_alive *other)
     struct clone *clone = &core->fleet.clone;
     bool is_same = clone->round_count && memcmp(clone->other, other->instance, sizeof clone->other) == 0;
     if (other->generation < core->self.announced)
-        return; // already refuted
+        return; // this record has already been refuted
     clone->round_count = is_same ? clone->round_count + 1 : 1;
     memcpy(clone->other, other->instance, sizeof clone->other);
-    if (is_same && !is_senior(core, other)) {
+    if (is_same && !is_older(core, other)) {
         become_passive(core, other);
         return;
     }
@@ -189,8 +189,8 @@ static bool handle_poll(struct core *core, const struct member_alive *other, boo
         return false;
     }
     if (core->fleet.clone.is_passive) {
-        core->fleet.clone.heard_ms = core->self.now_ms;
-        // The records were sent before the question, so they have arrived
+        core->fleet.clone.seen_ms = core->self.now_ms;
+        // The reply shows that the records sent before our question have arrived, so they can be dropped.
         replication_deinit(&core->ledger.replication);
     } else if (is_question) {
         record_clone(core, other);
@@ -200,8 +200,8 @@ static bool handle_poll(struct core *core, const struct member_alive *other, boo
     return is_question;
 }
 
-// Handles a claim received directly. If it is stale, replies with this node's newer claim for the other to
-// refute. A passive clone only updates the active node's address.
+// Handles KIND_CLAIM. If the sender's record is stale, replies with our newer one, which the sender can then
+// refute. A passive clone only updates its address for the active node.
 static bool handle_claim(struct core *core, const struct member_alive *other, struct bytes envelope)
 {
     struct clone *clone = &core->fleet.clone;
@@ -231,7 +231,7 @@ bool clone_received(struct core *core, struct bytes body)
 
 static void poll_original(struct core *core, uint64_t silent_ms)
 {
-    replication_hand_over(&core->ledger, &core->self.id);
+    replication_send_all(&core->ledger, &core->self.id);
     sync_repair(&core->net, &core->self.id, GOSSIP_AUTHORITY);
     sync_repair(&core->net, &core->self.id, GOSSIP_TABLE);
     send_to_clone(core, KIND_QUESTION);
@@ -242,13 +242,13 @@ static void poll_original(struct core *core, uint64_t silent_ms)
 void clone_tick(struct core *core)
 {
     struct clone *clone = &core->fleet.clone;
-    if (!clone->heard_ms)
+    if (!clone->seen_ms)
         return;
-    uint64_t silent_ms = core->self.now_ms - clone->heard_ms;
+    uint64_t silent_ms = core->self.now_ms - clone->seen_ms;
     if (!clone->is_passive && silent_ms > CLONE_EXPIRY_MS) {
-        clone->heard_ms = 0;
+        clone->seen_ms = 0;
         fleet_renew(&core->fleet);
-    } else if (clone->is_passive && silent_ms > CLONE_GONE_MS) {
+    } else if (clone->is_passive && silent_ms > CLONE_OFFLINE_MS) {
         become_active(core, core->self.announced);
     } else if (core->self.now_ms >= clone->probe_ms &&
                (clone->is_passive || silent_ms > CLONE_PROBE_MS + CLONE_TIE_MS)) {

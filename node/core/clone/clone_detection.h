@@ -12,7 +12,7 @@
 //   ACTIVE --------------------------------------> MET -----------------------------------> PASSIVE
 //      ^  ^------- it does not respond ------------' |                                         |
 //      |------------- it refutes too, and is younger-'                                         |
-//      '------------------- the other was unreachable for CLONE_GONE_MS ------------------------'
+//      '------------------- the other was unreachable for CLONE_OFFLINE_MS ---------------------'
 //
 // The two learn of each other through members that hear both. Failing that, a beacon with this node's key
 // from a foreign address (transport/discovery.h) is answered over a link.

@@ -11,7 +11,7 @@
 enum {
     CLONE_PROBE_MS = 10 * 1000,
     CLONE_EXPIRY_MS = 3 * CLONE_PROBE_MS, // a clone that is silent for this long is forgotten
-    CLONE_GONE_MS = 10 * 60 * 1000,       // a clone takes over after the original is silent for this long
+    CLONE_OFFLINE_MS = 10 * 60 * 1000,    // a clone takes over after the original is silent for this long
     CLONE_TIE_MS = 5000,                  // smaller differences in age count as a tie
     CLONE_ROUNDS_MAX = 4,                 // rounds of negotiation before instance ids break the tie
     CLONE_NOTIFY_COUNT = 3,               // number of peers that are notified directly
@@ -27,7 +27,7 @@ struct clone {
     unsigned round_count;
     bool is_passive;
     struct address address; // address of the other process: the original or the passive clone
-    uint64_t heard_ms;      // time at which the other process was last heard from, or 0 if none
+    uint64_t seen_ms;       // time at which the other process was last heard from, or 0 if none
     uint64_t probe_ms;      // time of the next attempt to contact the other process
 };
 

@@ -53,7 +53,7 @@ static void add_to_view(const struct groups *groups, const struct directory_node
 {
     const struct fleet *fleet = groups->net->fleet;
     bool is_counted = fleet_is_counted(fleet, &node->id);
-    if (!is_counted && fleet_is_gone(fleet, &node->id))
+    if (!is_counted && fleet_is_offline(fleet, &node->id))
         return;
     *APPEND(view->members, view->member_count, view->member_capacity) = node->id;
     if (!is_counted)
@@ -63,7 +63,7 @@ static void add_to_view(const struct groups *groups, const struct directory_node
     memcpy(owner->salt, node->salt, sizeof owner->salt);
 }
 
-static const struct node_id *find_first(const struct groups_view *view, const char *group)
+static const struct node_id *find_owner(const struct groups_view *view, const char *group)
 {
     const struct hash key = hash_tagged("katydid-group-1", bytes_of_text(group));
     struct rendezvous_place first = {0};
@@ -75,9 +75,9 @@ static const struct node_id *find_first(const struct groups_view *view, const ch
     return first.id;
 }
 
-static bool is_first(const struct groups *groups, const char *group, const struct node_id *id)
+static bool is_owner(const struct groups *groups, const char *group, const struct node_id *id)
 {
-    const struct node_id *first = find_first(&groups->view, group);
+    const struct node_id *first = find_owner(&groups->view, group);
     return first && node_id_equal(first, id);
 }
 
@@ -91,17 +91,17 @@ static bool is_same_array(const void *a, size_t a_count, const void *b, size_t b
 static void view_changed(struct groups *groups)
 {
     for (size_t i = groups->count; i-- > 0;) {
-        struct permit_table *permit_table = groups->tables[i];
-        if (!is_first(groups, permit_table->group, &groups->net->self->id)) {
+        struct permit_table *table = groups->tables[i];
+        if (!is_owner(groups, table->group, &groups->net->self->id)) {
             close_table(groups, i);
             continue;
         }
-        permit_table_set_members(permit_table, groups->view.members, groups->view.member_count);
-        groups->check_ms = permit_table->check_ms = 0;
+        permit_table_set_members(table, groups->view.members, groups->view.member_count);
+        groups->check_ms = table->check_ms = 0;
     }
     for (size_t i = 0; i < groups->permits.count; i++) {
         struct permits_group *group = groups->permits.groups[i];
-        if (!is_first(groups, group->name, &group->owner))
+        if (!is_owner(groups, group->name, &group->owner))
             groups->permits.send_ms = group->send_ms = 0;
     }
 }
@@ -130,7 +130,7 @@ static void update_view(struct groups *groups)
 const struct node_id *groups_find_owner(struct groups *groups, const char *group)
 {
     update_view(groups);
-    return find_first(&groups->view, group);
+    return find_owner(&groups->view, group);
 }
 
 // --- messages ---
@@ -145,8 +145,8 @@ static void send_list(struct groups *groups, const struct node_id *to, enum mess
 
 static int compare_table(const void *element, const void *group)
 {
-    struct permit_table *const *permit_table = element;
-    return strcmp((*permit_table)->group, group);
+    struct permit_table *const *table = element;
+    return strcmp((*table)->group, group);
 }
 
 // Returns true if the list has a waiting request for a job that belongs to the group according to our job
@@ -175,15 +175,15 @@ static struct permit_table *find_table(struct groups *groups, const struct permi
     size_t at;
     if (sorted_find(SORTED(groups->tables, groups->count, compare_table), list->group, &at))
         return groups->tables[at];
-    if (!is_first(groups, list->group, &self->id) || !is_wanted(groups, list))
+    if (!is_owner(groups, list->group, &self->id) || !is_wanted(groups, list))
         return NULL;
-    struct permit_table *permit_table = base_alloc(1, sizeof *permit_table);
-    memcpy(permit_table->group, list->group, sizeof permit_table->group);
-    permit_table->query = random_u64(&self->random);
-    permit_table->used_ms = self->now_ms;
-    permit_table_set_members(permit_table, groups->view.members, groups->view.member_count);
-    *SORTED_INSERT(groups->tables, groups->count, groups->capacity, at) = permit_table;
-    return permit_table;
+    struct permit_table *table = base_alloc(1, sizeof *table);
+    memcpy(table->group, list->group, sizeof table->group);
+    table->query = random_u64(&self->random);
+    table->used_ms = self->now_ms;
+    permit_table_set_members(table, groups->view.members, groups->view.member_count);
+    *SORTED_INSERT(groups->tables, groups->count, groups->capacity, at) = table;
+    return table;
 }
 
 // Closes a link that was opened only for a query. A node can keep a few dozen links but may query thousands
@@ -192,18 +192,18 @@ static void close_query_link(struct groups *groups, struct permit_table_row *row
 {
     struct link *link = links_find_node(groups->net, &row->node);
     row->opened_link = false;
-    if (link && !link->is_accepted && !row->count && groups->net->links.count > GROUPS_LINK_COUNT)
+    if (link && !link->is_inbound && !row->count && groups->net->links.count > GROUPS_LINK_COUNT)
         links_close(groups->net, link);
 }
 
 static void on_member_list(struct groups *groups, const struct node_id *from, const struct permit_list *list)
 {
-    struct permit_table *permit_table = find_table(groups, list);
-    struct permit_table_row *row = permit_table ? permit_table_find(permit_table, from) : NULL;
+    struct permit_table *table = find_table(groups, list);
+    struct permit_table_row *row = table ? permit_table_find(table, from) : NULL;
     if (!row)
         return;
     permit_table_receive(row, list, groups->net->self->now_ms);
-    groups->check_ms = permit_table->check_ms = 0;
+    groups->check_ms = table->check_ms = 0;
     if (row->opened_link && !row->query)
         close_query_link(groups, row);
 }
@@ -220,7 +220,7 @@ static void send_to_owner(struct groups *groups, const struct node_id *owner, co
 
 static void on_owner_list(struct groups *groups, const struct node_id *from, const struct permit_list *list)
 {
-    if (!is_first(groups, list->group, from))
+    if (!is_owner(groups, list->group, from))
         return;
     permits_receive(&groups->permits, list);
     if (list->challenge)
@@ -244,10 +244,10 @@ bool groups_received(struct groups *groups, const struct node_id *from, enum mes
 
 // --- timers ---
 
-static void send_to_member(struct groups *groups, const struct permit_table *permit_table,
+static void send_to_member(struct groups *groups, const struct permit_table *table,
                            struct permit_table_row *row)
 {
-    CLEANUP(permit_list_deinit) struct permit_list list = permit_table_reply(permit_table, row);
+    CLEANUP(permit_list_deinit) struct permit_list list = permit_table_reply(table, row);
     row->must_send = false;
     if (is_self(groups, &row->node)) {
         on_owner_list(groups, &row->node, &list);
@@ -261,29 +261,29 @@ static void send_to_member(struct groups *groups, const struct permit_table *per
 
 // Runs permit_table_decide() and sends the changed rows. Our own row goes last, because its reply modifies
 // the table.
-static void process_table(struct groups *groups, struct permit_table *permit_table)
+static void process_table(struct groups *groups, struct permit_table *table)
 {
-    struct permit_table_row *own = permit_table_find(permit_table, &groups->net->self->id);
-    uint64_t next_ms = permit_table_decide(permit_table, GROUPS_OPEN_MAX, groups->net->self->now_ms);
-    permit_table->check_ms = MIN_OF(next_ms, permit_table->used_ms + GROUPS_IDLE_MS);
-    for (size_t i = 0; i < permit_table->count; i++)
-        if (permit_table->rows[i].must_send && &permit_table->rows[i] != own)
-            send_to_member(groups, permit_table, &permit_table->rows[i]);
+    struct permit_table_row *own = permit_table_find(table, &groups->net->self->id);
+    uint64_t next_ms = permit_table_decide(table, GROUPS_OPEN_MAX, groups->net->self->now_ms);
+    table->check_ms = MIN_OF(next_ms, table->used_ms + GROUPS_IDLE_MS);
+    for (size_t i = 0; i < table->count; i++)
+        if (table->rows[i].must_send && &table->rows[i] != own)
+            send_to_member(groups, table, &table->rows[i]);
     if (own->must_send)
-        send_to_member(groups, permit_table, own);
+        send_to_member(groups, table, own);
 }
 
 static void process_tables(struct groups *groups, uint64_t now_ms)
 {
     groups->check_ms = UINT64_MAX;
     for (size_t i = groups->count; i-- > 0;) {
-        struct permit_table *permit_table = groups->tables[i];
-        if (permit_table->check_ms <= now_ms)
-            process_table(groups, permit_table);
-        if (permit_table->used_ms + GROUPS_IDLE_MS <= now_ms)
+        struct permit_table *table = groups->tables[i];
+        if (table->check_ms <= now_ms)
+            process_table(groups, table);
+        if (table->used_ms + GROUPS_IDLE_MS <= now_ms)
             close_table(groups, i);
         else
-            groups->check_ms = MIN_OF(groups->check_ms, permit_table->check_ms);
+            groups->check_ms = MIN_OF(groups->check_ms, table->check_ms);
     }
 }
 
@@ -297,8 +297,8 @@ static void send_to_owners(struct groups *groups, uint64_t now_ms)
             permits->send_ms = MIN_OF(permits->send_ms, group->send_ms);
             continue;
         }
-        const struct node_id *first = find_first(&groups->view, group->name);
-        // No owner, so the list is ignored
+        const struct node_id *first = find_owner(&groups->view, group->name);
+        // If the group has no owner, send the list to this node, which ignores it.
         const struct node_id owner = first ? *first : groups->net->self->id;
         if (!node_id_equal(&owner, &group->owner))
             group->silent_ms = 0;
@@ -325,8 +325,8 @@ void groups_tick(struct groups *groups)
 
 uint64_t groups_deadline_ms(const struct groups *groups)
 {
-    uint64_t tell_ms = groups->permits.count ? groups->permits.send_ms : UINT64_MAX;
-    uint64_t look_ms = groups->count ? groups->check_ms : UINT64_MAX;
-    uint64_t at_ms = groups->permits.jobs->queue.left ? 0 : MIN_OF(tell_ms, look_ms);
+    uint64_t send_ms = groups->permits.count ? groups->permits.send_ms : UINT64_MAX;
+    uint64_t check_ms = groups->count ? groups->check_ms : UINT64_MAX;
+    uint64_t at_ms = groups->permits.jobs->queue.released ? 0 : MIN_OF(send_ms, check_ms);
     return MAX_OF(at_ms, groups->net->self->now_ms);
 }

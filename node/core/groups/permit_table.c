@@ -5,36 +5,34 @@
 #include <stdlib.h>
 #include <string.h>
 
-void permit_table_deinit(struct permit_table *permit_table)
+void permit_table_deinit(struct permit_table *table)
 {
-    for (size_t i = 0; i < permit_table->count; i++)
-        free(permit_table->rows[i].entries);
-    free(permit_table->rows);
-    permit_table->rows = NULL;
-    permit_table->count = 0;
+    for (size_t i = 0; i < table->count; i++)
+        free(table->rows[i].entries);
+    free(table->rows);
+    table->rows = NULL;
+    table->count = 0;
 }
 
-struct permit_table_row *permit_table_find(const struct permit_table *permit_table,
-                                           const struct node_id *node)
+struct permit_table_row *permit_table_find(const struct permit_table *table, const struct node_id *node)
 {
     size_t at;
-    return sorted_find(SORTED(permit_table->rows, permit_table->count, sorted_by_node), node, &at)
-               ? &permit_table->rows[at]
-               : NULL;
+    return sorted_find(SORTED(table->rows, table->count, sorted_by_node), node, &at) ? &table->rows[at]
+                                                                                     : NULL;
 }
 
-void permit_table_set_members(struct permit_table *permit_table, const struct node_id *ids, size_t count)
+void permit_table_set_members(struct permit_table *table, const struct node_id *ids, size_t count)
 {
     struct permit_table_row *rows = base_alloc(count + 1, sizeof *rows);
     for (size_t i = 0; i < count; i++) {
-        struct permit_table_row *row = permit_table_find(permit_table, &ids[i]);
+        struct permit_table_row *row = permit_table_find(table, &ids[i]);
         rows[i] = row ? *row : (struct permit_table_row){.node = ids[i]};
         if (row)
             row->entries = NULL;
     }
-    permit_table_deinit(permit_table);
-    permit_table->rows = rows;
-    permit_table->count = count;
+    permit_table_deinit(table);
+    table->rows = rows;
+    table->count = count;
 }
 
 // --- lists from nodes ---
@@ -44,10 +42,10 @@ void permit_table_set_members(struct permit_table *permit_table, const struct no
 static void replace_entries(struct permit_table_row *row, const struct permit_list *list, uint64_t now_ms)
 {
     struct permit_table_entry *entries = list->count ? base_alloc(list->count, sizeof *entries) : NULL;
-    size_t known_count = row->generation == list->generation ? row->count : 0;
+    size_t old_count = row->generation == list->generation ? row->count : 0;
     for (size_t i = 0; i < list->count; i++) {
         entries[i] = (struct permit_table_entry){.item = list->items[i], .since_ms = now_ms};
-        for (size_t k = 0; k < known_count; k++) {
+        for (size_t k = 0; k < old_count; k++) {
             if (row->entries[k].item.id != entries[i].item.id)
                 continue;
             entries[i].item.is_held |= row->entries[k].item.is_held;
@@ -69,7 +67,7 @@ void permit_table_receive(struct permit_table_row *row, const struct permit_list
     bool is_answer = row->query && list->challenge == row->query;
     bool is_same = !row->generation || row->generation == list->generation;
     if (is_answer) {
-        row->stage = row->stage == PERMIT_TABLE_UNASKED ? PERMIT_TABLE_YIELDED : PERMIT_TABLE_SYNCED;
+        row->stage = row->stage == PERMIT_TABLE_NEW ? PERMIT_TABLE_YIELDED : PERMIT_TABLE_SYNCED;
         row->query = 0;
         row->is_suspect = false;
     } else if (!is_same) {
@@ -84,22 +82,22 @@ void permit_table_receive(struct permit_table_row *row, const struct permit_list
 
 // --- queries ---
 
-const struct permit_table_row *permit_table_find_awaited(const struct permit_table *permit_table)
+const struct permit_table_row *permit_table_find_awaited(const struct permit_table *table)
 {
     const struct permit_table_row *awaited = NULL;
-    for (size_t i = 0; i < permit_table->count; i++)
-        if (permit_table->rows[i].stage < (awaited ? awaited->stage : PERMIT_TABLE_SYNCED))
-            awaited = &permit_table->rows[i];
+    for (size_t i = 0; i < table->count; i++)
+        if (table->rows[i].stage < (awaited ? awaited->stage : PERMIT_TABLE_SYNCED))
+            awaited = &table->rows[i];
     return awaited;
 }
 
-static bool has_waiting(const struct permit_table *permit_table)
+static bool has_waiting(const struct permit_table *table)
 {
-    for (size_t i = 0; i < permit_table->count; i++) {
-        if (permit_table->rows[i].is_suspect)
+    for (size_t i = 0; i < table->count; i++) {
+        if (table->rows[i].is_suspect)
             return true; // the node's unknown list may contain a waiting request
-        for (size_t k = 0; k < permit_table->rows[i].count; k++)
-            if (!permit_table->rows[i].entries[k].item.is_held)
+        for (size_t k = 0; k < table->rows[i].count; k++)
+            if (!table->rows[i].entries[k].item.is_held)
                 return true;
     }
     return false;
@@ -115,36 +113,34 @@ static uint64_t query_time_ms(const struct permit_table_row *row, enum permit_ta
         return row->queried_ms + PERMIT_TABLE_RETRY_MS;
     if (row->stage != PERMIT_TABLE_SYNCED || row->is_suspect)
         return 0;
-    // Its final, empty list may have been lost
+    // A silent node with entries is queried again, because the list that released them may have been lost.
     return row->count ? row->received_ms + PERMIT_TABLE_SILENT_MS : UINT64_MAX;
 }
 
-static void start_query(struct permit_table *permit_table, struct permit_table_row *row, uint64_t now_ms)
+static void start_query(struct permit_table *table, struct permit_table_row *row, uint64_t now_ms)
 {
     row->tries = row->query ? (uint8_t)MIN_OF(row->tries + 1, UINT8_MAX) : 0;
     while (!row->query)
-        row->query = ++permit_table->query;
+        row->query = ++table->query;
     row->queried_ms = now_ms;
     row->must_send = true;
 }
 
-static uint64_t start_queries(struct permit_table *permit_table, size_t open_max, uint64_t now_ms)
+static uint64_t start_queries(struct permit_table *table, size_t open_max, uint64_t now_ms)
 {
-    const struct permit_table_row *awaited =
-        has_waiting(permit_table) ? permit_table_find_awaited(permit_table) : NULL;
+    const struct permit_table_row *awaited = has_waiting(table) ? permit_table_find_awaited(table) : NULL;
     enum permit_table_stage surveyed = awaited ? awaited->stage : PERMIT_TABLE_SYNCED;
     uint64_t next_ms = UINT64_MAX;
     size_t open_count = 0;
-    for (size_t i = 0; i < permit_table->count; i++)
-        open_count +=
-            permit_table->rows[i].query && query_time_ms(&permit_table->rows[i], surveyed) != UINT64_MAX;
-    for (size_t i = 0; i < permit_table->count; i++) {
-        struct permit_table_row *row = &permit_table->rows[i];
+    for (size_t i = 0; i < table->count; i++)
+        open_count += table->rows[i].query && query_time_ms(&table->rows[i], surveyed) != UINT64_MAX;
+    for (size_t i = 0; i < table->count; i++) {
+        struct permit_table_row *row = &table->rows[i];
         if (!row->query && open_count >= open_max)
             continue;
         if (query_time_ms(row, surveyed) <= now_ms) {
             open_count += !row->query;
-            start_query(permit_table, row, now_ms);
+            start_query(table, row, now_ms);
         }
         next_ms = MIN_OF(next_ms, query_time_ms(row, surveyed));
     }
@@ -154,8 +150,8 @@ static uint64_t start_queries(struct permit_table *permit_table, size_t open_max
 // --- permits ---
 
 struct place {
-    struct permit_table_row *page;
-    struct permit_table_entry *line;
+    struct permit_table_row *row;
+    struct permit_table_entry *entry;
 };
 
 int permit_table_compare(const struct permit_list_item *a, const struct permit_list_item *b)
@@ -173,20 +169,20 @@ int permit_table_compare(const struct permit_list_item *a, const struct permit_l
 static int compare_places(const void *left, const void *right)
 {
     const struct place *a = left, *b = right;
-    if (a->line->item.scope != b->line->item.scope)
-        return a->line->item.scope < b->line->item.scope ? -1 : 1;
-    int order = permit_table_compare(&a->line->item, &b->line->item);
-    if (order || a->page != b->page)
-        return order ? order : a->page < b->page ? -1 : 1;
-    return (a->line > b->line) - (a->line < b->line);
+    if (a->entry->item.scope != b->entry->item.scope)
+        return a->entry->item.scope < b->entry->item.scope ? -1 : 1;
+    int order = permit_table_compare(&a->entry->item, &b->entry->item);
+    if (order || a->row != b->row)
+        return order ? order : a->row < b->row ? -1 : 1;
+    return (a->entry > b->entry) - (a->entry < b->entry);
 }
 
 static uint64_t gathered_ms(const struct place *places, size_t count)
 {
     uint64_t at_ms = UINT64_MAX;
     for (size_t i = 0; i < count; i++)
-        if (!places[i].line->item.is_held)
-            at_ms = MIN_OF(at_ms, places[i].line->since_ms + PERMIT_TABLE_GATHER_MS);
+        if (!places[i].entry->item.is_held)
+            at_ms = MIN_OF(at_ms, places[i].entry->since_ms + PERMIT_TABLE_GATHER_MS);
     return at_ms;
 }
 
@@ -195,35 +191,34 @@ static void grant_scope(const struct place *places, size_t count, bool may_grant
 {
     size_t held_count = 0, limit = SIZE_MAX;
     for (; held_count < count; held_count++) {
-        struct permit_list_item *item = &places[held_count].line->item;
+        struct permit_list_item *item = &places[held_count].entry->item;
         limit = MIN_OF(limit, item->limit);
         if (!item->is_held && (!may_grant || held_count >= limit))
             break;
-        places[held_count].page->must_send |= !item->is_held;
+        places[held_count].row->must_send |= !item->is_held;
         item->is_held = true;
     }
     for (size_t i = held_count; i < count; i++) {
-        places[i].line->held_count = (uint16_t)MIN_OF(held_count, (size_t)UINT16_MAX);
-        places[i].line->holder = held_count ? places[held_count - 1].line : NULL;
+        places[i].entry->held_count = (uint16_t)MIN_OF(held_count, (size_t)UINT16_MAX);
+        places[i].entry->holder = held_count ? places[held_count - 1].entry : NULL;
     }
 }
 
-static uint64_t grant_all(struct permit_table *permit_table, uint64_t now_ms)
+static uint64_t grant_all(struct permit_table *table, uint64_t now_ms)
 {
     struct place *places = NULL;
     size_t count = 0, capacity = 0;
     uint64_t next_ms = UINT64_MAX;
-    bool is_synced = !permit_table_find_awaited(permit_table);
-    for (size_t i = 0; i < permit_table->count; i++)
-        for (size_t k = 0; k < permit_table->rows[i].count; k++)
-            *APPEND(places, count, capacity) =
-                (struct place){&permit_table->rows[i], &permit_table->rows[i].entries[k]};
+    bool is_synced = !permit_table_find_awaited(table);
+    for (size_t i = 0; i < table->count; i++)
+        for (size_t k = 0; k < table->rows[i].count; k++)
+            *APPEND(places, count, capacity) = (struct place){&table->rows[i], &table->rows[i].entries[k]};
     if (!count)
         return next_ms;
-    permit_table->used_ms = now_ms;
+    table->used_ms = now_ms;
     qsort(places, count, sizeof *places, compare_places);
     for (size_t first = 0, end = 0; first < count; first = end) {
-        while (end < count && places[end].line->item.scope == places[first].line->item.scope)
+        while (end < count && places[end].entry->item.scope == places[first].entry->item.scope)
             end++;
         uint64_t at_ms = gathered_ms(places + first, end - first);
         grant_scope(places + first, end - first, is_synced && at_ms <= now_ms);
@@ -234,30 +229,28 @@ static uint64_t grant_all(struct permit_table *permit_table, uint64_t now_ms)
     return next_ms;
 }
 
-uint64_t permit_table_decide(struct permit_table *permit_table, size_t open_max, uint64_t now_ms)
+uint64_t permit_table_decide(struct permit_table *table, size_t open_max, uint64_t now_ms)
 {
-    uint64_t ask_ms = start_queries(permit_table, open_max, now_ms),
-             grant_ms = grant_all(permit_table, now_ms);
-    return MIN_OF(ask_ms, grant_ms);
+    uint64_t query_ms = start_queries(table, open_max, now_ms), grant_ms = grant_all(table, now_ms);
+    return MIN_OF(query_ms, grant_ms);
 }
 
-struct permit_list permit_table_reply(const struct permit_table *permit_table,
-                                      const struct permit_table_row *row)
+struct permit_list permit_table_reply(const struct permit_table *table, const struct permit_table_row *row)
 {
-    const struct permit_table_row *awaited = row->count ? permit_table_find_awaited(permit_table) : NULL;
+    const struct permit_table_row *awaited = row->count ? permit_table_find_awaited(table) : NULL;
     struct permit_list list = {.generation = row->generation,
                                .serial = row->serial,
                                .challenge = row->query,
                                .awaited = awaited ? awaited->node : (struct node_id){{0}},
                                .items = base_alloc(row->count + 1, sizeof *list.items),
                                .count = row->count};
-    memcpy(list.group, permit_table->group, sizeof list.group);
+    memcpy(list.group, table->group, sizeof list.group);
     for (size_t i = 0; i < row->count; i++) {
-        const struct permit_table_entry *line = &row->entries[i];
-        list.items[i] = line->item;
-        list.items[i].held_count = line->item.is_held ? 0 : line->held_count;
+        const struct permit_table_entry *entry = &row->entries[i];
+        list.items[i] = entry->item;
+        list.items[i].held_count = entry->item.is_held ? 0 : entry->held_count;
         if (list.items[i].held_count)
-            memcpy(list.items[i].job, line->holder->item.job, sizeof list.items[i].job);
+            memcpy(list.items[i].job, entry->holder->item.job, sizeof list.items[i].job);
     }
     return list;
 }

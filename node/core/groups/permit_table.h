@@ -5,7 +5,7 @@
 // never persisted. No permit is granted until every node has answered two queries:
 //
 //               replies                  replies to a query sent after all nodes replied once
-//   UNASKED ------------> YIELDED ---------------------------------------------------------------> SYNCED
+//   NEW ----------------> YIELDED ---------------------------------------------------------------> SYNCED
 //
 // A node replies only to the node that it regards as the owner, and closes its own table first. To open a
 // table later it needs a reply from us, which closes ours. So after the first round no other node grants
@@ -26,18 +26,18 @@ enum {
     PERMIT_TABLE_SILENT_MS = 7000, // a node with entries in the table is queried after this much silence
 };
 
-enum permit_table_stage { PERMIT_TABLE_UNASKED, PERMIT_TABLE_YIELDED, PERMIT_TABLE_SYNCED };
+enum permit_table_stage { PERMIT_TABLE_NEW, PERMIT_TABLE_YIELDED, PERMIT_TABLE_SYNCED };
 
 struct permit_table_entry {
     struct permit_list_item item; // item.is_held is also set once the permit is granted
     uint64_t since_ms;            // time at which the entry was added to this table
     uint16_t held_count;          // for a waiting entry: number of permits held in its scope
-    const struct permit_table_entry
-        *holder; // one of those holders; valid from permit_table_decide() until the next change
+    // An entry that holds a permit in the same scope. Valid from permit_table_decide() until the next change.
+    const struct permit_table_entry *holder;
 };
 
 struct permit_table_row {
-    struct node_id node; // must be first
+    struct node_id node; // must be the first member, for sorted_by_node()
     enum permit_table_stage stage;
     bool is_suspect;             // a list arrived from a different generation of this node
     bool must_send;              // the row must be sent to the node
@@ -62,15 +62,15 @@ struct permit_table { // to initialize: zero it, then set the group name and a r
 void permit_table_deinit(struct permit_table *table);
 // Sets the member nodes; `ids` must be sorted. Permits held by removed nodes are released.
 void permit_table_set_members(struct permit_table *table, const struct node_id *ids, size_t count);
-struct permit_table_row *permit_table_find(const struct permit_table *table,
-                                           const struct node_id *node); // NULL if not a member
+// Returns the node's row, or NULL if the node is not a member.
+struct permit_table_row *permit_table_find(const struct permit_table *table, const struct node_id *node);
 void permit_table_receive(struct permit_table_row *row, const struct permit_list *list, uint64_t now_ms);
 
 // Starts the queries that are due, up to `open_max` outstanding, and grants permits where possible. Marks the
 // rows that must be sent. Returns the time of the next call, unless a list arrives earlier.
 uint64_t permit_table_decide(struct permit_table *table, size_t open_max, uint64_t now_ms);
-const struct permit_table_row *
-permit_table_find_awaited(const struct permit_table *table); // returns an unsynced row, or NULL
+// Returns the row of a node that has yet to answer both queries, or NULL if there is none.
+const struct permit_table_row *permit_table_find_awaited(const struct permit_table *table);
 // Builds the list to send to a node. Call right after permit_table_decide(); free with permit_list_deinit().
 struct permit_list permit_table_reply(const struct permit_table *table, const struct permit_table_row *row);
 

@@ -125,9 +125,9 @@ bool permits_is_unanswered(const struct permits_group *group, uint64_t now_ms)
 void permits_sweep(struct permits *permits)
 {
     struct queue *queue = &permits->jobs->queue;
-    while (queue->left) {
-        struct permit *permit = CONTAINER_OF(queue->left, struct permit, gate);
-        queue->left = permit->gate.next_left;
+    while (queue->released) {
+        struct permit *permit = CONTAINER_OF(queue->released, struct permit, gate);
+        queue->released = permit->gate.next;
         (void)tree_remove(&permit->group->permits, permit);
         permit->group->waiting_count -= !permit->is_held;
         permits->send_ms = permit->group->send_ms = 0;
@@ -149,11 +149,11 @@ static void list_group(struct permits_group *group, struct permit_list *list)
     group->serial = list->serial;
 }
 
-struct permit_list permits_list(struct permits *permits, const char *name, uint64_t question)
+struct permit_list permits_list(struct permits *permits, const char *name, uint64_t query)
 {
     const struct self *self = permits->jobs->self;
     struct permit_list list = {
-        .generation = self->generation, .serial = ++permits->serial, .challenge = question};
+        .generation = self->generation, .serial = ++permits->serial, .challenge = query};
     size_t at;
     snprintf(list.group, sizeof list.group, "%s", name);
     permits_sweep(permits);

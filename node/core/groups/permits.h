@@ -25,7 +25,7 @@ enum {
 };
 
 struct permit {
-    struct tree_node by_rank; // must be first
+    struct tree_node by_rank; // must be the first member
     struct queue_gate gate;
     struct permits_group *group;
     uint64_t id, scope;
@@ -66,9 +66,9 @@ const char *permits_group_name(const struct permit *permit);      // without the
 bool permits_is_unanswered(const struct permits_group *group, uint64_t now_ms); // true if the owner is silent
 void permits_sweep(struct permits *permits); // releases the permits whose queue entries were removed
 
-// Builds the group's next list, as the reply to `question` or unsolicited if that is 0. Removes the group if
+// Builds the group's next list, as the reply to `query` or unsolicited if that is 0. Removes the group if
 // it has no permits left. Free the list with permit_list_deinit().
-struct permit_list permits_list(struct permits *permits, const char *group, uint64_t question);
+struct permit_list permits_list(struct permits *permits, const char *name, uint64_t query);
 void permits_receive(struct permits *permits, const struct permit_list *list); // applies the owner's reply
 
 #endif

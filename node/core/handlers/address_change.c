@@ -23,7 +23,7 @@ static bool needs_reply(const struct core *core, const struct beacon *beacon, co
 }
 
 // Sends a rate-limited beacon to a node missing from the directory, so that the node connects and introduces
-// itself. It may have joined after this disk's last update.
+// itself. The node may have joined while this one was offline.
 static void call_back(struct core *core, const struct address *from)
 {
     struct discovery *discovery = &core->net.discovery;

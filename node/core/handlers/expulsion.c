@@ -42,7 +42,7 @@ static struct buffer build_proof(const struct core *core, const struct directory
     return body;
 }
 
-void expulsion_answer(struct core *core, struct link *link, const struct node_id *id)
+void expulsion_notify(struct core *core, struct link *link, const struct node_id *id)
 {
     CLEANUP(buffer_deinit) struct buffer body = build_proof(core, directory_find(&core->self.directory, id));
     (void)!stream_send(&link->stream, MESSAGE_RECORDS, buffer_view(&body));
@@ -70,7 +70,7 @@ static void expel_self(struct core *core)
     takeover_drop_all(&core->takeovers);
 }
 
-void expulsion_follow(struct core *core)
+void expulsion_update(struct core *core)
 {
     directory_resolve_names(&core->self.directory);
     for (const struct directory_node *node = NULL; (node = directory_next(&core->self.directory, node));) {

@@ -13,8 +13,8 @@ struct link;
 struct node_id;
 
 // Applies any new expulsions. Called when the directory has changed.
-void expulsion_follow(struct core *core);
+void expulsion_update(struct core *core);
 // Sends an expelled node that has connected the proof of its expulsion, then closes the link.
-void expulsion_answer(struct core *core, struct link *link, const struct node_id *id);
+void expulsion_notify(struct core *core, struct link *link, const struct node_id *id);
 
 #endif

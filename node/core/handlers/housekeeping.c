@@ -34,13 +34,13 @@ enum {
 static void write_cursors(struct core *core, struct job *job)
 {
     for (size_t i = 0; i < job->trigger_count && job->row; i++) {
-        struct trigger_state *slot = &job->triggers[i];
-        if (slot->cursor.decided_ms - slot->cursor.written_ms < CURSOR_WRITE_MS)
+        struct trigger_state *state = &job->triggers[i];
+        if (state->cursor.decided_ms - state->cursor.written_ms < CURSOR_WRITE_MS)
             continue;
         const struct ledger_cursor cursor =
-            jobs_cursor(&core->jobs, job, slot->trigger, slot->cursor.decided_ms);
+            jobs_cursor(&core->jobs, job, state->trigger, state->cursor.decided_ms);
         ledger_writer_cursor(&core->ledger, &cursor);
-        cursor_mark_written(&slot->cursor);
+        cursor_mark_written(&state->cursor);
     }
 }
 
@@ -50,7 +50,7 @@ static void maintain_job(struct core *core, struct job *job)
     health_report_tick_job(&core->schedule, job);
     triggers_scan(&core->schedule, job);
     attempts_evict(&job->attempts, core->self.wall_ms - SETTLED_KEEP_MS, SETTLED_KEEP_COUNT);
-    core->round.known_count += job->attempts.count;
+    core->round.due_count += job->attempts.count;
     write_cursors(core, job);
     suspension_tick(&core->schedule, job);
     schedule_expire(&core->schedule, job);
@@ -73,7 +73,7 @@ static void maintain_jobs(struct core *core)
     core->round.left_count = left;
     health_report_send(&core->schedule);
     if (!left)
-        core->jobs.known_count = core->round.known_count;
+        core->jobs.attempt_rows = core->round.due_count;
 }
 
 static void prune(struct core *core)
@@ -85,7 +85,7 @@ static void prune(struct core *core)
 static void start_round(struct core *core)
 {
     core->housekeeping_ms = core->self.now_ms + INTERVAL_MS;
-    takeover_tick(&core->takeovers);
+    takeover_answer_waiting(&core->takeovers, true); // deferred requests may have expired
     links_tick(&core->net);
     replication_tick(&core->ledger);
     anti_entropy_tick(&core->ledger);

@@ -60,9 +60,9 @@ static void update_digests(struct core *core)
     const struct hash parts[] = {table_fingerprint(&core->self.table),
                                  directory_fingerprint(&core->self.directory),
                                  event_set_fingerprint(&core->self.events)};
-    struct hash both = hash_tagged("katydid-both-1", bytes_of(parts, sizeof parts));
+    struct hash combined = hash_tagged("katydid-both-1", bytes_of(parts, sizeof parts));
     struct packet_fingerprint fingerprint;
-    memcpy(fingerprint.b, both.b, sizeof fingerprint.b);
+    memcpy(fingerprint.b, combined.b, sizeof fingerprint.b);
     gossip_set_table(fleet->gossip, &fingerprint);
     struct hash summary = authority_log_summary(&core->self.authority);
     gossip_set_authority(fleet->gossip, authority_log_get_head(&core->self.authority).number, &summary);
@@ -82,22 +82,20 @@ void fleet_advance(struct core *core, uint64_t gap_ms)
 
 static void sign_alive(struct core *core, uint64_t incarnation)
 {
-    struct buffer body = {0}, envelope = {0};
+    CLEANUP(buffer_deinit) struct buffer body = {0}, envelope = {0};
     const struct member_alive alive = fleet_describe_self(&core->fleet, incarnation);
     member_alive_encode(&alive, &body);
     const struct gossip_record record = fleet_sign(&core->fleet, ENVELOPE_ALIVE, &body, &envelope);
     (void)gossip_add_alive(core->fleet.gossip, &record, &alive);
     clone_on_signed(core, record.envelope);
-    buffer_deinit(&envelope);
 }
 
 static void sign_suspicion(struct core *core, const struct member_suspicion *suspicion)
 {
-    struct buffer body = {0}, envelope = {0};
+    CLEANUP(buffer_deinit) struct buffer body = {0}, envelope = {0};
     member_suspicion_encode(suspicion, &body);
     const struct gossip_record record = fleet_sign(&core->fleet, ENVELOPE_SUSPICION, &body, &envelope);
     (void)gossip_add_suspicion(core->fleet.gossip, &record, suspicion);
-    buffer_deinit(&envelope);
 }
 
 static void apply_directory(struct core *core)
@@ -106,7 +104,7 @@ static void apply_directory(struct core *core)
         return;
     core->fleet.has_changed = true;
     gossip_set_admitted(core->fleet.gossip, core->net.peers.count + 1);
-    expulsion_follow(core);
+    expulsion_update(core);
 }
 
 void fleet_loaded(struct core *core)
@@ -130,10 +128,10 @@ void fleet_loaded(struct core *core)
 
 static void deliver(struct core *core, const struct gossip_output *output)
 {
-    CLEANUP(buffer_deinit)
-    struct buffer data = {0}; // copied, because processing calls into gossip and invalidates output->data
+    // The data is copied, because processing it calls into gossip and invalidates output->data.
+    CLEANUP(buffer_deinit) struct buffer data = {0};
     buffer_add(&data, output->data.data, output->data.size);
-    if (output->class < RUMOR_NEWS) {
+    if (output->class < RUMOR_APP) {
         struct gossip_record record = {.from = output->node, .vouched_ms = output->vouched_ms};
         if (!fleet_add_record(&core->fleet, buffer_view(&data), &record))
             sync_wait(&core->net, &output->node, buffer_view(&data));
@@ -146,7 +144,7 @@ static void deliver(struct core *core, const struct gossip_output *output)
 
 // Persists a member's record so that its addresses, or its departure, are known after a restart. Writes once
 // per boot of the member, on an address change, and when it leaves.
-static void persist_member(struct core *core, struct peers_peer *peer, const struct members_node *member)
+static void persist_member(struct core *core, struct peer_state *peer, const struct members_node *member)
 {
     bool has_left = member->state == MEMBERS_LEFT;
     struct address first = member->address_count ? member->addresses[0] : (struct address){0};
@@ -154,12 +152,12 @@ static void persist_member(struct core *core, struct peers_peer *peer, const str
         (peer->stored_generation == member->generation && peer->stored_left == has_left &&
          address_equal(&peer->stored_address, &first)))
         return;
-    // Must survive a full disk, or the member would be forgotten
-    bool is_must = has_left || !peer->stored_generation;
+    // A first record or a departure must be stored even on a full disk, or a restart would lose it.
+    bool is_required = has_left || !peer->stored_generation;
     peer->stored_generation = member->generation;
     peer->stored_address = first;
     peer->stored_left = has_left;
-    fleet_write_member(&core->fleet, &member->id, is_must ? EFFECT_WRITE_MUST : EFFECT_WRITE_MAY,
+    fleet_write_member(&core->fleet, &member->id, is_required ? EFFECT_WRITE_MUST : EFFECT_WRITE_MAY,
                        buffer_view(&member->record));
 }
 
@@ -168,7 +166,7 @@ static void persist_member(struct core *core, struct peers_peer *peer, const str
 static void member_changed(struct core *core, const struct node_id *id)
 {
     const struct members_node *member = gossip_find(core->fleet.gossip, id);
-    struct peers_peer *peer = peers_find(&core->net.peers, id);
+    struct peer_state *peer = peers_find(&core->net.peers, id);
     bool is_counted = member && members_is_counted(member);
     core->fleet.has_changed = true;
     member_events_on_change(&core->sources, id);
@@ -270,7 +268,7 @@ uint64_t fleet_deadline_ms(const struct core *core)
     if (owner_has_work(&core->jobs))
         return core->self.now_ms;
     uint64_t gossip_ms = fleet_is_out(&core->fleet) ? UINT64_MAX : gossip_deadline_ms(core->fleet.gossip);
-    uint64_t look_ms = core->fleet.has_changed ? core->jobs.owners.next_ms : UINT64_MAX;
+    uint64_t rank_ms = core->fleet.has_changed ? core->jobs.owners.next_ms : UINT64_MAX;
     gossip_ms = MIN_OF(gossip_ms, peers_deadline_ms(&core->net));
-    return MIN_OF(gossip_ms, MIN_OF(core->fleet.recheck_ms, look_ms));
+    return MIN_OF(gossip_ms, MIN_OF(core->fleet.recheck_ms, rank_ms));
 }

@@ -33,9 +33,9 @@
 // keys.
 static void note_contact(struct core *core, const struct node_id *node)
 {
-    if (!core->net.peers.is_known)
+    if (!core->net.peers.is_introduced)
         sync_on_first_peer(&core->net, node);
-    core->net.peers.is_known = true;
+    core->net.peers.is_introduced = true;
 }
 
 // Handles a gossip packet that arrived over a link instead of by datagram.
@@ -65,7 +65,7 @@ void peer_input_datagram(struct core *core, const struct address *from, struct b
     } else if (received.kind == DATAGRAM_QUESTION) {
         peers_send_packet(&core->net, from, &out);
     } else {
-        struct peers_peer *peer = CONTAINER_OF(received.peer, struct peers_peer, datagram);
+        struct peer_state *peer = CONTAINER_OF(received.peer, struct peer_state, datagram);
         if (received.kind == DATAGRAM_ANSWER)
             gossip_add_contact(core->fleet.gossip, &peer->datagram.id, from);
         else
@@ -83,7 +83,7 @@ static struct link *find_detour(const struct core *core, const struct node_id *v
     for (size_t i = 0; i < core->net.links.count; i++) {
         struct link *link = core->net.links.items[i];
         if (links_is_detour(link) && link->channel == detour->channel &&
-            link->is_accepted == detour->is_caller && node_id_equal(&link->far, &detour->from) &&
+            link->is_inbound == detour->is_caller && node_id_equal(&link->far, &detour->from) &&
             node_id_equal(&link->via, via))
             return link;
     }
@@ -94,10 +94,9 @@ static void detour_arrived(struct core *core, const struct node_id *via, const s
 {
     struct link *link = find_detour(core, via, detour);
     if (!link && detour->is_caller && links_count_detours(&core->net) < LINKS_DETOUR_COUNT_MAX)
-        link = links_detour(&core->net, &(struct link){.far = detour->from,
-                                                       .via = *via,
-                                                       .channel = detour->channel,
-                                                       .is_accepted = true});
+        link = links_detour(
+            &core->net,
+            &(struct link){.far = detour->from, .via = *via, .channel = detour->channel, .is_inbound = true});
     if (link)
         peer_input_bytes(core, link->id, detour->bytes);
 }
@@ -163,7 +162,7 @@ static bool route_message(struct core *core, const struct node_id *from, uint8_t
     case MESSAGE_OFFER:
         return anti_entropy_on_offer(&core->ledger, from, body);
     case MESSAGE_MISSING:
-        return anti_entropy_on_lack(&core->ledger, from, body);
+        return anti_entropy_on_missing(&core->ledger, from, body);
     case MESSAGE_TAKEOVER:
         return takeover_on_request(&core->takeovers, from, body);
     case MESSAGE_TAKEOVER_REPLY:
@@ -207,7 +206,8 @@ static bool route_message(struct core *core, const struct node_id *from, uint8_t
 
 // --- queued requests ---
 
-// Requests whose replies may be larger than the request. They wait while the peer is not reading.
+// Returns true for a request whose reply may be larger than the request. Such requests wait while the peer is
+// not reading.
 static bool is_request(uint8_t type)
 {
     return type == MESSAGE_WANT || type == MESSAGE_AUTHORITY || type == MESSAGE_RECONCILE ||
@@ -287,7 +287,7 @@ static struct buffer build_hello(struct core *core, const struct link *link)
     for (size_t i = proof.count; i-- > 0 && first > 0;) {
         struct bytes record =
             directory_record_bytes(directory_find_record(&core->self.directory, &proof.ids[i]));
-        if (size + 4 + record.size > STREAM_PAYLOAD_OF_CONFIRM_MAX)
+        if (size + 4 + record.size > STREAM_CONFIRM_PAYLOAD_MAX)
             break;
         size += 4 + record.size;
         items[--first] = record;
@@ -339,14 +339,14 @@ static bool confirm_incoming(struct core *core, struct link *link, const struct 
     if (!node || !link_hello_verify(&caller, stream_hash(&link->stream), &node->key))
         return false;
     if (node->is_revoked) {
-        expulsion_answer(core, link, &node->id);
+        expulsion_notify(core, link, &node->id);
         return true;
     }
     if (fleet_is_out(&core->fleet) && !node_id_equal(&node->id, &core->self.id))
         return false;
     link->node = node->id;
     finish_open(core, link);
-    connection_limit_proved(&core->net, link);
+    connection_limit_authenticated(&core->net, link);
     return true;
 }
 

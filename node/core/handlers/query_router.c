@@ -24,16 +24,16 @@ void query_router_row(struct core *core, uint64_t query, const struct event_row 
         (void)takeover_row(&core->takeovers, query, row);
         return;
     case QUERY_RUN_LOG:
-        (void)run_events_row(&core->schedule, query, row);
+        run_events_row(&core->schedule, query, row);
         return;
     case QUERY_CIRCUIT_BREAKER:
-        (void)self_pause_row(&core->schedule, query, row);
+        self_pause_row(&core->schedule, query, row);
         return;
     case QUERY_HEALTH:
-        (void)health_report_row(&core->schedule, query, row);
+        health_report_row(&core->schedule, query, row);
         return;
     case QUERY_METRICS:
-        (void)node_metrics_row(&core->ingest, query, row);
+        node_metrics_row(&core->ingest, query, row);
         return;
     }
 }
@@ -54,16 +54,16 @@ void query_router_done(struct core *core, uint64_t query, bool failed, bool more
         (void)takeover_rows_done(&core->takeovers, query);
         return;
     case QUERY_RUN_LOG:
-        (void)run_events_rows_done(&core->schedule, query, more);
+        run_events_rows_done(&core->schedule, query, more);
         return;
     case QUERY_CIRCUIT_BREAKER:
-        (void)self_pause_rows_done(&core->schedule, query);
+        self_pause_rows_done(&core->schedule, query);
         return;
     case QUERY_HEALTH:
-        (void)health_report_rows_done(&core->schedule, query);
+        health_report_rows_done(&core->schedule, query);
         return;
     case QUERY_METRICS:
-        (void)node_metrics_rows_done(&core->ingest, query);
+        node_metrics_rows_done(&core->ingest, query);
         return;
     }
 }

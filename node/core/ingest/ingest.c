@@ -46,27 +46,27 @@ static bool is_fetched_on_demand(const struct ingest *ingest, const struct envel
 // may be dropped, since the peer has them. A client's record is already in effect, so it uses the reserved
 // space; later ones are refused (api/api_put.c).
 static uint64_t store_record(struct ingest *ingest, const struct envelope *envelope,
-                             enum ingest_origin origin, const struct ingest_result *note)
+                             enum ingest_origin origin, const struct ingest_result *result)
 {
     bool may_drop = origin != INGEST_CLIENT &&
                     (envelope->kind == ENVELOPE_DEFINITION || envelope->kind == ENVELOPE_RUN_REQUEST ||
                      envelope->kind == ENVELOPE_EVENT);
     bool is_of_new_node =
         origin == INGEST_PEER && (envelope->kind == ENVELOPE_ADMISSION || envelope->kind == ENVELOPE_KEYS);
-    const struct effect_write store_record = {.kind = EFFECT_WRITE_RECORD,
-                                              .class = may_drop ? EFFECT_WRITE_MAY : EFFECT_WRITE_MUST,
-                                              .can_wait = is_of_new_node && fleet_is_starting(ingest->fleet),
-                                              .record = note->id.hash,
-                                              .stamp = note->stamp,
-                                              .record_kind = envelope->kind,
-                                              .signer = envelope->signer,
-                                              .envelope = envelope->whole};
-    return outbox_write(&ingest->self->outbox, &store_record);
+    const struct effect_write write = {.kind = EFFECT_WRITE_RECORD,
+                                       .class = may_drop ? EFFECT_WRITE_MAY : EFFECT_WRITE_MUST,
+                                       .can_wait = is_of_new_node && fleet_is_starting(ingest->fleet),
+                                       .record = result->id.hash,
+                                       .stamp = result->stamp,
+                                       .record_kind = envelope->kind,
+                                       .signer = envelope->signer,
+                                       .envelope = envelope->raw};
+    return outbox_write(&ingest->self->outbox, &write);
 }
 
-static int refuse(struct ingest_result *note, const char *text)
+static int refuse(struct ingest_result *result, const char *text)
 {
-    note->text = text;
+    result->text = text;
     return INGEST_REFUSED;
 }
 
@@ -80,20 +80,20 @@ static struct record_id ingest_id(const struct ingest *ingest, const struct enve
     return envelope_id(envelope, &ingest->self->fleet, key ? key : &node->key);
 }
 
-static int add_authority(struct ingest *ingest, const struct envelope *envelope, struct ingest_result *note)
+static int add_authority(struct ingest *ingest, const struct envelope *envelope, struct ingest_result *result)
 {
     uint64_t needed;
-    int outcome = authority_log_add(&ingest->self->authority, envelope->whole, &needed);
+    int outcome = authority_log_add(&ingest->self->authority, envelope->raw, &needed);
     if (outcome == AUTHORITY_LOG_KNOWN)
         return INGEST_KNOWN;
     if (outcome == AUTHORITY_LOG_GAP)
         return INGEST_SIGNER_UNKNOWN;
     if (outcome && outcome != AUTHORITY_LOG_FORK)
-        return refuse(note, authority_log_outcome_text(outcome));
+        return refuse(result, authority_log_outcome_text(outcome));
     if (outcome == AUTHORITY_LOG_FORK)
         outbox_notice(&ingest->self->outbox, EFFECT_ERROR,
                       "the authority log has forked: the root key signed two entries with the same number");
-    note->id = ingest_id(ingest, envelope);
+    result->id = ingest_id(ingest, envelope);
     directory_recheck(&ingest->self->directory, &ingest->self->authority);
     table_recheck(&ingest->self->table, &ingest->self->authority);
     custom_events_recheck(ingest->sources);
@@ -113,23 +113,23 @@ static void apply_purge(struct ingest *ingest, const struct record_id *id)
     const struct directory_node *node = directory_find(&ingest->self->directory, &record->subject);
     if (!node || !node->is_purged)
         return;
-    const struct effect_write store_record = {
+    const struct effect_write write = {
         .kind = EFFECT_WRITE_PURGE, .class = EFFECT_WRITE_MUST, .signer = record->subject};
-    outbox_write(&ingest->self->outbox, &store_record);
+    outbox_write(&ingest->self->outbox, &write);
 }
 
 static int add_to_directory(struct ingest *ingest, const struct envelope *envelope, enum ingest_origin origin,
-                            struct ingest_result *note)
+                            struct ingest_result *result)
 {
     int outcome = origin == INGEST_DISK
-                      ? directory_restore(&ingest->self->directory, &ingest->self->authority, envelope->whole)
-                      : directory_add(&ingest->self->directory, &ingest->self->authority, envelope->whole);
-    note->text = outcome ? directory_outcome_text(outcome) : "";
+                      ? directory_restore(&ingest->self->directory, &ingest->self->authority, envelope->raw)
+                      : directory_add(&ingest->self->directory, &ingest->self->authority, envelope->raw);
+    result->text = outcome ? directory_outcome_text(outcome) : "";
     switch (outcome) {
     case 0:
-        note->id = ingest_id(ingest, envelope);
+        result->id = ingest_id(ingest, envelope);
         if (origin != INGEST_DISK)
-            apply_purge(ingest, &note->id);
+            apply_purge(ingest, &result->id);
         return 0;
     case DIRECTORY_KNOWN:
     case DIRECTORY_OUTDATED:
@@ -146,101 +146,99 @@ static int add_to_directory(struct ingest *ingest, const struct envelope *envelo
 }
 
 static int add_to_table(struct ingest *ingest, const struct envelope *envelope, enum ingest_origin origin,
-                        struct ingest_result *note)
+                        struct ingest_result *result)
 {
     int outcome;
     if (origin == INGEST_DISK)
-        outcome = table_restore(&ingest->self->table, &ingest->self->authority, envelope->whole);
+        outcome = table_restore(&ingest->self->table, &ingest->self->authority, envelope->raw);
     else if (origin == INGEST_CLIENT)
-        outcome = table_submit(&ingest->self->table, &ingest->self->authority, envelope->whole,
-                               ingest->self->wall_ms, &note->id);
+        outcome = table_submit(&ingest->self->table, &ingest->self->authority, envelope->raw,
+                               ingest->self->wall_ms, &result->id);
     else
-        outcome = table_add(&ingest->self->table, &ingest->self->authority, envelope->whole, &note->id);
+        outcome = table_add(&ingest->self->table, &ingest->self->authority, envelope->raw, &result->id);
     if (outcome == 0 || outcome == TABLE_SUPERSEDED) {
         if (origin == INGEST_DISK)
-            note->id = ingest_id(ingest, envelope);
-        const struct table_record *record = table_find_record(&ingest->self->table, &note->id);
+            result->id = ingest_id(ingest, envelope);
+        const struct table_record *record = table_find_record(&ingest->self->table, &result->id);
         if (record)
-            stamp_seen(&ingest->self->stamps, note->stamp = record->stamp);
+            stamp_seen(&ingest->self->stamps, result->stamp = record->stamp);
         return 0;
     }
     if (outcome == TABLE_KNOWN)
         return INGEST_KNOWN;
-    note->text = table_outcome_text(outcome);
+    result->text = table_outcome_text(outcome);
     return outcome == TABLE_SIGNER_UNKNOWN || outcome == TABLE_LOG_BEHIND ? INGEST_SIGNER_UNKNOWN
                                                                           : INGEST_REFUSED;
 }
 
 static int add_record(struct ingest *ingest, const struct envelope *envelope, enum ingest_origin origin,
-                      struct ingest_result *note)
+                      struct ingest_result *result)
 {
     // Reject a client's record from an expired key whatever its date. Peers may still deliver records that
     // were signed in time.
     if (origin == INGEST_CLIENT &&
         permission_has_expired(&ingest->self->authority, &envelope->signer, ingest->self->wall_ms))
-        return refuse(note, permission_text(PERMISSION_EXPIRED));
+        return refuse(result, permission_text(PERMISSION_EXPIRED));
     switch (envelope->kind) {
     case ENVELOPE_GENESIS:
         if (origin != INGEST_DISK)
             return INGEST_KNOWN; // every node received the genesis record when it joined
-        if (authority_log_init(&ingest->self->authority, envelope->whole, &ingest->self->fleet))
-            return refuse(note, "the genesis record belongs to another fleet");
+        if (authority_log_init(&ingest->self->authority, envelope->raw, &ingest->self->fleet))
+            return refuse(result, "the genesis record belongs to another fleet");
         return 0;
     case ENVELOPE_AUTHORITY:
-        return add_authority(ingest, envelope, note);
+        return add_authority(ingest, envelope, result);
     case ENVELOPE_INVITE:
     case ENVELOPE_ADMISSION:
     case ENVELOPE_KEYS:
     case ENVELOPE_NODE:
-        return add_to_directory(ingest, envelope, origin, note);
+        return add_to_directory(ingest, envelope, origin, result);
     case ENVELOPE_DEFINITION:
     case ENVELOPE_PAUSE:
     case ENVELOPE_DELETE:
     case ENVELOPE_RUN_REQUEST:
-        return add_to_table(ingest, envelope, origin, note);
+        return add_to_table(ingest, envelope, origin, result);
     case ENVELOPE_EVENT:
-        return custom_events_add(ingest->sources, envelope->whole, origin, note);
+        return custom_events_add(ingest->sources, envelope->raw, origin, result);
     default:
-        return refuse(note, "this kind of record is not accepted here");
+        return refuse(result, "this kind of record is not accepted here");
     }
 }
 
 int ingest_record(struct ingest *ingest, struct bytes bytes, enum ingest_origin origin,
-                  struct ingest_result *ret_note)
+                  struct ingest_result *ret_result)
 {
     struct envelope envelope;
-    *ret_note = (struct ingest_result){.text = ""};
+    *ret_result = (struct ingest_result){.text = ""};
     int malformed = envelope_parse(bytes, &envelope);
-    int outcome = malformed ? refuse(ret_note, envelope_outcome_text(malformed))
-                            : add_record(ingest, &envelope, origin, ret_note);
+    int outcome = malformed ? refuse(ret_result, envelope_outcome_text(malformed))
+                            : add_record(ingest, &envelope, origin, ret_result);
     if (outcome == INGEST_REFUSED)
         ingest->self->rejected++;
     if (outcome || origin == INGEST_DISK)
         return outcome;
-    ret_note->ticket = store_record(ingest, &envelope, origin, ret_note);
-    if (concerns_runner(envelope.kind) && !is_fetched_on_demand(ingest, &envelope, &ret_note->id))
+    ret_result->ticket = store_record(ingest, &envelope, origin, ret_result);
+    if (concerns_runner(envelope.kind) && !is_fetched_on_demand(ingest, &envelope, &ret_result->id))
         runner_feed_bytes(ingest->self, bytes);
     if (envelope.kind == ENVELOPE_AUTHORITY)
-        // A revocation may have voided the records that superseded pauses and deletions
+        // A revocation may have voided the records that superseded pauses and deletions, so resend those.
         runner_feed_stops(ingest->self);
     return 0;
 }
 
 static void drop_record(struct ingest *ingest, const struct hash *id, uint64_t stamp)
 {
-    const struct effect_write store_record = {
+    const struct effect_write write = {
         .kind = EFFECT_WRITE_RECORD_DROP, .class = EFFECT_WRITE_MUST, .record = *id, .stamp = stamp};
-    outbox_write(&ingest->self->outbox, &store_record);
+    outbox_write(&ingest->self->outbox, &write);
 }
 
 void ingest_apply_changes(struct ingest *ingest)
 {
-    struct table_job *job;
-    while ((job = table_pop_changed_job(&ingest->self->table)))
+    for (struct table_job *job; (job = table_pop_changed_job(&ingest->self->table));)
         jobs_update(ingest, job);
-    const struct table_run_request *order;
-    while ((order = table_pop_changed_run_request(&ingest->self->table)))
-        manual_runs_execute(ingest->schedule, order);
+    for (const struct table_run_request *row; (row = table_pop_changed_run_request(&ingest->self->table));)
+        manual_runs_execute(ingest->schedule, row);
     for (struct reconcile_item dropped; table_pop_dropped(&ingest->self->table, &dropped);)
         drop_record(ingest, &dropped.id, dropped.stamp);
     for (struct record_id dropped; directory_pop_dropped(&ingest->self->directory, &dropped);)
@@ -250,18 +248,18 @@ void ingest_apply_changes(struct ingest *ingest)
 static int retry(struct ingest *ingest, const struct sync_waiting *waiting)
 {
     struct bytes bytes = buffer_view(&waiting->envelope);
-    struct ingest_result note;
+    struct ingest_result result;
     struct gossip_record record = {
         .from = waiting->from, .is_repair = waiting->is_listed, .vouched_ms = GOSSIP_NOT_VOUCHED};
     if (sync_is_membership(bytes))
         return fleet_add_record(ingest->fleet, bytes, &record) ? INGEST_KNOWN : INGEST_SIGNER_UNKNOWN;
-    int outcome = ingest_record(ingest, bytes, INGEST_PEER, &note);
+    int outcome = ingest_record(ingest, bytes, INGEST_PEER, &result);
     if (outcome == 0 && ingest->self->is_loaded)
-        fleet_spread(ingest->fleet, &note.id, bytes, &waiting->from);
+        fleet_spread(ingest->fleet, &result.id, bytes, &waiting->from);
     return outcome;
 }
 
-// Repeats until a pass makes no progress.
+// Repeats the pass over the waiting records until one makes no progress.
 void ingest_retry(struct ingest *ingest)
 {
     struct sync *sync = &ingest->net->sync;
@@ -290,10 +288,10 @@ void ingest_retry(struct ingest *ingest)
 static int add_from_peer(struct ingest *ingest, const struct node_id *from, struct bytes envelope,
                          bool should_gossip)
 {
-    struct ingest_result note;
-    int outcome = ingest_record(ingest, envelope, INGEST_PEER, &note);
+    struct ingest_result result;
+    int outcome = ingest_record(ingest, envelope, INGEST_PEER, &result);
     if (outcome == 0 && should_gossip)
-        fleet_spread(ingest->fleet, &note.id, envelope, from);
+        fleet_spread(ingest->fleet, &result.id, envelope, from);
     if (outcome == INGEST_SIGNER_UNKNOWN)
         sync_wait(ingest->net, from, envelope);
     return outcome;
@@ -338,8 +336,8 @@ void ingest_peer_introduction(struct ingest *ingest, struct bytes payload)
         }
 }
 
-// Records are gossiped onward only after this node's table has matched a peer's once. Otherwise 100 nodes
-// starting together would resend the whole directory a dozen times.
+// Gossips the records onward only if this node's table has matched a peer's at least once. Otherwise 100
+// nodes starting together would resend the whole directory a dozen times.
 bool ingest_peer_list(struct ingest *ingest, const struct node_id *from, struct bytes body)
 {
     bool should_gossip = gossip_was_equal(ingest->fleet->gossip, GOSSIP_TABLE), has_new = false;

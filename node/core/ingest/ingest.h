@@ -30,9 +30,9 @@ struct ingest {
 };
 
 // Ingests one record. Returns 0 if it is new and accepted; otherwise an ingest_outcome, with the reason in
-// *ret_note.
+// *ret_result.
 int ingest_record(struct ingest *ingest, struct bytes envelope, enum ingest_origin origin,
-                  struct ingest_result *ret_note);
+                  struct ingest_result *ret_result);
 // Applies table changes to jobs and run requests, and deletes dropped records from disk. Call after a batch
 // of records.
 void ingest_apply_changes(struct ingest *ingest);

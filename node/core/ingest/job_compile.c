@@ -50,24 +50,24 @@ static uint32_t block_step_ms(const struct definition_trigger *trigger)
     return is_dense ? (uint32_t)trigger->period_ms : 0;
 }
 
-static void compile_trigger(struct job *job, const struct definition *definition, struct trigger_state *slot,
+static void compile_trigger(struct job *job, const struct definition *definition, struct trigger_state *state,
                             const struct zone *zone)
 {
     struct trigger_error error;
-    struct definition begun = *definition;
-    const struct definition_trigger *trigger = &definition->triggers[slot->trigger];
-    begun.since = job->spec.since;
-    slot->block_step_ms = block_step_ms(trigger);
-    slot->end_period_ms = trigger->from_end ? (int64_t)trigger->period_ms : 0;
-    int outcome = due_open(&begun, slot->trigger, zone, &slot->compiled, &error);
+    struct definition effective = *definition;
+    const struct definition_trigger *trigger = &definition->triggers[state->trigger];
+    effective.since = job->spec.since;
+    state->block_step_ms = block_step_ms(trigger);
+    state->end_period_ms = trigger->from_end ? (int64_t)trigger->period_ms : 0;
+    int outcome = due_open(&effective, state->trigger, zone, &state->compiled, &error);
     if (outcome == DUE_NO_CALENDAR)
-        outcome = blackout_open(&begun, zone, &slot->blackout, &error);
+        outcome = blackout_open(&effective, zone, &state->blackout, &error);
     if (outcome == DUE_REFUSED)
-        jobs_set_problem(job, reason_make(REASON_TRIGGER_INVALID, slot->trigger + 1u, error.text).packed);
+        jobs_set_problem(job, reason_make(REASON_TRIGGER_INVALID, state->trigger + 1u, error.text).packed);
 }
 
-// Compiles all triggers of the job. While its zone is loading, that is the job's problem; if the zone is
-// unknown here, other nodes own the job.
+// Compiles all triggers of the job. While the time zone is loading, the job's problem says so. If the zone is
+// unknown here, nothing is compiled and another node will own the job.
 static void compile_all(struct ingest *ingest, struct job *job)
 {
     const struct definition *definition = jobs_definition(ingest->jobs, job);
@@ -104,7 +104,7 @@ static uint64_t effective_since(const struct ingest *ingest, uint64_t signed_sin
 
 // Returns this node's join time for a per-node job, which has no earlier due times here; otherwise 0. A
 // future join time came from a wrong clock and is ignored.
-static int64_t own_begin_ms(const struct ingest *ingest, const struct job *job)
+static int64_t own_join_ms(const struct ingest *ingest, const struct job *job)
 {
     const struct directory_node *self = directory_find(&ingest->self->directory, &ingest->self->id);
     int64_t joined_ms = job->spec.is_per_node && self ? directory_node_joined_ms(self) : 0;
@@ -113,11 +113,11 @@ static int64_t own_begin_ms(const struct ingest *ingest, const struct job *job)
 
 // Recreates the trigger states for a new schedule version, with cursors at its `since`. During loading a
 // future `since` cannot be verified, so the stored cursors decide.
-static void slots_rebuild(const struct ingest *ingest, struct job *job, const struct definition *definition)
+static void reset_triggers(const struct ingest *ingest, struct job *job, const struct definition *definition)
 {
     int64_t decided_ms =
         ingest->self->is_ready || !is_ahead(ingest, job->spec.since) ? stamp_wall_ms(job->spec.since) : 0;
-    decided_ms = MAX_OF(decided_ms, own_begin_ms(ingest, job));
+    decided_ms = MAX_OF(decided_ms, own_join_ms(ingest, job));
     jobs_free_triggers(job);
     job->trigger_count = definition->trigger_count;
     job->triggers = base_alloc(job->trigger_count, sizeof *job->triggers);
@@ -141,7 +141,7 @@ static bool is_postdated(const struct ingest *ingest, const struct job *job)
            clock_is_sure(ingest->self);
 }
 
-static bool is_outside_term(const struct ingest *ingest, const struct job *job)
+static bool is_grant_invalid(const struct ingest *ingest, const struct job *job)
 {
     return permission_has_expired(&ingest->self->authority, &job->spec.signer, ingest->self->wall_ms) ||
            is_postdated(ingest, job);
@@ -174,7 +174,7 @@ static void check_runnable(const struct ingest *ingest, struct job *job)
 {
     const struct definition *definition = jobs_definition(ingest->jobs, job);
     job->spec.is_denied = true;
-    job->spec.is_signer_expired = is_outside_term(ingest, job);
+    job->spec.is_signer_expired = is_grant_invalid(ingest, job);
     if (!table_job_is_runnable(job->row) || job->spec.is_signer_expired)
         deny_signer(ingest, job);
     else if (definition_find_unmet_need(definition))
@@ -204,7 +204,7 @@ static void update_dependencies(struct ingest *ingest, struct job *job, const st
     ingest->sources->completions.is_stale |= has_upstream || job->spec.has_dependencies;
     job->spec.has_dependencies = has_upstream;
     job->spec.is_hook = definition && upstream_is_hook(definition);
-    health_set_channel(ingest->sources, job, definition && due_count_kind(definition, DEFINITION_NEWS));
+    health_set_channel(ingest->sources, job, definition && due_count_kind(definition, DEFINITION_ALERT));
 }
 
 // Drops ownership if the job switches between per-node and single-owner, since the ownership state of one is
@@ -234,10 +234,10 @@ static void apply_definition(struct ingest *ingest, struct job *job, struct tabl
         health_reset_job(job);
         job->incarnation = row->incarnation;
         runs_recount(ingest->runs, job);
-        takeover_remember(ingest->takeovers, job);
+        takeover_restore(ingest->takeovers, job);
     }
     update_spread(ingest, job, definition);
-    if (is_new) // queued runs re-enter with the new priority and resource demand
+    if (is_new) // queued runs must re-enter the queue with the new priority and resource demand
         jobs_leave_queue_all(ingest->jobs, job);
     job->row = row;
     job->spec.definition_id = row->active->id.hash;
@@ -250,14 +250,14 @@ static void apply_definition(struct ingest *ingest, struct job *job, struct tabl
     job->spec.max_clock_error_ms = definition->max_clock_error_ms;
     job->spec.has_circuit_breaker = definition->pause_after != 0;
     job->spec.is_per_node = definition->spread == DEFINITION_SPREAD_ALL;
-    job->spec.fanout_kind = (uint8_t)definition->parts.kind;
+    job->spec.fanout_kind = (uint8_t)definition->fanout.kind;
     job->spec.runs_anywhere = !definition_chooses_nodes(definition) && !definition->demand.count;
     if (is_new_schedule) {
         job->spec.signed_since = definition->since;
         job->spec.since = effective_since(ingest, definition->since);
-        slots_rebuild(ingest, job, definition);
+        reset_triggers(ingest, job, definition);
     }
-    if (is_new || job->spec.is_denied) // the cause of a denial may be gone
+    if (is_new || job->spec.is_denied) // the cause of a denial may no longer apply
         compile_all(ingest, job);
     check_runnable(ingest, job);
     if (is_new_incarnation || (is_new && !(was_anywhere && job->spec.runs_anywhere)))
@@ -320,11 +320,11 @@ void jobs_update(struct ingest *ingest, struct table_job *row)
 
 void jobs_tick(struct ingest *ingest, struct job *job)
 {
-    if (job->row && job->spec.is_signer_expired != is_outside_term(ingest, job))
+    if (job->row && job->spec.is_signer_expired != is_grant_invalid(ingest, job))
         jobs_update(ingest, job->row);
 }
 
-static void begin_at(struct ingest *ingest, struct job *job, uint64_t since)
+static void restart_at(struct ingest *ingest, struct job *job, uint64_t since)
 {
     int64_t since_ms = stamp_wall_ms(since);
     bool is_early = since != job->spec.signed_since;
@@ -349,7 +349,7 @@ void jobs_on_time_jump(struct ingest *ingest)
         attempts_clamp_times(&job->attempts, ingest->self->wall_ms);
         bool is_early = job->spec.since != job->spec.signed_since;
         if (is_early != is_ahead(ingest, job->spec.signed_since))
-            begin_at(ingest, job, effective_since(ingest, job->spec.signed_since));
+            restart_at(ingest, job, effective_since(ingest, job->spec.signed_since));
         else
             schedule_job(ingest->schedule, job);
     }
@@ -396,19 +396,19 @@ static void set_zone_version(struct ingest *ingest, struct bytes line)
 static void announce_zones(struct ingest *ingest)
 {
     struct zones *zones = &ingest->self->zones;
-    struct member_zones known = {0};
-    size_t known_count = 0, unknown_count = 0;
+    struct member_zones summary = {0};
+    size_t loaded_count = 0, unknown_count = 0;
     for (size_t i = 0; i < zones->count; i++) {
-        known_count += zones->items[i].zone != NULL;
-        if (zones->items[i].problem[0] && unknown_count < COUNT_OF(known.unknown))
-            known.unknown[unknown_count++] = member_zone_tag(zones->items[i].name);
+        loaded_count += zones->items[i].zone != NULL;
+        if (zones->items[i].problem[0] && unknown_count < COUNT_OF(summary.unknown))
+            summary.unknown[unknown_count++] = member_zone_tag(zones->items[i].name);
     }
-    if (unknown_count && !known_count)
-        known = (struct member_zones){.knows_none = true};
-    if (known.knows_none == zones->known.knows_none &&
-        memcmp(known.unknown, zones->known.unknown, sizeof known.unknown) == 0)
+    if (unknown_count && !loaded_count)
+        summary = (struct member_zones){.knows_none = true};
+    if (summary.knows_none == zones->announced.knows_none &&
+        memcmp(summary.unknown, zones->announced.unknown, sizeof summary.unknown) == 0)
         return;
-    zones->known = known;
+    zones->announced = summary;
     fleet_renew(ingest->fleet);
     fleet_dirty(ingest->fleet);
 }

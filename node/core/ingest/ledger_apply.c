@@ -35,10 +35,10 @@ static bool is_tracked(const struct ingest *ingest, const struct job *job,
 {
     bool is_current =
         subject->schedule_version == job->spec.schedule_version || subject->trigger == OCCURRENCE_RUN_REQUEST;
-    bool is_of_one =
+    bool is_per_node =
         node_id_equal(&subject->target, &ingest->self->id) && node_id_equal(signer, &ingest->self->id);
-    bool is_of_any = node_id_is_zero(&subject->target) || jobs_is_task(job, &subject->target);
-    return is_current ? (job->spec.is_per_node ? is_of_one : is_of_any) : is_of_one || is_of_any;
+    bool is_shared = node_id_is_zero(&subject->target) || jobs_is_task(job, &subject->target);
+    return is_current ? (job->spec.is_per_node ? is_per_node : is_shared) : is_per_node || is_shared;
 }
 
 // Returns the occurrence's job if this node tracks the occurrence, otherwise NULL.
@@ -103,9 +103,9 @@ static bool is_due(const struct job *job, const struct ledger_claim *claim)
     if (!hash_is_zero(&subject->cause) || subject->schedule_version != job->spec.schedule_version ||
         subject->trigger >= job->trigger_count || !job->triggers[subject->trigger].compiled)
         return claim->count == 1 || subject->schedule_version != job->spec.schedule_version;
-    const struct trigger_state *slot = &job->triggers[subject->trigger];
-    return (claim->count == 1 || claim->step_ms == slot->block_step_ms) &&
-           due_next(slot->compiled, subject->due_ms - 1, &due_ms) && due_ms == subject->due_ms;
+    const struct trigger_state *state = &job->triggers[subject->trigger];
+    return (claim->count == 1 || claim->step_ms == state->block_step_ms) &&
+           due_next(state->compiled, subject->due_ms - 1, &due_ms) && due_ms == subject->due_ms;
 }
 
 // Returns true if the claim was made no earlier than an owner would make it. Otherwise a node could claim far
@@ -141,12 +141,12 @@ static bool is_valid_claim(const struct job *job, const struct ledger_claim *cla
 static bool reserve_quota(struct ingest *ingest, const struct job *job, const struct node_id *signer,
                           uint32_t count)
 {
-    size_t quota = ingest->jobs->known_count > LEDGER_APPLY_MANY_COUNT ? LEDGER_APPLY_PER_SIGNER_LOW
-                                                                       : LEDGER_APPLY_PER_SIGNER_MAX;
+    size_t quota = ingest->jobs->attempt_rows > LEDGER_APPLY_MANY_COUNT ? LEDGER_APPLY_PER_SIGNER_LOW
+                                                                        : LEDGER_APPLY_PER_SIGNER_MAX;
     quota += job->spec.fanout_kind ? 2 * SPREAD_COUNT_MAX : 0;
     if (!is_self(ingest, signer) && attempts_count_of(&job->attempts, signer) + count > quota)
         return false;
-    ingest->jobs->known_count += count; // recounted once per second
+    ingest->jobs->attempt_rows += count; // the total is recounted once per second
     return true;
 }
 
@@ -154,7 +154,8 @@ static bool reserve_quota(struct ingest *ingest, const struct job *job, const st
 static int64_t ahead_ms(const struct ingest *ingest, const struct node_id *id)
 {
     const struct members_node *node = members_find(gossip_members(ingest->fleet->gossip), id);
-    if (!node || !node->clock.known) // just restarted; assume that its previous offset still holds
+    // The node has just restarted; assume that its previous offset still holds
+    if (!node || !node->clock.known)
         return LEDGER_APPLY_UNMEASURED_MS + (node ? MAX_OF(node->clock_before_ms, 0) : 0);
     return MAX_OF(node->clock.offset_ms, 0) +
            (int64_t)clock_offset_uncertainty_ms(&node->clock, ingest->self->now_ms);
@@ -166,10 +167,11 @@ static int64_t ahead_ms(const struct ingest *ingest, const struct node_id *id)
 static int64_t outcome_limit_ms(const struct ingest *ingest, const struct job *job,
                                 const struct node_id *signer)
 {
-    bool is_asked = node_id_equal(signer, &job->ownership.promised.node) || takeover_is_queried(job, signer);
+    bool is_queried =
+        node_id_equal(signer, &job->ownership.promised.node) || takeover_is_queried(job, signer);
     if (!ingest->self->is_ready)
         return INT64_MAX;
-    return ingest->self->wall_ms + (is_asked ? ahead_ms(ingest, signer) : 0);
+    return ingest->self->wall_ms + (is_queried ? ahead_ms(ingest, signer) : 0);
 }
 
 // Returns how many due times of the claim to accept. Only the owner may claim future due times.
@@ -188,12 +190,12 @@ static uint32_t claimed_count(const struct ingest *ingest, const struct job *job
 
 // --- applying records ---
 
-static bool follows_cursor(const struct job *job, const struct trigger_state *slot, int64_t first_ms)
+static bool follows_cursor(const struct job *job, const struct trigger_state *state, int64_t first_ms)
 {
     int64_t next_ms;
-    if (!slot->compiled) // without the time zone, due times in between cannot be ruled out
-        return slot->end_period_ms || !job->spec.zone_tag;
-    return !due_next(slot->compiled, slot->cursor.decided_ms, &next_ms) || next_ms >= first_ms;
+    if (!state->compiled) // without the time zone, due times in between cannot be ruled out
+        return state->end_period_ms || !job->spec.zone_tag;
+    return !due_next(state->compiled, state->cursor.decided_ms, &next_ms) || next_ms >= first_ms;
 }
 
 // Returns true if the signer's record also settles all earlier due times. That holds for the owner's records
@@ -215,7 +217,7 @@ static bool is_long_after(const struct event_row *row)
     return row_written_ms(row) - CLOCK_BACK_MS > row_last_due_ms(row);
 }
 
-static struct trigger_state *slot_of(struct job *job, const struct ledger_occurrence *subject)
+static struct trigger_state *trigger_of(struct job *job, const struct ledger_occurrence *subject)
 {
     bool is_current =
         subject->trigger < job->trigger_count && subject->schedule_version == job->spec.schedule_version;
@@ -224,17 +226,17 @@ static struct trigger_state *slot_of(struct job *job, const struct ledger_occurr
                : NULL;
 }
 
-// Advances the trigger's cursor if the record directly follows it, or if `is_for_all`. The owner's cursor is
-// never moved by records.
+// Advances the trigger's cursor if the record directly follows it, or if the record also settles all earlier
+// due times (`covers_all`). On the owner, records never move the cursor.
 static void raise_cursor(const struct ingest *ingest, struct job *job,
-                         const struct ledger_occurrence *subject, int64_t decided_ms, bool is_for_all)
+                         const struct ledger_occurrence *subject, int64_t decided_ms, bool covers_all)
 {
-    struct trigger_state *slot = slot_of(job, subject);
-    if (!slot || job->ownership.role == OWNER_STATE_OWNER ||
+    struct trigger_state *state = trigger_of(job, subject);
+    if (!state || job->ownership.role == OWNER_STATE_OWNER ||
         (ingest->self->is_ready && !is_near(ingest, decided_ms)))
         return;
-    if (is_for_all || follows_cursor(job, slot, subject->due_ms))
-        cursor_merge(&slot->cursor, decided_ms);
+    if (covers_all || follows_cursor(job, state, subject->due_ms))
+        cursor_merge(&state->cursor, decided_ms);
 }
 
 // Clamps stored timestamps to now if a record is dated far ahead, since start times and retry delays are
@@ -245,24 +247,20 @@ static void correct_times(const struct ingest *ingest, struct job *job, int64_t 
         attempts_clamp_times(&job->attempts, ingest->self->wall_ms);
 }
 
-// Returns true if the claim was made in the normal sequence of due times, neither long after nor too early.
-static bool is_in_turn(const struct event_row *row)
-{
-    return !is_long_after(row) && is_in_time(&row->is.claim);
-}
-
 static void apply_claim(struct ingest *ingest, struct job *job, const struct event_row *row)
 {
     struct ledger_claim claim = row->is.claim;
-    bool is_own = !ingest->self->is_ready && is_self(ingest, &row->signer); // validated when it was written
+    // This node's stored claims were validated when written
+    bool is_own = !ingest->self->is_ready && is_self(ingest, &row->signer);
     if ((!is_own && !is_valid_claim(job, &claim, &row->signer)) ||
         !reserve_quota(ingest, job, &row->signer, claim.count))
         return;
     if (ingest->self->is_ready && job->ownership.role == OWNER_STATE_OWNER)
         owner_recheck_later(ingest->jobs, job);
-    // Evaluated before the claim's epoch is noted, because a claim does not make its signer the owner. The
-    // epoch must match too, as the claim may predate the signer's ownership.
-    bool is_for_all = is_in_turn(row) && covers_earlier(ingest, job, &row->signer, row_last_due_ms(row)) &&
+    // This is evaluated before the claim's epoch is recorded, because a claim does not make its signer the
+    // owner. The epoch must match too, as the claim may predate the signer's ownership.
+    bool covers_all = !is_long_after(row) && is_in_time(&claim) &&
+                      covers_earlier(ingest, job, &row->signer, row_last_due_ms(row)) &&
                       (is_own || ledger_epoch_compare(&claim.epoch, &job->ownership.promised) == 0);
     if (is_own || is_valid_signer(ingest, &row->signer))
         takeover_note_epoch(ingest->takeovers, job, &claim.epoch);
@@ -270,7 +268,7 @@ static void apply_claim(struct ingest *ingest, struct job *job, const struct eve
     attempts_claim(&job->attempts, &claim);
     correct_times(ingest, job, claim.at_ms);
     if (!ingest->self->is_ready || ledger_epoch_compare(&claim.epoch, &job->ownership.promised) == 0)
-        raise_cursor(ingest, job, &claim.occurrence, row_last_due_ms(row), is_for_all);
+        raise_cursor(ingest, job, &claim.occurrence, row_last_due_ms(row), covers_all);
 }
 
 static void apply_result(struct ingest *ingest, struct job *job, const struct event_row *row)
@@ -283,7 +281,8 @@ static void apply_result(struct ingest *ingest, struct job *job, const struct ev
         return;
     bool is_owned =
         ingest->self->is_ready && job->ownership.role == OWNER_STATE_OWNER && !is_self(ingest, &row->signer);
-    // A run that was in progress elsewhere at takeover ends by that node's clock, which may be ahead.
+    // A run that was in progress on another node at takeover gets its end time from that node's clock, which
+    // may be ahead.
     bool is_awaited = is_owned && attempts_was_running(&job->attempts, &result->run, &job->ownership.epoch);
     if ((row_last_due_ms(row) > outcome_limit_ms(ingest, job, &row->signer) && !is_awaited) ||
         !reserve_quota(ingest, job, &row->signer, MAX_OF(result->count, 1u)))
@@ -305,11 +304,11 @@ static void apply_skip(struct ingest *ingest, struct job *job, const struct even
     ledger_writer_apply_skip(job, skip);
     correct_times(ingest, job, skip->at_ms);
     const struct ledger_occurrence *subject = &skip->occurrence;
-    struct trigger_state *slot = slot_of(job, subject);
-    bool is_for_all = !is_long_after(row) && covers_earlier(ingest, job, &row->signer, skip->last_due_ms);
-    if (slot && is_for_all && !ingest->self->is_ready)
-        cursor_note_loaded_skip(&slot->cursor, subject->due_ms);
-    raise_cursor(ingest, job, subject, skip->last_due_ms, is_for_all);
+    struct trigger_state *state = trigger_of(job, subject);
+    bool covers_all = !is_long_after(row) && covers_earlier(ingest, job, &row->signer, skip->last_due_ms);
+    if (state && covers_all && !ingest->self->is_ready)
+        cursor_note_loaded_skip(&state->cursor, subject->due_ms);
+    raise_cursor(ingest, job, subject, skip->last_due_ms, covers_all);
 }
 
 // Returns true if the cursor was written by the current owner in its current epoch. For old cursors the epoch
@@ -322,7 +321,8 @@ static bool is_from_owner(const struct ingest *ingest, const struct job *job, co
 }
 
 // Applies a cursor. A cursor covers due times without naming them, so only this node's stored cursors and the
-// owner's count. The owner's is moved back by LEARN_AHEAD_MS, leaving recent due times to individual records.
+// owner's count. The owner's is moved back by CLOCK_HORIZON_MS, leaving recent due times to individual
+// records.
 static void apply_cursor(struct ingest *ingest, const struct event_row *row)
 {
     const struct ledger_cursor *cursor = &row->is.cursor;
@@ -336,8 +336,8 @@ static void apply_cursor(struct ingest *ingest, const struct event_row *row)
     if (job && is_self(ingest, &row->signer) && !ingest->self->is_ready)
         raise_cursor(ingest, job, &subject, cursor->decided_ms, true);
     else if (job && is_from_owner(ingest, job, row))
-        raise_cursor(ingest, job, &subject, cursor->decided_ms - LEARN_AHEAD_MS,
-                     covers_earlier(ingest, job, &row->signer, cursor->decided_ms - LEARN_AHEAD_MS));
+        raise_cursor(ingest, job, &subject, cursor->decided_ms - CLOCK_HORIZON_MS,
+                     covers_earlier(ingest, job, &row->signer, cursor->decided_ms - CLOCK_HORIZON_MS));
 }
 
 void ledger_apply_row(struct ingest *ingest, const struct event_row *row)

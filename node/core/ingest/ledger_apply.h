@@ -22,11 +22,12 @@ struct ingest;
 
 enum {
     LEDGER_APPLY_UNMEASURED_MS = 2000, // assumed maximum lead of a peer clock that has not been measured yet
-    LEDGER_APPLY_OLD_CURSOR_MS = 3600 * 1000, // the epoch of an older cursor is not checked
+    LEDGER_APPLY_OLD_CURSOR_MS = 3600 * 1000, // the epoch of a cursor older than this is not checked
     LEDGER_APPLY_PER_SIGNER_MAX =
         2048, // attempts per job and signer: a full queue plus 10 min at one per second
-    LEDGER_APPLY_PER_SIGNER_LOW = 64,    // the lower limit that applies beyond LEDGER_APPLY_MANY_COUNT
-    LEDGER_APPLY_MANY_COUNT = 64 * 1024, // threshold for the total attempts of all jobs
+    // The limit that replaces it once there are LEDGER_APPLY_MANY_COUNT attempts
+    LEDGER_APPLY_PER_SIGNER_LOW = 64,
+    LEDGER_APPLY_MANY_COUNT = 64 * 1024, // total attempts of all jobs above which the lower limit applies
 };
 
 // Applies a claim, result, skip record or cursor whose signature has been verified. Other rows are ignored.

@@ -65,11 +65,11 @@ static bool is_void(const struct batch *batch)
 // be in transit.
 static bool is_job_known(const struct ingest *ingest, const struct event_row *row)
 {
-    const uint64_t lives_ahead = 8;
+    const uint64_t max_ahead = 8;
     const struct table_job *job = jobs_row(ingest->jobs, row_job(row));
     uint64_t incarnation =
         row->kind == EVENT_ROW_CURSOR ? row->is.cursor.incarnation : row_occurrence(row)->incarnation;
-    return job && incarnation <= job->incarnation + lives_ahead;
+    return job && incarnation <= job->incarnation + max_ahead;
 }
 
 // Queues a clone's record for replication if the local disk has failed. The clone's disk will be erased, so
@@ -78,11 +78,11 @@ static void replicate_for_clone(const struct batch *batch, const struct event_ro
 {
     const struct self *self = batch->ingest->self;
     const char *job = row_job(row);
-    const struct replication *keep = &batch->ingest->ledger->replication;
+    const struct replication *sync = &batch->ingest->ledger->replication;
     bool is_new =
         !row->index && self->storage == EVENT_STORAGE_FAILED && node_id_equal(batch->from, &self->id);
-    for (size_t i = 0; is_new && i < keep->count; i++)
-        is_new = !hash_equal(&keep->items[i].id, &row->record);
+    for (size_t i = 0; is_new && i < sync->count; i++)
+        is_new = !hash_equal(&sync->items[i].id, &row->record);
     if (is_new)
         replication_record(batch->ingest->ledger, &row->record, row->envelope, &job, 1);
 }
@@ -122,12 +122,12 @@ static uint64_t store_record(struct ingest *ingest, const struct batch *batch, s
 // Backpressure: returns false if the peer has too many unacknowledged records. It will offer the rest again.
 static bool has_capacity(const struct ingest *ingest, const struct node_id *from)
 {
-    const struct replication *keep = &ingest->ledger->replication;
+    const struct replication *sync = &ingest->ledger->replication;
     size_t count = 0, size = 0;
-    for (size_t i = 0; i < keep->receipt_count; i++) {
-        bool is_from_peer = node_id_equal(&keep->receipts[i].to, from);
+    for (size_t i = 0; i < sync->receipt_count; i++) {
+        bool is_from_peer = node_id_equal(&sync->receipts[i].to, from);
         count += is_from_peer;
-        size += is_from_peer ? keep->receipts[i].size : 0;
+        size += is_from_peer ? sync->receipts[i].size : 0;
     }
     return count < REPLICATION_UNSETTLED_COUNT_MAX && size < REPLICATION_UNSETTLED_SIZE_MAX;
 }
@@ -136,10 +136,10 @@ bool ledger_receive(struct ingest *ingest, const struct node_id *from, struct by
 {
     CLEANUP(arena_deinit) struct arena arena = {0};
     struct message_list list;
-    struct replication *keep = &ingest->ledger->replication;
+    struct replication *sync = &ingest->ledger->replication;
     bool is_well_formed = message_list_decode(body, &arena, &list) == 0;
-    bool is_kept = ingest->self->storage != EVENT_STORAGE_FAILED && has_capacity(ingest, from);
-    if (!is_kept)
+    bool can_store = ingest->self->storage != EVENT_STORAGE_FAILED && has_capacity(ingest, from);
+    if (!can_store)
         // Send pending acknowledgements now, as no write will trigger them
         replication_settled(ingest->ledger);
     for (size_t i = 0; is_well_formed && i < list.count; i++) {
@@ -148,7 +148,7 @@ bool ledger_receive(struct ingest *ingest, const struct node_id *from, struct by
             ingest->self->rejected++;
             continue;
         }
-        if (!is_kept || !batch.is_known) // not acknowledged, so the sender will offer it again
+        if (!can_store || !batch.is_known) // not acknowledged, so the sender will offer it again
             continue;
         const struct replication_receipt receipt = {
             .to = *from,
@@ -156,9 +156,9 @@ bool ledger_receive(struct ingest *ingest, const struct node_id *from, struct by
             .size = list.items[i].size,
             .ticket = batch.is_plausible ? store_record(ingest, &batch, list.items[i])
                                          : ingest->self->settled_ticket};
-        *APPEND(keep->receipts, keep->receipt_count, keep->receipt_capacity) = receipt;
+        *APPEND(sync->receipts, sync->receipt_count, sync->receipt_capacity) = receipt;
     }
-    // A passive clone sends its records only to this node, so all peers must be compared again.
+    // Records from a passive clone reach only this node, so anti-entropy must start again with all peers.
     if (is_well_formed && list.count && node_id_equal(from, &ingest->self->id))
         anti_entropy_forget(ingest->ledger);
     return is_well_formed;

@@ -24,10 +24,10 @@
 
 #define DAY_MS (24 * 3600 * 1000LL)
 
-void retired_deinit(struct retired_schedules *past)
+void retired_deinit(struct retired_schedules *retired)
 {
-    free(past->items);
-    *past = (struct retired_schedules){0};
+    free(retired->items);
+    *retired = (struct retired_schedules){0};
 }
 
 // --- detecting retired schedules ---
@@ -43,18 +43,19 @@ static int compare(const void *element, const void *key)
                        (item->schedule_version < wanted->schedule_version);
 }
 
-struct retired_item *retired_find(struct retired_schedules *past, const char *job, uint64_t incarnation,
+struct retired_item *retired_find(struct retired_schedules *retired, const char *job, uint64_t incarnation,
                                   uint64_t version)
 {
     struct retired_item wanted = {.incarnation = incarnation, .schedule_version = version};
     snprintf(wanted.job, sizeof wanted.job, "%s", job);
     size_t at;
-    return sorted_find(SORTED(past->items, past->count, compare), &wanted, &at) ? &past->items[at] : NULL;
+    return sorted_find(SORTED(retired->items, retired->count, compare), &wanted, &at) ? &retired->items[at]
+                                                                                      : NULL;
 }
 
-void retired_remove(struct retired_schedules *past, struct retired_item *item)
+void retired_remove(struct retired_schedules *retired, struct retired_item *item)
 {
-    SORTED_REMOVE(past->items, past->count, (size_t)(item - past->items));
+    SORTED_REMOVE(retired->items, retired->count, (size_t)(item - retired->items));
 }
 
 // Returns the time of the earliest record of a later incarnation, an upper bound for the end of this one.
@@ -84,16 +85,16 @@ static void raise_decided(struct retired_item *item, size_t trigger, int64_t dec
         item->decided_ms[trigger] = MAX_OF(item->decided_ms[trigger], decided_ms);
 }
 
-static void add_item(struct ingest *ingest, const struct retired_item *shape, const struct job *job)
+static void add_item(struct ingest *ingest, const struct retired_item *fields, const struct job *job)
 {
-    struct retired_schedules *past = &ingest->retired;
-    struct retired_item item = *shape;
+    struct retired_schedules *retired = &ingest->retired;
+    struct retired_item item = *fields;
     bool is_present = job && job->row && job->incarnation == item.incarnation &&
                       job->spec.schedule_version == item.schedule_version;
     size_t at;
-    if (sorted_find(SORTED(past->items, past->count, compare), &item, &at)) {
-        past->items[at].until_ms = item.until_ms;
-        past->items[at].is_end_unknown = item.is_end_unknown;
+    if (sorted_find(SORTED(retired->items, retired->count, compare), &item, &at)) {
+        retired->items[at].until_ms = item.until_ms;
+        retired->items[at].is_end_unknown = item.is_end_unknown;
         return;
     }
     if (item.until_ms < clock_aging_ms(ingest->self) - RETIRED_DAYS * DAY_MS)
@@ -105,8 +106,7 @@ static void add_item(struct ingest *ingest, const struct retired_item *shape, co
     }
     item.added_ms = ingest->self->now_ms;
     item.check_ms = ingest->self->now_ms + RETIRED_FIRST_MS;
-    struct retired_item *added = SORTED_INSERT(past->items, past->count, past->capacity, at);
-    *added = item;
+    *SORTED_INSERT(retired->items, retired->count, retired->capacity, at) = item;
 }
 
 enum { ANY_VERSION = 0 };
@@ -159,8 +159,8 @@ static void add_unknown(struct ingest *ingest, const struct table_job *row, cons
         add_item(ingest, &item, NULL);
 }
 
-// Records are visited newest first. The first record of each schedule version counts, and the one before it
-// in this order ended that schedule.
+// Visits the definitions newest first. The first one found for each schedule version describes that schedule,
+// and the previously visited one gives its end time.
 void retired_update(struct ingest *ingest, struct table_job *row, const struct job *job)
 {
     struct table_job_key key = table_job_get_key(row);
@@ -180,11 +180,11 @@ void retired_update(struct ingest *ingest, struct table_job *row, const struct j
         item.is_per_node = definition.spread == DEFINITION_SPREAD_ALL;
         if (record->incarnation != incarnation)
             until_ms = last_end_ms(row, record->incarnation, item.is_per_node, &item.is_end_unknown);
-        bool is_known = record->incarnation == incarnation && definition.schedule_version >= version;
+        bool is_seen = record->incarnation == incarnation && definition.schedule_version >= version;
         bool is_after_gap = record->incarnation == incarnation && definition.schedule_version + 1 < version;
         incarnation = record->incarnation;
-        version = is_known ? version : definition.schedule_version;
-        if (!is_known) {
+        version = is_seen ? version : definition.schedule_version;
+        if (!is_seen) {
             item.incarnation = incarnation;
             item.schedule_version = version;
             item.definition = record->id;
@@ -209,15 +209,15 @@ bool retired_concerns(const struct ingest *ingest, const struct node_id *target)
     return node_id_is_zero(target) || node_id_equal(target, &ingest->self->id);
 }
 
-// A claim for any node does not settle a per-node due time, and vice versa.
+// The kinds must match because a claim for any node does not settle a per-node due time, and vice versa.
 bool retired_matches_target(const struct ingest *ingest, const struct retired_item *item,
                             const struct node_id *target)
 {
     return retired_concerns(ingest, target) && node_id_is_zero(target) != item->is_per_node;
 }
 
-// This node's own cursors are always accepted, a peer's only if it marks the end of the schedule. Individual
-// due times prove nothing about earlier ones.
+// Accepts all of this node's own cursors, but a peer's only if it marks the end of the schedule. Records of
+// individual due times are ignored, as they prove nothing about earlier ones.
 void retired_apply_cursor(struct ingest *ingest, const struct event_row *row)
 {
     const struct ledger_cursor *cursor = &row->is.cursor;

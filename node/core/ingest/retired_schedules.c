@@ -33,7 +33,7 @@
 
 #define DAY_MS (24 * 3600 * 1000LL)
 
-struct past_view { // a retired schedule, rebuilt from its old definition
+struct item_view { // a retired schedule, rebuilt from its old definition
     struct retired_item *item;
     struct job job;
     struct definition definition;
@@ -43,25 +43,25 @@ struct past_view { // a retired schedule, rebuilt from its old definition
 
 // --- choosing the responsible node ---
 
-static void view_deinit(struct past_view *view)
+static void view_deinit(struct item_view *view)
 {
     for (size_t i = 0; i < COUNT_OF(view->triggers); i++)
         due_free(view->triggers[i]);
     arena_deinit(&view->arena);
 }
 
-enum view_outcome { VIEW_GONE = 1, VIEW_NEEDS_ZONE };
+enum view_outcome { VIEW_OBSOLETE = 1, VIEW_NEEDS_ZONE };
 
 // Rebuilds the schedule. Returns 0 or a view_outcome; call view_deinit in either case. `view->job` is a
 // stand-in, valid as long as the view.
-static int view_init(struct past_view *view, struct ingest *ingest, struct retired_item *item)
+static int view_init(struct item_view *view, struct ingest *ingest, struct retired_item *item)
 {
     const struct table_record *record = table_find_record(&ingest->self->table, &item->definition);
     const char *problem;
-    *view = (struct past_view){.item = item};
+    *view = (struct item_view){.item = item};
     if (!record || record->kind != TABLE_RECORD_DEFINITION ||
         item->until_ms < clock_aging_ms(ingest->self) - RETIRED_DAYS * DAY_MS)
-        return VIEW_GONE;
+        return VIEW_OBSOLETE;
     table_record_definition(record, &view->arena, &view->definition);
     view->job = (struct job){.name = item->job,
                              .incarnation = item->incarnation,
@@ -77,14 +77,14 @@ static int view_init(struct past_view *view, struct ingest *ingest, struct retir
     for (size_t i = 0; zone && i < item->trigger_count; i++) {
         struct trigger_error error;
         if (due_open(&view->definition, i, zone, &view->triggers[i], &error) == DUE_REFUSED)
-            return VIEW_GONE; // this version cannot compile it, so it has no due times
+            return VIEW_OBSOLETE; // this build cannot compile the trigger, so it has no due times
     }
     return zone ? 0 : VIEW_NEEDS_ZONE;
 }
 
 // Ranks the nodes for the old definition, excluding peers that joined after the schedule ended and so never
 // knew it.
-static void rank_candidates(struct ingest *ingest, const struct past_view *view, struct owner_rank *ret_rank)
+static void rank_candidates(struct ingest *ingest, const struct item_view *view, struct owner_rank *ret_rank)
 {
     AUTO_FREE struct node_id *late = NULL;
     size_t count = 0, capacity = 0;
@@ -97,7 +97,7 @@ static void rank_candidates(struct ingest *ingest, const struct past_view *view,
 
 // Returns true if this node should settle the schedule now. Lower ranks step in after a delay, as the first
 // may lack the old definition. A node that has seen an open claim always proceeds.
-static bool is_responsible(struct ingest *ingest, const struct past_view *view)
+static bool is_responsible(struct ingest *ingest, const struct item_view *view)
 {
     struct owner_rank rank;
     if (view->job.spec.is_per_node)
@@ -111,7 +111,7 @@ static bool is_responsible(struct ingest *ingest, const struct past_view *view)
     return false;
 }
 
-static bool is_undecided(const struct past_view *view, size_t trigger)
+static bool is_undecided(const struct item_view *view, size_t trigger)
 {
     int64_t due_ms;
     return view->triggers[trigger] && !view->item->is_closed[trigger] &&
@@ -119,7 +119,7 @@ static bool is_undecided(const struct past_view *view, size_t trigger)
            due_ms <= view->item->until_ms;
 }
 
-static bool is_done(const struct past_view *view)
+static bool is_done(const struct item_view *view)
 {
     bool is_closed = true, is_undecided_here = false;
     for (size_t i = 0; i < view->item->trigger_count; i++) {
@@ -140,8 +140,8 @@ static void send_query(struct ingest *ingest, struct answer *answer, const struc
     struct effect_query query = {.kind = EFFECT_QUERY_DUE,
                                  .job = answer->job,
                                  .since_ms = since_ms,
-                                 .until_ms = item->until_ms + LEARN_AHEAD_MS};
-    history_deinit(&answer->gather);
+                                 .until_ms = item->until_ms + CLOCK_HORIZON_MS};
+    history_deinit(&answer->history);
     peer_query_fleet(ingest, answer, &query);
 }
 
@@ -158,7 +158,7 @@ static void start_query(struct ingest *ingest, const struct retired_item *item)
 
 static void check_item(struct ingest *ingest, struct retired_item *item)
 {
-    struct past_view view;
+    struct item_view view;
     item->check_ms = ingest->self->now_ms + RETIRED_RECHECK_MS;
     if (item->incarnation == RETIRED_UNKNOWN) {
         if (fleet_is_settled(ingest->fleet))
@@ -166,7 +166,7 @@ static void check_item(struct ingest *ingest, struct retired_item *item)
         return;
     }
     int outcome = view_init(&view, ingest, item);
-    if (outcome == VIEW_GONE || (!outcome && is_done(&view)))
+    if (outcome == VIEW_OBSOLETE || (!outcome && is_done(&view)))
         retired_remove(&ingest->retired, item);
     else if (!outcome && is_responsible(ingest, &view))
         start_query(ingest, item);
@@ -175,10 +175,10 @@ static void check_item(struct ingest *ingest, struct retired_item *item)
 
 void retired_tick(struct ingest *ingest)
 {
-    struct retired_schedules *past = &ingest->retired;
-    size_t count = past->count;
-    for (size_t i = 0, checked = 0; i < count && checked < RETIRED_CHECK_COUNT && !past->client; i++) {
-        struct retired_item *item = past->count ? &past->items[past->next++ % past->count] : NULL;
+    struct retired_schedules *retired = &ingest->retired;
+    size_t count = retired->count;
+    for (size_t i = 0, checked = 0; i < count && checked < RETIRED_CHECK_COUNT && !retired->client; i++) {
+        struct retired_item *item = retired->count ? &retired->items[retired->next++ % retired->count] : NULL;
         if (!item || ingest->self->now_ms < item->check_ms)
             continue;
         checked++;
@@ -188,7 +188,7 @@ void retired_tick(struct ingest *ingest)
 
 // --- processing query results ---
 
-static bool belongs_to(const struct retired_item *item, const struct history_due *due)
+static bool belongs_to(const struct retired_item *item, const struct history_item *due)
 {
     return due->incarnation == item->incarnation && strcmp(due->job, item->job) == 0 &&
            due->key.schedule_version == item->schedule_version && due->key.trigger < item->trigger_count &&
@@ -198,25 +198,25 @@ static bool belongs_to(const struct retired_item *item, const struct history_due
 // Returns true for a range that extends into a clock jump and will be undone entirely. This clock may be the
 // wrong one, but recording a miss twice is harmless.
 static bool may_be_undone(const struct ingest *ingest, const struct retired_item *item,
-                          const struct history_due *due)
+                          const struct history_item *due)
 {
     return due->count > 1 && due->last_due_ms - CLOCK_BACK_MS >
                                  (due->skip == LEDGER_MISSED ? item->until_ms : ingest->self->wall_ms);
 }
 
 static bool is_usable(const struct ingest *ingest, const struct retired_item *item,
-                      const struct history_due *due)
+                      const struct history_item *due)
 {
     return belongs_to(item, due) && retired_matches_target(ingest, item, &due->key.target) &&
            !may_be_undone(ingest, item, due);
 }
 
 // Advances the cursors over collected records that directly follow them. The history must be sorted.
-static void advance_cursors(struct ingest *ingest, const struct past_view *view, const struct answer *answer)
+static void advance_cursors(struct ingest *ingest, const struct item_view *view, const struct answer *answer)
 {
     struct retired_item *item = view->item;
-    for (size_t i = answer->gather.count; i-- > 0;) {
-        const struct history_due *due = &answer->gather.items[i];
+    for (size_t i = answer->history.count; i-- > 0;) {
+        const struct history_item *due = &answer->history.items[i];
         int64_t next_ms;
         if (!is_usable(ingest, item, due))
             continue;
@@ -228,11 +228,11 @@ static void advance_cursors(struct ingest *ingest, const struct past_view *view,
 }
 
 // Returns the time just before the first recorded due time after `after`, or the end of the schedule.
-static int64_t next_known_ms(const struct ingest *ingest, const struct past_view *view,
-                             const struct answer *answer, const struct attempts_key *after)
+static int64_t gap_end_ms(const struct ingest *ingest, const struct item_view *view,
+                          const struct answer *answer, const struct attempts_key *after)
 {
-    for (size_t i = answer->gather.count; i-- > 0;) {
-        const struct history_due *due = &answer->gather.items[i];
+    for (size_t i = answer->history.count; i-- > 0;) {
+        const struct history_item *due = &answer->history.items[i];
         if (is_usable(ingest, view->item, due) && due->key.trigger == after->trigger &&
             due->key.due_ms > after->due_ms)
             return MIN_OF(due->key.due_ms - 1, view->item->until_ms);
@@ -242,7 +242,7 @@ static int64_t next_known_ms(const struct ingest *ingest, const struct past_view
 
 // Returns true for a claim that was rejected on arrival (ledger_apply.h), which no owner will close.
 static bool is_unowned(const struct ingest *ingest, const struct retired_item *item,
-                       const struct history_due *due)
+                       const struct history_item *due)
 {
     const struct job *job = jobs_find(ingest->jobs, item->job);
     return belongs_to(item, due) && retired_concerns(ingest, &due->key.target) && job &&
@@ -252,14 +252,14 @@ static bool is_unowned(const struct ingest *ingest, const struct retired_item *i
 // Returns true if this item must close the claim. Deleting a job ends all claims of the incarnation,
 // including those of earlier schedules.
 static bool must_close(const struct ingest *ingest, const struct retired_item *item,
-                       const struct history_due *due)
+                       const struct history_item *due)
 {
     bool is_of_incarnation = retired_concerns(ingest, &due->key.target) &&
                              due->incarnation == item->incarnation && strcmp(due->job, item->job) == 0;
     return item->is_deleted ? is_of_incarnation : is_unowned(ingest, item, due);
 }
 
-enum fate { FATE_SETTLED, FATE_RUNNING, FATE_ABANDONED, FATE_LOST };
+enum claim_state { CLAIM_SETTLED, CLAIM_RUNNING, CLAIM_ABANDONED, CLAIM_LOST };
 
 static bool is_running(const struct ingest *ingest, const struct answer *answer,
                        const struct history_run *run)
@@ -267,7 +267,7 @@ static bool is_running(const struct ingest *ingest, const struct answer *answer,
     return answer_is_live(answer, &run->run) || runs_has(ingest->runs, &run->run);
 }
 
-static bool is_waiting(const struct ingest *ingest, const struct history_due *due)
+static bool is_waiting(const struct ingest *ingest, const struct history_item *due)
 {
     const struct job *job = jobs_find(ingest->jobs, due->job);
     return job && job->incarnation == due->incarnation && schedule_is_waiting(job, &due->key);
@@ -275,7 +275,7 @@ static bool is_waiting(const struct ingest *ingest, const struct history_due *du
 
 // Returns true if the claim is within its grace period. A claim time far in the future is ignored, or the
 // grace period would last until then.
-static bool is_fresh(const struct ingest *ingest, const struct history_due *due,
+static bool is_fresh(const struct ingest *ingest, const struct history_item *due,
                      const struct history_run *run)
 {
     int64_t now_ms = ingest->self->wall_ms, since_ms = due->key.due_ms;
@@ -285,25 +285,25 @@ static bool is_fresh(const struct ingest *ingest, const struct history_due *due,
 }
 
 // Classifies a due time that was claimed but has neither a result nor a skip record.
-static enum fate fate_of(const struct ingest *ingest, const struct answer *answer,
-                         const struct history_due *due)
+static enum claim_state classify_claim(const struct ingest *ingest, const struct answer *answer,
+                                       const struct history_item *due)
 {
-    enum fate fate = FATE_ABANDONED;
+    enum claim_state state = CLAIM_ABANDONED;
     if (history_status(due) != LEDGER_OPEN || !due->run_count)
-        return FATE_SETTLED;
+        return CLAIM_SETTLED;
     for (size_t i = 0; i < due->run_count; i++) {
         const struct history_run *run = &due->runs[i];
-        bool is_gone = fleet_is_gone(ingest->fleet, &run->executor);
+        bool is_offline = fleet_is_offline(ingest->fleet, &run->executor);
         if (is_running(ingest, answer, run) || is_waiting(ingest, due) ||
-            (!is_gone && is_fresh(ingest, due, run)))
-            return FATE_RUNNING;
-        if (is_gone && history_time_ms(due) <= ingest->self->wall_ms)
-            fate = FATE_LOST;
+            (!is_offline && is_fresh(ingest, due, run)))
+            return CLAIM_RUNNING;
+        if (is_offline && history_time_ms(due) <= ingest->self->wall_ms)
+            state = CLAIM_LOST;
     }
-    return fate;
+    return state;
 }
 
-static void write_skip(struct ingest *ingest, const struct past_view *view, const struct ledger_skip *skip)
+static void write_skip(struct ingest *ingest, const struct item_view *view, const struct ledger_skip *skip)
 {
     struct job *job = jobs_find(ingest->jobs, view->job.name), stand_in = view->job;
     ledger_writer_apply_skip(job && job->incarnation == view->job.incarnation ? job : &stand_in, skip);
@@ -312,18 +312,18 @@ static void write_skip(struct ingest *ingest, const struct past_view *view, cons
     attempts_deinit(&stand_in.attempts);
 }
 
-static void close_claim(struct ingest *ingest, const struct past_view *view, const struct history_due *due,
-                        enum fate fate)
+static void close_claim(struct ingest *ingest, const struct item_view *view, const struct history_item *due,
+                        enum claim_state state)
 {
 
     const struct history_run *run = &due->runs[due->run_count - 1];
     const struct reason reason =
-        reason_make(fate == FATE_LOST ? REASON_EXECUTOR_DIED : REASON_CLAIM_ABANDONED,
+        reason_make(state == CLAIM_LOST ? REASON_EXECUTOR_DIED : REASON_CLAIM_ABANDONED,
                     fleet_node_name(ingest->fleet, &run->executor));
     const struct ledger_skip skip = {.occurrence = attempts_occurrence(due->job, due->incarnation, &due->key),
                                      .last_due_ms = due->key.due_ms,
                                      .count = 1,
-                                     .status = fate == FATE_LOST ? LEDGER_LOST : LEDGER_MISSED,
+                                     .status = state == CLAIM_LOST ? LEDGER_LOST : LEDGER_MISSED,
                                      .reason = reason.packed,
                                      .at_ms = ingest->self->wall_ms};
     write_skip(ingest, view, &skip);
@@ -334,46 +334,47 @@ static void close_claim(struct ingest *ingest, const struct past_view *view, con
 static void close_unknown(struct ingest *ingest, const struct answer *answer)
 {
     const struct job *job = jobs_find(ingest->jobs, answer->job);
-    for (size_t i = 0; i < answer->gather.count; i++) {
-        const struct history_due *due = &answer->gather.items[i];
+    for (size_t i = 0; i < answer->history.count; i++) {
+        const struct history_item *due = &answer->history.items[i];
         if (!node_id_equal(&due->key.target, &ingest->self->id) || history_status(due) != LEDGER_OPEN ||
             !due->run_count || retired_has_definition(ingest, due->job, due->incarnation, &due->key) ||
             (job && job->incarnation == due->incarnation && attempts_find(&job->attempts, &due->key)) ||
             is_running(ingest, answer, &due->runs[due->run_count - 1]))
             continue;
-        const struct past_view view = {.job = {.name = due->job, .incarnation = due->incarnation}};
+        const struct item_view view = {.job = {.name = due->job, .incarnation = due->incarnation}};
         close_claim(ingest, &view, due,
-                    history_time_ms(due) <= ingest->self->wall_ms ? FATE_LOST : FATE_ABANDONED);
+                    history_time_ms(due) <= ingest->self->wall_ms ? CLAIM_LOST : CLAIM_ABANDONED);
     }
 }
 
 // Closes abandoned and lost claims. Returns false if a run is still in progress.
-static bool close_claims(struct ingest *ingest, const struct past_view *view, const struct answer *answer)
+static bool close_claims(struct ingest *ingest, const struct item_view *view, const struct answer *answer)
 {
-    bool is_over = true;
-    for (size_t i = 0; i < answer->gather.count; i++) {
-        const struct history_due *due = &answer->gather.items[i];
-        enum fate fate = must_close(ingest, view->item, due) ? fate_of(ingest, answer, due) : FATE_SETTLED;
-        is_over &= fate != FATE_RUNNING;
-        if (fate == FATE_ABANDONED || fate == FATE_LOST)
-            close_claim(ingest, view, due, fate);
+    bool is_finished = true;
+    for (size_t i = 0; i < answer->history.count; i++) {
+        const struct history_item *due = &answer->history.items[i];
+        enum claim_state state =
+            must_close(ingest, view->item, due) ? classify_claim(ingest, answer, due) : CLAIM_SETTLED;
+        is_finished &= state != CLAIM_RUNNING;
+        if (state == CLAIM_ABANDONED || state == CLAIM_LOST)
+            close_claim(ingest, view, due, state);
     }
-    return is_over;
+    return is_finished;
 }
 
 static bool has_open_claims(const struct ingest *ingest, const struct retired_item *item,
                             const struct answer *answer)
 {
-    for (size_t i = 0; i < answer->gather.count; i++)
-        if (must_close(ingest, item, &answer->gather.items[i]) &&
-            fate_of(ingest, answer, &answer->gather.items[i]) != FATE_SETTLED)
+    for (size_t i = 0; i < answer->history.count; i++)
+        if (must_close(ingest, item, &answer->history.items[i]) &&
+            classify_claim(ingest, answer, &answer->history.items[i]) != CLAIM_SETTLED)
             return true;
     return false;
 }
 
 // Writes one skip record for the next range of undecided due times that share a reason. Returns false if none
 // remain.
-static bool settle_range(struct ingest *ingest, const struct past_view *view, const struct answer *answer,
+static bool settle_range(struct ingest *ingest, const struct item_view *view, const struct answer *answer,
                          size_t trigger)
 {
     struct retired_item *item = view->item;
@@ -388,7 +389,7 @@ static bool settle_range(struct ingest *ingest, const struct past_view *view, co
     int64_t start_ms;
     if (!due || !due_next(due, item->decided_ms[trigger], &key.due_ms) || key.due_ms > item->until_ms)
         return false;
-    int64_t until_ms = next_known_ms(ingest, view, answer, &key);
+    int64_t until_ms = gap_end_ms(ingest, view, answer, &key);
     int64_t end_ms = blackout_end_ms(due, key.due_ms);
     if (end_ms) {
         skip.status = LEDGER_SKIPPED;
@@ -405,7 +406,7 @@ static bool settle_range(struct ingest *ingest, const struct past_view *view, co
     return true;
 }
 
-static void write_end(struct ingest *ingest, const struct past_view *view, size_t trigger)
+static void write_end(struct ingest *ingest, const struct item_view *view, size_t trigger)
 {
     const struct job *job = jobs_find(ingest->jobs, view->job.name);
     struct ledger_cursor cursor =
@@ -418,30 +419,30 @@ static void write_end(struct ingest *ingest, const struct past_view *view, size_
 static int64_t last_reported_ms(const struct retired_item *item, const struct answer *answer)
 {
     int64_t last_ms = item->since_ms;
-    for (size_t i = 0; i < answer->gather.count; i++)
-        if (belongs_to(item, &answer->gather.items[i]))
-            last_ms = MAX_OF(last_ms, answer->gather.items[i].last_due_ms);
+    for (size_t i = 0; i < answer->history.count; i++)
+        if (belongs_to(item, &answer->history.items[i]))
+            last_ms = MAX_OF(last_ms, answer->history.items[i].last_due_ms);
     return MIN_OF(last_ms, item->until_ms);
 }
 
-static void settle(struct ingest *ingest, struct past_view *view, struct answer *answer)
+static void settle(struct ingest *ingest, struct item_view *view, struct answer *answer)
 {
-    int64_t over_ms = view->item->until_ms;
+    int64_t end_ms = view->item->until_ms;
     if (view->item->is_end_unknown)
         view->item->until_ms = last_reported_ms(view->item, answer);
     for (size_t i = 0; i < view->item->trigger_count; i++)
         while (settle_range(ingest, view, answer, i))
             advance_cursors(ingest, view, answer);
-    view->item->until_ms = over_ms;
+    view->item->until_ms = end_ms;
     view->item->has_claims = !close_claims(ingest, view, answer);
     if (view->item->has_claims)
-        return; // checked again after the run has ended
+        return; // the item is checked again after the run has ended
     for (size_t i = 0; i < view->item->trigger_count; i++)
         write_end(ingest, view, i);
     retired_remove(&ingest->retired, view->item);
 }
 
-static bool needs_peers(const struct ingest *ingest, const struct past_view *view,
+static bool needs_peers(const struct ingest *ingest, const struct item_view *view,
                         const struct answer *answer)
 {
     bool needs = view->item->has_claims || has_open_claims(ingest, view->item, answer);
@@ -450,24 +451,24 @@ static bool needs_peers(const struct ingest *ingest, const struct past_view *vie
     return needs && answer->local && (!view->job.spec.is_per_node || view->item->is_end_unknown);
 }
 
-void retired_answered(struct ingest *ingest, struct answer *answer)
+void retired_on_reply(struct ingest *ingest, struct answer *answer)
 {
-    const struct retired_item *asked = &ingest->retired.queried;
+    const struct retired_item *queried = &ingest->retired.queried;
     struct retired_item *item =
-        retired_find(&ingest->retired, asked->job, asked->incarnation, asked->schedule_version);
-    CLEANUP(view_deinit) struct past_view view = {0};
-    bool asks_peers = false;
+        retired_find(&ingest->retired, queried->job, queried->incarnation, queried->schedule_version);
+    CLEANUP(view_deinit) struct item_view view = {0};
+    bool use_peers = false;
     if (item && item->incarnation == RETIRED_UNKNOWN) {
         close_unknown(ingest, answer);
         retired_remove(&ingest->retired, item);
     } else if (item && view_init(&view, ingest, item) == 0) {
-        history_sort(&answer->gather);
+        history_sort(&answer->history);
         advance_cursors(ingest, &view, answer);
-        asks_peers = needs_peers(ingest, &view, answer);
-        if (!asks_peers && is_responsible(ingest, &view))
+        use_peers = needs_peers(ingest, &view, answer);
+        if (!use_peers && is_responsible(ingest, &view))
             settle(ingest, &view, answer);
     }
-    if (asks_peers) {
+    if (use_peers) {
         answer->local = false;
         send_query(ingest, answer, item);
         return;

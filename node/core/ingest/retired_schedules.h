@@ -62,7 +62,7 @@ struct retired_schedules {
     uint64_t client;             // pseudo client id of the query in progress, or 0 if none
 };
 
-void retired_deinit(struct retired_schedules *past);
+void retired_deinit(struct retired_schedules *retired);
 
 // Records the schedules that a changed table row has retired. Call while `job` (may be NULL) still has its
 // old schedule.
@@ -71,12 +71,12 @@ void retired_update(struct ingest *ingest, struct table_job *row, const struct j
 void retired_apply_cursor(struct ingest *ingest, const struct event_row *row);
 void retired_tick(struct ingest *ingest); // called once per second
 // Continues after all queried nodes have replied.
-void retired_answered(struct ingest *ingest, struct answer *answer);
+void retired_on_reply(struct ingest *ingest, struct answer *answer);
 
 // --- shared between retired_schedules.c and retired_notes.c ---
-struct retired_item *retired_find(struct retired_schedules *past, const char *job, uint64_t incarnation,
+struct retired_item *retired_find(struct retired_schedules *retired, const char *job, uint64_t incarnation,
                                   uint64_t version);
-void retired_remove(struct retired_schedules *past, struct retired_item *item);
+void retired_remove(struct retired_schedules *retired, struct retired_item *item);
 // Returns true if the table has the definition that produced this occurrence.
 bool retired_has_definition(const struct ingest *ingest, const char *job, uint64_t incarnation,
                             const struct attempts_key *key);

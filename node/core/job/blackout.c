@@ -26,7 +26,7 @@ struct reason blackout_explain(const struct job *job, int64_t at_ms)
             end_ms = blackout_end_ms(due, at_ms);
     if (!end_ms)
         return (struct reason){0};
-    bool is_longer = due_is_blacked_out(due, end_ms, &later_ms); // more than JOINED_MAX are adjacent
+    bool is_longer = due_is_blacked_out(due, end_ms, &later_ms); // true if the lookup stopped at JOINED_MAX
     return reason_make(is_longer ? REASON_BLACKOUT_UNTIL_AT_LEAST : REASON_BLACKOUT_UNTIL, end_ms);
 }
 
@@ -52,11 +52,11 @@ void blackout_free(struct blackout *blackout)
 
 const char *blackout_reason(const struct job *job, uint16_t trigger, int64_t at_ms)
 {
-    const struct blackout *barred = trigger < job->trigger_count ? job->triggers[trigger].blackout : NULL;
-    return barred ? due_limit(barred->limits, at_ms) : NULL;
+    const struct blackout *blackout = trigger < job->trigger_count ? job->triggers[trigger].blackout : NULL;
+    return blackout ? due_limit(blackout->limits, at_ms) : NULL;
 }
 
-int64_t blackout_slot_end_ms(const struct trigger_state *slot, int64_t at_ms)
+int64_t blackout_event_end_ms(const struct trigger_state *state, int64_t at_ms)
 {
-    return slot->blackout ? blackout_end_ms(slot->blackout->limits, at_ms) : 0;
+    return state->blackout ? blackout_end_ms(state->blackout->limits, at_ms) : 0;
 }

@@ -21,7 +21,7 @@ struct blackout {       // blackout state of one non-calendar trigger
     // The current range of events skipped for the same reason, maintained by scheduler/blackout_skip.c.
     const char *reason;
     int64_t first_ms, last_ms, write_ms;
-    uint64_t count, written; // events in the range; how many of them are in the ledger
+    uint64_t count, written; // number of events in the range, and of those already in the ledger
 };
 
 // Compiles the job's blackouts and bounds. Returns 0, DUE_REFUSED with `ret_error` set, or DUE_NO_CALENDAR if
@@ -35,8 +35,8 @@ const char *blackout_reason(const struct job *job, uint16_t trigger, int64_t at_
 // Returns the end of the blackout that covers `at_ms`, including adjacent blackouts, or 0 if there is none.
 int64_t blackout_end_ms(const struct due *due, int64_t at_ms);
 // Like blackout_end_ms(), for a non-calendar trigger.
-int64_t blackout_slot_end_ms(const struct trigger_state *slot, int64_t at_ms);
-// Returns when the blackout that covers `at_ms` ends; the empty reason if there is none.
+int64_t blackout_event_end_ms(const struct trigger_state *state, int64_t at_ms);
+// Returns a reason that says when the blackout at `at_ms` ends, or an empty reason if there is no blackout.
 struct reason blackout_explain(const struct job *job, int64_t at_ms);
 
 #endif

@@ -9,7 +9,7 @@
 #include <stdint.h>
 
 struct cursor {
-    int64_t decided_ms;    // the position, inclusive
+    int64_t decided_ms;    // occurrences up to and including this time are decided
     int64_t written_ms;    // the position last written to disk
     int64_t loaded_ms;     // the position read from disk at startup, or 0 if none
     int64_t first_skip_ms; // start of the earliest skip record read at startup, or 0 if none
@@ -23,8 +23,8 @@ void cursor_merge(struct cursor *cursor, int64_t to_ms);
 // skip record with a longer one that has the same start.
 void cursor_reset(struct cursor *cursor, int64_t to_ms);
 
-void cursor_mark_written(struct cursor *cursor); // the current position is on its way to disk
-void cursor_mark_loaded(struct cursor *cursor);  // the current position is what the disk held at startup
-void cursor_note_loaded_skip(struct cursor *cursor, int64_t start_ms); // a skip record was read at startup
+void cursor_mark_written(struct cursor *cursor); // call after queueing a write of the current position
+void cursor_mark_loaded(struct cursor *cursor);  // call after the position was restored from disk
+void cursor_note_loaded_skip(struct cursor *cursor, int64_t start_ms); // call for each skip record loaded
 
 #endif

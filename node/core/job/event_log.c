@@ -11,23 +11,23 @@
 #include <stdio.h>
 #include <string.h>
 
-static struct effect_write line_of(struct self *self, const char *text)
+static struct effect_write make_write(struct self *self, const char *text)
 {
     struct effect_write write = {.kind = EFFECT_WRITE_EVENT_LOG, .class = EFFECT_WRITE_MAY};
-    write.story.stamp = stamp_next(&self->stamps, self->wall_ms);
-    write.story.node = self->id;
-    write.story.what = text;
+    write.log_entry.stamp = stamp_next(&self->stamps, self->wall_ms);
+    write.log_entry.node = self->id;
+    write.log_entry.what = text;
     return write;
 }
 
 void event_log_write(struct self *self, const struct job *job, const struct attempts_key *key,
                      const char *entry)
 {
-    struct effect_write write = line_of(self, entry);
+    struct effect_write write = make_write(self, entry);
     if (job)
-        snprintf(write.story.job, sizeof write.story.job, "%s", job->name);
+        snprintf(write.log_entry.job, sizeof write.log_entry.job, "%s", job->name);
     if (job && key)
-        write.story.occurrence = jobs_occurrence_id(job, key).hash;
+        write.log_entry.occurrence = jobs_occurrence_id(job, key).hash;
     outbox_write(&self->outbox, &write);
 }
 
@@ -37,8 +37,8 @@ void event_log_add_member(struct self *self, enum reason_code code, const struct
                           const char *name)
 {
     const struct reason entry = reason_make(code, name);
-    struct effect_write write = line_of(self, entry.packed);
-    memcpy(write.story.occurrence.b, node->b, sizeof node->b);
+    struct effect_write write = make_write(self, entry.packed);
+    memcpy(write.log_entry.occurrence.b, node->b, sizeof node->b);
     outbox_write(&self->outbox, &write);
 }
 
@@ -52,10 +52,10 @@ enum control_event_log_kind event_log_kind(const char *entry)
     return (enum control_event_log_kind)KINDS[reason_code(entry)];
 }
 
-struct node_id event_log_about(const struct event_log_entry *story)
+struct node_id event_log_about(const struct event_log_entry *entry)
 {
     struct node_id node = {{0}};
-    if (!story->job[0])
-        memcpy(node.b, story->occurrence.b, sizeof node.b);
+    if (!entry->job[0])
+        memcpy(node.b, entry->occurrence.b, sizeof node.b);
     return node;
 }

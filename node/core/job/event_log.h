@@ -27,6 +27,6 @@ void event_log_add_member(struct self *self, enum reason_code code, const struct
 // Returns the category under which the timeline shows an entry.
 enum control_event_log_kind event_log_kind(const char *entry);
 // Returns the other node of an entry from event_log_add_member, and zero for any other entry.
-struct node_id event_log_about(const struct event_log_entry *story);
+struct node_id event_log_about(const struct event_log_entry *entry);
 
 #endif

@@ -6,32 +6,32 @@
 #include "proto/record/definition.h"
 #include "proto/record/ledger.h"
 
-bool fixed_delay_is(const struct trigger_state *slot)
+bool fixed_delay_is(const struct trigger_state *state)
 {
-    return slot->end_period_ms > 0;
+    return state->end_period_ms > 0;
 }
 
-static bool is_unfinished(const struct definition *definition, const struct attempts_due *due)
+static bool is_unfinished(const struct definition *definition, const struct attempts_row *due)
 {
     struct retry retry;
     return (due->status == LEDGER_OPEN && due->skip == LEDGER_OPEN) || retry_find(definition, due, &retry);
 }
 
-bool fixed_delay_due_ms(const struct jobs *jobs, const struct job *job, const struct trigger_state *slot,
+bool fixed_delay_due_ms(const struct jobs *jobs, const struct job *job, const struct trigger_state *state,
                         int64_t *ret_due_ms)
 {
-    assert(fixed_delay_is(slot));
+    assert(fixed_delay_is(state));
     const struct definition *definition = jobs_definition(jobs, job);
-    int64_t end_ms = slot->cursor.decided_ms;
+    int64_t end_ms = state->cursor.decided_ms;
     for (size_t i = 0; i < job->attempts.count; i++) {
-        const struct attempts_due *due = &job->attempts.items[i];
+        const struct attempts_row *due = &job->attempts.items[i];
         if (jobs_is_task(job, &due->key.target))
             continue;
         if (is_unfinished(definition, due))
             return false;
         end_ms = MAX_OF(end_ms, due->settled_ms);
     }
-    int64_t due_ms = MAX_OF(end_ms + slot->end_period_ms, definition->not_before_ms);
+    int64_t due_ms = MAX_OF(end_ms + state->end_period_ms, definition->not_before_ms);
     if (definition->not_after_ms && due_ms > definition->not_after_ms)
         return false;
     *ret_due_ms = due_ms;

@@ -25,12 +25,12 @@
 #include <stdlib.h>
 #include <string.h>
 
-void jobs_clear_trigger(struct trigger_state *slot)
+void jobs_clear_trigger(struct trigger_state *state)
 {
-    due_free(slot->compiled);
-    blackout_free(slot->blackout);
-    slot->compiled = NULL;
-    slot->blackout = NULL;
+    due_free(state->compiled);
+    blackout_free(state->blackout);
+    state->compiled = NULL;
+    state->blackout = NULL;
 }
 
 void jobs_free_triggers(struct job *job)
@@ -97,10 +97,8 @@ static uint32_t alloc_index(struct jobs *jobs, struct job *job)
 {
     while (jobs->free_index < jobs->index_count && jobs->by_index[jobs->free_index])
         jobs->free_index++;
-    if (jobs->free_index == jobs->index_count) {
-        GROW(jobs->by_index, jobs->index_count + 1, jobs->index_capacity);
-        jobs->index_count++;
-    }
+    if (jobs->free_index == jobs->index_count)
+        *APPEND(jobs->by_index, jobs->index_count, jobs->index_capacity) = NULL;
     jobs->by_index[jobs->free_index] = job;
     return (uint32_t)jobs->free_index++;
 }
@@ -142,7 +140,7 @@ struct node_id jobs_target(const struct jobs *jobs, const struct job *job)
 bool jobs_is_task(const struct job *job, const struct node_id *target)
 {
     return !node_id_is_zero(target) &&
-           ((job && job->spec.fanout_kind == SPREAD_ROLLING) || spread_place_of(target).number);
+           ((job && job->spec.fanout_kind == SPREAD_ROLLING) || spread_task_of(target).number);
 }
 
 bool jobs_is_fanout(const struct job *job, const struct node_id *target)
@@ -184,12 +182,12 @@ void jobs_clear_problem(struct job *job)
     job->problem = NULL;
 }
 
-bool jobs_set_warning(struct trigger_state *slot, const char *text)
+bool jobs_set_warning(struct trigger_state *state, const char *text)
 {
-    if (strcmp(slot->warning ? slot->warning : "", text) == 0)
+    if (strcmp(state->warning ? state->warning : "", text) == 0)
         return false;
-    free(slot->warning);
-    slot->warning = text[0] ? base_copy_text(text) : NULL;
+    free(state->warning);
+    state->warning = text[0] ? base_copy_text(text) : NULL;
     return true;
 }
 
@@ -205,7 +203,7 @@ const char *jobs_warning(const struct job *job)
 
 const char *jobs_zone_problem(const struct jobs *jobs, const struct job *job)
 {
-    if (!job->spec.zone_tag || member_knows_zone(&jobs->self->zones.known, job->spec.zone_tag))
+    if (!job->spec.zone_tag || member_knows_zone(&jobs->self->zones.announced, job->spec.zone_tag))
         return NULL;
     return zones_problem(&jobs->self->zones, jobs_definition(jobs, job)->zone);
 }
@@ -231,15 +229,15 @@ int64_t jobs_resumed_ms(const struct job *job)
     return stamp_wall_ms(stamp);
 }
 
-bool jobs_is_failure(const struct jobs_last *last)
+bool jobs_is_failure(const struct job_last *last)
 {
     return last->due_ms && ledger_status_is(last->status, LEDGER_IS_PROBLEM);
 }
 
-void jobs_update_last(struct jobs_last *last, enum ledger_status status, int64_t due_ms)
+void jobs_update_last(struct job_last *last, enum ledger_status status, int64_t due_ms)
 {
     if (due_ms >= last->due_ms)
-        *last = (struct jobs_last){due_ms, status};
+        *last = (struct job_last){due_ms, status};
 }
 
 void jobs_set_problem(struct job *job, const char *reason)
@@ -284,7 +282,7 @@ void jobs_clear_pending(struct jobs *jobs, struct job *job)
 {
     for (size_t i = 0; i < job->pending.count; i++) {
         const struct jobs_pending *pending = &job->pending.items[i];
-        struct attempts_due *due = attempts_find(&job->attempts, &pending->key);
+        struct attempts_row *due = attempts_find(&job->attempts, &pending->key);
         if (due && pending->is_held)
             due->queued_ms = pending->ready_ms;
         else if (due && pending->entry && jobs_pending_cause(jobs, pending) == FRAME_QUEUED)
@@ -298,11 +296,10 @@ void jobs_clear_pending(struct jobs *jobs, struct job *job)
 void jobs_add_pending(struct job *job, const struct jobs_pending *pending)
 {
     assert(pending->attempt > 0 && !pending->entry);
-    GROW(job->pending.items, job->pending.count + 1, job->pending.capacity);
-    size_t at = job->pending.count++;
-    for (; at > 0 && job->pending.items[at - 1].start_ms > pending->start_ms; at--)
-        job->pending.items[at] = job->pending.items[at - 1];
-    job->pending.items[at] = *pending;
+    size_t at = job->pending.count;
+    while (at > 0 && job->pending.items[at - 1].start_ms > pending->start_ms)
+        at--;
+    *SORTED_INSERT(job->pending.items, job->pending.count, job->pending.capacity, at) = *pending;
 }
 
 struct jobs_pending jobs_remove_pending(struct jobs *jobs, struct job *job, size_t index)
@@ -365,7 +362,7 @@ jobs_find_shortage(const struct fleet *fleet, const struct definition *definitio
 struct jobs_reach jobs_reach_of(const struct jobs *jobs, const struct job *job)
 {
     struct jobs_reach reach = {.is_nowhere = !job->former && !(job->row && job->row->active),
-                               .out = fleet_is_out(jobs->fleet) ? &jobs->self->id : NULL,
+                               .excluded = fleet_is_out(jobs->fleet) ? &jobs->self->id : NULL,
                                .fleet = jobs->fleet};
     if (reach.is_nowhere)
         return reach;
@@ -379,7 +376,8 @@ struct jobs_reach jobs_reach_of(const struct jobs *jobs, const struct job *job)
 bool jobs_reaches(const struct jobs_reach *reach, const struct directory_node *node)
 {
     const struct definition *definition = reach->definition;
-    if (node->is_revoked || reach->is_nowhere || (reach->out && node_id_equal(reach->out, &node->id)) ||
+    if (node->is_revoked || reach->is_nowhere ||
+        (reach->excluded && node_id_equal(reach->excluded, &node->id)) ||
         (!reach->is_beyond_scope && !permission_reaches(&reach->scope, &node->labels)))
         return false;
     if (!definition)

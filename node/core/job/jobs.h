@@ -59,7 +59,7 @@ struct jobs_pending {
     struct queue_entry *entry; // entry in jobs.queue, or NULL if the attempt is not queued yet
 };
 
-struct jobs_suspension {       // state of a suspended job (scheduler/suspension.h)
+struct job_suspension {        // state of a suspended job (scheduler/suspension.h)
     enum ledger_status status; // status recorded for due times during the suspension
     char reason[256];
     int64_t from_ms;  // wall time at which an operator stopped the job, or 0 for other suspensions
@@ -69,7 +69,7 @@ struct jobs_suspension {       // state of a suspended job (scheduler/suspension
     uint64_t counted[LIMIT_TRIGGER_COUNT_MAX]; // per trigger: skipped due times already counted in metrics
 };
 
-enum { JOBS_ASKED_MAX = 16 };
+enum { JOBS_QUERIED_MAX = 16 };
 
 struct job_takeover_peer { // a node that is queried during a takeover
     struct node_id id;
@@ -77,7 +77,7 @@ struct job_takeover_peer { // a node that is queried during a takeover
     bool answered;
     uint8_t tries;    // requests that got no answer
     uint64_t step;    // intermediate epoch in the last request, or 0 for the takeover's own epoch
-    bool is_executor; // asked only because it executes a run; does not count towards JOBS_ASKED_MAX
+    bool is_executor; // queried only because it executes a run; does not count towards JOBS_QUERIED_MAX
 };
 
 enum { JOBS_EARLY_MAX = 8 };
@@ -93,7 +93,7 @@ enum {
     JOBS_QUEUED_MS = 1000, // shorter waits in the queue are not reported
 };
 
-struct jobs_last {  // a job's most recent outcome
+struct job_last {   // a job's most recent outcome
     int64_t due_ms; // due time of the outcome, or 0 if unknown
     enum ledger_status status;
 };
@@ -104,8 +104,8 @@ struct job_spec {
     struct hash definition_id;
     struct node_id signer;
     uint64_t schedule_version;
-    uint64_t since;              // stamp: only occurrences after it run; see jobs_on_time_jump()
-    uint64_t signed_since;       // stamp: `since` as signed; differs if the signer's clock was far ahead
+    uint64_t since; // stamp of the schedule's start; earlier due times never run (see jobs_on_time_jump())
+    uint64_t signed_since;       // `since` as it was signed; differs if the signer's clock was far ahead
     uint64_t max_clock_error_ms; // maximum tolerated clock error, or 0 for no limit
     uint64_t zone_requested_ms;  // monotonic time since which the job waits for its time zone, or 0
     uint32_t zone_tag;           // tag of the time zone that an owner must know (proto/record/member.h), or 0
@@ -133,8 +133,9 @@ struct job_pending_list {
 struct job_ranking {
     uint64_t recheck_ms; // monotonic time at which to check if a new owner has given the job up, or 0
     bool is_queued;      // waiting in jobs.owners to be ranked again
-    bool records_skips;  // writes skip records even if not the owner: first replica of a job that no node
-                         // may own, or a matching node of a per-node job
+    // This node writes the job's skip records even if it is not the owner: it is the first replica of a job
+    // that no node may own, or it matches a per-node job
+    bool records_skips;
 };
 
 // Progress of this node's takeover of the job. Written by the files behind ownership/takeover.h.
@@ -158,13 +159,13 @@ struct job_events {
 
 // Summary of the results and skip records that this node has seen. Written by replication/ledger_writer.c.
 struct job_outcomes {
-    struct jobs_last last;
+    struct job_last last;
     struct estimate estimate; // estimated duration of a run
 };
 
 // The job's status as other nodes reported it in reply to the latest status query. Written by api/api.c.
 struct job_reported {
-    struct jobs_last last;
+    struct job_last last;
     char *warning;        // owned; the reported warning, or NULL
     uint64_t received_ms; // monotonic time of the reply
 };
@@ -176,34 +177,34 @@ struct job_health {
     uint8_t wait_s;           // seconds to delay the report, because more records may arrive
     bool is_channel;          // the job is an alert channel (alerts/alert_trigger.h)
     bool is_unreported;       // changed since it was last reported to the alert channels
-    bool is_queried, is_read; // the disk query for recent runs was sent; has completed
-    // The disk query for the latest results (for metrics) was sent; has completed
-    bool is_recalling, is_recalled;
+    bool is_queried, is_read; // whether the disk query for recent runs was sent, and has completed
+    // Whether the disk query for the latest results, which the metrics need, was sent, and has completed.
+    bool metrics_queried, metrics_read;
 };
 
 struct job {
     const char *name;      // "namespace/name"; stored directly after this struct
-    uint64_t incarnation;  // incarnation: distinguishes jobs created under the same name
+    uint64_t incarnation;  // distinguishes jobs that were created under the same name
     struct table_job *row; // borrowed from the job table; NULL while the job is deleted
-    const struct definition
-        *former;            // borrowed; set only in a stand-in for a retired schedule (retired_schedules.h)
+    // Borrowed. Set only in a temporary job that represents a retired schedule (ingest/retired_schedules.h).
+    const struct definition *former;
     uint32_t index;         // position in jobs.by_index and id in the timer heap
     uint32_t run_count;     // runs of this incarnation on this node (run/local_runs.h)
     bool has_open_fanout;   // a fan-out run may be in progress (scheduler/fanout.h)
     bool is_sent_to_runner; // the runner has been sent a definition of this job (scheduler/launch.h)
     char *problem;          // owned; why the job cannot be scheduled on this node, or NULL
 
-    struct jobs_suspension *suspension; // owned; suspension state, or NULL if the job is not suspended
-    struct breaker *breaker;            // owned; circuit breaker state, or NULL if the job has none
+    struct job_suspension *suspension; // owned; suspension state, or NULL if the job is not suspended
+    struct breaker *breaker;           // owned; circuit breaker state, or NULL if the job has none
 
     struct job_spec spec;
     struct trigger_state *triggers; // owned, in the order of the definition
     size_t trigger_count;
     struct job_events events;
     struct job_pending_list pending;
-    struct attempt_table attempts; // attempt table: recent occurrences and their attempts
+    struct attempt_table attempts; // recent occurrences and their attempts
 
-    struct owner_state ownership; // ownership state
+    struct owner_state ownership;
     struct job_ranking ranking;
     struct job_takeover takeover;
 
@@ -219,9 +220,9 @@ struct jobs {
     size_t count, capacity;
     struct job **by_index; // borrowed; NULL where an index is free
     size_t index_count, index_capacity;
-    size_t free_index;  // lowest index that may be free
-    struct heap due;    // timer heap: wall time of each job's next schedule_wake()
-    size_t known_count; // approximate total size of all jobs' attempt tables
+    size_t free_index;   // lowest index that may be free
+    struct heap due;     // timer heap: wall time of each job's next schedule_wake()
+    size_t attempt_rows; // approximate total size of all jobs' attempt tables
     struct owners owners;
     struct queue queue; // run queue; an entry belongs to its job while waiting, then to its struct run
 };
@@ -236,7 +237,7 @@ struct jobs_retention { // a job's retention policy: keep the newest keep_runs d
 // the authority log, so it is valid only until they change.
 struct jobs_reach {
     bool is_nowhere;
-    const struct node_id *out;           // this node's id if it is out of the fleet, otherwise NULL
+    const struct node_id *excluded;      // this node's id if it is out of the fleet, otherwise NULL
     bool is_beyond_scope;                // the signer is revoked, so its scope is ignored
     struct permission_reach scope;       // the nodes on which the signer may run jobs
     const struct definition *definition; // NULL unless the job has a node selector or resource demand
@@ -274,7 +275,7 @@ const struct resources_item *jobs_find_shortage(const struct fleet *fleet,
                                                 const struct definition *definition,
                                                 const struct node_id *node);
 // Returns true if the node matches the job's selector, its signer's scope and its resource demand.
-bool jobs_runs_on(const struct jobs *jobs, const struct job *job, const struct node_id *node);
+bool jobs_runs_on(const struct jobs *jobs, const struct job *job, const struct node_id *id);
 struct jobs_reach jobs_reach_of(const struct jobs *jobs, const struct job *job);
 bool jobs_reaches(const struct jobs_reach *reach, const struct directory_node *node);
 bool jobs_prefers(const struct jobs_reach *reach, const struct directory_node *node);
@@ -287,7 +288,7 @@ uint32_t jobs_zone_tag(const struct definition *definition);
 void jobs_set_problem(struct job *job, const char *reason);
 void jobs_clear_problem(struct job *job);
 // Sets the trigger's warning, or clears it if `text` is empty. Returns true if the warning changed.
-bool jobs_set_warning(struct trigger_state *slot, const char *text);
+bool jobs_set_warning(struct trigger_state *state, const char *text);
 const char *jobs_warning(const struct job *job); // circuit breaker or trigger warning; NULL if none or paused
 // Returns why this node cannot use the job's time zone, or NULL if it can. The text is the same for all jobs
 // in that zone.
@@ -298,9 +299,9 @@ const char *jobs_diagnostic(const struct jobs *jobs, const struct job *job);
 // Returns the wall time at which an operator last resumed the job, or 0 if never.
 int64_t jobs_resumed_ms(const struct job *job);
 // Replaces `last` with the given outcome if that is more recent.
-void jobs_update_last(struct jobs_last *last, enum ledger_status status, int64_t due_ms);
+void jobs_update_last(struct job_last *last, enum ledger_status status, int64_t due_ms);
 // Returns true if the outcome is a failure that needs attention. Runs stopped by an operator do not count.
-bool jobs_is_failure(const struct jobs_last *last);
+bool jobs_is_failure(const struct job_last *last);
 
 void jobs_add_pending(struct job *job, const struct jobs_pending *pending); // keeps the list sorted
 // Removes a pending attempt, from the run queue as well, and returns it.
@@ -314,9 +315,9 @@ uint8_t jobs_pending_cause(const struct jobs *jobs, const struct jobs_pending *p
 void jobs_leave_queue(struct jobs *jobs, struct job *job, struct jobs_pending *pending);
 void jobs_leave_queue_all(struct jobs *jobs, struct job *job);
 void jobs_clear_pending(struct jobs *jobs,
-                        struct job *job); // frees all; see attempts_due.queued_ms
+                        struct job *job); // drops all; queue times go to attempts_row.queued_ms
 // Frees the trigger's compiled calendar and blackouts. The cursor is kept.
-void jobs_clear_trigger(struct trigger_state *slot);
+void jobs_clear_trigger(struct trigger_state *state);
 void jobs_free_triggers(struct job *job);
 
 #endif

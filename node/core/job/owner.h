@@ -21,7 +21,7 @@ enum {
     OWNER_STEP_SCORES = 4096,  // (job, node) scores computed per step; a few ms on a small machine
     OWNER_JOB_SCORES = 4,      // fixed cost of ranking one job, in scores
     OWNER_SCORES_PER_MS = 250, // ranking budget; about a tenth of a machine's speed
-    OWNER_HASH_SCORES = 100,   // cost per node of the view fingerprint, in scores
+    OWNER_HASH_SCORES = 100,   // cost per node of hashing the membership view, in scores
     OWNER_DELAY_MS_MAX = 1000,
     OWNER_RECHECK_MS = 3000, // delay, plus up to 1 s of jitter, before re-ranking a job that was taken over
 };

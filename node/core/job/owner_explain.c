@@ -20,22 +20,22 @@ enum {
     EXPLAIN_GUESS_MAX = 64, // limit on "did you mean" comparisons, which are made for every job
 };
 
-struct explaining {
+struct explainer {
     const struct jobs *jobs;
     const struct job *job;
     const struct definition *definition;
-    struct reason sources;
-    size_t shown, omitted;
+    struct reason reasons;
+    size_t listed, omitted;
 };
 
-static void add(struct explaining *explaining, struct reason cause)
+static void add(struct explainer *state, struct reason cause)
 {
-    if (explaining->shown == EXPLAIN_NODE_MAX) {
-        explaining->omitted++;
+    if (state->listed == EXPLAIN_NODE_MAX) {
+        state->omitted++;
         return;
     }
-    reason_append(&explaining->sources, cause.packed);
-    explaining->shown++;
+    reason_append(&state->reasons, cause.packed);
+    state->listed++;
 }
 
 static const struct label *find_missing(const struct directory_node *node, const struct labels *wanted)
@@ -48,9 +48,9 @@ static const struct label *find_missing(const struct directory_node *node, const
     return NULL;
 }
 
-static bool is_named(const struct explaining *explaining, const struct directory_node *node)
+static bool is_named(const struct explainer *state, const struct directory_node *node)
 {
-    const char *name = explaining->definition->node;
+    const char *name = state->definition->node;
     return !name[0] || strcmp(name, node->name) == 0;
 }
 
@@ -82,12 +82,11 @@ static bool is_zone_unknown(const struct jobs *jobs, const struct job *job)
     return unknown_count > 0;
 }
 
-static struct reason explain_node(const struct explaining *explaining, const struct directory_node *node)
+static struct reason explain_node(const struct explainer *state, const struct directory_node *node)
 {
-    const struct jobs *jobs = explaining->jobs;
-    const struct label *missing = find_missing(node, &explaining->definition->where);
-    const struct resources_item *shortage =
-        jobs_find_shortage(jobs->fleet, explaining->definition, &node->id);
+    const struct jobs *jobs = state->jobs;
+    const struct label *missing = find_missing(node, &state->definition->where);
+    const struct resources_item *shortage = jobs_find_shortage(jobs->fleet, state->definition, &node->id);
     bool is_self = node_id_equal(&node->id, &jobs->self->id);
     if (missing)
         return reason_make(REASON_NODE_LACKS_LABEL, node->name, missing->key, missing->value);
@@ -96,11 +95,11 @@ static struct reason explain_node(const struct explaining *explaining, const str
         resources_print(shortage, true, amount);
         return reason_make(REASON_NODE_LACKS_RESOURCE, node->name, shortage->name, amount);
     }
-    if (!definition_allows_name(explaining->definition, node->name))
+    if (!definition_allows_name(state->definition, node->name))
         return reason_make(REASON_NODE_RULED_OUT, node->name);
-    if (!jobs_runs_on(jobs, explaining->job, &node->id))
+    if (!jobs_runs_on(jobs, state->job, &node->id))
         return reason_make(REASON_NODE_OUT_OF_SCOPE, node->name);
-    if (!is_self && fleet_is_gone(jobs->fleet, &node->id))
+    if (!is_self && fleet_is_offline(jobs->fleet, &node->id))
         return reason_make(REASON_NODE_OFFLINE, node->name);
     if (is_self && jobs->self->drained)
         return reason_make(REASON_NODE_DRAINED, node->name);
@@ -108,10 +107,10 @@ static struct reason explain_node(const struct explaining *explaining, const str
         return reason_make(REASON_NODE_DISK_FULL, node->name);
     if (!fleet_is_counted(jobs->fleet, &node->id))
         return reason_make(REASON_NODE_NOT_SEEN, node->name);
-    if (!owner_knows_zone(jobs, explaining->job, &node->id))
+    if (!owner_knows_zone(jobs, state->job, &node->id))
         return reason_make(REASON_NODE_LACKS_ZONE, node->name);
     if (fleet_may_own(jobs->fleet, &node->id))
-        return owner_explain_clock(jobs, explaining->job, &node->id, node->name);
+        return owner_explain_clock(jobs, state->job, &node->id, node->name);
     return reason_make(REASON_NODE_UNAVAILABLE, node->name);
 }
 
@@ -120,33 +119,33 @@ static bool is_member(const struct jobs *jobs, const struct directory_node *node
     return !node->is_revoked && fleet_state_of(jobs->fleet, &node->id) != FLEET_LEFT;
 }
 
-static void add_guess(struct explaining *explaining, const struct typo *typo)
+static void add_guess(struct explainer *state, const struct typo *typo)
 {
     if (typo->meant[0])
-        reason_append(&explaining->sources, reason_make(REASON_DID_YOU_MEAN, typo->meant).packed);
+        reason_append(&state->reasons, reason_make(REASON_DID_YOU_MEAN, typo->meant).packed);
 }
 
 // Explains an unknown node name. Suggests a similar name only if no node has ever had this one.
-static void explain_name(struct explaining *explaining)
+static void explain_name(struct explainer *state)
 {
-    const struct jobs *jobs = explaining->jobs;
-    struct typo typo = {.typed = explaining->definition->node};
+    const struct jobs *jobs = state->jobs;
+    struct typo typo = {.typed = state->definition->node};
     size_t count = 0;
-    add(explaining, reason_make(REASON_NODE_UNKNOWN, typo.typed));
+    add(state, reason_make(REASON_NODE_UNKNOWN, typo.typed));
     for (const struct directory_node *node = NULL; (node = directory_next(&jobs->self->directory, node));) {
-        if (is_named(explaining, node))
+        if (is_named(state, node))
             return;
         if (is_member(jobs, node) && count++ < EXPLAIN_GUESS_MAX)
             typo_offer(&typo, node->name);
     }
-    add_guess(explaining, &typo);
+    add_guess(state, &typo);
 }
 
 // Explains a label that no node has, with a suggestion. Returns false if some node does have it.
-static bool explain_label(struct explaining *explaining, const struct label *wanted)
+static bool explain_label(struct explainer *state, const struct label *wanted)
 {
-    const struct jobs *jobs = explaining->jobs;
-    char typed[sizeof *wanted], had[sizeof *wanted];
+    const struct jobs *jobs = state->jobs;
+    char typed[sizeof *wanted], label[sizeof *wanted];
     struct typo typo = {.typed = typed};
     size_t count = 0;
     snprintf(typed, sizeof typed, "%s=%s", wanted->key, wanted->value);
@@ -156,12 +155,12 @@ static bool explain_label(struct explaining *explaining, const struct label *wan
         if (!find_missing(node, &(struct labels){wanted, 1}))
             return false;
         for (size_t i = 0; i < node->labels.count && count++ < EXPLAIN_GUESS_MAX; i++) {
-            snprintf(had, sizeof had, "%s=%s", node->labels.items[i].key, node->labels.items[i].value);
-            typo_offer(&typo, had);
+            snprintf(label, sizeof label, "%s=%s", node->labels.items[i].key, node->labels.items[i].value);
+            typo_offer(&typo, label);
         }
     }
-    add(explaining, reason_make(REASON_NO_NODE_HAS_LABEL, typed));
-    add_guess(explaining, &typo);
+    add(state, reason_make(REASON_NO_NODE_HAS_LABEL, typed));
+    add_guess(state, &typo);
     return true;
 }
 
@@ -169,25 +168,25 @@ static bool explain_label(struct explaining *explaining, const struct label *wan
 struct reason owner_explain(const struct jobs *jobs, const struct job *job)
 {
     const struct definition *definition = jobs_definition(jobs, job);
-    struct explaining explaining = {.jobs = jobs, .job = job, .definition = definition};
-    bool is_known = false;
+    struct explainer state = {.jobs = jobs, .job = job, .definition = definition};
+    bool is_found = false;
     if (is_zone_unknown(jobs, job))
         return reason_make(REASON_NO_NODE_KNOWS_ZONE, definition->zone);
     for (size_t i = 0; i < definition->where.count; i++)
-        if (explain_label(&explaining, &definition->where.items[i]))
-            return explaining.sources;
+        if (explain_label(&state, &definition->where.items[i]))
+            return state.reasons;
     for (int matching = 1; matching >= 0; matching--)
         for (const struct directory_node *node = NULL;
              (node = directory_next(&jobs->self->directory, node));) {
-            if (!is_member(jobs, node) || !is_named(&explaining, node))
+            if (!is_member(jobs, node) || !is_named(&state, node))
                 continue;
-            is_known = true;
+            is_found = true;
             if (matching == !find_missing(node, &definition->where))
-                add(&explaining, explain_node(&explaining, node));
+                add(&state, explain_node(&state, node));
         }
-    if (!is_known && definition->node[0])
-        explain_name(&explaining);
-    if (explaining.omitted)
-        reason_append(&explaining.sources, reason_make(REASON_MORE_NODES, explaining.omitted).packed);
-    return explaining.sources;
+    if (!is_found && definition->node[0])
+        explain_name(&state);
+    if (state.omitted)
+        reason_append(&state.reasons, reason_make(REASON_MORE_NODES, state.omitted).packed);
+    return state.reasons;
 }

@@ -1,72 +1,71 @@
 #include "node/core/job/owner_state.h"
 
-static uint64_t next_number(const struct owner_state *ownership)
+static uint64_t next_number(const struct owner_state *state)
 {
-    return ownership->promised.number + (ownership->promised.number < UINT64_MAX);
+    return state->promised.number + (state->promised.number < UINT64_MAX);
 }
 
-void owner_state_begin(struct owner_state *ownership, const struct ledger_epoch *promised)
+void owner_state_init(struct owner_state *state, const struct ledger_epoch *promised)
 {
-    *ownership = (struct owner_state){.promised = *promised};
+    *state = (struct owner_state){.promised = *promised};
 }
 
-void owner_state_take(struct owner_state *ownership, const struct node_id *self)
+void owner_state_acquire(struct owner_state *state, const struct node_id *self)
 {
-    assert(!node_id_is_zero(self) && ownership->role != OWNER_STATE_OWNER && !ownership->is_executor);
-    ownership->role = OWNER_STATE_TAKING;
-    ownership->epoch = (struct ledger_epoch){.number = next_number(ownership), .node = *self};
-    ownership->promised = ownership->epoch;
+    assert(!node_id_is_zero(self) && state->role != OWNER_STATE_OWNER && !state->is_executor);
+    state->role = OWNER_STATE_TAKING;
+    state->epoch = (struct ledger_epoch){.number = next_number(state), .node = *self};
+    state->promised = state->epoch;
 }
 
-void owner_state_complete(struct owner_state *ownership)
+void owner_state_complete(struct owner_state *state)
 {
-    assert(ownership->role == OWNER_STATE_TAKING && ownership->epoch.number);
-    assert(ledger_epoch_compare(&ownership->epoch, &ownership->promised) <= 0);
-    ownership->role = OWNER_STATE_OWNER;
+    assert(state->role == OWNER_STATE_TAKING && state->epoch.number);
+    assert(ledger_epoch_compare(&state->epoch, &state->promised) <= 0);
+    state->role = OWNER_STATE_OWNER;
 }
 
-void owner_state_own_each(struct owner_state *ownership, const struct node_id *self, uint64_t min)
+void owner_state_own_local(struct owner_state *state, const struct node_id *self, uint64_t min)
 {
     assert(!node_id_is_zero(self));
-    ownership->is_executor = false;
-    ownership->role = OWNER_STATE_OWNER;
-    ownership->epoch =
-        (struct ledger_epoch){.number = MAX_OF(min, ownership->promised.number + 1), .node = *self};
-    ownership->promised = ownership->epoch;
+    state->is_executor = false;
+    state->role = OWNER_STATE_OWNER;
+    state->epoch = (struct ledger_epoch){.number = MAX_OF(min, state->promised.number + 1), .node = *self};
+    state->promised = state->epoch;
 }
 
-void owner_state_end(struct owner_state *ownership)
+void owner_state_end(struct owner_state *state)
 {
-    ownership->role = OWNER_STATE_NOT_MINE;
-    ownership->is_executor = false;
+    state->role = OWNER_STATE_NONE;
+    state->is_executor = false;
 }
 
-void owner_state_dispatched(struct owner_state *ownership)
+void owner_state_dispatched(struct owner_state *state)
 {
-    assert(ownership->role == OWNER_STATE_NOT_MINE && ownership->promised.number);
-    ownership->is_executor = true;
+    assert(state->role == OWNER_STATE_NONE && state->promised.number);
+    state->is_executor = true;
 }
 
-bool owner_state_may_start(const struct owner_state *ownership)
+bool owner_state_may_start(const struct owner_state *state)
 {
-    return ownership->role == OWNER_STATE_OWNER || ownership->is_executor;
+    return state->role == OWNER_STATE_OWNER || state->is_executor;
 }
 
-void owner_state_promise(struct owner_state *ownership, const struct ledger_epoch *epoch)
+void owner_state_promise(struct owner_state *state, const struct ledger_epoch *epoch)
 {
-    assert(ownership->role == OWNER_STATE_NOT_MINE && !ownership->is_executor);
-    assert(ledger_epoch_compare(epoch, &ownership->promised) >= 0);
-    ownership->promised = *epoch;
+    assert(state->role == OWNER_STATE_NONE && !state->is_executor);
+    assert(ledger_epoch_compare(epoch, &state->promised) >= 0);
+    state->promised = *epoch;
 }
 
-void owner_state_observe(struct owner_state *ownership, const struct ledger_epoch *epoch)
+void owner_state_observe(struct owner_state *state, const struct ledger_epoch *epoch)
 {
-    if (ledger_epoch_compare(epoch, &ownership->promised) > 0)
-        ownership->promised = *epoch;
-    assert(ledger_epoch_compare(&ownership->promised, epoch) >= 0);
+    if (ledger_epoch_compare(epoch, &state->promised) > 0)
+        state->promised = *epoch;
+    assert(ledger_epoch_compare(&state->promised, epoch) >= 0);
 }
 
-void owner_state_void(struct owner_state *ownership)
+void owner_state_revoke(struct owner_state *state)
 {
-    ownership->promised = (struct ledger_epoch){.number = next_number(ownership)};
+    state->promised = (struct ledger_epoch){.number = next_number(state)};
 }

@@ -1,9 +1,11 @@
 // owner_state.h - a job's ownership state on this node. Only the functions below change it.
 //
-//                 owner_state_take                  owner_state_complete
-//   NOT_MINE ---------------------> TAKING ------------------> OWNER        owner_state_own_each: at once
-//      ^                              |                          |
-//      '--------- owner_state_end ---------+--------------------------'
+//            owner_state_acquire             owner_state_complete
+//   NONE ------------------------> TAKING -------------------------> OWNER
+//     ^                              |                                 |
+//     '------- owner_state_end ------+---------------------------------'
+//
+// For a per-node job, owner_state_own_local() goes from NONE to OWNER directly.
 //
 // An epoch is a fencing token: a number and the node that took the job over. The higher epoch wins.
 // `promised` is the highest epoch that this node has used or acknowledged. Requests and starts with a lower
@@ -15,7 +17,7 @@
 #include "proto/record/ledger.h"
 
 enum owner_state_role {
-    OWNER_STATE_NOT_MINE,
+    OWNER_STATE_NONE,
     OWNER_STATE_TAKING, // querying the replicas; no run may start yet
     OWNER_STATE_OWNER,
 };
@@ -28,21 +30,20 @@ struct owner_state {
 };
 
 // Initializes the state for a new job. `promised` is the epoch stored on disk, or zero.
-void owner_state_begin(struct owner_state *ownership, const struct ledger_epoch *promised);
-void owner_state_take(struct owner_state *ownership, const struct node_id *self);
-void owner_state_complete(struct owner_state *ownership); // call once all required peers have replied
+void owner_state_init(struct owner_state *state, const struct ledger_epoch *promised);
+void owner_state_acquire(struct owner_state *state, const struct node_id *self);
+void owner_state_complete(struct owner_state *state); // call once all required peers have replied
 // Takes ownership of a per-node job without asking peers, with an epoch above all earlier ones and at least
 // `min`.
-void owner_state_own_each(struct owner_state *ownership, const struct node_id *self, uint64_t min);
-void owner_state_end(struct owner_state *ownership);
-void owner_state_dispatched(
-    struct owner_state *ownership); // the promised owner dispatched an attempt to this node
-bool owner_state_may_start(const struct owner_state *ownership); // true for the owner or a remote executor
+void owner_state_own_local(struct owner_state *state, const struct node_id *self, uint64_t min);
+void owner_state_end(struct owner_state *state);
+void owner_state_dispatched(struct owner_state *state);      // call when the owner dispatches an attempt here
+bool owner_state_may_start(const struct owner_state *state); // true for the owner or a remote executor
 // Acknowledges another node's takeover. This node must not be the owner or be taking the job over.
-void owner_state_promise(struct owner_state *ownership, const struct ledger_epoch *epoch);
+void owner_state_promise(struct owner_state *state, const struct ledger_epoch *epoch);
 // Raises the promised epoch to one that a peer reported. A lower epoch is ignored.
-void owner_state_observe(struct owner_state *ownership, const struct ledger_epoch *epoch);
+void owner_state_observe(struct owner_state *state, const struct ledger_epoch *epoch);
 // Cancels the promise to a node that was expelled, and skips an epoch number so that it is never reused.
-void owner_state_void(struct owner_state *ownership);
+void owner_state_revoke(struct owner_state *state);
 
 #endif

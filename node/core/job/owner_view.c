@@ -19,9 +19,9 @@
 // is refused and it waits then (ownership/takeover.c).
 static uint64_t returning_until_ms(const struct jobs *jobs, const struct members_node *member)
 {
-    if (!member || member->heard_since_ms <= jobs->fleet->returned_ms + OWNER_SETTLE_MS)
+    if (!member || member->confirmed_ms <= jobs->fleet->returned_ms + OWNER_SETTLE_MS)
         return 0;
-    uint64_t until_ms = member->heard_since_ms + fleet_returning_ms(jobs->fleet);
+    uint64_t until_ms = member->confirmed_ms + fleet_returning_ms(jobs->fleet);
     return until_ms > jobs->self->now_ms ? until_ms : 0;
 }
 
@@ -33,7 +33,7 @@ static void add(struct jobs *jobs, struct owner_view *view, const struct directo
     struct owner_view_node *node = APPEND(view->nodes, view->count, view->capacity);
     *node = (struct owner_view_node){.entry = entry,
                                      .rank = {.id = entry->id, .weight = entry->weight},
-                                     .zones = member ? &member->zones : &jobs->self->zones.known,
+                                     .zones = member ? &member->zones : &jobs->self->zones.announced,
                                      .clock_error_ms = fleet_clock_error_ms(jobs->fleet, &entry->id),
                                      .trusts_clock = fleet_trusts_clock(jobs->fleet, &entry->id, 0),
                                      .takes_work = fleet_may_own(jobs->fleet, &entry->id),
@@ -50,10 +50,10 @@ static void hash_member(const struct jobs *jobs, const struct members_node *memb
     hasher_add(hasher, member->id.b, sizeof member->id.b);
     bool can_store = member->storage != MEMBER_STORAGE_FAILED;
     hasher_add_u64(hasher, (uint64_t)member->clock_error_ms << 5 | (uint64_t)can_store << 4 |
-                               (uint64_t)member->clock_trusted << 3 | (uint64_t)member->takes_work << 2 |
+                               (uint64_t)member->clock_trusted << 3 | (uint64_t)member->accepts_work << 2 |
                                (uint64_t)is_counted << 1 |
-                               (uint64_t)(!is_counted && fleet_is_gone(jobs->fleet, &member->id)));
-    hasher_add_u64(hasher, member->heard_since_ms); // changes even after a very short absence
+                               (uint64_t)(!is_counted && fleet_is_offline(jobs->fleet, &member->id)));
+    hasher_add_u64(hasher, member->confirmed_ms); // changes even after a very short absence
     hasher_add_u64(hasher, member->zones.knows_none);
     hasher_add(hasher, (const uint8_t *)member->zones.unknown, sizeof member->zones.unknown);
     for (size_t i = 0; i < member->capacity.count; i++) {

@@ -16,23 +16,23 @@ static const struct run_request *find_request(const struct jobs *jobs, const str
     bool is_requested = key->trigger == OCCURRENCE_RUN_REQUEST || attempts_is_backfill(key);
     const struct table_run_request *row =
         is_requested ? table_find_run_request(&jobs->self->table, &(struct record_id){key->cause}) : NULL;
-    return row && row->order.target_count ? &row->order : NULL;
+    return row && row->body.target_count ? &row->body : NULL;
 }
 
 bool placement_allows(const struct jobs *jobs, const struct attempts_key *key, const struct node_id *node)
 {
-    const struct run_request *order = find_request(jobs, key);
-    return !order || node_id_is_among(node, order->targets, order->target_count);
+    const struct run_request *request = find_request(jobs, key);
+    return !request || node_id_is_among(node, request->targets, request->target_count);
 }
 
 static bool is_pinned(const struct attempts_key *key)
 {
-    return !node_id_is_zero(&key->target) && !spread_place_of(&key->target).number;
+    return !node_id_is_zero(&key->target) && !spread_task_of(&key->target).number;
 }
 
 // Returns false for a membership event: each node observes these itself, so a remote runner could not verify
 // one.
-static bool can_travel(const struct definition *definition, const struct attempts_key *key)
+static bool can_dispatch(const struct definition *definition, const struct attempts_key *key)
 {
     return !attempts_is_event(key) || (key->trigger < definition->trigger_count &&
                                        definition->triggers[key->trigger].kind != DEFINITION_MEMBER);
@@ -50,7 +50,7 @@ struct candidate { // ranking criteria in order of precedence; lower is better
     bool is_suspect;
     uint32_t failed_attempt; // number of the last attempt that failed on this node, or 0
     bool is_full;
-    uint32_t part_count;
+    uint32_t task_count;
     bool is_second_choice; // not the job's preferred node
     bool is_other;
     struct rendezvous_place place;
@@ -65,7 +65,7 @@ static bool is_better(const struct candidate *a, const struct candidate *b)
     ORDER(is_suspect);
     ORDER(failed_attempt);
     ORDER(is_full);
-    ORDER(part_count);
+    ORDER(task_count);
     ORDER(is_second_choice);
     ORDER(is_other);
     return rendezvous_compare(&a->place, &b->place) < 0;
@@ -76,23 +76,23 @@ struct choice { // inputs shared by all candidates
     const struct job *job;
     const struct jobs_reach *reach;
     const struct placement_request *request;
-    const struct attempts_due *due; // the occurrence if failed nodes are to be avoided, otherwise NULL
-    bool can_travel;
+    const struct attempts_row *due; // the occurrence if failed nodes are to be avoided, otherwise NULL
+    bool can_dispatch;
     struct hash key;
-    struct node_id *taken; // owned; the executor of each other task
-    size_t taken_count, taken_capacity;
+    struct node_id *executors; // owned; the executor of each other task
+    size_t executor_count, executor_capacity;
 };
 
 static void find_tasks(struct choice *choice)
 {
     const struct attempts_key *key = choice->request->key, parent = attempts_parent_of(key);
-    for (const struct attempts_due *part = NULL;
-         (part = attempts_next_task(&choice->job->attempts, &parent, part));) {
-        const struct attempts_entry *ended = attempts_last_ended(part);
-        const struct attempts_entry *open = attempts_open_above(part, ended ? ended->number : 0);
-        bool is_running = open && part->skip == LEDGER_OPEN;
-        if (attempts_key_compare(&part->key, key) != 0 && (is_running || ended))
-            *APPEND(choice->taken, choice->taken_count, choice->taken_capacity) =
+    for (const struct attempts_row *task = NULL;
+         (task = attempts_next_task(&choice->job->attempts, &parent, task));) {
+        const struct attempt *ended = attempts_last_ended(task);
+        const struct attempt *open = attempts_open_above(task, ended ? ended->number : 0);
+        bool is_running = open && task->skip == LEDGER_OPEN;
+        if (attempts_key_compare(&task->key, key) != 0 && (is_running || ended))
+            *APPEND(choice->executors, choice->executor_count, choice->executor_capacity) =
                 (is_running ? open : ended)->executor;
     }
 }
@@ -112,10 +112,10 @@ static struct candidate rate_node(const struct choice *choice, const struct owne
         .is_second_choice = !is_preferred,
         .is_other = !is_self && node_id_is_zero(&choice->request->key->target),
         .place = rendezvous_draw(&choice->key, &node->rank)};
-    for (size_t i = 0; i < choice->taken_count; i++)
-        candidate.part_count += node_id_equal(&choice->taken[i], id);
+    for (size_t i = 0; i < choice->executor_count; i++)
+        candidate.task_count += node_id_equal(&choice->executors[i], id);
     for (size_t i = 0; choice->due && i < choice->due->attempt_count; i++) {
-        const struct attempts_entry *attempt = &choice->due->attempts[i];
+        const struct attempt *attempt = &choice->due->attempts[i];
         if (attempt->status != LEDGER_OPEN && node_id_equal(&attempt->executor, id))
             candidate.failed_attempt = attempt->number;
     }
@@ -125,14 +125,14 @@ static struct candidate rate_node(const struct choice *choice, const struct owne
 static bool is_allowed(const struct choice *choice, const struct node_id *id)
 {
     const struct attempts_key *key = choice->request->key;
-    if (node_id_equal(id, &choice->jobs->self->id) ? choice->request->is_offload : !choice->can_travel)
+    if (node_id_equal(id, &choice->jobs->self->id) ? choice->request->is_offload : !choice->can_dispatch)
         return false;
     return is_pinned(key) ? node_id_equal(id, &key->target) : placement_allows(choice->jobs, key, id);
 }
 
 static bool qualifies(const struct choice *choice, const struct candidate *candidate)
 {
-    if (choice->job->spec.fanout_kind == SPREAD_NODES && candidate->part_count)
+    if (choice->job->spec.fanout_kind == SPREAD_NODES && candidate->task_count)
         return false;
     return !choice->request->is_offload ||
            !(candidate->is_suspect || candidate->is_full || candidate->failed_attempt);
@@ -146,7 +146,7 @@ static struct hash key_of(const struct job *job, const struct attempts_key *key)
                : jobs_occurrence_id(job, &(struct attempts_key){.target = key->target}).hash;
 }
 
-bool placement_choose(struct jobs *jobs, const struct job *job, const struct placement_request *wish,
+bool placement_choose(struct jobs *jobs, const struct job *job, const struct placement_request *request,
                       struct node_id *ret_node)
 {
     const struct owner_view *view = owner_view_get(jobs);
@@ -155,15 +155,15 @@ bool placement_choose(struct jobs *jobs, const struct job *job, const struct pla
     struct choice choice = {.jobs = jobs,
                             .job = job,
                             .reach = &reach,
-                            .request = wish,
-                            .key = key_of(job, wish->key),
-                            .due = definition->retry_on ? attempts_find(&job->attempts, wish->key) : NULL,
-                            .can_travel = can_travel(definition, wish->key)};
+                            .request = request,
+                            .key = key_of(job, request->key),
+                            .due = definition->retry_on ? attempts_find(&job->attempts, request->key) : NULL,
+                            .can_dispatch = can_dispatch(definition, request->key)};
     struct candidate best = {0};
-    if (wish->is_offload && view->own && jobs_prefers(&reach, view->own->entry) &&
-        !jobs_is_task(job, &wish->key->target))
+    if (request->is_offload && view->own && jobs_prefers(&reach, view->own->entry) &&
+        !jobs_is_task(job, &request->key->target))
         return false;
-    if (spread_place_of(&wish->key->target).number)
+    if (spread_task_of(&request->key->target).number)
         find_tasks(&choice);
     for (size_t i = 0; i < view->count; i++) {
         const struct owner_view_node *node = &view->nodes[i];
@@ -173,7 +173,7 @@ bool placement_choose(struct jobs *jobs, const struct job *job, const struct pla
         if (qualifies(&choice, &candidate) && (!best.place.id || is_better(&candidate, &best)))
             best = candidate;
     }
-    free(choice.taken);
+    free(choice.executors);
     if (best.place.id)
         *ret_node = *best.place.id;
     return best.place.id != NULL;
@@ -182,10 +182,10 @@ bool placement_choose(struct jobs *jobs, const struct job *job, const struct pla
 struct reason placement_explain(const struct jobs *jobs, const struct job *job,
                                 const struct attempts_key *key)
 {
-    const struct run_request *order = find_request(jobs, key);
-    const struct node_id *node = is_pinned(key)                                   ? &key->target
-                                 : order && job->spec.fanout_kind != SPREAD_NODES ? order->targets
-                                                                                  : NULL;
+    const struct run_request *request = find_request(jobs, key);
+    const struct node_id *node = is_pinned(key)                                     ? &key->target
+                                 : request && job->spec.fanout_kind != SPREAD_NODES ? request->targets
+                                                                                    : NULL;
     if (!node)
         return reason_make(REASON_NO_NODE_LEFT);
     enum reason_code code = !fleet_is_counted(jobs->fleet, node) ? REASON_NODE_OFFLINE

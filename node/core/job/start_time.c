@@ -24,10 +24,10 @@ static int64_t requested_ms(const struct jobs *jobs, const struct attempts_key *
     const struct table_record *record =
         table_find_record(&jobs->self->table, &(struct record_id){key->cause});
     CLEANUP(arena_deinit) struct arena arena = {0};
-    struct run_request order = {0};
+    struct run_request request = {0};
     if (record && record->kind == TABLE_RECORD_RUN_REQUEST)
-        table_record_run_request(record, &arena, &order);
-    return order.not_before_ms;
+        table_record_run_request(record, &arena, &request);
+    return request.not_before_ms;
 }
 
 // Returns the wall time at which the occurrence became due, or INT64_MAX if the occurrence is unknown.
@@ -35,10 +35,10 @@ static int64_t became_due_ms(const struct jobs *jobs, const struct job *job, con
 {
     if (hash_is_zero(&key->cause))
         return key->due_ms;
-    const struct attempts_due *due = attempts_find(&job->attempts, key);
+    const struct attempts_row *due = attempts_find(&job->attempts, key);
     int64_t first_ms = INT64_MAX;
     for (size_t i = 0; due && i < due->attempt_count; i++) {
-        const struct attempts_entry *attempt = &due->attempts[i];
+        const struct attempt *attempt = &due->attempts[i];
         int64_t at_ms = attempt->claimed_ms ? attempt->claimed_ms : attempt->ended_ms;
         first_ms = MIN_OF(first_ms, at_ms);
     }
@@ -65,10 +65,10 @@ int64_t start_time_deadline_ms(const struct jobs *jobs, const struct job *job, c
 
 bool start_time_is_expired(const struct jobs *jobs, const struct job *job, const struct attempts_key *key)
 {
-    const struct attempts_due *due = attempts_find(&job->attempts, key);
-    bool has_begun = due && attempts_last_ended(due);
+    const struct attempts_row *due = attempts_find(&job->attempts, key);
+    bool has_started = due && attempts_last_ended(due);
     return jobs->self->wall_ms >
-           (has_begun ? start_time_limit_ms(jobs, job, key) : start_time_deadline_ms(jobs, job, key));
+           (has_started ? start_time_limit_ms(jobs, job, key) : start_time_deadline_ms(jobs, job, key));
 }
 
 const char *start_time_why_expired(const struct jobs *jobs, const struct job *job,

@@ -28,10 +28,10 @@
 #include <string.h>
 
 enum {
-    DOOR_WEIGHT = 100,
-    DOOR_MEMBER_MAX = 16,
-    DOOR_BATCH_BYTES = 48 * 1024,
-    DOOR_DIRECTORY_BYTES = 256 * 1024, // about 600 nodes; the new agent fetches the rest
+    NEW_NODE_WEIGHT = 100,
+    SENT_MEMBERS_MAX = 16,
+    BATCH_BYTES = 48 * 1024,
+    DIRECTORY_BYTES = 256 * 1024, // about 600 nodes; the new agent fetches the rest
 };
 
 static const struct directory_record *find_invite(const struct ingest *ingest,
@@ -74,21 +74,21 @@ static bool refuse(struct ingest *ingest, struct link *link, const char *format,
 
 // Signs an admission record, ingests it and gossips it. Returns false if it was rejected.
 static bool admit(struct ingest *ingest, const struct directory_record *invite,
-                  const struct join_request *request, uint32_t use, struct ingest_result *ret_note)
+                  const struct join_request *request, uint32_t use, struct ingest_result *ret_result)
 {
     struct admission admission = {.invite = invite->id.hash,
                                   .use = use,
                                   .node_key = request->node_key,
-                                  .weight = DOOR_WEIGHT,
+                                  .weight = NEW_NODE_WEIGHT,
                                   .at_ms = ingest->self->wall_ms};
     memcpy(admission.name, request->name, sizeof admission.name);
     random_fill(&ingest->self->random, admission.salt, sizeof admission.salt);
     CLEANUP(buffer_deinit) struct buffer body = {0}, envelope = {0};
     admission_encode(&admission, &body);
     envelope_sign(&ingest->self->signer, ENVELOPE_ADMISSION, buffer_view(&body), &envelope);
-    int outcome = ingest_record(ingest, buffer_view(&envelope), INGEST_JOINING, ret_note);
+    int outcome = ingest_record(ingest, buffer_view(&envelope), INGEST_JOINING, ret_result);
     if (outcome == 0)
-        fleet_spread(ingest->fleet, &ret_note->id, buffer_view(&envelope), NULL);
+        fleet_spread(ingest->fleet, &ret_result->id, buffer_view(&envelope), NULL);
     return outcome == 0;
 }
 
@@ -129,11 +129,11 @@ static bool is_name_refused(struct ingest *ingest, struct link *link, const stru
 // old node, which frees its name.
 static void apply_invite(struct ingest *ingest, const struct invite *invite, struct join_request *request)
 {
-    struct ingest_result note;
+    struct ingest_result result;
     if (!strchr(invite->name_pattern, '*'))
         snprintf(request->name, sizeof request->name, "%s", invite->name_pattern);
-    if (invite->expels.size && ingest_record(ingest, invite->expels, INGEST_JOINING, &note) == 0)
-        fleet_spread(ingest->fleet, &note.id, invite->expels, NULL);
+    if (invite->expels.size && ingest_record(ingest, invite->expels, INGEST_JOINING, &result) == 0)
+        fleet_spread(ingest->fleet, &result.id, invite->expels, NULL);
 }
 
 // Refuses the request and returns true if the token cannot be used now.
@@ -165,27 +165,27 @@ static bool is_token_refused(struct ingest *ingest, struct link *link, const str
 static bool handle_request(struct ingest *ingest, struct link *link, struct bytes body)
 {
     struct join_request request;
-    struct ingest_result note = {.text = ""};
+    struct ingest_result result = {.text = ""};
     const struct directory_record *invite = directory_find_record(&ingest->self->directory, &link->invite);
     if (!invite || join_request_decode(body, &request) ||
         !join_request_verify(&request, stream_hash(&link->stream), &invite->body.invite.token_key))
         return refuse(ingest, link, "the request is not signed by the token's key");
     struct invite_uses uses = join_sessions_count_uses(ingest->net, &invite->id, &request.node_key);
-    struct join_session guest = {.link = link->id, .node = node_id_of(&request.node_key)};
+    struct join_session session = {.link = link->id, .node = node_id_of(&request.node_key)};
     if (uses.own) {
-        guest.admission = uses.own->id;
+        session.admission = uses.own->id;
     } else {
         if (is_token_refused(ingest, link, &invite->body.invite, &uses))
             return true;
         apply_invite(ingest, &invite->body.invite, &request);
         if (is_name_refused(ingest, link, &request))
             return true;
-        if (!admit(ingest, invite, &request, uses.next, &note))
-            return refuse(ingest, link, "this node was not admitted: %s", note.text);
-        guest.admission = note.id;
+        if (!admit(ingest, invite, &request, uses.next, &result))
+            return refuse(ingest, link, "this node was not admitted: %s", result.text);
+        session.admission = result.id;
     }
-    guest.ticket = ingest->self->outbox.ticket; // a recent admission may not be durable yet
-    join_sessions_add(ingest->net, &guest);
+    session.ticket = ingest->self->outbox.ticket; // a recent admission may not be durable yet
+    join_sessions_add(ingest->net, &session);
     join_server_settled(ingest);
     return true;
 }
@@ -194,14 +194,14 @@ static bool handle_request(struct ingest *ingest, struct link *link, struct byte
 // link.
 static bool accept_keys(struct ingest *ingest, const struct link *link, struct bytes body)
 {
-    const struct join_session *guest = join_sessions_find(ingest->net, link->id);
+    const struct join_session *session = join_sessions_find(ingest->net, link->id);
     struct envelope envelope;
-    struct ingest_result note;
-    if (!guest || !guest->is_sent || envelope_parse(body, &envelope) || envelope.kind != ENVELOPE_KEYS ||
-        !node_id_equal(&envelope.signer, &guest->node))
+    struct ingest_result result;
+    if (!session || !session->is_sent || envelope_parse(body, &envelope) || envelope.kind != ENVELOPE_KEYS ||
+        !node_id_equal(&envelope.signer, &session->node))
         ingest->self->rejected++;
-    else if (ingest_record(ingest, body, INGEST_JOINING, &note) == 0)
-        fleet_spread(ingest->fleet, &note.id, body, NULL);
+    else if (ingest_record(ingest, body, INGEST_JOINING, &result) == 0)
+        fleet_spread(ingest->fleet, &result.id, body, NULL);
     ingest_retry(ingest);
     return false;
 }
@@ -233,7 +233,7 @@ static void batch_send(struct batch *batch)
 
 static void batch_add(struct batch *batch, struct bytes record)
 {
-    if (batch->count == MESSAGE_LIST_MAX || batch->bytes + record.size > DOOR_BATCH_BYTES)
+    if (batch->count == MESSAGE_LIST_MAX || batch->bytes + record.size > BATCH_BYTES)
         batch_send(batch);
     batch->items[batch->count++] = record;
     batch->bytes += record.size;
@@ -256,11 +256,12 @@ static void add_member(struct ingest *ingest, struct batch *batch, const struct 
     batch_add(batch, buffer_view(&member->record));
 }
 
-// Adds the directory, so that nodes that join one by one and then start together need not all fetch it.
+// Adds the directory. Otherwise, nodes that join one by one and then start together would all fetch it at
+// once.
 static void add_directory(struct ingest *ingest, struct batch *batch)
 {
     const struct reconcile_view live = directory_live(&ingest->self->directory);
-    for (size_t i = 0, size = 0; i < live.count && size < DOOR_DIRECTORY_BYTES; i++) {
+    for (size_t i = 0, size = 0; i < live.count && size < DIRECTORY_BYTES; i++) {
         const struct record_id id = {live.items[i].id};
         const struct bytes record =
             directory_record_bytes(directory_find_record(&ingest->self->directory, &id));
@@ -271,36 +272,36 @@ static void add_directory(struct ingest *ingest, struct batch *batch)
 
 // Sends the joining node the genesis record, the authority log, the directory and the addresses of some live
 // members.
-static void send_bootstrap(struct ingest *ingest, struct link *link, const struct join_session *guest)
+static void send_bootstrap(struct ingest *ingest, struct link *link, const struct join_session *session)
 {
     struct batch batch = {.link = link};
     batch_add(&batch, buffer_view(&ingest->self->authority.genesis_envelope));
     for (size_t i = 0; i < ingest->self->authority.entry_count; i++)
         batch_add(&batch, buffer_view(&ingest->self->authority.entries[i]->envelope));
     add_proof(ingest, &batch, &ingest->self->id);
-    add_proof(ingest, &batch, &guest->node);
+    add_proof(ingest, &batch, &session->node);
     add_directory(ingest, &batch);
     const struct members *members = gossip_members(ingest->fleet->gossip);
     add_member(ingest, &batch, gossip_find(ingest->fleet->gossip, &ingest->self->id));
-    for (size_t i = 0, added = 0; i < members->count && added < DOOR_MEMBER_MAX; i++) {
+    for (size_t i = 0, added = 0; i < members->count && added < SENT_MEMBERS_MAX; i++) {
         if (members_is_self(members, members->nodes[i]) || !members_is_counted(members->nodes[i]))
             continue;
         add_member(ingest, &batch, members->nodes[i]);
         added++;
     }
     batch_send(&batch);
-    (void)!stream_send(&link->stream, JOIN_ADMITTED, bytes_of(guest->admission.hash.b, HASH_SIZE));
+    (void)!stream_send(&link->stream, JOIN_ADMITTED, bytes_of(session->admission.hash.b, HASH_SIZE));
 }
 
 void join_server_settled(struct ingest *ingest)
 {
     for (size_t i = 0; i < ingest->net->joins.count; i++) {
-        struct join_session *guest = &ingest->net->joins.sessions[i];
-        struct link *link = links_find(ingest->net, guest->link);
-        if (guest->is_sent || guest->ticket > ingest->self->settled_ticket || !link)
+        struct join_session *session = &ingest->net->joins.sessions[i];
+        struct link *link = links_find(ingest->net, session->link);
+        if (session->is_sent || session->ticket > ingest->self->settled_ticket || !link)
             continue;
-        guest->is_sent = true;
-        send_bootstrap(ingest, link, guest);
+        session->is_sent = true;
+        send_bootstrap(ingest, link, session);
         links_write(ingest->net, link);
     }
 }

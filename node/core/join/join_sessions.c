@@ -39,8 +39,7 @@ const struct directory_record *join_sessions_find_revocation(const struct net *n
 
 void join_sessions_add(struct net *net, const struct join_session *session)
 {
-    struct join_server *join_server = &net->joins;
-    *APPEND(join_server->sessions, join_server->count, join_server->capacity) = *session;
+    *APPEND(net->joins.sessions, net->joins.count, net->joins.capacity) = *session;
 }
 
 struct invite_uses join_sessions_count_uses(const struct net *net, const struct record_id *invite,

@@ -25,7 +25,7 @@ struct member_alive fleet_describe_self(const struct fleet *fleet, uint64_t inca
                                  .probe_interval_ms = GOSSIP_PROBE_INTERVAL_MS,
                                  .slots = fleet->self->slots,
                                  .capacity = fleet->self->capacity,
-                                 .takes_work = fleet_takes_work(fleet),
+                                 .accepts_work = fleet_takes_work(fleet),
                                  .clock_trusted = clock_is_trusted(fleet->self),
                                  .clock_synced = fleet->self->clock.is_synchronised,
                                  .clock_error_ms = clock_error_ms(fleet->self),
@@ -34,12 +34,12 @@ struct member_alive fleet_describe_self(const struct fleet *fleet, uint64_t inca
                                  .confined = fleet->self->confined,
                                  .storage = (enum member_storage)fleet->self->storage,
                                  .active_ms = fleet->self->now_ms - fleet->clone.active_ms};
-    if (fleet->clone.heard_ms)
+    if (fleet->clone.seen_ms)
         alive.clone = fleet->clone.address;
     memcpy(alive.instance, fleet->self->instance, sizeof alive.instance);
     snprintf(alive.version, sizeof alive.version, "%s", fleet->self->version);
     memcpy(alive.zone_data, fleet->self->zones.version, sizeof alive.zone_data);
-    alive.zones = fleet->self->zones.known;
+    alive.zones = fleet->self->zones.announced;
     return alive;
 }
 
@@ -163,7 +163,7 @@ static bool is_verified(const struct gossip_record *record, const struct members
 {
     return node_id_is_zero(&record->from) ||
            (member &&
-            (bytes_equal(buffer_view(&member->record), envelope->whole) || is_stale(member, envelope)));
+            (bytes_equal(buffer_view(&member->record), envelope->raw) || is_stale(member, envelope)));
 }
 
 // Returns true for a record in a synced member list that we have already replaced. It can be ignored unless
@@ -191,9 +191,10 @@ bool fleet_add_record(struct fleet *fleet, struct bytes bytes, struct gossip_rec
     if (record->is_repair && !node_id_is_zero(&record->from) && !node->is_revoked &&
         gossip_has_record(fleet->gossip, record))
         return true;
-    bool is_known = is_verified(record, member, &envelope);
-    fleet->self->effort.signatures += !is_known;
-    if (node->is_revoked || (!is_known && envelope_verify(&envelope, &fleet->self->fleet, &node->key, NULL)))
+    bool is_trusted = is_verified(record, member, &envelope);
+    fleet->self->effort.signatures += !is_trusted;
+    if (node->is_revoked ||
+        (!is_trusted && envelope_verify(&envelope, &fleet->self->fleet, &node->key, NULL)))
         fleet->self->rejected++;
     else
         add_member(fleet, &envelope, record);

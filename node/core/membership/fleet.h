@@ -21,9 +21,9 @@ struct directory_node;
 struct gossip_record;
 
 enum {
-    FLEET_CLASS_RECORD = RUMOR_NEWS, // rumor that carries a complete signed record
-    FLEET_CLASS_ID = RUMOR_NEWS + 1, // rumor that carries the id of a larger record to fetch
-    FLEET_HOUR_MS = 3600 * 1000,     // a node that returned within this time may know newer epochs
+    FLEET_CLASS_RECORD = RUMOR_APP, // rumor that carries a complete signed record
+    FLEET_CLASS_ID = RUMOR_APP + 1, // rumor that carries the id of a larger record to fetch
+    FLEET_HOUR_MS = 3600 * 1000,    // a node that returned within this time may know newer epochs
 };
 
 struct fleet {
@@ -80,11 +80,12 @@ bool fleet_may_own(const struct fleet *fleet, const struct node_id *id);
 // Returns true if the node is counted and its disk is not known to have failed.
 bool fleet_can_store(const struct fleet *fleet, const struct node_id *id);
 // Returns true if the node need not be waited for: it is dead, has left, or has not replied in time since the
-// fleet settled. A node that just restarted is not gone, because it may know of runs that no other node does.
-bool fleet_is_gone(const struct fleet *fleet, const struct node_id *id);
+// fleet settled. A node that just restarted is still waited for, because it may know of runs that no other
+// node does.
+bool fleet_is_offline(const struct fleet *fleet, const struct node_id *id);
 // Gets the node's network address. Returns false if none is known.
 bool fleet_address(const struct fleet *fleet, const struct node_id *id, struct address *ret_address);
-uint32_t fleet_clock_error_ms(const struct fleet *fleet, const struct node_id *id); // as self-reported
+uint32_t fleet_clock_error_ms(const struct fleet *fleet, const struct node_id *id); // as the node reports it
 // Returns true if the node trusts its clock and its error is at most `error_max_ms` (0 for no limit).
 bool fleet_trusts_clock(const struct fleet *fleet, const struct node_id *id, uint64_t error_max_ms);
 // Returns true if the node knows the time zone with this tag (proto/record/member.h).
@@ -128,7 +129,7 @@ struct member_alive fleet_describe_self(const struct fleet *fleet, uint64_t inca
 // `out`.
 struct gossip_record fleet_sign(struct fleet *fleet, enum envelope_kind kind, struct buffer *body,
                                 struct buffer *out);
-// Signs a fresh alive record to send to a clone
+// Signs a new alive record, to be sent to a clone, and appends it to `out`.
 void fleet_sign_self(struct fleet *fleet, struct buffer *out);
 // Gossips a record that is new to this node. `from` is the node that sent it, or NULL.
 void fleet_spread(struct fleet *fleet, const struct record_id *id, struct bytes envelope,
@@ -136,8 +137,8 @@ void fleet_spread(struct fleet *fleet, const struct record_id *id, struct bytes 
 
 // --- records from other nodes ---
 
-// Verifies a membership record (kinds 30-32) and passes it to gossip. The caller sets the sender and what it
-// vouches for in `record`. Returns false if the signer is not in the directory yet; the caller may retry
+// Verifies a membership record (kinds 30-32) and passes it to gossip. The caller fills in `from`, `is_repair`
+// and `vouched_ms` of `record`. Returns false if the signer is not in the directory yet; the caller may retry
 // later.
 bool fleet_add_record(struct fleet *fleet, struct bytes bytes, struct gossip_record *record);
 // Reports that a datagram to `to` could not be sent, so that the node at that address is probed indirectly at

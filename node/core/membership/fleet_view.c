@@ -29,7 +29,7 @@ enum fleet_state fleet_state_of(const struct fleet *fleet, const struct node_id 
         return FLEET_DEAD;
     if (member->state == MEMBERS_LEFT)
         return FLEET_LEFT;
-    if (!member->heard)
+    if (!member->confirmed)
         return FLEET_UNHEARD;
     return member->state == MEMBERS_SUSPECT ? FLEET_SUSPECT : FLEET_ALIVE;
 }
@@ -62,7 +62,7 @@ bool fleet_may_own(const struct fleet *fleet, const struct node_id *id)
     if (node_id_equal(id, &fleet->self->id))
         return fleet_takes_work(fleet);
     const struct members_node *member = gossip_find(fleet->gossip, id);
-    return fleet_is_counted(fleet, id) && member->takes_work;
+    return fleet_is_counted(fleet, id) && member->accepts_work;
 }
 
 bool fleet_can_store(const struct fleet *fleet, const struct node_id *id)
@@ -113,7 +113,7 @@ const struct resources *fleet_capacity(const struct fleet *fleet, const struct n
 bool fleet_knows_zone(const struct fleet *fleet, const struct node_id *id, uint32_t tag)
 {
     if (node_id_equal(id, &fleet->self->id))
-        return member_knows_zone(&fleet->self->zones.known, tag);
+        return member_knows_zone(&fleet->self->zones.announced, tag);
     const struct members_node *member = gossip_find(fleet->gossip, id);
     return member && member_knows_zone(&member->zones, tag);
 }
@@ -170,7 +170,7 @@ bool fleet_takes_work(const struct fleet *fleet)
            has_space;
 }
 
-bool fleet_is_gone(const struct fleet *fleet, const struct node_id *id)
+bool fleet_is_offline(const struct fleet *fleet, const struct node_id *id)
 {
     enum fleet_state state = fleet_state_of(fleet, id);
     if (state != FLEET_UNHEARD)
@@ -199,15 +199,16 @@ const char *fleet_node_name(const struct fleet *fleet, const struct node_id *id)
 static enum control_state state_of(const struct fleet *fleet, const struct node_id *id)
 {
     static const enum control_state states[] = {
-        [FLEET_UNHEARD] = CONTROL_UNHEARD, [FLEET_ALIVE] = CONTROL_ALIVE, [FLEET_SUSPECT] = CONTROL_SUSPECT,
-        [FLEET_DEAD] = CONTROL_DEAD,       [FLEET_LEFT] = CONTROL_LEFT,
+        [FLEET_UNHEARD] = CONTROL_UNCONFIRMED, [FLEET_ALIVE] = CONTROL_ALIVE,
+        [FLEET_SUSPECT] = CONTROL_SUSPECT,     [FLEET_DEAD] = CONTROL_DEAD,
+        [FLEET_LEFT] = CONTROL_LEFT,
     };
     return node_id_equal(id, &fleet->self->id) ? CONTROL_ALIVE : states[fleet_state_of(fleet, id)];
 }
 
 static bool is_absent(enum control_state state)
 {
-    return state == CONTROL_LEFT || state == CONTROL_UNHEARD;
+    return state == CONTROL_LEFT || state == CONTROL_UNCONFIRMED;
 }
 
 bool fleet_find_node(const struct fleet *fleet, const char *name, struct node_id *ret_id)
@@ -227,7 +228,7 @@ bool fleet_find_node(const struct fleet *fleet, const char *name, struct node_id
 bool fleet_is_obsolete(const struct fleet *fleet, const struct directory_node *node)
 {
     enum control_state state = state_of(fleet, &node->id);
-    bool is_forgotten = state == CONTROL_UNHEARD && !gossip_find(fleet->gossip, &node->id) &&
+    bool is_forgotten = state == CONTROL_UNCONFIRMED && !gossip_find(fleet->gossip, &node->id) &&
                         fleet->self->wall_ms - node->admitted_ms > AWAITED_MS;
     return is_absent(state) && (node->has_lost_name || is_forgotten);
 }
@@ -244,14 +245,14 @@ static void show_self(const struct fleet *fleet, struct control_member *member,
         address_print(&fleet->self->addresses[0], address);
     member->self = true;
     member->isolated = fleet_is_isolated(fleet);
-    member->takes_work = fleet_takes_work(fleet);
+    member->accepts_work = fleet_takes_work(fleet);
     member->clock_trusted = clock_is_trusted(fleet->self);
     member->clock_offset_ms = -fleet->self->clock.offset_ms;
     member->clock_known = true;
     member->confined = fleet->self->confined;
     member->version = fleet->self->version;
     member->generation = fleet->self->generation;
-    member->lacks_zones = lacks_zones(&fleet->self->zones.known);
+    member->lacks_zones = lacks_zones(&fleet->self->zones.announced);
 }
 
 static void show_other(const struct fleet *fleet, const struct members_node *node,
@@ -261,12 +262,12 @@ static void show_other(const struct fleet *fleet, const struct members_node *nod
     struct address reached;
     if (members_address(node, &reached))
         address_print(&reached, address);
-    member->takes_work = node->takes_work;
+    member->accepts_work = node->accepts_work;
     member->clock_trusted = node->clock_trusted;
     member->confined = node->confined;
     member->version = node->version;
     member->generation = node->generation;
-    member->silent_ms = fleet->self->now_ms - MAX_OF(node->heard_ms, fleet->self->booted_ms);
+    member->silent_ms = fleet->self->now_ms - MAX_OF(node->contact_ms, fleet->self->booted_ms);
     member->is_tcp_only = node->stream_acks > loss_max;
     member->lacks_zones = lacks_zones(&node->zones);
     member->clock_known = node->clock.known;

@@ -33,7 +33,7 @@ static void own_per_node(struct takeovers *takeovers, struct job *job)
         // The epoch exceeds all earlier ones, which marks claims from before a restart or suspend as
         // abandoned.
         uint64_t boots = takeovers->self->generation >> MEMBER_GENERATION_RANDOM_BITS;
-        owner_state_own_each(&job->ownership, &takeovers->self->id, boots);
+        owner_state_own_local(&job->ownership, &takeovers->self->id, boots);
     }
     // Peers may have returned claims that this node made before its disk was restored.
     triggers_recover(takeovers->schedule, job);
@@ -64,15 +64,15 @@ static bool must_wait(struct takeovers *takeovers, const struct job *job)
     return true;
 }
 
-// Returns true if this node should keep a job that it dropped only to repeat the takeover, because the
-// first-ranked node has just returned and will wait. This happens when this node is new too
-// (job/owner_view.c).
-static bool stands_in(const struct takeovers *takeovers, const struct job *job, const struct node_id *first)
+// Returns true if this node should keep a job although another node ranks first. That is so if the job was
+// dropped only to repeat the takeover, and the first-ranked node has just returned and will wait before
+// taking over (job/owner_view.c).
+static bool keeps_job(const struct takeovers *takeovers, const struct job *job, const struct node_id *first)
 {
     if (job->takeover.repeat_reason != TAKEOVER_REPEAT_RETURN || !fleet_takes_work(takeovers->fleet))
         return false;
     const struct members_node *member = gossip_find(takeovers->fleet->gossip, first);
-    return member && takeovers->self->now_ms < member->heard_since_ms + fleet_returning_ms(takeovers->fleet);
+    return member && takeovers->self->now_ms < member->confirmed_ms + fleet_returning_ms(takeovers->fleet);
 }
 
 // Recomputes the job's owner, and starts or abandons a takeover accordingly.
@@ -89,12 +89,12 @@ static void update_owner(struct takeovers *takeovers, struct job *job)
     if (job->takeover.repeat_reason == TAKEOVER_REPEAT_RETURN || !owner_is_another(takeovers->jobs, job))
         owner_rank(takeovers->jobs, job, NULL, 0, &rank);
     update_eligibility(takeovers, job, &rank);
-    suspension_update(takeovers->schedule,
-                      job); // while this node is still responsible for the skipped due times
+    // The suspension is updated while this node is still responsible for the skipped due times.
+    suspension_update(takeovers->schedule, job);
     bool is_first = rank.count && node_id_equal(&rank.nodes[0], &takeovers->self->id);
     job->ranking.records_skips = is_first && rank.none_eligible && fleet_is_settled(takeovers->fleet);
-    is_first = !rank.none_eligible && (is_first || stands_in(takeovers, job, &rank.nodes[0]));
-    if (is_first && job->ownership.role == OWNER_STATE_NOT_MINE && !job->takeover.retry_ms &&
+    is_first = !rank.none_eligible && (is_first || keeps_job(takeovers, job, &rank.nodes[0]));
+    if (is_first && job->ownership.role == OWNER_STATE_NONE && !job->takeover.retry_ms &&
         fleet_is_settled(takeovers->fleet) && !must_wait(takeovers, job))
         takeover_start(takeovers, job);
     else if (!is_first && job->ownership.role == OWNER_STATE_TAKING)
@@ -102,7 +102,7 @@ static void update_owner(struct takeovers *takeovers, struct job *job)
     takeover_check(takeovers, job);
     if (job->ownership.role == OWNER_STATE_OWNER)
         triggers_recover(takeovers->schedule, job); // an executor may have died
-    if (job->ownership.role == OWNER_STATE_NOT_MINE)
+    if (job->ownership.role == OWNER_STATE_NONE)
         takeover_cancel_repeat(job);
     schedule_job(takeovers->schedule, job);
 }

@@ -12,7 +12,8 @@ struct takeovers;
 
 // Queues all jobs for recomputing their owner (struct owners).
 void owner_all(struct takeovers *takeovers);
-// Returns true if a change of members or the directory affects the ranking. Do not call before `again_ms`.
+// Returns true if a change of members or the directory affects the ranking. Do not call before
+// `owners.next_ms`.
 bool owner_has_changed(struct takeovers *takeovers);
 // Processes a bounded batch of the queued jobs. Called after every event.
 void owner_work(struct takeovers *takeovers);

@@ -17,11 +17,11 @@
 #include "proto/record/definition.h"
 
 static void send_reply(struct takeovers *takeovers, const struct message_dispatch *message,
-                       enum message_dispatch_kind word)
+                       enum message_dispatch_kind kind)
 {
     struct message_dispatch reply = *message;
     CLEANUP(buffer_deinit) struct buffer body = {0};
-    reply.kind = word;
+    reply.kind = kind;
     message_dispatch_encode(&reply, &body);
     (void)links_send(takeovers->net, &message->claim.epoch.node, MESSAGE_DISPATCH, buffer_view(&body));
 }
@@ -33,7 +33,7 @@ static bool is_valid_claim(const struct job *job, const struct ledger_claim *cla
     const struct run_id run =
         run_id_of(&occurrence, &claim->executor, claim->executor_generation, claim->attempt);
     bool is_for_executor =
-        node_id_is_zero(target) || spread_place_of(target).number || node_id_equal(target, &claim->executor);
+        node_id_is_zero(target) || spread_task_of(target).number || node_id_equal(target, &claim->executor);
     return run_id_equal(&run, &claim->run) && is_for_executor && !job->spec.is_per_node &&
            claim->epoch.number;
 }
@@ -52,7 +52,7 @@ static bool is_ranked(struct takeovers *takeovers, const struct job *job, const 
 static bool is_from_owner(struct takeovers *takeovers, const struct job *job,
                           const struct ledger_claim *claim)
 {
-    return job->ownership.role == OWNER_STATE_NOT_MINE &&
+    return job->ownership.role == OWNER_STATE_NONE &&
            ledger_epoch_compare(&claim->epoch, &job->ownership.promised) == 0 &&
            is_ranked(takeovers, job, &claim->epoch.node);
 }
@@ -97,15 +97,15 @@ static void handle_offer(struct takeovers *takeovers, const struct job *job,
 }
 
 static void close_unstarted(struct takeovers *takeovers, struct job *job, const struct ledger_claim *claim,
-                            const struct ledger_result *shape)
+                            const struct ledger_result *result)
 {
     const struct attempts_key key = attempts_key_of(&claim->occurrence, claim->occurrence.due_ms);
     for (size_t i = job->pending.count; i-- > 0;)
         if (attempts_key_compare(&job->pending.items[i].key, &key) == 0)
             (void)jobs_remove_pending(takeovers->jobs, job, i);
     attempts_claim(&job->attempts, claim);
-    const struct attempts_due *due = attempts_find(&job->attempts, &key);
-    schedule_close_attempt(takeovers->schedule, job, due, attempts_find_attempt(due, &claim->run), shape);
+    const struct attempts_row *due = attempts_find(&job->attempts, &key);
+    schedule_close_attempt(takeovers->schedule, job, due, attempts_find_attempt(due, &claim->run), result);
 }
 
 static void accept_attempt(struct takeovers *takeovers, struct job *job,
@@ -122,7 +122,7 @@ static void accept_attempt(struct takeovers *takeovers, struct job *job,
         return;
     owner_state_dispatched(&job->ownership);
     attempts_claim(&job->attempts, &message->claim);
-    const struct attempts_due *due = attempts_find(&job->attempts, &key);
+    const struct attempts_row *due = attempts_find(&job->attempts, &key);
     for (size_t i = 0; i < due->attempt_count; i++)
         due->attempts[i].is_assigned = run_id_equal(&due->attempts[i].run, &message->claim.run);
     launch_send_definition(takeovers->schedule, job);
@@ -130,12 +130,12 @@ static void accept_attempt(struct takeovers *takeovers, struct job *job,
     schedule_job(takeovers->schedule, job);
 }
 
-static bool has_begun(const struct takeovers *takeovers, const struct job *job,
-                      const struct ledger_claim *claim)
+static bool has_started(const struct takeovers *takeovers, const struct job *job,
+                        const struct ledger_claim *claim)
 {
     const struct attempts_key key = attempts_key_of(&claim->occurrence, claim->occurrence.due_ms);
-    const struct attempts_due *due = attempts_find(&job->attempts, &key);
-    const struct attempts_entry *attempt = due ? attempts_find_attempt(due, &claim->run) : NULL;
+    const struct attempts_row *due = attempts_find(&job->attempts, &key);
+    const struct attempt *attempt = due ? attempts_find_attempt(due, &claim->run) : NULL;
     return runs_has(takeovers->runs, &claim->run) || (attempt && attempt->status != LEDGER_OPEN);
 }
 
@@ -144,7 +144,7 @@ static size_t count_unstarted(const struct job *job, const struct node_id *self)
     size_t count = 0;
     for (size_t i = 0; i < job->attempts.count; i++)
         for (size_t k = 0; k < job->attempts.items[i].attempt_count; k++) {
-            const struct attempts_entry *attempt = &job->attempts.items[i].attempts[k];
+            const struct attempt *attempt = &job->attempts.items[i].attempts[k];
             count += attempt->status != LEDGER_OPEN && !attempt->has_started && attempts_is_remote(attempt) &&
                      node_id_equal(&attempt->executor, self);
         }
@@ -158,7 +158,7 @@ static bool has_to_wait(const struct takeovers *takeovers, const struct job *job
 {
     const struct self *self = takeovers->self;
     const struct attempts_key key = attempts_key_of(&claim->occurrence, claim->occurrence.due_ms);
-    const struct attempts_due *due = attempts_find(&job->attempts, &key);
+    const struct attempts_row *due = attempts_find(&job->attempts, &key);
     return (due && takeover_is_running_here(takeovers, due)) ||
            (clock_is_sure(self) && claim->occurrence.due_ms > clock_horizon_ms(self)) ||
            count_unstarted(job, &self->id) >= EXECUTOR_UNSTARTED_COUNT_MAX;
@@ -173,7 +173,7 @@ static void handle_dispatch(struct takeovers *takeovers, struct job *job,
     bool is_current = is_from_owner(takeovers, job, claim),
          is_cancel = message->kind == MESSAGE_DISPATCH_CANCEL;
     const char *obstacle = find_obstacle(takeovers, job, message);
-    if (has_begun(takeovers, job, claim)) {
+    if (has_started(takeovers, job, claim)) {
         if (is_current && is_cancel)
             runs_cancel(takeovers->runs, job->name, &claim->run);
     } else if (!is_current || claim->executor_generation != takeovers->self->announced) {

@@ -22,7 +22,7 @@
 
 // --- open due times ---
 
-bool takeover_is_running_here(const struct takeovers *takeovers, const struct attempts_due *due)
+bool takeover_is_running_here(const struct takeovers *takeovers, const struct attempts_row *due)
 {
     for (size_t i = 0; i < due->attempt_count; i++)
         if (runs_has(takeovers->runs, &due->attempts[i].run))
@@ -31,7 +31,7 @@ bool takeover_is_running_here(const struct takeovers *takeovers, const struct at
 }
 
 bool takeover_is_unsettled(const struct takeovers *takeovers, const struct job *job,
-                           const struct attempts_due *due)
+                           const struct attempts_row *due)
 {
     struct retry retry;
     return due->status == LEDGER_OPEN || takeover_is_running_here(takeovers, due) ||
@@ -44,7 +44,7 @@ size_t takeover_find_open(const struct takeovers *takeovers, const struct job *j
     size_t count = 0;
     bool is_adjacent = false; // the previous due time was open, so its range continues
     for (size_t i = 0; i < job->attempts.count; i++) {
-        const struct attempts_due *due = &job->attempts.items[i];
+        const struct attempts_row *due = &job->attempts.items[i];
         if (!hash_is_zero(&due->key.cause))
             continue;
         bool is_open = takeover_is_unsettled(takeovers, job, due);
@@ -60,18 +60,18 @@ size_t takeover_find_open(const struct takeovers *takeovers, const struct job *j
     return count;
 }
 
-// Builds a job's entry in a TAKE message: the epoch, the lowest cursor and the open due times.
+// Builds a job's entry in a TAKEOVER message: the epoch, the lowest cursor and the open due times.
 static struct message_takeover_job build_request(const struct takeovers *takeovers, const struct job *job,
                                                  uint64_t epoch_number)
 {
     assert(job->ownership.role == OWNER_STATE_TAKING);
-    struct message_takeover_job asked = {
+    struct message_takeover_job request = {
         .incarnation = job->incarnation, .epoch_number = epoch_number, .decided_ms = INT64_MAX};
-    snprintf(asked.job, sizeof asked.job, "%s", job->name);
+    snprintf(request.job, sizeof request.job, "%s", job->name);
     for (size_t i = 0; i < job->trigger_count; i++)
-        asked.decided_ms = MIN_OF(asked.decided_ms, job->triggers[i].cursor.decided_ms);
-    asked.open_count = takeover_find_open(takeovers, job, asked.open);
-    return asked;
+        request.decided_ms = MIN_OF(request.decided_ms, job->triggers[i].cursor.decided_ms);
+    request.open_count = takeover_find_open(takeovers, job, request.open);
+    return request;
 }
 
 // --- sending requests ---
@@ -93,18 +93,18 @@ bool takeover_is_queried(const struct job *job, const struct node_id *id)
     return find_peer(job, id) != NULL;
 }
 
-static bool is_awaited(const struct takeovers *takeovers, const struct job_takeover_peer *asked)
+static bool is_awaited(const struct takeovers *takeovers, const struct job_takeover_peer *peer)
 {
-    return !asked->answered && !fleet_is_gone(takeovers->fleet, &asked->id);
+    return !peer->answered && !fleet_is_offline(takeovers->fleet, &peer->id);
 }
 
-static void note_unsent(struct takeovers *takeovers, struct job *job)
+static void mark_unsent(struct takeovers *takeovers, struct job *job)
 {
     takeovers->is_urgent |= job->ownership.epoch.number > 1;
     if (job->takeover.has_unsent)
         return;
     if (!takeovers->unsent_count)
-        takeovers->flush_ms = takeovers->self->now_ms + TAKEOVER_GATHER_MS;
+        takeovers->flush_ms = takeovers->self->now_ms + TAKEOVER_BATCH_MS;
     *APPEND(takeovers->unsent, takeovers->unsent_count, takeovers->unsent_capacity) = job->index;
     job->takeover.has_unsent = true;
 }
@@ -117,12 +117,12 @@ static void add_peer_up_to(struct takeovers *takeovers, struct job *job, const s
         return;
     *APPEND(job->takeover.peers, job->takeover.peer_count, job->takeover.peer_capacity) =
         (struct job_takeover_peer){.id = *id};
-    note_unsent(takeovers, job);
+    mark_unsent(takeovers, job);
 }
 
 static void add_peer(struct takeovers *takeovers, struct job *job, const struct node_id *id)
 {
-    add_peer_up_to(takeovers, job, id, JOBS_ASKED_MAX);
+    add_peer_up_to(takeovers, job, id, JOBS_QUERIED_MAX);
 }
 
 // Queries the executors of open remote attempts, since an executor may start its attempt until it has replied
@@ -131,12 +131,12 @@ static void add_executors(struct takeovers *takeovers, struct job *job)
 {
     size_t count = job->takeover.peer_count;
     for (size_t i = 0; i < job->attempts.count; i++) {
-        const struct attempts_due *due = &job->attempts.items[i];
+        const struct attempts_row *due = &job->attempts.items[i];
         for (size_t k = 0; k < due->attempt_count; k++) {
-            const struct attempts_entry *attempt = &due->attempts[k];
+            const struct attempt *attempt = &due->attempts[k];
             if (attempt->status == LEDGER_OPEN && attempts_is_remote(attempt) &&
                 takeover_is_unsettled(takeovers, job, due))
-                add_peer_up_to(takeovers, job, &attempt->executor, JOBS_ASKED_MAX + SPREAD_COUNT_MAX);
+                add_peer_up_to(takeovers, job, &attempt->executor, JOBS_QUERIED_MAX + SPREAD_COUNT_MAX);
         }
     }
     for (size_t i = count; i < job->takeover.peer_count; i++)
@@ -156,7 +156,7 @@ static size_t count_executors(const struct job *job)
 static void add_replicas(struct takeovers *takeovers, struct job *job)
 {
     struct owner_rank rank;
-    struct node_id without[JOBS_ASKED_MAX];
+    struct node_id without[JOBS_QUERIED_MAX];
     size_t count = fleet_list(takeovers->fleet, FLEET_HOUR_MS, without, COUNT_OF(without));
     owner_rank(takeovers->jobs, job, NULL, 0, &rank);
     for (size_t i = 0; i < rank.count; i++)
@@ -172,7 +172,7 @@ static void add_replicas(struct takeovers *takeovers, struct job *job)
 
 static void begin_epoch(struct takeovers *takeovers, struct job *job)
 {
-    owner_state_take(&job->ownership, &takeovers->self->id);
+    owner_state_acquire(&job->ownership, &takeovers->self->id);
     attempts_begin_takeover(&job->attempts);
     takeover_write_promise(takeovers, job);
 }
@@ -227,7 +227,7 @@ static void complete(struct takeovers *takeovers, struct job *job)
 static bool has_new_open(const struct takeovers *takeovers, const struct job *job)
 {
     for (size_t i = 0; i < job->attempts.count; i++) {
-        const struct attempts_due *due = &job->attempts.items[i];
+        const struct attempts_row *due = &job->attempts.items[i];
         if (attempts_is_unqueried(&job->attempts, due, &job->ownership.epoch) &&
             takeover_is_unsettled(takeovers, job, due))
             return true;
@@ -243,7 +243,7 @@ static void next_round(struct takeovers *takeovers, struct job *job)
     for (size_t i = 0; i < job->takeover.peer_count; i++)
         job->takeover.peers[i] = (struct job_takeover_peer){
             .id = job->takeover.peers[i].id, .is_executor = job->takeover.peers[i].is_executor};
-    note_unsent(takeovers, job);
+    mark_unsent(takeovers, job);
     takeover_check(takeovers, job);
 }
 
@@ -280,7 +280,7 @@ void takeover_cancel_repeat(struct job *job)
 void takeover_drop_all(struct takeovers *takeovers)
 {
     for (size_t i = 0; i < takeovers->jobs->count; i++)
-        if (takeovers->jobs->items[i]->ownership.role != OWNER_STATE_NOT_MINE ||
+        if (takeovers->jobs->items[i]->ownership.role != OWNER_STATE_NONE ||
             takeovers->jobs->items[i]->ownership.is_executor)
             takeover_drop(takeovers, takeovers->jobs->items[i]);
 }
@@ -290,7 +290,7 @@ void takeover_repeat_all(struct takeovers *takeovers)
     for (size_t i = 0; i < takeovers->jobs->count; i++) {
         struct job *job = takeovers->jobs->items[i];
         bool is_per_node = job->row && job->spec.is_per_node;
-        if (job->ownership.role == OWNER_STATE_NOT_MINE || is_per_node)
+        if (job->ownership.role == OWNER_STATE_NONE || is_per_node)
             continue;
         bool was_owner = job->ownership.role == OWNER_STATE_OWNER || job->takeover.repeat_reason;
         takeover_drop(takeovers, job);
@@ -305,15 +305,15 @@ static struct job_takeover_peer *find_unsent(struct takeovers *takeovers, const 
 {
     for (size_t i = 0; job && job->ownership.role == OWNER_STATE_TAKING && i < job->takeover.peer_count;
          i++) {
-        struct job_takeover_peer *asked = &job->takeover.peers[i];
-        if (!asked->sent && (!to || node_id_equal(&asked->id, to)) && is_awaited(takeovers, asked))
-            return asked;
+        struct job_takeover_peer *peer = &job->takeover.peers[i];
+        if (!peer->sent && (!to || node_id_equal(&peer->id, to)) && is_awaited(takeovers, peer))
+            return peer;
     }
     return NULL;
 }
 
-static void send_takes(struct takeovers *takeovers, const struct node_id *to,
-                       const struct message_takeover_job *items, size_t count)
+static void send_requests(struct takeovers *takeovers, const struct node_id *to,
+                          const struct message_takeover_job *items, size_t count)
 {
     for (size_t at = 0; at < count;) {
         CLEANUP(buffer_deinit) struct buffer body = {0};
@@ -325,9 +325,9 @@ static void send_takes(struct takeovers *takeovers, const struct node_id *to,
 }
 
 // Returns the epoch number to request. A peer that knows only much lower epochs is raised in steps.
-static uint64_t number_for(const struct job *job, const struct job_takeover_peer *asked)
+static uint64_t number_for(const struct job *job, const struct job_takeover_peer *peer)
 {
-    return asked->step ? asked->step : job->ownership.epoch.number;
+    return peer->step ? peer->step : job->ownership.epoch.number;
 }
 
 // Returns how many more jobs may be requested from this peer. Requests unanswered for too long no longer
@@ -346,14 +346,14 @@ static void send_to_peer(struct takeovers *takeovers, size_t from, const struct 
     size_t count = 0, capacity = 0, window = window_for(takeovers, to);
     for (size_t i = from; i < takeovers->unsent_count && count < window; i++) {
         const struct job *job = takeovers->jobs->by_index[takeovers->unsent[i]];
-        struct job_takeover_peer *asked = find_unsent(takeovers, job, to);
-        if (!asked)
+        struct job_takeover_peer *peer = find_unsent(takeovers, job, to);
+        if (!peer)
             continue;
-        asked->sent = true;
-        *APPEND(items, count, capacity) = build_request(takeovers, job, number_for(job, asked));
+        peer->sent = true;
+        *APPEND(items, count, capacity) = build_request(takeovers, job, number_for(job, peer));
     }
     assert(count > 0);
-    send_takes(takeovers, to, items, count);
+    send_requests(takeovers, to, items, count);
     struct link *link = links_find_node(takeovers->net, to);
     if (!link)
         return;
@@ -406,18 +406,18 @@ void takeover_flush(struct takeovers *takeovers)
             job->takeover.has_unsent = false;
     }
     takeovers->unsent_count = kept;
-    takeovers->resume_ms = kept ? takeovers->self->now_ms + TAKEOVER_GATHER_MS : 0;
+    takeovers->resume_ms = kept ? takeovers->self->now_ms + TAKEOVER_BATCH_MS : 0;
     takeovers->is_urgent = false;
 }
 
-static void resend(struct takeovers *takeovers, struct job *job, struct job_takeover_peer *asked)
+static void resend(struct takeovers *takeovers, struct job *job, struct job_takeover_peer *peer)
 {
-    if (asked->sent && asked->tries < TAKEOVER_SILENT_TRIES)
-        asked->tries++;
-    asked->sent = false;
-    note_unsent(takeovers, job);
-    if (asked->tries >= LINKS_DETOUR_TRIES) // the direct route may be down
-        links_try_detour(takeovers->net, &asked->id);
+    if (peer->sent && peer->tries < TAKEOVER_SILENT_TRIES)
+        peer->tries++;
+    peer->sent = false;
+    mark_unsent(takeovers, job);
+    if (peer->tries >= LINKS_DETOUR_TRIES) // the direct route may be down
+        links_try_detour(takeovers->net, &peer->id);
 }
 
 void takeover_repeat(struct takeovers *takeovers, struct job *job)
@@ -434,11 +434,6 @@ static void recheck_job(struct takeovers *takeovers, struct job *job)
         takeover_repeat(takeovers, job);
     else
         owner_enqueue(takeovers->jobs, job);
-}
-
-void takeover_tick(struct takeovers *takeovers)
-{
-    takeover_answer_waiting(takeovers, true); // deferred requests may have expired
 }
 
 void takeover_tick_job(struct takeovers *takeovers, struct job *job)
@@ -460,11 +455,11 @@ void takeover_tick_job(struct takeovers *takeovers, struct job *job)
 // --- handling replies ---
 
 static void handle_refusal(struct takeovers *takeovers, struct job *job,
-                           const struct message_promise_job *taken)
+                           const struct message_promise_job *reply)
 {
     assert(job->ownership.role == OWNER_STATE_TAKING);
-    struct ledger_epoch higher = {.number = taken->epoch_number, .node = taken->epoch_node};
-    // Limit the jump; the next refusal raises it further
+    struct ledger_epoch higher = {.number = reply->epoch_number, .node = reply->epoch_node};
+    // Limit the size of the epoch jump. The next refusal raises the epoch further.
     if (higher.number - job->ownership.epoch.number > TAKEOVER_LEAP_MAX)
         higher = (struct ledger_epoch){.number = job->ownership.epoch.number + TAKEOVER_LEAP_MAX};
     owner_state_observe(&job->ownership, &higher);
@@ -472,73 +467,73 @@ static void handle_refusal(struct takeovers *takeovers, struct job *job,
     job->takeover.retry_ms = takeovers->self->now_ms + 1000 + random_below(&takeovers->self->random, 1000);
 }
 
-static void merge_reply(struct takeovers *takeovers, struct job *job, const struct message_promise_job *taken)
+static void merge_reply(struct takeovers *takeovers, struct job *job, const struct message_promise_job *reply)
 {
     assert(job->ownership.role == OWNER_STATE_TAKING);
-    for (size_t i = 0; i < taken->cursor_count; i++) {
-        const struct message_cursor *cursor = &taken->cursors[i];
+    for (size_t i = 0; i < reply->cursor_count; i++) {
+        const struct message_cursor *cursor = &reply->cursors[i];
         if (cursor->trigger < job->trigger_count && cursor->schedule_version == job->spec.schedule_version &&
-            cursor->decided_ms <= takeovers->self->wall_ms + LEARN_AHEAD_MS)
+            cursor->decided_ms <= takeovers->self->wall_ms + CLOCK_HORIZON_MS)
             cursor_merge(&job->triggers[cursor->trigger].cursor,
                          MIN_OF(cursor->decided_ms, takeovers->self->wall_ms));
     }
-    for (size_t i = 0; i < taken->running_count; i++)
-        attempts_mark_running(&job->attempts, &taken->running[i], &job->ownership.epoch);
-    note_previous(takeovers, job, &taken->previous_owner);
+    for (size_t i = 0; i < reply->running_count; i++)
+        attempts_mark_running(&job->attempts, &reply->running[i], &job->ownership.epoch);
+    note_previous(takeovers, job, &reply->previous_owner);
     // The limit is raised because executors may have filled the peer list.
-    add_peer_up_to(takeovers, job, &taken->previous_owner, JOBS_ASKED_MAX + count_executors(job));
+    add_peer_up_to(takeovers, job, &reply->previous_owner, JOBS_QUERIED_MAX + count_executors(job));
 }
 
 // Requests the next epoch step from a peer that has promised only up to `promised`. Returns false if no step
 // is needed.
-static bool raise_epoch(struct takeovers *takeovers, struct job *job, struct job_takeover_peer *asked,
+static bool raise_epoch(struct takeovers *takeovers, struct job *job, struct job_takeover_peer *peer,
                         uint64_t promised)
 {
     uint64_t number = job->ownership.epoch.number - promised > TAKEOVER_LEAP_MAX
                           ? promised + TAKEOVER_LEAP_MAX
                           : job->ownership.epoch.number;
-    bool is_higher = number > asked->step;
+    bool is_higher = number > peer->step;
     if (promised >= job->ownership.epoch.number)
         return false;
     assert(number > promised && number <= job->ownership.epoch.number);
-    asked->step = number;
-    asked->sent &= !is_higher; // a peer that made no progress is asked again later
-    note_unsent(takeovers, job);
+    peer->step = number;
+    peer->sent &= !is_higher; // a peer that made no progress is asked again later
+    mark_unsent(takeovers, job);
     return true;
 }
 
 static void handle_reply(struct takeovers *takeovers, const struct node_id *from,
-                         const struct message_promise_job *taken)
+                         const struct message_promise_job *reply)
 {
-    struct job *job = jobs_find(takeovers->jobs, taken->job);
-    struct job_takeover_peer *asked =
+    struct job *job = jobs_find(takeovers->jobs, reply->job);
+    struct job_takeover_peer *peer =
         job && job->ownership.role == OWNER_STATE_TAKING ? find_peer(job, from) : NULL;
-    if (!asked || job->incarnation != taken->incarnation || number_for(job, asked) != taken->asked_number)
+    if (!peer || job->incarnation != reply->incarnation || number_for(job, peer) != reply->request_epoch)
         return;
-    bool is_promised =
-        taken->epoch_number == taken->asked_number && node_id_equal(&taken->epoch_node, &takeovers->self->id);
-    if (!is_promised && taken->epoch_number >= taken->asked_number) {
-        handle_refusal(takeovers, job, taken);
+    bool is_promised = reply->epoch_number == reply->request_epoch &&
+                       node_id_equal(&reply->epoch_node, &takeovers->self->id);
+    if (!is_promised && reply->epoch_number >= reply->request_epoch) {
+        handle_refusal(takeovers, job, reply);
         return;
     }
-    if (raise_epoch(takeovers, job, asked, taken->epoch_number))
+    if (raise_epoch(takeovers, job, peer, reply->epoch_number))
         return;
-    asked->answered = true;
-    merge_reply(takeovers, job, taken);
+    peer->answered = true;
+    merge_reply(takeovers, job, reply);
     takeover_check(takeovers, job);
 }
 
 bool takeover_on_reply(struct takeovers *takeovers, const struct node_id *from, struct bytes body)
 {
     CLEANUP(arena_deinit) struct arena arena = {0};
-    struct message_promise taken;
-    bool is_well_formed = message_promise_decode(body, &arena, &taken) == 0;
-    for (size_t i = 0; is_well_formed && i < taken.count; i++)
-        handle_reply(takeovers, from, &taken.jobs[i]);
+    struct message_promise reply;
+    bool is_well_formed = message_promise_decode(body, &arena, &reply) == 0;
+    for (size_t i = 0; is_well_formed && i < reply.count; i++)
+        handle_reply(takeovers, from, &reply.jobs[i]);
     struct link *link = links_find_node(takeovers->net, from);
     if (is_well_formed && link) {
         link->takeover_count = TAKEOVER_UNANSWERED_MAX - window_for(takeovers, from);
-        link->takeover_count -= MIN_OF(link->takeover_count, taken.count);
+        link->takeover_count -= MIN_OF(link->takeover_count, reply.count);
         link->takeover_ms = takeovers->self->now_ms;
     }
     return is_well_formed;

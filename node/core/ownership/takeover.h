@@ -7,14 +7,14 @@
 //      '---------------------------------------+-----------------------------------------------'
 //                     promised to another node; was suspended; job deleted; a node returned
 //
-// The candidate sends TAKE, with an epoch above any it has seen, to the replicas in its view, the previous
+// The candidate sends TAKEOVER, with an epoch above all known ones, to the replicas in its view, the previous
 // owner, and that owner's remote executors. Before replying, a node makes its promise durable and abandons
 // every attempt that it is not running; from then on it refuses epochs that are not higher. There is no
 // timeout: the candidate waits until each node replies or is declared dead. A refused candidate retries after
 // 1-2 s if it still ranks first. A node with a failed disk still replies, including all records that it could
 // not store, and owns nothing until restarted.
 //
-// TAKE states how far the candidate's cursors reach and which due times it knows to be open. The reply
+// TAKEOVER states how far the candidate's cursors reach and which due times it knows to be open. The reply
 // carries what the rules need: all records of due times open on either side, and live run requests. The
 // previous owner (or every node, if that owner is dead) adds finished history beyond the candidate's cursors,
 // as far as it fits. Older history follows through replication/anti_entropy.h. One message covers many jobs,
@@ -54,12 +54,12 @@
 
 struct event_row;
 struct job;
-struct attempts_due;
+struct attempts_row;
 
 enum {
     TAKEOVER_RESEND_MS = 1000,      // interval for resending an unanswered request
     TAKEOVER_SILENT_TRIES = 60,     // unanswered requests before `status` reports a problem
-    TAKEOVER_GATHER_MS = 100,       // how long requests wait to be batched with others
+    TAKEOVER_BATCH_MS = 100,        // how long requests wait to be batched with others
     TAKEOVER_UNANSWERED_MAX = 4096, // maximum jobs with outstanding requests per peer
     TAKEOVER_ROUND_MAX = 4,         // maximum repeats of a takeover because replies revealed open due times
     TAKEOVER_HISTORY_MS = 15 * 60 * 1000, // maximum age of finished history in a reply
@@ -71,17 +71,17 @@ enum {
     TAKEOVER_EARLY_AGAIN_MS = 5 * 60 * 1000,
     TAKEOVER_EARLY_COUNT_MAX = 16,
     TAKEOVER_WAITING_COUNT_MAX = 1024, // maximum deferred requests in total
-    TAKEOVER_WAITING_OF_ONE_MAX = 256, // maximum deferred requests per peer
-    // Up to this many are rechecked on each member change, more only once per second
+    TAKEOVER_WAITING_PEER_MAX = 256,   // maximum deferred requests per peer
+    // Up to this many deferred requests are rechecked on each membership change; more only once per second.
     TAKEOVER_WAITING_FEW = 64,
 };
 
 enum takeover_repeat { TAKEOVER_REPEAT_NONE, TAKEOVER_REPEAT_RETURN, TAKEOVER_REPEAT_RECORDS };
 
 struct takeover_item { // one job in a reply
-    struct message_takeover_job asked;
+    struct message_takeover_job request;
     struct node_id previous_owner;
-    bool is_left_out; // omitted because the reply is full; the candidate will ask again
+    bool is_omitted; // omitted because the reply is full; the candidate will ask again
 };
 
 struct takeover_query { // a disk query made for a reply
@@ -95,7 +95,7 @@ struct takeover_record {   // a record to include in a reply
     struct buffer envelope; // owned
 };
 
-struct takeover_answer { // a reply to one TAKE message, waiting for the disk
+struct takeover_answer { // a reply to one TAKEOVER message, waiting for the disk
     struct node_id to;
     struct takeover_item *items; // owned
     size_t item_count;
@@ -116,7 +116,7 @@ struct takeover_promise { // a stored promise for an incarnation that is not in 
 
 struct takeover_waiting { // a request deferred until its job definition or a membership update arrives
     struct node_id from;
-    struct message_takeover_job asked;
+    struct message_takeover_job request;
     uint64_t until_ms; // monotonic expiry time, when the candidate will ask again
     bool has_job;      // the requested incarnation has arrived
 };
@@ -165,7 +165,6 @@ void takeover_drop_all(struct takeovers *takeovers);
 // Restarts the takeover of every owned or pending job. Called when a node returns, since it may have made
 // promises to others.
 void takeover_repeat_all(struct takeovers *takeovers);
-void takeover_tick(struct takeovers *takeovers); // called once per second
 // Resends unanswered requests, retries after a refusal and rechecks ownership. Called once per second for
 // each job.
 void takeover_tick_job(struct takeovers *takeovers, struct job *job);
@@ -195,13 +194,13 @@ void takeover_write_promise(struct takeovers *takeovers, const struct job *job);
 // Loads a stored promise at startup.
 void takeover_load(struct takeovers *takeovers, const char *key, struct bytes value);
 // Applies any stored promise to a job whose incarnation has just appeared in the table.
-void takeover_remember(struct takeovers *takeovers, struct job *job);
+void takeover_restore(struct takeovers *takeovers, struct job *job);
 // Deletes the promise of an incarnation that has ended.
 void takeover_forget(struct takeovers *takeovers, const struct job *job);
 // Returns true if `candidate` may take over the job now, in this node's view. Out-of-turn takeovers are
 // allowed within limits, and counted.
-bool takeover_is_turn(struct takeovers *takeovers, struct job *job, const struct node_id *candidate);
-// Notes an epoch seen in a claim. Only a TAKE message changes who the owner is.
+bool takeover_is_allowed(struct takeovers *takeovers, struct job *job, const struct node_id *candidate);
+// Notes an epoch seen in a claim. Only a TAKEOVER message changes who the owner is.
 void takeover_note_epoch(struct takeovers *takeovers, struct job *job, const struct ledger_epoch *epoch);
 // Voids promises made to expelled nodes. Called when the authority log or the directory has changed.
 void takeover_recheck(struct takeovers *takeovers);
@@ -214,7 +213,7 @@ size_t takeover_find_open(const struct takeovers *takeovers, const struct job *j
                           struct message_range out[MESSAGE_RANGE_MAX]);
 // Returns true if the due time is open, is running here, or may still be retried.
 bool takeover_is_unsettled(const struct takeovers *takeovers, const struct job *job,
-                           const struct attempts_due *due);
-bool takeover_is_running_here(const struct takeovers *takeovers, const struct attempts_due *due);
+                           const struct attempts_row *due);
+bool takeover_is_running_here(const struct takeovers *takeovers, const struct attempts_row *due);
 
 #endif

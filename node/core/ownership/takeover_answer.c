@@ -60,7 +60,7 @@ void takeovers_deinit(struct takeovers *takeovers)
 }
 
 static bool is_being_answered(const struct takeovers *takeovers, const struct node_id *to,
-                              const struct message_takeover_job *asked)
+                              const struct message_takeover_job *request)
 {
     for (size_t i = 0; i < takeovers->count; i++) {
         const struct takeover_answer *answer = takeovers->answers[i];
@@ -68,16 +68,17 @@ static bool is_being_answered(const struct takeovers *takeovers, const struct no
             continue;
         for (size_t k = 0; k < answer->item_count; k++) {
             const struct takeover_item *item = &answer->items[k];
-            if (item->asked.incarnation == asked->incarnation &&
-                item->asked.epoch_number == asked->epoch_number && strcmp(item->asked.job, asked->job) == 0)
+            if (item->request.incarnation == request->incarnation &&
+                item->request.epoch_number == request->epoch_number &&
+                strcmp(item->request.job, request->job) == 0)
                 return true;
         }
     }
     return false;
 }
 
-static void send_taken(struct takeovers *takeovers, const struct node_id *to,
-                       const struct message_promise_job *jobs, size_t count)
+static void send_promises(struct takeovers *takeovers, const struct node_id *to,
+                          const struct message_promise_job *jobs, size_t count)
 {
     for (size_t at = 0; at < count;) {
         CLEANUP(buffer_deinit) struct buffer body = {0};
@@ -88,16 +89,16 @@ static void send_taken(struct takeovers *takeovers, const struct node_id *to,
     }
 }
 
-// Builds a job's entry in a TAKEN message. `promised` is the highest epoch that this node has promised.
-static struct message_promise_job reply_to(const struct message_takeover_job *asked,
+// Builds a job's entry in a takeover reply. `promised` is the highest epoch that this node has promised.
+static struct message_promise_job reply_to(const struct message_takeover_job *request,
                                            const struct ledger_epoch *promised)
 {
-    struct message_promise_job taken = {.incarnation = asked->incarnation,
-                                        .asked_number = asked->epoch_number,
+    struct message_promise_job entry = {.incarnation = request->incarnation,
+                                        .request_epoch = request->epoch_number,
                                         .epoch_number = promised->number,
                                         .epoch_node = promised->node};
-    memcpy(taken.job, asked->job, sizeof taken.job);
-    return taken;
+    memcpy(entry.job, request->job, sizeof entry.job);
+    return entry;
 }
 
 enum promise { PROMISE_GIVEN, PROMISE_REFUSED, PROMISE_NOT_YET };
@@ -106,18 +107,18 @@ static enum promise check_epoch(struct takeovers *takeovers, struct job *job,
                                 const struct ledger_epoch *epoch)
 {
     const struct ledger_epoch *promised = &job->ownership.promised;
-    bool is_taken = promised->number == epoch->number && !node_id_equal(&promised->node, &epoch->node);
+    bool is_conflict = promised->number == epoch->number && !node_id_equal(&promised->node, &epoch->node);
     int order = ledger_epoch_compare(promised, epoch);
-    if (is_taken || order > 0 || epoch->number - promised->number > TAKEOVER_LEAP_MAX)
+    if (is_conflict || order > 0 || epoch->number - promised->number > TAKEOVER_LEAP_MAX)
         return PROMISE_REFUSED;
-    return order == 0 || takeover_is_turn(takeovers, job, &epoch->node) ? PROMISE_GIVEN : PROMISE_NOT_YET;
+    return order == 0 || takeover_is_allowed(takeovers, job, &epoch->node) ? PROMISE_GIVEN : PROMISE_NOT_YET;
 }
 
 static void promise(struct takeovers *takeovers, struct job *job, const struct ledger_epoch *epoch)
 {
     assert(job->row && !job->spec.is_per_node);
     suspension_flush(takeovers->schedule, job);
-    if (job->ownership.role != OWNER_STATE_NOT_MINE || job->ownership.is_executor)
+    if (job->ownership.role != OWNER_STATE_NONE || job->ownership.is_executor)
         takeover_drop(takeovers, job);
     // Keep the recheck timer if the candidate is unchanged, or repeated requests could postpone the recheck
     // forever.
@@ -131,17 +132,17 @@ static void promise(struct takeovers *takeovers, struct job *job, const struct l
 // --- collecting records for a reply ---
 
 static void start_query(struct takeovers *takeovers, struct takeover_answer *answer,
-                        struct effect_query *query, const struct takeover_query *shape)
+                        struct effect_query *query, const struct takeover_query *fields)
 {
-    assert(shape->item < answer->item_count);
-    *APPEND(answer->queries, answer->query_count, answer->query_capacity) = *shape;
+    assert(fields->item < answer->item_count);
+    *APPEND(answer->queries, answer->query_count, answer->query_capacity) = *fields;
     answer->unfinished++;
     query->query = query_id_new(takeovers->self, QUERY_TAKEOVER);
     if (answer->query_count == 1)
         answer->first_query = query->query;
     // find_query relies on consecutive ids
     assert(query->query == answer->first_query + answer->query_count - 1);
-    query->job = answer->items[shape->item].asked.job;
+    query->job = answer->items[fields->item].request.job;
     if (!query->limit)
         query->limit = 1000;
     outbox_query(&takeovers->self->outbox, query);
@@ -168,16 +169,16 @@ enum { CAUSE_QUERIES_MAX = 256 };
 static void query_open(struct takeovers *takeovers, struct takeover_answer *answer, size_t index,
                        const struct job *job)
 {
-    const struct message_takeover_job *asked = &answer->items[index].asked;
+    const struct message_takeover_job *request = &answer->items[index].request;
     struct message_range open[MESSAGE_RANGE_MAX];
     size_t count = takeover_find_open(takeovers, job, open), cause_count = 0;
     for (size_t i = 0; i < count; i++)
         query_range(takeovers, answer, index, &open[i]);
-    for (size_t i = 0; i < asked->open_count; i++)
-        if (!is_within(&asked->open[i], open, count))
-            query_range(takeovers, answer, index, &asked->open[i]);
+    for (size_t i = 0; i < request->open_count; i++)
+        if (!is_within(&request->open[i], open, count))
+            query_range(takeovers, answer, index, &request->open[i]);
     for (size_t i = 0; i < job->attempts.count; i++) {
-        const struct attempts_due *due = &job->attempts.items[i];
+        const struct attempts_row *due = &job->attempts.items[i];
         struct effect_query query = {.kind = EFFECT_QUERY_CAUSE, .cause = due->key.cause};
         // Settled event occurrences are included too, so that the new owner does not run them again.
         bool is_needed = takeover_is_unsettled(takeovers, job, due) || attempts_is_event(&due->key);
@@ -194,7 +195,7 @@ static void query_open(struct takeovers *takeovers, struct takeover_answer *answ
 static bool sends_history(const struct takeovers *takeovers, const struct node_id *previous)
 {
     return node_id_equal(previous, &takeovers->self->id) || node_id_is_zero(previous) ||
-           fleet_is_gone(takeovers->fleet, previous);
+           fleet_is_offline(takeovers->fleet, previous);
 }
 
 static void query_history(struct takeovers *takeovers, struct takeover_answer *answer, size_t index,
@@ -205,9 +206,9 @@ static void query_history(struct takeovers *takeovers, struct takeover_answer *a
     int64_t decided_ms = INT64_MIN;
     for (size_t i = 0; i < job->trigger_count; i++)
         decided_ms = MAX_OF(decided_ms, job->triggers[i].cursor.decided_ms);
-    if (decided_ms <= item->asked.decided_ms || !sends_history(takeovers, &item->previous_owner))
+    if (decided_ms <= item->request.decided_ms || !sends_history(takeovers, &item->previous_owner))
         return;
-    query.since_ms = MAX_OF(item->asked.decided_ms + 1, takeovers->self->wall_ms - TAKEOVER_HISTORY_MS);
+    query.since_ms = MAX_OF(item->request.decided_ms + 1, takeovers->self->wall_ms - TAKEOVER_HISTORY_MS);
     start_query(takeovers, answer, &query, &(struct takeover_query){.item = index, .is_history = true});
 }
 
@@ -225,24 +226,24 @@ static void query_requests(struct takeovers *takeovers, struct takeover_answer *
          (row = table_next_run_request(&takeovers->self->table, row));) {
         struct effect_query query = {.kind = EFFECT_QUERY_CAUSE, .cause = row->record->id.hash};
         char name[NAME_JOB_SIZE];
-        name_join_job(row->order.namespace_name, row->order.name, name);
-        for (size_t i = 0; row->order.action == RUN_REQUEST_RUN && i < answer->item_count; i++)
-            if (strcmp(answer->items[i].asked.job, name) == 0)
+        name_join_job(row->body.namespace_name, row->body.name, name);
+        for (size_t i = 0; row->body.action == RUN_REQUEST_RUN && i < answer->item_count; i++)
+            if (strcmp(answer->items[i].request.job, name) == 0)
                 start_query(takeovers, answer, &query, &(struct takeover_query){.item = i});
     }
 }
 
-static void gather(struct takeovers *takeovers, struct takeover_answer *answer)
+static void query_records(struct takeovers *takeovers, struct takeover_answer *answer)
 {
     for (size_t i = 0; i < answer->item_count; i++) {
-        coalesce_write_job(takeovers->runs, answer->items[i].asked.job);
-        provisional_write_job(takeovers->ledger, answer->items[i].asked.job);
+        coalesce_write_job(takeovers->runs, answer->items[i].request.job);
+        provisional_write_job(takeovers->ledger, answer->items[i].request.job);
     }
     ledger_flush(takeovers->runs); // include records written during this step
     query_requests(takeovers, answer);
     for (size_t i = 0; i < answer->item_count; i++) {
-        const struct job *job = jobs_find(takeovers->jobs, answer->items[i].asked.job);
-        if (!job || job->incarnation != answer->items[i].asked.incarnation)
+        const struct job *job = jobs_find(takeovers->jobs, answer->items[i].request.job);
+        if (!job || job->incarnation != answer->items[i].request.incarnation)
             continue;
         query_open(takeovers, answer, i, job);
         if (job->breaker)
@@ -255,73 +256,73 @@ static void start_reply(struct takeovers *takeovers, struct takeover_answer *ans
 {
     *APPEND(takeovers->answers, takeovers->count, takeovers->capacity) = answer;
     answer->ticket = takeovers->self->outbox.ticket;
-    gather(takeovers, answer);
+    query_records(takeovers, answer);
     takeover_settled(takeovers); // the reply may be ready now: no queries, or a failed disk
 }
 
 // Defers a request that arrived before its job definition or a membership update, so that the candidate need
 // not wait a second to resend.
-static void defer_request(struct takeovers *takeovers, const struct takeover_waiting *request)
+static void defer_request(struct takeovers *takeovers, const struct takeover_waiting *waiting)
 {
-    size_t of_one = 0;
-    if (takeovers->self->now_ms >= request->until_ms ||
+    size_t peer_count = 0;
+    if (takeovers->self->now_ms >= waiting->until_ms ||
         takeovers->waiting_count == TAKEOVER_WAITING_COUNT_MAX)
         return;
     for (size_t i = 0; i < takeovers->waiting_count; i++)
-        of_one += node_id_equal(&takeovers->waiting[i].from, &request->from);
-    if (of_one == TAKEOVER_WAITING_OF_ONE_MAX)
+        peer_count += node_id_equal(&takeovers->waiting[i].from, &waiting->from);
+    if (peer_count == TAKEOVER_WAITING_PEER_MAX)
         return;
-    *APPEND(takeovers->waiting, takeovers->waiting_count, takeovers->waiting_capacity) = *request;
+    *APPEND(takeovers->waiting, takeovers->waiting_count, takeovers->waiting_capacity) = *waiting;
 }
 
 // Returns true if the requested incarnation is not in the table yet.
-static bool is_ahead(const struct takeovers *takeovers, const struct message_takeover_job *asked)
+static bool is_ahead(const struct takeovers *takeovers, const struct message_takeover_job *request)
 {
-    const struct table_job *row = jobs_row(takeovers->jobs, asked->job);
-    return !row || row->incarnation < asked->incarnation;
+    const struct table_job *row = jobs_row(takeovers->jobs, request->job);
+    return !row || row->incarnation < request->incarnation;
 }
 
 // Returns the requested job if the incarnation matches and the candidate is eligible to own it, otherwise
 // NULL.
-static struct job *find_asked(const struct takeovers *takeovers, const struct takeover_waiting *request)
+static struct job *find_job(const struct takeovers *takeovers, const struct takeover_waiting *waiting)
 {
-    struct job *job = jobs_find(takeovers->jobs, request->asked.job);
-    bool is_there = job && job->row && job->incarnation == request->asked.incarnation;
-    return is_there && !job->spec.is_per_node && jobs_runs_on(takeovers->jobs, job, &request->from) ? job
+    struct job *job = jobs_find(takeovers->jobs, waiting->request.job);
+    bool is_there = job && job->row && job->incarnation == waiting->request.incarnation;
+    return is_there && !job->spec.is_per_node && jobs_runs_on(takeovers->jobs, job, &waiting->from) ? job
                                                                                                     : NULL;
 }
 
-static void answer_take(struct takeovers *takeovers, const struct node_id *from,
-                        const struct message_takeover *take, uint64_t until_ms)
+static void answer_request(struct takeovers *takeovers, const struct node_id *from,
+                           const struct message_takeover *message, uint64_t until_ms)
 {
     struct takeover_answer *answer = base_alloc(1, sizeof *answer);
-    AUTO_FREE struct message_promise_job *refused = base_alloc(take->count, sizeof *refused);
+    AUTO_FREE struct message_promise_job *refused = base_alloc(message->count, sizeof *refused);
     size_t refused_count = 0;
     tree_init(&answer->records, by_id);
     answer->to = *from;
-    answer->items = base_alloc(take->count, sizeof *answer->items);
-    for (size_t i = 0; i < take->count; i++) {
-        const struct message_takeover_job *asked = &take->jobs[i];
-        const struct ledger_epoch epoch = {.number = asked->epoch_number, .node = *from};
-        const struct takeover_waiting request = {.from = *from, .asked = *asked, .until_ms = until_ms};
-        bool is_unknown = is_ahead(takeovers, asked);
-        struct job *job = is_unknown ? NULL : find_asked(takeovers, &request);
+    answer->items = base_alloc(message->count, sizeof *answer->items);
+    for (size_t i = 0; i < message->count; i++) {
+        const struct message_takeover_job *request = &message->jobs[i];
+        const struct ledger_epoch epoch = {.number = request->epoch_number, .node = *from};
+        const struct takeover_waiting waiting = {.from = *from, .request = *request, .until_ms = until_ms};
+        bool is_unknown = is_ahead(takeovers, request);
+        struct job *job = is_unknown ? NULL : find_job(takeovers, &waiting);
         if (job && ledger_epoch_compare(&job->ownership.promised, &epoch) >= 0 &&
-            is_being_answered(takeovers, from, asked))
+            is_being_answered(takeovers, from, request))
             continue;
         enum promise outcome = job ? check_epoch(takeovers, job, &epoch) : PROMISE_NOT_YET;
         if (outcome == PROMISE_REFUSED)
-            refused[refused_count++] = reply_to(asked, &job->ownership.promised);
+            refused[refused_count++] = reply_to(request, &job->ownership.promised);
         if (outcome == PROMISE_NOT_YET && (job || is_unknown))
-            defer_request(takeovers, &request);
+            defer_request(takeovers, &waiting);
         if (outcome != PROMISE_GIVEN)
             continue;
         answer->items[answer->item_count++] =
-            (struct takeover_item){.asked = *asked, .previous_owner = job->ownership.promised.node};
+            (struct takeover_item){.request = *request, .previous_owner = job->ownership.promised.node};
         promise(takeovers, job, &epoch);
     }
-    assert(answer->item_count + refused_count <= take->count);
-    send_taken(takeovers, from, refused, refused_count);
+    assert(answer->item_count + refused_count <= message->count);
+    send_promises(takeovers, from, refused, refused_count);
     if (answer->item_count)
         start_reply(takeovers, answer);
     else
@@ -331,21 +332,21 @@ static void answer_take(struct takeovers *takeovers, const struct node_id *from,
 bool takeover_on_request(struct takeovers *takeovers, const struct node_id *from, struct bytes body)
 {
     CLEANUP(arena_deinit) struct arena arena = {0};
-    struct message_takeover take;
-    bool is_well_formed = message_takeover_decode(body, &arena, &take) == 0;
+    struct message_takeover message;
+    bool is_well_formed = message_takeover_decode(body, &arena, &message) == 0;
     // While the clock is in doubt, the cursors may reflect a clock jump. The request is ignored and will be
     // resent in a second.
     if (is_well_formed && takeovers->self->is_ready && !clock_is_in_doubt(takeovers->self))
-        answer_take(takeovers, from, &take, takeovers->self->now_ms + TAKEOVER_RESEND_MS);
+        answer_request(takeovers, from, &message, takeovers->self->now_ms + TAKEOVER_RESEND_MS);
     return is_well_formed;
 }
 
-static bool is_early(struct takeovers *takeovers, const struct takeover_waiting *request)
+static bool is_early(struct takeovers *takeovers, const struct takeover_waiting *waiting)
 {
-    const struct ledger_epoch epoch = {.number = request->asked.epoch_number, .node = request->from};
-    if (is_ahead(takeovers, &request->asked))
+    const struct ledger_epoch epoch = {.number = waiting->request.epoch_number, .node = waiting->from};
+    if (is_ahead(takeovers, &waiting->request))
         return true;
-    struct job *job = find_asked(takeovers, request);
+    struct job *job = find_job(takeovers, waiting);
     return job && check_epoch(takeovers, job, &epoch) == PROMISE_NOT_YET;
 }
 
@@ -358,13 +359,13 @@ static size_t answer_together(struct takeovers *takeovers, const struct takeover
         together++;
     AUTO_FREE struct message_takeover_job *jobs = base_alloc(together, sizeof *jobs);
     for (size_t i = 0; i < together; i++)
-        jobs[i] = ready[i].asked;
-    answer_take(takeovers, &ready->from, &(struct message_takeover){.jobs = jobs, .count = together},
-                ready->until_ms);
+        jobs[i] = ready[i].request;
+    answer_request(takeovers, &ready->from, &(struct message_takeover){.jobs = jobs, .count = together},
+                   ready->until_ms);
     return together;
 }
 
-// Requests that must still wait keep their order.
+// Deferred requests that must still wait keep their order.
 void takeover_answer_waiting(struct takeovers *takeovers, bool all)
 {
     AUTO_FREE struct takeover_waiting *ready = base_alloc(takeovers->waiting_count + 1, sizeof *ready);
@@ -373,12 +374,12 @@ void takeover_answer_waiting(struct takeovers *takeovers, bool all)
     if (all)
         takeovers->checked_changes = gossip_members(takeovers->fleet->gossip)->change_count;
     for (size_t i = 0; i < takeovers->waiting_count; i++) {
-        const struct takeover_waiting request = takeovers->waiting[i];
-        bool is_checked = all || request.has_job;
-        if (takeovers->self->now_ms < request.until_ms && (!is_checked || is_early(takeovers, &request)))
-            takeovers->waiting[kept++] = request;
+        const struct takeover_waiting waiting = takeovers->waiting[i];
+        bool is_checked = all || waiting.has_job;
+        if (takeovers->self->now_ms < waiting.until_ms && (!is_checked || is_early(takeovers, &waiting)))
+            takeovers->waiting[kept++] = waiting;
         else
-            ready[count++] = request;
+            ready[count++] = waiting;
     }
     takeovers->waiting_count = kept;
     for (size_t i = 0; i < count;)
@@ -408,7 +409,7 @@ static bool fits_in_reply(struct takeover_answer *answer, const struct takeover_
     if (answer->records_size + size <=
         TAKEOVER_ANSWER_SIZE_MAX + (is_first ? TAKEOVER_ANSWER_SIZE_MAX / 2 : 0))
         return true;
-    answer->items[query->item].is_left_out = !is_first;
+    answer->items[query->item].is_omitted = !is_first;
     return false;
 }
 
@@ -424,7 +425,7 @@ static void add_record(struct takeover_answer *answer, const struct event_row *r
 // Returns true for a claim that the candidate's current process wrote and listed as open. Claim records cover
 // up to 64 jobs, so with a long queue such claims would fill every reply.
 static bool candidate_has(const struct takeovers *takeovers, const struct takeover_answer *answer,
-                          const struct message_takeover_job *asked, const struct event_row *row)
+                          const struct message_takeover_job *request, const struct event_row *row)
 {
     if (row->kind != EVENT_ROW_CLAIM || !node_id_equal(&row->signer, &answer->to))
         return false;
@@ -433,7 +434,7 @@ static bool candidate_has(const struct takeovers *takeovers, const struct takeov
                                           .last_ms = row_last_due_ms(row)};
     return candidate && candidate->generation == row->is.claim.executor_generation &&
            hash_is_zero(&row->is.claim.occurrence.cause) &&
-           is_within(&claimed, asked->open, asked->open_count);
+           is_within(&claimed, request->open, request->open_count);
 }
 
 bool takeover_row(struct takeovers *takeovers, uint64_t number, const struct event_row *row)
@@ -446,10 +447,10 @@ bool takeover_row(struct takeovers *takeovers, uint64_t number, const struct eve
     assert(answer->unfinished > 0);
     // Skip history that the candidate wrote itself. Its open claims are still sent, since its disk may have
     // lost them.
-    bool is_its_own = query.is_history && node_id_equal(&row->signer, &answer->to);
+    bool is_from_candidate = query.is_history && node_id_equal(&row->signer, &answer->to);
     bool is_too_much = query.is_history && answer->history_size + size > TAKEOVER_HISTORY_SIZE_MAX;
-    if (!size || is_its_own || is_too_much || tree_find(&answer->records, &row->record) ||
-        candidate_has(takeovers, answer, &answer->items[query.item].asked, row) ||
+    if (!size || is_from_candidate || is_too_much || tree_find(&answer->records, &row->record) ||
+        candidate_has(takeovers, answer, &answer->items[query.item].request, row) ||
         !fits_in_reply(answer, &query, size))
         return true;
     if (query.is_history)
@@ -468,7 +469,7 @@ static bool send_records(struct takeovers *takeovers, const struct takeover_answ
     return replication_send(takeovers->ledger, &answer->to, envelopes, count);
 }
 
-// Contents of a TAKEN message under construction.
+// Contents of a takeover reply under construction.
 struct reply {
     struct message_promise_job *jobs; // owned
     struct message_cursor *cursors;   // owned
@@ -480,13 +481,12 @@ struct reply {
 // cursor is moved back before those that have not started. A node that does have the claims still honours
 // them.
 static int64_t decided_ms(const struct takeovers *takeovers, const struct job *job,
-                          const struct trigger_state *slot)
+                          const struct trigger_state *state)
 {
-    int64_t decided_ms = slot->cursor.decided_ms;
-    for (size_t i = job->attempts.count;
-         takeovers->self->storage == EVENT_STORAGE_FAILED && i-- > 0;) { // newest due time first
-        const struct attempts_due *due = &job->attempts.items[i];
-        if (due->key.trigger != slot->trigger || due->key.schedule_version != job->spec.schedule_version)
+    int64_t decided_ms = state->cursor.decided_ms;
+    for (size_t i = job->attempts.count; takeovers->self->storage == EVENT_STORAGE_FAILED && i-- > 0;) {
+        const struct attempts_row *due = &job->attempts.items[i];
+        if (due->key.trigger != state->trigger || due->key.schedule_version != job->spec.schedule_version)
             continue;
         if (due->status != LEDGER_OPEN || takeover_is_running_here(takeovers, due))
             break;
@@ -496,29 +496,29 @@ static int64_t decided_ms(const struct takeovers *takeovers, const struct job *j
 }
 
 static void add_cursors(const struct takeovers *takeovers, struct reply *reply,
-                        struct message_promise_job *taken, const struct job *job, int64_t after_ms)
+                        struct message_promise_job *entry, const struct job *job, int64_t after_ms)
 {
-    taken->cursors = &reply->cursors[reply->cursor_count];
-    for (size_t i = 0; i < job->trigger_count && taken->cursor_count < LIMIT_TRIGGER_COUNT_MAX; i++) {
+    entry->cursors = &reply->cursors[reply->cursor_count];
+    for (size_t i = 0; i < job->trigger_count && entry->cursor_count < LIMIT_TRIGGER_COUNT_MAX; i++) {
         const struct message_cursor cursor = {.schedule_version = job->spec.schedule_version,
                                               .trigger = job->triggers[i].trigger,
                                               .decided_ms = decided_ms(takeovers, job, &job->triggers[i])};
         if (cursor.decided_ms > after_ms)
-            taken->cursors[taken->cursor_count++] = cursor;
+            entry->cursors[entry->cursor_count++] = cursor;
     }
-    reply->cursor_count += taken->cursor_count;
+    reply->cursor_count += entry->cursor_count;
 }
 
 static void add_running(const struct takeovers *takeovers, struct reply *reply,
-                        struct message_promise_job *taken)
+                        struct message_promise_job *entry)
 {
     struct run_id *running = &reply->running[reply->running_count];
-    taken->running = running;
+    entry->running = running;
     for (size_t i = 0; i < takeovers->runs->count && reply->running_count < LIMIT_RUNNING_COUNT_MAX; i++) {
         const struct run *run = takeovers->runs->items[i];
-        if (strcmp(run->job, taken->job) != 0)
+        if (strcmp(run->job, entry->job) != 0)
             continue;
-        running[taken->running_count++] = run->id;
+        running[entry->running_count++] = run->id;
         reply->running_count++;
     }
 }
@@ -526,18 +526,18 @@ static void add_running(const struct takeovers *takeovers, struct reply *reply,
 static void add_item(struct takeovers *takeovers, struct reply *reply, const struct takeover_answer *answer,
                      const struct takeover_item *item)
 {
-    const struct job *job = jobs_find(takeovers->jobs, item->asked.job);
-    struct message_promise_job *taken = &reply->jobs[reply->job_count++];
-    *taken = reply_to(&item->asked,
-                      &(struct ledger_epoch){.number = item->asked.epoch_number, .node = answer->to});
-    taken->previous_owner = item->previous_owner;
-    if (job && job->incarnation == item->asked.incarnation)
-        add_cursors(takeovers, reply, taken, job, item->asked.decided_ms);
-    add_running(takeovers, reply, taken);
+    const struct job *job = jobs_find(takeovers->jobs, item->request.job);
+    struct message_promise_job *entry = &reply->jobs[reply->job_count++];
+    *entry = reply_to(&item->request,
+                      &(struct ledger_epoch){.number = item->request.epoch_number, .node = answer->to});
+    entry->previous_owner = item->previous_owner;
+    if (job && job->incarnation == item->request.incarnation)
+        add_cursors(takeovers, reply, entry, job, item->request.decided_ms);
+    add_running(takeovers, reply, entry);
 }
 
-// Sends the records, then TAKEN, in one step over one link. A candidate that receives TAKEN has therefore
-// received all records.
+// Sends the records and then the reply, in one step over one link. A candidate that receives the reply has
+// therefore received all records.
 static void send_reply(struct takeovers *takeovers, const struct takeover_answer *answer)
 {
     struct reply reply = {.jobs = base_alloc(answer->item_count, sizeof *reply.jobs),
@@ -545,12 +545,12 @@ static void send_reply(struct takeovers *takeovers, const struct takeover_answer
                               base_alloc(answer->item_count * LIMIT_TRIGGER_COUNT_MAX, sizeof *reply.cursors),
                           .running = base_resize(NULL, LIMIT_RUNNING_COUNT_MAX, sizeof *reply.running)};
     for (size_t i = 0; i < answer->item_count; i++)
-        if (!answer->items[i].is_left_out)
+        if (!answer->items[i].is_omitted)
             add_item(takeovers, &reply, answer, &answer->items[i]);
     if (takeovers->self->storage == EVENT_STORAGE_FAILED) // unstored records may exist nowhere else
-        replication_hand_over(takeovers->ledger, &answer->to);
+        replication_send_all(takeovers->ledger, &answer->to);
     if (send_records(takeovers, answer))
-        send_taken(takeovers, &answer->to, reply.jobs, reply.job_count);
+        send_promises(takeovers, &answer->to, reply.jobs, reply.job_count);
     free(reply.jobs);
     free(reply.cursors);
     free(reply.running);

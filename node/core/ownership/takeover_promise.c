@@ -42,14 +42,14 @@ static int compare(const void *element, const void *name)
 
 // Remembers a promise whose job is not loaded. A full disk may have stored the promise but not the
 // definition, which peers will resend.
-static void hold_promise(struct takeovers *takeovers, const char *name, const struct takeover_promise *shape)
+static void hold_promise(struct takeovers *takeovers, const char *name, const struct takeover_promise *loaded)
 {
     size_t at;
     if (sorted_find(SORTED(takeovers->promises, takeovers->promise_count, compare), name, &at))
         return;
     struct takeover_promise *promise =
         SORTED_INSERT(takeovers->promises, takeovers->promise_count, takeovers->promise_capacity, at);
-    *promise = *shape;
+    *promise = *loaded;
     snprintf(promise->job, sizeof promise->job, "%s", name);
 }
 
@@ -57,20 +57,20 @@ static void hold_promise(struct takeovers *takeovers, const char *name, const st
 static void mark_arrived(struct takeovers *takeovers, const char *name)
 {
     for (size_t i = 0; i < takeovers->waiting_count; i++)
-        if (strcmp(takeovers->waiting[i].asked.job, name) == 0)
+        if (strcmp(takeovers->waiting[i].request.job, name) == 0)
             takeovers->has_arrivals = takeovers->waiting[i].has_job = true;
 }
 
-void takeover_remember(struct takeovers *takeovers, struct job *job)
+void takeover_restore(struct takeovers *takeovers, struct job *job)
 {
     size_t at;
-    owner_state_begin(&job->ownership, &(struct ledger_epoch){0});
+    owner_state_init(&job->ownership, &(struct ledger_epoch){0});
     job->takeover.was_owned_elsewhere = false;
     mark_arrived(takeovers, job->name);
     if (!sorted_find(SORTED(takeovers->promises, takeovers->promise_count, compare), job->name, &at))
         return;
     if (takeovers->promises[at].incarnation == job->incarnation)
-        owner_state_begin(&job->ownership, &takeovers->promises[at].epoch);
+        owner_state_init(&job->ownership, &takeovers->promises[at].epoch);
     if (takeovers->promises[at].incarnation <= job->incarnation)
         SORTED_REMOVE(takeovers->promises, takeovers->promise_count, at);
 }
@@ -100,7 +100,7 @@ void takeover_load(struct takeovers *takeovers, const char *key, struct bytes va
 static bool is_alive(const struct takeovers *takeovers, const struct node_id *owner)
 {
     return !node_id_is_zero(owner) &&
-           (node_id_equal(owner, &takeovers->self->id) || !fleet_is_gone(takeovers->fleet, owner));
+           (node_id_equal(owner, &takeovers->self->id) || !fleet_is_offline(takeovers->fleet, owner));
 }
 
 static bool ranks_first(struct takeovers *takeovers, const struct job *job, const struct node_id *node)
@@ -135,11 +135,11 @@ static struct job_early_takeover *find_early(const struct takeovers *takeovers, 
     return found;
 }
 
-bool takeover_is_turn(struct takeovers *takeovers, struct job *job, const struct node_id *candidate)
+bool takeover_is_allowed(struct takeovers *takeovers, struct job *job, const struct node_id *candidate)
 {
     const struct node_id *owner = &job->ownership.promised.node;
     enum fleet_state state = fleet_state_of(takeovers->fleet, candidate);
-    if (state == FLEET_SUSPECT || state == FLEET_DEAD) // wait until it refutes the suspicion or stays dead
+    if (state == FLEET_SUSPECT || state == FLEET_DEAD) // the candidate must first refute the suspicion
         return false;
     if (!is_alive(takeovers, owner) || node_id_equal(owner, candidate) ||
         ranks_first(takeovers, job, candidate))
@@ -167,12 +167,12 @@ void takeover_note_epoch(struct takeovers *takeovers, struct job *job, const str
         owner_state_observe(&job->ownership, epoch);
 }
 
-// The epoch number is kept, so that lower epochs are never promised again.
+// Keeps the epoch number, so that lower epochs are never promised again.
 void takeover_recheck(struct takeovers *takeovers)
 {
     for (size_t i = 0; i < takeovers->jobs->count; i++) {
         struct owner_state *ownership = &takeovers->jobs->items[i]->ownership;
         if (fleet_is_expelled(takeovers->fleet, &ownership->promised.node))
-            owner_state_void(ownership);
+            owner_state_revoke(ownership);
     }
 }

@@ -15,40 +15,38 @@
 
 // --- disk usage ---
 
-static bool knows_space(struct ingest *ingest)
+static bool load_disk_usage(struct ingest *ingest)
 {
-    struct node_metrics *readout = &ingest->report;
+    struct node_metrics *report = &ingest->report;
     struct self *self = ingest->self;
-    if (readout->received_ms && self->now_ms < readout->received_ms + NODE_METRICS_SPACE_MS)
+    if (report->received_ms && self->now_ms < report->received_ms + NODE_METRICS_SPACE_MS)
         return true;
-    if (!readout->query) {
-        readout->query = query_id_new(self, QUERY_METRICS);
-        readout->queried_ms = self->now_ms;
+    if (!report->query) {
+        report->query = query_id_new(self, QUERY_METRICS);
+        report->queried_ms = self->now_ms;
         outbox_query(&self->outbox,
-                     &(struct effect_query){.query = readout->query, .kind = EFFECT_QUERY_SPACE});
+                     &(struct effect_query){.query = report->query, .kind = EFFECT_QUERY_SPACE});
     }
-    return self->now_ms >= readout->queried_ms + NODE_METRICS_SPACE_LATE_MS;
+    return self->now_ms >= report->queried_ms + NODE_METRICS_SPACE_LATE_MS;
 }
 
-bool node_metrics_row(struct ingest *ingest, uint64_t query, const struct event_row *row)
+void node_metrics_row(struct ingest *ingest, uint64_t query, const struct event_row *row)
 {
-    struct node_metrics *readout = &ingest->report;
-    if (query != readout->query)
-        return false;
+    struct node_metrics *report = &ingest->report;
+    if (query != report->query)
+        return;
     struct reader reader = {.rest = row->is.list};
-    readout->size_bytes = reader_u64(&reader);
-    readout->size_max_bytes = reader_u64(&reader);
-    readout->free_bytes = reader_u64(&reader);
-    return true;
+    report->size_bytes = reader_u64(&reader);
+    report->size_max_bytes = reader_u64(&reader);
+    report->free_bytes = reader_u64(&reader);
 }
 
-bool node_metrics_rows_done(struct ingest *ingest, uint64_t query)
+void node_metrics_rows_done(struct ingest *ingest, uint64_t query)
 {
     if (query != ingest->report.query)
-        return false;
+        return;
     ingest->report.query = 0;
     ingest->report.received_ms = ingest->self->now_ms;
-    return true;
 }
 
 // --- node metrics ---
@@ -63,7 +61,7 @@ static struct control_metrics node_metrics(const struct ingest *ingest)
     for (size_t i = 0; i < ingest->jobs->count; i++)
         owned_count += ingest->jobs->items[i]->ownership.role == OWNER_STATE_OWNER;
     return (struct control_metrics){.up_ms = self->now_ms - self->booted_ms,
-                                    .takes_work = fleet_takes_work(ingest->fleet),
+                                    .accepts_work = fleet_takes_work(ingest->fleet),
                                     .clock_trusted = clock_is_trusted(self),
                                     .clock_offset_ms = -self->clock.apart_ms,
                                     .members_alive = status.members_alive,
@@ -112,7 +110,7 @@ static bool reports_on(struct ingest *ingest, const struct job *job)
     if (!job->row || (!job->ranking.records_skips && !job->ownership.promised.number))
         return false;
     ingest->self->effort.scores += OWNER_JOB_SCORES;
-    return job->ranking.records_skips || job->ownership.role != OWNER_STATE_NOT_MINE ||
+    return job->ranking.records_skips || job->ownership.role != OWNER_STATE_NONE ||
            (!job->spec.is_per_node && owner_is_replica(ingest->jobs, job));
 }
 
@@ -145,9 +143,8 @@ static bool walk_jobs(struct ingest *ingest, const char *after, struct walk *wal
     while (at < end && walk->count < NODE_METRICS_JOB_COUNT && walk->held_count < HEALTH_QUERY_COUNT_MAX &&
            *scores < budget)
         visit_job(ingest, walk, ingest->jobs->items[at++]);
-    if (walk->held_count &&
-        // Discard a tiny page, or each disk read would cause another request
-        walk->count < NODE_METRICS_JOB_COUNT / 4)
+    // Discard a tiny page, or each disk read would cause another request.
+    if (walk->held_count && walk->count < NODE_METRICS_JOB_COUNT / 4)
         *walk = (struct walk){.items = walk->items, .held_count = walk->held_count};
     return at == ingest->jobs->count && !walk->held_count;
 }
@@ -156,7 +153,7 @@ void node_metrics_page(struct ingest *ingest, const char *after, struct message_
 {
     struct walk walk = {.items = base_alloc(NODE_METRICS_JOB_COUNT, sizeof *walk.items)};
     struct buffer metrics = {0};
-    bool is_last = knows_space(ingest);
+    bool is_last = load_disk_usage(ingest);
     is_last = (!after || walk_jobs(ingest, after, &walk)) && is_last;
     if (is_last)
         write_metrics(ingest, &metrics);

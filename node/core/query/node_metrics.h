@@ -30,8 +30,8 @@ struct node_metrics {
 void node_metrics_page(struct ingest *ingest, const char *after, struct message_metrics *ret_page);
 void node_metrics_page_deinit(struct message_metrics *page);
 
-// Deliver results from the local disk. Both return false if the query does not belong to this module.
-bool node_metrics_row(struct ingest *ingest, uint64_t query, const struct event_row *row);
-bool node_metrics_rows_done(struct ingest *ingest, uint64_t query);
+// Handle the row, and the end, of the disk usage query.
+void node_metrics_row(struct ingest *ingest, uint64_t query, const struct event_row *row);
+void node_metrics_rows_done(struct ingest *ingest, uint64_t query);
 
 #endif

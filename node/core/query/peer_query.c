@@ -30,26 +30,26 @@
 #include <stdlib.h>
 #include <string.h>
 
-static void drop_held(struct peer_query_incoming *question)
+static void drop_held(struct peer_query_incoming *incoming)
 {
-    for (size_t i = 0; i < question->held_count; i++)
-        free((void *)(uintptr_t)question->held[i].data);
-    for (size_t i = 0; i < question->entry_count; i++)
-        free((void *)(uintptr_t)question->entries[i].what);
-    question->held_count = question->entry_count = question->held_size = 0;
+    for (size_t i = 0; i < incoming->held_count; i++)
+        free((void *)(uintptr_t)incoming->held[i].data);
+    for (size_t i = 0; i < incoming->entry_count; i++)
+        free((void *)(uintptr_t)incoming->entries[i].what);
+    incoming->held_count = incoming->entry_count = incoming->held_size = 0;
 }
 
-static void question_deinit(struct peer_query_incoming *question)
+static void incoming_deinit(struct peer_query_incoming *incoming)
 {
-    drop_held(question);
-    free(question->held);
-    free(question->entries);
+    drop_held(incoming);
+    free(incoming->held);
+    free(incoming->entries);
 }
 
 void peer_query_deinit(struct ingest *ingest)
 {
     for (size_t i = 0; i < ingest->query_count; i++)
-        question_deinit(&ingest->queries[i]);
+        incoming_deinit(&ingest->queries[i]);
     free(ingest->queries);
 }
 
@@ -59,9 +59,9 @@ static bool has_only_copies(const struct ingest *ingest, const struct job *job,
                             const struct members_node *member)
 {
     const struct definition *definition = jobs_definition(ingest->jobs, job);
-    const int64_t heard_ms = ingest->self->wall_ms - (int64_t)(ingest->self->now_ms - member->heard_ms);
+    const int64_t heard_ms = ingest->self->wall_ms - (int64_t)(ingest->self->now_ms - member->contact_ms);
     bool was_pinned =
-        definition->version == 1 || (member->heard_ms && stamp_wall_ms(definition->stamp) < heard_ms);
+        definition->version == 1 || (member->contact_ms && stamp_wall_ms(definition->stamp) < heard_ms);
     struct owner_rank rank;
     if (!definition->node[0] || !was_pinned ||
         strcmp(definition->node, fleet_node_name(ingest->fleet, &member->id)) == 0)
@@ -111,7 +111,7 @@ static size_t query_peers(struct ingest *ingest, struct answer *answer, const st
 {
     struct answers *answers = ingest->answers;
     CLEANUP(buffer_deinit) struct buffer body = {0};
-    size_t asked = 0;
+    size_t sent = 0;
     message_query_encode(message, &body);
     for (const struct directory_node *node = NULL; (node = directory_next(&ingest->self->directory, node));) {
         enum fleet_state state = fleet_state_of(ingest->fleet, &node->id);
@@ -125,11 +125,11 @@ static size_t query_peers(struct ingest *ingest, struct answer *answer, const st
             continue;
         }
         *APPEND(answers->peers, answers->peer_count, answers->peer_capacity) =
-            (struct ask_peer){message->number, node->id, (uint8_t)message->type};
+            (struct answer_peer){message->number, node->id, (uint8_t)message->type};
         links_send(ingest->net, &node->id, message->type, buffer_view(&body));
-        asked++;
+        sent++;
     }
-    return asked;
+    return sent;
 }
 
 // Sends a disk query to the peers as well. Returns the number of replies to expect.
@@ -158,7 +158,7 @@ void peer_query_fleet(struct ingest *ingest, struct answer *answer, struct effec
 {
     answer->query = query->query = query_id_new(ingest->self, QUERY_API);
     answer->waiting = 1;
-    answer->deadline_ms = ingest->self->now_ms + ASK_TIMEOUT_MS;
+    answer->deadline_ms = ingest->self->now_ms + QUERY_TIMEOUT_MS;
     answer->unreachable_count = 0;
     answer->live_count = 0;
     coalesce_write_all(ingest->runs); // flush, so that the query sees every finished run
@@ -214,19 +214,19 @@ bool peer_query_metrics(struct ingest *ingest, const struct answer *answer, cons
     bool is_sent = links_send(ingest->net, node, message.type, buffer_view(&body));
     if (is_sent)
         *APPEND(answers->peers, answers->peer_count, answers->peer_capacity) =
-            (struct ask_peer){message.number, *node, (uint8_t)message.type};
+            (struct answer_peer){message.number, *node, (uint8_t)message.type};
     return is_sent;
 }
 
 // --- answering peers ---
 
-static void send_reply(struct ingest *ingest, const struct peer_query_incoming *question,
+static void send_reply(struct ingest *ingest, const struct peer_query_incoming *incoming,
                        struct message_reply *reply)
 {
     CLEANUP(buffer_deinit) struct buffer body = {0};
-    reply->number = question->number;
+    reply->number = incoming->number;
     message_reply_encode(reply, &body);
-    links_send(ingest->net, &question->from, MESSAGE_REPLY, buffer_view(&body));
+    links_send(ingest->net, &incoming->from, MESSAGE_REPLY, buffer_view(&body));
 }
 
 // Returns the job's problem, or NULL. Reports a feature that this node lacks, which a requester on a newer
@@ -247,7 +247,7 @@ static void reply_latest(struct ingest *ingest, const struct node_id *to, const 
 {
     struct message_latest latest[PEER_QUERY_LATEST_COUNT];
     struct message_reply reply = {.latest = latest};
-    const struct peer_query_incoming question = {.from = *to, .number = message->number};
+    const struct peer_query_incoming incoming = {.from = *to, .number = message->number};
     for (size_t i = 0; i < ingest->jobs->count; i++) {
         const struct job *job = ingest->jobs->items[i];
         struct reason buffer;
@@ -265,11 +265,11 @@ static void reply_latest(struct ingest *ingest, const struct node_id *to, const 
         if (reply.latest_count < PEER_QUERY_LATEST_COUNT &&
             !problem) // only one problem text fits in a message
             continue;
-        send_reply(ingest, &question, &reply);
+        send_reply(ingest, &incoming, &reply);
         reply.latest_count = 0;
     }
     reply.done = true;
-    send_reply(ingest, &question, &reply);
+    send_reply(ingest, &incoming, &reply);
 }
 
 // Passes a preflight request to the runner, which alone can see files and users and checks only signed
@@ -292,40 +292,40 @@ static void reply_preflight(struct ingest *ingest, const struct node_id *to,
 
 void peer_query_preflight_done(struct ingest *ingest, const struct frame *frame)
 {
-    const struct peer_query_incoming question = {.from = frame->preflight.requester,
+    const struct peer_query_incoming incoming = {.from = frame->preflight.requester,
                                                  .number = frame->preflight.number};
-    send_reply(ingest, &question, &(struct message_reply){.done = true, .preflight_problem = frame->reason});
+    send_reply(ingest, &incoming, &(struct message_reply){.done = true, .preflight_problem = frame->reason});
 }
 
 // Buffers an encoded reply, or drops it if the message is full.
 static void hold_reply(void *context, struct control_reply *reply)
 {
-    struct peer_query_incoming *question = context;
+    struct peer_query_incoming *incoming = context;
     struct buffer encoded = {0};
     control_reply_encode(reply, &encoded);
-    question->held_size += encoded.size;
-    if (question->held_size <= PEER_QUERY_HELD_SIZE && question->held_count < MESSAGE_LIST_MAX)
-        *APPEND(question->held, question->held_count, question->held_capacity) = buffer_view(&encoded);
+    incoming->held_size += encoded.size;
+    if (incoming->held_size <= PEER_QUERY_HELD_SIZE && incoming->held_count < MESSAGE_LIST_MAX)
+        *APPEND(incoming->held, incoming->held_count, incoming->held_capacity) = buffer_view(&encoded);
     else
         buffer_deinit(&encoded);
 }
 
 static void reply_queue(struct ingest *ingest, const struct node_id *to, const struct message_query *message)
 {
-    CLEANUP(question_deinit) struct peer_query_incoming question = {.from = *to, .number = message->number};
+    CLEANUP(incoming_deinit) struct peer_query_incoming incoming = {.from = *to, .number = message->number};
     queue_view_list(ingest->schedule,
-                    &(struct queue_view){message->job, message->limit, hold_reply, &question});
-    send_reply(ingest, &question,
-               &(struct message_reply){.done = true, .queue = {question.held, question.held_count}});
+                    &(struct queue_view){message->job, message->limit, hold_reply, &incoming});
+    send_reply(ingest, &incoming,
+               &(struct message_reply){.done = true, .queue = {incoming.held, incoming.held_count}});
 }
 
 static void reply_metrics(struct ingest *ingest, const struct node_id *to,
                           const struct message_query *message)
 {
-    const struct peer_query_incoming question = {.from = *to, .number = message->number};
+    const struct peer_query_incoming incoming = {.from = *to, .number = message->number};
     struct message_reply reply = {.done = true};
     node_metrics_page(ingest, message->wants_jobs ? message->after_job : NULL, &reply.metrics);
-    send_reply(ingest, &question, &reply);
+    send_reply(ingest, &incoming, &reply);
     node_metrics_page_deinit(&reply.metrics);
 }
 
@@ -336,14 +336,14 @@ static void query_history(struct ingest *ingest, const struct node_id *from,
     enum effect_query_kind kind = 0;
     while (HISTORY_TYPES[kind] != message->type)
         kind++;
-    struct peer_query_incoming *question =
+    struct peer_query_incoming *incoming =
         APPEND(ingest->queries, ingest->query_count, ingest->query_capacity);
-    *question = (struct peer_query_incoming){
+    *incoming = (struct peer_query_incoming){
         .from = *from, .number = message->number, .query = query_id_new(ingest->self, QUERY_PEER)};
-    memcpy(question->job, message->job, sizeof question->job);
-    struct effect_query query = {.query = question->query,
+    memcpy(incoming->job, message->job, sizeof incoming->job);
+    struct effect_query query = {.query = incoming->query,
                                  .kind = kind,
-                                 .job = question->job,
+                                 .job = incoming->job,
                                  .run = message->run,
                                  .cause = message->cause,
                                  .from = message->first_segment,
@@ -384,66 +384,66 @@ bool peer_query_is_busy(const struct ingest *ingest, const struct node_id *from)
     return count >= PEER_QUERY_OF_NODE_MAX;
 }
 
-static struct peer_query_incoming *find_question(struct ingest *ingest, uint64_t query)
+static struct peer_query_incoming *find_incoming(struct ingest *ingest, uint64_t query)
 {
     return FIND_BY(ingest->queries, ingest->query_count, query, &query);
 }
 
-static void flush_held(struct ingest *ingest, struct peer_query_incoming *question)
+static void flush_held(struct ingest *ingest, struct peer_query_incoming *incoming)
 {
-    struct message_reply reply = {.envelopes = {question->held, question->held_count},
-                                  .log_entries = question->entries,
-                                  .log_entry_count = question->entry_count};
-    if (question->held_count || question->entry_count)
-        send_reply(ingest, question, &reply);
-    drop_held(question);
+    struct message_reply reply = {.envelopes = {incoming->held, incoming->held_count},
+                                  .log_entries = incoming->entries,
+                                  .log_entry_count = incoming->entry_count};
+    if (incoming->held_count || incoming->entry_count)
+        send_reply(ingest, incoming, &reply);
+    drop_held(incoming);
 }
 
-static void reserve_space(struct ingest *ingest, struct peer_query_incoming *question, size_t size)
+static void reserve_space(struct ingest *ingest, struct peer_query_incoming *incoming, size_t size)
 {
-    size_t count = question->held_count + question->entry_count;
-    if (count == MESSAGE_LIST_MAX || (count && question->held_size + size > PEER_QUERY_HELD_SIZE))
-        flush_held(ingest, question);
-    question->held_size += size;
+    size_t count = incoming->held_count + incoming->entry_count;
+    if (count == MESSAGE_LIST_MAX || (count && incoming->held_size + size > PEER_QUERY_HELD_SIZE))
+        flush_held(ingest, incoming);
+    incoming->held_size += size;
 }
 
 // Buffers the row's record unless it is the same as the last. Rows of one record arrive consecutively.
-static void hold_record(struct ingest *ingest, struct peer_query_incoming *question,
+static void hold_record(struct ingest *ingest, struct peer_query_incoming *incoming,
                         const struct event_row *row)
 {
-    if (hash_equal(&question->last, &row->record))
+    if (hash_equal(&incoming->last, &row->record))
         return;
-    reserve_space(ingest, question, row->envelope.size);
-    *APPEND(question->held, question->held_count, question->held_capacity) =
+    reserve_space(ingest, incoming, row->envelope.size);
+    *APPEND(incoming->held, incoming->held_count, incoming->held_capacity) =
         bytes_of(base_copy(row->envelope.data, row->envelope.size), row->envelope.size);
-    question->last = row->record;
+    incoming->last = row->record;
 }
 
 // Buffers an event-log entry if this node wrote it.
-static void hold_log_entry(struct ingest *ingest, struct peer_query_incoming *question,
-                           const struct event_log_entry *story)
+static void hold_log_entry(struct ingest *ingest, struct peer_query_incoming *incoming,
+                           const struct event_log_entry *entry)
 {
-    if (!node_id_equal(&story->node, &ingest->self->id))
+    if (!node_id_equal(&entry->node, &ingest->self->id))
         return;
-    reserve_space(ingest, question, sizeof(struct message_log_entry) + strlen(story->what));
+    reserve_space(ingest, incoming, sizeof(struct message_log_entry) + strlen(entry->what));
     struct message_log_entry *kept =
-        APPEND(question->entries, question->entry_count, question->entry_capacity);
-    *kept = (struct message_log_entry){.occurrence = story->occurrence,
-                                       .stamp = story->stamp,
-                                       .node = story->node,
-                                       .what = base_copy_text(story->what)};
-    memcpy(kept->job, story->job, sizeof kept->job);
+        APPEND(incoming->entries, incoming->entry_count, incoming->entry_capacity);
+    *kept = (struct message_log_entry){.occurrence = entry->occurrence,
+                                       .stamp = entry->stamp,
+                                       .node = entry->node,
+                                       .what = base_copy_text(entry->what)};
+    memcpy(kept->job, entry->job, sizeof kept->job);
 }
 
 bool peer_query_row(struct ingest *ingest, uint64_t query, const struct event_row *row)
 {
-    struct peer_query_incoming *question = find_question(ingest, query);
-    if (!question)
+    struct peer_query_incoming *incoming = find_incoming(ingest, query);
+    if (!incoming)
         return false;
     if (row->kind == EVENT_ROW_LOG_ENTRY)
-        hold_log_entry(ingest, question, &row->is.story);
+        hold_log_entry(ingest, incoming, &row->is.log_entry);
     else
-        hold_record(ingest, question, row);
+        hold_record(ingest, incoming, row);
     return true;
 }
 
@@ -465,25 +465,26 @@ static size_t find_offline(const struct ingest *ingest, const char *job,
 
 bool peer_query_rows_done(struct ingest *ingest, uint64_t query, bool failed)
 {
-    struct peer_query_incoming *question = find_question(ingest, query);
-    if (!question)
+    struct peer_query_incoming *incoming = find_incoming(ingest, query);
+    if (!incoming)
         return false;
-    flush_held(ingest, question);
+    flush_held(ingest, incoming);
     struct run_id live[LIMIT_RUNNING_COUNT_MAX];
     int64_t started_ms[LIMIT_RUNNING_COUNT_MAX];
-    struct node_id away[MESSAGE_OFFLINE_MAX];
-    struct message_reply reply = {.done = true, .live = live, .live_started_ms = started_ms, .offline = away};
-    reply.offline_count = find_offline(ingest, question->job, away);
+    struct node_id offline[MESSAGE_OFFLINE_MAX];
+    struct message_reply reply = {
+        .done = true, .live = live, .live_started_ms = started_ms, .offline = offline};
+    reply.offline_count = find_offline(ingest, incoming->job, offline);
     for (size_t i = 0; i < ingest->runs->count && reply.live_count < COUNT_OF(live); i++) {
         const struct run *run = ingest->runs->items[i];
-        if (run->state != RUN_RUNNING || (question->job[0] && strcmp(question->job, run->job) != 0))
+        if (run->state != RUN_RUNNING || (incoming->job[0] && strcmp(incoming->job, run->job) != 0))
             continue;
         live[reply.live_count] = run->id;
         started_ms[reply.live_count++] = run->started_ms;
     }
     if (!failed) // without a reply, the requester times out and marks its result incomplete
-        send_reply(ingest, question, &reply);
-    question_deinit(question);
-    *question = ingest->queries[--ingest->query_count];
+        send_reply(ingest, incoming, &reply);
+    incoming_deinit(incoming);
+    *incoming = ingest->queries[--ingest->query_count];
     return true;
 }

@@ -31,8 +31,7 @@ struct peer_query_incoming { // a peer's query that is being answered from the l
     char job[NAME_JOB_SIZE];
     struct bytes *held; // owned, including contents; records buffered for the next reply
     size_t held_count, held_capacity;
-    struct message_log_entry
-        *entries; // owned, including texts; event-log entries buffered for the next reply
+    struct message_log_entry *entries; // owned, including texts; buffered for the next reply
     size_t entry_count, entry_capacity;
     size_t held_size; // total bytes in `held` and `entries`
     struct hash last; // id of the last buffered record, which may yield several rows
@@ -62,11 +61,11 @@ bool peer_query_metrics(struct ingest *ingest, const struct answer *answer, cons
 // Handles a query (`type` is MESSAGE_QUERY_*) from another node. Returns false if it is malformed.
 bool peer_query_received(struct ingest *ingest, const struct node_id *from, enum message_type type,
                          struct bytes body);
-// True if that peer has reached PEER_QUERY_OF_NODE_MAX
+// Returns true if PEER_QUERY_OF_NODE_MAX queries of that peer are already being served.
 bool peer_query_is_busy(const struct ingest *ingest, const struct node_id *from);
 // Forwards the runner's preflight result (FRAME_PREFLIGHT)
 void peer_query_preflight_done(struct ingest *ingest, const struct frame *frame);
-// Deliver results from the local disk. Both return false if the query does not belong to this module.
+// Handle a row, and the end, of a disk query made for a peer. Both return false if the query is unknown.
 bool peer_query_row(struct ingest *ingest, uint64_t query, const struct event_row *row);
 bool peer_query_rows_done(struct ingest *ingest, uint64_t query, bool failed);
 

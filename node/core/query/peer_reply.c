@@ -17,7 +17,7 @@
 // Stops waiting for the peer at index `at`. The answer continues once no peer is left.
 static void finish_peer(struct api *api, size_t at, bool has_failed)
 {
-    const struct ask_peer peer = api->answers->peers[at];
+    const struct answer_peer peer = api->answers->peers[at];
     api->answers->peers[at] = api->answers->peers[--api->answers->peer_count];
     api_peer_done(api, peer.query, has_failed ? fleet_node_name(api->fleet, &peer.node) : NULL);
 }
@@ -59,18 +59,18 @@ static size_t find_peer(const struct api *api, uint64_t query, const struct node
 }
 
 // Accepts an event-log entry from a peer. A peer may report only its own entries.
-static void accept_log_entry(const struct source *source, const struct message_log_entry *story)
+static void accept_log_entry(const struct source *source, const struct message_log_entry *entry)
 {
     char namespace_name[NAME_SIZE], name[NAME_SIZE];
-    if (!node_id_equal(&story->node, source->from) ||
-        (story->job[0] && !(strchr(story->job, '/') && name_split_job(story->job, namespace_name, name)))) {
+    if (!node_id_equal(&entry->node, source->from) ||
+        (entry->job[0] && !(strchr(entry->job, '/') && name_split_job(entry->job, namespace_name, name)))) {
         source->api->self->rejected++;
         return;
     }
     struct event_row row = {.kind = EVENT_ROW_LOG_ENTRY};
-    row.is.story = (struct event_log_entry){
-        .occurrence = story->occurrence, .stamp = story->stamp, .node = story->node, .what = story->what};
-    memcpy(row.is.story.job, story->job, sizeof row.is.story.job);
+    row.is.log_entry = (struct event_log_entry){
+        .occurrence = entry->occurrence, .stamp = entry->stamp, .node = entry->node, .what = entry->what};
+    memcpy(row.is.log_entry.job, entry->job, sizeof row.is.log_entry.job);
     api_row(source->api, source->query, &row, source->from);
 }
 
@@ -124,7 +124,7 @@ static bool apply_reply(struct api *api, uint8_t type, const struct message_repl
         api_metrics_received(api, answer, &reply->metrics, from);
         return true;
     case MESSAGE_QUERY_PREFLIGHT:
-        api_look_received(api, answer, reply->preflight_problem, from);
+        api_preflight_received(api, answer, reply->preflight_problem, from);
         return true;
     default:
         apply_rows(api, reply, from);

@@ -5,6 +5,7 @@
 #include "node/core/state/self.h"
 #include "node/ledger/history_page.h"
 #include "proto/base/sorted.h"
+#include "proto/reason/reason.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -12,7 +13,7 @@
 
 static void answer_free(struct answer *answer)
 {
-    history_deinit(&answer->gather);
+    history_deinit(&answer->history);
     history_page_free(answer->page);
     for (size_t i = 0; i < answer->line_count; i++) {
         free(answer->lines[i].what);
@@ -65,24 +66,14 @@ struct answer *answer_new(struct answers *answers, uint64_t client, const struct
     return answer;
 }
 
-// Stops waiting for the peers' replies to `query`.
-static void forget_peers(struct answers *answers, uint64_t query)
-{
-    for (size_t i = answers->peer_count; i-- > 0;)
-        if (answers->peers[i].query == query)
-            answers->peers[i] = answers->peers[--answers->peer_count];
-}
-
 void answer_end(struct answers *answers, struct answer *answer)
 {
-    for (size_t i = 0; i < answers->count; i++) {
-        if (answers->items[i] != answer)
-            continue;
-        SORTED_REMOVE(answers->items, answers->count, i);
-        break;
-    }
-    if (answer->query)
-        forget_peers(answers, answer->query);
+    for (size_t i = answers->count; i-- > 0;)
+        if (answers->items[i] == answer)
+            SORTED_REMOVE(answers->items, answers->count, i);
+    for (size_t i = answers->peer_count; answer->query && i-- > 0;)
+        if (answers->peers[i].query == answer->query)
+            answers->peers[i] = answers->peers[--answers->peer_count];
     answer_free(answer);
 }
 
@@ -112,7 +103,7 @@ void answer_close(struct answers *answers, struct answer *answer, uint32_t exit_
     answer_end(answers, answer);
 }
 
-void answer_client_gone(struct answers *answers, uint64_t client)
+void answer_drop_client(struct answers *answers, uint64_t client)
 {
     for (size_t i = answers->count; i-- > 0;)
         if (answers->items[i]->client == client && answers->items[i]->stage != ANSWER_LEAVING)
@@ -207,11 +198,18 @@ static void reply_segment(struct answers *answers, struct answer *answer,
                                              .stream = segment->stream,
                                              .at_ms = segment->at_ms,
                                              .data = buffer_view(&segment->data)}};
+    struct reason_text note;
+    if (!segment->stream && segment->data.size) { // a note is stored as a packed reason; clients get its text
+        char packed[REASON_SIZE] = "";
+        memcpy(packed, segment->data.data, MIN_OF(segment->data.size, sizeof packed - 1));
+        note = reason_text(packed);
+        reply.is.log.data = bytes_of_text(note.text);
+    }
     answer->unread_bytes += segment->data.size;
     answer_reply(answers, answer->client, &reply);
 }
 
-// Segments may arrive from several nodes, so they are sorted and deduplicated by index.
+// Keeps the segments sorted and deduplicated by index, since they may arrive from several nodes.
 void answer_logs_row(struct answer *answer, const struct event_row *row)
 {
     const struct ledger_segment *segment = &row->is.segment;
@@ -267,8 +265,7 @@ void answer_run_ended(struct answers *answers, const struct run_id *run)
         if (answer->stage != ANSWER_FOLLOWING || !run_id_equal(&answer->run, run))
             continue;
         answer->follow = false; // any unsent output is read from disk first
-        if (answer->is_behind)
-            continue;
-        answer_close(answers, answer, 0, "%s", "");
+        if (!answer->is_behind)
+            answer_close(answers, answer, 0, "%s", "");
     }
 }

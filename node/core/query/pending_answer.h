@@ -32,7 +32,7 @@ enum answer_stage {
     ANSWER_DRAINING,      // waiting until this node owns and runs no jobs
     ANSWER_REJOINING,     // waiting for a reply from the address that the user gave
     ANSWER_FINDING_PEER,  // looking for a peer to notify that this node is leaving
-    ANSWER_HANDING_OVER,  // waiting until peers have copies of this node's records
+    ANSWER_REPLICATING,   // waiting until peers have copies of this node's records
     ANSWER_LEAVING,       // waiting for the leave announcement to spread
     ANSWER_METRICS_QUERY, // querying nodes for metrics, a batch per step
     ANSWER_METRICS_SEND,  // sending the collected metrics, a batch per step
@@ -87,7 +87,7 @@ struct answer {
     int64_t at_ms;
     uint32_t limit, next_segment;
     bool failed, duplicates, follow, local, replicas;
-    bool run_is_known;              // LOGS: the run id has been resolved
+    bool has_run;                   // LOGS: the run id has been resolved
     uint64_t output_bytes;          // LOGS: total output size, if the run's result is known
     size_t unread_bytes;            // output bytes sent since the client last caught up
     bool is_behind;                 // FOLLOWING: the disk holds output that has not been sent
@@ -100,10 +100,10 @@ struct answer {
     size_t live_count;
     struct answer_segment *segments; // owned; output segments of the current page, from all sources
     size_t segment_count, segment_capacity;
-    struct history gather;
-    struct history_page *page; // owned; replaces `gather` for a time window, whose lower bound is at_ms
+    struct history history;
+    struct history_page *page; // owned; replaces `history` for a time window, whose lower bound is at_ms
     int64_t next_ms;           // position of the next page, or 0 if this is the last
-    bool is_truncated;         // truncated: one millisecond had more runs than fit on a page
+    bool is_truncated;         // true if one millisecond had more runs than fit on a page
     struct answer_line *lines; // owned; event-log entries for `why`
     size_t line_count, line_capacity;
     uint64_t ticket;          // STORING: ticket of the last write to wait for
@@ -139,11 +139,11 @@ struct answer_line {
 enum {
     ANSWER_LOGS_PAGE = 64,               // output segments per query
     ANSWER_LOGS_UNREAD_MAX = 256 * 1024, // sending pauses when the client has this many unread bytes
-    ASK_TIMEOUT_MS = 2000, // peers silent for this long are listed as unreachable (query/peer_query.h)
+    QUERY_TIMEOUT_MS = 2000, // peers silent for this long are listed as unreachable (query/peer_query.h)
 };
 
-struct ask_peer {   // a queried peer whose reply is not complete yet
-    uint64_t query; // query id of the pending request
+struct answer_peer { // a queried peer whose reply is not complete yet
+    uint64_t query;  // query id of the pending request
     struct node_id node;
     uint8_t type; // enum message_type of the query that was sent
 };
@@ -152,7 +152,7 @@ struct answers {
     struct self *self;
     struct answer **items; // owned
     size_t count, capacity;
-    struct ask_peer *peers; // owned
+    struct answer_peer *peers; // owned
     size_t peer_count, peer_capacity;
     struct subscriptions watch;
 };
@@ -163,7 +163,7 @@ struct answer *answer_find(const struct answers *answers,
                            uint64_t query);                      // NULL if the request has ended
 void answer_end(struct answers *answers, struct answer *answer); // removes and frees the request
 // Ends the requests of a disconnected client, except a `leave` that was already announced to peers.
-void answer_client_gone(struct answers *answers, uint64_t client);
+void answer_drop_client(struct answers *answers, uint64_t client);
 // Returns true while a `leave` request is pending, during which this node should accept no new work.
 bool answer_is_leaving(const struct answers *answers);
 bool answer_is_live(const struct answer *answer, const struct run_id *run); // true if the run is in progress

@@ -58,7 +58,7 @@ static void add_run(struct subscriptions *watch, const struct job *job,
     run.last_due_ms = MAX_OF(run.last_due_ms, run.due_ms);
     run.trigger = occurrence->trigger;
     run.cause = occurrence->cause;
-    run.is_part = jobs_is_task(job, &occurrence->target);
+    run.is_task = jobs_is_task(job, &occurrence->target);
     add_update(watch, &(struct control_reply){.kind = CONTROL_REPLY_RUN, .is.run = run});
 }
 
@@ -119,13 +119,10 @@ void subscriptions_report_drops(struct subscriptions *watch)
 
 void subscriptions_lease(struct subscriptions *watch, const struct node_id *peer, uint64_t until_ms)
 {
-    for (size_t i = 0; i < watch->peer_count; i++) {
-        if (node_id_equal(&watch->peers[i].id, peer)) {
-            watch->peers[i].until_ms = until_ms;
-            return;
-        }
-    }
-    if (watch->peer_count < SUBSCRIPTIONS_PEER_COUNT_MAX)
+    struct subscriptions_peer *subscriber = FIND_BY(watch->peers, watch->peer_count, id, peer);
+    if (subscriber)
+        subscriber->until_ms = until_ms;
+    else if (watch->peer_count < SUBSCRIPTIONS_PEER_COUNT_MAX)
         *APPEND(watch->peers, watch->peer_count, watch->peer_capacity) =
             (struct subscriptions_peer){*peer, until_ms};
 }

@@ -62,8 +62,8 @@ void subscriptions_result(struct subscriptions *watch, const struct job *job,
 void subscriptions_skip(struct subscriptions *watch, const struct job *job, const struct ledger_skip *skip);
 void subscriptions_job(struct subscriptions *watch,
                        const char *name); // reports a change to the job's signed records
-void subscriptions_report_drops(
-    struct subscriptions *watch); // queues the drop count, bypassing the rate limit
+// Queues an update with the number of dropped updates, bypassing the rate limit.
+void subscriptions_report_drops(struct subscriptions *watch);
 bool subscriptions_is_within(uint32_t count, uint32_t per_s, enum ledger_status status);
 
 // Subscribes a peer until `until_ms`. A time in the past cancels the subscription.

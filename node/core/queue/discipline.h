@@ -52,7 +52,7 @@ struct discipline_choice {
     uint64_t span_ms;
 };
 
-// Returns priority, which acts like fifo if no job sets one
+// Returns the default discipline, `priority`, which acts like fifo as long as no job sets a priority.
 struct discipline_choice discipline_default(void);
 // Parses a discipline such as "round-robin:500ms". Returns NULL on success, else an error message.
 const char *discipline_parse(const char *text, struct discipline_choice *ret_choice);

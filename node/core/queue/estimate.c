@@ -8,7 +8,8 @@ void estimate_add(struct estimate *estimate, uint64_t took_ms, int64_t ended_ms)
     if (ended_ms <= estimate->ended_ms)
         return;
     if (estimate->ended_ms) {
-        estimate->spread_ms = (uint32_t)((3 * (int64_t)estimate->spread_ms + llabs(sample_ms - mean_ms)) / 4);
+        estimate->deviation_ms =
+            (uint32_t)((3 * (int64_t)estimate->deviation_ms + llabs(sample_ms - mean_ms)) / 4);
         sample_ms = (3 * mean_ms + sample_ms + 2) / 4;
     }
     estimate->mean_ms = (uint32_t)sample_ms;

@@ -9,7 +9,7 @@
 
 struct estimate {     // a zeroed struct has no samples
     int64_t ended_ms; // wall time at which the newest sampled run ended
-    uint32_t mean_ms, spread_ms;
+    uint32_t mean_ms, deviation_ms;
 };
 
 // Adds a sample. Results can arrive twice or late, so a run that did not end after the previous sample is

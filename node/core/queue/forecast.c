@@ -20,7 +20,7 @@ static void add(struct sim *sim, struct forecast *forecast, const struct queue_e
     struct forecast_item *item = &forecast->items[forecast->count++];
     struct queue_entry *copy = queue_add_like(&sim->queue, entry);
     uint64_t ran_ms = queue_entry_spent_ms(entry, QUEUE_RUNNING, sim->now_ms);
-    // Not const, because the queue's owner may update the entry
+    // Cast away const, because the caller stores its predictions in the real entry.
     item->entry = (struct queue_entry *)(uintptr_t)entry;
     item->is_guess = entry->params.is_guess || ran_ms > entry->params.length_ms;
     copy->params.length_ms = ran_ms + queue_entry_left_ms(entry, sim->now_ms);
@@ -85,7 +85,8 @@ void forecast_init(struct forecast *forecast, const struct queue *queue, uint64_
         add(&sim, forecast, queue->running[i]);
     for (size_t i = 0; i < count; i++)
         add(&sim, forecast, entry = queue_find_after(queue, entry));
-    // Entries left out would also get slices
+    // With preemption, the entries that are not simulated would also get time slices, so all times are
+    // guesses.
     sim.is_guess = count < in_line && queue->choice.discipline->preempts_default;
     for (make_moves(&sim); sim.queue.running_count; make_moves(&sim)) {
         sim.now_ms = next_ms(&sim);

@@ -344,8 +344,8 @@ void queue_expedite(struct queue *queue, struct queue_entry *entry)
 void queue_remove(struct queue *queue, struct queue_entry *entry)
 {
     if (entry->gate) {
-        *entry->gate = (struct queue_gate){.next_left = queue->left};
-        queue->left = entry->gate;
+        *entry->gate = (struct queue_gate){.next = queue->released};
+        queue->released = entry->gate;
     }
     unlink_entry(queue, entry);
     leave_lane(queue, entry->lane);

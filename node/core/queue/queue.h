@@ -43,7 +43,7 @@ struct queue_lane {
 
 struct queue {
     struct discipline_choice choice;
-    // Resource names; "" for QUEUE_PROCESSES and unused kinds
+    // Name of each resource kind, or "" for QUEUE_PROCESSES and unused kinds.
     char names[QUEUE_KIND_COUNT][RESOURCES_NAME_SIZE];
     struct queue_amounts capacity, free; // `free` can be negative after runs were adopted
     struct queue_lane **lanes;           // owned; every lane has at least one entry
@@ -52,7 +52,7 @@ struct queue {
     size_t running_count, running_capacity;
     size_t waiting_count, frozen_count; // entries in the lanes' trees
     struct tree gated;                  // owned; entries blocked by a closed gate, by key
-    struct queue_gate *left;            // gates whose entries were removed, for their owner to collect
+    struct queue_gate *released;        // list of the gates whose entries were removed, for permits.c to free
     uint64_t ticket;
     uint64_t next_move_ms; // earliest time of the next move, or UINT64_MAX if there is none until a change
 };
@@ -89,7 +89,7 @@ const struct queue_entry *queue_find_after(const struct queue *queue, const stru
 // Lists the amounts of the resources that are in use, and returns the number of items.
 size_t queue_list_used(const struct queue *queue, struct resources_item out[QUEUE_KIND_COUNT]);
 
-// These copy a queue's settings, and then single entries, for simulation (forecast.h).
+// These copy a queue's settings and one of its entries, to build a simulation (forecast.h).
 void queue_init_like(struct queue *queue, const struct queue *of);
 struct queue_entry *queue_add_like(struct queue *queue, const struct queue_entry *of);
 

@@ -26,9 +26,9 @@ struct queue_key {   // sort key; lower goes first
     uint64_t serial; // arrival order, used to break ties
 };
 
-struct queue_gate {               // lets another module hold back an entry and learn of its removal
-    struct queue_entry *entry;    // NULL once the entry has been removed
-    struct queue_gate *next_left; // link in queue.left
+struct queue_gate {            // lets another module hold back an entry and learn of its removal
+    struct queue_entry *entry; // NULL once the entry has been removed
+    struct queue_gate *next;   // next gate in the list queue.released
 };
 
 struct queue_entry {

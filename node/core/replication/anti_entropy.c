@@ -42,11 +42,11 @@ static void add_job(struct ledger *ledger, const char *name)
         if (!node_id_equal(&rank.nodes[i], &ledger->self->id) &&
             fleet_can_store(ledger->fleet, &rank.nodes[i]))
             job.replicas[job.replica_count++] = rank.nodes[i];
-    if (ledger->fleet->clone
-            .is_passive) // a passive clone syncs only with its original, which has the same id
+    // A passive clone syncs only with its original, which has the same node id.
+    if (ledger->fleet->clone.is_passive)
         job.replicas[job.replica_count++] = ledger->self->id;
-    job.keys = anti_entropy_settled_replicas_of(&rank, anti_entropy_is_per_node(ledger, name));
-    if (!job.replica_count || anti_entropy_settled_has(&ledger->anti_entropy.settled, name, &job.keys))
+    job.keys = settled_replicas_of(&rank, anti_entropy_is_per_node(ledger, name));
+    if (!job.replica_count || settled_jobs_has(&ledger->anti_entropy.settled, name, &job.keys))
         return;
     for (size_t i = 0; i < job.replica_count; i++)
         if (!find_peer(page, &job.replicas[i]))
@@ -94,7 +94,7 @@ static bool is_in_sync(struct anti_entropy_page *page, const struct anti_entropy
     for (size_t i = 0; i < job->replica_count; i++) {
         const struct anti_entropy_peer *peer = find_peer(page, &job->replicas[i]);
         is_complete &= peer->has_compared;
-        is_complete &= !job->differs[i] || (is_answered(peer) && !peer->has_lacked);
+        is_complete &= !job->differs[i] || (is_answered(peer) && !peer->had_gaps);
     }
     return is_complete;
 }
@@ -107,7 +107,7 @@ static void end_page(struct ledger *ledger)
         bool is_settled_now = is_in_sync(page, &page->jobs[i]);
         state->is_unsettled |= !is_settled_now;
         if (is_settled_now && page->serial == state->serial)
-            anti_entropy_settled_add(&state->settled, page->jobs[i].name, &page->jobs[i].keys);
+            settled_jobs_add(&state->settled, page->jobs[i].name, &page->jobs[i].keys);
     }
     bool has_more = page->has_more;
     anti_entropy_page_clear(page);
@@ -280,22 +280,22 @@ static void offer_next(struct ledger *ledger, struct anti_entropy_peer *peer)
     (void)links_send(ledger->net, &peer->id, MESSAGE_OFFER, buffer_view(&body));
 }
 
-bool anti_entropy_on_lack(struct ledger *ledger, const struct node_id *from, struct bytes body)
+bool anti_entropy_on_missing(struct ledger *ledger, const struct node_id *from, struct bytes body)
 {
-    struct message_offer lacking;
-    if (message_offer_decode(body, &lacking))
+    struct message_offer missing;
+    if (message_offer_decode(body, &missing))
         return false;
-    struct anti_entropy_peer *peer = find_page_peer(ledger, from, lacking.number);
+    struct anti_entropy_peer *peer = find_page_peer(ledger, from, missing.number);
     if (!peer || !peer->is_offered)
         return true;
     peer->is_offered = false;
     ledger->anti_entropy.page.deadline_ms = ledger->self->now_ms + ANTI_ENTROPY_TIMEOUT_MS;
-    if (lacking.count) {
+    if (missing.count) {
         const struct anti_entropy_scan scan = {
-            .mode = ANTI_ENTROPY_SENDING, .peer = *from, .number = lacking.number};
+            .mode = ANTI_ENTROPY_SENDING, .peer = *from, .number = missing.number};
         struct effect_query query = {
-            .kind = EFFECT_QUERY_RECORDS, .job = "", .ids = bytes_of(lacking.ids, lacking.count * HASH_SIZE)};
-        peer->has_lacked = true;
+            .kind = EFFECT_QUERY_RECORDS, .job = "", .ids = bytes_of(missing.ids, missing.count * HASH_SIZE)};
+        peer->had_gaps = true;
         anti_entropy_begin(ledger, &scan, &query);
     }
     offer_next(ledger, peer);
@@ -353,7 +353,7 @@ bool anti_entropy_row(struct ledger *ledger, uint64_t query, const struct event_
         break;
     case ANTI_ENTROPY_COMPARING:
     case ANTI_ENTROPY_CHECKING:
-        anti_entropy_answer_row(ledger, scan, row);
+        anti_entropy_reply_row(ledger, scan, row);
         break;
     }
     return true;
@@ -390,7 +390,7 @@ static void on_scan_done(struct ledger *ledger, struct anti_entropy_scan *scan, 
         return;
     case ANTI_ENTROPY_COMPARING:
     case ANTI_ENTROPY_CHECKING:
-        anti_entropy_answer_done(ledger, scan);
+        anti_entropy_reply_done(ledger, scan);
         return;
     }
 }
@@ -400,7 +400,7 @@ bool anti_entropy_rows_done(struct ledger *ledger, uint64_t query, bool more)
     struct anti_entropy_scan *found = find_scan(ledger, query);
     if (!found)
         return false;
-    // Copy, since the handler may add scans
+    // Work on a copy, because the handler may add scans and so move the array.
     CLEANUP(anti_entropy_scan_deinit) struct anti_entropy_scan scan = *found;
     *found = ledger->anti_entropy.scans[--ledger->anti_entropy.scan_count];
     on_scan_done(ledger, &scan, more);

@@ -4,8 +4,8 @@
 //   COMPARE  digests of 64 jobs ---------------------->  compares with its own disk
 //            <------------------------------- COMPARED   the jobs that differ, with digests by age
 //   OFFER    record ids, back to the oldest mismatch ->
-//            <----------------------------------- LACK   the ids that it is missing
-//   KEEP     the records ------------------------------> stored like new records (replication.h)
+//            <-------------------------------- MISSING   the ids that it is missing
+//   STORE    the records ------------------------------> stored like new records (replication.h)
 //
 // The requester names the first due time to compare, because nodes prune at different moments. If the replica
 // has pruned part of that range, it reports where its history starts and nothing older is offered.
@@ -39,7 +39,7 @@ enum {
     ANTI_ENTROPY_TIMEOUT_MS = 10000, // a page is abandoned after this long without a reply
     ANTI_ENTROPY_RETRY_MS = 5000,    // delay before repeating a walk that found gaps; doubles each time
     ANTI_ENTROPY_RETRY_MS_MAX = 5 * 60 * 1000,
-    ANTI_ENTROPY_SCAN_COUNT_MAX = 4,    // concurrent OFFER and LACK messages handled per peer
+    ANTI_ENTROPY_SCAN_COUNT_MAX = 4,    // concurrent OFFER messages handled per peer
     ANTI_ENTROPY_HELD_SIZE = 48 * 1024, // bytes of records batched into one message
 };
 
@@ -48,13 +48,13 @@ struct anti_entropy_job { // one job of the current page
     struct node_id replicas[OWNER_REPLICA_COUNT]; // the job's replicas, excluding this node
     bool differs[OWNER_REPLICA_COUNT];
     size_t replica_count;
-    struct anti_entropy_settled_replicas keys;
+    struct settled_replicas keys;
     struct message_windows windows;
 };
 
 struct anti_entropy_peer { // a replica of at least one job in the page
     struct node_id id;
-    bool has_compared, is_offered, has_lacked;
+    bool has_compared, is_offered, had_gaps;
     size_t reading;      // number of jobs whose record ids are being read for this peer
     struct buffer ids;   // owned; record ids to offer
     size_t offered_size; // bytes of `ids` already offered
@@ -107,7 +107,7 @@ struct anti_entropy {
     uint64_t serial; // change counter
     bool is_walking, is_unsettled;
     struct anti_entropy_page page;
-    struct anti_entropy_settled settled;
+    struct settled_jobs settled;
     struct anti_entropy_scan *scans; // owned
     size_t scan_count, scan_capacity;
     struct anti_entropy_request *requests; // owned
@@ -136,11 +136,11 @@ bool anti_entropy_is_synced(struct ledger *ledger);
 bool anti_entropy_row(struct ledger *ledger, uint64_t query, const struct event_row *row);
 bool anti_entropy_rows_done(struct ledger *ledger, uint64_t query, bool more);
 
-// Handlers for COMPARE, COMPARED, OFFER and LACK. Each returns false if the message is malformed.
+// Handlers for COMPARE, COMPARED, OFFER and MISSING. Each returns false if the message is malformed.
 bool anti_entropy_on_compare(struct ledger *ledger, const struct node_id *from, struct bytes body);
 bool anti_entropy_on_compared(struct ledger *ledger, const struct node_id *from, struct bytes body);
 bool anti_entropy_on_offer(struct ledger *ledger, const struct node_id *from, struct bytes body);
-bool anti_entropy_on_lack(struct ledger *ledger, const struct node_id *from, struct bytes body);
+bool anti_entropy_on_missing(struct ledger *ledger, const struct node_id *from, struct bytes body);
 
 // --- internal to anti_entropy*.c ---
 
@@ -151,10 +151,10 @@ void anti_entropy_begin(struct ledger *ledger, const struct anti_entropy_scan *s
 // is the start chosen by the peer, or 0 to use our own retention.
 struct effect_query anti_entropy_query(const struct ledger *ledger, enum effect_query_kind kind,
                                        const char *name, int64_t from_ms, int64_t moment_ms);
-// Handle disk rows for a peer's request (modes COMPARING and CHECKING).
-void anti_entropy_answer_row(struct ledger *ledger, const struct anti_entropy_scan *scan,
-                             const struct event_row *row);
-void anti_entropy_answer_done(struct ledger *ledger, const struct anti_entropy_scan *scan);
+// These handle the rows and the end of a disk query made for a peer (modes COMPARING and CHECKING).
+void anti_entropy_reply_row(struct ledger *ledger, const struct anti_entropy_scan *scan,
+                            const struct event_row *row);
+void anti_entropy_reply_done(struct ledger *ledger, const struct anti_entropy_scan *scan);
 bool anti_entropy_is_per_node(const struct ledger *ledger, const char *name); // true for a per-node job
 void anti_entropy_scan_deinit(struct anti_entropy_scan *scan);
 void anti_entropy_page_clear(struct anti_entropy_page *page); // keeps the memory for reuse

@@ -39,7 +39,7 @@ void anti_entropy_deinit(struct anti_entropy *anti_entropy)
     for (size_t i = 0; i < anti_entropy->request_count; i++)
         free(anti_entropy->requests[i].compared);
     free(anti_entropy->requests);
-    anti_entropy_settled_deinit(&anti_entropy->settled);
+    settled_jobs_deinit(&anti_entropy->settled);
     *anti_entropy = (struct anti_entropy){0};
 }
 
@@ -102,7 +102,7 @@ void anti_entropy_forget(struct ledger *ledger)
 void anti_entropy_changed(struct ledger *ledger, const struct node_id *node)
 {
     ledger->anti_entropy.serial++;
-    anti_entropy_settled_forget_node(&ledger->anti_entropy.settled, &ledger->self->id, node);
+    settled_jobs_drop_node(&ledger->anti_entropy.settled, &ledger->self->id, node);
     anti_entropy_recheck(ledger);
 }
 
@@ -117,26 +117,26 @@ static const struct anti_entropy_job *find_job(const struct anti_entropy_page *p
 void anti_entropy_written(struct ledger *ledger, const char *name, const struct owner_rank *rank)
 {
     struct anti_entropy *state = &ledger->anti_entropy;
-    const struct anti_entropy_settled_replicas replicas =
-        anti_entropy_settled_replicas_of(rank, anti_entropy_is_per_node(ledger, name));
+    const struct settled_replicas replicas =
+        settled_replicas_of(rank, anti_entropy_is_per_node(ledger, name));
     const struct anti_entropy_job *job = find_job(&state->page, name);
-    bool is_compared = job && !anti_entropy_settled_equal(&job->keys, &replicas);
+    bool is_compared = job && !settled_replicas_equal(&job->keys, &replicas);
     state->serial += is_compared; // stops the current page from marking jobs as synced
-    if (anti_entropy_settled_forget_others(&state->settled, name, &replicas) || is_compared)
+    if (settled_jobs_drop_moved(&state->settled, name, &replicas) || is_compared)
         anti_entropy_recheck(ledger);
 }
 
 void anti_entropy_received(struct ledger *ledger, const char *name, const struct node_id *signer)
 {
-    if (fleet_is_gone(ledger->fleet, signer)) { // its departure was handled before this record arrived
-        // Treat the record as not replicated at all
+    if (fleet_is_offline(ledger->fleet, signer)) { // the signer went offline before this record arrived
+        // An empty replica set makes the job sync again, whatever its replicas are.
         anti_entropy_written(ledger, name, &(struct owner_rank){0});
         return;
     }
     struct anti_entropy *state = &ledger->anti_entropy;
     const struct anti_entropy_job *job = find_job(&state->page, name);
-    bool is_compared = job && !anti_entropy_settled_is_replica(&job->keys, signer);
+    bool is_compared = job && !settled_replicas_has(&job->keys, signer);
     state->serial += is_compared;
-    if (anti_entropy_settled_forget_of_other(&state->settled, name, signer) || is_compared)
+    if (settled_jobs_drop_foreign(&state->settled, name, signer) || is_compared)
         anti_entropy_recheck(ledger);
 }

@@ -75,14 +75,14 @@ bool anti_entropy_on_offer(struct ledger *ledger, const struct node_id *from, st
 static void send_missing(struct ledger *ledger, const struct anti_entropy_scan *scan, struct bytes missing)
 {
     CLEANUP(buffer_deinit) struct buffer body = {0};
-    const struct message_offer lack = {
+    const struct message_offer reply = {
         .number = scan->number, .ids = (const struct hash *)missing.data, .count = missing.size / HASH_SIZE};
-    message_offer_encode(&lack, &body);
+    message_offer_encode(&reply, &body);
     (void)links_send(ledger->net, &scan->peer, MESSAGE_MISSING, buffer_view(&body));
 }
 
-void anti_entropy_answer_row(struct ledger *ledger, const struct anti_entropy_scan *scan,
-                             const struct event_row *row)
+void anti_entropy_reply_row(struct ledger *ledger, const struct anti_entropy_scan *scan,
+                            const struct event_row *row)
 {
     if (scan->mode == ANTI_ENTROPY_CHECKING) {
         send_missing(ledger, scan, row->is.list);
@@ -98,7 +98,7 @@ void anti_entropy_answer_row(struct ledger *ledger, const struct anti_entropy_sc
     compared->count += memcmp(digest, scan->digest, sizeof digest) != 0;
 }
 
-void anti_entropy_answer_done(struct ledger *ledger, const struct anti_entropy_scan *scan)
+void anti_entropy_reply_done(struct ledger *ledger, const struct anti_entropy_scan *scan)
 {
     if (scan->mode == ANTI_ENTROPY_CHECKING)
         return;

@@ -11,17 +11,13 @@
 
 #include <stdlib.h>
 
-static void result_free(struct ledger_result *result)
-{
-    free((char *)(uintptr_t)result->reason);
-    free((uint32_t *)(uintptr_t)result->late_ms);
-    free((uint32_t *)(uintptr_t)result->took_ms);
-}
-
 static void reset_items(struct ledger_writer *writer)
 {
-    for (size_t i = 0; i < writer->result_count; i++)
-        result_free(&writer->results[i]);
+    for (size_t i = 0; i < writer->result_count; i++) {
+        free((char *)(uintptr_t)writer->results[i].reason);
+        free((uint32_t *)(uintptr_t)writer->results[i].late_ms);
+        free((uint32_t *)(uintptr_t)writer->results[i].took_ms);
+    }
     for (size_t i = 0; i < writer->skip_count; i++)
         free((char *)(uintptr_t)writer->skips[i].reason);
     writer->claim_count = writer->result_count = writer->skip_count = writer->cursor_count = 0;
@@ -75,18 +71,12 @@ void ledger_writer_apply_result(struct job *job, const struct ledger_result *res
     }
 }
 
-// Counts a result in the metrics. A fan-out run executes no command; its tasks are counted by their
-// executors.
-static void count_result(struct ledger *ledger, const struct ledger_result *result)
-{
-    if (!jobs_is_fanout(jobs_find(ledger->jobs, result->occurrence.job), &result->occurrence.target))
-        *metrics_outcome(&ledger->self->metrics, result->status, result->reason) += result->count;
-}
-
 void ledger_writer_write_result(struct ledger *ledger, const struct ledger_result *result)
 {
     assert(result->count > 0 && result->status != LEDGER_OPEN);
-    count_result(ledger, result);
+    // The metrics count the tasks of a fan-out run, but not the run itself, which executes no command.
+    if (!jobs_is_fanout(jobs_find(ledger->jobs, result->occurrence.job), &result->occurrence.target))
+        *metrics_outcome(&ledger->self->metrics, result->status, result->reason) += result->count;
     struct ledger_result *kept =
         APPEND(ledger->writer.results, ledger->writer.result_count, ledger->writer.result_capacity);
     // A due time in the future means that the run started while the clock was ahead, and the clock has since

@@ -114,7 +114,7 @@ void provisional_tick(struct ledger *ledger)
 {
     for (size_t i = 0; i < ledger->provisional.count;) {
         const struct provisional_item *item = &ledger->provisional.items[i];
-        if (ledger->self->now_ms >= item->until_ms || fleet_is_gone(ledger->fleet, &item->signer))
+        if (ledger->self->now_ms >= item->until_ms || fleet_is_offline(ledger->fleet, &item->signer))
             write_item(ledger, i);
         else
             i++;

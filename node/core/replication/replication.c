@@ -186,7 +186,7 @@ void replication_record_at(struct ledger *ledger, const struct hash *id, struct 
         free(item.holders);
 }
 
-void replication_hand_over(struct ledger *ledger, const struct node_id *to)
+void replication_send_all(struct ledger *ledger, const struct node_id *to)
 {
     AUTO_FREE struct bytes *envelopes = base_alloc(ledger->replication.count + 1, sizeof *envelopes);
     for (size_t i = 0; i < ledger->replication.count; i++)

@@ -14,7 +14,7 @@ struct ledger;
 struct owner_rank;
 
 enum {
-    // Recipients per record, which may cover several jobs with different replicas
+    // Maximum number of recipients of one record, which may cover several jobs with different replicas.
     REPLICATION_HOLDER_MAX = 16,
     REPLICATION_WAITING_COUNT_MAX = 4096, // above this count, the oldest record is left to anti-entropy
     REPLICATION_RETRY_MS = 3000, // delay before resending an unacknowledged record; doubles each time
@@ -69,7 +69,7 @@ bool replication_is_stored(const struct ledger *ledger, uint64_t first_ticket, u
 // Returns true if any local record has not been acknowledged by an online replica.
 bool replication_is_pending(const struct ledger *ledger);
 // Sends all unacknowledged records to `to`, whether or not it is one of their replicas.
-void replication_hand_over(struct ledger *ledger, const struct node_id *to);
+void replication_send_all(struct ledger *ledger, const struct node_id *to);
 
 // Finds the current replicas of a job, even a deleted one. Returns false if the job table has no such name.
 bool replication_find_replicas(struct ledger *ledger, const char *name, struct owner_rank *ret_rank);

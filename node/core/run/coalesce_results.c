@@ -68,37 +68,37 @@ static int by_due_time(const void *a, const void *b)
     return order ? order : memcmp(&left->run, &right->run, sizeof left->run);
 }
 
-static bool follows(const struct coalesce_result *end, const struct coalesce_result *first, uint32_t count)
+static bool follows(const struct coalesce_result *item, const struct coalesce_result *first, uint32_t count)
 {
     return count < LIMIT_CLAIM_COUNT_MAX &&
-           attempts_series_compare(&end->result.occurrence, &first->result.occurrence) == 0 &&
-           end->result.generation == first->result.generation && end->step_ms == first->step_ms &&
-           hash_equal(&end->result.definition, &first->result.definition) &&
-           end->result.occurrence.due_ms ==
+           attempts_series_compare(&item->result.occurrence, &first->result.occurrence) == 0 &&
+           item->result.generation == first->result.generation && item->step_ms == first->step_ms &&
+           hash_equal(&item->result.definition, &first->result.definition) &&
+           item->result.occurrence.due_ms ==
                first->result.occurrence.due_ms + (int64_t)(count * first->step_ms);
 }
 
 // Writes a sequence of adjacent results as one range and returns its length.
-static uint32_t write_range(struct runs *runs, const struct coalesce_result *ends, size_t end_count)
+static uint32_t write_range(struct runs *runs, const struct coalesce_result *items, size_t item_count)
 {
     uint32_t late_ms[LIMIT_CLAIM_COUNT_MAX], took_ms[LIMIT_CLAIM_COUNT_MAX];
-    assert(end_count > 0 && ends[0].step_ms > 0);
-    struct ledger_result range = ends[0].result;
+    assert(item_count > 0 && items[0].step_ms > 0);
+    struct ledger_result range = items[0].result;
     uint32_t count = 1;
-    for (; count < end_count && follows(&ends[count], &ends[0], count); count++) {
-        const struct ledger_result *result = &ends[count].result;
+    for (; count < item_count && follows(&items[count], &items[0], count); count++) {
+        const struct ledger_result *result = &items[count].result;
         late_ms[count - 1] = (uint32_t)(result->started_ms - result->occurrence.due_ms);
         took_ms[count - 1] = (uint32_t)(result->ended_ms - result->started_ms);
     }
     if (count > 1) {
         range.count = count;
-        range.step_ms = ends[0].step_ms;
+        range.step_ms = items[0].step_ms;
         range.late_ms = late_ms;
         range.took_ms = took_ms;
     }
     ledger_writer_write_result(runs->ledger, &range);
     for (uint32_t i = 0; i < count; i++)
-        runs_result_queued(runs, &ends[i].result.run);
+        runs_result_queued(runs, &items[i].result.run);
     return count;
 }
 
@@ -109,9 +109,9 @@ static size_t partition_results(struct coalesce *held, const char *job)
     for (size_t i = 0; job[0] && i < held->result_count; i++) {
         if (strcmp(held->results[i].result.occurrence.job, job) == 0)
             continue;
-        const struct coalesce_result end = held->results[i];
+        const struct coalesce_result item = held->results[i];
         held->results[i] = held->results[kept];
-        held->results[kept++] = end;
+        held->results[kept++] = item;
     }
     return kept;
 }
@@ -122,10 +122,10 @@ static void write_results(struct runs *runs, const char *job)
     if (!held->result_count)
         return;
     size_t kept = partition_results(held, job), count = held->result_count - kept;
-    struct coalesce_result *ends = &held->results[kept];
-    qsort(ends, count, sizeof *ends, by_due_time);
+    struct coalesce_result *items = &held->results[kept];
+    qsort(items, count, sizeof *items, by_due_time);
     for (size_t i = 0; i < count;)
-        i += write_range(runs, &ends[i], count - i);
+        i += write_range(runs, &items[i], count - i);
     held->result_count = kept;
 }
 
@@ -142,18 +142,18 @@ bool coalesce_result(struct runs *runs, struct job *job, const struct ledger_res
     struct attempts_key key = attempts_key_of(&result->occurrence, result->occurrence.due_ms);
     uint64_t step_ms = job->ownership.role == OWNER_STATE_OWNER ? coalesce_step_ms(job, &key) : 0;
     if (job->ownership.role != OWNER_STATE_OWNER)
-        runs->batch_ms = 0; // a new owner must get this result before our reply that the run is over
+        runs->batch_ms = 0; // flush now: a new owner must get this result before hearing that the run is over
     if (!step_ms || !is_uneventful(result)) {
         write_results(runs, job->name);
         coalesce_write_skips(runs, job->name);
         return false;
     }
     start_timer(runs);
-    struct coalesce_result *end = APPEND(held->results, held->result_count, held->result_capacity);
-    *end = (struct coalesce_result){.result = *result, .step_ms = step_ms};
-    end->result.reason = "";
-    send_result(runs, &end->result);
-    if (held->result_count >= COALESCE_END_COUNT_MAX)
+    struct coalesce_result *item = APPEND(held->results, held->result_count, held->result_capacity);
+    *item = (struct coalesce_result){.result = *result, .step_ms = step_ms};
+    item->result.reason = "";
+    send_result(runs, &item->result);
+    if (held->result_count >= COALESCE_RESULTS_MAX)
         coalesce_write_all(runs);
     return true;
 }

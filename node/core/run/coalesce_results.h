@@ -26,7 +26,7 @@ enum {
     COALESCE_MS = 10 * 1000,
     COALESCE_PERIOD_MS = 10 * 1000, // triggers with shorter periods are claimed in blocks
     COALESCE_BLOCK_MS = 10 * 1000,  // duration of one such block
-    COALESCE_END_COUNT_MAX = 4096,  // buffer limit across all jobs; reaching it flushes everything
+    COALESCE_RESULTS_MAX = 4096,    // buffer limit across all jobs; reaching it flushes everything
     COALESCE_SKIP_COUNT_MAX = 512,
 };
 
@@ -58,7 +58,8 @@ bool coalesce_result(struct runs *runs, struct job *job, const struct ledger_res
 // Buffers a skip record for one due time, or writes it at once if `step_ms` is 0.
 void coalesce_skip(struct runs *runs, const struct ledger_skip *skip, uint64_t step_ms);
 
-// Flush one job, only its skip records, or all jobs. The items are signed at the end of the step.
+// Flush one job, only its skip records, or all jobs, respectively. The items are signed at the end of the
+// step.
 void coalesce_write_job(struct runs *runs, const char *job);
 void coalesce_write_skips(struct runs *runs, const char *job);
 void coalesce_write_all(struct runs *runs);

@@ -24,9 +24,9 @@
 struct batch { // items signed together
     enum envelope_kind kind;
     struct row_list items;
-    // Must be stored together with the previous record, because a claim implies that earlier due times are
-    // decided
-    bool is_sequel;
+    // True if the record must be stored atomically with the previous one, because a claim implies that
+    // earlier due times are decided.
+    bool joins_previous;
 };
 
 // job_at() relies on every item starting with its job name.
@@ -109,7 +109,7 @@ static uint64_t write_record(struct runs *runs, const struct batch *batch)
     struct record_id id = envelope_sign(&runs->self->signer, batch->kind, buffer_view(&body), &envelope);
     const struct effect_write write = {.kind = EFFECT_WRITE_LEDGER,
                                        .class = EFFECT_WRITE_MUST,
-                                       .joins_previous = batch->is_sequel,
+                                       .joins_previous = batch->joins_previous,
                                        .record = id.hash,
                                        .record_kind = (uint8_t)batch->kind,
                                        .signer = runs->self->id,
@@ -125,7 +125,7 @@ static uint64_t write_record(struct runs *runs, const struct batch *batch)
 static void write_all(struct runs *runs, enum envelope_kind kind, struct row_list rest, uint64_t *ticket)
 {
     while (rest.count) {
-        struct batch batch = {.kind = kind, .items = rest, .is_sequel = *ticket != 0};
+        struct batch batch = {.kind = kind, .items = rest, .joins_previous = *ticket != 0};
         batch.items.count = count_fitting(runs, &batch);
         *ticket = write_record(runs, &batch);
         rest.any = (const char *)rest.any + batch.items.count * rest.item_size;
@@ -145,7 +145,7 @@ void ledger_flush(struct runs *runs)
               &ticket);
     if (writer->result_count) {
         runs_results_written(runs, ticket);
-        runs->batch_ms = runs->self->now_ms + LEDGER_FLUSH_GATHER_MS;
+        runs->batch_ms = runs->self->now_ms + LEDGER_FLUSH_BATCH_MS;
     }
     for (size_t i = 0; i < writer->result_count; i++)
         answer_cause_settled(runs->answers, &writer->results[i].occurrence.cause);

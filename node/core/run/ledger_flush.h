@@ -14,7 +14,7 @@
 
 struct runs;
 
-enum { LEDGER_FLUSH_GATHER_MS = 25 }; // maximum time for which results are batched
+enum { LEDGER_FLUSH_BATCH_MS = 25 }; // maximum time for which results are batched
 
 // Signs and writes the items collected by replication/ledger_writer.h. Results are acknowledged to the runner
 // once the write is durable.

@@ -21,10 +21,10 @@ void runs_deinit(struct runs *runs)
 {
     for (size_t i = 0; i < runs->count; i++)
         run_free(runs->items[i]);
-    for (size_t i = 0; i < runs->end_count; i++)
-        free(runs->ends[i]);
+    for (size_t i = 0; i < runs->finished_count; i++)
+        free(runs->finished[i]);
     free(runs->items);
-    free(runs->ends);
+    free(runs->finished);
     *runs = (struct runs){0};
 }
 
@@ -53,7 +53,7 @@ static int compare_end(const void *element, const void *id)
 
 static bool find_end(const struct runs *runs, const struct run_id *id, size_t *ret_at)
 {
-    return sorted_find(SORTED(runs->ends, runs->end_count, compare_end), id, ret_at);
+    return sorted_find(SORTED(runs->finished, runs->finished_count, compare_end), id, ret_at);
 }
 
 bool runs_has(const struct runs *runs, const struct run_id *id)
@@ -67,14 +67,13 @@ struct run *runs_add(struct runs *runs, const struct run_id *id, struct job *job
     size_t at;
     bool found = find(runs, id, &at);
     assert(!found);
-    struct run **place = SORTED_INSERT(runs->items, runs->count, runs->capacity, at);
     struct run *run = base_alloc(1, sizeof *run);
     run->id = *id;
     snprintf(run->job, sizeof run->job, "%s", job->name);
     run->incarnation = job->incarnation;
     const struct definition *definition = jobs_definition(runs->jobs, job);
     log_init(&run->log, id, job->name, definition ? definition->output_limit_bytes : 0);
-    *place = run;
+    *SORTED_INSERT(runs->items, runs->count, runs->capacity, at) = run;
     job->run_count++;
     return run;
 }
@@ -146,7 +145,7 @@ void runs_end(struct runs *runs, struct run *run)
     size_t at;
     bool found = find_end(runs, &run->id, &at);
     assert(!found);
-    struct run_end **place = SORTED_INSERT(runs->ends, runs->end_count, runs->end_capacity, at);
+    struct run_end **place = SORTED_INSERT(runs->finished, runs->finished_count, runs->finished_capacity, at);
     *place = base_alloc(1, sizeof **place);
     **place = (struct run_end){.id = run->id, .ticket = RUNS_HELD};
     runs_remove(runs, run);
@@ -156,31 +155,31 @@ void runs_result_queued(struct runs *runs, const struct run_id *id)
 {
     size_t at;
     bool found = find_end(runs, id, &at);
-    assert(found && runs->ends[at]->ticket == RUNS_HELD);
-    runs->ends[at]->ticket = RUNS_WRITTEN;
+    assert(found && runs->finished[at]->ticket == RUNS_HELD);
+    runs->finished[at]->ticket = RUNS_WRITTEN;
 }
 
 void runs_results_written(struct runs *runs, uint64_t ticket)
 {
-    for (size_t i = 0; i < runs->end_count; i++)
-        if (runs->ends[i]->ticket == RUNS_WRITTEN)
-            runs->ends[i]->ticket = ticket;
+    for (size_t i = 0; i < runs->finished_count; i++)
+        if (runs->finished[i]->ticket == RUNS_WRITTEN)
+            runs->finished[i]->ticket = ticket;
 }
 
 void runs_settled(struct runs *runs)
 {
-    AUTO_FREE struct run_id *ids = base_alloc(runs->end_count + 1, sizeof *ids);
+    AUTO_FREE struct run_id *ids = base_alloc(runs->finished_count + 1, sizeof *ids);
     size_t kept = 0, count = 0;
-    for (size_t i = 0; i < runs->end_count; i++) {
-        struct run_end *end = runs->ends[i];
+    for (size_t i = 0; i < runs->finished_count; i++) {
+        struct run_end *end = runs->finished[i];
         if (end->ticket <= runs->self->settled_ticket) {
             ids[count++] = end->id;
             free(end);
         } else {
-            runs->ends[kept++] = end;
+            runs->finished[kept++] = end;
         }
     }
-    runs->end_count = kept;
+    runs->finished_count = kept;
     runs_acknowledge(runs, ids, count);
     for (size_t i = 0; i < runs->count; i++)
         if (!runs->items[i]->output_ended)

@@ -73,9 +73,9 @@ struct runs {
     struct trigger_sources *sources;
     struct run **items; // owned, sorted by id
     size_t count, capacity;
-    struct run_end **ends; // owned, sorted by id
-    size_t end_count, end_capacity;
-    bool needs_resume; // the runner refuses starts until RESUME
+    struct run_end **finished; // owned, sorted by id
+    size_t finished_count, finished_capacity;
+    bool needs_resume; // true if the runner refuses starts until it is sent RESUME
     uint64_t tick_ms;  // monotonic time of the next periodic check of all runs
     uint64_t batch_ms; // monotonic time until which results are batched (ledger_flush.h), or 0
     struct coalesce held;
@@ -98,12 +98,14 @@ void runs_signal(struct runs *runs, const struct run *run, enum frame_signal act
 
 // Returns true if the due time is far in the future, meaning that it was triggered by a clock that was ahead.
 bool runs_is_future(const struct runs *runs, const struct attempts_key *key);
-// Asks the runner to stop `run`, or all runs of `job` if `run` is NULL. Returns the number of runs signaled.
-size_t runs_cancel(struct runs *runs, const char *job, const struct run_id *run);
+// Asks the runner to stop the run `only`, or all runs of `job` if `only` is NULL. Returns the number of runs
+// signaled.
+size_t runs_cancel(struct runs *runs, const char *job, const struct run_id *only);
 
 // Frees a finished run and keeps a run_end for it until its result is durable.
 void runs_end(struct runs *runs, struct run *run);
-void runs_result_queued(struct runs *runs, const struct run_id *id); // its result was passed to the writer
+// Notes that the run's result was passed to the ledger writer.
+void runs_result_queued(struct runs *runs, const struct run_id *id);
 // Assigns the write ticket to all results that were collected in this step.
 void runs_results_written(struct runs *runs, uint64_t ticket);
 void runs_settled(struct runs *runs); // call when more writes have become durable

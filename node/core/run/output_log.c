@@ -10,6 +10,7 @@
 #include "node/core/state/query_id.h"
 #include "node/core/state/self.h"
 #include "proto/local/runner_frame.h"
+#include "proto/reason/reason.h"
 #include "proto/record/envelope.h"
 #include "proto/record/ledger.h"
 
@@ -26,9 +27,9 @@ struct log_chunk {
     uint8_t data[LIMIT_LOG_SEGMENT_SIZE_MAX];
 };
 
-// These texts are stored in signed records and compared when a log is resumed, so they must not change.
-static const char *const NOTES[LOG_MARKER_COUNT] = {"its success pattern was seen",
-                                                    "its failure pattern was seen"};
+// The packed reason that is stored as a note when each pattern matches.
+static const char *const NOTES[LOG_MARKER_COUNT] = {REASON_CONST(SUCCESS_PATTERN_FOUND),
+                                                    REASON_CONST(FAILURE_PATTERN_FOUND)};
 
 static void write_notes(struct runs *runs, struct log *log);
 
@@ -82,10 +83,10 @@ static void query_page(struct runs *runs, struct log *log)
     outbox_query(&runs->self->outbox, &query);
 }
 
-void log_resume(struct runs *runs, struct log *log, const uint64_t taken[2])
+void log_resume(struct runs *runs, struct log *log, const uint64_t consumed[2])
 {
-    memcpy(log->released, taken, sizeof log->released);
-    memcpy(log->received, taken, sizeof log->received);
+    memcpy(log->released, consumed, sizeof log->released);
+    memcpy(log->received, consumed, sizeof log->received);
     query_page(runs, log);
 }
 
@@ -276,12 +277,12 @@ void log_add(struct runs *runs, struct log *log, const struct event_output *outp
     struct bytes data = output->data.size ? skip_duplicate(log, output) : (struct bytes){0};
     while (data.size) {
         struct log_chunk *chunk = chunk_for(runs, log, output->stream);
-        size_t taken = MIN_OF(data.size, sizeof chunk->data - chunk->size);
-        memcpy(chunk->data + chunk->size, data.data, taken);
-        chunk->size += taken;
-        log->offset += taken;
-        log->waiting_bytes += taken;
-        data = bytes_of(data.data + taken, data.size - taken);
+        size_t size = MIN_OF(data.size, sizeof chunk->data - chunk->size);
+        memcpy(chunk->data + chunk->size, data.data, size);
+        chunk->size += size;
+        log->offset += size;
+        log->waiting_bytes += size;
+        data = bytes_of(data.data + size, data.size - size);
         if (chunk->size == sizeof chunk->data && log_is_waiting(log))
             log_flush(runs, log); // flush early: the data occupies the pipe until it is durable
         while (log->first != log->final && log->written_bytes + log->waiting_bytes > log->limit_bytes)
@@ -319,12 +320,12 @@ static uint64_t matched_until(const struct runs *runs, const struct log *log, ui
 static uint64_t count_releasable(const struct runs *runs, const struct log *log, uint64_t kept[2])
 {
     bool waits_in_memory = !fits(log) && log->written_bytes >= head_bytes(log);
-    bool is_known = !log->query; // false while the disk is still being read
+    bool is_loaded = !log->query; // false while the disk is still being read
     const uint64_t *until = log->released;
     uint64_t count = 0;
-    if (is_known && (waits_in_memory || runs->self->storage == EVENT_STORAGE_FAILED))
+    if (is_loaded && (waits_in_memory || runs->self->storage == EVENT_STORAGE_FAILED))
         until = log->received;
-    else if (is_known && log->ticket <= runs->self->settled_ticket)
+    else if (is_loaded && log->ticket <= runs->self->settled_ticket)
         until = log->flushed;
     for (size_t i = 0; i < COUNT_OF(log->released); i++) {
         uint64_t safe = MIN_OF(until[i], matched_until(runs, log, (uint8_t)(i + 1)));

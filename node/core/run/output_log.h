@@ -63,9 +63,9 @@ void log_set_pattern(struct log *log, enum log_marker marker, const char *text);
 bool log_has_match(const struct log *log, enum log_marker marker);
 
 // Resumes the log of an adopted run after the segments of an earlier process. Until those are read from disk,
-// nothing is written and offsets count from the adoption. `taken` is how much of each stream has left the
+// nothing is written and offsets count from the adoption. `consumed` is how much of each stream has left the
 // pipes; the rest is delivered again, although some of it may already be on disk.
-void log_resume(struct runs *runs, struct log *log, const uint64_t taken[2]);
+void log_resume(struct runs *runs, struct log *log, const uint64_t consumed[2]);
 void log_resume_row(struct log *log, const struct ledger_segment *segment);
 void log_resume_done(struct runs *runs, struct log *log, bool more);
 

@@ -17,13 +17,13 @@ static struct queue_entry *add_entry(struct schedule *schedule, const struct job
     const struct definition *definition = job->row ? jobs_definition(schedule->jobs, job) : &none;
     bool is_guess = !definition->length_ms && !job->outcomes.estimate.ended_ms;
     uint64_t estimate_ms = is_guess ? ADMISSION_UNKNOWN_MS : job->outcomes.estimate.mean_ms;
-    const struct queue_params wish = {
+    const struct queue_params params = {
         .due_ms = (int64_t)schedule->self->now_ms - (schedule->self->wall_ms - due_ms),
         .length_ms = definition->length_ms ? definition->length_ms : estimate_ms,
         .priority = (uint8_t)(definition->priority ? definition->priority - 1 : DEFINITION_PRIORITY_DEFAULT),
         .is_guess = is_guess,
         .preemptible = definition->preemptible};
-    return queue_add(&schedule->jobs->queue, &wish, &definition->demand, schedule->self->now_ms);
+    return queue_add(&schedule->jobs->queue, &params, &definition->demand, schedule->self->now_ms);
 }
 
 void admission_enter(struct schedule *schedule, struct job *job, struct jobs_pending *pending)
@@ -57,13 +57,13 @@ static int64_t request_expiry_ms(const struct schedule *schedule, const struct j
     // An attempt always gets at least JOBS_QUEUED_MS in the queue, even if it spent its time waiting for a
     // previous run.
     return row ? MAX_OF(
-                     row->order.not_after_ms,
+                     row->body.not_after_ms,
                      schedule->self->wall_ms + JOBS_QUEUED_MS -
                          (int64_t)queue_entry_spent_ms(pending->entry, QUEUE_WAITING, schedule->self->now_ms))
                : INT64_MAX;
 }
 
-// Backfill runs may wait for each other for days, so only their time in the queue is limited.
+// For backfill runs only the time in the queue is limited, because they may wait for each other for days.
 int64_t admission_limit_ms(const struct schedule *schedule, const struct job *job,
                            const struct jobs_pending *pending)
 {
@@ -116,8 +116,8 @@ static struct reason explain_queue_wait(const struct run *run, uint64_t waited_m
                : reason_make(REASON_WAITED_IN_QUEUE, waited_ms);
 }
 
-// Short-period runs can be stored as ranges only if they carry no reason, so they use a higher threshold.
-// Otherwise an overloaded node would write even more.
+// Uses a higher threshold for jobs with a short period, whose results can be stored as ranges only if they
+// carry no reason. Otherwise an overloaded node would write even more.
 struct reason admission_explain(const struct job *job, const struct run *run)
 {
     uint64_t threshold_ms = job && coalesce_step_ms(job, &run->key) ? COALESCE_BLOCK_MS : JOBS_QUEUED_MS;

@@ -28,8 +28,8 @@ void admission_adopt(struct schedule *schedule, struct job *job, struct run *run
 // there is no limit.
 int64_t admission_limit_ms(const struct schedule *schedule, const struct job *job,
                            const struct jobs_pending *pending);
-void admission_give_up(struct schedule *schedule, struct job *job,
-                       const struct jobs_pending *pending); // records it as missed
+// Records an attempt that has reached its wait limit as missed.
+void admission_give_up(struct schedule *schedule, struct job *job, const struct jobs_pending *pending);
 
 // Returns how long a finished run waited and was frozen; the empty reason if that is not worth reporting.
 struct reason admission_explain(const struct job *job, const struct run *run);

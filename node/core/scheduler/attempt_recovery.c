@@ -27,73 +27,67 @@
 
 #include <string.h>
 
-void recovery_run_request_job(const struct run_request *order, char name[NAME_JOB_SIZE])
+void recovery_request_job(const struct run_request *request, char name[NAME_JOB_SIZE])
 {
-    name_join_job(order->namespace_name, order->name, name);
+    name_join_job(request->namespace_name, request->name, name);
 }
 
-bool recovery_run_request_is_for_me(const struct schedule *schedule, const struct run_request *order)
+bool recovery_targets_self(const struct schedule *schedule, const struct run_request *request)
 {
-    return !order->target_count || node_id_is_among(&schedule->self->id, order->targets, order->target_count);
+    return !request->target_count ||
+           node_id_is_among(&schedule->self->id, request->targets, request->target_count);
 }
 
-static bool targets_due(const struct run_request *order, const struct attempts_due *due)
+static bool targets_due(const struct run_request *request, const struct attempts_row *due)
 {
-    bool is_of_all = memcmp(&order->run, &(struct run_id){{0}}, sizeof order->run) == 0;
-    for (size_t i = 0; !is_of_all && i < due->attempt_count; i++)
-        if (run_id_equal(&due->attempts[i].run, &order->run))
-            return true;
-    return is_of_all;
+    return run_id_equal(&request->run, &(struct run_id){{0}}) || attempts_find_attempt(due, &request->run);
 }
 
 bool recovery_is_cancelled(const struct schedule *schedule, const struct job *job,
-                           const struct attempts_due *due, int64_t since_ms)
+                           const struct attempts_row *due, int64_t since_ms)
 {
     for (const struct table_run_request *row = NULL;
          (row = table_next_run_request(&schedule->self->table, row));) {
-        const struct run_request *order = &row->order;
+        const struct run_request *request = &row->body;
         char name[NAME_JOB_SIZE];
-        recovery_run_request_job(order, name);
-        if (order->action == RUN_REQUEST_CANCEL && !table_run_request_is_denied(row) &&
-            recovery_run_request_is_for_me(schedule, order) && order->incarnation == job->incarnation &&
-            strcmp(name, job->name) == 0 && targets_due(order, due) &&
-            stamp_wall_ms(order->stamp) >= since_ms)
+        recovery_request_job(request, name);
+        if (request->action == RUN_REQUEST_CANCEL && !table_run_request_is_denied(row) &&
+            recovery_targets_self(schedule, request) && request->incarnation == job->incarnation &&
+            strcmp(name, job->name) == 0 && targets_due(request, due) &&
+            stamp_wall_ms(request->stamp) >= since_ms)
             return true;
     }
     return false;
 }
 
-enum fate { FATE_RUNNING, FATE_ABANDONED, FATE_LOST };
-
 struct plan { // how to recover one due time
     struct attempts_key key;
-    const struct attempts_entry *open; // the open attempt, or NULL if the next one is not claimed yet
+    const struct attempt *open; // the open attempt, or NULL if the next one is not claimed yet
     uint32_t attempt;
     int64_t since_ms, start_ms; // when the wait began, and the earliest start
     int64_t first_ms;           // earliest start on any node; lateness is measured from here
-    enum fate fate;
+    bool is_lost;               // the executor of the open attempt is dead
     bool may_have_run;
     bool is_quarantined; // the due time has crashed two nodes; see ledger/retry.h
     struct retry_crashes crashed;
     bool is_after_loss;
-    int64_t queued_ms;    // when the attempt was first queued here, which is kept; 0 if never
+    int64_t queued_ms;    // wall time at which the attempt was first queued here, or 0 if never
     bool is_beyond_limit; // the next attempt would start after the total time limit
 };
 
-static bool is_reported(const struct schedule *schedule, const struct job *job,
-                        const struct attempts_entry *attempt)
+static bool is_reported(const struct schedule *schedule, const struct job *job, const struct attempt *attempt)
 {
     return ledger_epoch_compare(&attempt->running, &job->ownership.epoch) == 0 &&
-           !fleet_is_gone(schedule->fleet, &attempt->executor);
+           !fleet_is_offline(schedule->fleet, &attempt->executor);
 }
 
 // Returns true if the due time is in progress: pending or running here, running on a live remote executor, or
 // fanned out.
 static bool is_in_progress(const struct schedule *schedule, const struct job *job,
-                           const struct attempts_due *due)
+                           const struct attempts_row *due)
 {
     for (size_t i = 0; i < due->attempt_count; i++) {
-        const struct attempts_entry *attempt = &due->attempts[i];
+        const struct attempt *attempt = &due->attempts[i];
         bool is_local = node_id_equal(&attempt->executor, &schedule->self->id);
         if (attempt->status == LEDGER_OPEN &&
             (is_local ? runs_has(schedule->runs, &attempt->run) : is_reported(schedule, job, attempt)))
@@ -102,13 +96,13 @@ static bool is_in_progress(const struct schedule *schedule, const struct job *jo
     return attempts_find_fanout(due) || schedule_is_waiting(job, &due->key);
 }
 
-// Classifies an attempt without a result. If its executor is dead, it may have run and is lost. Otherwise the
-// executor abandoned it in a takeover, suspend or restart.
-static enum fate classify_attempt(const struct schedule *schedule, const struct attempts_entry *attempt)
+// Returns true if the executor of an open attempt is dead, so that the attempt may have run. Otherwise the
+// executor abandoned the attempt in a takeover, suspend or restart.
+static bool is_lost(const struct schedule *schedule, const struct attempt *attempt)
 {
     bool is_local = node_id_equal(&attempt->executor, &schedule->self->id);
     assert(attempt->status == LEDGER_OPEN);
-    return !is_local && fleet_is_gone(schedule->fleet, &attempt->executor) ? FATE_LOST : FATE_ABANDONED;
+    return !is_local && fleet_is_offline(schedule->fleet, &attempt->executor);
 }
 
 static int64_t window_ms(const struct schedule *schedule, const struct job *job, const struct plan *plan)
@@ -116,7 +110,7 @@ static int64_t window_ms(const struct schedule *schedule, const struct job *job,
     const struct attempts_key *key = &plan->key;
     bool may_be_missed = (plan->open || plan->is_after_loss) && key->trigger < job->trigger_count &&
                          job->triggers[key->trigger].compiled;
-    if (attempts_is_event(key)) // boot triggers get longer, as the agent may start long after the boot
+    if (attempts_is_event(key)) // boot triggers get a longer window, as the agent may start long after boot
         return cause_kind(schedule->sources, job, key->trigger) == FRAME_BOOT ? CAUSE_BOOT_MS : CAUSE_LATE_MS;
     if (attempts_is_backfill(key))
         return LIMIT_RUN_REQUEST_MS_MAX;
@@ -157,7 +151,7 @@ static bool is_superseded(const struct schedule *schedule, const struct job *job
 
 // Returns the status with which to close the due time, or LEDGER_OPEN if it should be claimed again.
 static enum ledger_status closing_status(const struct schedule *schedule, const struct job *job,
-                                         const struct attempts_due *due, const struct plan *plan)
+                                         const struct attempts_row *due, const struct plan *plan)
 {
     bool is_current = plan->key.schedule_version == job->spec.schedule_version ||
                       plan->key.trigger == OCCURRENCE_RUN_REQUEST;
@@ -196,10 +190,10 @@ static void close_due(struct schedule *schedule, struct job *job, const struct p
         reason_append(&reason, start_time_why_expired(schedule->jobs, job, &plan->key));
     else if (!plan->open && plan->key.schedule_version != job->spec.schedule_version)
         reason = reason_make(REASON_RETRY_SCHEDULE_CHANGED, plan->attempt);
-    else if (plan->attempt > 1 && plan->fate != FATE_LOST)
+    else if (plan->attempt > 1 && !plan->is_lost)
         reason = reason_make(REASON_RETRY_NO_NODE, plan->attempt);
     else
-        reason = reason_make(plan->fate == FATE_LOST ? REASON_EXECUTOR_DIED : REASON_CLAIM_ABANDONED,
+        reason = reason_make(plan->is_lost ? REASON_EXECUTOR_DIED : REASON_CLAIM_ABANDONED,
                              fleet_node_name(schedule->fleet, &plan->open->executor));
     schedule_close(schedule, job, &plan->key, status, reason.packed);
 }
@@ -226,17 +220,17 @@ static void claim_again(struct schedule *schedule, struct job *job, const struct
     schedule_attempt(schedule, job, &pending);
 }
 
-static void execute_plan(struct schedule *schedule, struct job *job, const struct attempts_due *due,
+static void execute_plan(struct schedule *schedule, struct job *job, const struct attempts_row *due,
                          const struct plan *plan)
 {
     enum ledger_status status = closing_status(schedule, job, due, plan);
-    const struct attempts_entry *ended = attempts_last_ended(due);
-    if (plan->fate == FATE_LOST)
+    const struct attempt *ended = attempts_last_ended(due);
+    if (plan->is_lost)
         event_log_add(schedule->self, job, &plan->key, REASON_LOG_EXECUTOR_DIED,
                       fleet_node_name(schedule->fleet, &plan->open->executor), plan->attempt);
     if (status != LEDGER_OPEN) {
-        // Otherwise the due time already has an outcome and nothing waits on it. The record tells dependent
-        // jobs, or a task's fan-out run, that no retry will follow.
+        // Write a skip record only if something waits for one; in the other cases the due time already has an
+        // outcome. The record tells dependent jobs, or a task's fan-out run, that no retry will follow.
         if (plan->open || plan->is_quarantined || plan->is_beyond_limit ||
             jobs_is_task(job, &plan->key.target))
             close_due(schedule, job, plan, status);
@@ -251,7 +245,7 @@ static void execute_plan(struct schedule *schedule, struct job *job, const struc
     claim_again(schedule, job, plan);
 }
 
-static int64_t first_claim_ms(const struct attempts_due *due)
+static int64_t first_claim_ms(const struct attempts_row *due)
 {
     int64_t first_ms = INT64_MAX;
     for (size_t i = 0; i < due->attempt_count; i++)
@@ -269,7 +263,7 @@ static bool is_undecided(const struct job *job, const struct attempts_key *key)
     return false;
 }
 
-static bool is_refuted(const void *context, const struct attempts_entry *attempt)
+static bool is_refuted(const void *context, const struct attempt *attempt)
 {
     const struct fleet *fleet = context;
     const struct members_node *member = gossip_find(fleet->gossip, &attempt->executor);
@@ -288,17 +282,17 @@ static bool plan_task(const struct schedule *schedule, const struct job *job, bo
                       struct plan *plan)
 {
     const struct attempts_key key = attempts_parent_of(&plan->key);
-    const struct attempts_due *fanout = attempts_find(&job->attempts, &key);
+    const struct attempts_row *fanout = attempts_find(&job->attempts, &key);
     if (!is_retry)
         plan->start_ms = plan->first_ms = schedule->self->wall_ms;
     plan->queued_ms = MAX_OF(plan->start_ms, schedule->self->wall_ms);
     return fanout && attempts_find_fanout(fanout);
 }
 
-void recovery_of_due(struct schedule *schedule, struct job *job, const struct attempts_due *due)
+void recovery_of_due(struct schedule *schedule, struct job *job, const struct attempts_row *due)
 {
-    const struct attempts_entry *open = attempts_open_attempt(due), *ended = attempts_last_ended(due);
-    struct plan plan = {.key = due->key, .fate = FATE_ABANDONED};
+    const struct attempt *open = attempts_open_attempt(due), *ended = attempts_last_ended(due);
+    struct plan plan = {.key = due->key};
     bool has_time = due->key.due_ms && !attempts_is_backfill(&due->key);
     struct retry retry;
     if (retry_find(jobs_definition(schedule->jobs, job), due, &retry)) {
@@ -309,7 +303,7 @@ void recovery_of_due(struct schedule *schedule, struct job *job, const struct at
         plan.is_beyond_limit = MAX_OF(retry.start_ms, schedule->self->wall_ms) >=
                                start_time_limit_ms(schedule->jobs, job, &due->key);
         plan.is_after_loss = has_time && ended && ended->status == LEDGER_LOST;
-        // Count from the due time: a late rerun could repeat a run that peers have forgotten
+        // Lateness counts from the due time, as a late rerun could repeat a run that peers have forgotten.
         if (plan.is_after_loss)
             plan.first_ms =
                 MIN_OF(plan.first_ms, start_time_first_ms(schedule->jobs, job, &due->key, due->key.due_ms));
@@ -334,20 +328,20 @@ void recovery_of_due(struct schedule *schedule, struct job *job, const struct at
     if (plan.open && fanout_resume(schedule, job, due, plan.attempt))
         return;
     if (plan.open)
-        plan.fate = classify_attempt(schedule, plan.open);
+        plan.is_lost = is_lost(schedule, plan.open);
     if (plan.open && node_id_equal(&plan.open->epoch.node, &schedule->self->id))
         plan.queued_ms = due->queued_ms;
     if (jobs_is_task(job, &due->key.target) && !plan_task(schedule, job, ended != NULL, &plan))
         return;
-    plan.may_have_run = plan.fate == FATE_LOST && plan.first_ms <= schedule->self->wall_ms;
+    plan.may_have_run = plan.is_lost && plan.first_ms <= schedule->self->wall_ms;
     plan.crashed = recovery_crash_context(schedule);
     plan.is_quarantined = retry_is_poison(due, plan.may_have_run ? plan.open : NULL, &plan.crashed);
     execute_plan(schedule, job, due, &plan);
 }
 
-bool recovery_known(struct schedule *schedule, struct job *job, const struct attempts_key *key)
+bool recovery_if_claimed(struct schedule *schedule, struct job *job, const struct attempts_key *key)
 {
-    const struct attempts_due *due = attempts_find(&job->attempts, key);
+    const struct attempts_row *due = attempts_find(&job->attempts, key);
     if (due && !schedule_is_waiting(job, key))
         recovery_of_due(schedule, job, due);
     return due != NULL;
@@ -355,7 +349,7 @@ bool recovery_known(struct schedule *schedule, struct job *job, const struct att
 
 void recovery_after_end(struct schedule *schedule, struct job *job, const struct attempts_key *key)
 {
-    const struct attempts_due *due = attempts_find(&job->attempts, key);
+    const struct attempts_row *due = attempts_find(&job->attempts, key);
     struct retry retry;
     if (due && due->status != LEDGER_OK && retry_find(jobs_definition(schedule->jobs, job), due, &retry))
         recovery_of_due(schedule, job, due);

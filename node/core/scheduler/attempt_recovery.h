@@ -12,29 +12,30 @@
 #include <stdint.h>
 
 struct job;
-struct attempts_due;
+struct attempts_row;
 struct attempts_key;
 struct run_request;
 struct retry_crashes;
 struct schedule;
 
-// Claims again or closes one known due time, if it needs that. This node must own the job.
-void recovery_of_due(struct schedule *schedule, struct job *job, const struct attempts_due *due);
+// Claims one due time again, or closes it, if it needs a run but has none in progress. This node must own the
+// job.
+void recovery_of_due(struct schedule *schedule, struct job *job, const struct attempts_row *due);
 // Recovers the due time if any node has claimed it. Returns false if it is unclaimed.
-bool recovery_known(struct schedule *schedule, struct job *job, const struct attempts_key *key);
+bool recovery_if_claimed(struct schedule *schedule, struct job *job, const struct attempts_key *key);
 // Schedules a retry if one is wanted. Called when a run of the due time has ended.
 void recovery_after_end(struct schedule *schedule, struct job *job, const struct attempts_key *key);
 
-void recovery_run_request_job(const struct run_request *order,
-                              char name[NAME_JOB_SIZE]); // writes "namespace/name"
+void recovery_request_job(const struct run_request *request,
+                          char name[NAME_JOB_SIZE]); // writes "namespace/name"
 // Returns true if the request targets this node or has no targets.
-bool recovery_run_request_is_for_me(const struct schedule *schedule, const struct run_request *order);
+bool recovery_targets_self(const struct schedule *schedule, const struct run_request *request);
 
 // Returns the context for counting nodes that died during a run. Nodes that never restarted or were expelled
 // are not counted.
 struct retry_crashes recovery_crash_context(const struct schedule *schedule);
 // Returns true if a user has requested cancellation of this due time at or after `since_ms`.
 bool recovery_is_cancelled(const struct schedule *schedule, const struct job *job,
-                           const struct attempts_due *due, int64_t since_ms);
+                           const struct attempts_row *due, int64_t since_ms);
 
 #endif

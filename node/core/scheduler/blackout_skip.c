@@ -11,11 +11,11 @@
 #include "node/ledger/attempts.h"
 #include "proto/record/ledger.h"
 
-static void write_range(struct schedule *schedule, struct job *job, struct trigger_state *slot)
+static void write_range(struct schedule *schedule, struct job *job, struct trigger_state *state)
 {
-    struct blackout *blackout = slot->blackout;
+    struct blackout *blackout = state->blackout;
     assert(blackout->written < blackout->count && blackout->first_ms <= blackout->last_ms);
-    const struct attempts_key key = schedule_key(schedule, job, slot, blackout->first_ms);
+    const struct attempts_key key = schedule_key(schedule, job, state, blackout->first_ms);
     struct ledger_skip skip = {
         .occurrence = jobs_occurrence(job, &key),
         .last_due_ms = MAX_OF(blackout->last_ms, blackout->first_ms + (int64_t)blackout->count - 1),
@@ -28,14 +28,14 @@ static void write_range(struct schedule *schedule, struct job *job, struct trigg
     *metrics_outcome(&schedule->self->metrics, skip.status, skip.reason) -= blackout->written;
     subscriptions_skip(&schedule->answers->watch, job, &skip);
     blackout->written = blackout->count;
-    cursor_merge(&slot->cursor, blackout->last_ms);
+    cursor_merge(&state->cursor, blackout->last_ms);
 }
 
-static void end_range(struct schedule *schedule, struct job *job, struct trigger_state *slot)
+static void end_range(struct schedule *schedule, struct job *job, struct trigger_state *state)
 {
-    struct blackout *blackout = slot->blackout;
+    struct blackout *blackout = state->blackout;
     if (blackout->written < blackout->count && job->ownership.role == OWNER_STATE_OWNER)
-        write_range(schedule, job, slot);
+        write_range(schedule, job, state);
     blackout->count = blackout->written = 0;
 }
 
@@ -44,12 +44,12 @@ bool blackout_skip_check(struct schedule *schedule, struct job *job, uint16_t tr
     const char *reason = blackout_reason(job, trigger, at_ms);
     if (!reason)
         return false;
-    struct trigger_state *slot = &job->triggers[trigger];
-    struct blackout *blackout = slot->blackout;
-    if (at_ms <= slot->cursor.decided_ms || (blackout->count && at_ms <= blackout->last_ms))
+    struct trigger_state *state = &job->triggers[trigger];
+    struct blackout *blackout = state->blackout;
+    if (at_ms <= state->cursor.decided_ms || (blackout->count && at_ms <= blackout->last_ms))
         return true;
     if (blackout->count && blackout->reason != reason)
-        end_range(schedule, job, slot);
+        end_range(schedule, job, state);
     if (!blackout->count) {
         blackout->first_ms = at_ms;
         blackout->write_ms = schedule->self->wall_ms + SUSPENSION_FIRST_MS;
@@ -60,17 +60,17 @@ bool blackout_skip_check(struct schedule *schedule, struct job *job, uint16_t tr
     return true;
 }
 
-static void update_range(struct schedule *schedule, struct job *job, struct trigger_state *slot)
+static void update_range(struct schedule *schedule, struct job *job, struct trigger_state *state)
 {
-    struct blackout *blackout = slot->blackout;
+    struct blackout *blackout = state->blackout;
     if (!blackout->count)
         return;
     if (job->ownership.role != OWNER_STATE_OWNER ||
         due_limit(blackout->limits, schedule->self->wall_ms) != blackout->reason) {
-        end_range(schedule, job, slot);
+        end_range(schedule, job, state);
     } else if (schedule->self->wall_ms >= blackout->write_ms && blackout->written < blackout->count) {
         blackout->write_ms = suspension_next_write_ms(blackout->first_ms, schedule->self->wall_ms);
-        write_range(schedule, job, slot);
+        write_range(schedule, job, state);
     }
 }
 

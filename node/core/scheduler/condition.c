@@ -66,7 +66,7 @@ static void schedule_recheck(const struct schedule *schedule, struct job *job, c
         MIN_OF(MAX_OF((wall_ms - run->ready_ms) / 10, CONDITION_POLL_MS_MIN), CONDITION_POLL_MS_MAX);
     const struct jobs_pending pending = {.key = run->key,
                                          .attempt = run->attempt,
-                                         // Otherwise the runner would reject it as late
+                                         // With any other cause, the runner would reject the attempt as late.
                                          .cause = FRAME_QUEUED,
                                          .is_held = true,
                                          .ready_ms = run->ready_ms,

@@ -17,17 +17,17 @@
 #include <stdlib.h>
 #include <string.h>
 
-static struct attempts_entry *open_of(const struct job *job, const struct attempts_key *key)
+static struct attempt *open_of(const struct job *job, const struct attempts_key *key)
 {
-    const struct attempts_due *due = attempts_find(&job->attempts, key);
+    const struct attempts_row *due = attempts_find(&job->attempts, key);
     return due ? attempts_find_fanout(due) : NULL;
 }
 
 void fanout_begin(struct job *job, const struct attempts_key *key)
 {
-    const struct attempts_due *due = attempts_find(&job->attempts, key);
+    const struct attempts_row *due = attempts_find(&job->attempts, key);
     for (size_t i = due ? due->attempt_count : 0; i-- > 0;) {
-        struct attempts_entry *attempt = &due->attempts[i];
+        struct attempt *attempt = &due->attempts[i];
         if (attempt->status == LEDGER_OPEN && node_id_equal(&attempt->executor, &job->ownership.epoch.node) &&
             ledger_epoch_compare(&attempt->epoch, &job->ownership.epoch) >= 0) {
             attempt->running = job->ownership.epoch;
@@ -45,7 +45,7 @@ static void claim_fanout(struct schedule *schedule, struct job *job, struct atte
     fanout_begin(job, &key);
 }
 
-bool fanout_resume(struct schedule *schedule, struct job *job, const struct attempts_due *due,
+bool fanout_resume(struct schedule *schedule, struct job *job, const struct attempts_row *due,
                    uint32_t attempt)
 {
     bool has_begun = node_id_is_zero(&due->key.target) && !job->spec.is_per_node &&
@@ -58,7 +58,7 @@ bool fanout_resume(struct schedule *schedule, struct job *job, const struct atte
 
 // --- tasks still to start ---
 
-struct rest_item {
+struct task_item {
     struct node_id target;
     uint32_t attempt;
     bool is_offline;
@@ -71,16 +71,16 @@ struct fanout {
     struct attempts_key key;
     struct spread parts;
     struct rollout rollout;
-    struct rest_item *rest; // owned
+    struct task_item *rest; // owned
     size_t rest_count, rest_capacity;
     uint32_t count; // total number of tasks
 };
 
-static void add_if_new(struct fanout *fanout, struct rest_item item)
+static void add_if_new(struct fanout *fanout, struct task_item item)
 {
     struct attempts_key key = fanout->key;
     key.target = item.target;
-    const struct attempts_due *task = attempts_find(&fanout->job->attempts, &key);
+    const struct attempts_row *task = attempts_find(&fanout->job->attempts, &key);
     if (task && !rollout_must_repeat(jobs_definition(fanout->schedule->jobs, fanout->job),
                                      attempts_find(&fanout->job->attempts, &fanout->key), task))
         return;
@@ -93,7 +93,7 @@ static void add_if_new(struct fanout *fanout, struct rest_item item)
 // then.
 static int by_start_order(const void *left, const void *right)
 {
-    const struct rest_item *a = left, *b = right;
+    const struct task_item *a = left, *b = right;
     if (a->is_offline != b->is_offline)
         return a->is_offline - b->is_offline;
     if ((a->attempt > 1) != (b->attempt > 1))
@@ -107,14 +107,14 @@ static int by_start_order(const void *left, const void *right)
 static void list_nodes(struct fanout *fanout)
 {
     const struct schedule *schedule = fanout->schedule;
-    int64_t begun_ms = fanout->rollout.begun_ms ? fanout->rollout.begun_ms : INT64_MAX;
+    int64_t begun_ms = fanout->rollout.started_ms ? fanout->rollout.started_ms : INT64_MAX;
     for (const struct directory_node *node = NULL; (node = directory_next(&schedule->self->directory, node));)
         if (fleet_state_of(schedule->fleet, &node->id) != FLEET_LEFT &&
             !fleet_is_obsolete(schedule->fleet, node) && directory_node_joined_ms(node) <= begun_ms &&
             jobs_runs_on(schedule->jobs, fanout->job, &node->id) &&
             placement_allows(schedule->jobs, &fanout->key, &node->id))
             add_if_new(fanout,
-                       (struct rest_item){.target = node->id,
+                       (struct task_item){.target = node->id,
                                           .name = node->name,
                                           .is_offline = !fleet_is_counted(schedule->fleet, &node->id)});
     if (fanout->rest_count)
@@ -128,8 +128,8 @@ static void list_remaining(struct fanout *fanout)
     if (fanout->parts.kind == SPREAD_ROLLING)
         list_nodes(fanout);
     for (uint32_t i = 1; i <= fanout->parts.count; i++) {
-        const struct spread_place place = {.number = (uint16_t)i, .count = (uint16_t)fanout->parts.count};
-        add_if_new(fanout, (struct rest_item){.target = spread_target(place), .name = ""});
+        const struct spread_task place = {.number = (uint16_t)i, .count = (uint16_t)fanout->parts.count};
+        add_if_new(fanout, (struct task_item){.target = spread_target(place), .name = ""});
     }
 }
 
@@ -171,12 +171,12 @@ static void end_fanout(struct fanout *fanout, enum ledger_status status, const c
 {
     struct reason reason = explain_counts(fanout);
     reason_append(&reason, note);
-    const struct ledger_result shape = {.status = status,
-                                        .reason = reason.packed,
-                                        .started_ms = fanout->rollout.begun_ms,
-                                        .ended_ms = fanout->rollout.claimed_ms};
+    const struct ledger_result result = {.status = status,
+                                         .reason = reason.packed,
+                                         .started_ms = fanout->rollout.started_ms,
+                                         .ended_ms = fanout->rollout.claimed_ms};
     schedule_close_attempt(fanout->schedule, fanout->job, attempts_find(&fanout->job->attempts, &fanout->key),
-                           open_of(fanout->job, &fanout->key), &shape);
+                           open_of(fanout->job, &fanout->key), &result);
 }
 
 // Returns the overall status. `unrun` is the status to use if some tasks were never started.
@@ -205,10 +205,10 @@ static void stop_rollout(struct fanout *fanout)
 static void cancel_tasks(struct fanout *fanout)
 {
     struct job *job = fanout->job;
-    for (const struct attempts_due *task = NULL;
+    for (const struct attempts_row *task = NULL;
          (task = attempts_next_task(&job->attempts, &fanout->key, task));) {
-        const struct attempts_entry *ended = attempts_last_ended(task);
-        const struct attempts_entry *open = attempts_open_above(task, ended ? ended->number : 0);
+        const struct attempt *ended = attempts_last_ended(task);
+        const struct attempt *open = attempts_open_above(task, ended ? ended->number : 0);
         if (!open || task->skip != LEDGER_OPEN)
             continue;
         const struct run_id run = open->run;
@@ -221,7 +221,7 @@ static bool is_other_begun(const struct fanout *fanout)
 {
     const struct job *job = fanout->job;
     for (size_t i = 0; i < job->attempts.count; i++) {
-        const struct attempts_due *due = &job->attempts.items[i];
+        const struct attempts_row *due = &job->attempts.items[i];
         if (attempts_find_fanout(due) && !rollout_is_stopped(due, jobs_resumed_ms(job)))
             return true;
     }
@@ -235,7 +235,7 @@ static const char *find_stop_reason(const struct fanout *fanout, bool is_stopped
     const struct schedule *schedule = fanout->schedule;
     const struct job *job = fanout->job;
     bool has_time = fanout->key.due_ms && hash_is_zero(&fanout->key.cause);
-    int64_t since_ms = has_time ? fanout->key.due_ms : fanout->rollout.begun_ms;
+    int64_t since_ms = has_time ? fanout->key.due_ms : fanout->rollout.started_ms;
     *ret_status = LEDGER_SKIPPED;
     if (!job->spec.fanout_kind || (fanout->key.trigger != OCCURRENCE_RUN_REQUEST &&
                                    fanout->key.schedule_version != job->spec.schedule_version))
@@ -247,15 +247,15 @@ static const char *find_stop_reason(const struct fanout *fanout, bool is_stopped
         return REASON_CONST(FANOUT_TOO_MANY_NODES);
     if (schedule->self->wall_ms > start_time_limit_ms(schedule->jobs, job, &fanout->key))
         return REASON_CONST(FANOUT_TOTAL_LIMIT);
-    if (fanout->rollout.begun_ms && schedule->self->wall_ms > since_ms + DEFINITION_WAIT_LIMIT_MS_MAX)
+    if (fanout->rollout.started_ms && schedule->self->wall_ms > since_ms + DEFINITION_WAIT_LIMIT_MS_MAX)
         return REASON_CONST(FANOUT_TOO_LONG);
     return NULL;
 }
 
-static void advance_rollout(struct fanout *fanout, const struct attempts_due *due)
+static void advance_rollout(struct fanout *fanout, const struct attempts_row *due)
 {
     const struct rollout *rollout = &fanout->rollout;
-    const struct attempts_entry *stopped = attempts_last_ended(due);
+    const struct attempt *stopped = attempts_last_ended(due);
     int64_t wall_ms = fanout->schedule->self->wall_ms;
     int64_t next_ms = rollout->ended_ms ? rollout->ended_ms + (int64_t)fanout->parts.wait_ms : 0;
     if (rollout_must_stop(rollout, &fanout->parts, fanout->count))
@@ -264,7 +264,7 @@ static void advance_rollout(struct fanout *fanout, const struct attempts_due *du
         claim_tasks(fanout, rollout_batch_count(rollout, &fanout->parts, fanout->count));
 }
 
-static void step_fanout(struct fanout *fanout, const struct attempts_due *due, bool is_cancelled)
+static void step_fanout(struct fanout *fanout, const struct attempts_row *due, bool is_cancelled)
 {
     bool is_stopped = rollout_is_stopped(due, jobs_resumed_ms(fanout->job));
     enum ledger_status unrun;
@@ -285,10 +285,10 @@ static void step_fanout(struct fanout *fanout, const struct attempts_due *due, b
 // Returns true if the run has tasks but none matches the job's current fan-out settings.
 static bool is_reshaped(const struct fanout *fanout)
 {
-    const struct attempts_due *task = NULL;
+    const struct attempts_row *task = NULL;
     bool has_tasks = false;
     while ((task = attempts_next_task(&fanout->job->attempts, &fanout->key, task))) {
-        if (fanout->parts.kind && spread_place_of(&task->key.target).count == fanout->parts.count)
+        if (fanout->parts.kind && spread_task_of(&task->key.target).count == fanout->parts.count)
             return false;
         has_tasks = true;
     }
@@ -299,25 +299,25 @@ static bool is_reshaped(const struct fanout *fanout)
 // those tasks' results.
 static bool was_rolling(const struct fanout *fanout)
 {
-    const struct attempts_due *task = attempts_next_task(&fanout->job->attempts, &fanout->key, NULL);
+    const struct attempts_row *task = attempts_next_task(&fanout->job->attempts, &fanout->key, NULL);
     return task && !jobs_is_task(fanout->job, &task->key.target);
 }
 
 static void advance(struct schedule *schedule, struct job *job, struct attempts_key key)
 {
     const struct definition *definition = jobs_definition(schedule->jobs, job);
-    const struct attempts_due *due = attempts_find(&job->attempts, &key);
+    const struct attempts_row *due = attempts_find(&job->attempts, &key);
     struct fanout fanout = {.schedule = schedule,
                             .job = job,
                             .key = key,
-                            .parts = definition->parts,
+                            .parts = definition->fanout,
                             .rollout = rollout_of(&job->attempts, definition, due)};
     bool is_cancelled =
         open_of(job, &key)->is_cancelled ||
-        (fanout.rollout.begun_ms && recovery_is_cancelled(schedule, job, due, fanout.rollout.begun_ms));
+        (fanout.rollout.started_ms && recovery_is_cancelled(schedule, job, due, fanout.rollout.started_ms));
     if (is_cancelled)
         cancel_tasks(&fanout);
-    if (is_reshaped(&fanout)) // start no further tasks
+    if (is_reshaped(&fanout)) // the fan-out settings changed, so start no further tasks
         fanout.parts = (struct spread){0};
     if (fanout.rollout.open_count && fanout.parts.kind == SPREAD_ROLLING)
         return;
@@ -337,7 +337,7 @@ void fanout_advance(struct schedule *schedule, struct job *job)
         return;
     bool has_fanouts = false;
     for (size_t i = 0; i < job->attempts.count; i++) {
-        const struct attempts_due *due = &job->attempts.items[i];
+        const struct attempts_row *due = &job->attempts.items[i];
         if (!attempts_find_fanout(due))
             continue;
         has_fanouts = true;
@@ -349,10 +349,10 @@ void fanout_advance(struct schedule *schedule, struct job *job)
 
 void fanout_abandon(struct schedule *schedule, struct job *job, const char *reason)
 {
-    const struct ledger_result shape = {.status = LEDGER_SKIPPED, .reason = reason};
+    const struct ledger_result result = {.status = LEDGER_SKIPPED, .reason = reason};
     for (size_t i = 0; i < job->attempts.count; i++) {
-        const struct attempts_due *due = &job->attempts.items[i];
+        const struct attempts_row *due = &job->attempts.items[i];
         if (attempts_find_fanout(due))
-            schedule_close_attempt(schedule, job, due, attempts_find_fanout(due), &shape);
+            schedule_close_attempt(schedule, job, due, attempts_find_fanout(due), &result);
     }
 }

@@ -15,7 +15,7 @@
 #include <stdint.h>
 
 struct job;
-struct attempts_due;
+struct attempts_row;
 struct attempts_key;
 struct schedule;
 
@@ -23,12 +23,12 @@ void fanout_begin(struct job *job,
                   const struct attempts_key *key); // starts a claimed and admitted fan-out run
 // Resumes a fan-out run that lost its owner. Returns false if the due time is not a fan-out run or has not
 // started.
-bool fanout_resume(struct schedule *schedule, struct job *job, const struct attempts_due *due,
+bool fanout_resume(struct schedule *schedule, struct job *job, const struct attempts_row *due,
                    uint32_t attempt);
 // Claims the next tasks and ends the fan-out runs that have none left. Called when a task ends, and once per
 // second.
 void fanout_advance(struct schedule *schedule, struct job *job);
-// Skips all started fan-out runs
+// Closes all of the job's started fan-out runs as skipped.
 void fanout_abandon(struct schedule *schedule, struct job *job, const char *reason);
 
 #endif

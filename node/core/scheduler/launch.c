@@ -54,7 +54,7 @@ struct run *launch_run(struct schedule *schedule, struct job *job, const struct 
     run->start = (struct frame_start){.definition = job->spec.definition_id,
                                       .trigger = pending->key.trigger,
                                       .targeted = node_id_equal(&pending->key.target, &schedule->self->id),
-                                      .part = spread_place_of(&pending->key.target),
+                                      .task = spread_task_of(&pending->key.target),
                                       .due_ms = pending->key.due_ms,
                                       .cause = (enum frame_cause)pending->cause,
                                       .cause_record = pending->key.cause,

@@ -107,11 +107,11 @@ static struct job *job_of_record(const struct schedule *schedule, const struct t
 }
 
 // Returns the attempt with this run id and the key of its occurrence, or NULL if the job has no such attempt.
-static const struct attempts_entry *find_attempt(const struct job *job, const struct run_id *id,
-                                                 struct attempts_key *ret_key)
+static const struct attempt *find_attempt(const struct job *job, const struct run_id *id,
+                                          struct attempts_key *ret_key)
 {
     for (size_t i = 0; i < job->attempts.count; i++) {
-        const struct attempts_entry *attempt = attempts_find_attempt(&job->attempts.items[i], id);
+        const struct attempt *attempt = attempts_find_attempt(&job->attempts.items[i], id);
         if (attempt) {
             *ret_key = job->attempts.items[i].key;
             return attempt;
@@ -155,7 +155,7 @@ static struct attempts_key key_of_start(const struct schedule *schedule, const s
     bool is_manual = start->trigger == FRAME_TRIGGER_MANUAL;
     return (struct attempts_key){.schedule_version = is_manual ? 0 : job->spec.schedule_version,
                                  .trigger = start->trigger,
-                                 .target = start->targeted ? schedule->self->id : spread_target(start->part),
+                                 .target = start->targeted ? schedule->self->id : spread_target(start->task),
                                  .due_ms = start->due_ms,
                                  .cause = start->cause_record};
 }
@@ -183,7 +183,7 @@ struct run *orphans_adopt(struct schedule *schedule, const struct frame *frame)
     struct job *job = find_job(schedule, frame);
     if (!job)
         return NULL;
-    const struct attempts_entry *attempt = find_attempt(job, &frame->run, &key);
+    const struct attempt *attempt = find_attempt(job, &frame->run, &key);
     if (attempt ? attempt->status != LEDGER_OPEN : !job->row || !matches_job(schedule, job, &frame->start))
         return NULL;
     if (!attempt) {

@@ -40,13 +40,13 @@ static const char *job_name_of(const struct queue_entry *entry)
 }
 
 static void fill_run(const struct schedule *schedule, const struct queue_entry *entry,
-                     struct control_queue_entry *turn)
+                     struct control_queue_entry *row)
 {
     if (entry->state != QUEUE_WAITING) {
         const struct run *run = entry->owner;
-        turn->run = run->id;
-        turn->due_ms = run->key.due_ms;
-        turn->start_ms = run->started_ms ? run->started_ms : schedule->self->wall_ms;
+        row->run = run->id;
+        row->due_ms = run->key.due_ms;
+        row->start_ms = run->started_ms ? run->started_ms : schedule->self->wall_ms;
         return;
     }
     const struct job *job = entry->owner;
@@ -54,22 +54,22 @@ static void fill_run(const struct schedule *schedule, const struct queue_entry *
     while (pending->entry != entry)
         pending++;
     const struct occurrence_id occurrence = jobs_occurrence_id(job, &pending->key);
-    turn->run = run_id_of(&occurrence, &schedule->self->id, schedule_generation(schedule, job, &pending->key),
-                          pending->attempt);
-    turn->due_ms = pending->key.due_ms;
+    row->run = run_id_of(&occurrence, &schedule->self->id, schedule_generation(schedule, job, &pending->key),
+                         pending->attempt);
+    row->due_ms = pending->key.due_ms;
 }
 
 static void fill_duration(const struct schedule *schedule, const struct queue_entry *entry,
-                          struct control_queue_entry *turn)
+                          struct control_queue_entry *row)
 {
-    const struct job *job = jobs_find(schedule->jobs, turn->job);
+    const struct job *job = jobs_find(schedule->jobs, row->job);
     const struct definition *definition = job ? jobs_definition(schedule->jobs, job) : NULL;
     bool is_measured = definition && !definition->length_ms;
-    turn->length_ms = entry->params.length_ms;
-    turn->spread_ms = is_measured ? job->outcomes.estimate.spread_ms : 0;
-    turn->length_from = entry->params.is_guess ? CONTROL_LENGTH_UNKNOWN
-                        : is_measured          ? CONTROL_LENGTH_LEARNT
-                                               : CONTROL_LENGTH_STATED;
+    row->length_ms = entry->params.length_ms;
+    row->spread_ms = is_measured ? job->outcomes.estimate.deviation_ms : 0;
+    row->length_from = entry->params.is_guess ? CONTROL_LENGTH_UNKNOWN
+                       : is_measured          ? CONTROL_LENGTH_LEARNT
+                                              : CONTROL_LENGTH_STATED;
 }
 
 static int64_t wall_of_ms(const struct self *self, uint64_t moment_ms)
@@ -85,16 +85,16 @@ static uint64_t spent_ms(const struct schedule *schedule, const struct queue_ent
 }
 
 static void fill_group(const struct schedule *schedule, const struct permit *permit,
-                       struct control_queue_entry *turn)
+                       struct control_queue_entry *row)
 {
     const struct node_id *awaited = &permit->group->awaited;
     const char *name = fleet_node_name(schedule->fleet, awaited);
-    snprintf(turn->group, sizeof turn->group, "%s", permits_group_name(permit));
+    snprintf(row->group, sizeof row->group, "%s", permits_group_name(permit));
     if (name_is_valid(bytes_of_text(name)))
-        snprintf(turn->group_awaited, sizeof turn->group_awaited, "%s", name);
-    turn->group_limit = permit->limit;
-    turn->group_held = permit->held_count;
-    turn->behind = permit->holder ? permit->holder : "";
+        snprintf(row->group_awaited, sizeof row->group_awaited, "%s", name);
+    row->group_limit = permit->limit;
+    row->group_held = permit->held_count;
+    row->behind = permit->holder ? permit->holder : "";
 }
 
 static void emit_entry(const struct schedule *schedule, const struct queue_view *view,
@@ -105,23 +105,23 @@ static void emit_entry(const struct schedule *schedule, const struct queue_view 
                                                       [QUEUE_FROZEN] = CONTROL_FROZEN};
     const struct queue_entry *entry = item->entry;
     struct control_reply reply = {
-        .kind = CONTROL_REPLY_TURN,
-        .is.turn = {.node = fleet_node_name(schedule->fleet, &schedule->self->id),
-                    .job = job_name_of(entry),
-                    .state = STATES[entry->state],
-                    .priority = entry->params.priority,
-                    .waited_ms = spent_ms(schedule, entry, QUEUE_WAITING),
-                    .ran_ms = spent_ms(schedule, entry, QUEUE_RUNNING),
-                    .frozen_ms = spent_ms(schedule, entry, QUEUE_FROZEN),
-                    .start_ms = wall_of_ms(schedule->self, item->start_ms),
-                    .end_ms = wall_of_ms(schedule->self, item->end_ms),
-                    .is_guess = item->is_guess,
-                    .behind = item->behind ? job_name_of(item->behind) : "",
-                    .behind_priority = item->behind ? item->behind->params.priority : 0}};
-    fill_run(schedule, entry, &reply.is.turn);
-    fill_duration(schedule, entry, &reply.is.turn);
+        .kind = CONTROL_REPLY_QUEUE_ENTRY,
+        .is.queue_entry = {.node = fleet_node_name(schedule->fleet, &schedule->self->id),
+                           .job = job_name_of(entry),
+                           .state = STATES[entry->state],
+                           .priority = entry->params.priority,
+                           .waited_ms = spent_ms(schedule, entry, QUEUE_WAITING),
+                           .ran_ms = spent_ms(schedule, entry, QUEUE_RUNNING),
+                           .frozen_ms = spent_ms(schedule, entry, QUEUE_FROZEN),
+                           .start_ms = wall_of_ms(schedule->self, item->start_ms),
+                           .end_ms = wall_of_ms(schedule->self, item->end_ms),
+                           .is_guess = item->is_guess,
+                           .behind = item->behind ? job_name_of(item->behind) : "",
+                           .behind_priority = item->behind ? item->behind->params.priority : 0}};
+    fill_run(schedule, entry, &reply.is.queue_entry);
+    fill_duration(schedule, entry, &reply.is.queue_entry);
     if (entry->is_gated)
-        fill_group(schedule, permits_of(entry), &reply.is.turn);
+        fill_group(schedule, permits_of(entry), &reply.is.queue_entry);
     view->emit(view->context, &reply);
 }
 
@@ -138,7 +138,7 @@ void queue_view_list(const struct schedule *schedule, const struct queue_view *v
     uint32_t left =
         view->limit ? MIN_OF(view->limit, (uint32_t)QUEUE_VIEW_LIMIT_MAX) : QUEUE_VIEW_LIMIT_DEFAULT;
     const struct job *job = view->job[0] ? jobs_find(schedule->jobs, view->job) : NULL;
-    struct forecast forecast;
+    CLEANUP(forecast_deinit) struct forecast forecast = {0};
     emit_summary(schedule, view);
     forecast_init(&forecast, &schedule->jobs->queue, schedule->self->now_ms);
     for (size_t i = 0; left && i < forecast.count; i++) {
@@ -147,16 +147,15 @@ void queue_view_list(const struct schedule *schedule, const struct queue_view *v
         emit_entry(schedule, view, &forecast.items[i]);
         left--;
     }
-    for (size_t i = 0; left && job && i < job->pending.count;
-         i++) { // entries beyond the forecast, or waiting for a permit
+    // Add the entries that lie beyond the forecast or are waiting for a permit.
+    for (size_t i = 0; left && job && i < job->pending.count; i++) {
         if (!job->pending.items[i].entry || is_in_forecast(&forecast, job->pending.items[i].entry))
             continue;
         emit_entry(schedule, view, &(struct forecast_item){.entry = job->pending.items[i].entry});
         left--;
     }
-    const struct tree *shut_out = &schedule->jobs->queue.gated;
-    for (struct queue_entry *entry = view->job[0] ? NULL : tree_find_first(shut_out); left && entry;
-         entry = tree_find_after(shut_out, &entry->key), left--)
+    const struct tree *gated = &schedule->jobs->queue.gated;
+    for (struct queue_entry *entry = view->job[0] ? NULL : tree_find_first(gated); left && entry;
+         entry = tree_find_after(gated, &entry->key), left--)
         emit_entry(schedule, view, &(struct forecast_item){.entry = entry});
-    forecast_deinit(&forecast);
 }

@@ -49,7 +49,7 @@ static struct remote_dispatch_item *find_item(const struct remote_dispatch *remo
 }
 
 static struct ledger_claim claim_for(struct schedule *schedule, const struct job *job,
-                                     const struct attempts_key *key, const struct attempts_entry *attempt)
+                                     const struct attempts_key *key, const struct attempt *attempt)
 {
     const struct occurrence_id occurrence = jobs_occurrence_id(job, key);
     struct ledger_claim claim = schedule_claim_of(schedule, job, key, attempt->number);
@@ -62,22 +62,22 @@ static struct ledger_claim claim_for(struct schedule *schedule, const struct job
 static struct ledger_claim new_claim(struct schedule *schedule, const struct job *job,
                                      const struct jobs_pending *pending, const struct node_id *executor)
 {
-    const struct attempts_entry attempt = {.number = pending->attempt,
-                                           .executor = *executor,
-                                           .generation = fleet_generation(schedule->fleet, executor)};
+    const struct attempt attempt = {.number = pending->attempt,
+                                    .executor = *executor,
+                                    .generation = fleet_generation(schedule->fleet, executor)};
     return claim_for(schedule, job, &pending->key, &attempt);
 }
 
 // Sends MESSAGE_DISPATCH to the executor. For a dependent job, first sends the upstream results that
 // authorize its start.
 static void send_message(struct schedule *schedule, const struct job *job, struct remote_dispatch_item *item,
-                         enum message_dispatch_kind word)
+                         enum message_dispatch_kind kind)
 {
     const struct attempts_key key = key_of(item);
-    const struct message_dispatch message = {word, item->tries >= REMOTE_DISPATCH_PATIENCE_TRIES,
-                                             item->since_ms, item->claim};
+    const struct message_dispatch message = {kind, item->tries >= REMOTE_DISPATCH_TRIES, item->since_ms,
+                                             item->claim};
     CLEANUP(buffer_deinit) struct buffer body = {0};
-    if (job->spec.has_dependencies && item->tries <= REMOTE_DISPATCH_PATIENCE_TRIES)
+    if (job->spec.has_dependencies && item->tries <= REMOTE_DISPATCH_TRIES)
         (void)completions_send(schedule->sources, job, &key, &item->claim.executor);
     message_dispatch_encode(&message, &body);
     (void)links_send(schedule->net, &item->claim.executor, MESSAGE_DISPATCH, buffer_view(&body));
@@ -102,27 +102,27 @@ static void dispatch_to(struct schedule *schedule, struct job *job, const struct
     struct remote_dispatch_item *item =
         add_item(schedule, REMOTE_DISPATCH_CLAIMED, &claim, pending->start_ms);
     item->first_ticket = schedule->self->outbox.ticket + 1;
-    item->next_ms = schedule->self->now_ms + REMOTE_DISPATCH_PATIENCE_TRIES * REMOTE_DISPATCH_RESEND_MS;
+    item->next_ms = schedule->self->now_ms + REMOTE_DISPATCH_TRIES * REMOTE_DISPATCH_RESEND_MS;
     ledger_writer_claim(schedule->ledger, job, &claim);
-    struct attempts_due *due = attempts_find(&job->attempts, &pending->key);
+    struct attempts_row *due = attempts_find(&job->attempts, &pending->key);
     attempts_find_attempt(due, &claim.run)->running = job->ownership.epoch;
-    // So that the attempt is not considered late if it returns to this node
+    // Remember the queue time, so that the attempt is not considered late if it returns to this node.
     due->queued_ms = pending->start_ms;
 }
 
-static bool choose_executor(struct schedule *schedule, const struct job *job, struct placement_request wish,
-                            struct node_id *ret_node)
+static bool choose_executor(struct schedule *schedule, const struct job *job,
+                            struct placement_request request, struct node_id *ret_node)
 {
     struct node_id declined[REMOTE_DISPATCH_OFFER_COUNT];
-    for (size_t i = 0; i < schedule->remote.count && wish.declined_count < COUNT_OF(declined); i++) {
+    for (size_t i = 0; i < schedule->remote.count && request.declined_count < COUNT_OF(declined); i++) {
         const struct remote_dispatch_item *item = &schedule->remote.items[i];
         bool has_not_agreed = item->state == REMOTE_DISPATCH_DECLINED ||
                               (item->state == REMOTE_DISPATCH_OFFERED && item->tries);
         if (has_not_agreed && strcmp(item->claim.occurrence.job, job->name) == 0)
-            declined[wish.declined_count++] = item->claim.executor;
+            declined[request.declined_count++] = item->claim.executor;
     }
-    wish.declined = declined;
-    if (!placement_choose(schedule->jobs, job, &wish, ret_node))
+    request.declined = declined;
+    if (!placement_choose(schedule->jobs, job, &request, ret_node))
         return false;
     reserve_slot(schedule, ret_node);
     return true;
@@ -174,11 +174,11 @@ static bool is_offered(const struct remote_dispatch *remote, const struct job *j
 // not show whether those hold.
 static void offer_attempt(struct schedule *schedule, struct job *job, const struct jobs_pending *pending)
 {
-    const struct placement_request wish = {.key = &pending->key, .is_offload = true};
+    const struct placement_request request = {.key = &pending->key, .is_offload = true};
     struct node_id node;
     if (job->spec.is_per_node || !schedule_can_claim(schedule, job) ||
         jobs_definition(schedule->jobs, job)->when.count ||
-        is_offered(&schedule->remote, job, &pending->key) || !choose_executor(schedule, job, wish, &node))
+        is_offered(&schedule->remote, job, &pending->key) || !choose_executor(schedule, job, request, &node))
         return;
     const struct ledger_claim claim = new_claim(schedule, job, pending, &node);
     struct remote_dispatch_item *item =
@@ -205,7 +205,7 @@ void remote_dispatch_offer(struct schedule *schedule)
 }
 
 // Dispatches an attempt whose offer was accepted, unless it has started here in the meantime.
-static void handle_welcome(struct schedule *schedule, struct job *job, struct remote_dispatch_item offered)
+static void handle_accept(struct schedule *schedule, struct job *job, struct remote_dispatch_item offered)
 {
     const struct attempts_key key = key_of(&offered);
     for (size_t i = 0; i < job->pending.count; i++) {
@@ -227,7 +227,7 @@ static void handle_welcome(struct schedule *schedule, struct job *job, struct re
 static bool is_repeat_refusal(const struct remote_dispatch *remote,
                               const struct remote_dispatch_item *refused)
 {
-    for (size_t i = 0; refused->tries < REMOTE_DISPATCH_PATIENCE_TRIES && i < remote->count; i++) {
+    for (size_t i = 0; refused->tries < REMOTE_DISPATCH_TRIES && i < remote->count; i++) {
         const struct remote_dispatch_item *item = &remote->items[i];
         if (item->state == REMOTE_DISPATCH_DECLINED &&
             node_id_equal(&item->claim.executor, &refused->claim.executor) &&
@@ -251,7 +251,7 @@ bool remote_dispatch_on_reply(struct schedule *schedule, struct job *job,
     if (message->kind == MESSAGE_DISPATCH_ACCEPT) {
         const struct remote_dispatch_item offered = *item;
         SORTED_REMOVE(remote->items, remote->count, (size_t)(item - remote->items));
-        handle_welcome(schedule, job, offered);
+        handle_accept(schedule, job, offered);
         return false;
     }
     item->state = REMOTE_DISPATCH_DECLINED;
@@ -263,16 +263,16 @@ bool remote_dispatch_on_reply(struct schedule *schedule, struct job *job,
 
 // Returns the item's attempt, or NULL if it has ended, its executor is dead, or this node no longer owns the
 // job in that epoch.
-static const struct attempts_entry *find_open(const struct schedule *schedule, const struct job *job,
-                                              const struct remote_dispatch_item *item)
+static const struct attempt *find_open(const struct schedule *schedule, const struct job *job,
+                                       const struct remote_dispatch_item *item)
 {
     const struct attempts_key key = key_of(item);
     bool is_owned = job && job->row && job->incarnation == item->claim.occurrence.incarnation &&
                     job->ownership.role == OWNER_STATE_OWNER &&
                     ledger_epoch_compare(&job->ownership.epoch, &item->claim.epoch) == 0;
-    const struct attempts_due *due = is_owned ? attempts_find(&job->attempts, &key) : NULL;
-    const struct attempts_entry *attempt = due ? attempts_find_attempt(due, &item->claim.run) : NULL;
-    return attempt && attempt->status == LEDGER_OPEN && !fleet_is_gone(schedule->fleet, &attempt->executor)
+    const struct attempts_row *due = is_owned ? attempts_find(&job->attempts, &key) : NULL;
+    const struct attempt *attempt = due ? attempts_find_attempt(due, &item->claim.run) : NULL;
+    return attempt && attempt->status == LEDGER_OPEN && !fleet_is_offline(schedule->fleet, &attempt->executor)
                ? attempt
                : NULL;
 }
@@ -281,10 +281,10 @@ static const struct attempts_entry *find_open(const struct schedule *schedule, c
 static bool send_dispatch(struct schedule *schedule, struct remote_dispatch_item *item)
 {
     const struct job *job = jobs_find(schedule->jobs, item->claim.occurrence.job);
-    const struct attempts_entry *attempt = find_open(schedule, job, item);
+    const struct attempt *attempt = find_open(schedule, job, item);
     if (!attempt)
         return false;
-    if (item->tries >= REMOTE_DISPATCH_PATIENCE_TRIES && !links_is_open(schedule->net, &item->claim.executor))
+    if (item->tries >= REMOTE_DISPATCH_TRIES && !links_is_open(schedule->net, &item->claim.executor))
         links_try_detour(schedule->net, &item->claim.executor);
     send_message(schedule, job, item,
                  attempt->is_cancelled ? MESSAGE_DISPATCH_CANCEL : MESSAGE_DISPATCH_START);
@@ -337,7 +337,7 @@ void remote_dispatch_send(struct schedule *schedule)
 // Marks the attempt as cancelled and schedules CANCEL. An attempt inherited in a takeover has no item yet, so
 // one is added.
 static void cancel_attempt(struct schedule *schedule, struct job *job, const struct attempts_key *key,
-                           struct attempts_entry *attempt)
+                           struct attempt *attempt)
 {
     attempt->is_cancelled = true;
     if (node_id_equal(&attempt->executor, &schedule->self->id) ||
@@ -353,9 +353,9 @@ static void cancel_attempt(struct schedule *schedule, struct job *job, const str
 void remote_dispatch_cancel(struct schedule *schedule, struct job *job, const struct run_id *run)
 {
     for (size_t i = 0; job->row && job->ownership.role == OWNER_STATE_OWNER && i < job->attempts.count; i++) {
-        const struct attempts_due *due = &job->attempts.items[i];
+        const struct attempts_row *due = &job->attempts.items[i];
         for (size_t k = 0; (!run || attempts_find_attempt(due, run)) && k < due->attempt_count; k++) {
-            struct attempts_entry *attempt = &due->attempts[k];
+            struct attempt *attempt = &due->attempts[k];
             if (attempt->status == LEDGER_OPEN && !attempt->is_cancelled &&
                 ledger_epoch_compare(&attempt->running, &job->ownership.epoch) == 0)
                 cancel_attempt(schedule, job, &due->key, attempt);

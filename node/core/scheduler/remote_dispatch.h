@@ -1,8 +1,8 @@
 // remote_dispatch.h - owner side of remote dispatch: has another node execute an attempt (rule 8).
 // ownership/remote_executor.h is the executor's side.
 //
-//     queued here, and a ping shows   OFFER         WELCOME
-//     a free slot on another node  --> OFFERED ------+    NO_ROOM or no reply: DECLINED for a while
+//     queued here, and a ping shows   OFFER         ACCEPT
+//     a free slot on another node  --> OFFERED ------+    FULL or no reply: DECLINED for a while
 //                                                    v
 //     placed elsewhere (job/placement.h) -------> CLAIMED -----------------> SENT ------> result
 //                                                   all replicas have the claim    START is repeated
@@ -28,7 +28,7 @@ enum {
     REMOTE_DISPATCH_DECLINED_MS = 10000,
     REMOTE_DISPATCH_RESEND_MS = 1000, // initial resend interval; doubles each time
     REMOTE_DISPATCH_RESEND_MS_MAX = 16000,
-    REMOTE_DISPATCH_PATIENCE_TRIES = 3,
+    REMOTE_DISPATCH_TRIES = 3, // resends after which a dispatch is marked as overdue
 };
 
 enum remote_dispatch_state {
@@ -60,12 +60,12 @@ void remote_dispatch_deinit(struct remote_dispatch *remote);
 bool remote_dispatch_place(struct schedule *schedule, struct job *job, const struct jobs_pending *pending);
 // Offers queued attempts to idle nodes; called once per second
 void remote_dispatch_offer(struct schedule *schedule);
-void remote_dispatch_send(
-    struct schedule *schedule); // sends dispatches; called after a step's claims are written
+// Sends the dispatches that are due. Called after the step's claims are written.
+void remote_dispatch_send(struct schedule *schedule);
 // Cancels the job's remote attempts and tasks: all of them, or those of the due time with this `run`.
 void remote_dispatch_cancel(struct schedule *schedule, struct job *job, const struct run_id *run);
 // Handles the executor's reply. Returns true if it refused, in which case the takeover must be repeated.
 bool remote_dispatch_on_reply(struct schedule *schedule, struct job *job,
-                              const struct message_dispatch *tell);
+                              const struct message_dispatch *message);
 
 #endif

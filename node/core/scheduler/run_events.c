@@ -91,7 +91,7 @@ static bool discard_if_premature(struct schedule *schedule, struct run *run, str
     answer_run_ended(schedule->answers, &run->id);
     runs_acknowledge(schedule->runs, &run->id, 1);
     if (job)
-        attempts_remove(&job->attempts, &key); // or a later owner would act on its claim
+        attempts_remove(&job->attempts, &key); // otherwise a later owner would act on the claim
     discard_run(schedule, run, job);
     return true;
 }
@@ -189,7 +189,7 @@ static bool renew_start(const struct schedule *schedule, struct run *run)
     return true;
 }
 
-static void note_end(const struct schedule *schedule, struct run *run, const struct frame *frame)
+static void record_end(const struct schedule *schedule, struct run *run, const struct frame *frame)
 {
     run->ended = *frame;
     run->ended.data = (struct bytes){0};
@@ -230,18 +230,18 @@ static void handle_denied(struct schedule *schedule, struct run *run, const stru
     }
     if (job)
         event_log_add(schedule->self, job, &run->key, REASON_LOG_RUNNER_DENIED, frame->rule, frame->reason);
-    note_end(schedule, run, frame);
+    record_end(schedule, run, frame);
     finish_if_over(schedule, run);
 }
 
 // Records the start time and the lateness metric. Delays from a takeover or outage count as lateness; retry
 // delays do not.
-static void note_start(struct schedule *schedule, struct run *run, int64_t started_ms)
+static void record_start(struct schedule *schedule, struct run *run, int64_t started_ms)
 {
     const struct job *job = job_of(schedule, run);
     bool is_first = job && job->row && run->attempt == 1;
     run->started_ms = started_ms;
-    if (started_ms && run->ready_ms) // otherwise a previous process started the run
+    if (started_ms && run->ready_ms) // a run without ready_ms was started by a previous process
         metrics_count_start(&schedule->self->metrics,
                             run->started_ms -
                                 (is_first ? start_time_first_ms(schedule->jobs, job, &run->key, run->ready_ms)
@@ -253,7 +253,7 @@ static void handle_started(struct schedule *schedule, struct run *run, const str
     if (run->state != RUN_STARTING)
         return;
     run->state = RUN_RUNNING;
-    note_start(schedule, run, frame->started_ms);
+    record_start(schedule, run, frame->started_ms);
     subscriptions_result(
         &schedule->answers->watch, job_of(schedule, run),
         &(struct ledger_result){.occurrence = attempts_occurrence(run->job, run->incarnation, &run->key),
@@ -271,10 +271,10 @@ static void handle_ended(struct schedule *schedule, struct run *run, const struc
     if (run->state == RUN_ENDED)
         return;
     if (!run->started_ms)
-        note_start(schedule, run, frame->started_ms);
+        record_start(schedule, run, frame->started_ms);
     // The command never ran, so there is no output to wait for
     run->output_ended |= run->state == RUN_STARTING;
-    note_end(schedule, run, frame);
+    record_end(schedule, run, frame);
     finish_if_over(schedule, run);
 }
 
@@ -330,22 +330,20 @@ void run_events_output(struct schedule *schedule, const struct event_output *out
     finish_if_over(schedule, run);
 }
 
-bool run_events_row(struct schedule *schedule, uint64_t query, const struct event_row *row)
+void run_events_row(struct schedule *schedule, uint64_t query, const struct event_row *row)
 {
     struct run *run = runs_find_query(schedule->runs, query);
     if (run && row->kind == EVENT_ROW_SEGMENT)
         log_resume_row(&run->log, &row->is.segment);
-    return run != NULL;
 }
 
-bool run_events_rows_done(struct schedule *schedule, uint64_t query, bool more)
+void run_events_rows_done(struct schedule *schedule, uint64_t query, bool more)
 {
     struct run *run = runs_find_query(schedule->runs, query);
     if (!run)
-        return false;
+        return;
     log_resume_done(schedule->runs, &run->log, more);
     finish_if_over(schedule, run);
-    return true;
 }
 
 // Resends an unanswered START with the current definition, since the original one may have been replaced.
@@ -374,7 +372,7 @@ static void resend_start(struct schedule *schedule, struct run *run, const struc
     }
     struct frame end = {.kind = FRAME_ENDED, .status = LEDGER_SKIPPED, .exit_code = -1};
     reason_copy(end.reason, sizeof end.reason, reason);
-    note_end(schedule, run, &end);
+    record_end(schedule, run, &end);
 }
 
 // Writes a `lost` result for an unstarted run. The new owner was told that it runs here and is waiting for a

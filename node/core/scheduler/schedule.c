@@ -39,19 +39,19 @@ bool schedule_run_due(struct schedule *schedule)
     return true;
 }
 
-// Writes one claim for `shape->count` evenly spaced due times, and adds a pending attempt for each.
-static void claim_block(struct schedule *schedule, struct job *job, struct trigger_state *slot,
-                        const struct ledger_claim *shape)
+// Writes one claim for `fields->count` evenly spaced due times, and adds a pending attempt for each.
+static void claim_block(struct schedule *schedule, struct job *job, struct trigger_state *state,
+                        const struct ledger_claim *fields)
 {
     assert(job->ownership.role == OWNER_STATE_OWNER && job->ownership.epoch.number > 0);
-    assert(shape->count > 0 && (shape->count == 1 || shape->step_ms > 0));
-    struct attempts_key key = schedule_key(schedule, job, slot, shape->occurrence.due_ms);
+    assert(fields->count > 0 && (fields->count == 1 || fields->step_ms > 0));
+    struct attempts_key key = schedule_key(schedule, job, state, fields->occurrence.due_ms);
     struct ledger_claim block = schedule_claim_of(schedule, job, &key, 1);
-    block.count = shape->count;
-    block.step_ms = shape->step_ms;
+    block.count = fields->count;
+    block.step_ms = fields->step_ms;
     schedule_write_claim(schedule, job, &block);
     for (uint32_t i = 0; i < block.count; i++) {
-        key.due_ms = shape->occurrence.due_ms + (int64_t)(i * block.step_ms);
+        key.due_ms = fields->occurrence.due_ms + (int64_t)(i * block.step_ms);
         const struct jobs_pending pending = {
             .key = key,
             .attempt = 1,
@@ -61,89 +61,89 @@ static void claim_block(struct schedule *schedule, struct job *job, struct trigg
                 start_time_is_caught_up(&key, schedule->self->wall_ms) ? FRAME_CATCH_UP : FRAME_SCHEDULED};
         jobs_add_pending(job, &pending);
     }
-    assert(key.due_ms > slot->cursor.decided_ms); // otherwise it would be claimed again and again
-    cursor_advance(&slot->cursor, key.due_ms);
+    assert(key.due_ms > state->cursor.decided_ms); // otherwise the due time would be claimed again and again
+    cursor_advance(&state->cursor, key.due_ms);
 }
 
 // Returns how many evenly spaced due times, starting at `first_ms`, fit into one block claim.
-static uint32_t block_count(const struct trigger_state *slot, int64_t first_ms)
+static uint32_t block_count(const struct trigger_state *state, int64_t first_ms)
 {
-    if (!slot->block_step_ms)
+    if (!state->block_step_ms)
         return 1;
     int64_t last_ms = first_ms, until_ms = first_ms + COALESCE_BLOCK_MS - 1, start_ms;
-    if (due_next_blackout(slot->compiled, first_ms, &start_ms))
+    if (due_next_blackout(state->compiled, first_ms, &start_ms))
         until_ms = MIN_OF(until_ms, start_ms - 1);
     uint64_t more =
-        due_count_between(slot->compiled, first_ms, until_ms, LIMIT_CLAIM_COUNT_MAX - 1, &last_ms);
+        due_count_between(state->compiled, first_ms, until_ms, LIMIT_CLAIM_COUNT_MAX - 1, &last_ms);
     // A short blackout could leave a gap in the block, so check that the spacing is even.
-    bool is_even = last_ms == first_ms + (int64_t)(more * slot->block_step_ms);
+    bool is_even = last_ms == first_ms + (int64_t)(more * state->block_step_ms);
     return is_even ? (uint32_t)more + 1 : 1;
 }
 
 // Counts the unclaimed due times at the start of the block.
-static uint32_t count_unknown(const struct schedule *schedule, const struct job *job,
-                              const struct trigger_state *slot, int64_t due_ms, uint32_t count)
+static uint32_t count_unclaimed(const struct schedule *schedule, const struct job *job,
+                                const struct trigger_state *state, int64_t due_ms, uint32_t count)
 {
-    struct attempts_key key = schedule_key(schedule, job, slot, due_ms);
-    for (uint32_t i = 0; i < count; i++, key.due_ms += slot->block_step_ms)
+    struct attempts_key key = schedule_key(schedule, job, state, due_ms);
+    for (uint32_t i = 0; i < count; i++, key.due_ms += state->block_step_ms)
         if (attempts_find(&job->attempts, &key))
             return i;
     return count;
 }
 
-// Skips every occurrence of a fixed-delay trigger that fell into a blackout ending at `over_ms`.
-static void skip_interval(struct schedule *schedule, struct job *job, struct trigger_state *slot,
-                          int64_t due_ms, int64_t over_ms)
+// Skips every occurrence of a fixed-delay trigger that fell into a blackout ending at `end_ms`.
+static void skip_interval(struct schedule *schedule, struct job *job, struct trigger_state *state,
+                          int64_t due_ms, int64_t end_ms)
 {
-    assert(slot->end_period_ms > 0 && over_ms > due_ms);
-    struct attempts_key key = schedule_key(schedule, job, slot, due_ms);
-    int64_t more = (over_ms - 1 - due_ms) / slot->end_period_ms;
-    const struct ledger_skip shape = {
+    assert(state->end_period_ms > 0 && end_ms > due_ms);
+    struct attempts_key key = schedule_key(schedule, job, state, due_ms);
+    int64_t more = (end_ms - 1 - due_ms) / state->end_period_ms;
+    const struct ledger_skip fields = {
         .status = LEDGER_SKIPPED, .reason = REASON_CONST(BLACKOUT), .count = (uint64_t)more + 1};
-    cursor_advance(&slot->cursor, due_ms + more * slot->end_period_ms);
-    schedule_write_skip(schedule, job, &key, slot->cursor.decided_ms, &shape);
+    cursor_advance(&state->cursor, due_ms + more * state->end_period_ms);
+    schedule_write_skip(schedule, job, &key, state->cursor.decided_ms, &fields);
 }
 
-static void claim_interval(struct schedule *schedule, struct job *job, struct trigger_state *slot)
+static void claim_interval(struct schedule *schedule, struct job *job, struct trigger_state *state)
 {
-    struct ledger_claim shape = {.count = 1};
-    int64_t *due_ms = &shape.occurrence.due_ms;
-    if (!fixed_delay_due_ms(schedule->jobs, job, slot, due_ms) ||
-        schedule_claim_time_ms(schedule, job, slot) > schedule->self->wall_ms)
+    struct ledger_claim fields = {.count = 1};
+    int64_t *due_ms = &fields.occurrence.due_ms;
+    if (!fixed_delay_due_ms(schedule->jobs, job, state, due_ms) ||
+        schedule_claim_time_ms(schedule, job, state) > schedule->self->wall_ms)
         return;
-    int64_t over_ms = blackout_slot_end_ms(slot, *due_ms);
-    if (over_ms)
-        skip_interval(schedule, job, slot, *due_ms, over_ms);
+    int64_t end_ms = blackout_event_end_ms(state, *due_ms);
+    if (end_ms)
+        skip_interval(schedule, job, state, *due_ms, end_ms);
     else
-        claim_block(schedule, job, slot, &shape);
+        claim_block(schedule, job, state, &fields);
 }
 
-static void claim_slot(struct schedule *schedule, struct job *job, struct trigger_state *slot)
+static void claim_trigger(struct schedule *schedule, struct job *job, struct trigger_state *state)
 {
     int64_t due_ms;
-    if (fixed_delay_is(slot)) {
-        claim_interval(schedule, job, slot);
-        claim_interval(schedule, job, slot); // again, in case the first call only skipped a blackout
+    if (fixed_delay_is(state)) {
+        claim_interval(schedule, job, state);
+        claim_interval(schedule, job, state); // again, in case the first call only skipped a blackout
     }
-    if (!slot->compiled)
+    if (!state->compiled)
         return;
-    misfire_slot(schedule, job, slot);
+    misfire_apply(schedule, job, state);
     for (int claims = 0; claims < 1000; claims++) { // bounds the work per step; the next step continues
-        if (misfire_blackout(schedule, job, slot))
+        if (misfire_blackout(schedule, job, state))
             continue;
-        if (!due_next(slot->compiled, slot->cursor.decided_ms, &due_ms) ||
-            schedule_claim_time_ms(schedule, job, slot) > schedule->self->wall_ms)
+        if (!due_next(state->compiled, state->cursor.decided_ms, &due_ms) ||
+            schedule_claim_time_ms(schedule, job, state) > schedule->self->wall_ms)
             return;
-        uint32_t count = count_unknown(schedule, job, slot, due_ms, block_count(slot, due_ms));
+        uint32_t count = count_unclaimed(schedule, job, state, due_ms, block_count(state, due_ms));
         if (!count) { // already claimed
-            const struct attempts_key key = schedule_key(schedule, job, slot, due_ms);
-            cursor_advance(&slot->cursor, due_ms);
-            (void)recovery_known(schedule, job, &key);
+            const struct attempts_key key = schedule_key(schedule, job, state, due_ms);
+            cursor_advance(&state->cursor, due_ms);
+            (void)recovery_if_claimed(schedule, job, &key);
             continue;
         }
-        const struct ledger_claim shape = {
-            .occurrence.due_ms = due_ms, .count = count, .step_ms = count > 1 ? slot->block_step_ms : 0};
-        claim_block(schedule, job, slot, &shape);
+        const struct ledger_claim fields = {
+            .occurrence.due_ms = due_ms, .count = count, .step_ms = count > 1 ? state->block_step_ms : 0};
+        claim_block(schedule, job, state, &fields);
     }
 }
 
@@ -165,10 +165,10 @@ static bool is_too_late(const struct schedule *schedule, const struct job *job,
 
 static void close_late(struct schedule *schedule, struct job *job, const struct jobs_pending *pending)
 {
-    const struct ledger_skip shape = {.status = job->suspension ? job->suspension->status : LEDGER_MISSED,
-                                      .reason = job->suspension ? job->suspension->reason
-                                                                : REASON_CONST(SUSPENDED_TOO_LONG)};
-    schedule_close_due(schedule, job, &pending->key, pending->step_ms, &shape);
+    const struct ledger_skip fields = {.status = job->suspension ? job->suspension->status : LEDGER_MISSED,
+                                       .reason = job->suspension ? job->suspension->reason
+                                                                 : REASON_CONST(SUSPENDED_TOO_LONG)};
+    schedule_close_due(schedule, job, &pending->key, pending->step_ms, &fields);
 }
 
 void schedule_expire(struct schedule *schedule, struct job *job)
@@ -197,7 +197,7 @@ void schedule_expire(struct schedule *schedule, struct job *job)
 // hour. A manual run or a new definition overrides this.
 static bool is_quarantined(struct schedule *schedule, struct job *job, const struct jobs_pending *pending)
 {
-    struct retry_crashes ended = recovery_crash_context(schedule);
+    struct retry_crashes crashes = recovery_crash_context(schedule);
     struct reason reason = {0};
     int64_t since_ms =
         MAX_OF(schedule->self->wall_ms - RETRY_PAUSE_MS, stamp_wall_ms(job->row->active->stamp));
@@ -205,10 +205,10 @@ static bool is_quarantined(struct schedule *schedule, struct job *job, const str
         return false;
     bool is_blocked = pending->key.trigger != OCCURRENCE_RUN_REQUEST &&
                       !attempts_is_backfill(&pending->key) &&
-                      retry_is_poison_job(&job->attempts, since_ms, &ended);
+                      retry_is_poison_job(&job->attempts, since_ms, &crashes);
     if (is_blocked) {
-        reason = reason_make(REASON_QUARANTINED, fleet_node_name(schedule->fleet, &ended.ids[0]),
-                             fleet_node_name(schedule->fleet, &ended.ids[1]));
+        reason = reason_make(REASON_QUARANTINED, fleet_node_name(schedule->fleet, &crashes.ids[0]),
+                             fleet_node_name(schedule->fleet, &crashes.ids[1]));
         schedule_skip(schedule, job, pending, reason.packed);
     }
     if (pending->key.trigger < job->trigger_count && job->triggers[pending->key.trigger].compiled)
@@ -221,7 +221,7 @@ static bool close_if_obsolete(struct schedule *schedule, struct job *job, const 
 {
     const struct attempts_key *key = &pending->key;
     const char *blackout = cause_blackout_reason(schedule->sources, job, key);
-    const struct attempts_due *due = attempts_find(&job->attempts, key);
+    const struct attempts_row *due = attempts_find(&job->attempts, key);
     struct frame_start start;
     if (due && due->status == LEDGER_OK) // another node's run succeeded while this attempt waited
         return true;
@@ -328,7 +328,7 @@ void schedule_wake(struct schedule *schedule, struct job *job)
         suspension_update(schedule, job);
     if (schedule_may_start(schedule, job)) {
         for (size_t i = 0; !job->suspension && !job->ownership.is_executor && i < job->trigger_count; i++)
-            claim_slot(schedule, job, &job->triggers[i]);
+            claim_trigger(schedule, job, &job->triggers[i]);
         admit_pending(schedule, job);
         fanout_advance(schedule, job);
     }
@@ -346,7 +346,7 @@ void schedule_run_request(struct schedule *schedule, struct job *job, const stru
 {
     const struct attempts_key key = {
         .trigger = OCCURRENCE_RUN_REQUEST, .target = jobs_target(schedule->jobs, job), .cause = *id};
-    if (recovery_known(schedule, job, &key))
+    if (recovery_if_claimed(schedule, job, &key))
         return;
     const struct jobs_pending pending = {
         .key = key, .attempt = 1, .cause = FRAME_MANUAL, .start_ms = MAX_OF(at_ms, schedule->self->wall_ms)};
@@ -370,24 +370,15 @@ bool schedule_fire(struct schedule *schedule, struct job *job, uint16_t trigger,
     return true;
 }
 
-// Returns true if `run` is any attempt of the pending due time. Users name the failed run when they want to
-// cancel its retry.
-static bool matches_run(const struct job *job, const struct jobs_pending *pending, const struct run_id *run)
-{
-    const struct attempts_due *due = attempts_find(&job->attempts, &pending->key);
-    for (size_t i = 0; due && i < due->attempt_count; i++)
-        if (run_id_equal(&due->attempts[i].run, run))
-            return true;
-    return false;
-}
-
 void schedule_cancel(struct schedule *schedule, struct job *job, const struct run_id *run)
 {
     size_t kept = 0;
     for (size_t i = 0; i < job->pending.count; i++) {
         struct jobs_pending pending = job->pending.items[i];
+        // Any attempt of the due time matches, because users name the failed run to cancel its retry.
+        const struct attempts_row *due = attempts_find(&job->attempts, &pending.key);
         bool is_future = pending.key.due_ms > schedule->self->wall_ms && pending.cause == FRAME_SCHEDULED;
-        if (run ? !matches_run(job, &pending, run) : is_future) {
+        if (run ? !due || !attempts_find_attempt(due, run) : is_future) {
             job->pending.items[kept++] = pending;
             continue;
         }

@@ -54,7 +54,8 @@ struct schedule {
     size_t sent_count;      // definitions sent to the runner in that window
 };
 
-bool schedule_can_run(const struct schedule *schedule, const struct job *job); // ignores who owns the job
+// Returns true if this node is able to run the job now, whoever owns it.
+bool schedule_can_run(const struct schedule *schedule, const struct job *job);
 // Returns true if this node owns the job and may claim and start its runs now.
 bool schedule_can_claim(const struct schedule *schedule, const struct job *job);
 // Returns true if this node may start the job's pending attempts, as owner or as remote executor.
@@ -66,14 +67,14 @@ uint32_t schedule_count_active(const struct schedule *schedule, const struct job
 bool schedule_clock_is_settled(const struct schedule *schedule, const struct job *job);
 // Returns the wall time of the trigger's next claim, or INT64_MAX if there is none.
 int64_t schedule_claim_time_ms(const struct schedule *schedule, const struct job *job,
-                               const struct trigger_state *slot);
+                               const struct trigger_state *state);
 // Returns true if the concurrency policy was already applied: by the owner for a dispatched attempt, or to a
 // task's fan-out run.
 bool schedule_is_admitted(const struct job *job, const struct jobs_pending *pending);
 // Returns true if the job is below its concurrency limit and no pending attempt takes precedence.
 bool schedule_is_unblocked(const struct schedule *schedule, const struct job *job,
                            const struct jobs_pending *pending);
-// Returns true if a first attempt, delayed only by this machine, is now so late that the runner would reject
+// Returns true if a first attempt that never waited in a queue is now so late that the runner would reject
 // it.
 bool schedule_is_too_late(const struct schedule *schedule, const struct job *job,
                           const struct attempts_key *key, enum frame_cause cause, uint32_t attempt);
@@ -112,7 +113,7 @@ void schedule_cancel(struct schedule *schedule, struct job *job, const struct ru
 // --- writing claims and skip records ---
 
 struct attempts_key schedule_key(const struct schedule *schedule, const struct job *job,
-                                 const struct trigger_state *slot, int64_t due_ms);
+                                 const struct trigger_state *state, int64_t due_ms);
 // Builds this node's claim for one due time, without writing it.
 struct ledger_claim schedule_claim_of(struct schedule *schedule, const struct job *job,
                                       const struct attempts_key *key, uint32_t attempt);
@@ -125,24 +126,24 @@ uint64_t schedule_generation(const struct schedule *schedule, const struct job *
 void schedule_send_definition(struct schedule *schedule, struct job *job);
 // Writes the claim and sends the definition to the runner, like schedule_send_definition.
 void schedule_write_claim(struct schedule *schedule, struct job *job, const struct ledger_claim *claim);
-// Writes a skip record, with the status and reason of `shape`, for the trigger's due times from its cursor to
+// Writes a skip record with the status and reason of `fields` for the trigger's due times from its cursor to
 // `until_ms`, and advances the cursor. Returns their number.
-uint64_t schedule_settle_slot(struct schedule *schedule, struct job *job, struct trigger_state *slot,
-                              int64_t until_ms, const struct ledger_skip *shape);
-// Writes a skip record for the `shape->count` due times from `first` to `last_ms`. Does not move the cursor.
+uint64_t schedule_skip_until(struct schedule *schedule, struct job *job, struct trigger_state *state,
+                             int64_t until_ms, const struct ledger_skip *fields);
+// Writes a skip record for the `fields->count` due times from `first` to `last_ms`. Does not move the cursor.
 void schedule_write_skip(struct schedule *schedule, struct job *job, const struct attempts_key *first,
-                         int64_t last_ms, const struct ledger_skip *shape);
+                         int64_t last_ms, const struct ledger_skip *fields);
 // Closes one due time without a run. The record may be delayed briefly and merged with its neighbours
 // (run/coalesce_results.h).
 void schedule_close(struct schedule *schedule, struct job *job, const struct attempts_key *key,
                     enum ledger_status status, const char *reason);
 // Like schedule_close, for due times that are `step_ms` apart. With 0 the record is written immediately.
 void schedule_close_due(struct schedule *schedule, struct job *job, const struct attempts_key *key,
-                        uint64_t step_ms, const struct ledger_skip *shape);
-// Writes the result of a local attempt that ran no command. `shape` gives the status, reason and optional
+                        uint64_t step_ms, const struct ledger_skip *fields);
+// Writes the result of a local attempt that ran no command. `fields` gives the status, reason and optional
 // started_ms.
-void schedule_close_attempt(struct schedule *schedule, struct job *job, const struct attempts_due *due,
-                            const struct attempts_entry *attempt, const struct ledger_result *shape);
+void schedule_close_attempt(struct schedule *schedule, struct job *job, const struct attempts_row *due,
+                            const struct attempt *attempt, const struct ledger_result *fields);
 // Closes a due time whose deadline has passed (job/start_time.h).
 void schedule_close_expired(struct schedule *schedule, struct job *job, const struct attempts_key *key);
 // Closes a pending attempt as `skipped`.

@@ -28,16 +28,16 @@ struct ledger_claim schedule_claim_of(struct schedule *schedule, const struct jo
     };
 }
 
-static const struct attempts_entry *find_dispatched(const struct job *job, const struct attempts_key *key)
+static const struct attempt *find_dispatched(const struct job *job, const struct attempts_key *key)
 {
-    const struct attempts_due *due = job->ownership.is_executor ? attempts_find(&job->attempts, key) : NULL;
+    const struct attempts_row *due = job->ownership.is_executor ? attempts_find(&job->attempts, key) : NULL;
     return due ? attempts_find_assigned(due) : NULL;
 }
 
 uint64_t schedule_generation(const struct schedule *schedule, const struct job *job,
                              const struct attempts_key *key)
 {
-    const struct attempts_entry *dispatched = find_dispatched(job, key);
+    const struct attempt *dispatched = find_dispatched(job, key);
     return dispatched ? dispatched->generation : schedule->self->generation;
 }
 
@@ -66,10 +66,10 @@ void schedule_write_claim(struct schedule *schedule, struct job *job, const stru
 }
 
 struct attempts_key schedule_key(const struct schedule *schedule, const struct job *job,
-                                 const struct trigger_state *slot, int64_t due_ms)
+                                 const struct trigger_state *state, int64_t due_ms)
 {
     return (struct attempts_key){.schedule_version = job->spec.schedule_version,
-                                 .trigger = slot->trigger,
+                                 .trigger = state->trigger,
                                  .target = jobs_target(schedule->jobs, job),
                                  .due_ms = due_ms};
 }
@@ -81,10 +81,10 @@ static bool is_skip_status(enum ledger_status status)
 }
 
 void schedule_write_skip(struct schedule *schedule, struct job *job, const struct attempts_key *first,
-                         int64_t last_ms, const struct ledger_skip *shape)
+                         int64_t last_ms, const struct ledger_skip *fields)
 {
-    assert(is_skip_status(shape->status) && last_ms >= first->due_ms);
-    struct ledger_skip record = *shape;
+    assert(is_skip_status(fields->status) && last_ms >= first->due_ms);
+    struct ledger_skip record = *fields;
     record.occurrence = jobs_occurrence(job, first);
     record.last_due_ms = last_ms;
     record.at_ms = schedule->self->wall_ms;
@@ -93,15 +93,15 @@ void schedule_write_skip(struct schedule *schedule, struct job *job, const struc
     ledger_writer_write_skip(schedule->ledger, &record);
 }
 
-void schedule_close_attempt(struct schedule *schedule, struct job *job, const struct attempts_due *due,
-                            const struct attempts_entry *attempt, const struct ledger_result *shape)
+void schedule_close_attempt(struct schedule *schedule, struct job *job, const struct attempts_row *due,
+                            const struct attempt *attempt, const struct ledger_result *fields)
 {
     assert(attempt->status == LEDGER_OPEN && node_id_equal(&attempt->executor, &schedule->self->id));
-    struct ledger_result result = *shape;
+    struct ledger_result result = *fields;
     result.occurrence = jobs_occurrence(job, &due->key);
     result.run = attempt->run;
     result.attempt = attempt->number;
-    result.ended_ms = MAX_OF(shape->ended_ms, schedule->self->wall_ms);
+    result.ended_ms = MAX_OF(fields->ended_ms, schedule->self->wall_ms);
     result.exit_code = -1;
     result.count = 1;
     result.generation = attempt->generation;
@@ -115,23 +115,23 @@ void schedule_close_attempt(struct schedule *schedule, struct job *job, const st
 // Closes a dispatched attempt with a result rather than a skip record, because the owner waits for the
 // executor's result (rule 8).
 static void close_dispatched(struct schedule *schedule, struct job *job, const struct attempts_key *key,
-                             const struct ledger_skip *shape)
+                             const struct ledger_skip *fields)
 {
-    const struct attempts_entry *dispatched = find_dispatched(job, key);
-    const struct ledger_result result = {.status = shape->status, .reason = shape->reason};
+    const struct attempt *dispatched = find_dispatched(job, key);
+    const struct ledger_result result = {.status = fields->status, .reason = fields->reason};
     if (dispatched)
         schedule_close_attempt(schedule, job, attempts_find(&job->attempts, key), dispatched, &result);
 }
 
 void schedule_close_due(struct schedule *schedule, struct job *job, const struct attempts_key *key,
-                        uint64_t step_ms, const struct ledger_skip *shape)
+                        uint64_t step_ms, const struct ledger_skip *fields)
 {
-    assert(is_skip_status(shape->status));
+    assert(is_skip_status(fields->status));
     if (job->ownership.is_executor && !job->ranking.records_skips) {
-        close_dispatched(schedule, job, key, shape);
+        close_dispatched(schedule, job, key, fields);
         return;
     }
-    struct ledger_skip record = *shape;
+    struct ledger_skip record = *fields;
     record.occurrence = jobs_occurrence(job, key);
     record.last_due_ms = key->due_ms;
     record.at_ms = schedule->self->wall_ms;
@@ -144,8 +144,8 @@ void schedule_close_due(struct schedule *schedule, struct job *job, const struct
 void schedule_close(struct schedule *schedule, struct job *job, const struct attempts_key *key,
                     enum ledger_status status, const char *reason)
 {
-    const struct ledger_skip shape = {.status = status, .reason = reason};
-    schedule_close_due(schedule, job, key, coalesce_step_ms(job, key), &shape);
+    const struct ledger_skip fields = {.status = status, .reason = reason};
+    schedule_close_due(schedule, job, key, coalesce_step_ms(job, key), &fields);
 }
 
 void schedule_close_expired(struct schedule *schedule, struct job *job, const struct attempts_key *key)
@@ -153,37 +153,38 @@ void schedule_close_expired(struct schedule *schedule, struct job *job, const st
     schedule_close(schedule, job, key, LEDGER_MISSED, start_time_why_expired(schedule->jobs, job, key));
 }
 
-uint64_t schedule_settle_slot(struct schedule *schedule, struct job *job, struct trigger_state *slot,
-                              int64_t until_ms, const struct ledger_skip *shape)
+uint64_t schedule_skip_until(struct schedule *schedule, struct job *job, struct trigger_state *state,
+                             int64_t until_ms, const struct ledger_skip *fields)
 {
     int64_t first_ms, last_ms;
-    if (!slot->compiled || !due_next(slot->compiled, slot->cursor.decided_ms, &first_ms) ||
+    if (!state->compiled || !due_next(state->compiled, state->cursor.decided_ms, &first_ms) ||
         first_ms > until_ms)
         return 0;
-    struct ledger_skip record = *shape;
-    record.count = due_count_between(slot->compiled, slot->cursor.decided_ms, until_ms, UINT32_MAX, &last_ms);
-    struct attempts_key key = schedule_key(schedule, job, slot, first_ms);
+    struct ledger_skip record = *fields;
+    record.count =
+        due_count_between(state->compiled, state->cursor.decided_ms, until_ms, UINT32_MAX, &last_ms);
+    struct attempts_key key = schedule_key(schedule, job, state, first_ms);
     schedule_write_skip(schedule, job, &key, last_ms, &record);
-    assert(last_ms > slot->cursor.decided_ms && last_ms <= until_ms);
-    cursor_advance(&slot->cursor, last_ms);
+    assert(last_ms > state->cursor.decided_ms && last_ms <= until_ms);
+    cursor_advance(&state->cursor, last_ms);
     return record.count;
 }
 
 void schedule_skip(struct schedule *schedule, struct job *job, const struct jobs_pending *pending,
                    const char *reason)
 {
-    const struct ledger_skip shape = {.status = LEDGER_SKIPPED, .reason = reason};
-    schedule_close_due(schedule, job, &pending->key, pending->step_ms, &shape);
+    const struct ledger_skip fields = {.status = LEDGER_SKIPPED, .reason = reason};
+    schedule_close_due(schedule, job, &pending->key, pending->step_ms, &fields);
 }
 
-// An occurrence without a due time (event, manual run) is listed under the time of its first claim, and users
-// pass that time to `why`. Returns the first millisecond from `at_ms` on that lies after the job's other such
-// claims by this node. Claims more than 1 s ahead date from before a clock jump and are ignored.
+// Returns a claim time at or after `at_ms` that is later than this node's other claims for the job's
+// event-triggered and manual runs. Such runs are listed under their claim time, which users pass to `why`, so
+// it must be unique. Claims more than 1 s ahead predate a clock jump and are ignored.
 static int64_t unique_claim_ms(const struct schedule *schedule, const struct job *job, int64_t at_ms)
 {
     int64_t unique_ms = at_ms;
     for (size_t i = 0; i < job->attempts.count && !job->attempts.items[i].key.due_ms; i++) {
-        const struct attempts_due *due = &job->attempts.items[i];
+        const struct attempts_row *due = &job->attempts.items[i];
         if (due->attempt_count && node_id_equal(&due->attempts[0].executor, &schedule->self->id) &&
             due->attempts[0].claimed_ms < at_ms + 1000)
             unique_ms = MAX_OF(unique_ms, due->attempts[0].claimed_ms + 1);

@@ -37,33 +37,33 @@ bool schedule_may_start(const struct schedule *schedule, const struct job *job)
 }
 
 int64_t schedule_claim_time_ms(const struct schedule *schedule, const struct job *job,
-                               const struct trigger_state *slot)
+                               const struct trigger_state *state)
 {
     int64_t due_ms;
-    if (fixed_delay_is(slot)) {
-        if (!fixed_delay_due_ms(schedule->jobs, job, slot, &due_ms))
+    if (fixed_delay_is(state)) {
+        if (!fixed_delay_due_ms(schedule->jobs, job, state, &due_ms))
             return INT64_MAX;
-        int64_t over_ms = blackout_slot_end_ms(slot, due_ms);
+        int64_t over_ms = blackout_event_end_ms(state, due_ms);
         return over_ms ? over_ms : due_ms - SCHEDULE_AHEAD_MS;
     }
-    if (!slot->compiled || !due_next(slot->compiled, slot->cursor.decided_ms, &due_ms))
+    if (!state->compiled || !due_next(state->compiled, state->cursor.decided_ms, &due_ms))
         return INT64_MAX;
-    int64_t end_ms = blackout_end_ms(slot->compiled, due_ms);
+    int64_t end_ms = blackout_end_ms(state->compiled, due_ms);
     return end_ms ? end_ms : due_ms - SCHEDULE_AHEAD_MS;
 }
 
 // Returns true if the due time is running on another node or as tasks. A stopped rollout does not count.
 static bool is_active_elsewhere(const struct schedule *schedule, const struct job *job,
-                                const struct attempts_due *due)
+                                const struct attempts_row *due)
 {
-    const struct attempts_entry *open = attempts_open_attempt(due);
+    const struct attempt *open = attempts_open_attempt(due);
     if (attempts_find_fanout(due))
         return !rollout_is_stopped(due, jobs_resumed_ms(job));
     if (!open || !job->ownership.epoch.number ||
         ledger_epoch_compare(&open->running, &job->ownership.epoch) != 0 ||
         jobs_is_task(job, &due->key.target))
         return false;
-    return !fleet_is_gone(schedule->fleet, &open->executor);
+    return !fleet_is_offline(schedule->fleet, &open->executor);
 }
 
 uint32_t schedule_count_active(const struct schedule *schedule, const struct job *job)
@@ -98,12 +98,12 @@ bool schedule_is_admitted(const struct job *job, const struct jobs_pending *pend
     return job->ownership.is_executor || jobs_is_task(job, &pending->key.target);
 }
 
-// Returns the most runs of the job that the runner allows on one node. After a takeover, more due times than
-// that may be active.
+// Returns the maximum number of the job's runs that the runner allows on one node. After a takeover, more due
+// times than that may be active.
 static uint32_t local_run_limit(const struct definition *definition)
 {
     return definition_parallel_count(definition) *
-           (definition->parts.kind == SPREAD_SHARDS ? definition->parts.count : 1);
+           (definition->fanout.kind == SPREAD_SHARDS ? definition->fanout.count : 1);
 }
 
 bool schedule_is_unblocked(const struct schedule *schedule, const struct job *job,
@@ -153,9 +153,8 @@ bool schedule_is_too_late(const struct schedule *schedule, const struct job *job
                           const struct attempts_key *key, enum frame_cause cause, uint32_t attempt)
 {
     bool is_on_time = cause == FRAME_SCHEDULED || cause == FRAME_CATCH_UP;
-    bool is_late =
-        // Cheap test that avoids decoding the definition
-        schedule->self->wall_ms > key->due_ms + SCHEDULE_LATE_MS;
+    // This cheap test comes first, because misfire_latest_ms decodes the definition.
+    bool is_late = schedule->self->wall_ms > key->due_ms + SCHEDULE_LATE_MS;
     return is_on_time && attempt == 1 && is_late &&
            schedule->self->wall_ms > misfire_latest_ms(schedule, job, key);
 }

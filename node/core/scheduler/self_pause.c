@@ -85,33 +85,31 @@ static bool is_counted(const struct schedule *schedule, const struct job *job, c
                                   : !fleet_is_expelled(schedule->fleet, &row->signer));
 }
 
-bool self_pause_row(struct schedule *schedule, uint64_t query, const struct event_row *row)
+void self_pause_row(struct schedule *schedule, uint64_t query, const struct event_row *row)
 {
     size_t at;
     if (!find_reading(schedule, query, &at))
-        return false;
+        return;
     struct job *job = job_of(schedule, &schedule->breaker_reads[at]);
     if (!job || !is_counted(schedule, job, row))
-        return true;
+        return;
     if (row->kind == EVENT_ROW_RESULT)
         breaker_result(job->breaker, &row->is.result);
     if (row->kind == EVENT_ROW_SKIP)
         breaker_skip(job->breaker, &row->is.skip);
-    return true;
 }
 
-bool self_pause_rows_done(struct schedule *schedule, uint64_t query)
+void self_pause_rows_done(struct schedule *schedule, uint64_t query)
 {
     size_t at;
     if (!find_reading(schedule, query, &at))
-        return false;
+        return;
     struct job *job = job_of(schedule, &schedule->breaker_reads[at]);
     SORTED_REMOVE(schedule->breaker_reads, schedule->breaker_read_count, at);
     if (!job)
-        return true;
+        return;
     job->breaker->query = 0;
     job->breaker->is_read = true;
     suspension_update(schedule, job);
     schedule_job(schedule, job);
-    return true;
 }

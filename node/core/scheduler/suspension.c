@@ -49,13 +49,12 @@ static const struct table_record *first_pause(const struct table_job *row, int64
 // Copies the pause's note, truncated at a character boundary if necessary.
 static void copy_note(const struct table_record *record, char out[NOTE_SIZE_MAX + sizeof "..."])
 {
-    struct arena arena = {0};
+    CLEANUP(arena_deinit) struct arena arena = {0};
     struct pause pause;
     table_record_pause(record, &arena, &pause);
     reason_copy(out, NOTE_SIZE_MAX + 1, pause.note);
     if (pause.note && pause.note[strlen(out)])
         strcat(out, "...");
-    arena_deinit(&arena);
 }
 
 static struct cause explain_pause(const struct schedule *schedule, const struct job *job)
@@ -112,38 +111,40 @@ bool suspension_may_settle(const struct schedule *schedule, const struct job *jo
            (job->ownership.role == OWNER_STATE_OWNER || job->ranking.records_skips);
 }
 
-static void settle(struct schedule *schedule, struct job *job, struct trigger_state *slot, int64_t until_ms)
+static void settle(struct schedule *schedule, struct job *job, struct trigger_state *state, int64_t until_ms)
 {
-    const struct ledger_skip shape = {.status = job->suspension->status, .reason = job->suspension->reason};
-    int64_t *range_ms = &job->suspension->range_ms[slot->trigger], first_ms;
-    if (!slot->compiled)
+    const struct ledger_skip skip = {.status = job->suspension->status, .reason = job->suspension->reason};
+    int64_t *range_ms = &job->suspension->range_ms[state->trigger], first_ms;
+    if (!state->compiled)
         return;
     if (!*range_ms) // due times from before the suspension count as missed
-        (void)misfire_miss(schedule, job, slot, MIN_OF(job->suspension->from_ms, until_ms));
-    if (!due_next(slot->compiled, slot->cursor.decided_ms, &first_ms) || first_ms > until_ms)
+        (void)misfire_miss(schedule, job, state, MIN_OF(job->suspension->from_ms, until_ms));
+    if (!due_next(state->compiled, state->cursor.decided_ms, &first_ms) || first_ms > until_ms)
         return;
     if (!*range_ms)
         *range_ms = first_ms;
-    cursor_reset(&slot->cursor, *range_ms - 1); // the new skip record covers the whole range again
-    uint64_t *counter = metrics_outcome(&schedule->self->metrics, shape.status, shape.reason),
+    cursor_reset(&state->cursor, *range_ms - 1); // the new skip record covers the whole range again
+    uint64_t *counter = metrics_outcome(&schedule->self->metrics, skip.status, skip.reason),
              before = *counter;
-    (void)schedule_settle_slot(schedule, job, slot, until_ms, &shape);
-    uint64_t *counted = &job->suspension->counted[slot->trigger];
+    (void)schedule_skip_until(schedule, job, state, until_ms, &skip);
+    uint64_t *counted = &job->suspension->counted[state->trigger];
     *counter -= MIN_OF(*counter - before, *counted);
     *counted += *counter - before;
 }
 
-static void settle_now(struct schedule *schedule, struct job *job)
+void suspension_flush(struct schedule *schedule, struct job *job)
 {
+    if (!suspension_may_settle(schedule, job))
+        return;
     for (size_t i = 0; i < job->trigger_count; i++) {
-        struct trigger_state *slot = &job->triggers[i];
+        struct trigger_state *state = &job->triggers[i];
         int64_t until_ms = schedule->self->wall_ms, first_ms;
-        if (!slot->compiled || !due_next(slot->compiled, slot->cursor.decided_ms, &first_ms))
+        if (!state->compiled || !due_next(state->compiled, state->cursor.decided_ms, &first_ms))
             continue;
         if (job->suspension->status == LEDGER_BLOCKED)
-            until_ms -= MAX_OF(misfire_window_ms(jobs_definition(schedule->jobs, job), slot, first_ms),
+            until_ms -= MAX_OF(misfire_window_ms(jobs_definition(schedule->jobs, job), state, first_ms),
                                (int64_t)SCHEDULE_LATE_MS);
-        settle(schedule, job, slot, until_ms);
+        settle(schedule, job, state, until_ms);
     }
 }
 
@@ -153,10 +154,11 @@ static void clear_suspension(struct job *job)
     job->suspension = NULL;
 }
 
-// A clock's estimated error drifts all the time, which is not a new cause.
+// Returns true if both reasons describe the same cause. A change in the clock's estimated error, which drifts
+// all the time, is not a new cause.
 static bool is_same_cause(const char *old, const char *new)
 {
-    char stored[sizeof((struct jobs_suspension *)0)->reason];
+    char stored[sizeof((struct job_suspension *)0)->reason];
     reason_copy(stored, sizeof stored, new);
     return strcmp(old, stored) == 0 ||
            (reason_find(old, REASON_NODE_CLOCK_IMPRECISE) && reason_find(new, REASON_NODE_CLOCK_IMPRECISE));
@@ -177,25 +179,18 @@ void suspension_update(struct schedule *schedule, struct job *job)
     if (is_same_status) // the job has been suspended without a break
         cause.from_ms = job->suspension->from_ms;
     // Record the due times so far under the old reason.
-    if (suspension_may_settle(schedule, job))
-        settle_now(schedule, job);
+    suspension_flush(schedule, job);
     clear_suspension(job);
     if (cause.status == LEDGER_OPEN)
         return;
     job->suspension = base_alloc(1, sizeof *job->suspension);
-    *job->suspension = (struct jobs_suspension){.status = cause.status,
-                                                .from_ms = cause.from_ms,
-                                                .since_ms = schedule->self->wall_ms,
-                                                .write_ms = schedule->self->wall_ms + SUSPENSION_FIRST_MS};
+    *job->suspension = (struct job_suspension){.status = cause.status,
+                                               .from_ms = cause.from_ms,
+                                               .since_ms = schedule->self->wall_ms,
+                                               .write_ms = schedule->self->wall_ms + SUSPENSION_FIRST_MS};
     reason_copy(job->suspension->reason, sizeof job->suspension->reason, cause.reason.packed);
     if (reason_code(cause.reason.packed) == REASON_SELF_PAUSED)
         event_log_write(schedule->self, job, NULL, cause.reason.packed);
-}
-
-void suspension_flush(struct schedule *schedule, struct job *job)
-{
-    if (suspension_may_settle(schedule, job))
-        settle_now(schedule, job);
 }
 
 void suspension_end(struct schedule *schedule, struct job *job, int64_t end_ms)
@@ -240,5 +235,5 @@ void suspension_tick(struct schedule *schedule, struct job *job)
     if (schedule->self->wall_ms < job->suspension->write_ms)
         return;
     job->suspension->write_ms = suspension_next_write_ms(job->suspension->since_ms, schedule->self->wall_ms);
-    settle_now(schedule, job);
+    suspension_flush(schedule, job);
 }

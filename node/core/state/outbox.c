@@ -26,7 +26,6 @@ void outbox_deinit(struct outbox *outbox)
     struct effect effect;
     while (outbox_next(outbox, &effect))
         ;
-    entry_free(outbox->out);
     *outbox = (struct outbox){0};
 }
 
@@ -84,7 +83,7 @@ uint64_t outbox_write(struct outbox *outbox, const struct effect_write *write)
     kept->value = copy_bytes(entry, write->value);
     kept->key = copy_text(entry, write->key);
     if (write->kind == EFFECT_WRITE_EVENT_LOG)
-        kept->story.what = copy_text(entry, write->story.what);
+        kept->log_entry.what = copy_text(entry, write->log_entry.what);
     else
         kept->job = copy_text(entry, write->job);
     return kept->ticket;

@@ -57,7 +57,7 @@ static void feed_event(struct self *self, const struct hash *id)
     const struct event_set_item *item = event_set_find(&self->events, id);
     if (!item)
         return;
-    if (item->is_of_node)
+    if (item->is_from_node)
         runner_feed_node(self, &item->signer);
     runner_feed_bytes(self, buffer_view(&item->envelope));
 }

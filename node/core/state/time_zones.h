@@ -21,7 +21,7 @@ struct zones {
     struct zones_item *items; // owned
     size_t count, capacity;
     char version[MEMBER_ZONE_DATA_SIZE]; // version of this machine's tzdata, or "" if unknown
-    struct member_zones known;           // zone availability as announced to peers
+    struct member_zones announced;       // zone availability as announced to peers
 };
 
 void zones_deinit(struct zones *zones);

@@ -12,9 +12,9 @@
 
 enum { SOURCE_SIZE_MAX = 8 }; // bytes in the network prefix of an IPv6 address
 
-static bool is_unproved(const struct link *link)
+static bool is_unauthenticated(const struct link *link)
 {
-    return link->is_accepted && !link->is_open && !links_is_detour(link);
+    return link->is_inbound && !link->is_open && !links_is_detour(link);
 }
 
 static bool is_same_source(const struct address *one, const struct address *other)
@@ -48,7 +48,7 @@ static void evict_one(struct net *net, const struct address *source, size_t limi
     size_t count = 0;
     for (size_t i = 0; i < net->links.count; i++) {
         struct link *link = net->links.items[i];
-        if (!is_unproved(link) || (source && !is_same_source(&link->peer, source)))
+        if (!is_unauthenticated(link) || (source && !is_same_source(&link->peer, source)))
             continue;
         count++;
         if (!first || evicts_first(link, first))
@@ -62,17 +62,17 @@ void connection_limit_accepted(struct net *net, struct link *link)
 {
     const struct address source = link->peer;
     link->is_from_member = is_from_member(net, &source);
-    evict_one(net, &source, CONNECTION_LIMIT_UNPROVED_OF_SOURCE);
-    evict_one(net, NULL, CONNECTION_LIMIT_UNPROVED);
+    evict_one(net, &source, CONNECTION_LIMIT_UNAUTH_PER_SOURCE);
+    evict_one(net, NULL, CONNECTION_LIMIT_UNAUTH);
 }
 
-void connection_limit_proved(struct net *net, const struct link *link)
+void connection_limit_authenticated(struct net *net, const struct link *link)
 {
     struct link *oldest_of_node = NULL, *oldest = NULL;
     size_t of_node = 0, count = 0;
     for (size_t i = 0; i < net->links.count; i++) {
         struct link *other = net->links.items[i];
-        if (!other->is_accepted || !other->is_open)
+        if (!other->is_inbound || !other->is_open)
             continue;
         count++;
         if (other != link && (!oldest || other->used_ms < oldest->used_ms))
@@ -83,8 +83,8 @@ void connection_limit_proved(struct net *net, const struct link *link)
         if (other != link && (!oldest_of_node || other->used_ms < oldest_of_node->used_ms))
             oldest_of_node = other;
     }
-    if (of_node > CONNECTION_LIMIT_OF_NODE)
+    if (of_node > CONNECTION_LIMIT_PER_NODE)
         links_close(net, oldest_of_node);
-    else if (count > CONNECTION_LIMIT_PROVED)
+    else if (count > CONNECTION_LIMIT_AUTH)
         links_close(net, oldest);
 }

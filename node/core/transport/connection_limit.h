@@ -11,15 +11,15 @@ struct link;
 struct net;
 
 enum {
-    CONNECTION_LIMIT_UNPROVED = 64,
-    CONNECTION_LIMIT_UNPROVED_OF_SOURCE = 16,
-    CONNECTION_LIMIT_OF_NODE = 4,
-    CONNECTION_LIMIT_PROVED = 128,
+    CONNECTION_LIMIT_UNAUTH = 64,
+    CONNECTION_LIMIT_UNAUTH_PER_SOURCE = 16,
+    CONNECTION_LIMIT_PER_NODE = 4,
+    CONNECTION_LIMIT_AUTH = 128,
 };
 
 // Enforces the unauthenticated limits after accepting `link`, whose `peer` address must be set.
 void connection_limit_accepted(struct net *net, struct link *link);
 // Enforces the authenticated limits after `link` has completed its handshake.
-void connection_limit_proved(struct net *net, const struct link *link);
+void connection_limit_authenticated(struct net *net, const struct link *link);
 
 #endif

@@ -55,11 +55,11 @@ uint64_t discovery_deadline_ms(const struct net *net)
 
 // --- beacons ---
 
-static void send_beacon(struct net *net, const struct address *address, bool is_lonely)
+static void send_beacon(struct net *net, const struct address *address, bool is_isolated)
 {
     struct datagram_nonce nonce;
     CLEANUP(buffer_deinit) struct buffer packet = {0};
-    const struct beacon beacon = {net->self->id, is_lonely};
+    const struct beacon beacon = {net->self->id, is_isolated};
     random_fill(&net->self->random, &nonce, sizeof nonce);
     beacon_seal(&beacon, net->discovery.key, &nonce, &packet);
     net->self->metrics.sent_bytes[METRICS_MEMBERSHIP] += packet.size;
@@ -78,10 +78,10 @@ static size_t find_ports(const struct net *net, uint16_t ports[DISCOVERY_PORT_CO
     size_t count = 0;
     for (size_t i = 0; i < members->count && count < DISCOVERY_PORT_COUNT_MAX; i++) {
         const struct members_node *node = members->nodes[i];
-        bool is_known = !node->address_count || members_is_self(members, node);
+        bool is_skipped = !node->address_count || members_is_self(members, node);
         for (size_t k = 0; k < count; k++)
-            is_known |= !is_known && ports[k] == node->addresses[0].port;
-        if (!is_known)
+            is_skipped |= !is_skipped && ports[k] == node->addresses[0].port;
+        if (!is_skipped)
             ports[count++] = node->addresses[0].port;
     }
     if (!count && net->self->address_count)
@@ -89,12 +89,12 @@ static size_t find_ports(const struct net *net, uint16_t ports[DISCOVERY_PORT_CO
     return count;
 }
 
-static void broadcast(struct net *net, bool is_lonely)
+static void broadcast(struct net *net, bool is_isolated)
 {
     uint16_t ports[DISCOVERY_PORT_COUNT_MAX];
     size_t count = find_ports(net, ports);
     for (size_t i = 0; i < count; i++)
-        send_beacon(net, &(struct address){.port = ports[i]}, is_lonely); // no IP address means broadcast
+        send_beacon(net, &(struct address){.port = ports[i]}, is_isolated); // no IP address means broadcast
 }
 
 // Sends beacons to the peers' former addresses in round-robin order. A different fleet node may be there now.
@@ -130,7 +130,7 @@ static bool has_missing_peer(const struct net *net)
 // Returns true if a peer was lost recently. It may have changed its address and be looking for us too.
 static bool has_recent_loss(const struct net *net)
 {
-    // Just started: nodes may have joined meanwhile
+    // A recent start counts as a loss, because nodes may have joined while this one was down.
     if (net->self->now_ms - net->self->booted_ms < DISCOVERY_RECENT_MS)
         return true;
     const struct members *members = gossip_members(net->fleet->gossip);
@@ -147,13 +147,13 @@ void discovery_tick(struct net *net)
     const struct members *members = gossip_members(net->fleet->gossip);
     if (net->self->now_ms < discovery->due_ms)
         return;
-    bool is_lonely = is_alone(net);
-    discovery->alone_ms = !is_lonely ? 0 : discovery->alone_ms ? discovery->alone_ms : net->self->now_ms;
+    bool is_isolated = is_alone(net);
+    discovery->alone_ms = !is_isolated ? 0 : discovery->alone_ms ? discovery->alone_ms : net->self->now_ms;
     size_t live_count = members_live_count(members);
-    if (is_lonely ||
+    if (is_isolated ||
         live_count <= 1) { // even a lone node may be an old backup or a clone (clone/clone_detection.h)
-        broadcast(net, is_lonely);
-        if (is_lonely)
+        broadcast(net, is_isolated);
+        if (is_isolated)
             try_old_addresses(net);
         discovery->due_ms = net->self->now_ms + discovery->wait_ms;
         discovery->wait_ms = MIN_OF(2 * discovery->wait_ms, (uint64_t)DISCOVERY_WAIT_MS_MAX);

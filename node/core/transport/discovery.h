@@ -30,9 +30,9 @@ enum {
     DISCOVERY_WARN_MS = 60 * 1000, // the operator is warned after this long without any peer
     DISCOVERY_ADDRESS_COUNT = 8,   // former peer addresses tried with each beacon
     DISCOVERY_PORT_COUNT_MAX = 4,  // maximum number of distinct ports that a beacon is sent to
-    // Beacons answered per second; high because many nodes may start at once
+    // Maximum number of beacons answered per second. It is high because many nodes may start at once.
     DISCOVERY_ANSWER_COUNT_MAX = 200,
-    // Minimum interval between beacons to unknown nodes, which reply with beacons
+    // Minimum interval between beacons to unknown nodes. These reply with a beacon, which could cause a loop.
     DISCOVERY_CALL_BACK_MS = 2000,
 };
 

@@ -77,12 +77,9 @@ struct link *links_find_node(const struct net *net, const struct node_id *node)
 void links_forget(struct net *net, struct link *link)
 {
     struct links *links = &net->links;
-    for (size_t i = 0; i < links->count; i++) {
-        if (links->items[i] != link)
-            continue;
-        links->items[i] = links->items[--links->count];
-        break;
-    }
+    for (size_t i = 0; i < links->count; i++)
+        if (links->items[i] == link)
+            links->items[i] = links->items[--links->count];
     if (link->is_joining)
         join_sessions_remove(net, link->id);
     link->next_closed = links->closed;
@@ -102,9 +99,9 @@ struct link *links_add(struct net *net, uint64_t id, bool initiator)
     struct stream_options options = {
         .initiator = initiator, .purpose = STREAM_PEER, .fleet = net->self->fleet};
     memcpy(options.identity.b, net->self->datagram_secret, sizeof options.identity.b);
-    random_fill(&net->self->random, options.one_time.b, sizeof options.one_time.b);
+    random_fill(&net->self->random, options.ephemeral.b, sizeof options.ephemeral.b);
     link->id = id;
-    link->is_accepted = !initiator;
+    link->is_inbound = !initiator;
     link->opened_ms = link->used_ms = net->self->now_ms;
     stream_init(&link->stream, &options);
     *APPEND(net->links.items, net->links.count, net->links.capacity) = link;
@@ -115,7 +112,7 @@ struct link *links_add(struct net *net, uint64_t id, bool initiator)
 static void write_detour(struct net *net, struct link *link, struct bytes output)
 {
     struct message_detour detour = {
-        .to = link->far, .from = net->self->id, .channel = link->channel, .is_caller = !link->is_accepted};
+        .to = link->far, .from = net->self->id, .channel = link->channel, .is_caller = !link->is_inbound};
     for (size_t at = 0; at < output.size; at += MESSAGE_DETOUR_SIZE_MAX) {
         CLEANUP(buffer_deinit) struct buffer body = {0};
         detour.bytes = bytes_of(output.data + at, MIN_OF(output.size - at, (size_t)MESSAGE_DETOUR_SIZE_MAX));
@@ -260,11 +257,11 @@ void links_tick(struct net *net)
 struct link *links_detour(struct net *net, const struct link *shape)
 {
     assert(!node_id_equal(&shape->via, &shape->far) && !node_id_equal(&shape->via, &net->self->id));
-    struct link *link = links_add(net, next_id(net), !shape->is_accepted);
+    struct link *link = links_add(net, next_id(net), !shape->is_inbound);
     link->node = shape->node;
     link->far = shape->far;
     link->via = shape->via;
-    link->channel = shape->is_accepted ? shape->channel : link->id;
+    link->channel = shape->is_inbound ? shape->channel : link->id;
     link->is_connected = true;
     links_write(net, link);
     return link;

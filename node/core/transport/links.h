@@ -46,7 +46,7 @@ struct link {
     struct address peer; // remote address of an inbound link
     bool is_connected;   // the underlying transport is connected
     bool is_open;        // the handshake has completed
-    bool is_accepted;
+    bool is_inbound;
     bool is_from_member;     // inbound from an address of a known node
     bool is_joining;         // the peer is joining with an invite token (join/join_server.h)
     bool is_closing;         // close once all output is written
@@ -109,7 +109,8 @@ void links_forget(struct net *net, struct link *link); // removes a link whose s
 void links_drained(struct net *net, uint64_t id);      // call when all written data has been sent
 // Returns true if writing should pause until the peer has read. For a detour, checks the link to the relay.
 bool links_is_full(const struct net *net, const struct link *link);
-void links_enqueue(struct buffer *queue, uint8_t type, struct bytes body); // to `requests` or `waiting`
+// Appends a message to a link's queue
+void links_enqueue(struct buffer *queue, uint8_t type, struct bytes body);
 
 // --- detours (relayed links) ---
 
@@ -117,7 +118,7 @@ bool links_is_detour(const struct link *link);
 size_t links_count_detours(const struct net *net); // outbound and inbound
 // Opens a detour to the node through a random relay, unless one is in progress or there are too many.
 void links_try_detour(struct net *net, const struct node_id *node);
-// Creates a detour link from the fields `node`, `far`, `via`, `channel` and `is_accepted` of `shape`.
+// Creates a detour link from the fields `node`, `far`, `via`, `channel` and `is_inbound` of `shape`.
 struct link *links_detour(struct net *net, const struct link *shape);
 
 #endif

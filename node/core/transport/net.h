@@ -1,6 +1,6 @@
 // net.h - this node's transport state: datagram sessions, links, table sync, discovery and join sessions.
 //
-// The transport modules only send. Incoming data is dispatched by inbox/, which may call into all other
+// The transport modules only send. Incoming data is dispatched by handlers/, which may call into all other
 // modules.
 #ifndef NODE_CORE_TRANSPORT_NET_H
 #define NODE_CORE_TRANSPORT_NET_H

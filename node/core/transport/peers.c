@@ -42,7 +42,7 @@ void peers_renew(struct net *net)
     datagram_local_renew(&net->peers.local, &session);
 }
 
-static void peer_free(struct peers_peer *peer)
+static void peer_free(struct peer_state *peer)
 {
     for (size_t i = 0; i < peer->waiting_count; i++)
         buffer_deinit(&peer->waiting[i]);
@@ -58,10 +58,10 @@ void peers_deinit(struct peers *peers)
     *peers = (struct peers){0};
 }
 
-struct peers_peer *peers_find(const struct peers *peers, const struct node_id *id)
+struct peer_state *peers_find(const struct peers *peers, const struct node_id *id)
 {
     struct datagram_peer *peer = datagram_local_find(&peers->local, id);
-    return peer ? CONTAINER_OF(peer, struct peers_peer, datagram) : NULL;
+    return peer ? CONTAINER_OF(peer, struct peer_state, datagram) : NULL;
 }
 
 static void drop_peer(struct peers *peers, size_t at)
@@ -74,12 +74,11 @@ static void drop_peer(struct peers *peers, size_t at)
 static void add_peer(struct net *net, const struct directory_node *node)
 {
     struct peers *peers = &net->peers;
-    struct peers_peer *peer = base_alloc(1, sizeof *peer);
-    if (!datagram_local_add(&peers->local, &peer->datagram, &node->id, &node->datagram_key)) {
+    struct peer_state *peer = base_alloc(1, sizeof *peer);
+    if (datagram_local_add(&peers->local, &peer->datagram, &node->id, &node->datagram_key))
+        *APPEND(peers->items, peers->count, peers->capacity) = peer;
+    else
         free(peer);
-        return;
-    }
-    *APPEND(peers->items, peers->count, peers->capacity) = peer;
 }
 
 bool peers_update(struct net *net)
@@ -112,7 +111,7 @@ void peers_send_packet(struct net *net, const struct address *to, const struct b
 
 // Opens a link to the peer, which delivers our identity records. Without them it cannot answer a session
 // request.
-static void introduce(struct net *net, struct peers_peer *peer, const struct address *to)
+static void introduce(struct net *net, struct peer_state *peer, const struct address *to)
 {
     peer->introduced_ms = net->self->now_ms;
     links_connect(net, &peer->datagram.id, to);
@@ -121,19 +120,19 @@ static void introduce(struct net *net, struct peers_peer *peer, const struct add
 
 // Introduces this node to a silent peer, subject to rate limits. Once any peer knows us, only peers that are
 // not counted need this, because they may have been restored from a backup older than our admission.
-static void maybe_introduce(struct net *net, struct peers_peer *peer, const struct address *to)
+static void maybe_introduce(struct net *net, struct peer_state *peer, const struct address *to)
 {
     struct peers *peers = &net->peers;
     bool is_early = peer->introduced_ms && net->self->now_ms - peer->introduced_ms < PEERS_INTRODUCE_MS;
-    bool is_needless = peers->is_known && fleet_is_counted(net->fleet, &peer->datagram.id);
+    bool is_needless = peers->is_introduced && fleet_is_counted(net->fleet, &peer->datagram.id);
     if (is_needless || is_early || net->self->now_ms < peers->introduce_ms)
         return;
     peers->introduce_ms =
-        net->self->now_ms + (uint64_t)(peers->is_known ? PEERS_INTRODUCE_MS : PEERS_INTRODUCE_NEXT_MS);
+        net->self->now_ms + (uint64_t)(peers->is_introduced ? PEERS_INTRODUCE_MS : PEERS_INTRODUCE_NEXT_MS);
     introduce(net, peer, to);
 }
 
-static void send_request(struct net *net, struct peers_peer *peer, const struct address *to)
+static void send_request(struct net *net, struct peer_state *peer, const struct address *to)
 {
     struct datagram_question question;
     struct datagram_nonce nonce;
@@ -144,7 +143,7 @@ static void send_request(struct net *net, struct peers_peer *peer, const struct 
     peers_send_packet(net, to, &packet);
 }
 
-static void request_session(struct net *net, struct peers_peer *peer, const struct address *to)
+static void request_session(struct net *net, struct peer_state *peer, const struct address *to)
 {
     if (peer->requested_ms && net->self->now_ms - peer->requested_ms < PEERS_RETRY_MS)
         return;
@@ -154,7 +153,7 @@ static void request_session(struct net *net, struct peers_peer *peer, const stru
     send_request(net, peer, to);
 }
 
-static void wait_for_session(struct peers_peer *peer, const struct address *to, struct bytes data)
+static void wait_for_session(struct peer_state *peer, const struct address *to, struct bytes data)
 {
     if (peer->waiting_count == PEERS_WAITING_COUNT_MAX) {
         buffer_deinit(&peer->waiting[0]);
@@ -167,7 +166,7 @@ static void wait_for_session(struct peers_peer *peer, const struct address *to, 
     peer->address = *to;
 }
 
-static void seal_and_send(struct net *net, struct peers_peer *peer, const struct address *to,
+static void seal_and_send(struct net *net, struct peer_state *peer, const struct address *to,
                           struct bytes data)
 {
     CLEANUP(buffer_deinit) struct buffer packet = {0};
@@ -177,7 +176,7 @@ static void seal_and_send(struct net *net, struct peers_peer *peer, const struct
 
 void peers_send(struct net *net, const struct node_id *to, const struct address *address, struct bytes data)
 {
-    struct peers_peer *peer = peers_find(&net->peers, to);
+    struct peer_state *peer = peers_find(&net->peers, to);
     if (!peer || fleet_is_out(net->fleet))
         return;
     // A silent peer may have restarted and lost the session, so keep requesting a new one.
@@ -195,14 +194,14 @@ void peers_send(struct net *net, const struct node_id *to, const struct address 
 void peers_send_elsewhere(struct net *net, const struct node_id *to, const struct address *address,
                           struct bytes data)
 {
-    struct peers_peer *peer = peers_find(&net->peers, to);
+    struct peer_state *peer = peers_find(&net->peers, to);
     if (!peer || fleet_is_out(net->fleet))
         return;
     wait_for_session(peer, address, data);
     request_session(net, peer, address);
 }
 
-void peers_flush_waiting(struct net *net, struct peers_peer *peer, const struct address *to)
+void peers_flush_waiting(struct net *net, struct peer_state *peer, const struct address *to)
 {
     for (size_t i = 0; i < peer->waiting_count; i++) {
         seal_and_send(net, peer, to, buffer_view(&peer->waiting[i]));
@@ -217,7 +216,7 @@ void peers_flush_waiting(struct net *net, struct peers_peer *peer, const struct 
 static uint64_t next_retry_ms(const struct net *net)
 {
     const struct peers *peers = &net->peers;
-    return peers->is_known || net->self->now_ms >= peers->first_ms ? UINT64_MAX : peers->retry_ms;
+    return peers->is_introduced || net->self->now_ms >= peers->first_ms ? UINT64_MAX : peers->retry_ms;
 }
 
 uint64_t peers_deadline_ms(const struct net *net)
@@ -230,7 +229,7 @@ uint64_t peers_deadline_ms(const struct net *net)
 static void follow_up(struct net *net)
 {
     struct peers *peers = &net->peers;
-    struct peers_peer *peer = peers_find(peers, &peers->found);
+    struct peer_state *peer = peers_find(peers, &peers->found);
     peers->found_ms = UINT64_MAX;
     if (!peer || !peer->requested_ms || peers->found_count == PEERS_FOUND_COUNT_MAX)
         return;
@@ -261,7 +260,7 @@ void peers_advance(struct net *net)
 void peers_request_session(struct net *net, const struct node_id *id, const struct address *address)
 {
     struct peers *peers = &net->peers;
-    struct peers_peer *peer = fleet_is_out(net->fleet) ? NULL : peers_find(peers, id);
+    struct peer_state *peer = fleet_is_out(net->fleet) ? NULL : peers_find(peers, id);
     if (!peer)
         return;
     if (peers->found_ms == UINT64_MAX && !fleet_is_counted(net->fleet, id)) {

@@ -24,7 +24,7 @@ enum {
     PEERS_INTRODUCE_NEXT_MS = 250, // interval between introductions to different peers; one success is enough
 };
 
-struct peers_peer {
+struct peer_state {
     struct datagram_peer datagram;
     struct address address;                         // destination of the queued packets
     struct buffer waiting[PEERS_WAITING_COUNT_MAX]; // owned
@@ -43,7 +43,7 @@ struct peers_peer {
 
 struct peers {
     struct datagram_local local;
-    struct peers_peer **items; // owned
+    struct peer_state **items; // owned
     size_t count, capacity;
     uint64_t directory_generation; // directory generation that `items` was built from
     uint64_t introduce_ms;         // earliest monotonic time of the next introduction
@@ -53,13 +53,13 @@ struct peers {
     unsigned found_count; // session requests sent to `found` since its discovery
     uint64_t first_ms;    // end of the startup period in which requests are repeated
     uint64_t retry_ms;    // time of the next repetition
-    bool is_known;        // a peer has decrypted one of our datagrams since startup, so our keys are known
+    bool is_introduced;   // a peer has decrypted one of our datagrams since startup, so our keys are known
 };
 
 void peers_init(struct net *net, const uint8_t secret[32]); // `secret` is this node's X25519 key
 void peers_renew(struct net *net); // starts a new session after a suspend, invalidating old packets
 void peers_deinit(struct peers *peers);
-struct peers_peer *peers_find(const struct peers *peers, const struct node_id *id); // NULL if not a peer
+struct peer_state *peers_find(const struct peers *peers, const struct node_id *id); // NULL if not a peer
 // Updates the peer list from the directory. Returns false if the directory has not changed.
 bool peers_update(struct net *net);
 // Repeats unanswered session requests.
@@ -75,7 +75,7 @@ void peers_send_elsewhere(struct net *net, const struct node_id *to, const struc
 // Sends a session request to the peer at `address`. A reply proves its identity and counts as contact.
 void peers_request_session(struct net *net, const struct node_id *id, const struct address *address);
 // Sends the packets that were queued for the peer, now that there is a session.
-void peers_flush_waiting(struct net *net, struct peers_peer *peer, const struct address *to);
+void peers_flush_waiting(struct net *net, struct peer_state *peer, const struct address *to);
 // Sends an already encrypted packet. Does nothing if it is empty.
 void peers_send_packet(struct net *net, const struct address *to, const struct buffer *packet);
 

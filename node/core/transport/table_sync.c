@@ -26,8 +26,9 @@ enum sync_topic { SYNC_TABLE = 1, SYNC_DIRECTORY, SYNC_MEMBERS, SYNC_EVENTS, SYN
 enum {
     SYNC_BATCH_BYTES = 8 * 1024, // record bytes per message; all their signatures are verified in one step
     SYNC_MARKS_BYTES = 60 * 1024,
-    SYNC_NOT_HEARD = 0xffff, // age value in MESSAGE_MEMBERS for a node never heard from
-    // A larger backlog would break the stream; the rest waits for the next repair
+    SYNC_NEVER_SEEN = 0xffff, // age value in MESSAGE_MEMBERS for a node never heard from
+    // Limit on unsent bytes to one peer, since a larger backlog would break the link. The next repair sends
+    // the rest.
     SYNC_UNREAD_SIZE_MAX = 2 * 1024 * 1024,
     SYNC_WAITING_OF_SENDER = SYNC_WAITING_COUNT_MAX / 8,
 };
@@ -169,8 +170,8 @@ static uint64_t mark_of(const struct members_node *member)
     return reader_u64(&reader);
 }
 
-// Returns true if we need no update about this member. For a node that is unconfirmed or suspected we do,
-// because a peer may have heard from it.
+// Returns true if this node needs no update about the member. An unconfirmed or suspected member does need
+// one, because a peer may have heard from it.
 static bool is_settled(const struct members_node *member)
 {
     return is_shared(member) && (members_is_trusted(member) || member->state == MEMBERS_LEFT);
@@ -189,12 +190,6 @@ static void request_members(struct net *net, const struct node_id *node, enum sy
             buffer_add_u64(&body, mark_of(members->nodes[i]));
     bytes_store(body.size / sizeof(uint64_t), body.data + 1, 2);
     send_request(net, node, topic, &body);
-}
-
-static int compare_marks(const void *left, const void *right)
-{
-    const uint64_t *a = left, *b = right;
-    return (*a > *b) - (*a < *b);
 }
 
 static void flush_members(struct net *net, const struct node_id *to, struct buffer *body)
@@ -218,7 +213,7 @@ static size_t send_members(struct net *net, const struct node_id *to, const uint
     for (size_t i = 0; i < members->count; i++) {
         const struct members_node *member = members->nodes[(own + i) % members->count];
         const uint64_t mark = mark_of(member);
-        bool is_marked = bsearch(&mark, marks, count, sizeof mark, compare_marks) != NULL;
+        bool is_marked = bsearch(&mark, marks, count, sizeof mark, sorted_by_int64) != NULL;
         shared_count += is_marked && is_settled(member);
         if (is_marked || !is_shared(member))
             continue;
@@ -226,7 +221,7 @@ static size_t send_members(struct net *net, const struct node_id *to, const uint
             flush_members(net, to, &body);
         uint64_t age_ms = gossip_vouch_ms(net->fleet->gossip, member);
         buffer_add_u16(&body, (uint16_t)member->record.size);
-        buffer_add_u16(&body, (uint16_t)MIN_OF(age_ms, (uint64_t)SYNC_NOT_HEARD));
+        buffer_add_u16(&body, (uint16_t)MIN_OF(age_ms, (uint64_t)SYNC_NEVER_SEEN));
         buffer_add(&body, member->record.data, member->record.size);
     }
     flush_members(net, to, &body);
@@ -243,7 +238,7 @@ bool sync_on_members_want(struct net *net, const struct node_id *from, struct by
     AUTO_FREE uint64_t *marks = base_alloc(count + 1, sizeof *marks);
     for (size_t i = 0; i < count; i++)
         marks[i] = reader_u64(&reader);
-    qsort(marks, count, sizeof *marks, compare_marks);
+    qsort(marks, count, sizeof *marks, sorted_by_int64);
     if (send_members(net, from, marks, count) < count && !is_return_request)
         request_members(net, from, SYNC_MEMBERS_TOO);
     return true;
@@ -260,7 +255,7 @@ bool sync_members(struct net *net, const struct node_id *from, struct bytes body
         uint16_t age_ms = reader_u16(&reader);
         struct bytes envelope = reader_bytes(&reader, size);
         if (!reader.failed)
-            sync_member_record(net, envelope, from, age_ms == SYNC_NOT_HEARD ? GOSSIP_NOT_VOUCHED : age_ms);
+            sync_member_record(net, envelope, from, age_ms == SYNC_NEVER_SEEN ? GOSSIP_NOT_VOUCHED : age_ms);
     }
     return !reader.failed;
 }
@@ -275,22 +270,14 @@ void sync_request_authority(struct net *net, const struct node_id *node)
 
 void sync_repair(struct net *net, const struct node_id *node, enum gossip_what what)
 {
-    switch (what) {
-    case GOSSIP_MEMBERS:
+    if (what == GOSSIP_MEMBERS) {
         request_members(net, node, SYNC_MEMBERS);
-        return;
-    case GOSSIP_TABLE:
-        if (is_in_bulk(net))
-            return;
+    } else if (what == GOSSIP_AUTHORITY) {
+        sync_request_authority(net, node);
+    } else if (what == GOSSIP_TABLE && !is_in_bulk(net)) {
         start_reconcile(net, node, SYNC_DIRECTORY);
         start_reconcile(net, node, SYNC_TABLE);
         start_reconcile(net, node, SYNC_EVENTS);
-        return;
-    case GOSSIP_AUTHORITY:
-        sync_request_authority(net, node);
-        return;
-    case GOSSIP_WHAT_COUNT:
-        return;
     }
 }
 

@@ -60,8 +60,8 @@ void sync_forget(struct net *net, const struct node_id *from);
 // Returns true for a membership record (kinds 30-32), which goes to gossip instead of ingest/ingest.h.
 bool sync_is_membership(struct bytes envelope);
 // Verifies and applies a membership record, or queues it if its signer is unknown. `from` is NULL for a
-// record from disk. `vouched_ms` is how long ago the sender knows the signer to have replied, or
-// GOSSIP_NOT_VOUCHED.
+// record from disk. `vouched_ms` is the time since the signer was last seen alive, according to the sender,
+// or GOSSIP_NOT_VOUCHED.
 void sync_member_record(struct net *net, struct bytes envelope, const struct node_id *from,
                         uint64_t vouched_ms);
 

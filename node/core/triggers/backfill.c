@@ -10,37 +10,37 @@
 #include "proto/local/runner_frame.h"
 #include "proto/record/change.h"
 
-static void claim_range(struct schedule *schedule, struct job *job, const struct jobs_pending *shape,
+static void claim_range(struct schedule *schedule, struct job *job, const struct jobs_pending *first,
                         const struct trigger *trigger, int64_t until_ms)
 {
-    struct jobs_pending pending = *shape;
+    struct jobs_pending pending = *first;
     while (trigger_next(trigger, pending.key.due_ms, &pending.key.due_ms) && pending.key.due_ms <= until_ms)
         if (!attempts_find(&job->attempts, &pending.key))
             schedule_attempt(schedule, job, &pending);
 }
 
 void backfill_run_request(struct schedule *schedule, struct job *job, const struct hash *id,
-                          const struct run_request *order)
+                          const struct run_request *request)
 {
-    struct jobs_pending shape = {.key = {.schedule_version = job->spec.schedule_version,
+    struct jobs_pending first = {.key = {.schedule_version = job->spec.schedule_version,
                                          .target = jobs_target(schedule->jobs, job),
                                          .cause = *id},
                                  .attempt = 1,
                                  .cause = FRAME_BACKFILL,
                                  .start_ms = schedule->self->wall_ms};
-    int64_t until_ms = MIN_OF(order->until_ms, schedule->self->wall_ms), last_ms;
+    int64_t until_ms = MIN_OF(request->until_ms, schedule->self->wall_ms), last_ms;
     uint64_t count = 0;
-    if (!schedule_can_claim(schedule, job) || until_ms < order->from_ms)
+    if (!schedule_can_claim(schedule, job) || until_ms < request->from_ms)
         return;
     for (size_t i = 0; i < job->trigger_count; i++)
         if (job->triggers[i].compiled)
-            count += trigger_count_between(due_trigger(job->triggers[i].compiled), order->from_ms - 1,
+            count += trigger_count_between(due_trigger(job->triggers[i].compiled), request->from_ms - 1,
                                            until_ms, BACKFILL_COUNT_MAX + 1, &last_ms);
     for (size_t i = 0; count <= BACKFILL_COUNT_MAX && i < job->trigger_count; i++) {
-        shape.key.trigger = job->triggers[i].trigger;
-        shape.key.due_ms = order->from_ms - 1;
+        first.key.trigger = job->triggers[i].trigger;
+        first.key.due_ms = request->from_ms - 1;
         if (job->triggers[i].compiled)
-            claim_range(schedule, job, &shape, due_trigger(job->triggers[i].compiled), until_ms);
+            claim_range(schedule, job, &first, due_trigger(job->triggers[i].compiled), until_ms);
     }
     schedule_job(schedule, job);
 }

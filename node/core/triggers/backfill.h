@@ -23,6 +23,6 @@ enum {
 // Claims all due times of the request that are not known yet. This node must own the job. `id` is the
 // request's record id.
 void backfill_run_request(struct schedule *schedule, struct job *job, const struct hash *id,
-                          const struct run_request *order);
+                          const struct run_request *request);
 
 #endif

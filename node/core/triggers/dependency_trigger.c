@@ -26,7 +26,7 @@ struct budget { // the last hour's starts for one upstream job, or for a whole f
     bool is_reported; // a skip for exceeding the limit was already recorded
 };
 
-static void count_due(const struct schedule *schedule, const struct attempts_due *due, struct budget *budget)
+static void count_due(const struct schedule *schedule, const struct attempts_row *due, struct budget *budget)
 {
     int64_t since_ms = schedule->self->wall_ms - HOUR_MS;
     if (due && due->attempt_count)
@@ -44,7 +44,7 @@ static struct budget budget_of(const struct schedule *schedule, const struct job
         const struct completions_item *item = schedule->sources->completions.items[i];
         if (strcmp(item->occurrence.job, upstream) != 0)
             continue;
-        other.cause = item->end.occurrence.hash;
+        other.cause = item->result.occurrence.hash;
         count_due(schedule, attempts_find(&job->attempts, &other), &budget);
     }
     for (size_t i = 0; !upstream && i < job->attempts.count; i++)
@@ -55,18 +55,18 @@ static struct budget budget_of(const struct schedule *schedule, const struct job
 }
 
 // Reports a rate-limited run as a problem of the job, until an hour passes without another.
-static void note_drop(const struct schedule *schedule, struct job *job, uint16_t trigger,
-                      struct reason reason)
+static void report_drop(const struct schedule *schedule, struct job *job, uint16_t trigger,
+                        struct reason reason)
 {
     reason_append(&reason, reason_make(REASON_SEE_RUNS, job->name).packed);
     (void)jobs_set_warning(&job->triggers[trigger], reason.packed);
     job->triggers[trigger].drops.reported_ms = schedule->self->now_ms;
 }
 
-void dependency_trigger_forget_drops(const struct schedule *schedule, struct trigger_state *slot)
+void dependency_trigger_forget_drops(const struct schedule *schedule, struct trigger_state *state)
 {
-    if (schedule->self->now_ms - slot->drops.reported_ms >= HOUR_MS)
-        (void)jobs_set_warning(slot, "");
+    if (schedule->self->now_ms - state->drops.reported_ms >= HOUR_MS)
+        (void)jobs_set_warning(state, "");
 }
 
 // Starts the run unless it is rate-limited. `upstream` is the job that triggered it, or NULL for a fan-in.
@@ -81,7 +81,7 @@ static void fire(struct schedule *schedule, struct job *job, const struct attemp
         return;
     }
     const struct reason reason = reason_make(REASON_UPSTREAM_TOO_FREQUENT, upstream, COMPLETIONS_PER_HOUR);
-    note_drop(schedule, job, key->trigger, reason);
+    report_drop(schedule, job, key->trigger, reason);
     if (budget.is_reported)
         return;
     schedule_close(schedule, job, key, LEDGER_SKIPPED, reason.packed);
@@ -102,7 +102,7 @@ static int64_t last_end_ms(const struct completions_view *view, const struct com
 {
     int64_t last_ms = 0;
     for (size_t i = 0; i < found->count; i++)
-        last_ms = MAX_OF(last_ms, view->ends[found->chosen[i]].ended_ms);
+        last_ms = MAX_OF(last_ms, view->results[found->chosen[i]].ended_ms);
     return last_ms;
 }
 
@@ -116,7 +116,7 @@ static void match_result(struct schedule *schedule, struct job *job, const struc
         const struct upstream_trigger candidate = {job->name, &definition->triggers[i], i};
         struct completions_found found;
         if (candidate.trigger->kind != DEFINITION_AFTER ||
-            view->ends[newest].ended_ms <= window_start_ms(schedule, job) ||
+            view->results[newest].ended_ms <= window_start_ms(schedule, job) ||
             !completions_find(&candidate, view, newest, &found) ||
             blackout_skip_check(schedule, job, i, last_end_ms(view, &found)))
             continue;

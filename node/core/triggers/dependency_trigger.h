@@ -12,9 +12,9 @@ struct schedule;
 
 // Starts runs for upstream results that this owned job has not processed yet.
 void dependency_trigger_scan(struct schedule *schedule, struct job *job);
-// Processes all new results; called after every event
+// Starts the downstream runs for all new upstream results. Called after every event.
 void dependency_trigger_tick(struct schedule *schedule);
 void dependency_trigger_forget_drops(const struct schedule *schedule,
-                                     struct trigger_state *slot); // clears an expired rate-limit problem
+                                     struct trigger_state *state); // clears an expired rate-limit problem
 
 #endif

@@ -32,7 +32,7 @@
 static bool is_from(const struct schedule *schedule, const struct definition_trigger *trigger,
                     const struct event_set_item *item)
 {
-    if (!item->is_of_node)
+    if (!item->is_from_node)
         return trigger->from != DEFINITION_FROM_NODES;
     const struct directory_node *node = directory_find(&schedule->self->directory, &item->signer);
     return trigger->from != DEFINITION_FROM_OPERATORS && node &&
@@ -57,7 +57,7 @@ static struct event_throttle_rules rules_of(const struct schedule *schedule, con
         .quiet_ms = trigger->quiet_ms, .throttle_ms = trigger->throttle_ms, .last_ms = INT64_MIN};
     size_t max = event_throttle_per_hour(trigger->throttle_ms);
     for (size_t i = 0; i < job->attempts.count; i++) {
-        const struct attempts_due *due = &job->attempts.items[i];
+        const struct attempts_row *due = &job->attempts.items[i];
         if (!cause_is_of(job, due, index))
             continue;
         const struct event_set_item *item = event_set_find(&schedule->self->events, &due->key.cause);
@@ -104,24 +104,24 @@ static void collect_matches(struct schedule *schedule, struct job *job, uint16_t
 
 static void write_range(struct schedule *schedule, struct job *job, uint16_t trigger)
 {
-    struct trigger_state *slot = &job->triggers[trigger];
+    struct trigger_state *state = &job->triggers[trigger];
     uint64_t throttle_ms = jobs_definition(schedule->jobs, job)->triggers[trigger].throttle_ms;
-    int64_t length_ms = slot->drops.last_ms - slot->drops.first_ms;
+    int64_t length_ms = state->drops.last_ms - state->drops.first_ms;
     const struct reason reason = throttle_ms ? reason_make(REASON_EVENT_THROTTLED, throttle_ms)
                                              : reason_make(REASON_EVENT_RATE_LIMIT, EVENT_THROTTLE_PER_HOUR);
-    const struct attempts_key key = schedule_key(schedule, job, slot, slot->drops.first_ms);
-    const struct ledger_skip shape = {
-        .count = MIN_OF(slot->drops.count, (uint64_t)length_ms + 1), // at most one per millisecond
-        .status = throttle_ms ? LEDGER_SKIPPED : LEDGER_MISSED,
-        .reason = reason.packed};
-    schedule_write_skip(schedule, job, &key, slot->drops.last_ms, &shape);
-    cursor_merge(&slot->cursor, slot->drops.last_ms);
-    slot->drops.reported_ms = schedule->self->now_ms;
+    const struct attempts_key key = schedule_key(schedule, job, state, state->drops.first_ms);
+    const struct ledger_skip skip = {// A range can hold at most one event per millisecond
+                                     .count = MIN_OF(state->drops.count, (uint64_t)length_ms + 1),
+                                     .status = throttle_ms ? LEDGER_SKIPPED : LEDGER_MISSED,
+                                     .reason = reason.packed};
+    schedule_write_skip(schedule, job, &key, state->drops.last_ms, &skip);
+    cursor_merge(&state->cursor, state->drops.last_ms);
+    state->drops.reported_ms = schedule->self->now_ms;
 }
 
-static bool is_unwritten(const struct trigger_state *slot)
+static bool is_unwritten(const struct trigger_state *state)
 {
-    return slot->drops.last_ms > slot->cursor.decided_ms;
+    return state->drops.last_ms > state->cursor.decided_ms;
 }
 
 static bool is_expiring(const struct schedule *schedule, const struct event_set_item *event)
@@ -132,19 +132,19 @@ static bool is_expiring(const struct schedule *schedule, const struct event_set_
 // Returns true if the event will never start a run: it was throttled, or is expiring while rate-limited.
 static bool is_dropped(const struct schedule *schedule, const struct matches *found, size_t index)
 {
-    enum event_throttle fate = found->items[index].decision;
-    return fate == EVENT_THROTTLE_THROTTLED ||
-           (fate == EVENT_THROTTLE_CAPPED && is_expiring(schedule, found->events[index]));
+    enum event_throttle decision = found->items[index].decision;
+    return decision == EVENT_THROTTLE_THROTTLED ||
+           (decision == EVENT_THROTTLE_CAPPED && is_expiring(schedule, found->events[index]));
 }
 
 static void begin_range(struct schedule *schedule, struct job *job, uint16_t trigger, int64_t at_ms)
 {
-    struct trigger_state *slot = &job->triggers[trigger];
-    if (is_unwritten(slot))
+    struct trigger_state *state = &job->triggers[trigger];
+    if (is_unwritten(state))
         write_range(schedule, job, trigger);
-    slot->drops.first_ms = at_ms;
-    slot->drops.count = 0;
-    slot->drops.reported_ms = 0; // forces an immediate write
+    state->drops.first_ms = at_ms;
+    state->drops.count = 0;
+    state->drops.reported_ms = 0; // forces an immediate write
 }
 
 // Records dropped events as a range, written at once and rewritten as it grows. The trigger's cursor marks
@@ -152,22 +152,22 @@ static void begin_range(struct schedule *schedule, struct job *job, uint16_t tri
 static void record_dropped(struct schedule *schedule, struct job *job, uint16_t trigger,
                            const struct matches *found)
 {
-    struct trigger_state *slot = &job->triggers[trigger];
+    struct trigger_state *state = &job->triggers[trigger];
     uint64_t throttle_ms = jobs_definition(schedule->jobs, job)->triggers[trigger].throttle_ms;
     int64_t gap_ms = (int64_t)MAX_OF(throttle_ms, (uint64_t)CUSTOM_EVENTS_REPORT_MS);
-    slot->drops.last_ms = MAX_OF(slot->drops.last_ms, slot->cursor.decided_ms);
+    state->drops.last_ms = MAX_OF(state->drops.last_ms, state->cursor.decided_ms);
     for (size_t i = 0; i < found->count; i++) {
         int64_t at_ms = found->items[i].at_ms;
-        if (at_ms <= slot->drops.last_ms || !is_dropped(schedule, found, i))
+        if (at_ms <= state->drops.last_ms || !is_dropped(schedule, found, i))
             continue;
-        if (!slot->drops.count || at_ms - slot->drops.last_ms > gap_ms ||
-            at_ms - slot->drops.first_ms > (int64_t)CUSTOM_EVENTS_RANGE_MS)
+        if (!state->drops.count || at_ms - state->drops.last_ms > gap_ms ||
+            at_ms - state->drops.first_ms > (int64_t)CUSTOM_EVENTS_RANGE_MS)
             begin_range(schedule, job, trigger, at_ms);
-        slot->drops.count++;
-        slot->drops.last_ms = at_ms;
+        state->drops.count++;
+        state->drops.last_ms = at_ms;
     }
-    if (is_unwritten(slot) && (!slot->drops.reported_ms ||
-                               schedule->self->now_ms - slot->drops.reported_ms >= CUSTOM_EVENTS_REPORT_MS))
+    if (is_unwritten(state) && (!state->drops.reported_ms ||
+                                schedule->self->now_ms - state->drops.reported_ms >= CUSTOM_EVENTS_REPORT_MS))
         write_range(schedule, job, trigger);
 }
 
@@ -191,43 +191,42 @@ static void report_capped(struct schedule *schedule, struct job *job, uint16_t t
                       reason_text(reason.packed).text);
 }
 
-static void clear_drops(struct trigger_state *slot)
+static void clear_drops(struct trigger_state *state)
 {
-    slot->drops.last_ms = 0;
-    slot->drops.count = 0;
-    (void)jobs_set_warning(slot, "");
+    state->drops.last_ms = 0;
+    state->drops.count = 0;
+    (void)jobs_set_warning(state, "");
 }
 
-// Closes events that expire while the job cannot run. Until then they wait.
+// Closes the events that are about to expire while the job is suspended. Other events keep waiting.
 static void close_blocked(struct schedule *schedule, struct job *job, uint16_t trigger)
 {
-    struct matches found;
+    CLEANUP(matches_deinit) struct matches found = {0};
     if (!schedule->self->events.count || !suspension_may_settle(schedule, job) ||
         schedule_can_claim(schedule, job))
         return;
     collect_matches(schedule, job, trigger, &found);
     for (size_t i = 0; i < found.count; i++) {
         const struct attempts_key key = cause_key(schedule->sources, job, trigger, &found.events[i]->id.hash);
-        enum event_throttle fate = found.items[i].decision;
-        if ((fate == EVENT_THROTTLE_STARTS || fate == EVENT_THROTTLE_WAITS) &&
+        enum event_throttle decision = found.items[i].decision;
+        if ((decision == EVENT_THROTTLE_STARTS || decision == EVENT_THROTTLE_WAITS) &&
             is_expiring(schedule, found.events[i]))
             schedule_close(schedule, job, &key, job->suspension->status, job->suspension->reason);
     }
-    matches_deinit(&found);
 }
 
 void event_trigger_scan(struct schedule *schedule, struct job *job, uint16_t trigger)
 {
-    struct matches found;
-    struct trigger_state *slot = &job->triggers[trigger];
+    CLEANUP(matches_deinit) struct matches found = {0};
+    struct trigger_state *state = &job->triggers[trigger];
     schedule->sources->custom_events.checked_ms = schedule->self->now_ms;
     close_blocked(schedule, job, trigger);
     if (job->ownership.role != OWNER_STATE_OWNER) {
         if (!node_id_equal(&job->ownership.promised.node, &schedule->self->id))
-            clear_drops(slot); // the next owner will report the drops
+            clear_drops(state); // the next owner will report the drops
         return;
     }
-    if (!schedule->self->events.count && !slot->warning && !is_unwritten(slot))
+    if (!schedule->self->events.count && !state->warning && !is_unwritten(state))
         return;
     collect_matches(schedule, job, trigger, &found);
     if (found.next_ms != INT64_MAX)
@@ -238,5 +237,4 @@ void event_trigger_scan(struct schedule *schedule, struct job *job, uint16_t tri
     for (size_t i = 0; i < found.count; i++)
         if (found.items[i].decision == EVENT_THROTTLE_STARTS)
             (void)schedule_fire(schedule, job, trigger, &found.events[i]->id.hash);
-    matches_deinit(&found);
 }

@@ -23,33 +23,35 @@
 #include <string.h>
 
 enum {
-    ORDERS_AGE_MS = 2 * 3600 * 1000, // older requests are assumed to have been executed or missed already
-    ORDERS_GRACE_MS = 2000,          // time allowed for a last-moment claim to arrive
-    ORDERS_CLOSE_MS = 300 * 1000,    // how long after expiry an unexecuted request can still be closed
+    MAX_AGE_MS = 2 * 3600 * 1000, // older requests are assumed to have been executed or missed already
+    GRACE_MS = 2000,              // time allowed for a last-moment claim to arrive
+    CLOSE_MS = 300 * 1000,        // how long after expiry an unexecuted request can still be closed
 };
 
 // Returns false for a per-node job if this node joined after the request was made.
 static bool was_in_fleet(const struct schedule *schedule, const struct job *job,
-                         const struct run_request *order)
+                         const struct run_request *request)
 {
     const struct directory_node *self = directory_find(&schedule->self->directory, &schedule->self->id);
-    return !job->spec.is_per_node || (self && directory_node_joined_ms(self) <= stamp_wall_ms(order->stamp));
+    return !job->spec.is_per_node ||
+           (self && directory_node_joined_ms(self) <= stamp_wall_ms(request->stamp));
 }
 
 // Returns true if this node must handle the request. A run of a single-owner job goes through the owner,
 // whichever node will execute it (job/placement.h).
-static bool concerns(const struct schedule *schedule, const struct job *job, const struct run_request *order)
+static bool concerns(const struct schedule *schedule, const struct job *job,
+                     const struct run_request *request)
 {
-    return (order->action == RUN_REQUEST_RUN && job && !job->spec.is_per_node) ||
-           recovery_run_request_is_for_me(schedule, order);
+    return (request->action == RUN_REQUEST_RUN && job && !job->spec.is_per_node) ||
+           recovery_targets_self(schedule, request);
 }
 
 // Returns true if this is a run request for the job's current incarnation that applies to this node.
 static bool is_runnable(const struct schedule *schedule, const struct job *job,
-                        const struct run_request *order)
+                        const struct run_request *request)
 {
-    return order->action == RUN_REQUEST_RUN && job && job->row && job->incarnation == order->incarnation &&
-           was_in_fleet(schedule, job, order);
+    return request->action == RUN_REQUEST_RUN && job && job->row &&
+           job->incarnation == request->incarnation && was_in_fleet(schedule, job, request);
 }
 
 // Truncates a text that fills its buffer at a character boundary, and appends "...".
@@ -65,25 +67,25 @@ static void mark_truncation(char *text, size_t size)
 
 struct reason manual_runs_describe(const struct self *self, const struct table_run_request *row)
 {
-    const struct run_request *order = &row->order;
+    const struct run_request *request = &row->body;
     const struct node_id signer = table_record_signer(row->record);
     const struct authority_log_operator *by = authority_log_find_operator(&self->authority, &signer);
     char variables[160], arguments[200];
     struct phrase phrase;
     phrase_init(&phrase, variables, sizeof variables);
-    for (size_t i = 0; i < order->variable_count; i++)
-        phrase_add(&phrase, "%s%.*s", i ? " " : "", (int)strcspn(order->variables[i], "="),
-                   order->variables[i]);
+    for (size_t i = 0; i < request->variable_count; i++)
+        phrase_add(&phrase, "%s%.*s", i ? " " : "", (int)strcspn(request->variables[i], "="),
+                   request->variables[i]);
     phrase_init(&phrase, arguments, sizeof arguments);
-    for (size_t i = 0; i < order->argument_count; i++) {
-        const char *word = order->arguments[i], *quote = !word[0] || strpbrk(word, " \t\n") ? "'" : "";
+    for (size_t i = 0; i < request->argument_count; i++) {
+        const char *word = request->arguments[i], *quote = !word[0] || strpbrk(word, " \t\n") ? "'" : "";
         phrase_add(&phrase, "%s%s%s%s", i ? " " : "", quote, word, quote);
     }
     mark_truncation(variables, sizeof variables);
     mark_truncation(arguments, sizeof arguments);
     struct reason entry =
         reason_make(REASON_LOG_MANUAL_RUN, by ? by->name : "an unknown operator", variables, arguments);
-    if (order->has_arguments && !order->argument_count)
+    if (request->has_arguments && !request->argument_count)
         reason_append(&entry, REASON_CONST(LOG_NO_ARGUMENTS));
     return entry;
 }
@@ -96,27 +98,27 @@ static void run_now(struct schedule *schedule, struct job *job, const struct tab
                                      .cause = row->record->id.hash};
     if (!attempts_find(&job->attempts, &key) && !schedule_is_waiting(job, &key))
         event_log_write(schedule->self, job, &key, manual_runs_describe(schedule->self, row).packed);
-    schedule_run_request(schedule, job, &key.cause, row->order.not_before_ms);
+    schedule_run_request(schedule, job, &key.cause, row->body.not_before_ms);
 }
 
 void manual_runs_execute(struct schedule *schedule, const struct table_run_request *row)
 {
-    const struct run_request *order = &row->order;
+    const struct run_request *request = &row->body;
     char name[NAME_JOB_SIZE];
-    recovery_run_request_job(order, name);
+    recovery_request_job(request, name);
     struct job *job = jobs_find(schedule->jobs, name);
-    if (!schedule->self->is_ready || table_run_request_is_denied(row) || !concerns(schedule, job, order) ||
-        order->not_after_ms < schedule->self->wall_ms ||
-        stamp_wall_ms(order->stamp) + ORDERS_AGE_MS < schedule->self->wall_ms)
+    if (!schedule->self->is_ready || table_run_request_is_denied(row) || !concerns(schedule, job, request) ||
+        request->not_after_ms < schedule->self->wall_ms ||
+        stamp_wall_ms(request->stamp) + MAX_AGE_MS < schedule->self->wall_ms)
         return;
-    if (order->action == RUN_REQUEST_CANCEL) {
-        bool is_single = memcmp(&order->run, &(struct run_id){{0}}, sizeof order->run) != 0;
-        runs_cancel(schedule->runs, name, is_single ? &order->run : NULL);
+    if (request->action == RUN_REQUEST_CANCEL) {
+        const struct run_id *run = run_id_equal(&request->run, &(struct run_id){{0}}) ? NULL : &request->run;
+        runs_cancel(schedule->runs, name, run);
         if (job)
-            schedule_cancel(schedule, job, is_single ? &order->run : NULL);
-    } else if (is_runnable(schedule, job, order) && job->ownership.role == OWNER_STATE_OWNER) {
-        if (order->from_ms)
-            backfill_run_request(schedule, job, &row->record->id.hash, order);
+            schedule_cancel(schedule, job, run);
+    } else if (is_runnable(schedule, job, request) && job->ownership.role == OWNER_STATE_OWNER) {
+        if (request->from_ms)
+            backfill_run_request(schedule, job, &row->record->id.hash, request);
         else
             run_now(schedule, job, row);
     }
@@ -127,19 +129,13 @@ void manual_runs_resume(struct schedule *schedule, const char *job)
     for (const struct table_run_request *row = NULL;
          (row = table_next_run_request(&schedule->self->table, row));) {
         char name[NAME_JOB_SIZE];
-        recovery_run_request_job(&row->order, name);
-        if (row->order.action == RUN_REQUEST_RUN && strcmp(name, job) == 0)
+        recovery_request_job(&row->body, name);
+        if (row->body.action == RUN_REQUEST_RUN && strcmp(name, job) == 0)
             manual_runs_execute(schedule, row);
     }
 }
 
-// Returns true if any known occurrence has the request as its cause, which includes backfill runs.
-static bool is_claimed(const struct job *job, const struct hash *id)
-{
-    return FIND_BY(job->attempts.items, job->attempts.count, key.cause, id) != NULL;
-}
-
-static void close_order(struct schedule *schedule, struct job *job, const struct hash *id)
+static void close_request(struct schedule *schedule, struct job *job, const struct hash *id)
 {
     const struct attempts_key key = {
         .trigger = OCCURRENCE_RUN_REQUEST, .target = jobs_target(schedule->jobs, job), .cause = *id};
@@ -155,16 +151,17 @@ void manual_runs_tick(struct schedule *schedule)
 {
     for (const struct table_run_request *row = NULL;
          (row = table_next_run_request(&schedule->self->table, row));) {
-        const struct run_request *order = &row->order;
-        int64_t over_ms = schedule->self->wall_ms - order->not_after_ms;
+        const struct run_request *request = &row->body;
+        int64_t over_ms = schedule->self->wall_ms - request->not_after_ms;
         char name[NAME_JOB_SIZE];
-        if (over_ms < ORDERS_GRACE_MS || over_ms > ORDERS_CLOSE_MS || table_run_request_is_denied(row))
+        if (over_ms < GRACE_MS || over_ms > CLOSE_MS || table_run_request_is_denied(row))
             continue;
-        recovery_run_request_job(order, name);
+        recovery_request_job(request, name);
         struct job *job = jobs_find(schedule->jobs, name);
-        if (concerns(schedule, job, order) && is_runnable(schedule, job, order) &&
+        if (concerns(schedule, job, request) && is_runnable(schedule, job, request) &&
             (job->ownership.role == OWNER_STATE_OWNER || job->ranking.records_skips) &&
-            schedule->self->storage != EVENT_STORAGE_FAILED && !is_claimed(job, &row->record->id.hash))
-            close_order(schedule, job, &row->record->id.hash);
+            schedule->self->storage != EVENT_STORAGE_FAILED &&
+            !FIND_BY(job->attempts.items, job->attempts.count, key.cause, &row->record->id.hash))
+            close_request(schedule, job, &row->record->id.hash);
     }
 }

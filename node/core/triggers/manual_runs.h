@@ -14,7 +14,7 @@ struct self;
 struct table_run_request;
 
 // Executes the request if it applies to this node and has not expired.
-void manual_runs_execute(struct schedule *schedule, const struct table_run_request *order);
+void manual_runs_execute(struct schedule *schedule, const struct table_run_request *row);
 // Executes the job's run requests that were waiting for an owner.
 void manual_runs_resume(struct schedule *schedule, const char *job);
 // Records an outcome for requests that expired without being executed. Called once per second.

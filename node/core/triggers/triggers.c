@@ -3,6 +3,7 @@
 #include "crdt/directory.h"
 #include "crdt/directory_node.h"
 #include "crdt/hlc_stamp.h"
+#include "node/calendar/due.h"
 #include "node/core/alerts/alert_trigger.h"
 #include "node/core/effect.h"
 #include "node/core/job/event_log.h"
@@ -41,15 +42,6 @@ static bool is_pinned_here(const struct schedule *schedule, const struct job *jo
            jobs_runs_on(schedule->jobs, job, &schedule->self->id);
 }
 
-static bool has_kind(const struct schedule *schedule, const struct job *job,
-                     enum definition_trigger_kind kind)
-{
-    for (uint16_t i = 0; i < job->trigger_count; i++)
-        if (cause_trigger_kind(schedule->sources, job, i) == kind)
-            return true;
-    return false;
-}
-
 void triggers_reset_job(struct job *job)
 {
     job->events = (struct job_events){0};
@@ -62,7 +54,7 @@ void triggers_ready(struct schedule *schedule)
     for (size_t i = 0; check->is_boot_new && i < schedule->jobs->count; i++) {
         struct job *job = schedule->jobs->items[i];
         job->events.awaits_boot = job->spec.has_event_trigger && is_pinned_here(schedule, job) &&
-                                  has_kind(schedule, job, DEFINITION_BOOT);
+                                  due_count_kind(jobs_definition(schedule->jobs, job), DEFINITION_BOOT);
     }
     for (size_t i = 0; i < schedule->jobs->count; i++)
         triggers_watch_files(schedule, schedule->jobs->items[i]);
@@ -122,10 +114,10 @@ static bool matches_change(const struct schedule *schedule, const struct job *jo
 
 static void log_capped(struct schedule *schedule, struct job *job, uint16_t trigger)
 {
-    struct trigger_state *slot = &job->triggers[trigger];
-    if (slot->drops.reported_ms && schedule->self->now_ms - slot->drops.reported_ms < CAP_LOG_INTERVAL_MS)
+    struct trigger_state *state = &job->triggers[trigger];
+    if (state->drops.reported_ms && schedule->self->now_ms - state->drops.reported_ms < CAP_LOG_INTERVAL_MS)
         return;
-    slot->drops.reported_ms = schedule->self->now_ms;
+    state->drops.reported_ms = schedule->self->now_ms;
     event_log_add(schedule->self, job, NULL, REASON_LOG_MEMBER_RATE_LIMIT, EVENT_THROTTLE_PER_HOUR);
 }
 
@@ -133,12 +125,12 @@ static void log_capped(struct schedule *schedule, struct job *job, uint16_t trig
 // EVENT_THROTTLE_PER_HOUR per hour.
 static void scan_members(struct schedule *schedule, struct job *job, uint16_t trigger)
 {
-    const struct member_events *member_events = &schedule->sources->member_events;
-    if (!member_events->change_count || job->ownership.role != OWNER_STATE_OWNER)
+    const struct member_events *events = &schedule->sources->member_events;
+    if (!events->change_count || job->ownership.role != OWNER_STATE_OWNER)
         return;
     size_t recent_count = cause_count_recent(schedule->sources, job, trigger);
-    for (size_t i = 0; i < member_events->change_count; i++) {
-        const struct member_events_change *change = &member_events->changes[i];
+    for (size_t i = 0; i < events->change_count; i++) {
+        const struct member_events_change *change = &events->changes[i];
         if (!matches_change(schedule, job, trigger, change) ||
             cause_is_known(schedule->sources, job, trigger, &change->cause) ||
             blackout_skip_check(schedule, job, trigger, change->at_ms))
@@ -156,7 +148,8 @@ static void scan_members(struct schedule *schedule, struct job *job, uint16_t tr
 void triggers_watch_files(struct schedule *schedule, struct job *job)
 {
     if (schedule->self->is_ready && job->row && job->spec.has_event_trigger &&
-        has_kind(schedule, job, DEFINITION_FILE) && jobs_runs_on(schedule->jobs, job, &schedule->self->id))
+        due_count_kind(jobs_definition(schedule->jobs, job), DEFINITION_FILE) &&
+        jobs_runs_on(schedule->jobs, job, &schedule->self->id))
         runner_feed_record(schedule->self, &job->spec.definition_id);
 }
 
@@ -182,10 +175,10 @@ void triggers_on_watch(struct schedule *schedule, const struct frame *frame)
                         trigger < job->trigger_count;
         if (!is_match || !jobs_set_warning(&job->triggers[trigger], frame->reason))
             continue;
-        const char *what = frame->reason[0] ? frame->reason : REASON_CONST(LOG_WATCH_RECOVERED);
-        event_log_write(schedule->self, job, NULL, what);
+        const char *entry = frame->reason[0] ? frame->reason : REASON_CONST(LOG_WATCH_RECOVERED);
+        event_log_write(schedule->self, job, NULL, entry);
         outbox_notice(&schedule->self->outbox, frame->reason[0] ? EFFECT_WARNING : EFFECT_INFO, "job %s: %s",
-                      job->name, reason_text(what).text);
+                      job->name, reason_text(entry).text);
     }
 }
 
@@ -200,7 +193,7 @@ static void scan_trigger(struct schedule *schedule, struct job *job, uint16_t tr
     case DEFINITION_MEMBER:
         scan_members(schedule, job, trigger);
         return;
-    case DEFINITION_NEWS:
+    case DEFINITION_ALERT:
         alert_trigger_scan(schedule, job, trigger);
         return;
     case DEFINITION_AFTER:

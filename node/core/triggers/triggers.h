@@ -28,10 +28,14 @@ struct frame;
 struct job;
 struct schedule;
 
-void triggers_ready(struct schedule *schedule); // called once the database is loaded and the runner is ready
-void triggers_tick(struct schedule *schedule);  // called after every event
-void triggers_finish_boot(struct schedule *schedule); // called once per second
-void triggers_reset_job(struct job *job);             // for a new incarnation: clears job.events
+// Finds the boot jobs and starts the file watches. Called once the database is loaded and the runner is
+// ready.
+void triggers_ready(struct schedule *schedule);
+// Scans all jobs' triggers if a scan is due. Called after every event.
+void triggers_tick(struct schedule *schedule);
+// Records the boot as handled once no job waits for it. Called once per second.
+void triggers_finish_boot(struct schedule *schedule);
+void triggers_reset_job(struct job *job); // Clears job.events. Called for a new incarnation.
 // Starts runs for the job's trigger events that have none yet. Called once per second, for a batch of jobs
 // per step.
 void triggers_scan(struct schedule *schedule, struct job *job);

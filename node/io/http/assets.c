@@ -2,14 +2,6 @@
 
 #include <string.h>
 
-static const struct asset *find(const char *path)
-{
-    for (const struct asset *asset = assets_all; asset->path; asset++)
-        if (strcmp(asset->path, path) == 0)
-            return asset;
-    return NULL;
-}
-
 // Returns true if Accept-Encoding allows gzip. An absent header allows any encoding (RFC 9110, 12.5.3).
 static bool accepts_gzip(const char *accepted)
 {
@@ -18,10 +10,12 @@ static bool accepts_gzip(const char *accepted)
 
 bool assets_serve(struct http_client *client, const struct http_request *request)
 {
-    const struct asset *asset = find(request->path);
-    if (!asset && strcmp(request->path, "/") != 0)
+    const struct asset *asset = assets_all;
+    while (asset->path && strcmp(asset->path, request->path) != 0)
+        asset++;
+    if (!asset->path && strcmp(request->path, "/") != 0)
         return false;
-    if (!asset)
+    if (!asset->path)
         http_refuse(client, 404,
                     "this katydid was built without the web page; install a package, or rebuild with npm "
                     "available. The API is described at /openapi.json");

@@ -69,12 +69,12 @@ static bool host_matches(const char *host, const char *name)
     return !host[size] || (host[size] == ':' && !host[size + 1 + strspn(host + size + 1, "0123456789")]);
 }
 
-static bool is_allowed_host(const struct auth *gate, const char *host)
+static bool is_allowed_host(const struct auth *auth, const char *host)
 {
     struct address address;
     bool is_named = host_matches(host, "localhost") || address_parse(host, AUTH_PORT_DEFAULT, &address);
-    for (size_t i = 0; i < gate->name_count; i++)
-        is_named |= host_matches(host, gate->names[i]);
+    for (size_t i = 0; i < auth->name_count; i++)
+        is_named |= host_matches(host, auth->names[i]);
     return is_named;
 }
 
@@ -87,23 +87,23 @@ static bool is_same_origin(const struct http_request *request)
     return !request->origin[0] || strcasecmp(host, request->host) == 0;
 }
 
-static bool has_token(const struct auth *gate, const char *authorization)
+static bool has_token(const struct auth *auth, const char *authorization)
 {
     static const char SCHEME[] = "Bearer ";
     const size_t size = sizeof SCHEME - 1;
     return strlen(authorization) == size + TOKEN_SIZE && strncasecmp(authorization, SCHEME, size) == 0 &&
-           sodium_memcmp(authorization + size, gate->token, TOKEN_SIZE) == 0;
+           sodium_memcmp(authorization + size, auth->token, TOKEN_SIZE) == 0;
 }
 
-bool auth_admit(const struct auth *gate, struct http_client *client, const struct http_request *request,
+bool auth_admit(const struct auth *auth, struct http_client *client, const struct http_request *request,
                 bool needs_token)
 {
-    if (!is_allowed_host(gate, request->host)) {
+    if (!is_allowed_host(auth, request->host)) {
         http_refuse(client, 421,
                     "unknown host name; use the node's IP address, or start the agent with --http-name NAME");
     } else if (!is_same_origin(request)) {
         http_refuse(client, 403, "cross-origin requests are not allowed");
-    } else if (has_token(gate, request->authorization)) {
+    } else if (has_token(auth, request->authorization)) {
         http_trust(client);
         return true;
     } else if (needs_token) {

@@ -32,7 +32,7 @@ int auth_ensure_token(int net_directory, char ret_token[AUTH_TOKEN_SIZE]) WARN_U
 bool auth_parse_address(const char *text, struct address *ret) WARN_UNUSED;
 
 // Checks Host, Origin and the token. On failure, sends an error response and returns false.
-bool auth_admit(const struct auth *gate, struct http_client *client, const struct http_request *request,
+bool auth_admit(const struct auth *auth, struct http_client *client, const struct http_request *request,
                 bool needs_token) WARN_UNUSED;
 
 #endif

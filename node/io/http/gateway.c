@@ -287,7 +287,7 @@ static void on_read(uv_stream_t *stream, ssize_t size, const uv_buf_t *memory)
     }
     exchange->input.size += (size_t)size;
     parse_replies(exchange);
-    size_t enough_size = mode_of(exchange) == ROUTE_ENDS ? GATEWAY_SMALL_SIZE : 1;
+    size_t enough_size = mode_of(exchange) == ROUTE_FINITE ? GATEWAY_SMALL_SIZE : 1;
     if (!is_closed(exchange) && !exchange->has_last_reply && exchange->body.text.size >= enough_size)
         send_body(exchange);
 }
@@ -321,17 +321,17 @@ static void send_query(struct gateway_exchange *exchange)
 
 struct tally {
     size_t queued_count, queued_size, active_count, stream_count;
-    struct gateway_exchange *stuck; // the ROUTE_ENDS exchange that has waited longest for a slow client
+    struct gateway_exchange *stuck; // the ROUTE_FINITE exchange that has waited longest for a slow client
 };
 
 static struct tally count_exchanges(const struct gateway *gateway)
 {
     struct tally tally = {0};
     for (struct gateway_exchange *one = gateway->exchanges; one; one = one->next) {
-        bool ends = mode_of(one) == ROUTE_ENDS;
-        ++*(!ends ? &tally.stream_count : one->is_sent ? &tally.active_count : &tally.queued_count);
+        bool is_finite = mode_of(one) == ROUTE_FINITE;
+        ++*(!is_finite ? &tally.stream_count : one->is_sent ? &tally.active_count : &tally.queued_count);
         tally.queued_size += one->is_sent ? 0 : one->call.request.size;
-        if (ends && one->stuck_ms && (!tally.stuck || one->stuck_ms < tally.stuck->stuck_ms))
+        if (is_finite && one->stuck_ms && (!tally.stuck || one->stuck_ms < tally.stuck->stuck_ms))
             tally.stuck = one;
     }
     return tally;
@@ -342,7 +342,7 @@ static struct tally count_exchanges(const struct gateway *gateway)
 static bool is_in_flight(const struct gateway_exchange *exchange)
 {
     for (const struct gateway_exchange *one = exchange->gateway->exchanges; one; one = one->next)
-        if (one->is_sent && !one->has_started && mode_of(one) == ROUTE_ENDS &&
+        if (one->is_sent && !one->has_started && mode_of(one) == ROUTE_FINITE &&
             route_call_equal(&one->call, &exchange->call))
             return true;
     return false;
@@ -352,14 +352,14 @@ static bool is_in_flight(const struct gateway_exchange *exchange)
 static bool try_send(struct gateway_exchange *exchange, struct tally *tally)
 {
     const struct gateway *gateway = exchange->gateway;
-    bool ends = mode_of(exchange) == ROUTE_ENDS,
-         is_full = ends && tally->active_count >= GATEWAY_ACTIVE_COUNT_MAX;
+    bool is_finite = mode_of(exchange) == ROUTE_FINITE,
+         is_full = is_finite && tally->active_count >= GATEWAY_ACTIVE_COUNT_MAX;
     if (gateway->paced_ms > now_ms(gateway) + GATEWAY_BURST_COUNT * GATEWAY_PACE_MS)
         return false;
     if (is_full && tally->stuck && now_ms(gateway) >= tally->stuck->stuck_ms + TICK_MS)
         http_drop(tally->stuck->clients[0]);
     if (!is_full && !is_in_flight(exchange)) {
-        tally->active_count += ends;
+        tally->active_count += is_finite;
         send_query(exchange);
     }
     return true;
@@ -389,17 +389,16 @@ static void on_tick(uv_timer_t *timer)
         else if (!is_early)
             is_early = !try_send(one, &tally);
     }
-    // The timer is already active if an exchange just freed a slot
+    // If an exchange has just freed a slot, the timer is already set to fire at once and must not be delayed.
     if (gateway->exchanges && !uv_is_active((uv_handle_t *)timer))
         uv_timer_start(timer, on_tick, is_early ? GATEWAY_PACE_MS : TICK_MS, 0);
 }
 
 static struct gateway_exchange *find_to_share(const struct gateway *gateway, const struct route_call *call)
 {
-    enum route_mode incarnation = call->route->mode;
-    for (struct gateway_exchange *one = gateway->exchanges; one && incarnation != ROUTE_FOLLOWS;
-         one = one->next)
-        if ((incarnation == ROUTE_BROADCAST || (!one->is_sent && !one->is_private)) &&
+    enum route_mode mode = call->route->mode;
+    for (struct gateway_exchange *one = gateway->exchanges; one && mode != ROUTE_FOLLOW; one = one->next)
+        if ((mode == ROUTE_BROADCAST || (!one->is_sent && !one->is_private)) &&
             route_call_equal(&one->call, call))
             return one;
     return NULL;
@@ -412,7 +411,7 @@ void gateway_call(struct gateway *gateway, struct http_client *client, struct ro
     bool can_wait = tally.queued_count < GATEWAY_QUEUED_COUNT_MAX &&
                     tally.queued_size + call->request.size <= GATEWAY_QUEUED_SIZE_MAX;
     bool has_slot =
-        call->route->mode == ROUTE_ENDS ? can_wait : tally.stream_count < GATEWAY_STREAM_COUNT_MAX;
+        call->route->mode == ROUTE_FINITE ? can_wait : tally.stream_count < GATEWAY_STREAM_COUNT_MAX;
     if (shared || has_slot)
         add_client(shared ? shared : exchange_new(gateway, call), client);
     else

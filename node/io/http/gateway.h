@@ -15,14 +15,14 @@
 
 enum {
     GATEWAY_ACTIVE_COUNT_MAX = 12,
-    GATEWAY_STREAM_COUNT_MAX = 16, // distinct streams; any number of clients may share a broadcast
+    GATEWAY_STREAM_COUNT_MAX = 16, // limit on distinct streams; a shared broadcast counts once
     GATEWAY_QUEUED_COUNT_MAX = 256,
     GATEWAY_QUEUED_SIZE_MAX = 2 * 1024 * 1024, // total size of the queued requests
     GATEWAY_PACE_MS = 5,
     GATEWAY_BURST_COUNT = 40,
     GATEWAY_SMALL_SIZE =
         64 * 1024, // size limit of a small response, and of unsent data before reading from the agent pauses
-    GATEWAY_BEHIND_SIZE_MAX = 256 * 1024, // how far a client may lag behind a broadcast
+    GATEWAY_BEHIND_SIZE_MAX = 256 * 1024, // bytes that a client may lag behind a broadcast
     GATEWAY_ABANDONED_MS = 5000, // an abandoned query loses its slot after this time, in case the disk hangs
     GATEWAY_HEARTBEAT_MS = 15000,
 };
@@ -34,7 +34,7 @@ struct gateway {
     void *context;
     uv_timer_t timer;
     struct gateway_exchange *exchanges; // owned; oldest first
-    uint64_t paced_ms; // rate limiter: time at which the queries so far would have been sent at an even rate
+    uint64_t paced_ms; // rate limiter's virtual time; each query advances it by GATEWAY_PACE_MS
 };
 
 void gateway_open(struct gateway *gateway, uv_loop_t *loop); // the caller sets `connect` and `context`

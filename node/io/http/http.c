@@ -93,7 +93,7 @@ static void client_free(uv_handle_t *handle)
 {
     struct http_client *client = handle->data;
     if (client->watcher)
-        client->watcher->gone(client->watcher, client);
+        client->watcher->closed(client->watcher, client);
     free(client);
 }
 
@@ -142,7 +142,7 @@ static void advance(struct http_client *client)
     if (client->state == CLOSING && uv_shutdown(&client->shutdown, stream_of(client), NULL))
         http_drop(client);
     else if (client->state == READING && client->input.size)
-        uv_idle_start(&client->http->again, run_deferred);
+        uv_idle_start(&client->http->idle, run_deferred);
 }
 
 static bool evicts_before(const struct http_client *a, const struct http_client *b)
@@ -168,19 +168,18 @@ static void flush(struct http_client *client)
     if (client->writing.size || !client->output.size || is_dropped(client))
         return;
     uv_buf_t part = uv_buf_init((char *)client->output.data, (unsigned)client->output.size);
-    int taken = uv_try_write(stream_of(client), &part, 1);
-    if (taken == (int)part.len) {
+    int sent = uv_try_write(stream_of(client), &part, 1);
+    if (sent == (int)part.len) {
         client->http->unsent_size -= part.len;
         buffer_deinit(&client->output);
         return;
     }
-    part.base += MAX_OF(taken, 0);
-    part.len -= (size_t)MAX_OF(taken, 0);
+    part.base += MAX_OF(sent, 0);
+    part.len -= (size_t)MAX_OF(sent, 0);
     client->writing = client->output;
     client->output = (struct buffer){0};
     client->progress_ms = now_ms(client);
-    if ((taken < 0 && taken != UV_EAGAIN) ||
-        uv_write(&client->write, stream_of(client), &part, 1, on_written))
+    if ((sent < 0 && sent != UV_EAGAIN) || uv_write(&client->write, stream_of(client), &part, 1, on_written))
         http_drop(client);
 }
 
@@ -567,7 +566,7 @@ static void on_connection(uv_stream_t *listener, int status)
     struct http *http = listener->data;
     if (status < 0)
         return;
-    uv_idle_start(&http->again, run_deferred);
+    uv_idle_start(&http->idle, run_deferred);
     if (++http->accept_count <= ACCEPT_COUNT_MAX)
         accept_client(http);
 }
@@ -582,8 +581,8 @@ int http_open(struct http *http, uv_loop_t *loop, const struct address *address)
     http->read_buffer = base_alloc(1, READ_SIZE);
     uv_tcp_init(loop, &http->listener);
     uv_timer_init(loop, &http->sweep);
-    uv_idle_init(loop, &http->again);
-    http->listener.data = http->sweep.data = http->again.data = http;
+    uv_idle_init(loop, &http->idle);
+    http->listener.data = http->sweep.data = http->idle.data = http;
     socket_from_address(address, &system);
     int result = uv_tcp_bind(&http->listener, (struct sockaddr *)&system, 0);
     if (!result) // accepted sockets inherit this buffer size
@@ -601,7 +600,7 @@ void http_close(struct http *http)
         http_drop(http->clients);
     uv_close((uv_handle_t *)&http->listener, NULL);
     uv_close((uv_handle_t *)&http->sweep, NULL);
-    uv_close((uv_handle_t *)&http->again, NULL);
+    uv_close((uv_handle_t *)&http->idle, NULL);
     free(http->read_buffer);
     http->read_buffer = NULL;
 }

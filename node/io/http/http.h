@@ -1,7 +1,6 @@
 // http.h - HTTP/1.1 server on a libuv loop. Each connection handles one request at a time.
 //
-//     accepted --> READING --headers--> admit --body--> serve --> ANSWERING --> READING, or CLOSING -->
-//     closed
+//     accepted --> READING --headers--> admit --body--> serve --> ANSWERING --> READING or CLOSING
 //
 // Limits against denial of service:
 // - A request must arrive completely within HTTP_REQUEST_MS, however slowly it is sent.
@@ -51,8 +50,8 @@ struct http_head {
 // an http_* function.
 struct http_watcher {
     void (*drained)(struct http_watcher *watcher); // all queued output has been written
-    // The client disconnected and is freed after this call
-    void (*gone)(struct http_watcher *watcher, struct http_client *client);
+    // Called when the client has disconnected. The client is freed after this call.
+    void (*closed)(struct http_watcher *watcher, struct http_client *client);
 };
 
 struct http {
@@ -61,7 +60,7 @@ struct http {
     void (*serve)(struct http *http, struct http_client *client, const struct http_request *request);
     uv_tcp_t listener;
     uv_timer_t sweep;
-    uv_idle_t again;             // resumes deferred accepts and pipelined requests
+    uv_idle_t idle;              // resumes deferred accepts and pipelined requests
     struct http_client *clients; // owned; newest first
     size_t client_count, client_count_max, unsent_size, heads_size, bodies_size;
     size_t accept_count;    // connections that arrived in this loop iteration

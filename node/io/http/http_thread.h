@@ -12,14 +12,14 @@
 struct http_thread;
 
 // Starts listening and logs the address; connections wait until http_thread_start. The token is loaded from
-// `net_directory`, not from `gate`. Logs the error and returns NULL on failure.
+// `net_directory`, not from `auth`. Logs the error and returns NULL on failure.
 struct http_thread *http_thread_open(struct control_server *server, const struct address *address,
-                                     const struct auth *gate, int net_directory);
-// The following functions do nothing if `http_thread` is NULL.
-void http_thread_start(struct http_thread *http_thread);
-// Sets the next due time, around which the thread pauses
-void http_thread_set_next_due(struct http_thread *http_thread, int64_t wall_ms);
-void http_thread_close(
-    struct http_thread *http_thread); // memory is freed once the server's loop has closed the handles
+                                     const struct auth *auth, int net_directory);
+// The following functions do nothing if `thread` is NULL.
+void http_thread_start(struct http_thread *thread);
+// Tells the HTTP thread when the next job is due, so that it can pause briefly around that time.
+void http_thread_set_next_due(struct http_thread *thread, int64_t wall_ms);
+// Stops the thread. Its memory is freed once the control server's loop has closed the handles.
+void http_thread_close(struct http_thread *thread);
 
 #endif

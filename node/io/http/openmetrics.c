@@ -77,13 +77,14 @@ static void collect_node(struct node *node, const struct control_metrics *report
 static void collect_reply(struct format_body *body, const struct control_reply *reply)
 {
     struct exposition *all = exposition_of(body);
-    const struct control_job_health *report = &reply->is.standing;
+    const struct control_job_health *report = &reply->is.health;
     if (reply->kind == CONTROL_REPLY_METRICS && all->node_count < LIMIT_MEMBER_COUNT_MAX)
         collect_node(APPEND(all->nodes, all->node_count, all->node_capacity), &reply->is.metrics);
-    if (reply->kind != CONTROL_REPLY_STANDING || all->job_count == LIMIT_JOB_COUNT_MAX)
+    if (reply->kind != CONTROL_REPLY_HEALTH || all->job_count == LIMIT_JOB_COUNT_MAX)
         return;
-    *APPEND(all->jobs, all->job_count, all->job_capacity) = (struct job){
-        report->last_success_ms, (uint32_t)all->names.size, report->failing, report->known, report->paused};
+    *APPEND(all->jobs, all->job_count, all->job_capacity) =
+        (struct job){report->last_success_ms, (uint32_t)all->names.size, report->failing, report->is_reported,
+                     report->paused};
     const char *name = name_short_job(report->job);
     buffer_add(&all->names, name, strlen(name) + 1);
 }
@@ -269,7 +270,7 @@ static uint64_t gauge_of(enum family family, const struct control_metrics *repor
     const uint64_t values[FAMILY_COUNT] = {
         [NODE_UP] = report->state == CONTROL_ALIVE || report->state == CONTROL_SUSPECT,
         [NODE_ANSWERED] = report->answered,
-        [TAKES_WORK] = report->takes_work,
+        [TAKES_WORK] = report->accepts_work,
         [CLOCK_TRUSTED] = report->clock_trusted,
         [OWNED] = report->jobs_owned,
         [RUNNING] = report->running,

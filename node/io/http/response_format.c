@@ -41,11 +41,13 @@ static void add_json(struct format_body *body, const struct control_reply *reply
     } else {
         flush_pending(body, ",");
     }
-    bool is_task = reply->kind == CONTROL_REPLY_RUN && reply->is.run.is_part; // sent without its parent
+    // A task that arrived without its parent run
+    bool is_task = reply->kind == CONTROL_REPLY_RUN && reply->is.run.is_task;
     *pending = (struct pending){reply_json(reply, body->only), reply->kind, is_task ? 0 : NESTED_COUNT_MAX};
 }
 
-// Also reports the errors of the other formats, with a reply_count of 0; their state is not touched.
+// Completes a JSON response. Also used to report errors of the other formats: `reply_count` is then 0, so
+// their state is not touched.
 static void end_json(struct format_body *body, const struct control_reply *end)
 {
     if (body->reply_count)

@@ -22,7 +22,7 @@ struct format_body {
 struct format {
     const char *type; // Content-Type
     void (*add)(struct format_body *body, const struct control_reply *reply);
-    // Receives the CONTROL_REPLY_END reply
+    // Completes the body, given the final CONTROL_REPLY_END reply.
     void (*end)(struct format_body *body, const struct control_reply *end);
     const char *heartbeat; // keep-alive text for idle connections, or NULL if the format has none
     // Replaces `end` in formats that write most of their output last. Each call appends a small piece. It is

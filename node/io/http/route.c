@@ -8,10 +8,10 @@
 #include "proto/codec/wire.h"
 
 // clang-format off
-#define PART(kind)            (1u << CONTROL_REPLY_##kind)
-#define JSON(kind, replies)   CONTROL_##kind, replies, &format_json, ROUTE_ENDS
+#define KIND(kind)            (1u << CONTROL_REPLY_##kind)
+#define JSON(kind, replies)   CONTROL_##kind, replies, &format_json, ROUTE_FINITE
 #define MEMBER(name)          offsetof(struct control_request, name), sizeof (struct control_request){0}.name
-#define TAKES(name, type, meaning) {#name, meaning, MEMBER(name), type, false}
+#define PARAM(name, type, meaning) {#name, meaning, MEMBER(name), type, false}
 #define NEEDS(name, type, meaning) {#name, meaning, MEMBER(name), type, true}
 #define BOOL                  ROUTE_BOOL, 0, NAME_SIZE
 #define RANGE(min, max)       ROUTE_INTEGER, min, max
@@ -20,101 +20,101 @@
 #define SUBSTRING             ROUTE_TEXT, 0, NAME_JOB_SIZE - 1
 #define JOB_NAME              ROUTE_JOB, 0, NAME_JOB_SIZE - 1
 #define NAMES                 ROUTE_NAMES, 0, LIMIT_TEXT_SIZE_MAX
-#define LOCAL                 TAKES(local, BOOL, "Do not query other nodes")
-#define LIMIT                 TAKES(limit, RANGE(0, UINT32_MAX), "Maximum number of results")
-#define AFTER                 TAKES(after, JOB_NAME, "For paging: only jobs whose names sort after this one")
-#define OF_JOB                TAKES(job, JOB_NAME, "Only this job")
-#define OF_RUN                TAKES(run, TEXT, "A run id, or a prefix of one")
-#define OF_LAST_RUN           TAKES(job, JOB_NAME, "The last run of this job")
-#define WITHOUT_JOBS          TAKES(without_jobs, BOOL, "Only the metrics of nodes, which is faster")
+#define LOCAL                 PARAM(local, BOOL, "Do not query other nodes")
+#define LIMIT                 PARAM(limit, RANGE(0, UINT32_MAX), "Maximum number of results")
+#define AFTER                 PARAM(after, JOB_NAME, "For paging: only jobs whose names sort after this one")
+#define OF_JOB                PARAM(job, JOB_NAME, "Only this job")
+#define OF_RUN                PARAM(run, TEXT, "A run id, or a prefix of one")
+#define OF_LAST_RUN           PARAM(job, JOB_NAME, "The last run of this job")
+#define WITHOUT_JOBS          PARAM(without_jobs, BOOL, "Only the metrics of nodes, which is faster")
 
 static const struct route ROUTES[] = {
     {"/v1/status", "The status of this node, and the problems in the fleet",
-     JSON(STATUS, PART(STATUS)), {LOCAL}},
+     JSON(STATUS, KIND(STATUS)), {LOCAL}},
 
     {"/v1/members", "All nodes, as seen from this one",
-     JSON(MEMBERS, PART(MEMBER)), {{0}}},
+     JSON(MEMBERS, KIND(MEMBER)), {{0}}},
 
     {"/v1/jobs", "Jobs, sorted by name",
-     JSON(JOBS, PART(JOB) | PART(TALLY)),
-     {TAKES(search, SUBSTRING, "A substring of the name, case-insensitive"),
-      TAKES(failed, BOOL, "Only jobs that need attention: the last run failed, or there is a problem"),
-      TAKES(paused, BOOL, "Only paused jobs"),
-      TAKES(conflicts, BOOL, "Only jobs with conflicting definitions"),
-      TAKES(node, TEXT, "Only jobs owned by this node"),
-      TAKES(at_ms, TIME, "Only jobs due by this time, soonest first"),
-      TAKES(limit, RANGE(0, UINT32_MAX), "Maximum number of results; adds a tally of all matches"),
+     JSON(JOBS, KIND(JOB) | KIND(TALLY)),
+     {PARAM(search, SUBSTRING, "A substring of the name, case-insensitive"),
+      PARAM(failed, BOOL, "Only jobs that need attention: the last run failed, or there is a problem"),
+      PARAM(paused, BOOL, "Only paused jobs"),
+      PARAM(conflicts, BOOL, "Only jobs with conflicting definitions"),
+      PARAM(node, TEXT, "Only jobs owned by this node"),
+      PARAM(at_ms, TIME, "Only jobs due by this time, soonest first"),
+      PARAM(limit, RANGE(0, UINT32_MAX), "Maximum number of results; adds a tally of all matches"),
       AFTER, LOCAL}},
 
     {"/v1/job", "One job, with its next due times",
-     JSON(JOB, PART(JOB)), {NEEDS(job, JOB_NAME, "The name of the job"), LOCAL}},
+     JSON(JOB, KIND(JOB)), {NEEDS(job, JOB_NAME, "The name of the job"), LOCAL}},
 
     {"/v1/owner", "The owner and replicas of a job, or which nodes would take over the jobs of failed nodes",
-     JSON(OWNER, PART(OWNER) | PART(TALLY)),
-     {TAKES(job, JOB_NAME, "The name of the job. Default: all jobs owned by `names`, and a tally"),
-      TAKES(names, NAMES, "Assume that these nodes are offline"),
-      TAKES(failed, BOOL, "Only jobs that no other node could take over"),
+     JSON(OWNER, KIND(OWNER) | KIND(TALLY)),
+     {PARAM(job, JOB_NAME, "The name of the job. Default: all jobs owned by `names`, and a tally"),
+      PARAM(names, NAMES, "Assume that these nodes are offline"),
+      PARAM(failed, BOOL, "Only jobs that no other node could take over"),
       AFTER, LIMIT}},
 
     {"/v1/queue", "The running and waiting runs of each node",
-     JSON(QUEUE, PART(QUEUE)),
+     JSON(QUEUE, KIND(QUEUE)),
      {OF_JOB,
-      TAKES(names, NAMES, "Only these nodes"),
-      TAKES(limit, RANGE(0, UINT32_MAX), "Maximum number of runs per node"),
+      PARAM(names, NAMES, "Only these nodes"),
+      PARAM(limit, RANGE(0, UINT32_MAX), "Maximum number of runs per node"),
       LOCAL}},
 
     {"/v1/runs", "The outcome of each due time, newest first",
-     JSON(RUNS, PART(RUN)),
+     JSON(RUNS, KIND(RUN)),
      {OF_JOB,
-      TAKES(since_ms, TIME, "Due at or after this time"),
-      TAKES(until_ms, TIME, "Due at or before this time. Returns a page of about `limit` runs; "
+      PARAM(since_ms, TIME, "Due at or after this time"),
+      PARAM(until_ms, TIME, "Due at or before this time. Returns a page of about `limit` runs; "
                         "pass end.next_ms for the next page"),
-      TAKES(failed, BOOL, "Only runs whose outcome is not ok"),
-      TAKES(duplicates, BOOL, "Only due times that ran more than once"),
-      TAKES(replicas, BOOL, "With `job`: query only its current replicas. "
+      PARAM(failed, BOOL, "Only runs whose outcome is not ok"),
+      PARAM(duplicates, BOOL, "Only due times that ran more than once"),
+      PARAM(replicas, BOOL, "With `job`: query only its current replicas. "
                        "Cheaper in a large fleet, but may miss the latest runs"),
       OF_RUN, LIMIT, LOCAL}},
 
     {"/v1/story", "The event log, oldest first: takeovers, agent starts, nodes going offline",
-     JSON(EVENT_LOG, PART(EVENT_LOG)),
-     {TAKES(job, JOB_NAME, "Only entries about this job or about nodes"),
-      TAKES(since_ms, TIME, "At or after this time; pass end.next_ms for the next page"),
-      TAKES(until_ms, TIME, "At or before this time"),
+     JSON(EVENT_LOG, KIND(EVENT_LOG)),
+     {PARAM(job, JOB_NAME, "Only entries about this job or about nodes"),
+      PARAM(since_ms, TIME, "At or after this time; pass end.next_ms for the next page"),
+      PARAM(until_ms, TIME, "At or before this time"),
       LIMIT, LOCAL}},
 
     {"/v1/why", "The outcome and the event log of one due time",
-     JSON(WHY, PART(WHY)),
+     JSON(WHY, KIND(WHY)),
      {NEEDS(job, JOB_NAME, "The name of the job"),
-      TAKES(at_ms, TIME, "The due time. Default: the last one"),
-      TAKES(run, TEXT, "Selects a run if several were due at that time"),
+      PARAM(at_ms, TIME, "The due time. Default: the last one"),
+      PARAM(run, TEXT, "Selects a run if several were due at that time"),
       LOCAL}},
 
     {"/v1/logs", "The output of a run; for a fan-out run, its tasks",
-     JSON(LOGS, PART(LOG) | PART(RUN)), {OF_LAST_RUN, OF_RUN, LOCAL}},
+     JSON(LOGS, KIND(LOG) | KIND(RUN)), {OF_LAST_RUN, OF_RUN, LOCAL}},
 
     {"/v1/logs/text", "The output of a run, byte for byte",
-     CONTROL_LOGS, 0, &format_text, ROUTE_ENDS, {OF_LAST_RUN, OF_RUN, LOCAL}},
+     CONTROL_LOGS, 0, &format_text, ROUTE_FINITE, {OF_LAST_RUN, OF_RUN, LOCAL}},
 
     {"/v1/logs/events", "The output of a run, streamed until the run ends",
-     CONTROL_LOGS, PART(LOG) | PART(RUN), &format_events, ROUTE_FOLLOWS, {OF_LAST_RUN, OF_RUN}},
+     CONTROL_LOGS, KIND(LOG) | KIND(RUN), &format_events, ROUTE_FOLLOW, {OF_LAST_RUN, OF_RUN}},
 
     {"/v1/events", "Changes on all nodes: runs that start (unless they end at once) or end, nodes and jobs. "
                    "`watch` counts the events that were dropped under load",
-     CONTROL_WATCH, PART(WATCH) | PART(RUN) | PART(MEMBER) | PART(JOB), &format_events, ROUTE_BROADCAST,
+     CONTROL_WATCH, KIND(WATCH) | KIND(RUN) | KIND(MEMBER) | KIND(JOB), &format_events, ROUTE_BROADCAST,
      {{0}}},
 
     {"/v1/metrics", "The counters of each node and the status of each job",
-     JSON(METRICS, PART(METRICS) | PART(STANDING)), {WITHOUT_JOBS, LOCAL}},
+     JSON(METRICS, KIND(METRICS) | KIND(HEALTH)), {WITHOUT_JOBS, LOCAL}},
 
     {"/metrics", "The metrics in the Prometheus or OpenMetrics text format",
-     CONTROL_METRICS, 0, &format_prometheus, ROUTE_ENDS, {WITHOUT_JOBS, LOCAL}},
+     CONTROL_METRICS, 0, &format_prometheus, ROUTE_FINITE, {WITHOUT_JOBS, LOCAL}},
 
     {"/v1/authority", "The signed records that define the operators and the nodes",
-     JSON(AUTHORITY, PART(RECORD)),
-     {TAKES(from_number, RANGE(0, INT64_MAX), "Start at this entry of the authority log")}},
+     JSON(AUTHORITY, KIND(RECORD)),
+     {PARAM(from_number, RANGE(0, INT64_MAX), "Start at this entry of the authority log")}},
 
     {"/v1/records", "Submits records signed by an operator; responds once they are on disk",
-     JSON(PUT, PART(PUT)), {{0}}},
+     JSON(PUT, KIND(PUT)), {{0}}},
 };
 // clang-format on
 
@@ -150,11 +150,11 @@ struct parser {
     bool is_given[ROUTE_PARAMETER_COUNT_MAX];
 };
 
-// Percent-decodes `*text` up to a character in `ends` and advances `*text`. The result is in the arena and
+// Percent-decodes `*text` up to a character in `stops` and advances `*text`. The result is in the arena and
 // NUL-terminated. A % without two hex digits is kept literally.
-static struct bytes unescape(const char **text, const char *ends, struct arena *arena)
+static struct bytes unescape(const char **text, const char *stops, struct arena *arena)
 {
-    const char *at = *text, *end = at + strcspn(at, ends);
+    const char *at = *text, *end = at + strcspn(at, stops);
     uint8_t *start = arena_alloc(arena, (size_t)(end - at) + 1, 1), *out = start;
     for (; at < end; at++) {
         bool is_byte = *at == '%' && hex_digit(at[1]) >= 0 && hex_digit(at[2]) >= 0;
@@ -291,7 +291,7 @@ bool route_read(const struct route *route, struct http_client *client, const str
         .route = route,
         .client = client,
         .arena.ceiling = SIZE_MAX, // the HTTP server already limits header and body size
-        .request = {.kind = route->kind, .job = "", .run = "", .follow = route->mode == ROUTE_FOLLOWS}};
+        .request = {.kind = route->kind, .job = "", .run = "", .follow = route->mode == ROUTE_FOLLOW}};
     bool is_valid = parse_query(&parser, request->query) &&
                     (route->kind != CONTROL_PUT || parse_records(&parser, request->body));
     if (is_valid) {

@@ -12,8 +12,8 @@
 enum { ROUTE_PARAMETER_COUNT_MAX = 10 };
 
 enum route_mode {
-    ROUTE_ENDS,      // the response ends after the last reply
-    ROUTE_FOLLOWS,   // streams until the followed run ends
+    ROUTE_FINITE,    // the response ends after the last reply
+    ROUTE_FOLLOW,    // streams until the followed run ends
     ROUTE_BROADCAST, // endless stream, shared by all clients from the time they connect
 };
 

@@ -27,7 +27,7 @@ static void describe_trigger(struct object out, const void *item)
     describe_calendar(out, trigger);
     if (object_has(out, trigger->kind == DEFINITION_EVENT)) {
         object_job(out, "event", trigger->name);
-        object_text(out, "from", definition_from_words[trigger->from]);
+        object_text(out, "from", definition_from_names[trigger->from]);
     }
     if (object_has(out, trigger->kind == DEFINITION_AFTER)) {
         object_jobs(out, "after", trigger->jobs, trigger->job_count);
@@ -39,7 +39,7 @@ static void describe_trigger(struct object out, const void *item)
         object_count(out, "boot_delay_ms", trigger->delay_ms);
     if (object_has(out, trigger->kind == DEFINITION_MEMBER))
         object_flags(out, "member", definition_member_changes, trigger->changes);
-    if (object_has(out, trigger->kind == DEFINITION_NEWS)) {
+    if (object_has(out, trigger->kind == DEFINITION_ALERT)) {
         object_flags(out, "news", definition_subjects, trigger->changes);
         object_texts(out, "jobs", trigger->jobs, trigger->job_count);
         object_count(out, "after_ms", trigger->delay_ms);
@@ -62,7 +62,7 @@ static void describe_trigger(struct object out, const void *item)
 
 static void describe_definition(struct object out, const struct definition *definition)
 {
-    const struct spread *parts = &definition->parts;
+    const struct spread *spread = &definition->fanout;
     object_text(out, "namespace", definition->namespace_name);
     object_list(out, "triggers", OBJECT_ARRAY(definition->triggers, definition->trigger_count),
                 describe_trigger);
@@ -72,12 +72,12 @@ static void describe_definition(struct object out, const struct definition *defi
     object_texts(out, "not_node", definition->not_nodes, definition->not_node_count);
     object_text_or_null(out, "prefer", definition->prefer);
     object_text(out, "spread", job_text_spread(definition).text);
-    const struct object rolling = object_child_if(out, "rolling", parts->kind == SPREAD_ROLLING);
-    object_count(rolling, "canary", parts->canary_count);
-    object_count_if(rolling, "batch", !parts->batch_percent, MAX_OF(parts->batch_count, 1U));
-    object_count_if(rolling, "batch_percent", parts->batch_percent, parts->batch_percent);
-    object_count(rolling, "wait_ms", parts->wait_ms);
-    object_count(rolling, "max_failures_percent", parts->failed_percent);
+    const struct object rolling = object_child_if(out, "rolling", spread->kind == SPREAD_ROLLING);
+    object_count(rolling, "canary", spread->canary_count);
+    object_count_if(rolling, "batch", !spread->batch_percent, MAX_OF(spread->batch_count, 1U));
+    object_count_if(rolling, "batch_percent", spread->batch_percent, spread->batch_percent);
+    object_count(rolling, "wait_ms", spread->wait_ms);
+    object_count(rolling, "max_failures_percent", spread->failed_percent);
 }
 
 static void describe_state(struct object out, const struct control_job *job)

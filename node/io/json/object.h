@@ -25,11 +25,12 @@ struct object_array {
 #define OBJECT_ARRAY(items, count) ((struct object_array){(items), (count), sizeof *(items)})
 #define OBJECT_WORDS(words)        OBJECT_ARRAY(words, COUNT_OF(words))
 
-// Both return a new reference. `size` is that of the struct which `describe` expects.
+// object_build() returns the JSON of `item`, and object_schema() the schema of a struct of `size` bytes. Both
+// return a new reference.
 json_t *object_build(object_description *describe, const void *item, const char *only);
 json_t *object_schema(object_description *describe, size_t size);
 
-// Guards optional keys. Both are always true in schema mode.
+// These functions decide whether an optional key is written. Both always return true in schema mode.
 bool object_has(struct object out, bool is_present);
 bool object_is_requested(struct object out, const char *key); // true if `only` names the key
 
@@ -42,8 +43,9 @@ void object_text(struct object out, const char *key, const char *text);
 void object_text_or_null(struct object out, const char *key, const char *text); // null for NULL and ""
 void object_bytes(struct object out, const char *key, struct bytes text); // writes the bytes as a string
 void object_base64(struct object out, const char *key, struct bytes data);
-void object_job(struct object out, const char *key, const char *job); // without "main/"; null for ""
-void object_time(struct object out, const char *key, int64_t at_ms);  // null for 0
+// Omits the default namespace "main/"; null for ""
+void object_job(struct object out, const char *key, const char *job);
+void object_time(struct object out, const char *key, int64_t at_ms);             // null for 0
 void object_id(struct object out, const char *key, const void *id, size_t size); // null for NULL
 void object_outcome(struct object out, const char *key, enum ledger_status status);
 void object_enum(struct object out, const char *key, struct object_array words, unsigned index);
@@ -51,12 +53,12 @@ void object_enum(struct object out, const char *key, struct object_array words, 
 // there is no reason) and KEY_clauses (every code with its arguments).
 void object_reason(struct object out, const char *key, const char *packed);
 void object_labels(struct object out, const char *key, const struct labels *labels);
-// {"cpu": cores, "memory": bytes, NAME: amount}
+// Writes resources as {"cpu": cores, "memory": bytes, NAME: amount}.
 void object_resources(struct object out, const char *key, const struct resources *resources);
 
-// Arrays, by the type of their items.
+// The following functions write arrays, one function for each item type.
 void object_texts(struct object out, const char *key, const char *const *texts, size_t count);
-// Writes the English text of each reason
+// Writes an array with the English text of each packed reason.
 void object_reasons(struct object out, const char *key, const char *const *packed, size_t count);
 void object_jobs(struct object out, const char *key, const char *const *jobs, size_t count);
 void object_times(struct object out, const char *key, const int64_t *times_ms, size_t count);

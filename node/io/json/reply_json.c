@@ -8,8 +8,8 @@ static const char *const CONFINEMENTS[] = {"no", "partly", "full"};
 static const char *const STORAGE_STATES[] = {"ok", "full", "failed"};
 static const char *const MATTERS[] = {"fleet", "node", "clone", "job", "channel", "operator", "more"};
 static const char *const STREAMS[] = {"note", "stdout", "stderr"};
-static const char *const STORY_KINDS[] = {"other", "takeover", "started", "lost", "left", "back"};
-static const char *const TURN_STATES[] = {"waiting", "running", "frozen"};
+static const char *const LOG_KINDS[] = {"other", "takeover", "started", "lost", "left", "back"};
+static const char *const QUEUE_STATES[] = {"waiting", "running", "frozen"};
 static const char *const LENGTH_SOURCES[] = {"unknown", "stated", "learnt"};
 static const char *const PUT_OUTCOMES[] = {"added", "known", "refused"};
 
@@ -18,7 +18,7 @@ static const char *const PUT_OUTCOMES[] = {"added", "known", "refused"};
 static void describe_finding(struct object out, const void *item)
 {
     const struct control_problem *finding = item;
-    object_enum(out, "matter", OBJECT_WORDS(MATTERS), finding->matter);
+    object_enum(out, "matter", OBJECT_WORDS(MATTERS), finding->topic);
     object_job(out, "subject", finding->subject);
     object_reason(out, "text", finding->text);
 }
@@ -41,7 +41,7 @@ static void describe_status(struct object out, const void *item)
     object_count(out, "owned", status->jobs_owned);
     object_count(out, "running", status->running);
     object_count(out, "queued", status->queued);
-    object_bool(out, "takes_work", status->takes_work);
+    object_bool(out, "takes_work", status->accepts_work);
     object_bool(out, "drained", status->drained);
     object_bool(out, "isolated", status->isolated);
     object_bool(out, "is_clone", status->is_clone);
@@ -77,7 +77,7 @@ static void describe_member(struct object out, const void *item)
     object_bool(out, "self", member->self);
     object_integer_if(out, "clock_offset_ms", member->clock_known, member->clock_offset_ms);
     object_bool(out, "clock_trusted", member->clock_trusted);
-    object_bool(out, "takes_work", member->takes_work);
+    object_bool(out, "takes_work", member->accepts_work);
     object_bool(out, "isolated", member->isolated);
     object_enum(out, "confined", OBJECT_WORDS(CONFINEMENTS), member->confined);
     object_text(out, "version", member->version);
@@ -97,7 +97,8 @@ static void describe_trigger(struct object out, bool is_due, uint16_t index, con
     object_text_or_null(trigger, "text", text);
 }
 
-// Unsigned arithmetic, because the decoder does not bound these times.
+// Writes the difference between an actual and a predicted time. Uses unsigned arithmetic to avoid overflow,
+// because the decoder does not bound these times.
 static void describe_error(struct object out, const char *key, int64_t at_ms, int64_t predicted_ms)
 {
     object_integer_if(out, key, at_ms && predicted_ms, (int64_t)((uint64_t)at_ms - (uint64_t)predicted_ms));
@@ -148,11 +149,12 @@ static void describe_run(struct object out, const void *item)
     object_id(out, "duplicate_of", run->is_duplicate ? &run->duplicate_of : NULL, sizeof run->duplicate_of);
     object_count(out, "duplicate_count", run->duplicate_count);
     describe_usage(out, run);
-    object_text_or_null(out, "part", run->part_text);
-    object_count_if(out, "shard", run->part_number, run->part_number - 1);
-    // Event streams send tasks separately and `failed` filters them, so `parts` does not imply these two.
-    object_bool(out, "is_part", run->is_part);
-    object_count(out, "part_count", run->part_count);
+    object_text_or_null(out, "part", run->task_text);
+    object_count_if(out, "shard", run->task_number, run->task_number - 1);
+    // Clients cannot derive `is_part` and `part_count` from the `parts` array, because event streams send
+    // tasks separately and the `failed` filter omits some.
+    object_bool(out, "is_part", run->is_task);
+    object_count(out, "part_count", run->task_count);
     object_placeholder(out, "parts", "run");
 }
 
@@ -168,7 +170,7 @@ static void describe_log(struct object out, const void *item)
         object_base64(out, "data_base64", log->data);
 }
 
-static void describe_story(struct object out, const void *item)
+static void describe_log_entry(struct object out, const void *item)
 {
     const struct control_log_entry *entry = item;
     object_time(out, "at", entry->at_ms);
@@ -176,7 +178,7 @@ static void describe_story(struct object out, const void *item)
     object_reason(out, "what", entry->what);
     object_bool(out, "is_internal", entry->is_internal);
     object_job(out, "job", entry->job);
-    object_enum(out, "kind", OBJECT_WORDS(STORY_KINDS), entry->kind);
+    object_enum(out, "kind", OBJECT_WORDS(LOG_KINDS), entry->kind);
     object_text_or_null(out, "about", entry->about);
 }
 
@@ -230,35 +232,35 @@ static void describe_queue(struct object out, const void *item)
     object_count(out, "waiting", queue->waiting);
     object_count(out, "jobs_owned", queue->jobs_owned);
     object_placeholder(out, "runs", "turn");
-    // The number of runs that `runs` does not list: reply_json_nest() counts it down.
+    // `more` counts the runs that `runs` does not list. reply_json_nest() decrements it for each run added.
     object_count(out, "more", (uint64_t)queue->running + queue->frozen + queue->waiting);
 }
 
-static void describe_turn(struct object out, const void *item)
+static void describe_queue_entry(struct object out, const void *item)
 {
-    const struct control_queue_entry *turn = item;
-    bool is_behind = turn->behind && turn->behind[0], has_group = turn->group[0];
-    object_id(out, "run", &turn->run, sizeof turn->run);
-    object_job(out, "job", turn->job);
-    object_text(out, "node", turn->node);
-    object_enum(out, "state", OBJECT_WORDS(TURN_STATES), turn->state);
-    object_count(out, "priority", turn->priority);
-    object_time(out, "due", turn->due_ms);
-    object_count(out, "waited_ms", turn->waited_ms);
-    object_count(out, "ran_ms", turn->ran_ms);
-    object_count(out, "frozen_ms", turn->frozen_ms);
-    object_count_if(out, "length_ms", turn->length_from != CONTROL_LENGTH_UNKNOWN, turn->length_ms);
-    object_count_if(out, "spread_ms", turn->length_from == CONTROL_LENGTH_LEARNT, turn->spread_ms);
-    object_enum(out, "length_from", OBJECT_WORDS(LENGTH_SOURCES), turn->length_from);
-    object_time(out, "start", turn->start_ms);
-    object_time(out, "end", turn->end_ms);
-    object_bool(out, "is_guess", turn->is_guess);
-    object_job(out, "behind", turn->behind);
-    object_count_if(out, "behind_priority", is_behind && !has_group, turn->behind_priority);
-    object_text_or_null(out, "group", turn->group);
-    object_count_if(out, "group_limit", has_group, turn->group_limit);
-    object_count_if(out, "group_held", has_group, turn->group_held);
-    object_text_or_null(out, "group_awaited", turn->group_awaited);
+    const struct control_queue_entry *run = item;
+    bool is_behind = run->behind && run->behind[0], has_group = run->group[0];
+    object_id(out, "run", &run->run, sizeof run->run);
+    object_job(out, "job", run->job);
+    object_text(out, "node", run->node);
+    object_enum(out, "state", OBJECT_WORDS(QUEUE_STATES), run->state);
+    object_count(out, "priority", run->priority);
+    object_time(out, "due", run->due_ms);
+    object_count(out, "waited_ms", run->waited_ms);
+    object_count(out, "ran_ms", run->ran_ms);
+    object_count(out, "frozen_ms", run->frozen_ms);
+    object_count_if(out, "length_ms", run->length_from != CONTROL_LENGTH_UNKNOWN, run->length_ms);
+    object_count_if(out, "spread_ms", run->length_from == CONTROL_LENGTH_LEARNT, run->spread_ms);
+    object_enum(out, "length_from", OBJECT_WORDS(LENGTH_SOURCES), run->length_from);
+    object_time(out, "start", run->start_ms);
+    object_time(out, "end", run->end_ms);
+    object_bool(out, "is_guess", run->is_guess);
+    object_job(out, "behind", run->behind);
+    object_count_if(out, "behind_priority", is_behind && !has_group, run->behind_priority);
+    object_text_or_null(out, "group", run->group);
+    object_count_if(out, "group_limit", has_group, run->group_limit);
+    object_count_if(out, "group_held", has_group, run->group_held);
+    object_text_or_null(out, "group_awaited", run->group_awaited);
 }
 
 // ---- metrics ----
@@ -287,7 +289,7 @@ static void describe_metrics(struct object out, const void *item)
     object_text(out, "version", metrics->version);
     object_bool(out, "answered", metrics->answered);
     object_count(out, "up_ms", metrics->up_ms);
-    object_bool(out, "takes_work", metrics->takes_work);
+    object_bool(out, "takes_work", metrics->accepts_work);
     object_bool(out, "clock_trusted", metrics->clock_trusted);
     object_integer_if(out, "clock_offset_ms", metrics->answered, metrics->clock_offset_ms);
     object_count(out, "members_alive", metrics->members_alive);
@@ -309,16 +311,16 @@ static void describe_metrics(struct object out, const void *item)
     object_list(out, "traffic", OBJECT_ARRAY(metrics->traffic, metrics->traffic_count), describe_traffic);
 }
 
-static void describe_standing(struct object out, const void *item)
+static void describe_job_health(struct object out, const void *item)
 {
-    const struct control_job_health *standing = item;
-    object_job(out, "job", standing->job);
-    object_bool(out, "paused", standing->paused);
-    object_bool(out, "known", standing->known);
-    object_count(out, "failing", standing->failing);
-    object_time(out, "last_success", standing->last_success_ms);
-    object_time(out, "last_failure", standing->last_failure_ms);
-    object_outcome(out, "last_failure_outcome", standing->last_failure);
+    const struct control_job_health *health = item;
+    object_job(out, "job", health->job);
+    object_bool(out, "paused", health->paused);
+    object_bool(out, "known", health->is_reported);
+    object_count(out, "failing", health->failing);
+    object_time(out, "last_success", health->last_success_ms);
+    object_time(out, "last_failure", health->last_failure_ms);
+    object_outcome(out, "last_failure_outcome", health->last_failure);
 }
 
 // ---- other replies ----
@@ -366,14 +368,14 @@ static const struct {
     [CONTROL_REPLY_RUN] = {"run", describe_run},
     [CONTROL_REPLY_LOG] = {"log", describe_log},
     [CONTROL_REPLY_WHY] = {"why", describe_why},
-    [CONTROL_REPLY_EVENT_LOG] = {"story", describe_story},
+    [CONTROL_REPLY_EVENT_LOG] = {"story", describe_log_entry},
     [CONTROL_REPLY_OWNER] = {"owner", describe_owner},
     [CONTROL_REPLY_QUEUE] = {"queue", describe_queue},
-    [CONTROL_REPLY_TURN] = {"turn", describe_turn},
+    [CONTROL_REPLY_QUEUE_ENTRY] = {"turn", describe_queue_entry},
     [CONTROL_REPLY_TALLY] = {"tally", describe_tally},
     [CONTROL_REPLY_WATCH] = {"watch", describe_watch},
     [CONTROL_REPLY_METRICS] = {"meter", describe_metrics},
-    [CONTROL_REPLY_STANDING] = {"standing", describe_standing},
+    [CONTROL_REPLY_HEALTH] = {"standing", describe_job_health},
 };
 
 const char *reply_json_name(enum control_reply_kind kind)
@@ -397,20 +399,20 @@ json_t *reply_json_run(const struct control_run *run)
     return object_build(describe_run, run, NULL);
 }
 
-json_t *reply_json_turn(const struct control_queue_entry *turn)
+json_t *reply_json_entry(const struct control_queue_entry *run)
 {
-    return turn ? object_build(describe_turn, turn, NULL) : json_null();
+    return run ? object_build(describe_queue_entry, run, NULL) : json_null();
 }
 
 // Returns the key of the parent's array that holds such a child, or NULL.
 static const char *find_array(enum control_reply_kind parent, const struct control_reply *child)
 {
     if (child->kind == CONTROL_REPLY_RUN &&
-        (parent == CONTROL_REPLY_WHY || (parent == CONTROL_REPLY_RUN && child->is.run.is_part)))
+        (parent == CONTROL_REPLY_WHY || (parent == CONTROL_REPLY_RUN && child->is.run.is_task)))
         return "parts";
     if (child->kind == CONTROL_REPLY_EVENT_LOG && parent == CONTROL_REPLY_WHY)
         return "story";
-    return child->kind == CONTROL_REPLY_TURN && parent == CONTROL_REPLY_QUEUE ? "runs" : NULL;
+    return child->kind == CONTROL_REPLY_QUEUE_ENTRY && parent == CONTROL_REPLY_QUEUE ? "runs" : NULL;
 }
 
 bool reply_json_nest(json_t *parent, enum control_reply_kind parent_kind, const struct control_reply *child,

@@ -9,7 +9,7 @@
 #include "node/io/json/document.h"
 #include "proto/local/control.h"
 
-extern const char *const reply_json_member_states[CONTROL_UNHEARD + 1]; // indexed by enum control_state
+extern const char *const reply_json_member_states[CONTROL_UNCONFIRMED + 1]; // indexed by enum control_state
 
 const char *reply_json_name(enum control_reply_kind kind); // "run", "member", ..., "end"
 json_t *reply_json_schema(enum control_reply_kind kind);
@@ -18,7 +18,7 @@ json_t *reply_json_schema(enum control_reply_kind kind);
 // is ignored for CONTROL_REPLY_END.
 json_t *reply_json(const struct control_reply *reply, const char *only);
 json_t *reply_json_run(const struct control_run *run);
-json_t *reply_json_turn(const struct control_queue_entry *turn); // null for NULL
+json_t *reply_json_entry(const struct control_queue_entry *run); // null for NULL
 
 // Adds `child` to `parent`, the object of an earlier reply, if it belongs there: the tasks of a fan-out run
 // go into `parts`, event-log entries into `story`, queue entries into `runs`. Returns false if the child is a

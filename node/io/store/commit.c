@@ -11,20 +11,19 @@ static void set_state(struct commit *commit, enum event_storage state)
     if (commit->state == state)
         return;
     commit->state = state;
-    struct event event = {.kind = EVENT_STORAGE, .is.storage = state};
-    reply_queue_add(commit->answers, &event);
+    reply_queue_add(commit->replies, &(struct event){.kind = EVENT_STORAGE, .is.storage = state});
 }
 
 static void emit_stored(struct commit *commit, uint64_t ticket, bool refused)
 {
     struct event event = {.kind = EVENT_STORED, .is.stored = {.ticket = ticket, .refused = refused}};
-    reply_queue_add(commit->answers, &event);
+    reply_queue_add(commit->replies, &event);
 }
 
 // Subtracts a request from the count of uncommitted bytes.
 static void discount(struct commit *commit, struct request *request)
 {
-    atomic_fetch_sub(&commit->unsettled_bytes, request->size_bytes);
+    atomic_fetch_sub(&commit->pending_bytes, request->size_bytes);
     request->size_bytes = 0;
 }
 
@@ -55,13 +54,6 @@ static int plan_retention(struct commit *commit, const struct effect_write *writ
     return outcome;
 }
 
-static int perform_one(struct commit *commit, const struct effect_write *write)
-{
-    if (write->kind == EFFECT_WRITE_RETAIN)
-        return plan_retention(commit, write);
-    return writer_perform(commit->database, write);
-}
-
 static int perform_all(struct commit *commit, const struct request_list *writes)
 {
     int outcome = database_begin(commit->database);
@@ -69,11 +61,13 @@ static int perform_all(struct commit *commit, const struct request_list *writes)
         return outcome;
     for (const struct request *request = writes->first; request && !outcome; request = request->next)
         if (!request->is_refused)
-            outcome = perform_one(commit, &request->write);
+            outcome = request->write.kind == EFFECT_WRITE_RETAIN
+                          ? plan_retention(commit, &request->write)
+                          : writer_perform(commit->database, &request->write);
     return database_end(commit->database, outcome);
 }
 
-static void count(struct commit *commit, struct request_list *writes)
+static void count_writes(struct commit *commit, struct request_list *writes)
 {
     for (struct request *request = writes->first; request; request = request->next) {
         commit->unswept++;
@@ -99,7 +93,7 @@ static void acknowledge(struct commit *commit, const struct request_list *writes
 
 // Checkpoints the WAL when due. On a full disk this happens sooner, because the WAL grows faster than the
 // database and a checkpoint needs space too.
-static int keep_log_short(struct commit *commit)
+static int limit_wal(struct commit *commit)
 {
     bool is_long = commit->database->log_pages >= COMMIT_FULL_PAGES;
     return database_checkpoint(commit->database, commit->state == EVENT_STORAGE_FULL && is_long);
@@ -110,13 +104,13 @@ static int commit_part(struct commit *commit, struct request_list *writes)
     int outcome = perform_all(commit, writes);
     if (outcome)
         return outcome;
-    count(commit, writes);
+    count_writes(commit, writes);
     acknowledge(commit, writes);
     request_drop_all(writes);
-    return keep_log_short(commit);
+    return limit_wal(commit);
 }
 
-static void take_part(struct request_list *writes, struct request_list *part)
+static void split_off(struct request_list *writes, struct request_list *part)
 {
     for (size_t bytes = 0;
          writes->first && (bytes < COMMIT_PART_BYTES || writes->first->write.joins_previous);) {
@@ -133,7 +127,7 @@ static int commit_writes(struct commit *commit, struct request_list *writes)
     int outcome = 0;
     while (writes->first && !outcome) {
         struct request_list part = {0};
-        take_part(writes, &part);
+        split_off(writes, &part);
         outcome = commit_part(commit, &part);
         request_move(writes, &part);
         *writes = part;
@@ -141,8 +135,8 @@ static int commit_writes(struct commit *commit, struct request_list *writes)
     return outcome;
 }
 
-// Deletes the reserve file and checkpoints at once. The freed space is enough for that, and truncating the
-// WAL then frees more. Further WAL writes would use it up instead.
+// Enters the FULL state: deletes the reserve file and checkpoints at once. The freed space is enough for a
+// checkpoint, and truncating the WAL then frees more. Any delay would let WAL writes use that space up.
 static void enter_full(struct commit *commit)
 {
     bool is_new = commit->state != EVENT_STORAGE_FULL;

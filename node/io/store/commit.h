@@ -11,7 +11,7 @@
 #include "node/io/store/request.h"
 
 enum {
-    // Size limit of a transaction, which keeps the WAL short; `is_sequel` writes may exceed it
+    // Size limit of a transaction, which keeps the WAL short. Writes with `joins_previous` may exceed it.
     COMMIT_PART_BYTES = 128 * 1024,
     COMMIT_FULL_PAGES = 200,   // WAL length that triggers a checkpoint while the disk is full
     COMMIT_SWEEP_COUNT = 2048, // number of writes between sweeps
@@ -19,8 +19,8 @@ enum {
 };
 
 struct commit {
-    struct database *database; // borrowed, like `answers`
-    struct reply_queue_queue *answers;
+    struct database *database; // borrowed, as is the reply queue
+    struct reply_queue *replies;
     int directory; // borrowed; directory of the reserve file
     enum event_storage state;
     struct request_list waiting; // owned; EFFECT_WRITE_MUST writes that wait for disk space
@@ -29,7 +29,7 @@ struct commit {
     uint32_t unswept;       // writes since the last sweep
     uint64_t unswept_bytes; // total size of those writes
     uint64_t size_max_bytes;
-    _Atomic uint64_t unsettled_bytes;
+    _Atomic uint64_t pending_bytes;
     _Atomic uint64_t dropped;
 };
 

@@ -15,8 +15,8 @@
 // with 1 KiB pages, 60 KB with 2 KiB and 100 KB with 4 KiB.
 enum {
     DATABASE_PAGE_SIZE = 1024,
-    // This many WAL pages plus one transaction (commit.h) must fit in the reserve file, the only space for a
-    // checkpoint on a full disk
+    // WAL length that triggers a checkpoint. This many pages plus one transaction (commit.h) must fit in the
+    // space of the reserve file, which is all that a checkpoint has on a full disk.
     DATABASE_CHECKPOINT_PAGES = 800,
     DATABASE_JOURNAL_SIZE_MAX = 1024 * 1024,
 };
@@ -25,7 +25,7 @@ struct database_statement {
     const char *sql;
     sqlite3_stmt *statement; // owned; NULL if not currently prepared
     unsigned unused_count;   // calls of database_trim since the statement last ran
-    bool was_dropped;
+    bool was_dropped;        // true if database_trim has finalized the statement before
 };
 
 struct database {
@@ -72,7 +72,7 @@ int database_end(struct database *database, int outcome) WARN_UNUSED;
 // WAL file.
 int database_checkpoint(struct database *database, bool truncate) WARN_UNUSED;
 
-// The result is valid until the next step
+// Returns a blob column of the current row. The bytes are valid until the statement is stepped or reset.
 struct bytes database_column_bytes(sqlite3_stmt *statement, int index);
 // Copies a blob column of exactly `size` bytes. Otherwise returns false and leaves `out` unchanged.
 bool database_column_id(sqlite3_stmt *statement, int index, void *out, size_t size);

@@ -2,43 +2,39 @@
 
 #include <stdlib.h>
 
-static int decode(struct decoded_record *packet)
+struct decoded_record *decoded_record_new(struct buffer *envelope, const struct hash *id)
 {
-    return row_list_decode(&packet->envelope, &packet->arena, &packet->items);
-}
-
-struct decoded_record *decoded_record_new(struct buffer *envelope, const struct hash *record)
-{
-    struct decoded_record *packet = base_alloc(1, sizeof *packet);
-    atomic_init(&packet->ref_count, 1);
-    packet->memory = *envelope;
+    struct decoded_record *record = base_alloc(1, sizeof *record);
+    atomic_init(&record->ref_count, 1);
+    record->memory = *envelope;
     *envelope = (struct buffer){0};
-    packet->record = *record;
-    if (envelope_parse(buffer_view(&packet->memory), &packet->envelope) || decode(packet)) {
-        decoded_record_release(packet);
+    record->id = *id;
+    if (envelope_parse(buffer_view(&record->memory), &record->envelope) ||
+        row_list_decode(&record->envelope, &record->arena, &record->items)) {
+        decoded_record_release(record);
         return NULL;
     }
-    return packet;
+    return record;
 }
 
-struct decoded_record *decoded_record_hold(struct decoded_record *packet)
+struct decoded_record *decoded_record_hold(struct decoded_record *record)
 {
-    atomic_fetch_add(&packet->ref_count, 1);
-    return packet;
+    atomic_fetch_add(&record->ref_count, 1);
+    return record;
 }
 
-void decoded_record_release(struct decoded_record *packet)
+void decoded_record_release(struct decoded_record *record)
 {
-    if (!packet || atomic_fetch_sub(&packet->ref_count, 1) > 1)
+    if (!record || atomic_fetch_sub(&record->ref_count, 1) > 1)
         return;
-    arena_deinit(&packet->arena);
-    buffer_deinit(&packet->memory);
-    free(packet);
+    arena_deinit(&record->arena);
+    buffer_deinit(&record->memory);
+    free(record);
 }
 
-void decoded_record_row(const struct decoded_record *packet, size_t index, struct event_row *ret_row)
+void decoded_record_row(const struct decoded_record *record, size_t index, struct event_row *ret_row)
 {
     *ret_row = (struct event_row){
-        .envelope = packet->envelope.whole, .record = packet->record, .signer = packet->envelope.signer};
-    row_list_get(&packet->items, index, ret_row);
+        .envelope = record->envelope.raw, .record = record->id, .signer = record->envelope.signer};
+    row_list_get(&record->items, index, ret_row);
 }

@@ -14,17 +14,17 @@ struct decoded_record {
     struct arena arena;
     struct buffer memory; // the encoded envelope
     struct envelope envelope;
-    struct hash record;
+    struct hash id;
     struct row_list items;
 };
 
 // Decodes a record and returns it with one reference, or NULL if it is not a valid ledger record. Always
 // takes ownership of `envelope`.
-struct decoded_record *decoded_record_new(struct buffer *envelope, const struct hash *record) WARN_UNUSED;
-struct decoded_record *decoded_record_hold(struct decoded_record *packet);
-void decoded_record_release(struct decoded_record *packet); // accepts NULL
+struct decoded_record *decoded_record_new(struct buffer *envelope, const struct hash *id) WARN_UNUSED;
+struct decoded_record *decoded_record_hold(struct decoded_record *record);
+void decoded_record_release(struct decoded_record *record); // accepts NULL
 
-// Fills in the row for item `index`. The row is valid as long as the packet.
-void decoded_record_row(const struct decoded_record *packet, size_t index, struct event_row *ret_row);
+// Fills in the row for item `index`. The row is valid as long as the record.
+void decoded_record_row(const struct decoded_record *record, size_t index, struct event_row *ret_row);
 
 #endif

@@ -14,13 +14,13 @@ static struct digests_item *find(struct digests *digests, const char *job)
 // due time that it includes.
 bool digests_find(struct digests *digests, struct digests_item *item)
 {
-    const struct digests_item *known = find(digests, item->job);
-    bool is_the_same = known && known->moment_ms == item->moment_ms &&
-                       known->windows.from_ms <= item->windows.from_ms &&
-                       item->windows.from_ms <= known->oldest_ms;
-    if (is_the_same)
-        memcpy(item->windows.digests, known->windows.digests, sizeof item->windows.digests);
-    return is_the_same;
+    const struct digests_item *cached = find(digests, item->job);
+    bool is_valid = cached && cached->moment_ms == item->moment_ms &&
+                    cached->windows.from_ms <= item->windows.from_ms &&
+                    item->windows.from_ms <= cached->oldest_ms;
+    if (is_valid)
+        memcpy(item->windows.digests, cached->windows.digests, sizeof item->windows.digests);
+    return is_valid;
 }
 
 void digests_put(struct digests *digests, const struct digests_item *item)

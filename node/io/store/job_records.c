@@ -4,12 +4,12 @@
 #include <stdlib.h>
 #include <string.h>
 
-static void emit_list(struct result_set *reading, struct bytes list)
+static void emit_list(struct result_set *set, struct bytes list)
 {
-    result_set_emit(reading, &(struct event_row){.kind = EVENT_ROW_LIST, .is.list = list}, NULL);
+    result_set_emit(set, &(struct event_row){.kind = EVENT_ROW_LIST, .is.list = list}, NULL);
 }
 
-int job_records_names(struct result_set *reading, const struct effect_query *query, bool *ret_more)
+int job_records_names(struct result_set *set, const struct effect_query *query, bool *ret_more)
 {
     static const char next[] = "SELECT MIN(job) FROM (SELECT MIN(job) AS job FROM item WHERE job > ?1 UNION "
                                "ALL SELECT MIN(job) FROM cursor WHERE job > ?1)";
@@ -19,22 +19,22 @@ int job_records_names(struct result_set *reading, const struct effect_query *que
     int outcome = 0;
     memcpy(last, query->job, MIN_OF(strlen(query->job), sizeof last - 1));
     while (!outcome) {
-        sqlite3_stmt *statement = database_prepare(reading->database, next, SQL_VALUES(SQL_TEXT(last)));
-        const char *name = database_next(reading->database, statement, &outcome)
+        sqlite3_stmt *statement = database_prepare(set->database, next, SQL_VALUES(SQL_TEXT(last)));
+        const char *name = database_next(set->database, statement, &outcome)
                                ? (const char *)sqlite3_column_text(statement, 0)
                                : NULL;
         *ret_more = name && count == query->limit;
-        bool is_taken = name && strlen(name) < sizeof last && !*ret_more;
-        if (is_taken)
+        bool is_listed = name && strlen(name) < sizeof last && !*ret_more;
+        if (is_listed)
             memcpy(last, name, strlen(name) + 1);
         sqlite3_reset(statement);
-        if (!is_taken)
+        if (!is_listed)
             break;
         buffer_add(&names, last, strlen(last) + 1);
         count++;
     }
     if (!outcome)
-        emit_list(reading, buffer_view(&names));
+        emit_list(set, buffer_view(&names));
     return outcome;
 }
 
@@ -89,14 +89,14 @@ static int gather_items(struct database *database, const char *job, int64_t from
     return outcome;
 }
 
-struct named { // id and window of one record
+struct record_key { // id and window of one record
     uint8_t order;
     struct hash id;
     uint8_t window;
 };
 
-struct records {         // sorted in the order in which they are offered to a peer
-    struct named *items; // owned
+struct records {              // sorted in the order in which they are offered to a peer
+    struct record_key *items; // owned
     size_t count;
     int64_t oldest_ms; // oldest due time included, as in struct rows
 };
@@ -108,11 +108,11 @@ static int compare_rows(const void *a, const void *b)
     return order ? order : (left->at_ms < right->at_ms) - (left->at_ms > right->at_ms);
 }
 
-static int compare_named(const void *a, const void *b)
+static int compare_keys(const void *a, const void *b)
 {
-    return memcmp(a, b, sizeof(struct named)); // safe because the struct has no padding
+    return memcmp(a, b, sizeof(struct record_key)); // safe because the struct has no padding
 }
-_Static_assert(sizeof(struct named) == 2 + HASH_SIZE, "no padding");
+_Static_assert(sizeof(struct record_key) == 2 + HASH_SIZE, "no padding");
 
 static uint8_t order_of(int64_t kind)
 {
@@ -127,9 +127,9 @@ static int add_record_id(struct database *database, int64_t ledger, uint8_t wind
                                                SQL_VALUES(SQL_NUMBER(ledger)));
     if (!database_next(database, statement, &outcome))
         return outcome;
-    struct named *named = &records->items[records->count];
-    *named = (struct named){.order = order_of(sqlite3_column_int64(statement, 1)), .window = window};
-    records->count += database_column_id(statement, 0, named->id.b, sizeof named->id.b);
+    struct record_key *key = &records->items[records->count];
+    *key = (struct record_key){.order = order_of(sqlite3_column_int64(statement, 1)), .window = window};
+    records->count += database_column_id(statement, 0, key->id.b, sizeof key->id.b);
     sqlite3_reset(statement);
     return 0;
 }
@@ -149,7 +149,7 @@ static int add_record_ids(struct database *database, struct rows *rows, int64_t 
                 add_record_id(database, row->ledger, (uint8_t)message_window(moment_ms, row->at_ms), records);
     }
     if (records->count)
-        qsort(records->items, records->count, sizeof *records->items, compare_named);
+        qsort(records->items, records->count, sizeof *records->items, compare_keys);
     return outcome;
 }
 
@@ -191,17 +191,17 @@ static void add_ids(const struct records *records, unsigned first_window, unsign
             buffer_add(ids, records->items[i].id.b, sizeof records->items[i].id.b);
 }
 
-int job_records_ids(struct result_set *reading, const struct effect_query *query)
+int job_records_ids(struct result_set *set, const struct effect_query *query)
 {
     CLEANUP(buffer_deinit) struct buffer ids = {0};
     struct records records = {0};
     int64_t from_ms = 0;
-    int outcome = find_start(reading->database, query, &from_ms);
+    int outcome = find_start(set->database, query, &from_ms);
     if (!outcome)
-        outcome = find_records(reading->database, query, from_ms, &records);
+        outcome = find_records(set->database, query, from_ms, &records);
     add_ids(&records, 0, query->windows, &ids);
     if (!outcome)
-        emit_list(reading, buffer_view(&ids));
+        emit_list(set, buffer_view(&ids));
     free(records.items);
     return outcome;
 }
@@ -223,9 +223,9 @@ static int compute_digests(struct database *database, const struct effect_query 
     return outcome;
 }
 
-int job_records_digests(struct result_set *reading, const struct effect_query *query)
+int job_records_digests(struct result_set *set, const struct effect_query *query)
 {
-    struct database *database = reading->database;
+    struct database *database = set->database;
     struct digests_item item = {.moment_ms = query->until_ms};
     snprintf(item.job, sizeof item.job, "%s", query->job);
     int outcome = find_start(database, query, &item.windows.from_ms);
@@ -235,7 +235,7 @@ int job_records_digests(struct result_set *reading, const struct effect_query *q
             digests_put(&database->digests, &item);
     }
     if (!outcome)
-        emit_list(reading, bytes_of(&item.windows, sizeof item.windows));
+        emit_list(set, bytes_of(&item.windows, sizeof item.windows));
     return outcome;
 }
 
@@ -247,20 +247,20 @@ int job_records_row(struct database *database, const uint8_t *id, int64_t *ret_l
                            SQL_VALUES(SQL_BYTES(bytes_of(id, HASH_SIZE))), ret_ledger);
 }
 
-int job_records_find(struct result_set *reading, const struct effect_query *query)
+int job_records_find(struct result_set *set, const struct effect_query *query)
 {
     int outcome = 0;
-    reading->is_ordered = true;
+    set->is_ordered = true;
     for (size_t at = 0; at + HASH_SIZE <= query->ids.size && !outcome; at += HASH_SIZE) {
         struct result_set_reference reference = {0};
-        outcome = job_records_row(reading->database, query->ids.data + at, &reference.ledger);
+        outcome = job_records_row(set->database, query->ids.data + at, &reference.ledger);
         if (!outcome && reference.ledger)
-            *APPEND(reading->references, reading->count, reading->capacity) = reference;
+            *APPEND(set->references, set->count, set->capacity) = reference;
     }
     return outcome;
 }
 
-int job_records_missing(struct result_set *reading, const struct effect_query *query)
+int job_records_missing(struct result_set *set, const struct effect_query *query)
 {
     CLEANUP(buffer_deinit) struct buffer missing = {0};
     int outcome = 0;
@@ -268,12 +268,12 @@ int job_records_missing(struct result_set *reading, const struct effect_query *q
         struct bytes id = bytes_of(query->ids.data + at, HASH_SIZE);
         int64_t ledger = 0;
         outcome =
-            database_number(reading->database, "SELECT row FROM ledger WHERE id = ?1 AND id NOT IN torn",
+            database_number(set->database, "SELECT row FROM ledger WHERE id = ?1 AND id NOT IN incomplete",
                             SQL_VALUES(SQL_BYTES(id)), &ledger);
         if (!outcome && !ledger)
             buffer_add(&missing, id.data, id.size);
     }
     if (!outcome)
-        emit_list(reading, buffer_view(&missing));
+        emit_list(set, buffer_view(&missing));
     return outcome;
 }

@@ -6,21 +6,20 @@
 #include "node/io/store/result_set.h"
 
 // Answers EFFECT_QUERY_JOBS with one row of job names. Sets `*ret_more` if the limit truncated the list.
-int job_records_names(struct result_set *reading, const struct effect_query *query,
-                      bool *ret_more) WARN_UNUSED;
+int job_records_names(struct result_set *set, const struct effect_query *query, bool *ret_more) WARN_UNUSED;
 
 // Answers EFFECT_QUERY_IDS with one row of record ids. The limit counts back from the newest due time and
 // never splits one, so equal sets are truncated alike, matching prune.h. A record is included while any of
 // its items for the job is stored. Its newest time for the job selects its window; cursors are in the first
 // window.
-int job_records_ids(struct result_set *reading, const struct effect_query *query) WARN_UNUSED;
+int job_records_ids(struct result_set *set, const struct effect_query *query) WARN_UNUSED;
 // Answers EFFECT_QUERY_DIGESTS with one row of window digests.
-int job_records_digests(struct result_set *reading, const struct effect_query *query) WARN_UNUSED;
+int job_records_digests(struct result_set *set, const struct effect_query *query) WARN_UNUSED;
 
 // Answers EFFECT_QUERY_RECORDS. Each record is returned as the row of its first item.
-int job_records_find(struct result_set *reading, const struct effect_query *query) WARN_UNUSED;
+int job_records_find(struct result_set *set, const struct effect_query *query) WARN_UNUSED;
 // Answers EFFECT_QUERY_MISSING with one row: the ids that are absent or only partly stored.
-int job_records_missing(struct result_set *reading, const struct effect_query *query) WARN_UNUSED;
+int job_records_missing(struct result_set *set, const struct effect_query *query) WARN_UNUSED;
 
 // Finds the ledger row number of a record id (HASH_SIZE bytes). Leaves `*ret_ledger` unchanged if there is
 // none.

@@ -8,26 +8,26 @@
 #include "node/ledger/row.h"
 #include "proto/record/spread.h"
 
-static int gather(struct result_set *reading, const char *sql, const struct sql_value *values)
+static int gather(struct result_set *set, const char *sql, const struct sql_value *values)
 {
-    return result_set_gather(reading, database_prepare(reading->database, sql, values));
+    return result_set_gather(set, database_prepare(set->database, sql, values));
 }
 
-static int load_kinds(struct result_set *reading, enum envelope_kind first, enum envelope_kind last)
+static int load_kinds(struct result_set *set, enum envelope_kind first, enum envelope_kind last)
 {
     static const char sql[] =
         "SELECT id, envelope FROM record WHERE kind BETWEEN ?1 AND ?2 ORDER BY kind, number, row";
     sqlite3_stmt *statement =
-        database_prepare(reading->database, sql, SQL_VALUES(SQL_NUMBER(first), SQL_NUMBER(last)));
+        database_prepare(set->database, sql, SQL_VALUES(SQL_NUMBER(first), SQL_NUMBER(last)));
     int outcome = 0;
-    while (!reading->stopped && database_next(reading->database, statement, &outcome)) {
+    while (!set->stopped && database_next(set->database, statement, &outcome)) {
         struct event_row row = {.kind = EVENT_ROW_RECORD, .envelope = database_column_bytes(statement, 1)};
         struct envelope envelope;
         if (!database_column_id(statement, 0, row.record.b, sizeof row.record.b) ||
             envelope_parse(row.envelope, &envelope))
             continue;
         row.signer = envelope.signer;
-        result_set_emit(reading, &row, NULL);
+        result_set_emit(set, &row, NULL);
     }
     sqlite3_reset(statement);
     return outcome;
@@ -35,7 +35,7 @@ static int load_kinds(struct result_set *reading, enum envelope_kind first, enum
 
 // Loads records in dependency order. For example, node records precede the admissions and keys that those
 // nodes sign.
-static int load_records(struct result_set *reading)
+static int load_records(struct result_set *set)
 {
     static const struct {
         enum envelope_kind first, last;
@@ -44,20 +44,20 @@ static int load_records(struct result_set *reading)
                  {ENVELOPE_INVITE, ENVELOPE_KEYS},
                  {ENVELOPE_DEFINITION, ENVELOPE_EVENT}};
     int outcome = 0;
-    for (size_t i = 0; i < COUNT_OF(kinds) && !outcome && !reading->stopped; i++)
-        outcome = load_kinds(reading, kinds[i].first, kinds[i].last);
+    for (size_t i = 0; i < COUNT_OF(kinds) && !outcome && !set->stopped; i++)
+        outcome = load_kinds(set, kinds[i].first, kinds[i].last);
     return outcome;
 }
 
-static int load_meta(struct result_set *reading)
+static int load_meta(struct result_set *set)
 {
-    sqlite3_stmt *statement = database_prepare(reading->database, "SELECT key, value FROM meta", NULL);
+    sqlite3_stmt *statement = database_prepare(set->database, "SELECT key, value FROM meta", NULL);
     int outcome = 0;
-    while (!reading->stopped && database_next(reading->database, statement, &outcome)) {
+    while (!set->stopped && database_next(set->database, statement, &outcome)) {
         struct event_row row = {.kind = EVENT_ROW_META};
         row.is.meta.key = (const char *)sqlite3_column_text(statement, 0);
         row.is.meta.value = database_column_bytes(statement, 1);
-        result_set_emit(reading, &row, NULL);
+        result_set_emit(set, &row, NULL);
     }
     sqlite3_reset(statement);
     return outcome;
@@ -68,7 +68,7 @@ static int load_meta(struct result_set *reading)
 #define RESULT_OF_CLAIM SERIES_SAME(r, i) " AND " SERIES_MEETS(r, i)
 // Selects recent items and open claims. For an old open claim, also selects the other runs and the tasks of
 // its due time.
-static const char RECENT_OR_UNSETTLED[] =
+static const char RECENT_OR_OPEN[] =
     "WITH found AS MATERIALIZED (SELECT ledger, position, job, target, cause, last, at < ?1 AND last < ?1 "
     "AND count = 1 AS is_old FROM item i WHERE at >= ?1 OR last >= ?1 OR kind = 64 AND ("
     "count = 1 AND NOT EXISTS (SELECT 1 FROM item r WHERE r.run = i.run AND r.kind = 66) AND NOT EXISTS "
@@ -76,81 +76,79 @@ static const char RECENT_OR_UNSETTLED[] =
     ") OR count > 1 AND count > ("
     "SELECT COALESCE(SUM((MIN(d.last, i.last) - MAX(d.first, i.first)) / i.step + 1), 0) FROM ("
     "SELECT DISTINCT r.first, r.last FROM item r WHERE r.kind = 66 AND " RESULT_OF_CLAIM ") d)))"
-    "SELECT ledger, position FROM found UNION SELECT b.ledger, b.position FROM found f JOIN item b INDEXED "
-    "BY "
-    "item_job ON b.job = f.job AND b.last = f.last WHERE f.is_old AND b.cause IS f.cause AND b.count = 1 AND "
-    "(b.kind IN (64, 66) OR b.target != f.target)";
+    "SELECT ledger, position FROM found UNION SELECT b.ledger, b.position FROM found f JOIN item b "
+    "INDEXED BY item_job ON b.job = f.job AND b.last = f.last WHERE f.is_old AND b.cause IS f.cause AND "
+    "b.count = 1 AND (b.kind IN (64, 66) OR b.target != f.target)";
 
 // Loads recent items and open claims. "Recent" counts back from the earlier of now and the last stored due
 // time, so a node that was off for a week still loads its last runs. The newest 512 items are always loaded,
 // in case both times are wrong.
-static int load_items(struct result_set *reading, int64_t wall_ms)
+static int load_items(struct result_set *set, int64_t wall_ms)
 {
     static const char few[] = "SELECT MIN(last) FROM (SELECT last FROM item ORDER BY last DESC LIMIT 512)";
     int64_t newest_ms = 0, few_ms = 0;
-    int outcome = database_number(reading->database, "SELECT MAX(last) FROM item", NULL, &newest_ms);
+    int outcome = database_number(set->database, "SELECT MAX(last) FROM item", NULL, &newest_ms);
     if (!outcome)
-        outcome = database_number(reading->database, few, NULL, &few_ms);
+        outcome = database_number(set->database, few, NULL, &few_ms);
     int64_t from_ms = MIN_OF(MIN_OF(newest_ms, wall_ms) - LOOKUP_RECENT_MS, few_ms);
-    return outcome ? outcome : gather(reading, RECENT_OR_UNSETTLED, SQL_VALUES(SQL_NUMBER(from_ms)));
+    return outcome ? outcome : gather(set, RECENT_OR_OPEN, SQL_VALUES(SQL_NUMBER(from_ms)));
 }
 
 int lookup_load(struct database *database, int64_t wall_ms, const struct result_set_sink *sink)
 {
-    struct result_set reading = {.database = database, .sink = sink};
-    int outcome = load_records(&reading);
+    struct result_set set = {.database = database, .sink = sink};
+    int outcome = load_records(&set);
     if (!outcome)
-        outcome = load_meta(&reading);
+        outcome = load_meta(&set);
     if (!outcome)
-        outcome = gather(&reading, "SELECT ledger, position FROM cursor", NULL);
+        outcome = gather(&set, "SELECT ledger, position FROM cursor", NULL);
     if (!outcome)
-        outcome = load_items(&reading, wall_ms);
-    return result_set_finish(&reading, outcome);
+        outcome = load_items(&set, wall_ms);
+    return result_set_finish(&set, outcome);
 }
 
 // Enforces the work limit of a query. A malicious node could otherwise store many overlapping ranges and then
 // query them.
-static int count_work(struct result_set *reading, sqlite3_stmt *statement, int outcome)
+static int count_work(struct result_set *set, sqlite3_stmt *statement, int outcome)
 {
     if (outcome)
         return outcome;
-    reading->step_count += (uint64_t)sqlite3_stmt_status(statement, SQLITE_STMTSTATUS_VM_STEP, true);
-    return reading->step_count > LOOKUP_STEP_COUNT_MAX || reading->count > LOOKUP_ITEM_COUNT_MAX
-               ? STORE_TOO_COSTLY
-               : 0;
+    set->step_count += (uint64_t)sqlite3_stmt_status(statement, SQLITE_STMTSTATUS_VM_STEP, true);
+    return set->step_count > LOOKUP_STEP_COUNT_MAX || set->count > LOOKUP_ITEM_COUNT_MAX ? STORE_TOO_COSTLY
+                                                                                         : 0;
 }
 
-static sqlite3_stmt *prepare_series(struct result_set *reading, const char *sql, const struct series *series)
+static sqlite3_stmt *prepare_series(struct result_set *set, const char *sql, const struct series *series)
 {
-    sqlite3_stmt *statement = database_prepare(reading->database, sql, SQL_VALUES(SERIES_VALUES(series)));
+    sqlite3_stmt *statement = database_prepare(set->database, sql, SQL_VALUES(SERIES_VALUES(series)));
     if (statement)
-        // Reset the step counter from earlier uses
+        // Reset the step counter, which still includes earlier uses of the cached statement.
         (void)sqlite3_stmt_status(statement, SQLITE_STMTSTATUS_VM_STEP, true);
     return statement;
 }
 
-static int gather_series(struct result_set *reading, const struct series *series)
+static int gather_series(struct result_set *set, const struct series *series)
 {
     static const char with_tasks[] =
         "SELECT ledger, position, run FROM item WHERE" SERIES_ANY_TARGET "AND" SERIES_NEAR
         "UNION ALL SELECT ledger, position, run FROM item INDEXED BY item_long WHERE" SERIES_ANY_TARGET
         "AND" SERIES_FAR;
     sqlite3_stmt *statement =
-        prepare_series(reading, node_id_is_zero(&series->first.target) ? with_tasks : SERIES_ITEMS, series);
-    return count_work(reading, statement, result_set_gather(reading, statement));
+        prepare_series(set, node_id_is_zero(&series->first.target) ? with_tasks : SERIES_ITEMS, series);
+    return count_work(set, statement, result_set_gather(set, statement));
 }
 
-static int is_ok(struct result_set *reading, const struct series *series, bool *ret_ok)
+static int is_ok(struct result_set *set, const struct series *series, bool *ret_ok)
 {
     static const char sql[] =
         "SELECT 1 FROM item WHERE" SERIES_IS "AND" SERIES_NEAR
         "AND status = 9 UNION ALL SELECT 1 FROM item INDEXED BY item_long WHERE" SERIES_IS "AND" SERIES_FAR
         "AND status = 9 LIMIT 1";
-    sqlite3_stmt *statement = prepare_series(reading, sql, series);
+    sqlite3_stmt *statement = prepare_series(set, sql, series);
     int outcome;
-    *ret_ok = database_next(reading->database, statement, &outcome);
+    *ret_ok = database_next(set->database, statement, &outcome);
     sqlite3_reset(statement);
-    return count_work(reading, statement, outcome);
+    return count_work(set, statement, outcome);
 }
 
 // State of a scan over items, newest first, that lists at most `limit` due times. A range counts as one, and
@@ -161,25 +159,25 @@ struct walk {
     struct series *open; // owned; listed due times that later items may still overlap
     size_t open_count, open_capacity;
     size_t listed_count;  // limit + 1 if there are more results
-    struct series looked; // the last fan-out run looked up; `is_found` caches the result
+    struct series fanout; // the last fan-out run looked up; `is_found` caches the result
     bool is_found;
 };
 
 // Replaces a task's series with that of its fan-out run. An item that targets a node is a task if such a run
 // exists; otherwise its job runs on every node.
-static int resolve_fanout(struct result_set *reading, struct walk *walk, struct series *series)
+static int resolve_fanout(struct result_set *set, struct walk *walk, struct series *series)
 {
     static const char sql[] = "SELECT 1 FROM item WHERE" SERIES_IS "AND last = ?8 AND kind <> 67 LIMIT 1";
     struct series parent = *series;
-    bool is_task = spread_place_of(&series->first.target).number;
+    bool is_task = spread_task_of(&series->first.target).number;
     parent.first.target = (struct node_id){{0}};
     if (!is_task && !node_id_is_zero(&series->first.target)) {
-        if (walk->looked.last_ms != parent.last_ms || !series_overlap(&walk->looked, &parent)) {
+        if (walk->fanout.last_ms != parent.last_ms || !series_overlap(&walk->fanout, &parent)) {
             int64_t found = 0;
-            int outcome = database_number(reading->database, sql, SQL_VALUES(SERIES_VALUES(&parent)), &found);
+            int outcome = database_number(set->database, sql, SQL_VALUES(SERIES_VALUES(&parent)), &found);
             if (outcome)
                 return outcome;
-            walk->looked = parent;
+            walk->fanout = parent;
             walk->is_found = found;
         }
         is_task = walk->is_found;
@@ -210,37 +208,37 @@ static int64_t until_of(const struct effect_query *query)
     return query->until_ms ? query->until_ms : INT64_MAX;
 }
 
-static int list(struct result_set *reading, struct walk *walk, const struct series *series)
+static int list(struct result_set *set, struct walk *walk, const struct series *series)
 {
     bool ok = false;
-    int outcome = walk->query->failed ? is_ok(reading, series, &ok) : 0;
+    int outcome = walk->query->failed ? is_ok(set, series, &ok) : 0;
     if (outcome || ok || walk->listed_count++ == walk->query->limit)
         return outcome;
     *APPEND(walk->open, walk->open_count, walk->open_capacity) = *series;
     bool is_inside =
         series->first.due_ms >= since_of(walk->query) && series->last_ms <= until_of(walk->query);
-    return walk->sees_all && is_inside ? 0 : gather_series(reading, series);
+    return walk->sees_all && is_inside ? 0 : gather_series(set, series);
 }
 
-static int walk_items(struct result_set *reading, struct walk *walk, sqlite3_stmt *statement, bool *ret_more)
+static int walk_items(struct result_set *set, struct walk *walk, sqlite3_stmt *statement, bool *ret_more)
 {
     int outcome = 0;
-    while (!outcome && !*ret_more && database_next(reading->database, statement, &outcome)) {
+    while (!outcome && !*ret_more && database_next(set->database, statement, &outcome)) {
         struct series series;
         series_read(statement, &series);
-        outcome = resolve_fanout(reading, walk, &series);
+        outcome = resolve_fanout(set, walk, &series);
         if (!outcome && !is_listed(walk, &series))
-            outcome = list(reading, walk, &series);
-        reading->step_count += walk->open_count / 8; // a comparison is cheaper than a SQLite step
-        outcome = count_work(reading, statement, outcome);
+            outcome = list(set, walk, &series);
+        set->step_count += walk->open_count / 8; // a comparison is cheaper than a SQLite step
+        outcome = count_work(set, statement, outcome);
         *ret_more = walk->listed_count > walk->query->limit;
         if (walk->sees_all && !*ret_more)
-            *APPEND(reading->references, reading->count, reading->capacity) = (struct result_set_reference){
+            *APPEND(set->references, set->count, set->capacity) = (struct result_set_reference){
                 sqlite3_column_int64(statement, 8), sqlite3_column_int64(statement, 9)};
     }
     sqlite3_reset(statement);
     for (size_t i = 0; walk->sees_all && *ret_more && !outcome && i < walk->open_count; i++)
-        outcome = gather_series(reading, &walk->open[i]);
+        outcome = gather_series(set, &walk->open[i]);
     free(walk->open);
     return outcome;
 }
@@ -266,27 +264,26 @@ static const char *newest_statement(const struct effect_query *query)
     return query->failed ? failed : query->job[0] ? NEWEST_OF("job = ?1 AND ") : NEWEST_OF("");
 }
 
-static int answer_runs(struct result_set *reading, const struct effect_query *query, bool *ret_more)
+static int answer_runs(struct result_set *set, const struct effect_query *query, bool *ret_more)
 {
     sqlite3_stmt *statement = database_prepare(
-        reading->database, newest_statement(query),
+        set->database, newest_statement(query),
         SQL_VALUES(SQL_TEXT(query->job), SQL_NUMBER(since_of(query)), SQL_NUMBER(until_of(query))));
-    return walk_items(reading, &(struct walk){.query = query, .sees_all = !query->failed}, statement,
-                      ret_more);
+    return walk_items(set, &(struct walk){.query = query, .sees_all = !query->failed}, statement, ret_more);
 }
 
 // Collects the last success and the latest failures of a job. Tasks have their own targets and are excluded.
-static int answer_ends(struct result_set *reading, const struct effect_query *query)
+static int answer_results(struct result_set *set, const struct effect_query *query)
 {
-#define ENDS                                                                                                 \
+#define RESULTS                                                                                              \
     "SELECT ledger, position FROM item INDEXED BY item_job WHERE job = ?1 AND last <= ?2 AND target IN "     \
     "(x'', ?3) AND "
-    static const char ok[] = ENDS "status = 9 ORDER BY last DESC LIMIT MIN(?4, 1)";
-    static const char wrong[] = ENDS "status IN (1, 2, 3, 5, 7, 8) ORDER BY last DESC LIMIT ?4";
+    static const char ok[] = RESULTS "status = 9 ORDER BY last DESC LIMIT MIN(?4, 1)";
+    static const char failed[] = RESULTS "status IN (1, 2, 3, 5, 7, 8) ORDER BY last DESC LIMIT ?4";
     const struct sql_value *values = SQL_VALUES(SQL_TEXT(query->job), SQL_NUMBER(until_of(query)),
                                                 SQL_NODE(query->target), SQL_NUMBER(query->limit));
-    int outcome = gather(reading, ok, values);
-    return outcome ? outcome : gather(reading, wrong, values);
+    int outcome = gather(set, ok, values);
+    return outcome ? outcome : gather(set, failed, values);
 }
 
 struct search { // a search for runs with ids from `low` to `high`
@@ -308,11 +305,11 @@ static void match_run(struct search *search, struct ledger_occurrence due, int64
         search->found[search->count++] = series;
 }
 
-static bool search_row(void *context, const struct event_row *row, struct decoded_record *packet)
+static bool search_row(void *context, const struct event_row *row, struct decoded_record *record)
 {
     struct search *search = context;
     struct row_run run;
-    (void)packet;
+    (void)record;
     for (uint32_t i = 1; row_run(row, i, &run); i++)
         match_run(search, *row_occurrence(row), run.due_ms, run.id);
     return search->count < search->limit;
@@ -324,9 +321,9 @@ static int search_ranges(struct database *database, struct search *search)
 {
     static const char sql[] = "SELECT ledger, position FROM item INDEXED BY item_range WHERE count > 1 AND "
                               "kind IN (64, 66) ORDER BY last DESC LIMIT ?1";
-    struct result_set reading = {.database = database, .sink = &(struct result_set_sink){search_row, search}};
-    int outcome = gather(&reading, sql, SQL_VALUES(SQL_NUMBER(LOOKUP_RANGE_COUNT_MAX)));
-    return result_set_finish(&reading, outcome);
+    struct result_set set = {.database = database, .sink = &(struct result_set_sink){search_row, search}};
+    int outcome = gather(&set, sql, SQL_VALUES(SQL_NUMBER(LOOKUP_RANGE_COUNT_MAX)));
+    return result_set_finish(&set, outcome);
 }
 
 // Converts a hex prefix to an id range by padding it with 0 and with f. Returns false if the prefix is
@@ -345,55 +342,49 @@ static bool prefix_bounds(const char *prefix, struct run_id *ret_low, struct run
     return hex_decode(low, ret_low->b, RUN_ID_SIZE) && hex_decode(high, ret_high->b, RUN_ID_SIZE);
 }
 
-static int answer_run(struct result_set *reading, const struct effect_query *query, bool *ret_more)
+static int answer_run(struct result_set *set, const struct effect_query *query, bool *ret_more)
 {
     static const char sql[] = "SELECT" SERIES_COLUMNS "FROM item WHERE run >= ?1 AND run <= ?2" NEWEST_FIRST;
     struct search search = {.limit = query->limit + 1};
     if (!prefix_bounds(query->run_prefix, &search.low, &search.high))
         return 0;
     sqlite3_stmt *statement =
-        database_prepare(reading->database, sql, SQL_VALUES(SQL_ID(search.low), SQL_ID(search.high)));
+        database_prepare(set->database, sql, SQL_VALUES(SQL_ID(search.low), SQL_ID(search.high)));
     struct walk walk = {.query = &(struct effect_query){.limit = query->limit}};
-    int outcome = walk_items(reading, &walk, statement, ret_more);
+    int outcome = walk_items(set, &walk, statement, ret_more);
     if (outcome || walk.listed_count)
         return outcome;
     search.found = base_alloc(search.limit, sizeof *search.found);
-    outcome = search_ranges(reading->database, &search);
+    outcome = search_ranges(set->database, &search);
     *ret_more = !outcome && search.count > query->limit;
     for (size_t i = 0; i < MIN_OF(search.count, query->limit) && !outcome; i++)
-        outcome = gather_series(reading, &search.found[i]);
+        outcome = gather_series(set, &search.found[i]);
     free(search.found);
     return outcome;
 }
 
-static int answer_due(struct result_set *reading, const struct effect_query *query)
-{
-    return gather(reading, "SELECT ledger, position FROM item WHERE job = ?1 AND " OVERLAPPING,
-                  SQL_VALUES(SQL_TEXT(query->job), SQL_NUMBER(since_of(query)), SQL_NUMBER(until_of(query))));
-}
-
-static int answer_segments(struct result_set *reading, const struct effect_query *query, bool *ret_more)
+static int answer_segments(struct result_set *set, const struct effect_query *query, bool *ret_more)
 {
     static const char sql[] = "SELECT ledger, position FROM segment WHERE run = ?1 AND number >= ?2 ORDER BY "
                               "number, ledger LIMIT ?3";
-    reading->is_ordered = true;
+    set->is_ordered = true;
     int outcome = gather(
-        reading, sql, SQL_VALUES(SQL_ID(query->run), SQL_NUMBER(query->from), SQL_NUMBER(query->limit + 1)));
-    *ret_more = reading->count > query->limit;
-    reading->count = MIN_OF(reading->count, query->limit);
+        set, sql, SQL_VALUES(SQL_ID(query->run), SQL_NUMBER(query->from), SQL_NUMBER(query->limit + 1)));
+    *ret_more = set->count > query->limit;
+    set->count = MIN_OF(set->count, query->limit);
     return outcome;
 }
 
 static void read_log_entry(sqlite3_stmt *statement, struct event_row *ret_row)
 {
     *ret_row = (struct event_row){.kind = EVENT_ROW_LOG_ENTRY};
-    struct event_log_entry *story = &ret_row->is.story;
+    struct event_log_entry *entry = &ret_row->is.log_entry;
     const char *job = (const char *)sqlite3_column_text(statement, 1);
-    story->stamp = (uint64_t)sqlite3_column_int64(statement, 0);
-    memcpy(story->job, job, MIN_OF(strlen(job), sizeof story->job - 1));
-    database_column_id(statement, 2, story->occurrence.b, sizeof story->occurrence.b);
-    database_column_id(statement, 3, story->node.b, sizeof story->node.b);
-    story->what = (const char *)sqlite3_column_text(statement, 4);
+    entry->stamp = (uint64_t)sqlite3_column_int64(statement, 0);
+    memcpy(entry->job, job, MIN_OF(strlen(job), sizeof entry->job - 1));
+    database_column_id(statement, 2, entry->occurrence.b, sizeof entry->occurrence.b);
+    database_column_id(statement, 3, entry->node.b, sizeof entry->node.b);
+    entry->what = (const char *)sqlite3_column_text(statement, 4);
 }
 
 // Converts a wall time to a stamp (unix ms << 16 | counter), clamping untrusted input. Returns `none` for
@@ -403,58 +394,60 @@ static int64_t stamp_bound(int64_t wall_ms, int64_t none, int64_t counter)
     return wall_ms ? MAX_OF(MIN_OF(wall_ms, INT64_MAX >> 16), 0) << 16 | counter : none;
 }
 
-static int answer_event_log(struct result_set *reading, const struct effect_query *query, bool *ret_more)
+static int answer_event_log(struct result_set *set, const struct effect_query *query, bool *ret_more)
 {
-    static const char of_all[] = "SELECT stamp, job, occurrence, node, what FROM story WHERE stamp >= ?2 AND "
-                                 "stamp <= ?3 ORDER BY stamp, row LIMIT ?4";
-    static const char of_job[] = "SELECT stamp, job, occurrence, node, what FROM story WHERE job IN ('', ?1) "
-                                 "AND stamp >= ?2 AND stamp <= ?3 ORDER BY stamp, row LIMIT ?4";
+    static const char of_all[] = "SELECT stamp, job, occurrence, node, reason FROM event_log WHERE "
+                                 "stamp >= ?2 AND stamp <= ?3 ORDER BY stamp, row LIMIT ?4";
+    static const char of_job[] = "SELECT stamp, job, occurrence, node, reason FROM event_log WHERE job IN "
+                                 "('', ?1) AND stamp >= ?2 AND stamp <= ?3 ORDER BY stamp, row LIMIT ?4";
     uint32_t count = 0;
     int outcome = 0;
     int64_t since = stamp_bound(query->since_ms, 0, 0);
     int64_t until = stamp_bound(query->until_ms, INT64_MAX, 0xffff);
     sqlite3_stmt *statement = database_prepare(
-        reading->database, query->job[0] ? of_job : of_all,
+        set->database, query->job[0] ? of_job : of_all,
         SQL_VALUES(SQL_TEXT(query->job), SQL_NUMBER(since), SQL_NUMBER(until), SQL_NUMBER(query->limit + 1)));
-    while (!reading->stopped && !*ret_more && database_next(reading->database, statement, &outcome)) {
+    while (!set->stopped && !*ret_more && database_next(set->database, statement, &outcome)) {
         struct event_row row;
         *ret_more = count++ == query->limit;
         read_log_entry(statement, &row);
         if (!*ret_more)
-            result_set_emit(reading, &row, NULL);
+            result_set_emit(set, &row, NULL);
     }
     sqlite3_reset(statement);
     return outcome;
 }
 
-static int answer_by_kind(struct result_set *reading, const struct effect_query *query, bool *ret_more)
+static int answer_by_kind(struct result_set *set, const struct effect_query *query, bool *ret_more)
 {
     switch (query->kind) {
     case EFFECT_QUERY_RUNS:
-        return answer_runs(reading, query, ret_more);
+        return answer_runs(set, query, ret_more);
     case EFFECT_QUERY_RUN:
-        return answer_run(reading, query, ret_more);
+        return answer_run(set, query, ret_more);
     case EFFECT_QUERY_DUE:
-        return answer_due(reading, query);
+        return gather(
+            set, "SELECT ledger, position FROM item WHERE job = ?1 AND " OVERLAPPING,
+            SQL_VALUES(SQL_TEXT(query->job), SQL_NUMBER(since_of(query)), SQL_NUMBER(until_of(query))));
     case EFFECT_QUERY_SEGMENTS:
-        return answer_segments(reading, query, ret_more);
+        return answer_segments(set, query, ret_more);
     case EFFECT_QUERY_EVENT_LOG:
-        return answer_event_log(reading, query, ret_more);
+        return answer_event_log(set, query, ret_more);
     case EFFECT_QUERY_CAUSE:
-        return gather(reading, "SELECT ledger, position FROM item WHERE cause = ?1",
+        return gather(set, "SELECT ledger, position FROM item WHERE cause = ?1",
                       SQL_VALUES(SQL_HASH(query->cause)));
     case EFFECT_QUERY_JOBS:
-        return job_records_names(reading, query, ret_more);
+        return job_records_names(set, query, ret_more);
     case EFFECT_QUERY_IDS:
-        return job_records_ids(reading, query);
+        return job_records_ids(set, query);
     case EFFECT_QUERY_DIGESTS:
-        return job_records_digests(reading, query);
+        return job_records_digests(set, query);
     case EFFECT_QUERY_RECORDS:
-        return job_records_find(reading, query);
+        return job_records_find(set, query);
     case EFFECT_QUERY_MISSING:
-        return job_records_missing(reading, query);
-    case EFFECT_QUERY_ENDS:
-        return answer_ends(reading, query);
+        return job_records_missing(set, query);
+    case EFFECT_QUERY_LATEST:
+        return answer_results(set, query);
     case EFFECT_QUERY_SPACE: // handled in store.c
         return 0;
     }
@@ -465,10 +458,9 @@ static int answer_by_kind(struct result_set *reading, const struct effect_query 
 int lookup_query(struct database *database, const struct effect_query *query,
                  const struct result_set_sink *sink, bool *ret_more)
 {
-    struct result_set reading = {.database = database, .sink = sink};
+    struct result_set set = {.database = database, .sink = sink};
     struct effect_query bounded = *query;
     bounded.limit = MIN_OF(query->limit ? query->limit : LOOKUP_LIMIT_MAX, (uint32_t)LOOKUP_LIMIT_MAX);
     *ret_more = false;
-    int outcome = answer_by_kind(&reading, &bounded, ret_more);
-    return result_set_finish(&reading, outcome);
+    return result_set_finish(&set, answer_by_kind(&set, &bounded, ret_more));
 }

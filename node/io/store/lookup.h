@@ -8,7 +8,7 @@ enum {
     LOOKUP_LIMIT_MAX = 10000, // maximum number of due times, segments or event-log entries per reply
     LOOKUP_STEP_COUNT_MAX = 50 * 1000 * 1000, // SQLite VM steps allowed per query; a few seconds of work
     LOOKUP_ITEM_COUNT_MAX = 256 * 1024,
-    // Number of the newest claim blocks and result ranges searched for a run id
+    // Maximum number of claim blocks and result ranges, newest first, that are searched for a run id.
     LOOKUP_RANGE_COUNT_MAX = 20000,
     LOOKUP_RECENT_MS = 2 * 3600 * 1000,
 };

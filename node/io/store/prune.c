@@ -73,8 +73,7 @@ static int drop_segments(struct database *database, const char *sql, const struc
     struct references segments = {0};
     int outcome = drop_rows(database, database_prepare(database, sql, values),
                             "DELETE FROM segment WHERE ledger = ?1 AND position = ?2", &segments);
-    if (!outcome)
-        *ret_count = segments.count;
+    *ret_count = segments.count;
     free(segments.items);
     return outcome;
 }
@@ -132,23 +131,22 @@ static int find_batch_end(struct database *database, const struct prune_task *ta
         "SELECT first FROM item WHERE job = ?1 AND last >= ?2 AND last <= ?2 + " SERIES_LONG_MS " UNION ALL "
         "SELECT first FROM item INDEXED BY item_long WHERE job = ?1 AND last - first > " SERIES_LONG_MS
         " AND last > ?2 + " SERIES_LONG_MS ")";
-    int64_t end_ms = task->cut_ms, floor_ms = task->cut_ms;
+    int64_t end_ms = task->cut_ms, first_ms = task->cut_ms;
     int outcome = database_number(
         database, nth, SQL_VALUES(SQL_TEXT(task->job), SQL_NUMBER(task->from_ms), SQL_NUMBER(count)),
         &end_ms);
     end_ms = MIN_OF(end_ms, task->cut_ms);
     if (!outcome)
         outcome = database_number(database, straddling, SQL_VALUES(SQL_TEXT(task->job), SQL_NUMBER(end_ms)),
-                                  &floor_ms);
-    if (!outcome)
-        *ret_end_ms = MIN_OF(end_ms, floor_ms);
+                                  &first_ms);
+    *ret_end_ms = MIN_OF(end_ms, first_ms);
     return outcome;
 }
 
 // Deletes one batch. Enlarges the batch as needed if a long range crosses its end.
 static int step(struct database *database, struct prune_task *task)
 {
-    static const char part[] =
+    static const char batch[] =
         "SELECT ledger, position, run FROM item i WHERE job = ?1 AND last >= ?2 AND last < ?3 AND " ENDED;
     int64_t end_ms = task->from_ms;
     int outcome = 0;
@@ -163,7 +161,7 @@ static int step(struct database *database, struct prune_task *task)
         task->from_ms = task->cut_ms;
         return 0;
     }
-    outcome = drop_items(database, part,
+    outcome = drop_items(database, batch,
                          SQL_VALUES(SQL_TEXT(task->job), SQL_NUMBER(task->from_ms), SQL_NUMBER(end_ms)));
     if (!outcome)
         task->from_ms = end_ms;
@@ -187,8 +185,8 @@ int prune_step(struct database *database, struct prune_task *task)
 static int drop_oldest_output(struct database *database, size_t *ret_count)
 {
     static const char largest[] =
-        "SELECT " JOB_OF_SEGMENT " AS speaker, COUNT(*) FROM segment s JOIN ledger l ON l.row = s.ledger "
-        "GROUP BY speaker ORDER BY SUM(l.size) DESC LIMIT 1";
+        "SELECT " JOB_OF_SEGMENT " AS job_name, COUNT(*) FROM segment s JOIN ledger l ON l.row = s.ledger "
+        "GROUP BY job_name ORDER BY SUM(l.size) DESC LIMIT 1";
     static const char oldest[] = "SELECT ledger, position FROM segment s WHERE " JOB_OF_SEGMENT
                                  " IS ?1 ORDER BY ledger, position LIMIT ?2";
     char job[NAME_JOB_SIZE];
@@ -217,8 +215,7 @@ static int drop_oldest_items(struct database *database, size_t *ret_count)
     sqlite3_reset(statement);
     for (size_t i = 0; i < count && !outcome; i++)
         outcome = drop_items(database, SERIES_ITEMS, SQL_VALUES(SERIES_VALUES(&listed[i])));
-    if (!outcome)
-        *ret_count = count;
+    *ret_count = count;
     return outcome;
 }
 
@@ -228,10 +225,8 @@ static int used_bytes(struct database *database, uint64_t *ret_used, uint64_t *r
     int outcome = database_number(database, "PRAGMA page_count", NULL, &pages);
     if (!outcome)
         outcome = database_number(database, "PRAGMA freelist_count", NULL, &free_pages);
-    if (!outcome) {
-        *ret_used = (uint64_t)(pages - free_pages) * DATABASE_PAGE_SIZE;
-        *ret_free = (uint64_t)free_pages * DATABASE_PAGE_SIZE;
-    }
+    *ret_used = (uint64_t)(pages - free_pages) * DATABASE_PAGE_SIZE;
+    *ret_free = (uint64_t)free_pages * DATABASE_PAGE_SIZE;
     return outcome;
 }
 
@@ -260,10 +255,10 @@ static int enforce_size_limit(struct database *database, uint64_t size_max_bytes
 // flash storage.
 static int shrink(struct database *database)
 {
-    const uint64_t worth_it = 256 * (uint64_t)DATABASE_PAGE_SIZE;
+    const uint64_t min_bytes = 256 * (uint64_t)DATABASE_PAGE_SIZE;
     uint64_t used = 0, unused = 0;
     int outcome = used_bytes(database, &used, &unused);
-    while (!outcome && unused >= used / 2 && unused >= worth_it) {
+    while (!outcome && unused >= used / 2 && unused >= min_bytes) {
         outcome = database_run(database, "PRAGMA incremental_vacuum(256)", NULL);
         if (!outcome)
             outcome = used_bytes(database, &used, &unused);
@@ -276,8 +271,8 @@ static int drop_obsolete(struct database *database)
     static const char cursors[] =
         "DELETE FROM ledger WHERE kind = 68 AND row NOT IN (SELECT ledger FROM cursor)";
     static const char event_log[] =
-        "DELETE FROM story WHERE row <= (SELECT MAX(row) FROM story) - ?1 OR stamp < (SELECT MIN(stamp) FROM "
-        "(SELECT stamp FROM story ORDER BY row DESC LIMIT 100)) - ?2";
+        "DELETE FROM event_log WHERE row <= (SELECT MAX(row) FROM event_log) - ?1 OR "
+        "stamp < (SELECT MIN(stamp) FROM (SELECT stamp FROM event_log ORDER BY row DESC LIMIT 100)) - ?2";
     const int64_t age = (int64_t)PRUNE_EVENT_LOG_DAYS * 24 * 3600 * 1000 << 16; // in stamp units
     int outcome = database_run(database, cursors, NULL);
     if (outcome)

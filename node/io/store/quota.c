@@ -42,19 +42,15 @@ static struct quota_entry *find_entry(struct quota *quota, uint64_t key)
     return lowest;
 }
 
-static void decay(struct quota *quota)
-{
-    quota->item_count = 0;
-    for (size_t i = 0; i < QUOTA_ENTRY_COUNT; i++)
-        quota->entries[i].count /= 2;
-}
-
 bool quota_consume(struct quota *quota, const struct node_id *signer, const struct series *series)
 {
     if (!quota->entries)
         quota->entries = base_alloc(QUOTA_ENTRY_COUNT, sizeof *quota->entries);
-    if (++quota->item_count >= QUOTA_FADE_COUNT)
-        decay(quota);
+    if (++quota->item_count >= QUOTA_DECAY_COUNT) {
+        quota->item_count = 0;
+        for (size_t i = 0; i < QUOTA_ENTRY_COUNT; i++)
+            quota->entries[i].count /= 2;
+    }
     struct quota_entry *entry = find_entry(quota, key_of(signer, series));
     bool is_allowed = entry->count < QUOTA_COUNT_MAX;
     entry->count += is_allowed;

@@ -19,7 +19,7 @@ enum {
     QUOTA_SPAN_MS = 60 * 1000,
     QUOTA_ENTRY_COUNT = 1024,
     QUOTA_WAY_COUNT = 8, // table entries per hash bucket
-    QUOTA_FADE_COUNT = 64 * 1024,
+    QUOTA_DECAY_COUNT = 64 * 1024,
 };
 
 struct quota_entry {

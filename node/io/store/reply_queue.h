@@ -14,31 +14,31 @@ enum {
     REPLY_QUEUE_BYTES_MAX = 1024 * 1024,
 };
 
-struct reply_queue;
+struct reply_queue_entry;
 
-struct reply_queue_queue {
+struct reply_queue {
     uv_mutex_t lock;
-    uv_cond_t taken;
-    struct reply_queue *first, *last; // owned
-    struct reply_queue *out;          // owned; the entry last returned by reply_queue_next
+    uv_cond_t has_space;
+    struct reply_queue_entry *first, *last; // owned
+    struct reply_queue_entry *out;          // owned; the entry last returned by reply_queue_next
     size_t count;
     size_t bytes;
     int descriptor;
     bool closing;
 };
 
-void reply_queue_init(struct reply_queue_queue *queue);
-void reply_queue_deinit(struct reply_queue_queue *queue);
+void reply_queue_init(struct reply_queue *queue);
+void reply_queue_deinit(struct reply_queue *queue);
 
 // Queues an event, which must not contain pointers.
-void reply_queue_add(struct reply_queue_queue *queue, const struct event *event);
+void reply_queue_add(struct reply_queue *queue, const struct event *event);
 // Queues a row, blocking while the queue is full. Returns false if the queue is closing. Takes a reference to
-// `packet`, which the row points into; if `packet` is NULL, copies the row's data.
-bool reply_queue_add_row(struct reply_queue_queue *queue, uint64_t query, const struct event_row *row,
-                         struct decoded_record *packet);
+// `record`, which the row points into; if `record` is NULL, copies the row's data.
+bool reply_queue_add_row(struct reply_queue *queue, uint64_t query, const struct event_row *row,
+                         struct decoded_record *record);
 // Pops the next event, or returns false. The event's data is valid until the next call.
-bool reply_queue_next(struct reply_queue_queue *queue, struct event *ret_event);
+bool reply_queue_next(struct reply_queue *queue, struct event *ret_event);
 // Rejects further rows and wakes a blocked producer.
-void reply_queue_close(struct reply_queue_queue *queue);
+void reply_queue_close(struct reply_queue *queue);
 
 #endif

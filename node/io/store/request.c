@@ -23,7 +23,7 @@ struct request *request_new_write(const struct effect_write *write)
     struct effect_write *copy = &request->write;
     struct buffer *memory = &request->memory;
     size_t key_size = text_size(write->key), job_size = text_size(write->job);
-    size_t what_size = text_size(write->story.what);
+    size_t what_size = text_size(write->log_entry.what);
     GROW(memory->data, write->envelope.size + write->value.size + key_size + job_size + what_size,
          memory->capacity);
     *copy = *write;
@@ -31,7 +31,7 @@ struct request *request_new_write(const struct effect_write *write)
     copy->value.data = copy_into(memory, write->value.data, write->value.size);
     copy->key = copy_into(memory, write->key, key_size);
     copy->job = copy_into(memory, write->job, job_size);
-    copy->story.what = copy_into(memory, write->story.what, what_size);
+    copy->log_entry.what = copy_into(memory, write->log_entry.what, what_size);
     request->size_bytes = sizeof *request + memory->size;
     return request;
 }
@@ -88,7 +88,6 @@ void request_move(struct request_list *from, struct request_list *to)
 
 void request_drop_all(struct request_list *list)
 {
-    struct request *request;
-    while ((request = request_pop(list)))
-        request_free(request);
+    while (list->first)
+        request_free(request_pop(list));
 }

@@ -5,22 +5,18 @@
 
 static int compare_references(const void *a, const void *b)
 {
-    const struct result_set_reference *left = a;
-    const struct result_set_reference *right = b;
+    const struct result_set_reference *left = a, *right = b;
     if (left->ledger != right->ledger)
         return left->ledger < right->ledger ? -1 : 1;
     return left->position < right->position ? -1 : left->position > right->position;
 }
 
-int result_set_gather(struct result_set *reading, sqlite3_stmt *statement)
+int result_set_gather(struct result_set *set, sqlite3_stmt *statement)
 {
     int outcome;
-    while (database_next(reading->database, statement, &outcome)) {
-        *APPEND(reading->references, reading->count, reading->capacity) = (struct result_set_reference){
-            .ledger = sqlite3_column_int64(statement, 0),
-            .position = sqlite3_column_int64(statement, 1),
-        };
-    }
+    while (database_next(set->database, statement, &outcome))
+        *APPEND(set->references, set->count, set->capacity) = (struct result_set_reference){
+            .ledger = sqlite3_column_int64(statement, 0), .position = sqlite3_column_int64(statement, 1)};
     return outcome;
 }
 
@@ -34,57 +30,57 @@ bool result_set_unpack(struct bytes packed, size_t size, struct buffer *out)
 }
 
 // Loads and decodes a ledger record. Leaves `*ret_packet` NULL if the record has been deleted.
-static int fetch(struct result_set *reading, int64_t ledger, struct decoded_record **ret_packet)
+static int fetch(struct result_set *set, int64_t ledger, struct decoded_record **ret_packet)
 {
     int outcome;
     sqlite3_stmt *statement =
-        database_prepare(reading->database, "SELECT id, size, envelope FROM ledger WHERE row = ?1",
+        database_prepare(set->database, "SELECT id, size, envelope FROM ledger WHERE row = ?1",
                          SQL_VALUES(SQL_NUMBER(ledger)));
-    if (!database_next(reading->database, statement, &outcome))
+    if (!database_next(set->database, statement, &outcome))
         return outcome;
-    struct hash record = {0};
+    struct hash id = {0};
     CLEANUP(buffer_deinit) struct buffer envelope = {0};
     size_t size = (size_t)sqlite3_column_int64(statement, 1);
     struct bytes stored = database_column_bytes(statement, 2);
-    bool ok = database_column_id(statement, 0, record.b, sizeof record.b);
+    bool ok = database_column_id(statement, 0, id.b, sizeof id.b);
     if (ok && size)
         ok = result_set_unpack(stored, size, &envelope);
     else if (ok)
         buffer_add(&envelope, stored.data, stored.size);
     sqlite3_reset(statement);
-    *ret_packet = ok ? decoded_record_new(&envelope, &record) : NULL;
+    *ret_packet = ok ? decoded_record_new(&envelope, &id) : NULL;
     return *ret_packet ? 0 : STORE_CORRUPT;
 }
 
-void result_set_emit(struct result_set *reading, const struct event_row *row, struct decoded_record *packet)
+void result_set_emit(struct result_set *set, const struct event_row *row, struct decoded_record *record)
 {
-    if (!reading->stopped)
-        reading->stopped = !reading->sink->on_row(reading->sink->context, row, packet);
+    if (!set->stopped)
+        set->stopped = !set->sink->on_row(set->sink->context, row, record);
 }
 
-int result_set_finish(struct result_set *reading, int outcome)
+int result_set_finish(struct result_set *set, int outcome)
 {
-    struct decoded_record *packet = NULL;
+    struct decoded_record *record = NULL;
     int64_t ledger = -1;
-    if (!outcome && reading->count && !reading->is_ordered)
-        qsort(reading->references, reading->count, sizeof *reading->references, compare_references);
-    for (size_t i = 0; i < reading->count && !outcome && !reading->stopped; i++) {
-        const struct result_set_reference *reference = &reading->references[i];
+    if (!outcome && set->count && !set->is_ordered)
+        qsort(set->references, set->count, sizeof *set->references, compare_references);
+    for (size_t i = 0; i < set->count && !outcome && !set->stopped; i++) {
+        const struct result_set_reference *reference = &set->references[i];
         if (i && compare_references(reference, reference - 1) == 0)
             continue;
         if (reference->ledger != ledger) {
-            decoded_record_release(packet);
-            packet = NULL;
+            decoded_record_release(record);
+            record = NULL;
             ledger = reference->ledger;
-            outcome = fetch(reading, ledger, &packet);
+            outcome = fetch(set, ledger, &record);
         }
-        if (outcome || !packet || (size_t)reference->position >= packet->items.count)
+        if (outcome || !record || (size_t)reference->position >= record->items.count)
             continue;
         struct event_row row;
-        decoded_record_row(packet, (size_t)reference->position, &row);
-        result_set_emit(reading, &row, packet);
+        decoded_record_row(record, (size_t)reference->position, &row);
+        result_set_emit(set, &row, record);
     }
-    decoded_record_release(packet);
-    free(reading->references);
+    decoded_record_release(record);
+    free(set->references);
     return outcome;
 }

@@ -6,9 +6,9 @@
 #include "node/io/store/decoded_record.h"
 
 struct result_set_sink {
-    // Receives one row. The row points into `packet`, or into temporary memory if `packet` is NULL. Returns
+    // Receives one row. The row points into `record`, or into temporary memory if `record` is NULL. Returns
     // false to stop the query.
-    bool (*on_row)(void *context, const struct event_row *row, struct decoded_record *packet);
+    bool (*on_row)(void *context, const struct event_row *row, struct decoded_record *record);
     void *context;
 };
 
@@ -32,10 +32,10 @@ struct result_set {
 bool result_set_unpack(struct bytes packed, size_t size, struct buffer *out);
 
 // Runs a statement and collects the references in its first two columns (ledger, position).
-int result_set_gather(struct result_set *reading, sqlite3_stmt *statement) WARN_UNUSED;
-void result_set_emit(struct result_set *reading, const struct event_row *row, struct decoded_record *packet);
+int result_set_gather(struct result_set *set, sqlite3_stmt *statement) WARN_UNUSED;
+void result_set_emit(struct result_set *set, const struct event_row *row, struct decoded_record *record);
 // If `outcome` is 0, emits each collected item once, decoding each record once. Always frees the references.
 // Returns the final outcome.
-int result_set_finish(struct result_set *reading, int outcome) WARN_UNUSED;
+int result_set_finish(struct result_set *set, int outcome) WARN_UNUSED;
 
 #endif

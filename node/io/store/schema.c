@@ -8,7 +8,7 @@
 static_assert(LEDGER_OPEN == 0 && LEDGER_OK == 9,
               "an index and several queries hard-code these status values");
 
-enum { VERSION = 5 };
+enum { VERSION = 6 };
 
 static const char TABLES[] =
     "CREATE TABLE meta (key TEXT PRIMARY KEY, value BLOB NOT NULL) WITHOUT ROWID;"
@@ -26,7 +26,7 @@ static const char TABLES[] =
     // `first` and `last` are the due times covered. For manual and event-triggered runs, both are the time of
     // the occurrence's first item. Target x'' means any node; a NULL cause means a scheduled run.
     "CREATE TABLE item (ledger INTEGER NOT NULL, position INTEGER NOT NULL, kind INTEGER NOT NULL,"
-    " job TEXT NOT NULL, life INTEGER NOT NULL, version INTEGER NOT NULL, trigger INTEGER NOT NULL,"
+    " job TEXT NOT NULL, incarnation INTEGER NOT NULL, version INTEGER NOT NULL, trigger INTEGER NOT NULL,"
     " target BLOB NOT NULL, cause BLOB, first INTEGER NOT NULL, last INTEGER NOT NULL,"
     " count INTEGER NOT NULL, step INTEGER NOT NULL, run BLOB, status INTEGER NOT NULL, at INTEGER NOT NULL,"
     " PRIMARY KEY (ledger, position)) WITHOUT ROWID;"
@@ -38,24 +38,24 @@ static const char TABLES[] =
     "CREATE INDEX item_range ON item (last) WHERE count > 1;"
     // A covering index: each claim is compared with all long ranges that end after it, and a node can sign
     // thousands of them.
-    "CREATE INDEX item_long ON item (job, last, first, life, version, trigger, target, cause, kind)"
+    "CREATE INDEX item_long ON item (job, last, first, incarnation, version, trigger, target, cause, kind)"
     " WHERE last - first > 60000;"
 
-    "CREATE TABLE torn (id BLOB PRIMARY KEY) WITHOUT ROWID;"
+    "CREATE TABLE incomplete (id BLOB PRIMARY KEY) WITHOUT ROWID;"
 
-    "CREATE TABLE cursor (job TEXT NOT NULL, life INTEGER NOT NULL, version INTEGER NOT NULL,"
+    "CREATE TABLE cursor (job TEXT NOT NULL, incarnation INTEGER NOT NULL, version INTEGER NOT NULL,"
     " trigger INTEGER NOT NULL, target BLOB NOT NULL, signer BLOB NOT NULL, decided INTEGER NOT NULL,"
     " epoch INTEGER NOT NULL, epoch_node BLOB NOT NULL, ledger INTEGER NOT NULL, position INTEGER NOT NULL,"
-    " PRIMARY KEY (job, life, version, trigger, target, signer, decided)) WITHOUT ROWID;"
+    " PRIMARY KEY (job, incarnation, version, trigger, target, signer, decided)) WITHOUT ROWID;"
 
     "CREATE TABLE segment (ledger INTEGER NOT NULL, position INTEGER NOT NULL, run BLOB NOT NULL,"
     " number INTEGER NOT NULL, PRIMARY KEY (ledger, position)) WITHOUT ROWID;"
     "CREATE INDEX segment_run ON segment (run, number);"
 
-    "CREATE TABLE story (row INTEGER PRIMARY KEY, stamp INTEGER NOT NULL, job TEXT NOT NULL, occurrence BLOB,"
-    " node BLOB NOT NULL, what TEXT NOT NULL);"
-    "CREATE INDEX story_job ON story (job, stamp);"
-    "CREATE INDEX story_stamp ON story (stamp);";
+    "CREATE TABLE event_log (row INTEGER PRIMARY KEY, stamp INTEGER NOT NULL, job TEXT NOT NULL,"
+    " occurrence BLOB, node BLOB NOT NULL, reason TEXT NOT NULL);"
+    "CREATE INDEX event_log_job ON event_log (job, stamp);"
+    "CREATE INDEX event_log_stamp ON event_log (stamp);";
 
 size_t schema_version(void)
 {

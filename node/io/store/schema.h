@@ -3,14 +3,14 @@
 // PRAGMA user_version holds the schema version. A database with another version is rejected and left
 // unchanged.
 //
-//     record   complete signed records of kinds 01-23
-//     ledger   complete signed records of kinds 40-45 (45 is zstd-compressed; `size` is its original size)
-//     item     searchable columns of each claim, result or skip record in a ledger record
-//     torn     ledger records with locally undone items that other nodes may still have
-//     cursor   cursors not superseded by another of the same signer
-//     segment  index from a run's output segments to ledger records
-//     story    the event log, shown by `why`
-//     meta     small key-value pairs
+//     record      signed authority, node, job and custom-event records
+//     ledger      signed ledger records (0x40-0x45); for a zstd-compressed one, `size` is its full size
+//     item        searchable columns of each claim, result or skip record in a ledger record
+//     incomplete  ledger records with locally undone items that other nodes may still have
+//     cursor      cursors not superseded by another of the same signer
+//     segment     index from a run's output segments to ledger records
+//     event_log   the event log, shown by `why`
+//     meta        small key-value pairs
 #ifndef NODE_IO_STORE_SCHEMA_H
 #define NODE_IO_STORE_SCHEMA_H
 

@@ -18,13 +18,15 @@ struct series {
         SQL_NUMBER((series)->first.schedule_version), SQL_NUMBER((series)->first.trigger),                   \
         SQL_NODE((series)->first.target), SQL_HASH((series)->first.cause),                                   \
         SQL_NUMBER((series)->first.due_ms), SQL_NUMBER((series)->last_ms)
-#define SERIES_IS " job = ?1 AND life = ?2 AND version = ?3 AND trigger = ?4 AND target = ?5 AND cause IS ?6 "
-// Like SERIES_IS, for any target
-#define SERIES_ANY_TARGET " job = ?1 AND life = ?2 AND version = ?3 AND trigger = ?4 AND cause IS ?6 "
-#define SERIES_COLUMNS    " job, life, version, trigger, target, cause, first, last "
+#define SERIES_IS                                                                                            \
+    " job = ?1 AND incarnation = ?2 AND version = ?3 AND trigger = ?4 AND target = ?5 AND cause IS ?6 "
+// Like SERIES_IS, but matches items of any target node.
+#define SERIES_ANY_TARGET " job = ?1 AND incarnation = ?2 AND version = ?3 AND trigger = ?4 AND cause IS ?6 "
+#define SERIES_COLUMNS    " job, incarnation, version, trigger, target, cause, first, last "
 #define SERIES_SAME(a, b)                                                                                    \
-#a ".job = " #b ".job AND " #a ".life = " #b ".life AND " #a ".version = " #b ".version AND " #a         \
-       ".trigger = " #b ".trigger AND " #a ".target = " #b ".target AND " #a ".cause IS " #b ".cause"
+#a ".job = " #b ".job AND " #a ".incarnation = " #b ".incarnation AND " #a ".version = " #b              \
+       ".version AND " #a ".trigger = " #b ".trigger AND " #a ".target = " #b ".target AND " #a              \
+       ".cause IS " #b ".cause"
 
 // Overlap tests for ranges of due times. Most ranges span under a minute, so an overlapping one ends within a
 // minute of the other's end and needs only a short index scan (NEAR). Long ranges have their own index (FAR,

@@ -29,7 +29,7 @@ struct sql_value {
 #define SQL_BYTES(value)  ((struct sql_value){SQLITE_BLOB, .bytes = (value)})
 #define SQL_ID(id)        SQL_BYTES(bytes_of((id).b, sizeof(id).b))
 #define SQL_HASH(hash)    (hash_is_zero(&(hash)) ? SQL_NULL : SQL_ID(hash))
-// A zero id binds as x''
+// Binds a node id. The all-zero id is bound as the empty blob x''.
 #define SQL_NODE(id) SQL_BYTES(bytes_of((id).b, node_id_is_zero(&(id)) ? 0 : NODE_ID_SIZE))
 
 #endif

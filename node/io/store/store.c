@@ -16,7 +16,8 @@
 #include "node/os/memory.h"
 #include "node/os/reserve_file.h"
 
-// Idle delays before releasing memory. The second release catches gossip, which continues for some seconds.
+// Idle times after which memory is released. The second release frees the memory used by gossip, which
+// continues for some seconds after other activity.
 static const uint64_t trim_after_ms[] = {5000, 15000};
 
 struct store {
@@ -25,7 +26,7 @@ struct store {
     int directory;            // directory of the database file
     uv_thread_t thread;
     bool has_thread;
-    struct reply_queue_queue answers;
+    struct reply_queue replies;
     struct request_list new_writes, new_queries; // owned; requests held by the caller until store_flush
     uint64_t flush_ms;                           // deadline for passing them to the thread
 
@@ -39,9 +40,8 @@ struct store {
 
 int store_open(const char *path, const struct store_options *options, struct store **ret_store)
 {
-    char *copy = base_copy_text(path);
+    AUTO_FREE char *copy = base_copy_text(path);
     int directory = open(dirname(copy), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    free(copy);
     if (directory < 0)
         return STORE_FAILED;
     struct store *store = base_alloc(1, sizeof *store);
@@ -55,12 +55,12 @@ int store_open(const char *path, const struct store_options *options, struct sto
         free(store);
         return outcome;
     }
-    reply_queue_init(&store->answers);
+    reply_queue_init(&store->replies);
     if (uv_mutex_init(&store->lock) || uv_cond_init(&store->has_work))
         abort();
     store->directory = store->commit.directory = directory;
     store->commit.database = &store->database;
-    store->commit.answers = &store->answers;
+    store->commit.replies = &store->replies;
     store->commit.unswept = COMMIT_SWEEP_COUNT;
     store->commit.size_max_bytes =
         options->size_max_bytes ? options->size_max_bytes : prune_size_default(directory);
@@ -70,32 +70,26 @@ int store_open(const char *path, const struct store_options *options, struct sto
 
 void store_explain(int outcome, const char *path, char *out, size_t size)
 {
-    switch (outcome) {
-    case STORE_CORRUPT:
+    if (outcome == STORE_CORRUPT)
         snprintf(out, size,
                  "%s is corrupt: move it away (keep it, the history may be recoverable) and restart; the "
                  "node will fetch the jobs from its peers",
                  path);
-        return;
-    case STORE_OTHER_VERSION:
+    else if (outcome == STORE_OTHER_VERSION)
         snprintf(out, size,
                  "%s was written by another version of katydid: install that version, or move the file away "
                  "to fetch the jobs from other nodes again",
                  path);
-        return;
-    case STORE_BUSY:
+    else if (outcome == STORE_BUSY)
         snprintf(out, size, "%s is in use by another process: stop it first", path);
-        return;
-    case STORE_FULL:
+    else if (outcome == STORE_FULL)
         snprintf(out, size,
                  "the disk holding %s is full: free some space; no jobs start on this node until then, and "
                  "the agent keeps retrying",
                  path);
-        return;
-    default:
+    else
         snprintf(out, size, "cannot open or write %s: check the disk and the permissions of its directory",
                  path);
-    }
 }
 
 static int write_once(struct store *store, const struct effect_write *writes, size_t count)
@@ -138,29 +132,25 @@ int store_find_meta(struct store *store, const char *key, struct buffer *out)
 static int read_generation(struct store *store, uint64_t *ret_generation)
 {
     CLEANUP(buffer_deinit) struct buffer value = {0};
-    struct reader reader;
     int outcome = store_find_meta(store, MEMBER_GENERATION_META, &value);
-    uint64_t generation = 0;
-    if (!outcome) {
-        reader = reader_of(buffer_view(&value));
-        generation = reader_u64(&reader);
-        outcome = reader_is_done(&reader) ? 0 : STORE_CORRUPT;
-    }
-    if (!outcome || outcome == STORE_NOT_FOUND)
-        *ret_generation = MAX_OF(generation, generation_read(store->directory));
-    return outcome == STORE_NOT_FOUND ? 0 : outcome;
+    if (outcome && outcome != STORE_NOT_FOUND)
+        return outcome;
+    struct reader reader = reader_of(buffer_view(&value));
+    uint64_t generation = outcome ? 0 : reader_u64(&reader);
+    *ret_generation = MAX_OF(generation, generation_read(store->directory));
+    return outcome || reader_is_done(&reader) ? 0 : STORE_CORRUPT;
 }
 
 // Saves the generation in both the generation file and the database. Either is enough, and the file is
 // writable on a full disk.
-int store_next_generation(struct store *store, uint32_t chance, uint64_t *ret_generation)
+int store_next_generation(struct store *store, uint32_t entropy, uint64_t *ret_generation)
 {
     CLEANUP(buffer_deinit) struct buffer value = {0};
     uint64_t generation;
     int outcome = read_generation(store, &generation);
     if (outcome)
         return outcome;
-    generation = member_next_generation(generation, chance);
+    generation = member_next_generation(generation, entropy);
     buffer_add_u64(&value, generation);
     const struct effect_write write = {
         .kind = EFFECT_WRITE_META, .key = MEMBER_GENERATION_META, .value = buffer_view(&value)};
@@ -178,10 +168,10 @@ struct listener { // destination of a query's rows
     uint64_t query;
 };
 
-static bool deliver_row(void *context, const struct event_row *row, struct decoded_record *packet)
+static bool deliver_row(void *context, const struct event_row *row, struct decoded_record *record)
 {
     const struct listener *listener = context;
-    return reply_queue_add_row(&listener->store->answers, listener->query, row, packet);
+    return reply_queue_add_row(&listener->store->replies, listener->query, row, record);
 }
 
 static void report_space(struct store *store, const struct result_set_sink *sink)
@@ -210,7 +200,7 @@ static void answer(struct store *store, const struct effect_query *query)
     int outcome = query ? lookup_query(&store->database, query, &sink, &done.is.rows_done.more)
                         : lookup_load(&store->database, clock_wall_ms(), &sink);
     done.is.rows_done.failed = outcome != 0;
-    reply_queue_add(&store->answers, &done);
+    reply_queue_add(&store->replies, &done);
     if (outcome == STORE_CORRUPT)
         commit_fail(&store->commit);
 }
@@ -308,7 +298,7 @@ void store_write(struct store *store, const struct effect_write *write)
     else if (!store->new_writes.first)
         store->flush_ms = clock_now_ms() + STORE_GATHER_MS;
     struct request *request = request_new_write(write);
-    atomic_fetch_add(&store->commit.unsettled_bytes, request->size_bytes);
+    atomic_fetch_add(&store->commit.pending_bytes, request->size_bytes);
     request_add(&store->new_writes, request);
 }
 
@@ -317,9 +307,9 @@ void store_query(struct store *store, const struct effect_query *query)
     request_add(&store->new_queries, request_new_query(query));
 }
 
-uint64_t store_unsettled_bytes(const struct store *store)
+uint64_t store_pending_bytes(const struct store *store)
 {
-    return atomic_load(&store->commit.unsettled_bytes);
+    return atomic_load(&store->commit.pending_bytes);
 }
 
 uint64_t store_dropped(const struct store *store)
@@ -329,12 +319,12 @@ uint64_t store_dropped(const struct store *store)
 
 int store_descriptor(const struct store *store)
 {
-    return store->answers.descriptor;
+    return store->replies.descriptor;
 }
 
 bool store_next(struct store *store, struct event *ret_event)
 {
-    return reply_queue_next(&store->answers, ret_event);
+    return reply_queue_next(&store->replies, ret_event);
 }
 
 void store_close(struct store *store)
@@ -343,7 +333,7 @@ void store_close(struct store *store)
         return;
     store->flush_ms = 0;
     store_flush(store);
-    reply_queue_close(&store->answers);
+    reply_queue_close(&store->replies);
     uv_mutex_lock(&store->lock);
     store->closing = true;
     uv_cond_signal(&store->has_work);
@@ -353,7 +343,7 @@ void store_close(struct store *store)
     request_drop_all(&store->writes);
     request_drop_all(&store->queries);
     commit_deinit(&store->commit);
-    reply_queue_deinit(&store->answers);
+    reply_queue_deinit(&store->replies);
     uv_cond_destroy(&store->has_work);
     uv_mutex_destroy(&store->lock);
     database_deinit(&store->database);

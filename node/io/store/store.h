@@ -49,9 +49,9 @@ int store_open(const char *path, const struct store_options *options, struct sto
 void store_explain(int outcome, const char *path, char *out, size_t size);
 
 // The next three functions are synchronous and may be called only before store_start. Their writes are
-// durable on success. store_next_generation increments the boot counter; `chance` is a random number
-// (member_next_generation).
-int store_next_generation(struct store *store, uint32_t chance, uint64_t *ret_generation) WARN_UNUSED;
+// durable on success. store_next_generation increments the boot counter and passes the random number
+// `entropy` to member_next_generation.
+int store_next_generation(struct store *store, uint32_t entropy, uint64_t *ret_generation) WARN_UNUSED;
 int store_write_now(struct store *store, const struct effect_write *writes, size_t count) WARN_UNUSED;
 // Appends the value of `key` to `out`. Returns 0, STORE_NOT_FOUND or STORE_FAILED.
 int store_find_meta(struct store *store, const char *key, struct buffer *out) WARN_UNUSED;
@@ -67,7 +67,7 @@ void store_query(struct store *store, const struct effect_query *query);
 // held for up to STORE_GATHER_MS, or until an urgent request follows.
 void store_flush(struct store *store);
 // Returns the size of submitted but uncommitted writes. Producers use it for backpressure.
-uint64_t store_unsettled_bytes(const struct store *store);
+uint64_t store_pending_bytes(const struct store *store);
 // Returns the number of segments and due times deleted so far to stay within size_max_bytes.
 uint64_t store_dropped(const struct store *store);
 

@@ -23,10 +23,10 @@ struct item {
     int64_t at_ms;
 };
 
-static void item_of(const struct decoded_record *packet, size_t index, struct item *ret_item)
+static void item_of(const struct decoded_record *record, size_t index, struct item *ret_item)
 {
     struct event_row row;
-    decoded_record_row(packet, index, &row);
+    decoded_record_row(record, index, &row);
     *ret_item = (struct item){.series = series_of(row_occurrence(&row), row_last_due_ms(&row)),
                               .has_run = row.kind != EVENT_ROW_SKIP,
                               .status = row_status(&row),
@@ -53,9 +53,8 @@ static int assign_due_time(struct database *database, struct item *item)
     static const char related[] =
         "SELECT first FROM item WHERE cause = ?6 AND" SERIES_ANY_TARGET "AND (?9 OR target = x'') LIMIT 1";
     const struct node_id *target = &item->series.first.target;
-    bool is_fanout =
-        // An item that targets a node shares the time only of a fan-out run
-        node_id_is_zero(target) || spread_place_of(target).number;
+    // An item that targets one node may copy its time only from a fan-out run, whose target is empty.
+    bool is_fanout = node_id_is_zero(target) || spread_task_of(target).number;
     int64_t moment_ms = INT64_MIN;
     int outcome = database_number(database, "SELECT first FROM item WHERE cause = ?6 AND" SERIES_IS "LIMIT 1",
                                   SQL_VALUES(SERIES_VALUES(&item->series)), &moment_ms);
@@ -68,21 +67,21 @@ static int assign_due_time(struct database *database, struct item *item)
     return outcome;
 }
 
-static int add_item(struct database *database, const struct decoded_record *packet, size_t index,
+static int add_item(struct database *database, const struct decoded_record *record, size_t index,
                     int64_t ledger)
 {
     static const char sql[] =
         "INSERT OR IGNORE INTO item (ledger, position, kind, run, count, step, status, at," SERIES_COLUMNS
         ") VALUES (?9, ?10, ?11, ?12, ?13, ?14, ?15, ?16, ?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8)";
     struct item item;
-    item_of(packet, index, &item);
+    item_of(record, index, &item);
     int outcome = assign_due_time(database, &item);
     if (outcome)
         return outcome;
     outcome =
         database_run(database, sql,
                      SQL_VALUES(SERIES_VALUES(&item.series), SQL_NUMBER(ledger), SQL_NUMBER(index),
-                                SQL_NUMBER(packet->envelope.kind), item.has_run ? SQL_ID(item.run) : SQL_NULL,
+                                SQL_NUMBER(record->envelope.kind), item.has_run ? SQL_ID(item.run) : SQL_NULL,
                                 SQL_NUMBER(item.count), SQL_NUMBER(MAX_OF(item.step_ms, 1)),
                                 SQL_NUMBER(item.status), SQL_NUMBER(item.at_ms)));
     if (sqlite3_changes(database->connection))
@@ -90,11 +89,12 @@ static int add_item(struct database *database, const struct decoded_record *pack
     return outcome;
 }
 
-#define SAME_CURSOR "job = ?1 AND life = ?2 AND version = ?3 AND trigger = ?4 AND target = ?5 AND signer = ?6"
+#define SAME_CURSOR                                                                                          \
+    "job = ?1 AND incarnation = ?2 AND version = ?3 AND trigger = ?4 AND target = ?5 AND signer = ?6"
 
 // Adds a cursor and removes those that it supersedes: same signer, and neither a later decided time nor a
 // higher epoch. A later sweep deletes their records.
-static int add_cursor(struct database *database, const struct decoded_record *packet, size_t index,
+static int add_cursor(struct database *database, const struct decoded_record *record, size_t index,
                       int64_t ledger)
 {
     static const char covered[] = "SELECT 1 FROM cursor WHERE " SAME_CURSOR
@@ -102,12 +102,12 @@ static int add_cursor(struct database *database, const struct decoded_record *pa
     static const char drop[] =
         "DELETE FROM cursor WHERE " SAME_CURSOR " AND decided <= ?7 AND (epoch, epoch_node) <= (?8, ?9)";
     static const char add[] =
-        "INSERT OR IGNORE INTO cursor (job, life, version, trigger, target, signer, decided, epoch, "
+        "INSERT OR IGNORE INTO cursor (job, incarnation, version, trigger, target, signer, decided, epoch, "
         "epoch_node, ledger, position) VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11)";
-    const struct ledger_cursor *cursor = &packet->items.cursors[index];
+    const struct ledger_cursor *cursor = &record->items.cursors[index];
     const struct sql_value *values = SQL_VALUES(
         SQL_TEXT(cursor->job), SQL_NUMBER(cursor->incarnation), SQL_NUMBER(cursor->schedule_version),
-        SQL_NUMBER(cursor->trigger), SQL_NODE(cursor->target), SQL_ID(packet->envelope.signer),
+        SQL_NUMBER(cursor->trigger), SQL_NODE(cursor->target), SQL_ID(record->envelope.signer),
         SQL_NUMBER(cursor->decided_ms), SQL_NUMBER(MIN_OF(cursor->epoch.number, (uint64_t)INT64_MAX)),
         SQL_ID(cursor->epoch.node), SQL_NUMBER(ledger), SQL_NUMBER(index));
     int64_t is_covered = 0;
@@ -119,41 +119,41 @@ static int add_cursor(struct database *database, const struct decoded_record *pa
     return outcome ? outcome : database_run(database, add, values);
 }
 
-static int add_segment(struct database *database, const struct decoded_record *packet, size_t index,
+static int add_segment(struct database *database, const struct decoded_record *record, size_t index,
                        int64_t ledger)
 {
-    const struct ledger_segment *segment = &packet->items.segments[index];
+    const struct ledger_segment *segment = &record->items.segments[index];
     digests_forget_all(&database->digests); // a segment does not name its job
     return database_run(
         database, "INSERT INTO segment (ledger, position, run, number) VALUES (?1, ?2, ?3, ?4)",
         SQL_VALUES(SQL_NUMBER(ledger), SQL_NUMBER(index), SQL_ID(segment->run), SQL_NUMBER(segment->index)));
 }
 
-static int add_entry(struct database *database, const struct decoded_record *packet, size_t index,
+static int add_entry(struct database *database, const struct decoded_record *record, size_t index,
                      int64_t ledger)
 {
-    if (packet->envelope.kind == ENVELOPE_CURSOR)
-        return add_cursor(database, packet, index, ledger);
-    if (packet->envelope.kind == ENVELOPE_SEGMENT)
-        return add_segment(database, packet, index, ledger);
-    return add_item(database, packet, index, ledger);
+    if (record->envelope.kind == ENVELOPE_CURSOR)
+        return add_cursor(database, record, index, ledger);
+    if (record->envelope.kind == ENVELOPE_SEGMENT)
+        return add_segment(database, record, index, ledger);
+    return add_item(database, record, index, ledger);
 }
 
 // Inserts the record. Sets `*ret_ledger` to the new row, or to 0 if the record already exists.
-static int insert_record(struct database *database, const struct decoded_record *packet, int64_t *ret_ledger)
+static int insert_record(struct database *database, const struct decoded_record *record, int64_t *ret_ledger)
 {
-    struct bytes envelope = packet->envelope.whole;
+    struct bytes envelope = record->envelope.raw;
     size_t bound = ZSTD_compressBound(envelope.size);
     AUTO_FREE uint8_t *packed = NULL;
     size_t packed_size = 0;
-    if (packet->envelope.kind == ENVELOPE_SEGMENT) {
+    if (record->envelope.kind == ENVELOPE_SEGMENT) {
         packed = base_alloc(bound, 1);
         packed_size = ZSTD_compress(packed, bound, envelope.data, envelope.size, PACK_LEVEL);
     }
     bool is_packed = packed && !ZSTD_isError(packed_size) && packed_size < envelope.size;
     int outcome = database_run(
         database, "INSERT OR IGNORE INTO ledger (id, kind, size, envelope) VALUES (?1, ?2, ?3, ?4)",
-        SQL_VALUES(SQL_HASH(packet->record), SQL_NUMBER(packet->envelope.kind),
+        SQL_VALUES(SQL_HASH(record->id), SQL_NUMBER(record->envelope.kind),
                    SQL_NUMBER(is_packed ? envelope.size : 0),
                    SQL_BYTES(is_packed ? bytes_of(packed, packed_size) : envelope)));
     if (!outcome)
@@ -162,22 +162,22 @@ static int insert_record(struct database *database, const struct decoded_record 
     return outcome;
 }
 
-static bool has_items(const struct decoded_record *packet)
+static bool has_items(const struct decoded_record *record)
 {
-    return packet->envelope.kind != ENVELOPE_CURSOR && packet->envelope.kind != ENVELOPE_SEGMENT;
+    return record->envelope.kind != ENVELOPE_CURSOR && record->envelope.kind != ENVELOPE_SEGMENT;
 }
 
 // Returns true if at least one item is within its signer's quota. An item without a due time counts by the
 // time it was written.
-static bool within_quota(struct database *database, const struct decoded_record *packet)
+static bool within_quota(struct database *database, const struct decoded_record *record)
 {
-    bool within_quota = !has_items(packet);
-    for (size_t i = 0; !within_quota && i < packet->items.count; i++) {
+    bool within_quota = !has_items(record);
+    for (size_t i = 0; !within_quota && i < record->items.count; i++) {
         struct item item;
-        item_of(packet, i, &item);
+        item_of(record, i, &item);
         if (!item.series.last_ms)
             item.series.first.due_ms = item.series.last_ms = item.at_ms;
-        within_quota = quota_consume(&database->quota, &packet->envelope.signer, &item.series);
+        within_quota = quota_consume(&database->quota, &record->envelope.signer, &item.series);
     }
     return within_quota;
 }
@@ -189,12 +189,12 @@ int writer_drop_empty(struct database *database, int64_t ledger)
     return database_run(database, sql, SQL_VALUES(SQL_NUMBER(ledger)));
 }
 
-// Finds an existing record and clears its `torn` mark, so that items removed by an undo are inserted again.
-static int find_to_repair(struct database *database, const struct decoded_record *packet, int64_t *ret_ledger)
+// Finds an existing record and clears its `incomplete` mark, so that undone items are inserted again.
+static int find_to_repair(struct database *database, const struct decoded_record *record, int64_t *ret_ledger)
 {
     int outcome =
-        database_run(database, "DELETE FROM torn WHERE id = ?1", SQL_VALUES(SQL_HASH(packet->record)));
-    return outcome ? outcome : job_records_row(database, packet->record.b, ret_ledger);
+        database_run(database, "DELETE FROM incomplete WHERE id = ?1", SQL_VALUES(SQL_HASH(record->id)));
+    return outcome ? outcome : job_records_row(database, record->id.b, ret_ledger);
 }
 
 // Stores a ledger record and its items. Ignores an undecodable record; the core has already validated it.
@@ -202,32 +202,31 @@ static int add_ledger(struct database *database, const struct effect_write *writ
 {
     struct buffer copy = {0};
     buffer_add(&copy, write->envelope.data, write->envelope.size);
-    struct decoded_record *packet = decoded_record_new(&copy, &write->record);
-    if (!packet)
+    struct decoded_record *record = decoded_record_new(&copy, &write->record);
+    if (!record)
         return 0;
     int64_t ledger = 0;
-    int outcome = insert_record(database, packet, &ledger);
-    if (!outcome && ledger && write->is_foreign && !within_quota(database, packet)) {
+    int outcome = insert_record(database, record, &ledger);
+    if (!outcome && ledger && write->is_foreign && !within_quota(database, record)) {
         outcome = writer_drop_empty(database, ledger); // deletes the record, which has no items yet
         ledger = 0;
-    } else if (!outcome && !ledger && has_items(packet)) {
-        outcome = find_to_repair(database, packet, &ledger);
+    } else if (!outcome && !ledger && has_items(record)) {
+        outcome = find_to_repair(database, record, &ledger);
     }
-    for (size_t i = 0; ledger && i < packet->items.count && !outcome; i++)
-        outcome = add_entry(database, packet, i, ledger);
-    decoded_record_release(packet);
+    for (size_t i = 0; ledger && i < record->items.count && !outcome; i++)
+        outcome = add_entry(database, record, i, ledger);
+    decoded_record_release(record);
     return outcome;
 }
 
-static uint64_t authority_number_of(struct bytes whole)
+static uint64_t authority_number_of(struct bytes encoded)
 {
     struct envelope envelope;
     struct authority_entry entry = {0};
     CLEANUP(arena_deinit) struct arena arena = {0};
-    if (envelope_parse(whole, &envelope))
+    if (envelope_parse(encoded, &envelope) || authority_entry_decode(envelope.body, &arena, &entry))
         return 0;
-    int outcome = authority_entry_decode(envelope.body, &arena, &entry);
-    return outcome ? 0 : entry.number;
+    return entry.number;
 }
 
 static int add_record(struct database *database, const struct effect_write *write)
@@ -240,12 +239,12 @@ static int add_record(struct database *database, const struct effect_write *writ
                    SQL_NUMBER(number), SQL_BYTES(write->envelope)));
 }
 
-static int add_log_entry(struct database *database, const struct event_log_entry *story)
+static int add_log_entry(struct database *database, const struct event_log_entry *entry)
 {
     return database_run(
-        database, "INSERT INTO story (stamp, job, occurrence, node, what) VALUES (?1, ?2, ?3, ?4, ?5)",
-        SQL_VALUES(SQL_NUMBER(story->stamp), SQL_TEXT(story->job), SQL_HASH(story->occurrence),
-                   SQL_NODE(story->node), SQL_TEXT(story->what)));
+        database, "INSERT INTO event_log (stamp, job, occurrence, node, reason) VALUES (?1, ?2, ?3, ?4, ?5)",
+        SQL_VALUES(SQL_NUMBER(entry->stamp), SQL_TEXT(entry->job), SQL_HASH(entry->occurrence),
+                   SQL_NODE(entry->node), SQL_TEXT(entry->what)));
 }
 
 static int put_meta(struct database *database, const char *key, struct bytes value)
@@ -278,21 +277,22 @@ static int undo(struct database *database, const struct effect_write *write)
     // Also delete cursors that cover undone items, or those due times would never be scheduled again.
     static const char cursors[] =
         "DELETE FROM cursor WHERE (?1 = '' OR job = ?1) AND (decided > ?2 OR EXISTS (SELECT 1 FROM item AS i "
-        "WHERE i.job = cursor.job AND i.life = cursor.life AND i.version = cursor.version AND i.trigger = "
-        "cursor.trigger AND i.target = cursor.target AND i.first <= cursor.decided AND " IN_FUTURE "))";
+        "WHERE i.job = cursor.job AND i.incarnation = cursor.incarnation AND i.version = cursor.version "
+        "AND i.trigger = cursor.trigger AND i.target = cursor.target AND i.first <= cursor.decided "
+        "AND " IN_FUTURE "))";
     // Delete records whose items are all undone. Items with a cause are never undone. If the clock jump was
     // misdiagnosed, other nodes still have the records.
     static const char ledger[] =
         "DELETE FROM ledger WHERE row IN (SELECT ledger FROM item AS i WHERE " IN_FUTURE
         " AND (?1 = '' OR job = ?1)) AND NOT EXISTS (SELECT 1 FROM item AS i WHERE i.ledger = ledger.row AND "
         "(NOT (" IN_FUTURE ") OR (?1 <> '' AND i.job <> ?1)))";
-    static const char torn[] = "INSERT OR IGNORE INTO torn SELECT id FROM ledger WHERE row IN (SELECT ledger "
-                               "FROM item AS i WHERE " IN_FUTURE " AND (?1 = '' OR job = ?1))";
+    static const char mark[] = "INSERT OR IGNORE INTO incomplete SELECT id FROM ledger WHERE row IN (SELECT "
+                               "ledger FROM item AS i WHERE " IN_FUTURE " AND (?1 = '' OR job = ?1))";
     static const char items[] = "DELETE FROM item AS i WHERE " IN_FUTURE " AND (?1 = '' OR job = ?1)";
     // Keep event-log entries from the future, but move their stamps back to now.
     static const char event_log[] =
-        "UPDATE story SET stamp = ?2 << 16 WHERE stamp > ?2 << 16 AND (?1 = '' OR job = ?1)";
-    const char *const statements[] = {cursors, ledger, write->is_disputable ? torn : NULL, items, event_log};
+        "UPDATE event_log SET stamp = ?2 << 16 WHERE stamp > ?2 << 16 AND (?1 = '' OR job = ?1)";
+    const char *const statements[] = {cursors, ledger, write->is_disputable ? mark : NULL, items, event_log};
     return run_all(database, statements, COUNT_OF(statements),
                    SQL_VALUES(SQL_TEXT(write->job), SQL_NUMBER(write->after_ms)));
 }
@@ -321,7 +321,7 @@ static int purge(struct database *database, const struct node_id *signer)
         "DELETE FROM segment WHERE ledger IN" SIGNED_BY, "DELETE FROM ledger WHERE row IN" SIGNED_BY};
     int result = sqlite3_create_function(database->connection, "signer_of", 2, SQLITE_UTF8, NULL, signer_of,
                                          NULL, NULL);
-    // SQLITE_BUSY means that the function is already registered
+    // SQLITE_BUSY means that the SQL function is already registered, which is not an error.
     int outcome = result == SQLITE_BUSY ? 0 : database_outcome(database, result);
     return outcome ? outcome
                    : run_all(database, statements, COUNT_OF(statements), SQL_VALUES(SQL_NODE(*signer)));
@@ -339,7 +339,7 @@ int writer_perform(struct database *database, const struct effect_write *write)
     case EFFECT_WRITE_SEGMENT:
         return add_ledger(database, write);
     case EFFECT_WRITE_EVENT_LOG:
-        return add_log_entry(database, &write->story);
+        return add_log_entry(database, &write->log_entry);
     case EFFECT_WRITE_META:
         return put_meta(database, write->key, write->value);
     case EFFECT_WRITE_UNDO:

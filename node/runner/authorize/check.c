@@ -18,15 +18,14 @@ static void identify_occurrence(struct check *check)
         .incarnation = check->definition.incarnation,
         .schedule_version = check_is_manual(check) ? 0 : check->definition.schedule_version,
         .trigger = start->trigger,
-        .target = start->targeted ? check->context->verified->self : spread_target(start->part),
+        .target = start->targeted ? check->context->verified->self : spread_target(start->task),
         .due_ms = start->due_ms,
         .cause = start->cause_record};
     name_join_job(check->definition.namespace_name, check->definition.name, check->occurrence.job);
     hasher_start(&hasher, "katydid-runner-job");
     hasher_add_text(&hasher, check->occurrence.job);
-    hasher_add_u64(
-        &hasher,
-        check->definition.incarnation); // runs of a deleted job must not block a new job of the same name
+    // Include the incarnation, so that runs of a deleted job do not block a new job of the same name.
+    hasher_add_u64(&hasher, check->definition.incarnation);
     check->job_hash = hasher_finish(&hasher);
     struct occurrence_id id = occurrence_id_of(&check->occurrence);
     check->run = run_id_of(&id, &check->context->verified->self, start->generation, start->attempt);
@@ -69,21 +68,21 @@ static int rule_definition(struct check *check)
     const struct definition *definition = &check->definition;
     if (!check->entry)
         return check_need(check, &check->start->definition);
-    const struct rollback_entry *floor =
+    const struct rollback_entry *latest =
         rollback_find(&check->context->verified->rollback, definition->namespace_name, definition->name);
-    uint64_t incarnation = floor ? rollback_incarnation(floor) : 0;
+    uint64_t incarnation = latest ? rollback_incarnation(latest) : 0;
     if (incarnation == 0)
         return check_deny(check, REASON_DEFINITION_MISSING, check->occurrence.job);
     if (incarnation % 2 == 0)
         return check_deny(check, REASON_DEFINITION_DELETED, check->occurrence.job);
-    if (!hash_equal(&floor->definition.by.id, &check->start->definition))
+    if (!hash_equal(&latest->definition.by.id, &check->start->definition))
         return check_deny(check, REASON_DEFINITION_DIFFERS, check->occurrence.job);
-    if (rollback_is_paused(floor, check->context->wall_ms))
+    if (rollback_is_paused(latest, check->context->wall_ms))
         return check_deny(check, REASON_DEFINITION_PAUSED, check->occurrence.job);
     if (definition_find_unmet_need(definition))
         return check_deny(check, REASON_FEATURE_MISSING, definition_find_unmet_need(definition));
     for (size_t i = 0; i < definition->trigger_count; i++)
-        if (definition->triggers[i].kind > DEFINITION_NEWS)
+        if (definition->triggers[i].kind > DEFINITION_ALERT)
             return check_deny(check, REASON_TRIGGER_UNSUPPORTED);
     return 0;
 }
@@ -150,8 +149,8 @@ static int verify_placement(struct check *check)
 // Checks that the start names a valid task. A fan-out run has no command of its own; only its tasks do.
 static int verify_task(struct check *check)
 {
-    const struct spread *parts = &check->definition.parts;
-    unsigned count = check->start->part.count;
+    const struct spread *parts = &check->definition.fanout;
+    unsigned count = check->start->task.count;
     if (count != parts->count)
         return check_deny(check, REASON_SHARD_COUNT_MISMATCH, parts->count, count);
     if (parts->kind == SPREAD_ROLLING && !check->start->targeted)
@@ -165,10 +164,10 @@ static int rule_target(struct check *check)
     int outcome = verify_placement(check);
     if (outcome)
         return outcome;
-    if (check->request && !check->request->is_for_me)
+    if (check->request && !check->request->targets_self)
         return check_deny(check, REASON_REQUEST_OTHER_NODES);
     outcome = verify_task(check);
-    if (outcome || definition->parts.kind || check_is_manual(check))
+    if (outcome || definition->fanout.kind || check_is_manual(check))
         return outcome;
     bool each_node = definition->spread == DEFINITION_SPREAD_ALL;
     if (check->start->targeted != each_node)
@@ -179,8 +178,8 @@ static int rule_target(struct check *check)
 static int verify_attempt(struct check *check)
 {
     unsigned attempt = check->start->attempt;
-    // Each resume of a rollout retries the failed tasks
-    bool is_rolling = check->definition.parts.kind == SPREAD_ROLLING;
+    // A rollout may use up to LIMIT_ATTEMPT_MAX attempts, because each resume retries its failed tasks.
+    bool is_rolling = check->definition.fanout.kind == SPREAD_ROLLING;
     unsigned max = is_rolling ? LIMIT_ATTEMPT_MAX : 1 + check->definition.retry_times + RERUN_COUNT_MAX;
     // An occurrence that started early under a wrong clock may start again. The interval rate limit keeps
     // this from being abused to run a job more often.
@@ -209,16 +208,6 @@ static bool consume_token(const struct check_context *context)
     return true;
 }
 
-static int verify_concurrency(struct check *check)
-{
-    const struct processes *processes = check->context->processes;
-    size_t live = processes_count_live(processes, &check->job_hash);
-    size_t max = definition_parallel_count(&check->definition) * check_part_count(check);
-    if (live >= max)
-        return check_deny(check, REASON_CONCURRENCY_LIMIT, live, max);
-    return 0;
-}
-
 static int rule_capacity(struct check *check)
 {
     const struct processes *processes = check->context->processes;
@@ -229,9 +218,10 @@ static int rule_capacity(struct check *check)
         replay_guard_count_since(check->context->replay_guard, check->key.series,
                                  check->context->wall_ms - CHECK_HOUR_MS) >= check->starts_per_hour)
         return check_deny(check, REASON_TRIGGER_RATE_LIMIT, check->starts_per_hour);
-    outcome = verify_concurrency(check);
-    if (outcome != 0)
-        return outcome;
+    size_t live = processes_count_live(processes, &check->job_hash);
+    size_t max = definition_parallel_count(&check->definition) * check_task_count(check);
+    if (live >= max)
+        return check_deny(check, REASON_CONCURRENCY_LIMIT, live, max);
     if (processes->live_count >= LIMIT_RUNNING_COUNT_MAX)
         return check_deny(check, REASON_RUN_COUNT_LIMIT, LIMIT_RUNNING_COUNT_MAX);
     if (processes->count >= LIMIT_OPEN_COUNT_MAX)

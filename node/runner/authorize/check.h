@@ -1,9 +1,8 @@
 // check.h - start authorization: decides whether the runner may execute a START frame.
 //
 // The runner rules are checked in order, one function each:
-//    0 the frame is fresh, and the runner has not been paused since the network process last took over its
-//    jobs 1 the definition is known and current, the job is neither deleted nor paused, and this build
-//    supports
+//    0 the frame is fresh, and the runner is neither stopping nor waiting for a RESUME after a suspension
+//    1 the definition is known and current, the job is neither deleted nor paused, and this build supports
 //      every feature that it needs
 //    2 the signer is still authorized for this namespace, user and node, and the local policy allows the job
 //    3 the start targets this node and names a task that the definition has (proto/record/spread.h)
@@ -13,6 +12,7 @@
 //    7 the job sets no reserved environment variable
 // Runner rule 8 is the process start itself (loop/start.c). Runner rules 9 to 11, the job's conditions, are
 // checked before it (start_conditions.c).
+//
 // The first rule that fails produces DENIED {rule, reason}. Checking changes no state except the start rate
 // limiter.
 #ifndef NODE_RUNNER_AUTHORIZE_CHECK_H
@@ -82,7 +82,7 @@ struct check {
     size_t starts_per_hour;              // limit for this trigger and task, or 0 for no limit
     int64_t event_ms;                    // time of the trigger event, or 0 for scheduled and manual runs
     struct account user;                 // account to run as; only the name is set if the lookup failed
-    enum reason_code user_error;         // why the account lookup failed (takes the user name), or 0
+    enum reason_code user_error;         // error of the account lookup, or 0; formatted with the user name
     bool is_user_pending;                // the account lookup is still in progress
     const struct watchers_change *file_change; // file change that triggers the run, or NULL
     struct hash needed;                        // hash of the missing record, after CHECK_NEED
@@ -104,24 +104,25 @@ void check_deinit(struct check *check);
 int check_deny_for(struct check *check, const char *reason);
 #define check_deny(check, ...) check_deny_for((check), reason_make(__VA_ARGS__).packed)
 int check_need(struct check *check, const struct hash *record); // returns CHECK_NEED
-// Checks that the signer may still cause this start. If not, denies it with `code`, which takes one text.
+// Checks that `signer` still has the permission described by `request`. If not, denies the start with `code`,
+// whose one argument is the permission error.
 int check_permission(struct check *check, enum reason_code code, const struct node_id *signer,
                      const struct permission_request *request);
 bool check_is_manual(const struct check *check);
 bool check_is_backfill(const struct check *check);    // true if a run request asks for a past due time
-uint32_t check_part_count(const struct check *check); // number of tasks per due time, at least 1
+uint32_t check_task_count(const struct check *check); // number of tasks per due time, at least 1
 // Returns true if the start names a cause, such as an event or a run request, that a calendar or interval
 // trigger cannot have.
 bool check_has_other_cause(const struct check *check);
-// Puts the start in a replay-guard series of its own, derived from its cause. Otherwise it could be denied
-// for being older than the entries that have expired from its series.
+// Puts the start in a new replay-guard series derived from its cause. In the trigger's shared series, the
+// watermark could reject the start as too old (replay_guard.h).
 void check_use_own_series(struct check *check);
 // Returns the time zone of the definition. Denies the start and returns NULL if the zone is not loaded.
 const struct zone *check_zone(struct check *check);
 // Returns the longest delay that queueing and earlier attempts can have added to this start.
 int64_t check_waiting_ms(const struct check *check);
-// Rate limit for interval starts under a corrected clock (rate_limit.h). These return the cost of one start,
-// and the time since boot up to which earlier starts have used the budget.
+// Helpers for rate-limiting interval starts while the clock is wrong (rate_limit.h). check_period_ns returns
+// the cost of one start. check_paid_ns returns the time since boot before which no further start is allowed.
 uint64_t check_period_ns(const struct definition_trigger *trigger);
 uint64_t check_paid_ns(const struct check *check, const struct definition_trigger *trigger);
 // Returns the wall time, corrected by the clock offset in the START frame. Only interval triggers may rely on

@@ -28,9 +28,9 @@ bool check_is_backfill(const struct check *check)
     return check->start->cause == FRAME_BACKFILL;
 }
 
-uint32_t check_part_count(const struct check *check)
+uint32_t check_task_count(const struct check *check)
 {
-    return MAX_OF(check->definition.parts.count, 1U);
+    return MAX_OF(check->definition.fanout.count, 1U);
 }
 
 int check_permission(struct check *check, enum reason_code code, const struct node_id *signer,
@@ -73,7 +73,7 @@ static int64_t earlier_attempts_ms(const struct check *check)
 int64_t check_waiting_ms(const struct check *check)
 {
     bool waited =
-        check->start->cause == FRAME_QUEUED || check->start->attempt > 1 || check->definition.parts.kind;
+        check->start->cause == FRAME_QUEUED || check->start->attempt > 1 || check->definition.fanout.kind;
     return (waited ? CHECK_DAY_MS : 0) + earlier_attempts_ms(check);
 }
 
@@ -89,9 +89,9 @@ const struct zone *check_zone(struct check *check)
 
 void check_use_own_series(struct check *check)
 {
-    uint64_t part;
-    memcpy(&part, check->start->cause_record.b, sizeof part);
-    check->key.series = (check->key.series ^ part) | 1;
+    uint64_t cause;
+    memcpy(&cause, check->start->cause_record.b, sizeof cause);
+    check->key.series = (check->key.series ^ cause) | 1;
 }
 
 bool check_has_other_cause(const struct check *check)

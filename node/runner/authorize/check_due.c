@@ -42,8 +42,8 @@ uint64_t check_paid_ns(const struct check *check, const struct definition_trigge
                               check_period_ns(trigger), check->context->boottime_ns);
 }
 
-// Checks a start for which the network process reports that our clock is wrong. Only interval jobs that do
-// not depend on wall time may start, at most once per period.
+// Checks a start that carries a clock offset, meaning that this machine's clock is wrong. Only interval jobs
+// that do not depend on wall time may then start, at most once per period.
 static int verify_offset(struct check *check)
 {
     const struct definition *definition = &check->definition;

@@ -2,7 +2,7 @@
 // and is recent.
 //
 // Such a start has no due time. Its cause is the hash of the event, which the runner recomputes from its own
-// data. `happened_ms` is passed to the command as its due time, and determines when the journal entry
+// data. `event_ms` is passed to the command as its due time, and determines when the journal entry
 // expires.
 #include <string.h>
 
@@ -64,7 +64,7 @@ static int verify_interval(struct check *check, const struct definition_trigger 
         return check_deny(check, REASON_NOT_YET_DUE, (start->due_ms - check_wall_ms(check)));
     if (start->due_ms < first_ms || (definition->not_after_ms && start->due_ms > definition->not_after_ms))
         return check_deny(check, REASON_INTERVAL_INACTIVE);
-    // First start, or another attempt or task of the same due time
+    // Allow the first start, and further attempts or tasks of the same due time.
     if (!last || last->last.due_ms == start->due_ms)
         return 0;
     uint64_t passed_ms = (check->context->boottime_ns - last->started_ns) / 1000000;
@@ -123,8 +123,8 @@ static int verify_event_time(struct check *check)
     return 0;
 }
 
-// Returns the hourly start limit: 1.5 times that of the network process, because the two count over different
-// hours.
+// Returns the hourly start limit of a trigger. It is 1.5 times the network process's limit, because the two
+// processes count over different one-hour windows.
 static size_t starts_per_hour(const struct definition_trigger *trigger)
 {
     return event_throttle_per_hour(trigger->throttle_ms) * 3 / 2 + 1;
@@ -139,7 +139,7 @@ static int verify_event(struct check *check, const struct definition_trigger *tr
     name_join_job(check->event->event.namespace_name, check->event->event.name, name);
     if (!name_glob(trigger->name, name))
         return check_deny(check, REASON_EVENT_OTHER_NAME, name);
-    int outcome = check->event->is_of_node ? verify_node(check, trigger) : verify_operator(check, trigger);
+    int outcome = check->event->is_from_node ? verify_node(check, trigger) : verify_operator(check, trigger);
     check->starts_per_hour = starts_per_hour(trigger);
     return outcome ? outcome : verify_event_time(check);
 }
@@ -166,12 +166,12 @@ static int verify_member(struct check *check, const struct definition_trigger *t
     return 0;
 }
 
-// Verifies an alert trigger. Alerts cannot be proved, so they are rate-limited; the command receives only a
-// few numbers and queries the rest.
+// Verifies an alert trigger. Alerts are not signed, so they are rate-limited instead. The command receives
+// only a few numbers, and queries the agent for the details.
 static int verify_alert(struct check *check)
 {
-    struct alert news;
-    if (!alert_decode(&check->start->cause_record, &news))
+    struct alert alert;
+    if (!alert_decode(&check->start->cause_record, &alert))
         return check_deny(check, REASON_ALERT_INVALID);
     check->starts_per_hour = ALERT_STARTS_PER_HOUR;
     check->event_ms = check->context->wall_ms;
@@ -210,9 +210,9 @@ static int verify_upstream_time(struct check *check, int64_t ended_ms)
 static int verify_upstream(struct check *check, const struct definition_trigger *trigger)
 {
     const struct verified_records *verified = check->context->verified;
-    const struct upstream_trigger of = {check->occurrence.job, trigger, check->start->trigger};
+    const struct upstream_trigger source = {check->occurrence.job, trigger, check->start->trigger};
     const struct proofs_cause *proof = proofs_find_cause(&verified->proofs, &check->start->cause_record);
-    struct upstream_result ends[LIMIT_UPSTREAM_COUNT_MAX] = {0};
+    struct upstream_result results[LIMIT_UPSTREAM_COUNT_MAX] = {0};
     struct hash cause;
     int64_t ended_ms = 0;
     size_t count = trigger->all ? trigger->job_count : 1;
@@ -221,19 +221,19 @@ static int verify_upstream(struct check *check, const struct definition_trigger 
             return check_need(check, &check->start->cause_record);
         if (!verified_find_node(verified, &proof->results[i]->signer))
             return check_deny(check, REASON_UPSTREAM_SIGNER_GONE);
-        ends[i] = proof->results[i]->end;
-        ends[i].job = proof->results[i]->job;
-        ended_ms = MAX_OF(ended_ms, ends[i].ended_ms);
+        results[i] = proof->results[i]->upstream;
+        results[i].job = proof->results[i]->job;
+        ended_ms = MAX_OF(ended_ms, results[i].ended_ms);
     }
-    if (!upstream_cause(&of, ends, count, &cause))
+    if (!upstream_cause(&source, results, count, &cause))
         return check_deny(check, REASON_UPSTREAM_MISMATCH);
     if (!hash_equal(&cause, &check->start->cause_record))
         return check_deny(check, REASON_UPSTREAM_OTHER_CAUSE);
     check->after = (struct rate_limit_after){check->job_hash, {{0}}, cause, check->context->now_ms};
     if (!trigger->all)
-        check->after.upstream = job_hash_of(ends[0].job, 0);
+        check->after.upstream = job_hash_of(results[0].job, 0);
     if (!rate_limit_allows_after(check->context->rate_limit, &check->after))
-        return check_deny(check, REASON_UPSTREAM_RATE_LIMIT, trigger->all ? "" : ends[0].job,
+        return check_deny(check, REASON_UPSTREAM_RATE_LIMIT, trigger->all ? "" : results[0].job,
                           RATE_LIMIT_AFTER_PER_HOUR);
     check->upstream = proof;
     check_use_own_series(check);
@@ -246,7 +246,7 @@ static int verify_limits(struct check *check, const struct definition_trigger *t
 {
     const struct definition *definition = &check->definition;
     struct trigger_error error = {0};
-    struct due *limits = NULL;
+    struct due *due = NULL;
     bool has_time = trigger->kind == DEFINITION_EVENT || trigger->kind == DEFINITION_AFTER;
     int64_t at_ms = has_time ? check->event_ms : check->context->wall_ms;
     if (trigger->kind == DEFINITION_EVERY)
@@ -256,11 +256,11 @@ static int verify_limits(struct check *check, const struct definition_trigger *t
     const struct zone *zone = check_zone(check);
     if (!zone)
         return CHECK_DENIED;
-    int outcome = due_open_limits(definition, zone, &limits, &error);
+    int outcome = due_open_limits(definition, zone, &due, &error);
     if (outcome)
         return check_deny(check, REASON_BLACKOUT_NOT_COMPUTABLE, error.text);
-    const char *reason = due_limit(limits, at_ms);
-    due_free(limits);
+    const char *reason = due_limit(due, at_ms);
+    due_free(due);
     return reason ? check_deny(check, REASON_EVENT_AT_EXCLUDED_TIME, reason) : 0;
 }
 
@@ -284,7 +284,7 @@ static int verify_cause(struct check *check, const struct definition_trigger *tr
         return verify_event(check, trigger);
     case DEFINITION_MEMBER:
         return verify_member(check, trigger);
-    case DEFINITION_NEWS:
+    case DEFINITION_ALERT:
         return verify_alert(check);
     default:
         return check_deny(check, REASON_TRIGGER_WITHOUT_DUE_TIMES);

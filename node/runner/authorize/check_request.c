@@ -7,36 +7,37 @@
 
 #include "node/runner/authorize/check.h"
 
-static bool change_arguments(struct definition *definition, const struct run_request *order,
+static bool change_arguments(struct definition *definition, const struct run_request *request,
                              struct arena *arena)
 {
-    // The last argument becomes $0
+    // The shell uses the argument after the script as $0.
     const char *const shell[] = {"/bin/sh", "-c", definition->shell, "/bin/sh"};
     size_t kept = definition->shell ? COUNT_OF(shell) : 1;
-    const char **argv = arena_alloc(arena, kept + order->argument_count, sizeof *argv);
+    const char **argv = arena_alloc(arena, kept + request->argument_count, sizeof *argv);
     if (!argv)
         return false;
     memcpy(argv, definition->shell ? shell : definition->argv, kept * sizeof *argv);
-    for (size_t i = 0; i < order->argument_count; i++)
-        argv[kept + i] = order->arguments[i];
+    for (size_t i = 0; i < request->argument_count; i++)
+        argv[kept + i] = request->arguments[i];
     definition->shell = NULL;
     definition->argv = argv;
-    definition->argument_count = kept + order->argument_count;
+    definition->argument_count = kept + request->argument_count;
     return true;
 }
 
 // Appends the request's environment variables, which override those of the same name in the definition.
 // Returns false if the arena is full.
-static bool add_variables(struct definition *definition, const struct run_request *order, struct arena *arena)
+static bool add_variables(struct definition *definition, const struct run_request *request,
+                          struct arena *arena)
 {
     size_t count = definition->environment_count;
-    struct definition_pair *pairs = arena_alloc(arena, count + order->variable_count, sizeof *pairs);
+    struct definition_pair *pairs = arena_alloc(arena, count + request->variable_count, sizeof *pairs);
     if (!pairs)
         return false;
     for (size_t i = 0; i < count; i++)
         pairs[i] = definition->environment[i];
-    for (size_t i = 0; i < order->variable_count; i++) {
-        const char *variable = order->variables[i];
+    for (size_t i = 0; i < request->variable_count; i++) {
+        const char *variable = request->variables[i];
         size_t name_size = strcspn(variable, "=");
         const char *name = arena_text(arena, bytes_of(variable, name_size));
         if (!name)
@@ -48,14 +49,14 @@ static bool add_variables(struct definition *definition, const struct run_reques
     return true;
 }
 
-static int change_command(struct check *check, const struct run_request *order)
+static int change_command(struct check *check, const struct run_request *request)
 {
     struct definition *definition = &check->definition;
-    if (strcmp(order->user, definition->user) != 0)
-        return check_deny(check, REASON_REQUEST_OTHER_USER, order->user, definition->user);
-    arena_allow(&check->arena, run_request_override_size(order));
-    if ((order->has_arguments && !change_arguments(definition, order, &check->arena)) ||
-        (order->variable_count && !add_variables(definition, order, &check->arena)))
+    if (strcmp(request->user, definition->user) != 0)
+        return check_deny(check, REASON_REQUEST_OTHER_USER, request->user, definition->user);
+    arena_allow(&check->arena, run_request_override_size(request));
+    if ((request->has_arguments && !change_arguments(definition, request, &check->arena)) ||
+        (request->variable_count && !add_variables(definition, request, &check->arena)))
         return check_deny(check, REASON_REQUEST_TOO_LARGE);
     return 0;
 }
@@ -66,11 +67,11 @@ int check_run_request(struct check *check)
         return 0;
     if (!check->request)
         return check_need(check, &check->start->cause_record);
-    const struct run_request *order = &check->request->request;
-    struct permission_request request = permission_run_request_request(order->namespace_name, order->user,
-                                                                       order->stamp, order->authority_number);
-    request.record = &check->request->id;
-    request.labels = &check->self->labels;
-    int outcome = check_permission(check, REASON_REQUEST_NOT_PERMITTED, &check->request->signer, &request);
-    return outcome || !run_request_changes_command(order) ? outcome : change_command(check, order);
+    const struct run_request *request = &check->request->request;
+    struct permission_request permission = permission_for_run_request(
+        request->namespace_name, request->user, request->stamp, request->authority_number);
+    permission.record = &check->request->id;
+    permission.labels = &check->self->labels;
+    int outcome = check_permission(check, REASON_REQUEST_NOT_PERMITTED, &check->request->signer, &permission);
+    return outcome || !run_request_changes_command(request) ? outcome : change_command(check, request);
 }

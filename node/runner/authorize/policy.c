@@ -85,8 +85,8 @@ static bool read_line(struct policy *policy, char *text, unsigned number)
     if (!verb || verb[0] == '#')
         return true;
     line.allows = strcmp(verb, "allow") == 0;
-    bool known = line.allows || strcmp(verb, "deny") == 0;
-    if (!known || !read_subject(next_word(&rest), &line.subject) ||
+    bool is_verb = line.allows || strcmp(verb, "deny") == 0;
+    if (!is_verb || !read_subject(next_word(&rest), &line.subject) ||
         policy->line_count >= POLICY_LINE_COUNT_MAX)
         return false;
     char *pattern = trim(rest);
@@ -100,8 +100,8 @@ static bool read_line(struct policy *policy, char *text, unsigned number)
 
 static bool is_private(const struct stat *status)
 {
-    bool owner = status->st_uid == 0 || status->st_uid == geteuid();
-    return owner && S_ISREG(status->st_mode) && !(status->st_mode & (S_IWGRP | S_IWOTH));
+    bool is_owner_trusted = status->st_uid == 0 || status->st_uid == geteuid();
+    return is_owner_trusted && S_ISREG(status->st_mode) && !(status->st_mode & (S_IWGRP | S_IWOTH));
 }
 
 static void read_text(struct policy *policy, char *text)

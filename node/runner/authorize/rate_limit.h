@@ -29,10 +29,10 @@ struct rate_limit_interval { // the last start of an interval trigger
     uint16_t trigger;
     struct replay_guard_key last;
     uint64_t started_ns; // time of the start, since boot
-    uint64_t paid_ns; // time since boot up to which clock-corrected starts have used the budget, or 0 if none
+    uint64_t paid_ns;    // this start is paid for at this time since boot; 0 if no clock offset was used
 };
 
-struct rate_limit_after {
+struct rate_limit_after {      // one start of a dependency (`after`) trigger
     struct hash job, upstream; // the started job and its upstream job (zero if it waits for several)
     struct hash cause;
     uint64_t at_ms; // monotonic
@@ -46,19 +46,19 @@ struct rate_limit {
     size_t after_count, next_after;
 };
 
-void rate_limit_deinit(struct rate_limit *rate_limit); // safe on a zeroed struct
+void rate_limit_deinit(struct rate_limit *limit); // safe on a zeroed struct
 
 // Returns the last start of an interval trigger, or NULL if it has never started.
-struct rate_limit_interval *rate_limit_find_interval(const struct rate_limit *rate_limit,
-                                                     const struct hash *job, uint16_t trigger);
-// Returns the time since boot up to which earlier starts have used the budget. The next start is allowed
-// after that time.
-uint64_t rate_limit_paid_ns(const struct rate_limit *rate_limit, const struct hash *job, uint16_t trigger,
+struct rate_limit_interval *rate_limit_find_interval(const struct rate_limit *limit, const struct hash *job,
+                                                     uint16_t trigger);
+// Returns the time since boot at which the token bucket has paid for all earlier starts. The next start is
+// allowed from then on.
+uint64_t rate_limit_paid_ns(const struct rate_limit *limit, const struct hash *job, uint16_t trigger,
                             uint64_t period_ns, uint64_t now_ns);
-void rate_limit_record_interval(struct rate_limit *rate_limit, const struct rate_limit_interval *started);
+void rate_limit_record_interval(struct rate_limit *limit, const struct rate_limit_interval *started);
 
 // Returns false if this upstream job has triggered the job too often in the hour before start->at_ms.
-bool rate_limit_allows_after(const struct rate_limit *rate_limit, const struct rate_limit_after *start);
-void rate_limit_add_after(struct rate_limit *rate_limit, const struct rate_limit_after *start);
+bool rate_limit_allows_after(const struct rate_limit *limit, const struct rate_limit_after *start);
+void rate_limit_add_after(struct rate_limit *limit, const struct rate_limit_after *start);
 
 #endif

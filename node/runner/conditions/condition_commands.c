@@ -10,7 +10,7 @@
 #include "node/os/clock.h"
 #include "proto/reason/reason.h"
 
-struct trials_item {
+struct condition_command {
     struct run_id id;
     struct spawn_pool_item *starting; // borrowed; the pending spawn, or NULL once it is done
     pid_t pid;                        // 0 before the command starts and after it ends
@@ -20,12 +20,12 @@ struct trials_item {
     bool is_reported;
 };
 
-static bool has_finished(const struct trials_item *item)
+static bool has_finished(const struct condition_command *item)
 {
     return !item->starting && !item->pid;
 }
 
-static void stop(const struct trials_item *item)
+static void stop(const struct condition_command *item)
 {
     if (item->starting)
         spawn_pool_cancel(item->starting);
@@ -49,12 +49,12 @@ struct run_id condition_commands_id(const struct run_id *run, const struct hash 
     return id;
 }
 
-static struct trials_item *find(const struct condition_commands *commands, const struct run_id *id)
+static struct condition_command *find(const struct condition_commands *commands, const struct run_id *id)
 {
     return FIND_BY(commands->items, commands->count, id, id);
 }
 
-static struct trials_item *find_pid(const struct condition_commands *commands, pid_t pid)
+static struct condition_command *find_pid(const struct condition_commands *commands, pid_t pid)
 {
     return FIND_BY(commands->items, commands->count, pid, &pid);
 }
@@ -62,7 +62,7 @@ static struct trials_item *find_pid(const struct condition_commands *commands, p
 void condition_commands_tick(struct condition_commands *commands, uint64_t now_ms)
 {
     for (size_t i = commands->count; i-- > 0;) {
-        struct trials_item *item = &commands->items[i];
+        struct condition_command *item = &commands->items[i];
         if (now_ms < item->until_ms)
             continue;
         if (has_finished(item)) {
@@ -79,7 +79,7 @@ int condition_commands_poll(struct condition_commands *commands, const struct ru
                             struct reason *ret_reason)
 {
     condition_commands_tick(commands, now_ms);
-    struct trials_item *item = find(commands, id);
+    struct condition_command *item = find(commands, id);
     if (!item)
         return commands->count < CONDITION_COMMANDS_COUNT_MAX ? CONDITION_COMMANDS_UNKNOWN
                                                               : CONDITION_COMMANDS_PENDING;
@@ -97,34 +97,34 @@ int condition_commands_poll(struct condition_commands *commands, const struct ru
     return CONDITION_COMMANDS_FAILED;
 }
 
-static void finish(struct trials_item *item)
+static void finish(struct condition_command *item)
 {
     item->pid = 0;
     item->until_ms =
         clock_now_ms() + (item->is_reported ? CONDITION_COMMANDS_RETRY_MS : CONDITION_COMMANDS_KEEP_MS);
 }
 
-static void fail_start(struct trials_item *item, const char *why)
+static void fail_start(struct condition_command *item, const char *why)
 {
     item->failure = reason_make(REASON_CONDITION_NOT_STARTED, why);
     finish(item);
 }
 
-void condition_commands_start(struct condition_commands *commands, struct spawn_pool *spawn_pool,
+void condition_commands_start(struct condition_commands *commands, struct spawn_pool *pool,
                               const struct run_id *id, const struct spawn_request *request)
 {
-    struct trials_item *item = APPEND(commands->items, commands->count, commands->capacity);
-    *item = (struct trials_item){.id = *id, .until_ms = clock_now_ms() + CONDITION_COMMANDS_LIMIT_MS};
+    struct condition_command *item = APPEND(commands->items, commands->count, commands->capacity);
+    *item = (struct condition_command){.id = *id, .until_ms = clock_now_ms() + CONDITION_COMMANDS_LIMIT_MS};
     struct spawn_pipes pipes;
     if (spawn_open_null(&pipes))
-        item->starting = spawn_pool_add(spawn_pool, id, request, &pipes);
+        item->starting = spawn_pool_add(pool, id, request, &pipes);
     else
         fail_start(item, reason_make(REASON_START_ERROR, strerror(errno)).packed);
 }
 
 bool condition_commands_spawned(struct condition_commands *commands, const struct spawn_pool_result *done)
 {
-    struct trials_item *item = find(commands, &done->run);
+    struct condition_command *item = find(commands, &done->run);
     if (!item)
         return false;
     item->starting = NULL;
@@ -142,7 +142,7 @@ bool condition_commands_has(const struct condition_commands *commands, pid_t pid
 
 bool condition_commands_reap(struct condition_commands *commands, pid_t pid)
 {
-    struct trials_item *item = find_pid(commands, pid);
+    struct condition_command *item = find_pid(commands, pid);
     int status = 0;
     if (!item)
         return false;

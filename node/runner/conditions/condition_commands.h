@@ -15,8 +15,8 @@
 
 enum {
     CONDITION_COMMANDS_FAILED = 1,
-    CONDITION_COMMANDS_PENDING, // no result yet; ask again soon
-    CONDITION_COMMANDS_UNKNOWN, // not started yet, and a slot is free
+    CONDITION_COMMANDS_PENDING, // no result yet; poll again soon
+    CONDITION_COMMANDS_UNKNOWN, // the command has not been started; the caller may start it now
 };
 enum {
     CONDITION_COMMANDS_LIMIT_MS = 10000,
@@ -26,12 +26,12 @@ enum {
 };
 
 struct condition_commands {
-    struct trials_item *items; // owned
+    struct condition_command *items; // owned
     size_t count, capacity;
 };
 
-void condition_commands_deinit(
-    struct condition_commands *commands); // kills running commands; safe on a zeroed struct
+// Kills the running commands. Safe on a zeroed struct.
+void condition_commands_deinit(struct condition_commands *commands);
 
 // Returns the id of the condition command for a run and definition. It differs from every run id.
 struct run_id condition_commands_id(const struct run_id *run, const struct hash *definition);
@@ -39,13 +39,13 @@ struct run_id condition_commands_id(const struct run_id *run, const struct hash 
 // with a reason, CONDITION_COMMANDS_PENDING or CONDITION_COMMANDS_UNKNOWN.
 int condition_commands_poll(struct condition_commands *commands, const struct run_id *id, uint64_t now_ms,
                             struct reason *ret_reason) WARN_UNUSED;
-void condition_commands_start(struct condition_commands *commands, struct spawn_pool *spawn_pool,
+void condition_commands_start(struct condition_commands *commands, struct spawn_pool *pool,
                               const struct run_id *id, const struct spawn_request *request);
 
-// Returns false if `done` is not a condition command
+// Records the outcome of a spawn. Returns false if `done` is not a condition command.
 bool condition_commands_spawned(struct condition_commands *commands, const struct spawn_pool_result *done);
 bool condition_commands_has(const struct condition_commands *commands, pid_t pid);
-// Reaps an exited child; false if it is not a condition command
+// Reaps an exited child. Returns false if it is not a condition command.
 bool condition_commands_reap(struct condition_commands *commands, pid_t pid);
 void condition_commands_tick(struct condition_commands *commands, uint64_t now_ms);
 

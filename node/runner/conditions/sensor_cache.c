@@ -14,7 +14,7 @@ enum {
 };
 
 struct entry {
-    struct sensor_cache *readings;
+    struct sensor_cache *cache;
     enum conditions_kind kind; // 0 if the entry is unused
     char link[CONDITIONS_LINK_SIZE];
     bool is_pending; // a thread is reading the sensor
@@ -48,7 +48,7 @@ void sensor_cache_free(struct sensor_cache *cache)
 static void *read_thread(void *argument)
 {
     struct entry *entry = argument;
-    struct sensor_cache *cache = entry->readings;
+    struct sensor_cache *cache = entry->cache;
     const struct sensors_reading reading = sensors_read(&cache->machine, entry->kind, entry->link);
     pthread_mutex_lock(&cache->worker.mutex);
     entry->reading = reading;
@@ -72,7 +72,7 @@ static struct entry *find(struct sensor_cache *cache, enum conditions_kind kind,
             oldest = entry;
     }
     if (oldest)
-        *oldest = (struct entry){.readings = cache};
+        *oldest = (struct entry){.cache = cache};
     return oldest;
 }
 
@@ -85,7 +85,7 @@ static const struct entry *refresh(struct sensor_cache *cache, const struct cond
     struct entry *entry = find(cache, item->kind, link);
     if (!entry || entry->is_pending || (entry->kind && now_ms < entry->at_ms + SENSOR_CACHE_FRESH_MS))
         return entry;
-    *entry = (struct entry){.readings = cache, .kind = item->kind, .at_ms = now_ms};
+    *entry = (struct entry){.cache = cache, .kind = item->kind, .at_ms = now_ms};
     snprintf(entry->link, sizeof entry->link, "%s", link);
     entry->is_pending = worker_start(&cache->worker, read_thread, entry, STACK_SIZE) == 0;
     if (!entry->is_pending) {

@@ -9,7 +9,7 @@
 #include "node/runner/conditions/sensors.h"
 
 enum {
-    SENSOR_CACHE_PENDING = SENSORS_MISSING + 1, // the reading is pending; ask again soon
+    SENSOR_CACHE_PENDING = SENSORS_MISSING + 1, // the sensor is still being read; try again soon
 };
 enum {
     SENSOR_CACHE_WAIT_MS = 20,
@@ -21,11 +21,11 @@ struct sensor_cache; // opaque; stays allocated while any of its threads runs
 
 // Creates the cache. The strings in `machine` must stay valid until the process exits.
 struct sensor_cache *sensor_cache_new(const struct sensors_machine *machine);
-void sensor_cache_free(struct sensor_cache *readings); // accepts NULL
+void sensor_cache_free(struct sensor_cache *cache); // accepts NULL
 
 // Evaluates all conditions except commands. Returns 0 if all hold; otherwise the worst result, in the order
 // SENSORS_MISSING, SENSORS_NOT_NOW, SENSOR_CACHE_PENDING.
-int sensor_cache_evaluate(struct sensor_cache *readings, const struct conditions *conditions, uint64_t now_ms,
+int sensor_cache_evaluate(struct sensor_cache *cache, const struct conditions *conditions, uint64_t now_ms,
                           struct reason *ret_reason) WARN_UNUSED;
 
 #endif

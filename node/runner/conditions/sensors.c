@@ -14,15 +14,15 @@
 
 enum {
     TEXT_SIZE = 256,
-    COLDEST_MILLI = -100000, // unconnected inputs report values outside this range
+    COLDEST_MILLI = -100000, // disconnected sensors report temperatures outside this range
     HOTTEST_MILLI = 200000,
 };
 
 // --- files -------------------------------------------------------------------
 
-static int open_folder(int above, const char *name)
+static int open_folder(int parent, const char *name)
 {
-    return openat(above, name, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    return openat(parent, name, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 }
 
 // Reads the start of a file without its trailing newline. Returns "" if the file cannot be read.
@@ -48,9 +48,9 @@ static int64_t read_number(int folder, const char *name, int64_t fallback)
 
 typedef void visitor(int folder, const char *name, void *context);
 
-static void visit_entries(int above, const char *path, const char *pattern, visitor *visit, void *context)
+static void visit_entries(int parent, const char *path, const char *pattern, visitor *visit, void *context)
 {
-    int folder = open_folder(above, path);
+    int folder = open_folder(parent, path);
     DIR *entries = folder < 0 ? NULL : fdopendir(folder);
     for (const struct dirent *entry; entries && (entry = readdir(entries));)
         if (fnmatch(pattern, entry->d_name, FNM_PERIOD) == 0)
@@ -68,8 +68,8 @@ struct power {
     bool has_power; // a power supply is online, or a battery is charging
     bool is_discharging;
     size_t idle_count;               // batteries that are neither charging nor discharging
-    int64_t level_count, level_sum;  // over the batteries that report a charge level
-    int64_t sized_count, energy_sum; // over the batteries that also report their capacity
+    int64_t level_count, level_sum;  // number and total percentage of batteries that report a charge
+    int64_t sized_count, energy_sum; // number and total capacity of those that also report a capacity
     int64_t weighted_sum;
 };
 
@@ -116,7 +116,7 @@ static void add_supply(int folder, const char *name, void *context)
         add_battery(power, supply);
     } else if (counts) {
         power->line_count++;
-        // 2 means a USB supply with programmable voltage
+        // `online` is 1, or 2 for a USB supply with programmable voltage.
         power->has_power |= read_number(supply, "online", 0) > 0;
     }
     close(supply);
@@ -171,12 +171,12 @@ static void read_temperature(int root, struct sensors_reading *reading)
         reading->missing = "temperature sensor";
 }
 
-// Reads the number that follows the prefix `lead` at the start of a file.
-static void read_mean(int root, const char *path, const char *lead, struct sensors_reading *reading)
+// Reads the number that follows the prefix `prefix` at the start of a file.
+static void read_average(int root, const char *path, const char *prefix, struct sensors_reading *reading)
 {
     char text[TEXT_SIZE];
-    if (strncmp(read_text(root, path + 1, text), lead, strlen(lead)) != 0 ||
-        !conditions_parse_centi(text + strlen(lead), &reading->centi))
+    if (strncmp(read_text(root, path + 1, text), prefix, strlen(prefix)) != 0 ||
+        !conditions_parse_centi(text + strlen(prefix), &reading->centi))
         reading->missing = path;
 }
 
@@ -196,12 +196,12 @@ static bool is_up(int root, const char *name, struct reason *ret_why)
         *ret_why = reason_make(REASON_LINK_MISSING, name);
         return false;
     }
-    bool is = file_equals(link, "operstate", "up") ||
-              (file_equals(link, "operstate", "unknown") && file_equals(link, "carrier", "1"));
+    bool is_link_up = file_equals(link, "operstate", "up") ||
+                      (file_equals(link, "operstate", "unknown") && file_equals(link, "carrier", "1"));
     close(link);
-    if (!is)
+    if (!is_link_up)
         *ret_why = reason_make(REASON_LINK_DOWN, name);
-    return is;
+    return is_link_up;
 }
 
 static bool is_metered(int root, const struct sensors_machine *machine, const char *name)
@@ -252,9 +252,9 @@ static struct route best_route(int root, const struct family *family)
     int file = openat(root, family->path, O_RDONLY | O_CLOEXEC);
     FILE *lines = file < 0 ? NULL : fdopen(file, "r");
     while (lines && fgets(line, sizeof line, lines)) {
-        bool leads_out = family->parse(line, &route) && (route.flags & (RTF_UP | RTF_REJECT)) == RTF_UP &&
+        bool is_usable = family->parse(line, &route) && (route.flags & (RTF_UP | RTF_REJECT)) == RTF_UP &&
                          strcmp(route.link, "*") != 0;
-        if (leads_out && (!best.link[0] || route.metric < best.metric))
+        if (is_usable && (!best.link[0] || route.metric < best.metric))
             best = route;
     }
     if (lines)
@@ -306,19 +306,18 @@ struct sensors_reading sensors_read(const struct sensors_machine *machine, enum 
     if (kind == CONDITIONS_MAINS || kind == CONDITIONS_BATTERY)
         read_power(root, kind, &reading);
     else if (kind == CONDITIONS_LOAD)
-        read_mean(root, "/proc/loadavg", "", &reading);
+        read_average(root, "/proc/loadavg", "", &reading);
     else if (kind == CONDITIONS_TEMPERATURE)
         read_temperature(root, &reading);
     else if (kind == CONDITIONS_MEMORY_PRESSURE)
-        read_mean(root, "/proc/pressure/memory", "some avg10=", &reading);
+        read_average(root, "/proc/pressure/memory", "some avg10=", &reading);
     else if (kind == CONDITIONS_IO_PRESSURE)
-        read_mean(root, "/proc/pressure/io", "some avg10=", &reading);
+        read_average(root, "/proc/pressure/io", "some avg10=", &reading);
     else if (kind == CONDITIONS_LINK)
         read_link(root, NULL, link, &reading);
     else
         read_link(root, machine, CONDITIONS_ANY_LINK, &reading);
-    if (root >= 0)
-        close(root);
+    file_close_fd(&root);
     return reading;
 }
 
@@ -326,20 +325,20 @@ static int check_limit(const struct conditions_item *item, int64_t centi, struct
 {
     static const struct {
         const char *name, *unit;
-    } WORDS[] = {[CONDITIONS_BATTERY] = {"battery", " %"},
-                 [CONDITIONS_LOAD] = {"load", ""},
-                 [CONDITIONS_TEMPERATURE] = {"temperature", " C"},
-                 [CONDITIONS_MEMORY_PRESSURE] = {"memory pressure", " %"},
-                 [CONDITIONS_IO_PRESSURE] = {"I/O pressure", " %"}};
-    char is[CONDITIONS_NUMBER_SIZE], needed[CONDITIONS_NUMBER_SIZE];
-    bool wants_less = item->kind != CONDITIONS_BATTERY;
-    if ((centi < item->limit_centi) == wants_less)
+    } LABELS[] = {[CONDITIONS_BATTERY] = {"battery", " %"},
+                  [CONDITIONS_LOAD] = {"load", ""},
+                  [CONDITIONS_TEMPERATURE] = {"temperature", " C"},
+                  [CONDITIONS_MEMORY_PRESSURE] = {"memory pressure", " %"},
+                  [CONDITIONS_IO_PRESSURE] = {"I/O pressure", " %"}};
+    char actual[CONDITIONS_NUMBER_SIZE], limit[CONDITIONS_NUMBER_SIZE];
+    bool is_maximum = item->kind != CONDITIONS_BATTERY;
+    if ((centi < item->limit_centi) == is_maximum)
         return 0;
-    const char *unit = WORDS[item->kind].unit;
-    conditions_print_centi(centi, is);
-    conditions_print_centi(item->limit_centi, needed);
-    *ret_reason = reason_make(wants_less ? REASON_SENSOR_TOO_HIGH : REASON_SENSOR_TOO_LOW,
-                              WORDS[item->kind].name, is, unit, needed);
+    const char *unit = LABELS[item->kind].unit;
+    conditions_print_centi(centi, actual);
+    conditions_print_centi(item->limit_centi, limit);
+    *ret_reason = reason_make(is_maximum ? REASON_SENSOR_TOO_HIGH : REASON_SENSOR_TOO_LOW,
+                              LABELS[item->kind].name, actual, unit, limit);
     return SENSORS_NOT_NOW;
 }
 

@@ -28,16 +28,16 @@ enum {
 };
 
 PRINTF_LIKE(3, 4)
-static int refuse(struct agent_dir *dir, int outcome, const char *text, ...)
+static int refuse(struct agent_dir *dir, int outcome, const char *format, ...)
 {
-    FORMAT_TEXT(dir->why, text);
+    FORMAT_TEXT(dir->why, format);
     return outcome;
 }
 
-static int refuse_errno(struct agent_dir *dir, const char *part)
+static int refuse_errno(struct agent_dir *dir, const char *name)
 {
-    const char *slash = part[0] ? "/" : "";
-    return refuse(dir, AGENT_DIR_REFUSED, "%s%s%s: %s", dir->path, slash, part, strerror(errno));
+    const char *slash = name[0] ? "/" : "";
+    return refuse(dir, AGENT_DIR_REFUSED, "%s%s%s: %s", dir->path, slash, name, strerror(errno));
 }
 
 static void init(struct agent_dir *dir, const char *path)
@@ -48,19 +48,12 @@ static void init(struct agent_dir *dir, const char *path)
     dir->network_group = getegid();
 }
 
-static void close_one(int *fd)
-{
-    if (*fd >= 0)
-        close(*fd);
-    *fd = -1;
-}
-
 void agent_dir_close(struct agent_dir *dir)
 {
-    close_one(&dir->net);
-    close_one(&dir->runner);
-    close_one(&dir->directory);
-    close_one(&dir->lock);
+    file_close_fd(&dir->net);
+    file_close_fd(&dir->runner);
+    file_close_fd(&dir->directory);
+    file_close_fd(&dir->lock);
     free(dir->path);
     dir->path = NULL;
 }
@@ -178,7 +171,7 @@ static int take_lock(struct agent_dir *dir)
 }
 
 // Opens the subdirectory `name` ("" for DIR itself) and checks its owner and mode.
-static int open_checked(struct agent_dir *dir, const char *name, mode_t widest, uid_t owner, int *ret_fd)
+static int open_checked(struct agent_dir *dir, const char *name, mode_t max_mode, uid_t owner, int *ret_fd)
 {
     struct stat status;
     const char *slash = name[0] ? "/" : "";
@@ -190,11 +183,10 @@ static int open_checked(struct agent_dir *dir, const char *name, mode_t widest, 
     if (status.st_uid != owner && status.st_uid != geteuid())
         return refuse(dir, AGENT_DIR_REFUSED, "%s%s%s is owned by uid %ld; run chown -R %ld %s%s%s",
                       dir->path, slash, name, (long)status.st_uid, (long)owner, dir->path, slash, name);
-    mode_t wide = (status.st_mode & 07777) & ~widest;
-    if (wide)
+    if (status.st_mode & 07777 & ~max_mode)
         return refuse(dir, AGENT_DIR_REFUSED,
                       "%s%s%s has mode %04o, more permissive than %04o; run chmod %o %s%s%s", dir->path,
-                      slash, name, (unsigned)(status.st_mode & 07777), (unsigned)widest, (unsigned)widest,
+                      slash, name, (unsigned)(status.st_mode & 07777), (unsigned)max_mode, (unsigned)max_mode,
                       dir->path, slash, name);
     return 0;
 }
@@ -264,18 +256,18 @@ static int make_top(struct agent_dir *dir)
     return 0;
 }
 
-static int refuse_taken(struct agent_dir *dir)
+static int check_no_node(struct agent_dir *dir)
 {
     struct stat status;
     if (fstatat(dir->runner, "pin", &status, AT_SYMLINK_NOFOLLOW) != 0)
         return errno == ENOENT ? 0 : refuse_errno(dir, "runner/pin");
     if (agent_dir_has_left(dir))
         return refuse(
-            dir, AGENT_DIR_TAKEN,
+            dir, AGENT_DIR_EXISTS,
             "%s belongs to a node that left its fleet; erase it with katydid leave --erase --dir %s",
             dir->path, dir->path);
-    return refuse(dir, AGENT_DIR_TAKEN, "a node is already set up in %s; choose another directory with --dir",
-                  dir->path);
+    return refuse(dir, AGENT_DIR_EXISTS,
+                  "a node is already set up in %s; choose another directory with --dir", dir->path);
 }
 
 int agent_dir_create(struct agent_dir *dir, const char *path)
@@ -289,7 +281,7 @@ int agent_dir_create(struct agent_dir *dir, const char *path)
     if (r == 0)
         r = make_runner(dir);
     if (r == 0)
-        r = refuse_taken(dir);
+        r = check_no_node(dir);
     if (r == 0) {
         choose_network_user(dir);
         r = make_net(dir);
@@ -321,7 +313,7 @@ int agent_dir_open(struct agent_dir *dir, const char *path)
     char runner[PATH_MAX + 8];
     init(dir, path);
     snprintf(runner, sizeof runner, "%s/runner", path);
-    // Checked before the modes, which init and join set themselves
+    // Report a missing node before a wrong mode, because init and join would fix the mode anyway.
     if (lstat(runner, &status) != 0 && errno == ENOENT)
         return refuse(dir, AGENT_DIR_ABSENT,
                       "no node is set up in %s; run katydid init or katydid join first", path);
@@ -353,18 +345,18 @@ int agent_dir_chown_net(struct agent_dir *dir)
     choose_network_user(dir);
     int descriptor = openat(dir->net, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     DIR *folder = descriptor < 0 ? NULL : fdopendir(descriptor);
-    bool is_given = folder != NULL;
-    for (const struct dirent *entry; is_given && (entry = readdir(folder));)
-        is_given = chown_file(dir, entry->d_name);
-    is_given = is_given && fchown(dir->net, dir->network_user, dir->network_group) == 0;
-    int outcome = is_given ? 0 : refuse_errno(dir, "net");
+    bool is_changed = folder != NULL;
+    for (const struct dirent *entry; is_changed && (entry = readdir(folder));)
+        is_changed = chown_file(dir, entry->d_name);
+    is_changed = is_changed && fchown(dir->net, dir->network_user, dir->network_group) == 0;
+    int outcome = is_changed ? 0 : refuse_errno(dir, "net");
     if (folder)
         closedir(folder);
     return outcome;
 }
 
 // Binds through /proc/self/fd, because a socket path is limited to 107 bytes and DIR may be longer.
-static int bind_below(int fd, int directory, const char *name)
+static int bind_in(int fd, int directory, const char *name)
 {
     struct sockaddr_un address = {.sun_family = AF_UNIX};
     snprintf(address.sun_path, sizeof address.sun_path, "/proc/self/fd/%d/%s", directory, name);
@@ -381,7 +373,7 @@ int agent_dir_listen(const struct agent_dir *dir, const char *name, int type)
     int fd = socket(AF_UNIX, type | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
     if (fd < 0)
         return -errno;
-    int r = bind_below(fd, dir->directory, name);
+    int r = bind_in(fd, dir->directory, name);
     if (r == 0 && listen(fd, BACKLOG) != 0)
         r = -errno;
     if (r == 0)

@@ -2,8 +2,8 @@
 //
 //     DIR       0711  owned by the user who runs the agent
 //       lock    0600  flock held by the runner (or by init and join); contains its pid
-//       control 0600  control socket, owned by the runner; with guests, 0660 and their group
-//       pin     0640  only with guests: their copy of runner/pin
+//       control 0600  control socket, owned by the runner; with --group, 0660 and that group
+//       pin     0640  only with --group: a copy of runner/pin for its members
 //       runner/ 0700  runner only: pin authority node floors journal leaving left restart secrets/ ballast
 //       net/    0700  network process only: katydid.db keys ballast
 //
@@ -21,7 +21,7 @@
 
 enum {
     AGENT_DIR_ABSENT = 1, // no node is set up in the directory
-    AGENT_DIR_TAKEN,      // agent_dir_create: the directory already contains a node
+    AGENT_DIR_EXISTS,     // agent_dir_create: the directory already contains a node
     AGENT_DIR_LOCKED,     // another process holds the lock
     AGENT_DIR_REFUSED,    // wrong owner or mode, or a system call failed
 };
@@ -38,7 +38,7 @@ struct agent_dir {
     char why[AGENT_DIR_TEXT_SIZE]; // error message of the last failed call
 };
 
-// Creates DIR with its parents and subdirectories, and takes the lock. Returns 0, AGENT_DIR_TAKEN,
+// Creates DIR with its parents and subdirectories, and takes the lock. Returns 0, AGENT_DIR_EXISTS,
 // AGENT_DIR_LOCKED or AGENT_DIR_REFUSED.
 int agent_dir_create(struct agent_dir *dir, const char *path) WARN_UNUSED;
 // Checks an existing DIR and takes the lock. Returns 0, AGENT_DIR_ABSENT, AGENT_DIR_LOCKED or

@@ -8,6 +8,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "node/os/file.h"
 #include "node/os/file_update.h"
 #include "node/os/process_log.h"
 #include "node/os/reserve_file.h"
@@ -110,11 +111,6 @@ static void read_entries(struct append_log *log, struct bytes file, append_log_e
     log->torn_bytes = end > offset ? end - offset : 0;
 }
 
-static int sync_file(int fd)
-{
-    return fsync(fd) == 0 ? 0 : -errno;
-}
-
 static int start_file(struct append_log *log)
 {
     log->size_bytes = log->reserved_bytes = MAGIC_SIZE;
@@ -148,10 +144,8 @@ int append_log_open(struct append_log *log, int directory, const char *name, app
     snprintf(log->name, sizeof log->name, "%s", name);
     log->fd = openat(directory, name, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
     int r = log->fd < 0 ? -errno : load(log, entry, context);
-    if (r == 0)
-        r = sync_file(log->fd);
-    if (r == 0)
-        r = sync_file(directory);
+    if (r == 0 && (fsync(log->fd) != 0 || fsync(directory) != 0))
+        r = -errno;
     if (r != 0)
         append_log_close(log);
     return r;
@@ -159,10 +153,8 @@ int append_log_open(struct append_log *log, int directory, const char *name, app
 
 void append_log_close(struct append_log *log)
 {
-    if (log->fd >= 0)
-        close(log->fd);
+    file_close_fd(&log->fd);
     buffer_deinit(&log->unwritten);
-    log->fd = -1;
     log->failed = true;
 }
 
@@ -183,8 +175,8 @@ static bool free_reserve(const struct append_log *log)
     if (!reserve_file_exists(log->directory))
         return false;
     reserve_file_remove(log->directory);
-    process_log_log(EFFECT_WARNING, "the disk is full; the runner deleted its reserve file to write %s",
-                    log->name);
+    process_log(EFFECT_WARNING, "the disk is full; the runner deleted its reserve file to write %s",
+                log->name);
     return true;
 }
 
@@ -203,7 +195,7 @@ static int write_out(struct append_log *log)
         log->size_bytes = end;
         log->reserved_bytes = MAX_OF(log->reserved_bytes, end);
     }
-    // Lack of space is temporary; other errors are permanent
+    // A write can be retried after a full disk. Any other error disables the log.
     log->failed = r != 0 && r != -ENOSPC && r != -EDQUOT;
     return r;
 }
@@ -223,11 +215,11 @@ int append_log_append(struct append_log *log, struct bytes payload)
 {
     if (log->failed)
         return -EIO;
-    size_t late_size = log->unwritten.size;
+    size_t buffered_size = log->unwritten.size;
     append_log_append_buffered(log, payload);
     int r = write_out(log);
     if (r != 0)
-        log->unwritten.size = late_size;
+        log->unwritten.size = buffered_size;
     return r;
 }
 
@@ -267,7 +259,7 @@ int append_log_replace(struct append_log *log, append_log_write *write, void *co
         log->size_bytes = fresh.size_bytes;
         log->reserved_bytes = fresh.reserved_bytes;
         log->unsynced = false;
-        log->failed = r != 0; // the rename may not be durable
+        log->failed = r != 0; // a failed sync means that the rename may not be durable
         buffer_clear(&log->unwritten);
     }
     append_log_close(&fresh);

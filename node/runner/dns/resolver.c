@@ -21,12 +21,12 @@ static const struct {
 } KINDS[KIND_COUNT] = {[ADVERTISE] = {"--advertise", 0}, [SEED] = {"--seed", SOCKET_PORT_DEFAULT}};
 
 struct resolver {
-    struct resolver_config wish;
+    struct resolver_config config;
     // Last resolved addresses and current error of each name. Used only by the resolver thread.
     struct socket_lookup last[KIND_COUNT][LIMIT_ADDRESS_COUNT_MAX];
     struct worker worker; // its mutex guards the members below
     struct found found[KIND_COUNT], written[KIND_COUNT];
-    bool is_first_over, is_closing;
+    bool has_result, is_closing;
     char texts[KIND_COUNT * LIMIT_ADDRESS_COUNT_MAX][ADDRESS_TEXT_SIZE];
 };
 
@@ -39,104 +39,99 @@ static int compare(const void *left, const void *right)
     return order ? order : a->ip_size != b->ip_size ? a->ip_size - b->ip_size : a->port - b->port;
 }
 
-static void add_all(struct found *found, const struct socket_lookup *lookup)
-{
-    for (size_t i = 0; i < lookup->count && found->count < COUNT_OF(found->addresses); i++)
-        found->addresses[found->count++] = lookup->addresses[i];
-}
-
 // Resolves all names of one kind. Returns false if any lookup fails.
-static bool look_up(struct resolver *places, size_t kind, struct found *ret)
+static bool resolve(struct resolver *resolver, size_t kind, struct found *ret)
 {
-    const char *const *texts = kind == SEED ? places->wish.seeds : places->wish.advertise;
-    size_t count = kind == SEED ? places->wish.seed_count : places->wish.advertise_count;
+    const char *const *texts = kind == SEED ? resolver->config.seeds : resolver->config.advertise;
+    size_t count = kind == SEED ? resolver->config.seed_count : resolver->config.advertise_count;
     bool all_resolved = true;
     *ret = (struct found){0};
     for (size_t i = 0; i < count; i++) {
         struct socket_lookup lookup;
-        struct socket_lookup *last = &places->last[kind][i];
-        bool is_known = socket_look_up(texts[i], KINDS[kind].port, &lookup);
-        if (!is_known && !last->why)
-            process_log_log(EFFECT_WARNING, "%s %s: %s; retrying every few seconds", KINDS[kind].option,
-                            texts[i], lookup.why);
-        if (is_known)
+        struct socket_lookup *last = &resolver->last[kind][i];
+        bool is_resolved = socket_resolve(texts[i], KINDS[kind].port, &lookup);
+        if (!is_resolved && !last->why)
+            process_log(EFFECT_WARNING, "%s %s: %s; retrying every few seconds", KINDS[kind].option, texts[i],
+                        lookup.why);
+        if (is_resolved)
             *last = lookup;
         last->why = lookup.why;
-        all_resolved &= is_known;
-        add_all(ret, last);
+        all_resolved &= is_resolved;
+        for (size_t k = 0; k < last->count && ret->count < COUNT_OF(ret->addresses); k++)
+            ret->addresses[ret->count++] = last->addresses[k];
     }
     qsort(ret->addresses, ret->count, sizeof ret->addresses[0], compare);
     return all_resolved;
 }
 
 // Resolves all names and publishes the result. Returns the time of the next refresh.
-static uint64_t look_up_all(struct resolver *places)
+static uint64_t resolve_all(struct resolver *resolver)
 {
     struct found found[KIND_COUNT];
     bool all_resolved = true;
     for (size_t kind = 0; kind < KIND_COUNT; kind++)
-        all_resolved &= look_up(places, kind, &found[kind]);
-    pthread_mutex_lock(&places->worker.mutex);
-    memcpy(places->found, found, sizeof found);
-    places->is_first_over = true;
-    pthread_cond_broadcast(&places->worker.change);
-    pthread_mutex_unlock(&places->worker.mutex);
+        all_resolved &= resolve(resolver, kind, &found[kind]);
+    pthread_mutex_lock(&resolver->worker.mutex);
+    memcpy(resolver->found, found, sizeof found);
+    resolver->has_result = true;
+    pthread_cond_broadcast(&resolver->worker.change);
+    pthread_mutex_unlock(&resolver->worker.mutex);
     return clock_now_ms() + (all_resolved ? RESOLVER_REFRESH_MS : RESOLVER_RETRY_MS);
 }
 
-static void *serve(void *argument)
+static void *resolver_thread(void *argument)
 {
-    struct resolver *places = argument;
+    struct resolver *resolver = argument;
     for (;;) {
-        uint64_t until_ms = look_up_all(places);
-        pthread_mutex_lock(&places->worker.mutex);
-        while (!places->is_closing && worker_wait(&places->worker, until_ms))
+        uint64_t until_ms = resolve_all(resolver);
+        pthread_mutex_lock(&resolver->worker.mutex);
+        while (!resolver->is_closing && worker_wait(&resolver->worker, until_ms))
             continue;
-        if (places->is_closing)
+        if (resolver->is_closing)
             break;
-        pthread_mutex_unlock(&places->worker.mutex);
+        pthread_mutex_unlock(&resolver->worker.mutex);
     }
-    if (worker_release(&places->worker))
-        free(places);
+    if (worker_release(&resolver->worker))
+        free(resolver);
     return NULL;
 }
 
 // --- runner thread ---
 
-static bool has_names(const struct resolver_config *wish)
+static bool has_names(const struct resolver_config *config)
 {
     struct address address;
     bool has_name = false;
-    for (size_t i = 0; i < wish->advertise_count; i++)
-        has_name |= !address_parse(wish->advertise[i], 0, &address);
-    for (size_t i = 0; i < wish->seed_count; i++)
-        has_name |= !address_parse(wish->seeds[i], 0, &address);
+    for (size_t i = 0; i < config->advertise_count; i++)
+        has_name |= !address_parse(config->advertise[i], 0, &address);
+    for (size_t i = 0; i < config->seed_count; i++)
+        has_name |= !address_parse(config->seeds[i], 0, &address);
     return has_name;
 }
 
-struct resolver *resolver_open(const struct resolver_config *wish)
+struct resolver *resolver_open(const struct resolver_config *config)
 {
-    struct resolver *places = base_alloc(1, sizeof *places);
-    places->wish = *wish;
-    worker_init(&places->worker);
-    if (!has_names(wish) || worker_start(&places->worker, serve, places, 0) != 0)
-        (void)look_up_all(places);
-    return places;
+    struct resolver *resolver = base_alloc(1, sizeof *resolver);
+    resolver->config = *config;
+    worker_init(&resolver->worker);
+    if (!has_names(config) || worker_start(&resolver->worker, resolver_thread, resolver, 0) != 0)
+        (void)resolve_all(resolver);
+    return resolver;
 }
 
-size_t resolver_write(struct resolver *places, const char **words)
+size_t resolver_write(struct resolver *resolver, const char **words)
 {
     uint64_t until_ms = clock_now_ms() + RESOLVER_WAIT_MS;
     size_t count = 0;
-    pthread_mutex_lock(&places->worker.mutex);
-    while (!places->is_first_over && worker_wait(&places->worker, until_ms))
+    pthread_mutex_lock(&resolver->worker.mutex);
+    while (!resolver->has_result && worker_wait(&resolver->worker, until_ms))
         continue;
-    memcpy(places->written, places->found, sizeof places->found);
-    pthread_mutex_unlock(&places->worker.mutex);
+    memcpy(resolver->written, resolver->found, sizeof resolver->found);
+    pthread_mutex_unlock(&resolver->worker.mutex);
     for (size_t kind = 0; kind < KIND_COUNT; kind++)
-        for (size_t i = 0; i < places->written[kind].count; i++) {
-            char *text = places->texts[count / 2];
-            address_print(&places->written[kind].addresses[i], text);
+        for (size_t i = 0; i < resolver->written[kind].count; i++) {
+            char *text = resolver->texts[count / 2];
+            address_print(&resolver->written[kind].addresses[i], text);
             words[count++] = KINDS[kind].option;
             words[count++] = text;
         }
@@ -151,21 +146,21 @@ static bool is_equal(const struct found *a, const struct found *b)
     return is_equal;
 }
 
-bool resolver_have_changed(struct resolver *places)
+bool resolver_has_changed(struct resolver *resolver)
 {
-    bool has_moved = false;
-    pthread_mutex_lock(&places->worker.mutex);
+    bool has_changed = false;
+    pthread_mutex_lock(&resolver->worker.mutex);
     for (size_t kind = 0; kind < KIND_COUNT; kind++)
-        has_moved |= !is_equal(&places->found[kind], &places->written[kind]);
-    pthread_mutex_unlock(&places->worker.mutex);
-    return has_moved;
+        has_changed |= !is_equal(&resolver->found[kind], &resolver->written[kind]);
+    pthread_mutex_unlock(&resolver->worker.mutex);
+    return has_changed;
 }
 
-void resolver_close(struct resolver *places)
+void resolver_close(struct resolver *resolver)
 {
-    pthread_mutex_lock(&places->worker.mutex);
-    places->is_closing = true;
-    pthread_cond_broadcast(&places->worker.change);
-    if (worker_release(&places->worker))
-        free(places);
+    pthread_mutex_lock(&resolver->worker.mutex);
+    resolver->is_closing = true;
+    pthread_cond_broadcast(&resolver->worker.change);
+    if (worker_release(&resolver->worker))
+        free(resolver);
 }

@@ -24,11 +24,11 @@ struct resolver_config { // host names or addresses as given on the command line
 
 struct resolver; // freed when it is closed and its thread has exited
 
-struct resolver *resolver_open(const struct resolver_config *wish); // borrows the strings in `wish`
+struct resolver *resolver_open(const struct resolver_config *config); // borrows the strings in `config`
 // Appends an option and a numeric address to `words` for each resolved address, and returns the number of
 // words added. `words` needs RESOLVER_TEXT_COUNT free entries. The strings are valid until the next call.
-size_t resolver_write(struct resolver *places, const char **words);
-bool resolver_have_changed(struct resolver *places); // true if an address changed since resolver_write
-void resolver_close(struct resolver *places);
+size_t resolver_write(struct resolver *resolver, const char **words);
+bool resolver_has_changed(struct resolver *resolver); // true if an address changed since resolver_write
+void resolver_close(struct resolver *resolver);
 
 #endif

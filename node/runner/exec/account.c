@@ -14,8 +14,8 @@
 // A lookup, shared between the cache and the lookup thread. The last one to release it frees it.
 struct account_query {
     struct worker worker; // its mutex guards the members below
-    bool is_answered;
-    bool is_known;
+    bool is_done;
+    bool is_found;
     struct account account;
 };
 
@@ -42,7 +42,7 @@ static bool read_groups(struct account *account)
     return true;
 }
 
-static bool read_nameless_self(struct account *account)
+static bool read_unlisted_self(struct account *account)
 {
     struct passwd entry, *found = NULL;
     char memory[4096], own[NAME_SIZE] = "root";
@@ -64,7 +64,7 @@ static bool read_account(struct account *account)
     struct passwd entry, *found = NULL;
     char memory[16 * 1024];
     if (getpwnam_r(account->name, &entry, memory, sizeof memory, &found) != 0 || !found)
-        return read_nameless_self(account);
+        return read_unlisted_self(account);
     if (strlen(found->pw_dir) >= sizeof account->home)
         return false;
     strcpy(account->home, found->pw_dir[0] ? found->pw_dir : "/");
@@ -74,30 +74,30 @@ static bool read_account(struct account *account)
 }
 
 // Drops one reference to the lookup and frees it if that was the last. The mutex must be locked.
-static void release(struct account_query *question)
+static void release(struct account_query *query)
 {
-    if (!worker_release(&question->worker))
+    if (!worker_release(&query->worker))
         return;
-    free(question->account.groups);
-    free(question);
+    free(query->account.groups);
+    free(query);
 }
 
 // Performs the lookup and stores its result. Returns with the mutex locked.
-static void look_up(struct account_query *question)
+static void look_up(struct account_query *query)
 {
-    struct account account = question->account;
-    bool is_known = read_account(&account);
-    pthread_mutex_lock(&question->worker.mutex);
-    question->account = account;
-    question->is_known = is_known;
-    question->is_answered = true;
-    pthread_cond_signal(&question->worker.change);
+    struct account account = query->account;
+    bool is_found = read_account(&account);
+    pthread_mutex_lock(&query->worker.mutex);
+    query->account = account;
+    query->is_found = is_found;
+    query->is_done = true;
+    pthread_cond_signal(&query->worker.change);
 }
 
-static void *lookup_thread(void *question)
+static void *lookup_thread(void *query)
 {
-    look_up(question);
-    release(question);
+    look_up(query);
+    release(query);
     return NULL;
 }
 
@@ -105,34 +105,34 @@ static void *lookup_thread(void *question)
 
 static struct account_query *start_lookup(const char *name)
 {
-    struct account_query *question = base_alloc(1, sizeof *question);
-    snprintf(question->account.name, sizeof question->account.name, "%s", name);
-    worker_init(&question->worker);
-    if (worker_start(&question->worker, lookup_thread, question, 0) != 0) {
-        look_up(question); // no thread is available: blocking is better than failing the run
-        pthread_mutex_unlock(&question->worker.mutex);
+    struct account_query *query = base_alloc(1, sizeof *query);
+    snprintf(query->account.name, sizeof query->account.name, "%s", name);
+    worker_init(&query->worker);
+    if (worker_start(&query->worker, lookup_thread, query, 0) != 0) {
+        look_up(query); // no thread is available: blocking is better than failing the run
+        pthread_mutex_unlock(&query->worker.mutex);
     }
-    return question;
+    return query;
 }
 
 // Waits up to `timeout_ms` for the slot's lookup, and moves the result into the slot if it has finished.
 static void collect_result(struct account_slot *slot, unsigned timeout_ms)
 {
-    struct account_query *question = slot->query;
+    struct account_query *query = slot->query;
     uint64_t until_ms = clock_now_ms() + timeout_ms;
-    pthread_mutex_lock(&question->worker.mutex);
-    while (!question->is_answered && worker_wait(&question->worker, until_ms))
+    pthread_mutex_lock(&query->worker.mutex);
+    while (!query->is_done && worker_wait(&query->worker, until_ms))
         continue;
-    if (!question->is_answered) {
-        pthread_mutex_unlock(&question->worker.mutex);
+    if (!query->is_done) {
+        pthread_mutex_unlock(&query->worker.mutex);
         return;
     }
     free(slot->account.groups);
-    slot->account = question->account;
-    slot->is_known = question->is_known;
-    question->account.groups = NULL;
+    slot->account = query->account;
+    slot->is_found = query->is_found;
+    query->account.groups = NULL;
     slot->query = NULL;
-    release(question);
+    release(query);
 }
 
 static void clear_slot(struct account_slot *slot)
@@ -169,15 +169,15 @@ static struct account_slot *slot_of(struct account_cache *cache, const char *nam
 const struct account *account_find(struct account_cache *cache, const char *name, uint64_t now_ms)
 {
     struct account_slot *slot = slot_of(cache, name);
-    bool is_old = !slot->queried_ms || now_ms - slot->queried_ms >= ACCOUNT_AGE_MS || !slot->is_known;
+    bool is_stale = !slot->queried_ms || now_ms - slot->queried_ms >= ACCOUNT_AGE_MS || !slot->is_found;
     if (slot->query) {
         collect_result(slot, 0);
-    } else if (is_old) {
+    } else if (is_stale) {
         slot->query = start_lookup(name);
         slot->queried_ms = now_ms ? now_ms : 1;
         collect_result(slot, ACCOUNT_WAIT_MS);
     }
     cache->error = slot->query ? REASON_USER_LOOKUP_TIMEOUT : REASON_USER_UNKNOWN;
     cache->is_pending = slot->query && now_ms < slot->queried_ms + ACCOUNT_TIMEOUT_MS;
-    return slot->is_known ? &slot->account : NULL;
+    return slot->is_found ? &slot->account : NULL;
 }

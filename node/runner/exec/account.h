@@ -41,10 +41,10 @@ struct account_cache {
     struct account_slot {
         struct account account;      // only the name is set until a lookup succeeds
         struct account_query *query; // lookup in progress, or NULL
-        bool is_known;
+        bool is_found;
         uint64_t queried_ms; // start of the last lookup, or 0 if the slot is empty
     } slots[ACCOUNT_CACHE_COUNT];
-    enum reason_code error; // why account_find returned NULL; the reason takes the user name
+    enum reason_code error; // why account_find returned NULL; formatted with the user name
     bool is_pending;        // account_find returned NULL, but the lookup may still succeed
 };
 
@@ -53,7 +53,7 @@ struct account_cache {
 const char *account_work_dir(const struct account *account);
 
 void account_cache_deinit(struct account_cache *cache); // safe on a zeroed struct
-// Returns the account, valid until the next call. On failure returns NULL and sets `cache->why`.
+// Returns the account, valid until the next call. On failure returns NULL and sets `cache->error`.
 const struct account *account_find(struct account_cache *cache, const char *name, uint64_t now_ms);
 
 #endif

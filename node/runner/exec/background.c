@@ -8,7 +8,6 @@
 #include <string.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>
-#include <sys/syscall.h>
 #include <unistd.h>
 
 #include "node/os/file.h"
@@ -25,44 +24,33 @@ static long long read_number(pid_t pid, const char *file, const char *key)
     buffer_add_u8(&text, 0);
     const char *at = strstr((const char *)text.data, key);
     long long number = at ? strtoll(at + strlen(key), &end, 10) : -1;
-    if (at && end == at + strlen(key))
-        number = -1;
-    return number;
+    return at && end != at + strlen(key) ? number : -1;
 }
 
-bool background_is_kept(pid_t pid, bool names_run)
+bool background_is_kept(pid_t pid, bool has_run_id)
 {
     return read_number(pid, "limits", "\nMax file locks") == BACKGROUND_MARK ||
-           (!names_run && read_number(pid, "status", "\nNoNewPrivs:") == 0);
-}
-
-// Closes all descriptors except the two pipes, so that this process holds no other pipe or the directory lock
-// open.
-static void keep_only(int output, int errors)
-{
-    dup2(output, STDIN_FILENO);
-    dup2(errors, STDOUT_FILENO);
-    if (syscall(SYS_close_range, 2u, ~0u, 0u) != 0)
-        for (long fd = sysconf(_SC_OPEN_MAX); fd-- > 2;)
-            close((int)fd);
+           (!has_run_id && read_number(pid, "status", "\nNoNewPrivs:") == 0);
 }
 
 static void read_until_closed(void)
 {
-    struct pollfd ends[] = {{.fd = STDIN_FILENO, .events = POLLIN}, {.fd = STDOUT_FILENO, .events = POLLIN}};
+    struct pollfd fds[] = {{.fd = STDIN_FILENO, .events = POLLIN}, {.fd = STDOUT_FILENO, .events = POLLIN}};
     char dropped[16 * 1024];
-    while ((ends[0].fd >= 0 || ends[1].fd >= 0) && poll(ends, COUNT_OF(ends), -1) > 0)
-        for (size_t i = 0; i < COUNT_OF(ends); i++) {
-            ssize_t size = ends[i].revents ? read(ends[i].fd, dropped, sizeof dropped) : 1;
+    while ((fds[0].fd >= 0 || fds[1].fd >= 0) && poll(fds, COUNT_OF(fds), -1) > 0)
+        for (size_t i = 0; i < COUNT_OF(fds); i++) {
+            ssize_t size = fds[i].revents ? read(fds[i].fd, dropped, sizeof dropped) : 1;
             if (size == 0 || (size < 0 && errno != EAGAIN))
-                ends[i].fd = -1;
+                fds[i].fd = -1;
         }
 }
 
 static _Noreturn void drain(int output, int errors)
 {
     sigset_t none;
-    keep_only(output, errors);
+    dup2(output, STDIN_FILENO);
+    dup2(errors, STDOUT_FILENO);
+    file_close_from(STDERR_FILENO); // this process must not hold any other pipe, or the directory lock
     setsid();
     (void)!chdir("/");
     prctl(PR_SET_NAME, "katydid-drain", 0, 0, 0);

@@ -14,9 +14,10 @@
 
 #define BACKGROUND_MARK 1801548921 // "katy"
 
-// Returns true if the process carries the marker. PAM sessions (sudo, su) reset all limits, so a process
-// without KATYDID_RUN also counts if it may gain privileges, which no process of an ordinary job may.
-bool background_is_kept(pid_t pid, bool names_run);
+// Returns true if the process carries the marker. `has_run_id` says whether its environment has KATYDID_RUN.
+// sudo and su can reset both the marker and that variable, so a process without the variable is also kept if
+// no_new_privs is off, which it never is for an ordinary job.
+bool background_is_kept(pid_t pid, bool has_run_id);
 
 // If either pipe still has a writer, forks a small process that discards their output, so that the writer
 // does not die of SIGPIPE. The caller keeps ownership of the descriptors; pass -1 for none.

@@ -51,22 +51,18 @@ static char *load(const char *path, const char *file)
 
 static bool has_word(const char *path, const char *file, const char *wanted)
 {
-    char *text = load(path, file), *rest;
+    AUTO_FREE char *text = load(path, file);
+    char *rest;
     const char *word = strtok_r(text, " \n", &rest);
     while (word && strcmp(word, wanted) != 0)
         word = strtok_r(NULL, " \n", &rest);
-    bool has = word != NULL;
-    free(text);
-    return has;
+    return word != NULL;
 }
 
-bool cgroup_write(const struct cgroup *cgroup, const char *file, const char *text, ...)
+bool cgroup_write(const struct cgroup *cgroup, const char *file, const char *format, ...)
 {
     char line[64];
-    va_list arguments;
-    va_start(arguments, text);
-    vsnprintf(line, sizeof line, text, arguments);
-    va_end(arguments);
+    FORMAT_TEXT(line, format);
     int fd = open(join_path(cgroup->path, file).path, O_WRONLY | O_CLOEXEC);
     if (fd < 0)
         return false;
@@ -190,10 +186,9 @@ static void find_own(struct cgroup_tree *tree, const char *mount)
 
 static bool is_alone(const struct cgroup_tree *tree)
 {
-    char *text = load(tree->own, "cgroup.procs"), *end;
-    bool is = strtol(text, &end, 10) == getpid() && strcmp(end, "\n") == 0;
-    free(text);
-    return is;
+    AUTO_FREE char *text = load(tree->own, "cgroup.procs");
+    char *end;
+    return strtol(text, &end, 10) == getpid() && strcmp(end, "\n") == 0;
 }
 
 static bool set_controllers(const struct cgroup_tree *tree, char sign)
@@ -282,7 +277,7 @@ void cgroup_release(const struct cgroup_tree *tree, uint64_t number)
     const struct cgroup from = cgroup_get(tree, number),
                         to = join_path(tree->own, tree->is_in_leaf ? AGENT_LEAF : ".");
     bool has_moved = true;
-    // Repeat, because processes may fork meanwhile
+    // Repeat the move, because processes may fork while it is in progress.
     for (int round = 0; has_moved && round < RELEASE_ROUND_COUNT; round++) {
         char *text = load(from.path, "cgroup.procs"), *rest;
         has_moved = false;

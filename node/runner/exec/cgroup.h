@@ -38,7 +38,7 @@ void cgroup_abandon(const struct cgroup_tree *tree);
 
 // Creates a cgroup and returns its number, or 0 on failure.
 uint64_t cgroup_add(struct cgroup_tree *tree);
-// Moves its processes to the agent's cgroup
+// Moves all processes in cgroup `number` to the agent's own cgroup.
 void cgroup_release(const struct cgroup_tree *tree, uint64_t number);
 // Kills all processes in the cgroup and removes it. If it is not empty yet, a later cgroup_tidy removes it.
 void cgroup_remove(struct cgroup_tree *tree, uint64_t number);
@@ -49,7 +49,7 @@ struct cgroup {
 };
 
 struct cgroup cgroup_get(const struct cgroup_tree *tree, uint64_t number);
-PRINTF_LIKE(3, 4) bool cgroup_write(const struct cgroup *cgroup, const char *file, const char *text, ...);
+PRINTF_LIKE(3, 4) bool cgroup_write(const struct cgroup *cgroup, const char *file, const char *format, ...);
 // Returns the sum of the numbers that follow `key` at the start of a word in the file, or 0 if there are
 // none.
 uint64_t cgroup_read(const struct cgroup *cgroup, const char *file, const char *key);

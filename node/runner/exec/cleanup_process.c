@@ -4,9 +4,10 @@
 #include <fcntl.h>
 #include <signal.h>
 #include <sys/prctl.h>
-#include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
+
+#include "node/os/file.h"
 
 enum { PIPE_SIZE = 1024 * 1024 }; // holds 65,536 messages, because the runner's writes do not block
 
@@ -15,15 +16,6 @@ struct report {
     int32_t pid;
     int32_t is_stopped;
 };
-
-// Closes all descriptors except `input`, so that this process holds no other pipe or the directory lock open.
-static void keep_only(int input)
-{
-    dup2(input, STDIN_FILENO);
-    if (syscall(SYS_close_range, 1u, ~0u, 0u) != 0)
-        for (long fd = sysconf(_SC_OPEN_MAX); fd-- > 1;)
-            close((int)fd);
-}
 
 static void apply_report(struct descendants_list *stopped, const struct report *report)
 {
@@ -42,9 +34,10 @@ static _Noreturn void cleanup_main(int input, const struct cgroup_tree *tree)
     sigset_t all;
     sigfillset(&all);
     sigprocmask(SIG_SETMASK, &all, NULL);
-    keep_only(input);
+    dup2(input, STDIN_FILENO);
+    file_close_from(STDOUT_FILENO); // this process must not hold any other pipe, or the directory lock
     setsid();
-    prctl(PR_SET_NAME, "katydid-warden", 0, 0, 0);
+    prctl(PR_SET_NAME, "katydid-cleanup", 0, 0, 0);
     while (read(STDIN_FILENO, &report, sizeof report) == sizeof report)
         apply_report(&stopped, &report);
     for (size_t i = 0; i < stopped.count; i++)
@@ -96,8 +89,8 @@ void cleanup_process_close(struct cleanup_process *cleanup)
     pid_t pid = cleanup->pid;
     if (!pid)
         return;
-    (void)!write(cleanup->pipe, "",
-                 1); // a short message means EOF; a hung start may still hold the pipe open
+    // Send a short message in place of EOF, because a hung spawn may still hold the pipe open.
+    (void)!write(cleanup->pipe, "", 1);
     cleanup_process_ended(cleanup, pid);
     kill(pid, SIGCONT);
     while (waitpid(pid, NULL, 0) < 0 && errno == EINTR)

@@ -15,19 +15,14 @@
 #include "node/runner/exec/background.h"
 #include "node/runner/exec/environment.h"
 
-enum { ENVIRONMENT_SIZE_MAX = 4 * 1024 * 1024 }; // exceeds the kernel's limit on the initial environment
+enum { FILE_SIZE_MAX = 4 * 1024 * 1024 }; // exceeds the kernel's limit on the initial environment
 
 int descendants_adopt(void)
 {
     return prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0) == 0 ? 0 : -errno;
 }
 
-static bool read_file(const char *path, struct buffer *out)
-{
-    return file_load(path, ENVIRONMENT_SIZE_MAX, out) == 0;
-}
-
-static bool find_in(struct bytes environment, struct run_id *ret_run)
+static bool parse_run_id(struct bytes environment, struct run_id *ret_run)
 {
     static const char name[] = ENVIRONMENT_RUN "=";
     const char *at = (const char *)environment.data, *end = at + environment.size;
@@ -49,7 +44,8 @@ static bool find_run(pid_t pid, struct run_id *ret_run)
     char path[64];
     CLEANUP(buffer_deinit) struct buffer environment = {0};
     snprintf(path, sizeof path, "/proc/%ld/environ", (long)pid);
-    return read_file(path, &environment) && environment.size && find_in(buffer_view(&environment), ret_run);
+    return file_load(path, FILE_SIZE_MAX, &environment) == 0 && environment.size &&
+           parse_run_id(buffer_view(&environment), ret_run);
 }
 
 struct pids {
@@ -106,9 +102,8 @@ static struct pids list_children(void)
     struct pids pids = {0};
     CLEANUP(buffer_deinit) struct buffer text = {0};
     snprintf(path, sizeof path, "/proc/self/task/%ld/children", (long)getpid());
-    if (!read_file(path, &text)) {
+    if (file_load(path, FILE_SIZE_MAX, &text) != 0)
         return list_processes(getpid()); // this kernel has no `children` file
-    }
     buffer_add_u8(&text, 0);
     char *rest = (char *)text.data;
     for (;;) {
@@ -128,11 +123,11 @@ size_t descendants_sweep(const struct descendants_filter *filter, bool any_live)
     struct pids pids = list_children();
     for (size_t i = 0; i < pids.count; i++) {
         struct run_id run;
-        if (filter->is_known(filter->context, pids.items[i]))
+        if (filter->is_tracked(filter->context, pids.items[i]))
             continue;
-        bool named = find_run(pids.items[i], &run);
-        if ((named ? filter->is_live(filter->context, &run) : any_live) ||
-            background_is_kept(pids.items[i], named))
+        bool has_run_id = find_run(pids.items[i], &run);
+        if ((has_run_id ? filter->is_live(filter->context, &run) : any_live) ||
+            background_is_kept(pids.items[i], has_run_id))
             continue;
         // The process is our unreaped child, so its pid cannot have been reused.
         killed += kill(pids.items[i], SIGKILL) == 0;
@@ -165,7 +160,7 @@ static bool is_listed(const struct descendants_list *list, pid_t pid)
 static bool is_adopted_from(const struct descendants_family *family, pid_t pid)
 {
     struct run_id run;
-    return !family->filter->is_known(family->filter->context, pid) && find_run(pid, &run) &&
+    return !family->filter->is_tracked(family->filter->context, pid) && find_run(pid, &run) &&
            run_id_equal(&run, family->run);
 }
 

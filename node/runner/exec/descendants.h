@@ -16,7 +16,7 @@ int descendants_adopt(void) WARN_UNUSED;
 
 struct descendants_filter {
     // Returns true for a child that the runner started itself, such as a run's leader or the network process.
-    bool (*is_known)(const void *context, pid_t pid);
+    bool (*is_tracked)(const void *context, pid_t pid);
     // Returns true if the run is still in progress.
     bool (*is_live)(const void *context, const struct run_id *run);
     const void *context;
@@ -43,13 +43,13 @@ struct descendants_list {
 struct descendants_family {
     pid_t leader; // the run's first process, not yet reaped
     const struct run_id *run;
-    const struct descendants_filter *filter; // is_known avoids reading the environment of other runs' leaders
+    const struct descendants_filter *filter; // used to skip the leaders of other runs
 };
 
 // Scans /proc and appends the run's processes that are not yet in `list`, parents first: members of its
 // session, adopted processes with its run id, and their descendants. Returns false if none was added.
 bool descendants_find_more(const struct descendants_family *family, struct descendants_list *list);
-// Does nothing if the process has exited
+// Sends a signal to the process, unless it has exited or its pid has been reused.
 void descendants_signal(const struct descendants_process *process, int signal);
 
 size_t descendants_count_tasks(uid_t user); // counts the user's processes and threads on the machine

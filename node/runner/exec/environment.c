@@ -17,9 +17,9 @@ static char **find_entry(const struct environment *environment, const char *name
 
 void environment_set(struct environment *environment, const char *name, const char *value)
 {
-    size_t room = strlen(name) + strlen(value) + 2;
-    char *entry = base_alloc(1, room);
-    snprintf(entry, room, "%s=%s", name, value);
+    size_t size = strlen(name) + strlen(value) + 2;
+    char *entry = base_alloc(1, size);
+    snprintf(entry, size, "%s=%s", name, value);
     char **existing = find_entry(environment, name);
     if (existing) {
         free(*existing);

@@ -31,9 +31,9 @@ struct environment {
 void environment_init(struct environment *environment, const struct definition *definition,
                       const struct account *account, const struct environment_run *run);
 void environment_deinit(struct environment *environment);
-// Copies name and value
+// Sets or replaces a variable. Copies `name` and `value`.
 void environment_set(struct environment *environment, const char *name, const char *value);
-// Returns NULL if not set
+// Returns the value of a variable, or NULL if it is not set.
 const char *environment_find(const struct environment *environment, const char *name);
 
 #endif

@@ -60,14 +60,16 @@ IN_CHILD static bool find_program(const char *name, const char *search_path, cha
         return true;
     for (const char *folder = search_path; *folder; folder += *folder == ':') {
         size_t size = strcspn(folder, ":");
-        if (size && (folder[0] != '/' || size + 1 + name_size > EXEC_CHECK_SIZE))
+        if (size == 0)
+            continue;
+        if (folder[0] != '/' || size + 1 + name_size > EXEC_CHECK_SIZE)
             return true;
         memcpy(path, folder, size);
         path[size] = '/';
         memcpy(path + size + 1, name, name_size);
-        if (size && access(path, F_OK) == 0)
+        if (access(path, F_OK) == 0)
             return true;
-        is_hidden |= size && may_exist(path);
+        is_hidden |= may_exist(path);
         path[0] = '\0';
         folder += size;
     }
@@ -96,10 +98,10 @@ IN_CHILD static bool find_interpreter(const char *line, const char *search_path,
     return !interpreter[0] || find_program(interpreter, search_path, word);
 }
 
-IN_CHILD static enum exec_check_kind inspect_script(const char *search_path, struct exec_check *exec_check)
+IN_CHILD static enum exec_check_kind inspect_script(const char *search_path, struct exec_check *result)
 {
     char line[EXEC_CHECK_SIZE];
-    int file = open(exec_check->path, O_RDONLY | O_NONBLOCK | O_NOCTTY | O_CLOEXEC);
+    int file = open(result->path, O_RDONLY | O_NONBLOCK | O_NOCTTY | O_CLOEXEC);
     ssize_t size = file < 0 ? -1 : read(file, line, sizeof line - 1);
     if (file >= 0)
         close(file);
@@ -114,52 +116,52 @@ IN_CHILD static enum exec_check_kind inspect_script(const char *search_path, str
         return EXEC_CHECK_CRLF;
     if (!has_shebang)
         return EXEC_CHECK_NO_SHEBANG;
-    return find_interpreter(line + 2, search_path, exec_check->interpreter) ? EXEC_CHECK_NONE
-                                                                            : EXEC_CHECK_INTERPRETER;
+    return find_interpreter(line + 2, search_path, result->interpreter) ? EXEC_CHECK_NONE
+                                                                        : EXEC_CHECK_INTERPRETER;
 }
 
 IN_CHILD static enum exec_check_kind inspect_program(const struct exec_check_subject *subject,
-                                                     const char *search_path, struct exec_check *exec_check)
+                                                     const char *search_path, struct exec_check *result)
 {
     struct stat status;
-    if (!find_program(subject->program, search_path, exec_check->path))
+    if (!find_program(subject->program, search_path, result->path))
         return EXEC_CHECK_MISSING;
-    if (stat(exec_check->path, &status) != 0)
+    if (stat(result->path, &status) != 0)
         return errno == EACCES && subject->is_as_user ? EXEC_CHECK_FORBIDDEN : EXEC_CHECK_NONE;
     if (!S_ISREG(status.st_mode))
         return EXEC_CHECK_NOT_A_FILE;
     if (!(status.st_mode & 0111))
         return EXEC_CHECK_MODE;
-    if (subject->is_as_user && access(exec_check->path, X_OK) != 0)
+    if (subject->is_as_user && access(result->path, X_OK) != 0)
         return EXEC_CHECK_FORBIDDEN;
-    return inspect_script(search_path, exec_check);
+    return inspect_script(search_path, result);
 }
 
 IN_CHILD void exec_check_find(const struct exec_check_subject *subject, const char *search_path,
-                              struct exec_check *ret_flaw)
+                              struct exec_check *ret_result)
 {
-    ret_flaw->kind = subject->program[0] ? inspect_program(subject, search_path, ret_flaw) : EXEC_CHECK_NONE;
+    ret_result->kind =
+        subject->program[0] ? inspect_program(subject, search_path, ret_result) : EXEC_CHECK_NONE;
 }
 
 // ---- reporting ----
 
-bool exec_check_is_fatal(const struct exec_check_subject *subject, const struct exec_check *exec_check)
+bool exec_check_is_fatal(const struct exec_check_subject *subject, const struct exec_check *result)
 {
-    return exec_check->kind != EXEC_CHECK_NONE &&
-           !(exec_check->kind == EXEC_CHECK_NO_SHEBANG && subject->is_for_shell);
+    return result->kind != EXEC_CHECK_NONE &&
+           !(result->kind == EXEC_CHECK_NO_SHEBANG && subject->is_for_shell);
 }
 
-bool exec_check_is_script_error(const struct exec_check *exec_check)
+bool exec_check_is_script_error(const struct exec_check *result)
 {
-    return exec_check->kind == EXEC_CHECK_CRLF || exec_check->kind == EXEC_CHECK_INTERPRETER ||
-           exec_check->kind == EXEC_CHECK_NO_SHEBANG;
+    return result->kind == EXEC_CHECK_CRLF || result->kind == EXEC_CHECK_INTERPRETER ||
+           result->kind == EXEC_CHECK_NO_SHEBANG;
 }
 
-struct reason exec_check_explain(const struct exec_check_subject *subject,
-                                 const struct exec_check *exec_check)
+struct reason exec_check_explain(const struct exec_check_subject *subject, const struct exec_check *result)
 {
-    const char *path = exec_check->path, *node = subject->node;
-    switch (exec_check->kind) {
+    const char *path = result->path, *node = subject->node;
+    switch (result->kind) {
     case EXEC_CHECK_NONE:
         break;
     case EXEC_CHECK_MISSING:
@@ -174,7 +176,7 @@ struct reason exec_check_explain(const struct exec_check_subject *subject,
     case EXEC_CHECK_CRLF:
         return reason_make(REASON_PROGRAM_CRLF, path, node);
     case EXEC_CHECK_INTERPRETER:
-        return reason_make(REASON_PROGRAM_INTERPRETER_MISSING, path, exec_check->interpreter, node);
+        return reason_make(REASON_PROGRAM_INTERPRETER_MISSING, path, result->interpreter, node);
     case EXEC_CHECK_NO_SHEBANG:
         return reason_make(subject->is_for_shell ? REASON_PROGRAM_READ_BY_SHELL : REASON_PROGRAM_NO_SHEBANG,
                            path, node);

@@ -47,13 +47,12 @@ const char *exec_check_search_path(const struct definition *definition); // retu
 
 // Checks the program. Paths that depend on the job's working directory are assumed to be valid.
 void exec_check_find(const struct exec_check_subject *subject, const char *search_path,
-                     struct exec_check *ret_flaw);
-// True if the program cannot start
-bool exec_check_is_fatal(const struct exec_check_subject *subject, const struct exec_check *exec_check);
-bool exec_check_is_script_error(
-    const struct exec_check *exec_check); // true for script errors, which shells report misleadingly
-// Returns the empty reason for EXEC_CHECK_NONE.
-struct reason exec_check_explain(const struct exec_check_subject *subject,
-                                 const struct exec_check *exec_check);
+                     struct exec_check *ret_result);
+// Returns true if the problem found prevents the program from starting.
+bool exec_check_is_fatal(const struct exec_check_subject *subject, const struct exec_check *result);
+// Returns true for a bad #! line or bad line endings, which shells report with a misleading message.
+bool exec_check_is_script_error(const struct exec_check *result);
+// Returns the reason that describes the problem found, or the empty reason for EXEC_CHECK_NONE.
+struct reason exec_check_explain(const struct exec_check_subject *subject, const struct exec_check *result);
 
 #endif

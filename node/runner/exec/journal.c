@@ -5,12 +5,12 @@
 
 #include "proto/base/sorted.h"
 
-enum mark {
-    MARK_STARTED = 1,  // payload: key, boot id, STARTED frame
-    MARK_ENDED,        // payload: ENDED frame
-    MARK_ACKNOWLEDGED, // payload: run id
-    MARK_SEEN,         // payload: key, attempt, time; replay-guard entry of an acknowledged run
-    MARK_WATERMARK,    // payload: series, due time
+enum entry_kind {
+    ENTRY_STARTED = 1,  // payload: key, boot id, STARTED frame
+    ENTRY_ENDED,        // payload: ENDED frame
+    ENTRY_ACKNOWLEDGED, // payload: run id
+    ENTRY_REPLAY_GUARD, // payload: key, attempt, time; replay-guard entry of an acknowledged run
+    ENTRY_WATERMARK,    // payload: series, due time
 };
 
 enum { COMPACT_SIZE_MIN = 2 * 1024 * 1024 }; // a few seconds of entries at 1,000 runs per second
@@ -18,7 +18,7 @@ enum { COMPACT_SIZE_MIN = 2 * 1024 * 1024 }; // a few seconds of entries at 1,00
 // The latest journal entry of an unacknowledged run, kept for compaction.
 struct journal_open_run {
     struct run_id run;
-    struct buffer mark; // owned; MARK_STARTED, then MARK_ENDED
+    struct buffer entry; // owned; ENTRY_STARTED, then ENTRY_ENDED
 };
 
 static void add_key(struct buffer *out, const struct replay_guard_key *key)
@@ -69,7 +69,7 @@ static void remove_open(struct journal *journal, struct journal_open_run *open)
     bool found = sorted_find(SORTED(journal->open, journal->open_count, compare), &open->run, &at);
     assert(found);
     SORTED_REMOVE(journal->open, journal->open_count, at);
-    buffer_deinit(&open->mark);
+    buffer_deinit(&open->entry);
     free(open);
 }
 
@@ -98,9 +98,9 @@ static void load_started(struct journal *journal, struct bytes payload)
     if (!read_started(payload, &started))
         return;
     const struct frame *frame = &started.leftover.frame;
-    bool is_added = replay_guard_add(&journal->seen, &started.key, frame->start.attempt, frame->started_ms);
+    bool is_added = replay_guard_add(&journal->guard, &started.key, frame->start.attempt, frame->started_ms);
     if (is_added && !find_open(journal, &frame->run))
-        buffer_add(&get_open(journal, &frame->run)->mark, payload.data, payload.size);
+        buffer_add(&get_open(journal, &frame->run)->entry, payload.data, payload.size);
 }
 
 static void load_ended(struct journal *journal, struct bytes payload)
@@ -108,58 +108,58 @@ static void load_ended(struct journal *journal, struct bytes payload)
     struct frame frame;
     if (!read_ended(payload, &frame))
         return;
-    // Creates the entry if the start record was damaged
+    // The run has no entry yet if its STARTED entry was corrupt, so create one.
     struct journal_open_run *open = get_open(journal, &frame.run);
-    buffer_clear(&open->mark);
-    buffer_add(&open->mark, payload.data, payload.size);
+    buffer_clear(&open->entry);
+    buffer_add(&open->entry, payload.data, payload.size);
 }
 
-static void load_mark(void *context, struct bytes payload)
+static void load_entry(void *context, struct bytes payload)
 {
     struct journal *journal = context;
     struct reader *reader = &(struct reader){.rest = payload};
-    enum mark entry = (enum mark)reader_u8(reader);
-    if (entry == MARK_STARTED) {
+    enum entry_kind kind = (enum entry_kind)reader_u8(reader);
+    if (kind == ENTRY_STARTED) {
         load_started(journal, payload);
-    } else if (entry == MARK_ENDED) {
+    } else if (kind == ENTRY_ENDED) {
         load_ended(journal, payload);
-    } else if (entry == MARK_ACKNOWLEDGED) {
+    } else if (kind == ENTRY_ACKNOWLEDGED) {
         struct run_id run;
         reader_copy(reader, run.b, sizeof run.b);
         struct journal_open_run *open = reader_is_done(reader) ? find_open(journal, &run) : NULL;
         if (open)
             remove_open(journal, open);
-    } else if (entry == MARK_SEEN) {
+    } else if (kind == ENTRY_REPLAY_GUARD) {
         struct replay_guard_key key = read_key(reader);
         uint16_t attempt = reader_u16(reader);
         int64_t at_ms = (int64_t)reader_u64(reader);
         if (reader_is_done(reader) && attempt > 0)
-            // Cannot fail: the entry fitted when it was written
-            (void)!replay_guard_add(&journal->seen, &key, attempt, at_ms);
-    } else if (entry == MARK_WATERMARK) {
+            // This cannot fail, because the entry fitted in the table when it was written.
+            (void)!replay_guard_add(&journal->guard, &key, attempt, at_ms);
+    } else if (kind == ENTRY_WATERMARK) {
         uint64_t series = reader_u64(reader);
         int64_t due_ms = (int64_t)reader_u64(reader);
         if (reader_is_done(reader))
-            replay_guard_add_watermark(&journal->seen, series, due_ms);
+            replay_guard_add_watermark(&journal->guard, series, due_ms);
     }
 }
 
-static void write_seen(struct append_log *fresh, const struct replay_guard *seen)
+static void write_guard(struct append_log *fresh, const struct replay_guard *guard)
 {
     CLEANUP(buffer_deinit) struct buffer out = {0};
-    for (size_t i = 0; i < seen->watermark_count; i++) {
+    for (size_t i = 0; i < guard->watermark_count; i++) {
         buffer_clear(&out);
-        buffer_add_u8(&out, MARK_WATERMARK);
-        buffer_add_u64(&out, seen->watermarks[i].series);
-        buffer_add_u64(&out, (uint64_t)seen->watermarks[i].due_ms);
+        buffer_add_u8(&out, ENTRY_WATERMARK);
+        buffer_add_u64(&out, guard->watermarks[i].series);
+        buffer_add_u64(&out, (uint64_t)guard->watermarks[i].due_ms);
         append_log_append_buffered(fresh, buffer_view(&out));
     }
-    for (size_t i = 0; i < seen->slot_count; i++) {
-        const struct replay_guard_entry *entry = &seen->slots[i];
+    for (size_t i = 0; i < guard->slot_count; i++) {
+        const struct replay_guard_entry *entry = &guard->slots[i];
         if (entry->attempt == 0)
             continue;
         buffer_clear(&out);
-        buffer_add_u8(&out, MARK_SEEN);
+        buffer_add_u8(&out, ENTRY_REPLAY_GUARD);
         add_key(&out, &entry->key);
         buffer_add_u16(&out, entry->attempt);
         buffer_add_u64(&out, (uint64_t)entry->at_ms);
@@ -170,14 +170,14 @@ static void write_seen(struct append_log *fresh, const struct replay_guard *seen
 static void write_compacted(void *context, struct append_log *fresh)
 {
     const struct journal *journal = context;
-    write_seen(fresh, &journal->seen);
+    write_guard(fresh, &journal->guard);
     for (size_t i = 0; i < journal->open_count; i++)
-        append_log_append_buffered(fresh, buffer_view(&journal->open[i]->mark));
+        append_log_append_buffered(fresh, buffer_view(&journal->open[i]->entry));
 }
 
 static int compact(struct journal *journal, int64_t wall_ms)
 {
-    replay_guard_expire(&journal->seen, wall_ms);
+    replay_guard_expire(&journal->guard, wall_ms);
     int r = append_log_replace(&journal->log, write_compacted, journal);
     journal->compact_at_bytes = MAX_OF(journal->log.size_bytes * 3, (uint64_t)COMPACT_SIZE_MIN);
     return r;
@@ -185,34 +185,34 @@ static int compact(struct journal *journal, int64_t wall_ms)
 
 int journal_forget_ahead(struct journal *journal, int64_t wall_ms)
 {
-    replay_guard_forget_ahead(&journal->seen, wall_ms);
+    replay_guard_forget_ahead(&journal->guard, wall_ms);
     return compact(journal, wall_ms);
 }
 
-static void report_leftovers(struct journal *journal, journal_leftover_fn *left, void *context)
+static void report_leftovers(struct journal *journal, journal_leftover_fn *report, void *context)
 {
     for (size_t i = 0; i < journal->open_count; i++) {
-        struct bytes entry = buffer_view(&journal->open[i]->mark);
+        struct bytes entry = buffer_view(&journal->open[i]->entry);
         struct started started = {0};
-        bool known = entry.data[0] == MARK_STARTED ? read_started(entry, &started)
-                                                   : read_ended(entry, &started.leftover.frame);
-        if (known)
-            left(context, &started.leftover);
+        bool is_valid = entry.data[0] == ENTRY_STARTED ? read_started(entry, &started)
+                                                       : read_ended(entry, &started.leftover.frame);
+        if (is_valid)
+            report(context, &started.leftover);
     }
 }
 
-int journal_open(struct journal *journal, int directory, int64_t wall_ms, journal_leftover_fn *left,
+int journal_open(struct journal *journal, int directory, int64_t wall_ms, journal_leftover_fn *report,
                  void *context)
 {
     *journal = (struct journal){.log.fd = -1, .compact_at_bytes = COMPACT_SIZE_MIN};
-    int r = append_log_open(&journal->log, directory, "journal", load_mark, journal);
+    int r = append_log_open(&journal->log, directory, "journal", load_entry, journal);
     // If the disk is too full to compact, keep using the old file, which is still valid.
     if (r == 0 && journal->log.size_bytes > COMPACT_SIZE_MIN)
         r = compact(journal, wall_ms);
     if (r == -ENOSPC)
         r = 0;
     if (r == 0)
-        report_leftovers(journal, left, context);
+        report_leftovers(journal, report, context);
     else
         journal_close(journal);
     return r;
@@ -223,7 +223,7 @@ void journal_close(struct journal *journal)
     while (journal->open_count)
         remove_open(journal, journal->open[journal->open_count - 1]);
     free(journal->open);
-    replay_guard_deinit(&journal->seen);
+    replay_guard_deinit(&journal->guard);
     append_log_close(&journal->log);
     *journal = (struct journal){.log = {.fd = -1, .failed = true}};
 }
@@ -233,15 +233,15 @@ int journal_start(struct journal *journal, const struct journal_leftover *start,
 {
     const struct frame *frame = &start->frame;
     assert(frame->kind == FRAME_STARTED);
-    if (!replay_guard_add(&journal->seen, key, frame->start.attempt, frame->started_ms))
+    if (!replay_guard_add(&journal->guard, key, frame->start.attempt, frame->started_ms))
         return JOURNAL_FULL;
     struct journal_open_run *open = get_open(journal, &frame->run);
-    buffer_clear(&open->mark);
-    buffer_add_u8(&open->mark, MARK_STARTED);
-    add_key(&open->mark, key);
-    buffer_add(&open->mark, start->boot, sizeof start->boot);
-    frame_encode(frame, &open->mark);
-    int r = append_log_append(&journal->log, buffer_view(&open->mark));
+    buffer_clear(&open->entry);
+    buffer_add_u8(&open->entry, ENTRY_STARTED);
+    add_key(&open->entry, key);
+    buffer_add(&open->entry, start->boot, sizeof start->boot);
+    frame_encode(frame, &open->entry);
+    int r = append_log_append(&journal->log, buffer_view(&open->entry));
     if (r == 0 && key->series == 0)
         r = append_log_sync(&journal->log);
     if (r != 0)
@@ -251,13 +251,13 @@ int journal_start(struct journal *journal, const struct journal_leftover *start,
 
 int journal_end(struct journal *journal, const struct frame *ended)
 {
-    struct journal_open_run *open =
-        get_open(journal, &ended->run); // creates the entry if an inherited run's start record was damaged
+    // An inherited run has no entry yet if its STARTED entry was corrupt, so create one.
+    struct journal_open_run *open = get_open(journal, &ended->run);
     assert(ended->kind == FRAME_ENDED);
-    buffer_clear(&open->mark);
-    buffer_add_u8(&open->mark, MARK_ENDED);
-    frame_encode(ended, &open->mark);
-    return append_log_append(&journal->log, buffer_view(&open->mark));
+    buffer_clear(&open->entry);
+    buffer_add_u8(&open->entry, ENTRY_ENDED);
+    frame_encode(ended, &open->entry);
+    return append_log_append(&journal->log, buffer_view(&open->entry));
 }
 
 void journal_acknowledge(struct journal *journal, const struct run_id *run)
@@ -267,7 +267,7 @@ void journal_acknowledge(struct journal *journal, const struct run_id *run)
     if (!open)
         return;
     remove_open(journal, open);
-    buffer_add_u8(&out, MARK_ACKNOWLEDGED);
+    buffer_add_u8(&out, ENTRY_ACKNOWLEDGED);
     buffer_add(&out, run->b, sizeof run->b);
     append_log_append_buffered(&journal->log, buffer_view(&out));
 }

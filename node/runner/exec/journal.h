@@ -19,7 +19,7 @@ enum {
 
 struct journal {
     struct append_log log;
-    struct replay_guard seen;
+    struct replay_guard guard;
     struct journal_open_run **open; // owned; unacknowledged runs, sorted by id
     size_t open_count, open_capacity;
     uint64_t compact_at_bytes;
@@ -32,8 +32,8 @@ struct journal_leftover {
 };
 typedef void journal_leftover_fn(void *context, const struct journal_leftover *leftover);
 
-// Loads the journal, expires old entries, and calls `left` for each unacknowledged run.
-int journal_open(struct journal *journal, int directory, int64_t wall_ms, journal_leftover_fn *left,
+// Loads the journal, expires old entries, and calls `report` for each unacknowledged run.
+int journal_open(struct journal *journal, int directory, int64_t wall_ms, journal_leftover_fn *report,
                  void *context) WARN_UNUSED;
 void journal_close(struct journal *journal); // safe after a failed open
 

@@ -16,7 +16,7 @@ struct parent_death { // a zeroed struct means no pipe
 
 // Creates the pipe, or leaves it zeroed if the system lacks support. Returns false and sets errno if no
 // descriptors are left.
-bool parent_death_open(struct parent_death *ret_lifeline) WARN_UNUSED;
-void parent_death_close(struct parent_death *lifeline); // kills the command if it is still running
+bool parent_death_open(struct parent_death *ret_death) WARN_UNUSED;
+void parent_death_close(struct parent_death *death); // kills the command if it is still running
 
 #endif

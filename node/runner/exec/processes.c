@@ -7,11 +7,12 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "node/os/file.h"
 #include "node/runner/exec/background.h"
 #include "proto/reason/reason.h"
 
 static const bool ALLOWED[4][4] = {
-    // Indexed by [current state][new state].
+    // Valid state transitions, indexed by [from][to].
     [PROCESSES_RUNNING] = {[PROCESSES_STOPPING] = true, [PROCESSES_KILLED] = true, [PROCESSES_ENDED] = true},
     [PROCESSES_STOPPING] = {[PROCESSES_KILLED] = true, [PROCESSES_ENDED] = true},
     [PROCESSES_KILLED] = {[PROCESSES_ENDED] = true},
@@ -32,18 +33,15 @@ static void close_pipes(struct processes_run *run)
 {
     if (run->keeps_background)
         background_drain(run->output, run->errors);
-    if (run->output >= 0)
-        close(run->output);
-    if (run->errors >= 0)
-        close(run->errors);
-    run->output = run->errors = -1;
+    file_close_fd(&run->output);
+    file_close_fd(&run->errors);
 }
 
 bool processes_close_silent(struct processes_run *run)
 {
-    struct pollfd ends[] = {{.fd = run->output, .events = POLLIN}, {.fd = run->errors, .events = POLLIN}};
-    if (run->consumed[0] || run->consumed[1] || poll(ends, COUNT_OF(ends), 0) != COUNT_OF(ends) ||
-        ends[0].revents != POLLHUP || ends[1].revents != POLLHUP)
+    struct pollfd fds[] = {{.fd = run->output, .events = POLLIN}, {.fd = run->errors, .events = POLLIN}};
+    if (run->consumed[0] || run->consumed[1] || poll(fds, COUNT_OF(fds), 0) != COUNT_OF(fds) ||
+        fds[0].revents != POLLHUP || fds[1].revents != POLLHUP)
         return false;
     close_pipes(run);
     return true;
@@ -154,15 +152,15 @@ void processes_remove(struct processes *processes, struct processes_run *run)
     free(run);
 }
 
-static void discard_from(int descriptor, uint64_t until, uint64_t *taken)
+static void discard_from(int descriptor, uint64_t until, uint64_t *consumed)
 {
     uint8_t memory[16 * 1024];
-    uint64_t limit = *taken + PROCESSES_DRAIN_MAX;
-    while (descriptor >= 0 && *taken < until && *taken < limit) {
-        ssize_t size = read(descriptor, memory, (size_t)MIN_OF(until - *taken, (uint64_t)sizeof memory));
+    uint64_t limit = *consumed + PROCESSES_DRAIN_MAX;
+    while (descriptor >= 0 && *consumed < until && *consumed < limit) {
+        ssize_t size = read(descriptor, memory, (size_t)MIN_OF(until - *consumed, (uint64_t)sizeof memory));
         if (size <= 0)
             return; // the pipes are non-blocking, so no more data is available
-        *taken += (uint64_t)size;
+        *consumed += (uint64_t)size;
     }
 }
 
@@ -189,7 +187,7 @@ static bool is_leader(const void *processes, pid_t pid)
 
 static void freeze_now(struct processes *processes, struct processes_run *run, uint64_t now_ms)
 {
-    const struct descendants_filter filter = {.is_known = is_leader, .context = processes};
+    const struct descendants_filter filter = {.is_tracked = is_leader, .context = processes};
     const struct descendants_family family = {.leader = run->pid, .run = &run->id, .filter = &filter};
     run->frozen_at_ms = now_ms;
     run_limits_freeze(&run->limits, &processes->shared, &family);
@@ -280,14 +278,6 @@ void processes_thaw_all(struct processes *processes, uint64_t now_ms)
         processes_signal(processes, processes->items[i], FRAME_CONTINUE, PROCESSES_NOT_STOPPED, now_ms);
 }
 
-static void check_deadline(struct processes *processes, struct processes_run *run, uint64_t now_ms)
-{
-    if (run->state == PROCESSES_RUNNING && now_ms >= run->deadline_ms)
-        stop(processes, run, PROCESSES_TIME_LIMIT, now_ms);
-    else if (run->state == PROCESSES_STOPPING && now_ms >= run->deadline_ms)
-        kill_now(processes, run, run->cause, now_ms);
-}
-
 void processes_tick(struct processes *processes, uint64_t now_ms)
 {
     if (now_ms < processes->next_check_ms)
@@ -297,7 +287,10 @@ void processes_tick(struct processes *processes, uint64_t now_ms)
         struct processes_run *run = processes->items[i];
         if (is_frozen_now(run))
             continue;
-        check_deadline(processes, run, now_ms);
+        if (run->state == PROCESSES_RUNNING && now_ms >= run->deadline_ms)
+            stop(processes, run, PROCESSES_TIME_LIMIT, now_ms);
+        else if (run->state == PROCESSES_STOPPING && now_ms >= run->deadline_ms)
+            kill_now(processes, run, run->cause, now_ms);
         if (run->state == PROCESSES_RUNNING || run->state == PROCESSES_STOPPING)
             processes->next_check_ms = MIN_OF(processes->next_check_ms, run->deadline_ms);
     }
@@ -341,8 +334,8 @@ static bool is_success(const struct processes_run *run, int32_t exit_code)
 // diagnosis, because the shell says "not found" even for a script that exists.
 static struct reason explain_exit(const struct processes_run *run, int32_t exit_code)
 {
-    bool is_of_shell = exit_code == 2 || exit_code == 126 || exit_code == 127;
-    return reason_make(REASON_EXIT, exit_code, is_of_shell ? run->script_error.packed : "");
+    bool is_shell_code = exit_code == 2 || exit_code == 126 || exit_code == 127;
+    return reason_make(REASON_EXIT, exit_code, is_shell_code ? run->script_error.packed : "");
 }
 
 // Sets the outcome and reason of a run from its wait status. A run that was asked to stop never counts as a
@@ -351,8 +344,8 @@ static void set_outcome(const struct processes_run *run, int status, struct fram
 {
     frame->exit_code = WIFEXITED(status) ? WEXITSTATUS(status) : -1;
     frame->signal = WIFSIGNALED(status) ? WTERMSIG(status) : 0;
-    bool good = run->cause == PROCESSES_NOT_STOPPED && is_success(run, frame->exit_code);
-    frame->status = good ? LEDGER_OK : STATUS_OF[run->cause];
+    bool is_ok = run->cause == PROCESSES_NOT_STOPPED && is_success(run, frame->exit_code);
+    frame->status = is_ok ? LEDGER_OK : STATUS_OF[run->cause];
     if (frame->reason[0])
         return; // the command never started, and the reason is already set
     struct reason reason = {0};

@@ -31,7 +31,7 @@
 enum {
     PROCESSES_RESEND_MS = 10000,
     PROCESSES_SLOT_COUNT = 256,
-    PROCESSES_DRAIN_MAX = 1024 * 1024, // most bytes drained at once; exceeds the capacity of a pipe
+    PROCESSES_DRAIN_MAX = 1024 * 1024, // maximum bytes drained at once; more than a pipe holds
 };
 
 enum processes_state {
@@ -67,7 +67,7 @@ struct processes_run {
     bool has_success_codes;   // if false, only exit code 0 is a success
     struct number_list success_codes;
     bool keeps_background;      // the job has `background: keep` (background.h)
-    struct reason script_error; // defect of the script that the shell command starts with, or empty
+    struct reason script_error; // problem with the script that a shell job runs, or empty
     // Private to processes.c:
     bool is_frozen;        // frozen, or to be frozen as soon as it has a process
     uint64_t frozen_at_ms; // monotonic
@@ -95,7 +95,7 @@ size_t processes_count_live(const struct processes *processes, const struct hash
 
 // Adds a copy of `run` to the table, takes ownership of its descriptors, and returns the copy.
 struct processes_run *processes_add(struct processes *processes, const struct processes_run *run);
-// Call once the result is acknowledged
+// Removes and frees an ended run. Call once its result is acknowledged.
 void processes_remove(struct processes *processes, struct processes_run *run);
 // Returns true if the run's background processes may outlive it. Always false for a run that was stopped.
 bool processes_keeps_background(const struct processes_run *run);
@@ -113,7 +113,7 @@ void processes_signal(struct processes *processes, struct processes_run *run, en
 void processes_thaw_all(struct processes *processes, uint64_t now_ms);
 // Signals the runs whose time limit or grace period has expired.
 void processes_tick(struct processes *processes, uint64_t now_ms);
-// Time of the next processes_tick, or UINT64_MAX
+// Returns the time at which processes_tick must run next, or UINT64_MAX.
 uint64_t processes_deadline_ms(const struct processes *processes);
 
 // Record the outcome of a spawn (spawn_pool.h). processes_started is for a command that is running or was

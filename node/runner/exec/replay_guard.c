@@ -17,7 +17,7 @@ struct replay_guard_key replay_guard_key_of(const struct ledger_occurrence *occu
     if (occurrence->trigger == OCCURRENCE_RUN_REQUEST) {
         hash = hash_tagged("katydid-seen-order", bytes_of(occurrence->cause.b, sizeof occurrence->cause.b));
         memcpy(key.occurrence, hash.b, sizeof key.occurrence);
-        uint16_t number = spread_place_of(&occurrence->target).number;
+        uint16_t number = spread_task_of(&occurrence->target).number;
         static_assert(SPREAD_COUNT_MAX <= UINT8_MAX + 1, "a task number must fit in one byte");
         if (number) // task 1 keeps the plain key, so that adding shards to a job cannot replay a request
             key.occurrence[0] ^= (uint8_t)(number - 1);
@@ -38,35 +38,35 @@ struct replay_guard_key replay_guard_key_of(const struct ledger_occurrence *occu
     return key;
 }
 
-void replay_guard_deinit(struct replay_guard *seen)
+void replay_guard_deinit(struct replay_guard *guard)
 {
-    free(seen->slots);
-    free(seen->watermarks);
-    *seen = (struct replay_guard){0};
+    free(guard->slots);
+    free(guard->watermarks);
+    *guard = (struct replay_guard){0};
 }
 
 // Returns the slot that holds `key`, or the empty slot where it would be inserted.
-static struct replay_guard_entry *find_slot(const struct replay_guard *seen,
+static struct replay_guard_entry *find_slot(const struct replay_guard *guard,
                                             const struct replay_guard_key *key)
 {
     uint64_t start = bytes_load(key->occurrence, sizeof start); // the key is already a hash
-    for (size_t i = (size_t)start & (seen->slot_count - 1);; i = (i + 1) & (seen->slot_count - 1)) {
-        struct replay_guard_entry *entry = &seen->slots[i];
+    for (size_t i = (size_t)start & (guard->slot_count - 1);; i = (i + 1) & (guard->slot_count - 1)) {
+        struct replay_guard_entry *entry = &guard->slots[i];
         if (entry->attempt == 0 ||
             memcmp(entry->key.occurrence, key->occurrence, sizeof key->occurrence) == 0)
             return entry;
     }
 }
 
-uint16_t replay_guard_attempt(const struct replay_guard *seen, const struct replay_guard_key *key)
+uint16_t replay_guard_attempt(const struct replay_guard *guard, const struct replay_guard_key *key)
 {
-    return seen->slot_count ? find_slot(seen, key)->attempt : 0;
+    return guard->slot_count ? find_slot(guard, key)->attempt : 0;
 }
 
-bool replay_guard_was_early(const struct replay_guard *seen, const struct replay_guard_key *key,
+bool replay_guard_was_early(const struct replay_guard *guard, const struct replay_guard_key *key,
                             int64_t offset_ms)
 {
-    const struct replay_guard_entry *entry = seen->slot_count ? find_slot(seen, key) : NULL;
+    const struct replay_guard_entry *entry = guard->slot_count ? find_slot(guard, key) : NULL;
     return entry && entry->attempt && entry->key.series &&
            entry->at_ms + offset_ms + REPLAY_GUARD_EARLY_MS < entry->key.due_ms;
 }
@@ -78,51 +78,52 @@ static int compare_watermarks(const void *element, const void *key)
     return (watermark->series > *series) - (watermark->series < *series);
 }
 
-static bool find_watermark(const struct replay_guard *seen, uint64_t series, size_t *ret_at)
+static bool find_watermark(const struct replay_guard *guard, uint64_t series, size_t *ret_at)
 {
-    return sorted_find(SORTED(seen->watermarks, seen->watermark_count, compare_watermarks), &series, ret_at);
+    return sorted_find(SORTED(guard->watermarks, guard->watermark_count, compare_watermarks), &series,
+                       ret_at);
 }
 
-bool replay_guard_is_forgotten(const struct replay_guard *seen, const struct replay_guard_key *key)
+bool replay_guard_is_forgotten(const struct replay_guard *guard, const struct replay_guard_key *key)
 {
     size_t at;
-    return find_watermark(seen, key->series, &at) && key->due_ms <= seen->watermarks[at].due_ms;
+    return find_watermark(guard, key->series, &at) && key->due_ms <= guard->watermarks[at].due_ms;
 }
 
-void replay_guard_add_watermark(struct replay_guard *seen, uint64_t series, int64_t due_ms)
+void replay_guard_add_watermark(struct replay_guard *guard, uint64_t series, int64_t due_ms)
 {
     size_t at;
-    if (find_watermark(seen, series, &at)) {
-        seen->watermarks[at].due_ms = MAX_OF(seen->watermarks[at].due_ms, due_ms);
+    if (find_watermark(guard, series, &at)) {
+        guard->watermarks[at].due_ms = MAX_OF(guard->watermarks[at].due_ms, due_ms);
         return;
     }
     struct replay_guard_watermark *added =
-        SORTED_INSERT(seen->watermarks, seen->watermark_count, seen->watermark_capacity, at);
+        SORTED_INSERT(guard->watermarks, guard->watermark_count, guard->watermark_capacity, at);
     *added = (struct replay_guard_watermark){series, due_ms};
 }
 
 // Rehashes all entries into `slot_count` slots. Must be called after emptying a slot and before the next
 // lookup.
-static void rebuild(struct replay_guard *seen, size_t slot_count)
+static void rebuild(struct replay_guard *guard, size_t slot_count)
 {
-    struct replay_guard old = *seen;
-    seen->slots = base_alloc(slot_count, sizeof *seen->slots);
-    seen->slot_count = slot_count;
-    seen->count = 0;
+    struct replay_guard old = *guard;
+    guard->slots = base_alloc(slot_count, sizeof *guard->slots);
+    guard->slot_count = slot_count;
+    guard->count = 0;
     for (size_t i = 0; i < old.slot_count; i++) {
         if (old.slots[i].attempt == 0)
             continue;
-        *find_slot(seen, &old.slots[i].key) = old.slots[i];
-        seen->count++;
+        *find_slot(guard, &old.slots[i].key) = old.slots[i];
+        guard->count++;
     }
     free(old.slots);
 }
 
 // Empties an entry's slot and raises the watermark of its series.
-static void evict(struct replay_guard *seen, struct replay_guard_entry *entry)
+static void evict(struct replay_guard *guard, struct replay_guard_entry *entry)
 {
     if (entry->attempt && entry->key.series)
-        replay_guard_add_watermark(seen, entry->key.series, entry->key.due_ms);
+        replay_guard_add_watermark(guard, entry->key.series, entry->key.due_ms);
     entry->attempt = 0;
 }
 
@@ -136,14 +137,14 @@ static int compare_series(const void *a, const void *b)
 
 // Finds the series with the most entries and stores its median due time. Returns false if the table holds
 // only manual runs.
-static bool find_largest_series(const struct replay_guard *seen, struct replay_guard_watermark *ret_median)
+static bool find_largest_series(const struct replay_guard *guard, struct replay_guard_watermark *ret_median)
 {
-    AUTO_FREE struct replay_guard_watermark *dues = base_alloc(seen->count + 1, sizeof *dues);
+    AUTO_FREE struct replay_guard_watermark *dues = base_alloc(guard->count + 1, sizeof *dues);
     size_t count = 0, best = 0, first = 0;
-    for (size_t i = 0; i < seen->slot_count; i++)
-        if (seen->slots[i].attempt && seen->slots[i].key.series)
+    for (size_t i = 0; i < guard->slot_count; i++)
+        if (guard->slots[i].attempt && guard->slots[i].key.series)
             dues[count++] =
-                (struct replay_guard_watermark){seen->slots[i].key.series, seen->slots[i].key.due_ms};
+                (struct replay_guard_watermark){guard->slots[i].key.series, guard->slots[i].key.due_ms};
     qsort(dues, count, sizeof *dues, compare_series);
     for (size_t i = 0; i < count; i++) {
         if (dues[i].series != dues[first].series)
@@ -156,74 +157,74 @@ static bool find_largest_series(const struct replay_guard *seen, struct replay_g
     return count > 0;
 }
 
-size_t replay_guard_count_since(const struct replay_guard *seen, uint64_t series, int64_t after_ms)
+size_t replay_guard_count_since(const struct replay_guard *guard, uint64_t series, int64_t after_ms)
 {
     size_t count = 0;
-    for (size_t i = 0; i < seen->slot_count; i++) {
-        const struct replay_guard_entry *entry = &seen->slots[i];
+    for (size_t i = 0; i < guard->slot_count; i++) {
+        const struct replay_guard_entry *entry = &guard->slots[i];
         count += entry->attempt && entry->key.series == series && entry->at_ms > after_ms;
     }
     return count;
 }
 
-bool replay_guard_add(struct replay_guard *seen, const struct replay_guard_key *key, uint16_t attempt,
+bool replay_guard_add(struct replay_guard *guard, const struct replay_guard_key *key, uint16_t attempt,
                       int64_t at_ms)
 {
     struct replay_guard_watermark median;
     assert(attempt > 0);
-    if (seen->count >= REPLAY_GUARD_COUNT_MAX && replay_guard_attempt(seen, key) == 0) {
-        if (!find_largest_series(seen, &median))
+    if (guard->count >= REPLAY_GUARD_COUNT_MAX && replay_guard_attempt(guard, key) == 0) {
+        if (!find_largest_series(guard, &median))
             return false;
-        for (size_t i = 0; i < seen->slot_count; i++)
-            if (seen->slots[i].key.series == median.series && seen->slots[i].key.due_ms <= median.due_ms)
-                evict(seen, &seen->slots[i]);
-        rebuild(seen, seen->slot_count);
+        for (size_t i = 0; i < guard->slot_count; i++)
+            if (guard->slots[i].key.series == median.series && guard->slots[i].key.due_ms <= median.due_ms)
+                evict(guard, &guard->slots[i]);
+        rebuild(guard, guard->slot_count);
     }
-    if (seen->count * 4 >= seen->slot_count * 3)
-        rebuild(seen, MAX_OF(seen->slot_count * 2, (size_t)SLOT_COUNT_MIN));
-    struct replay_guard_entry *entry = find_slot(seen, key);
+    if (guard->count * 4 >= guard->slot_count * 3)
+        rebuild(guard, MAX_OF(guard->slot_count * 2, (size_t)SLOT_COUNT_MIN));
+    struct replay_guard_entry *entry = find_slot(guard, key);
     if (entry->attempt == 0)
-        seen->count++;
+        guard->count++;
     *entry =
         (struct replay_guard_entry){.key = *key, .at_ms = at_ms, .attempt = MAX_OF(attempt, entry->attempt)};
     return true;
 }
 
 // Returns the start time of the oldest of the newest REPLAY_GUARD_COUNT_KEPT entries.
-static int64_t kept_since(const struct replay_guard *seen)
+static int64_t kept_since(const struct replay_guard *guard)
 {
-    AUTO_FREE int64_t *times = base_alloc(seen->count + 1, sizeof *times);
+    AUTO_FREE int64_t *times = base_alloc(guard->count + 1, sizeof *times);
     size_t count = 0;
-    for (size_t i = 0; i < seen->slot_count; i++)
-        if (seen->slots[i].attempt)
-            times[count++] = seen->slots[i].at_ms;
+    for (size_t i = 0; i < guard->slot_count; i++)
+        if (guard->slots[i].attempt)
+            times[count++] = guard->slots[i].at_ms;
     qsort(times, count, sizeof *times, sorted_by_int64);
     return times[count - REPLAY_GUARD_COUNT_KEPT];
 }
 
-void replay_guard_forget_ahead(struct replay_guard *seen, int64_t now_ms)
+void replay_guard_forget_ahead(struct replay_guard *guard, int64_t now_ms)
 {
-    for (size_t i = 0; i < seen->watermark_count; i++)
-        seen->watermarks[i].due_ms = MIN_OF(seen->watermarks[i].due_ms, now_ms);
-    for (size_t i = 0; i < seen->slot_count; i++)
-        if (seen->slots[i].key.series && seen->slots[i].key.due_ms > now_ms)
-            seen->slots[i].attempt = 0; // remove without raising the watermark
-    if (seen->slot_count)
-        rebuild(seen, seen->slot_count);
+    for (size_t i = 0; i < guard->watermark_count; i++)
+        guard->watermarks[i].due_ms = MIN_OF(guard->watermarks[i].due_ms, now_ms);
+    for (size_t i = 0; i < guard->slot_count; i++)
+        if (guard->slots[i].key.series && guard->slots[i].key.due_ms > now_ms)
+            guard->slots[i].attempt = 0; // remove without raising the watermark
+    if (guard->slot_count)
+        rebuild(guard, guard->slot_count);
 }
 
-void replay_guard_expire(struct replay_guard *seen, int64_t now_ms)
+void replay_guard_expire(struct replay_guard *guard, int64_t now_ms)
 {
     size_t kept = 0;
-    for (size_t i = 0; i < seen->watermark_count; i++)
-        if (seen->watermarks[i].due_ms > now_ms - REPLAY_GUARD_WATERMARK_AGE_MS)
-            seen->watermarks[kept++] = seen->watermarks[i];
-    seen->watermark_count = kept;
-    if (seen->count <= REPLAY_GUARD_COUNT_KEPT)
+    for (size_t i = 0; i < guard->watermark_count; i++)
+        if (guard->watermarks[i].due_ms > now_ms - REPLAY_GUARD_WATERMARK_AGE_MS)
+            guard->watermarks[kept++] = guard->watermarks[i];
+    guard->watermark_count = kept;
+    if (guard->count <= REPLAY_GUARD_COUNT_KEPT)
         return;
-    int64_t since = MIN_OF(now_ms - REPLAY_GUARD_AGE_MS, kept_since(seen));
-    for (size_t i = 0; i < seen->slot_count; i++)
-        if (seen->slots[i].at_ms < since)
-            evict(seen, &seen->slots[i]);
-    rebuild(seen, seen->slot_count);
+    int64_t since = MIN_OF(now_ms - REPLAY_GUARD_AGE_MS, kept_since(guard));
+    for (size_t i = 0; i < guard->slot_count; i++)
+        if (guard->slots[i].at_ms < since)
+            evict(guard, &guard->slots[i]);
+    rebuild(guard, guard->slot_count);
 }

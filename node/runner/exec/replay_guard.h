@@ -12,7 +12,7 @@
 
 enum {
     REPLAY_GUARD_COUNT_MAX = 65536,
-    REPLAY_GUARD_COUNT_KEPT = 4096, // this many newest entries never expire, in case the clock jumped ahead
+    REPLAY_GUARD_COUNT_KEPT = 4096, // number of newest entries that never expire, even if the clock jumps
 };
 #define REPLAY_GUARD_EARLY_MS         60000LL
 #define REPLAY_GUARD_AGE_MS           (8LL * 24 * 3600 * 1000)
@@ -46,27 +46,27 @@ struct replay_guard {
 // task number, so it runs once per node and task.
 struct replay_guard_key replay_guard_key_of(const struct ledger_occurrence *occurrence);
 
-void replay_guard_deinit(struct replay_guard *seen); // safe on a zeroed struct
+void replay_guard_deinit(struct replay_guard *guard); // safe on a zeroed struct
 
 // Returns the number of the last attempt that started, or 0 if none.
-uint16_t replay_guard_attempt(const struct replay_guard *seen, const struct replay_guard_key *key);
+uint16_t replay_guard_attempt(const struct replay_guard *guard, const struct replay_guard_key *key);
 // Returns true if the recorded start time, corrected by `offset_ms`, is more than REPLAY_GUARD_EARLY_MS
 // before the due time. The clock was wrong then, and the real due time is still to come.
-bool replay_guard_was_early(const struct replay_guard *seen, const struct replay_guard_key *key,
+bool replay_guard_was_early(const struct replay_guard *guard, const struct replay_guard_key *key,
                             int64_t offset_ms);
 // Returns true if the due time is at or below its trigger's watermark, so that it may already have started.
-bool replay_guard_is_forgotten(const struct replay_guard *seen, const struct replay_guard_key *key);
+bool replay_guard_is_forgotten(const struct replay_guard *guard, const struct replay_guard_key *key);
 
 // Counts the occurrences of a series whose last attempt started after wall time `after_ms`.
-size_t replay_guard_count_since(const struct replay_guard *seen, uint64_t series, int64_t after_ms);
+size_t replay_guard_count_since(const struct replay_guard *guard, uint64_t series, int64_t after_ms);
 // Records an attempt. Returns false if the table is full of run requests, which cannot be evicted.
-bool replay_guard_add(struct replay_guard *seen, const struct replay_guard_key *key, uint16_t attempt,
+bool replay_guard_add(struct replay_guard *guard, const struct replay_guard_key *key, uint16_t attempt,
                       int64_t at_ms) WARN_UNUSED;
-void replay_guard_add_watermark(struct replay_guard *seen, uint64_t series, int64_t due_ms);
+void replay_guard_add_watermark(struct replay_guard *guard, uint64_t series, int64_t due_ms);
 // Forgets starts with due times after `now_ms`. They were made while the clock was ahead, and must run again
 // when their time comes.
-void replay_guard_forget_ahead(struct replay_guard *seen, int64_t now_ms);
+void replay_guard_forget_ahead(struct replay_guard *guard, int64_t now_ms);
 // Evicts entries older than REPLAY_GUARD_AGE_MS, except the newest REPLAY_GUARD_COUNT_KEPT.
-void replay_guard_expire(struct replay_guard *seen, int64_t now_ms);
+void replay_guard_expire(struct replay_guard *guard, int64_t now_ms);
 
 #endif

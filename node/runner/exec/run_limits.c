@@ -20,7 +20,7 @@ void run_limits_open_shared(struct run_limits_shared *shared, int directory)
     cgroup_open(&shared->tree, directory);
     if (tree->is_in_leaf)
         cleanup_process_open(&shared->cleanup, tree);
-    process_log_log(
+    process_log(
         EFFECT_INFO, "cgroups: %s; runs are frozen by %s; limits: memory by %s, processes by %s, cpu %s",
         tree->kind, tree->own[0] ? "cgroup" : "SIGSTOP", tree->has_memory ? "cgroup" : "rlimit",
         tree->has_pids ? "cgroup" : "rlimit (not for root)", tree->has_cpu ? "by cgroup" : "not enforced");
@@ -35,23 +35,23 @@ void run_limits_close_shared(struct run_limits_shared *shared)
 // --- limits ------------------------------------------------------------------
 
 // Returns the run's cgroup. If it has none, the path is empty: writes fail and reads return 0.
-static struct cgroup find_cgroup(const struct run_limits *run_limits, const struct run_limits_shared *shared)
+static struct cgroup find_cgroup(const struct run_limits *limits, const struct run_limits_shared *shared)
 {
-    return run_limits->cgroup ? cgroup_get(&shared->tree, run_limits->cgroup) : (struct cgroup){""};
+    return limits->cgroup ? cgroup_get(&shared->tree, limits->cgroup) : (struct cgroup){""};
 }
 
-static void add_cgroup(struct run_limits *run_limits, struct run_limits_shared *shared)
+static void add_cgroup(struct run_limits *limits, struct run_limits_shared *shared)
 {
     if (shared->tree.own[0])
         cleanup_process_open(&shared->cleanup, &shared->tree);
-    run_limits->cgroup = cgroup_add(&shared->tree);
+    limits->cgroup = cgroup_add(&shared->tree);
 }
 
-static enum run_limits_method limit_memory(const struct cgroup *cgroup, struct spawn_limits *limits,
+static enum run_limits_method limit_memory(const struct cgroup *cgroup, struct spawn_limits *child_limits,
                                            uint64_t bytes)
 {
     if (!cgroup_write(cgroup, "memory.max", "%llu", (unsigned long long)bytes)) {
-        limits->data_bytes = bytes;
+        child_limits->data_bytes = bytes;
         return RUN_LIMITS_RLIMIT;
     }
     (void)cgroup_write(cgroup, "memory.swap.max", "0");
@@ -66,26 +66,27 @@ static enum run_limits_method limit_cpu(const struct cgroup *cgroup, uint32_t mi
                                                                                : RUN_LIMITS_NOT_ENFORCED;
 }
 
-static enum run_limits_method limit_processes(const struct cgroup *cgroup, struct spawn_limits *limits,
+static enum run_limits_method limit_processes(const struct cgroup *cgroup, struct spawn_limits *child_limits,
                                               uint32_t count, uid_t user)
 {
     if (cgroup_write(cgroup, "pids.max", "%u", (unsigned)count))
         return RUN_LIMITS_CGROUP;
     if (user == 0)
         return RUN_LIMITS_NOT_ENFORCED;
-    limits->task_count = descendants_count_tasks(user) + count; // RLIMIT_NPROC counts all tasks of the user
+    child_limits->task_count =
+        descendants_count_tasks(user) + count; // RLIMIT_NPROC counts all tasks of the user
     return RUN_LIMITS_RLIMIT;
 }
 
 // Sets the cgroup's CPU weight from the job's nice value, because process niceness has no effect between
 // cgroups.
-static void set_cpu_weight(const struct run_limits *run_limits, const struct cgroup *cgroup)
+static void set_cpu_weight(const struct run_limits *limits, const struct cgroup *cgroup)
 {
-    if (run_limits->nice)
-        (void)cgroup_write(cgroup, "cpu.weight.nice", "%u", (unsigned)run_limits->nice);
+    if (limits->nice)
+        (void)cgroup_write(cgroup, "cpu.weight.nice", "%u", (unsigned)limits->nice);
 }
 
-void run_limits_init(struct run_limits *run_limits, struct run_limits_shared *shared,
+void run_limits_init(struct run_limits *limits, struct run_limits_shared *shared,
                      const struct definition *definition, uid_t user, struct spawn_limits *ret_limits)
 {
     *ret_limits =
@@ -94,39 +95,39 @@ void run_limits_init(struct run_limits *run_limits, struct run_limits_shared *sh
                               .cpus = definition->cpus,
                               .may_gain = definition->privileges == DEFINITION_PRIVILEGES_GAIN,
                               .keeps_background = definition->background == DEFINITION_BACKGROUND_KEEP};
-    *run_limits = (struct run_limits){.memory_limit_bytes = definition->memory_limit_bytes,
-                                      .process_limit = definition->process_limit,
-                                      .nice = definition->nice};
+    *limits = (struct run_limits){.memory_limit_bytes = definition->memory_limit_bytes,
+                                  .process_limit = definition->process_limit,
+                                  .nice = definition->nice};
     if (!definition->memory_limit_bytes && !definition->cpu_limit_milli && !definition->process_limit)
         return;
-    add_cgroup(run_limits, shared);
-    ret_limits->cgroup = find_cgroup(run_limits, shared);
+    add_cgroup(limits, shared);
+    ret_limits->cgroup = find_cgroup(limits, shared);
     const struct cgroup *cgroup = &ret_limits->cgroup;
-    set_cpu_weight(run_limits, cgroup);
+    set_cpu_weight(limits, cgroup);
     if (definition->memory_limit_bytes)
-        run_limits->memory = limit_memory(cgroup, ret_limits, definition->memory_limit_bytes);
+        limits->memory = limit_memory(cgroup, ret_limits, definition->memory_limit_bytes);
     if (definition->cpu_limit_milli)
-        run_limits->cpu = limit_cpu(cgroup, definition->cpu_limit_milli);
+        limits->cpu = limit_cpu(cgroup, definition->cpu_limit_milli);
     if (definition->process_limit)
-        run_limits->processes = limit_processes(cgroup, ret_limits, definition->process_limit, user);
+        limits->processes = limit_processes(cgroup, ret_limits, definition->process_limit, user);
 }
 
 // --- freezing ----------------------------------------------------------------
 
-static void signal_stopped(struct run_limits *run_limits, const struct run_limits_shared *shared, int signal)
+static void signal_stopped(struct run_limits *limits, const struct run_limits_shared *shared, int signal)
 {
     // Signal children first, so that a resumed parent never sees a stopped child.
-    for (size_t i = run_limits->stopped.count; i-- > 0;) {
-        descendants_signal(&run_limits->stopped.items[i], signal);
-        cleanup_process_track(&shared->cleanup, &run_limits->stopped.items[i], false);
+    for (size_t i = limits->stopped.count; i-- > 0;) {
+        descendants_signal(&limits->stopped.items[i], signal);
+        cleanup_process_track(&shared->cleanup, &limits->stopped.items[i], false);
     }
-    free(run_limits->stopped.items);
-    run_limits->stopped = (struct descendants_list){0};
+    free(limits->stopped.items);
+    limits->stopped = (struct descendants_list){0};
 }
 
 // Moves the run's processes into the frozen cgroup, and sends SIGSTOP to those that cannot be moved. Frozen
 // processes cannot fork, so the scan repeats until it finds no new one.
-static void freeze_processes(struct run_limits *run_limits, struct run_limits_shared *shared,
+static void freeze_processes(struct run_limits *limits, struct run_limits_shared *shared,
                              const struct descendants_family *family, const struct cgroup *cgroup)
 {
     struct descendants_list found = {0};
@@ -138,63 +139,62 @@ static void freeze_processes(struct run_limits *run_limits, struct run_limits_sh
                 continue;
             cleanup_process_track(&shared->cleanup, process, true);
             descendants_signal(process, SIGSTOP);
-            *APPEND(run_limits->stopped.items, run_limits->stopped.count, run_limits->stopped.capacity) =
-                *process;
+            *APPEND(limits->stopped.items, limits->stopped.count, limits->stopped.capacity) = *process;
         }
     free(found.items);
 }
 
-static bool set_frozen(const struct run_limits *run_limits, const struct run_limits_shared *shared,
+static bool set_frozen(const struct run_limits *limits, const struct run_limits_shared *shared,
                        bool is_frozen)
 {
-    const struct cgroup cgroup = find_cgroup(run_limits, shared);
+    const struct cgroup cgroup = find_cgroup(limits, shared);
     return cgroup_write(&cgroup, "cgroup.freeze", "%d", is_frozen);
 }
 
-void run_limits_freeze(struct run_limits *run_limits, struct run_limits_shared *shared,
+void run_limits_freeze(struct run_limits *limits, struct run_limits_shared *shared,
                        const struct descendants_family *family)
 {
     cleanup_process_open(&shared->cleanup, &shared->tree);
-    bool holds_all = run_limits->cgroup && !run_limits->has_outsiders;
-    if (!run_limits->cgroup)
-        add_cgroup(run_limits, shared);
-    bool has_freezer = set_frozen(run_limits, shared, true); // needs Linux 5.2 or later
+    bool holds_all = limits->cgroup && !limits->has_outsiders;
+    if (!limits->cgroup)
+        add_cgroup(limits, shared);
+    bool has_freezer = set_frozen(limits, shared, true); // needs Linux 5.2 or later
     if (has_freezer && holds_all)
         return;
     const struct cgroup cgroup =
-        has_freezer ? cgroup_get(&shared->tree, run_limits->cgroup) : (struct cgroup){""};
-    set_cpu_weight(run_limits, &cgroup);
-    freeze_processes(run_limits, shared, family, &cgroup);
-    run_limits->has_outsiders = run_limits->stopped.count > 0;
+        has_freezer ? cgroup_get(&shared->tree, limits->cgroup) : (struct cgroup){""};
+    set_cpu_weight(limits, &cgroup);
+    freeze_processes(limits, shared, family, &cgroup);
+    limits->has_outsiders = limits->stopped.count > 0;
 }
 
-void run_limits_thaw(struct run_limits *run_limits, struct run_limits_shared *shared)
+void run_limits_thaw(struct run_limits *limits, struct run_limits_shared *shared)
 {
-    (void)set_frozen(run_limits, shared, false);
-    signal_stopped(run_limits, shared, SIGCONT);
+    (void)set_frozen(limits, shared, false);
+    signal_stopped(limits, shared, SIGCONT);
 }
 
-void run_limits_kill(struct run_limits *run_limits, struct run_limits_shared *shared)
+void run_limits_kill(struct run_limits *limits, struct run_limits_shared *shared)
 {
-    signal_stopped(run_limits, shared, SIGKILL);
-    if (run_limits->cgroup) {
-        const struct cgroup cgroup = cgroup_get(&shared->tree, run_limits->cgroup);
+    signal_stopped(limits, shared, SIGKILL);
+    if (limits->cgroup) {
+        const struct cgroup cgroup = cgroup_get(&shared->tree, limits->cgroup);
         cgroup_kill(&cgroup);
     }
 }
 
-void run_limits_release(const struct run_limits *run_limits, const struct run_limits_shared *shared)
+void run_limits_release(const struct run_limits *limits, const struct run_limits_shared *shared)
 {
-    if (run_limits->cgroup)
-        cgroup_release(&shared->tree, run_limits->cgroup);
+    if (limits->cgroup)
+        cgroup_release(&shared->tree, limits->cgroup);
 }
 
-void run_limits_deinit(struct run_limits *run_limits, struct run_limits_shared *shared)
+void run_limits_deinit(struct run_limits *limits, struct run_limits_shared *shared)
 {
-    signal_stopped(run_limits, shared, SIGKILL);
-    if (run_limits->cgroup)
-        cgroup_remove(&shared->tree, run_limits->cgroup);
-    *run_limits = (struct run_limits){0};
+    signal_stopped(limits, shared, SIGKILL);
+    if (limits->cgroup)
+        cgroup_remove(&shared->tree, limits->cgroup);
+    *limits = (struct run_limits){0};
 }
 
 // --- reporting ---
@@ -230,34 +230,33 @@ static void merge_usage(const struct cgroup *cgroup, struct frame *ended)
     ended->written_bytes = MAX_OF(ended->written_bytes, written_bytes);
 }
 
-static void explain_failure(const struct run_limits *run_limits, const struct cgroup *cgroup,
-                            struct frame *ended)
+static void explain_failure(const struct run_limits *limits, const struct cgroup *cgroup, struct frame *ended)
 {
     char size[SIZE_TEXT_SIZE];
-    print_size(run_limits->memory_limit_bytes, size);
+    print_size(limits->memory_limit_bytes, size);
     // Only the `oom` counter distinguishes the run's own limit from a system-wide memory shortage.
-    if (run_limits->memory == RUN_LIMITS_CGROUP && cgroup_read(cgroup, "memory.events", "oom ") &&
+    if (limits->memory == RUN_LIMITS_CGROUP && cgroup_read(cgroup, "memory.events", "oom ") &&
         cgroup_read(cgroup, "memory.events", "oom_kill "))
         reason_copy(ended->reason, sizeof ended->reason, reason_make(REASON_MEMORY_LIMIT, size).packed);
-    if (run_limits->memory == RUN_LIMITS_RLIMIT)
+    if (limits->memory == RUN_LIMITS_RLIMIT)
         add_reason(ended, reason_make(REASON_MEMORY_RLIMIT, size).packed);
-    if (run_limits->processes == RUN_LIMITS_CGROUP && cgroup_read(cgroup, "pids.events", "max "))
-        add_reason(ended, reason_make(REASON_PROCESS_LIMIT, run_limits->process_limit).packed);
-    if (run_limits->processes == RUN_LIMITS_RLIMIT)
-        add_reason(ended, reason_make(REASON_PROCESS_RLIMIT, run_limits->process_limit).packed);
+    if (limits->processes == RUN_LIMITS_CGROUP && cgroup_read(cgroup, "pids.events", "max "))
+        add_reason(ended, reason_make(REASON_PROCESS_LIMIT, limits->process_limit).packed);
+    if (limits->processes == RUN_LIMITS_RLIMIT)
+        add_reason(ended, reason_make(REASON_PROCESS_RLIMIT, limits->process_limit).packed);
 }
 
-void run_limits_report(const struct run_limits *run_limits, const struct run_limits_shared *shared,
+void run_limits_report(const struct run_limits *limits, const struct run_limits_shared *shared,
                        struct frame *ended)
 {
-    if (!run_limits->cgroup && !run_limits->memory && !run_limits->cpu && !run_limits->processes)
+    if (!limits->cgroup && !limits->memory && !limits->cpu && !limits->processes)
         return;
-    const struct cgroup cgroup = find_cgroup(run_limits, shared);
+    const struct cgroup cgroup = find_cgroup(limits, shared);
     merge_usage(&cgroup, ended);
     if (ended->status == LEDGER_FAILED)
-        explain_failure(run_limits, &cgroup, ended);
-    if (run_limits->cpu == RUN_LIMITS_NOT_ENFORCED)
+        explain_failure(limits, &cgroup, ended);
+    if (limits->cpu == RUN_LIMITS_NOT_ENFORCED)
         add_reason(ended, REASON_CONST(CPU_LIMIT_NOT_ENFORCED));
-    if (run_limits->processes == RUN_LIMITS_NOT_ENFORCED)
+    if (limits->processes == RUN_LIMITS_NOT_ENFORCED)
         add_reason(ended, REASON_CONST(PROCESS_LIMIT_NOT_ENFORCED));
 }

@@ -40,22 +40,22 @@ void run_limits_close_shared(struct run_limits_shared *shared); // kills all pro
 
 // Prepares the limits of a run that will start as `user`. `ret_limits` receives the limits that the child
 // must apply to itself.
-void run_limits_init(struct run_limits *run_limits, struct run_limits_shared *shared,
+void run_limits_init(struct run_limits *limits, struct run_limits_shared *shared,
                      const struct definition *definition, uid_t user, struct spawn_limits *ret_limits);
-void run_limits_deinit(struct run_limits *run_limits,
+void run_limits_deinit(struct run_limits *limits,
                        struct run_limits_shared *shared); // kills the run's known processes
 
 // Moves the run's processes out of its cgroup, so that they keep running without limits.
-void run_limits_release(const struct run_limits *run_limits, const struct run_limits_shared *shared);
-void run_limits_freeze(struct run_limits *run_limits, struct run_limits_shared *shared,
+void run_limits_release(const struct run_limits *limits, const struct run_limits_shared *shared);
+void run_limits_freeze(struct run_limits *limits, struct run_limits_shared *shared,
                        const struct descendants_family *family);
-void run_limits_thaw(struct run_limits *run_limits, struct run_limits_shared *shared);
-void run_limits_kill(struct run_limits *run_limits,
+void run_limits_thaw(struct run_limits *limits, struct run_limits_shared *shared);
+void run_limits_kill(struct run_limits *limits,
                      struct run_limits_shared *shared); // kills the run's known processes
 
 // Adds the cgroup's resource usage and any limit-related reasons to an ENDED frame whose status is already
 // set.
-void run_limits_report(const struct run_limits *run_limits, const struct run_limits_shared *shared,
+void run_limits_report(const struct run_limits *limits, const struct run_limits_shared *shared,
                        struct frame *ended);
 
 #endif

@@ -181,7 +181,7 @@ IN_CHILD static bool open_files(struct child_state *child)
     int input = child->input >= 0 ? child->input : open("/dev/null", O_RDONLY);
     if (input < 0 || dup2(input, STDIN_FILENO) < 0)
         return fail(child, STAGE_INPUT);
-    // All should be close-on-exec; this catches any that a library leaked
+    // All other descriptors should be close-on-exec. Close them anyway, in case a library leaked one.
     syscall(SYS_close_range, 3u, ~0u, 0u);
     if (child->request->gets_own_program && open("/proc/self/exe", O_PATH) != 3)
         return fail(child, STAGE_SETUP);
@@ -281,74 +281,60 @@ IN_CHILD static int child_main(void *argument)
     _exit(127);
 }
 
-static void explain_interpreter(const struct child_state *child, struct reason *ret_reason)
+static struct reason explain_interpreter(const struct child_state *child)
 {
     const char *command = child->request->argv[0], *line = child->first_line;
     int length = (int)strcspn(line, "\r\n");
     char interpreter[sizeof child->first_line];
     snprintf(interpreter, sizeof interpreter, "%.*s", length, line);
     if (child->error == ENOEXEC && strncmp(line, "\177ELF", 4) == 0)
-        *ret_reason = reason_make(REASON_EXEC_OTHER_PROCESSOR, command);
-    else if (child->error == ENOEXEC && strncmp(line, "#!", 2) != 0)
-        *ret_reason = reason_make(REASON_EXEC_NO_SHEBANG, command);
-    else if (child->error == ENOEXEC)
-        *ret_reason = reason_make(REASON_EXEC_EMPTY_SHEBANG, command);
-    else if (strncmp(line, "#!", 2) != 0)
-        *ret_reason = reason_make(REASON_EXEC_LOADER_MISSING, command);
-    else if (line[length] == '\r')
-        *ret_reason = reason_make(REASON_EXEC_CRLF, interpreter + 2, command);
-    else
-        *ret_reason = reason_make(REASON_EXEC_INTERPRETER_MISSING, interpreter + 2, command);
+        return reason_make(REASON_EXEC_OTHER_PROCESSOR, command);
+    if (child->error == ENOEXEC && strncmp(line, "#!", 2) != 0)
+        return reason_make(REASON_EXEC_NO_SHEBANG, command);
+    if (child->error == ENOEXEC)
+        return reason_make(REASON_EXEC_EMPTY_SHEBANG, command);
+    if (strncmp(line, "#!", 2) != 0)
+        return reason_make(REASON_EXEC_LOADER_MISSING, command);
+    if (line[length] == '\r')
+        return reason_make(REASON_EXEC_CRLF, interpreter + 2, command);
+    return reason_make(REASON_EXEC_INTERPRETER_MISSING, interpreter + 2, command);
 }
 
-static void explain(const struct child_state *child, struct reason *ret_reason)
+static struct reason explain(const struct child_state *child)
 {
     const struct spawn_request *request = child->request;
     const char *command = request->is_dry_run ? request->subject.program : request->argv[0];
     const char *error = strerror(child->error);
     const char *directory = request->directory ? request->directory : request->account->home;
-    if (!child->has_failed) {
-        if (child->stage == STAGE_DIRECTORY)
-            *ret_reason = reason_make(REASON_DIRECTORY_HANGS, directory);
-        else
-            *ret_reason = reason_make(REASON_COMMAND_HANGS, command);
-        return;
-    }
+    if (!child->has_failed && child->stage == STAGE_DIRECTORY)
+        return reason_make(REASON_DIRECTORY_HANGS, directory);
+    if (!child->has_failed)
+        return reason_make(REASON_COMMAND_HANGS, command);
     switch (child->stage) {
     case STAGE_DRY_RUN_DONE:
-        ret_reason->packed[0] = '\0';
-        break;
+        return (struct reason){0};
     case STAGE_INTERPRETER:
-        explain_interpreter(child, ret_reason);
-        break;
+        return explain_interpreter(child);
     case STAGE_EXEC:
         if (child->error == ENOENT || child->error == ENOTDIR)
-            *ret_reason = reason_make(REASON_EXEC_NOT_FOUND, command);
-        else if (child->error == EACCES || child->error == ENOEXEC)
-            *ret_reason = reason_make(REASON_EXEC_NOT_EXECUTABLE, command);
-        else
-            *ret_reason = reason_make(REASON_EXEC_ERROR, error, command);
-        break;
+            return reason_make(REASON_EXEC_NOT_FOUND, command);
+        if (child->error == EACCES || child->error == ENOEXEC)
+            return reason_make(REASON_EXEC_NOT_EXECUTABLE, command);
+        return reason_make(REASON_EXEC_ERROR, error, command);
     case STAGE_HOME:
-        *ret_reason = reason_make(REASON_HOME_ERROR, error, child->home);
-        break;
+        return reason_make(REASON_HOME_ERROR, error, child->home);
     case STAGE_DIRECTORY:
-        *ret_reason = reason_make(REASON_DIRECTORY_ERROR, error, directory);
-        break;
+        return reason_make(REASON_DIRECTORY_ERROR, error, directory);
     case STAGE_CGROUP:
-        *ret_reason = reason_make(REASON_CGROUP_ERROR, error, request->limits.cgroup.path);
-        break;
+        return reason_make(REASON_CGROUP_ERROR, error, request->limits.cgroup.path);
     case STAGE_CPUS:
-        *ret_reason = reason_make(REASON_CPUS_UNAVAILABLE, request->limits.cpus);
-        break;
+        return reason_make(REASON_CPUS_UNAVAILABLE, request->limits.cpus);
     case STAGE_USER:
-        *ret_reason = reason_make(REASON_USER_ERROR, error, request->account->name);
-        break;
+        return reason_make(REASON_USER_ERROR, error, request->account->name);
     case STAGE_INPUT:
-        *ret_reason = reason_make(REASON_STDIN_ERROR, error);
-        break;
+        return reason_make(REASON_STDIN_ERROR, error);
     default:
-        *ret_reason = reason_make(REASON_START_ERROR, error);
+        return reason_make(REASON_START_ERROR, error);
     }
 }
 
@@ -444,8 +430,7 @@ bool spawn_exec(const struct spawn_request *request, const struct spawn_pipes *p
         pid = clone_child(&child, ret_pid);
     if (pid < 0 && !child.has_failed)
         fail(&child, STAGE_SETUP);
-    if (child.cgroup >= 0)
-        close(child.cgroup);
+    file_close_fd(&child.cgroup);
     if (child.input >= 0 && !request->input)
         close(child.input);
     if (child.has_failed && pid > 0) {
@@ -453,7 +438,7 @@ bool spawn_exec(const struct spawn_request *request, const struct spawn_pipes *p
         while (waitpid(pid, NULL, 0) < 0 && errno == EINTR)
             continue;
     }
-    explain(&child, &ret_result->reason);
+    ret_result->reason = explain(&child);
     ret_result->exec_problem = explain_program(&child);
     return !child.has_failed;
 }
@@ -486,8 +471,7 @@ static void open_standard_files(void)
     do
         fd = open("/dev/null", O_RDWR);
     while (fd >= 0 && fd <= STDERR_FILENO);
-    if (fd >= 0)
-        close(fd);
+    file_close_fd(&fd);
 }
 
 void spawn_prepare(void)

@@ -34,7 +34,7 @@ struct spawn_limits {     // a zero field means no limit
     uint32_t nice;        // minimum nice value
     enum definition_ionice ionice;
     bool may_gain;         // may gain privileges; no_new_privs is not set
-    bool keeps_background; // set the marker of background.h
+    bool keeps_background; // mark the command's processes as kept (background.h)
     const char *cpus;      // CPU affinity as a list (proto/base/number_list.h); absent CPUs are ignored
 };
 
@@ -72,8 +72,8 @@ struct spawn_process {
 };
 
 bool spawn_open_pipes(struct spawn_pipes *ret_pipes) WARN_UNUSED; // returns false and sets errno on failure
-bool spawn_open_null(struct spawn_pipes *ret_pipes)
-    WARN_UNUSED; // like spawn_open_pipes, but output goes to /dev/null
+// Like spawn_open_pipes, but the output goes to /dev/null.
+bool spawn_open_null(struct spawn_pipes *ret_pipes) WARN_UNUSED;
 void spawn_close_writers(const struct spawn_pipes *pipes);
 
 // Starts the command with the pipes' write ends as its output. Sets `ret_pid` as soon as the process exists,

@@ -27,13 +27,13 @@ struct spawn_pool_item {
     struct spawn_pool_result done;
 };
 
-struct starters_list {
+struct item_list {
     struct spawn_pool_item *first, **end;
 };
 
 struct spawn_pool {
     struct worker worker; // its mutex guards the members below
-    struct starters_list waiting, busy, done;
+    struct item_list waiting, busy, done;
     size_t waiting_count, idle_count;
     uint64_t progress_ms;         // when a thread last picked up a request or was created
     int null;                     // /dev/null; also duplicated onto unused `low` descriptors to reserve them
@@ -46,20 +46,20 @@ struct spawn_pool {
 
 // --- lists -------------------------------------------------------------------
 
-static void init_list(struct starters_list *list)
+static void init_list(struct item_list *list)
 {
     list->first = NULL;
     list->end = &list->first;
 }
 
-static void add_last(struct starters_list *list, struct spawn_pool_item *item)
+static void add_last(struct item_list *list, struct spawn_pool_item *item)
 {
     item->next = NULL;
     *list->end = item;
     list->end = &item->next;
 }
 
-static void remove_item(struct starters_list *list, const struct spawn_pool_item *item)
+static void remove_item(struct item_list *list, const struct spawn_pool_item *item)
 {
     struct spawn_pool_item **link = &list->first;
     while (*link != item)
@@ -94,113 +94,112 @@ static void lower_pipes(struct spawn_pipes *pipes, const int *low)
 }
 
 // Closes the write ends, and reserves the low descriptors again with /dev/null.
-static void release_pipes(const struct spawn_pool *spawn_pool, const struct spawn_pipes *pipes,
-                          const int *low)
+static void release_pipes(const struct spawn_pool *pool, const struct spawn_pipes *pipes, const int *low)
 {
     if (!low || pipes->output[1] != low[0])
         spawn_close_writers(pipes);
     for (int i = 0; low && i < 2; i++)
-        (void)dup3(spawn_pool->null, low[i], O_CLOEXEC);
+        (void)dup3(pool->null, low[i], O_CLOEXEC);
 }
 
 // Makes the `ready` descriptor readable. The mutex must be locked.
-static void signal_ready(struct spawn_pool *spawn_pool)
+static void signal_ready(struct spawn_pool *pool)
 {
     const uint64_t one = 1;
-    if (!spawn_pool->is_ready)
-        (void)!write(spawn_pool->ready, &one, sizeof one);
-    spawn_pool->is_ready = true;
+    if (!pool->is_ready)
+        (void)!write(pool->ready, &one, sizeof one);
+    pool->is_ready = true;
 }
 
 static void *spawn_thread(void *argument)
 {
-    struct spawn_pool *spawn_pool = argument;
-    pthread_mutex_lock(&spawn_pool->worker.mutex);
-    const int *low = spawn_pool->low_count ? spawn_pool->low[--spawn_pool->low_count] : NULL;
+    struct spawn_pool *pool = argument;
+    pthread_mutex_lock(&pool->worker.mutex);
+    const int *low = pool->low_count ? pool->low[--pool->low_count] : NULL;
     for (;;) {
-        spawn_pool->idle_count++;
-        while (!spawn_pool->waiting.first && !spawn_pool->is_closing)
-            pthread_cond_wait(&spawn_pool->worker.change, &spawn_pool->worker.mutex);
-        spawn_pool->idle_count--;
-        if (spawn_pool->is_closing)
+        pool->idle_count++;
+        while (!pool->waiting.first && !pool->is_closing)
+            pthread_cond_wait(&pool->worker.change, &pool->worker.mutex);
+        pool->idle_count--;
+        if (pool->is_closing)
             break;
-        struct spawn_pool_item *item = spawn_pool->waiting.first;
-        remove_item(&spawn_pool->waiting, item);
-        spawn_pool->waiting_count--;
-        add_last(&spawn_pool->busy, item);
-        spawn_pool->progress_ms = clock_now_ms();
+        struct spawn_pool_item *item = pool->waiting.first;
+        remove_item(&pool->waiting, item);
+        pool->waiting_count--;
+        add_last(&pool->busy, item);
+        pool->progress_ms = clock_now_ms();
         bool is_wanted = !item->is_cancelled;
-        pthread_mutex_unlock(&spawn_pool->worker.mutex);
+        pthread_mutex_unlock(&pool->worker.mutex);
         lower_pipes(&item->pipes, low);
         if (is_wanted)
             start_command(item);
         else
             item->done.reason = reason_make(REASON_STOPPED_BEFORE_START);
-        release_pipes(spawn_pool, &item->pipes, low);
-        pthread_mutex_lock(&spawn_pool->worker.mutex);
-        remove_item(&spawn_pool->busy, item);
-        add_last(&spawn_pool->done, item);
+        release_pipes(pool, &item->pipes, low);
+        pthread_mutex_lock(&pool->worker.mutex);
+        remove_item(&pool->busy, item);
+        add_last(&pool->done, item);
         if (item->is_awaited || !item->done.is_started)
-            signal_ready(spawn_pool);
+            signal_ready(pool);
     }
-    pthread_cond_broadcast(&spawn_pool->worker.change);
-    (void)worker_release(&spawn_pool->worker); // never the last reference: see spawn_pool_close
+    pthread_cond_broadcast(&pool->worker.change);
+    (void)worker_release(&pool->worker); // never the last reference: see spawn_pool_close
     return NULL;
 }
 
 // Returns the number of threads. The mutex must be locked, here and in add_thread.
-static size_t thread_count(const struct spawn_pool *spawn_pool)
+static size_t thread_count(const struct spawn_pool *pool)
 {
-    return spawn_pool->worker.reference_count - 1;
+    return pool->worker.reference_count - 1;
 }
 
-static int add_thread(struct spawn_pool *spawn_pool)
+static int add_thread(struct spawn_pool *pool)
 {
-    spawn_pool->progress_ms = clock_now_ms();
-    return worker_start(&spawn_pool->worker, spawn_thread, spawn_pool, STACK_SIZE);
+    pool->progress_ms = clock_now_ms();
+    return worker_start(&pool->worker, spawn_thread, pool, STACK_SIZE);
 }
 
-static int open_low(struct spawn_pool *spawn_pool)
+static int open_low(struct spawn_pool *pool)
 {
-    spawn_pool->null = open("/dev/null", O_RDWR | O_CLOEXEC);
-    for (; spawn_pool->null >= 0 && spawn_pool->low_count < SPAWN_POOL_COUNT; spawn_pool->low_count++)
+    pool->null = open("/dev/null", O_RDWR | O_CLOEXEC);
+    for (; pool->null >= 0 && pool->low_count < SPAWN_POOL_COUNT; pool->low_count++)
         for (int i = 0; i < 2; i++)
-            if ((spawn_pool->low[spawn_pool->low_count][i] = fcntl(spawn_pool->null, F_DUPFD_CLOEXEC, 0)) < 0)
+            if ((pool->low[pool->low_count][i] = fcntl(pool->null, F_DUPFD_CLOEXEC, 0)) < 0)
                 return -1;
-    return spawn_pool->null;
+    return pool->null;
 }
 
-static void close_low(const struct spawn_pool *spawn_pool)
+static void close_low(const struct spawn_pool *pool)
 {
     for (size_t i = 0; i < SPAWN_POOL_COUNT; i++)
         for (int k = 0; k < 2; k++)
-            if (spawn_pool->low[i][k] > 0)
-                close(spawn_pool->low[i][k]);
-    if (spawn_pool->null >= 0)
-        close(spawn_pool->null);
+            if (pool->low[i][k] > 0)
+                close(pool->low[i][k]);
+    if (pool->null >= 0)
+        close(pool->null);
 }
 
 struct spawn_pool *spawn_pool_open(void)
 {
-    struct spawn_pool *spawn_pool = base_alloc(1, sizeof *spawn_pool);
-    init_list(&spawn_pool->waiting);
-    init_list(&spawn_pool->busy);
-    init_list(&spawn_pool->done);
-    worker_init(&spawn_pool->worker);
-    spawn_pool->null = -1;
-    spawn_pool->ready = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
-    int error = spawn_pool->ready < 0 || open_low(spawn_pool) < 0 ? errno : add_thread(spawn_pool);
+    struct spawn_pool *pool = base_alloc(1, sizeof *pool);
+    init_list(&pool->waiting);
+    init_list(&pool->busy);
+    init_list(&pool->done);
+    worker_init(&pool->worker);
+    pool->null = -1;
+    pool->ready = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+    int error = pool->ready < 0 || open_low(pool) < 0 ? errno : add_thread(pool);
     if (!error)
-        return spawn_pool;
-    close_low(spawn_pool);
-    if (spawn_pool->ready >= 0)
-        close(spawn_pool->ready);
-    free(spawn_pool);
+        return pool;
+    close_low(pool);
+    if (pool->ready >= 0)
+        close(pool->ready);
+    free(pool);
     errno = error;
     return NULL;
 }
 
-static void free_items(struct starters_list *list)
+static void free_items(struct item_list *list)
 {
     while (list->first) {
         struct spawn_pool_item *item = list->first;
@@ -210,31 +209,31 @@ static void free_items(struct starters_list *list)
     }
 }
 
-void spawn_pool_close(struct spawn_pool *spawn_pool)
+void spawn_pool_close(struct spawn_pool *pool)
 {
-    if (!spawn_pool)
+    if (!pool)
         return;
-    pthread_mutex_lock(&spawn_pool->worker.mutex);
-    spawn_pool->is_closing = true;
-    pthread_cond_broadcast(&spawn_pool->worker.change);
-    while (thread_count(spawn_pool) && !spawn_pool->busy.first)
-        pthread_cond_wait(&spawn_pool->worker.change, &spawn_pool->worker.mutex);
-    // A thread is blocked on a file system; leak the state, since the process is exiting
-    if (thread_count(spawn_pool)) {
-        pthread_mutex_unlock(&spawn_pool->worker.mutex);
+    pthread_mutex_lock(&pool->worker.mutex);
+    pool->is_closing = true;
+    pthread_cond_broadcast(&pool->worker.change);
+    while (thread_count(pool) && !pool->busy.first)
+        pthread_cond_wait(&pool->worker.change, &pool->worker.mutex);
+    // If a thread is still blocked on a file system, leak the pool. The process is exiting anyway.
+    if (thread_count(pool)) {
+        pthread_mutex_unlock(&pool->worker.mutex);
         return;
     }
-    (void)worker_release(&spawn_pool->worker);
-    free_items(&spawn_pool->waiting);
-    free_items(&spawn_pool->done);
-    close_low(spawn_pool);
-    close(spawn_pool->ready);
-    free(spawn_pool);
+    (void)worker_release(&pool->worker);
+    free_items(&pool->waiting);
+    free_items(&pool->done);
+    close_low(pool);
+    close(pool->ready);
+    free(pool);
 }
 
-int spawn_pool_ready(const struct spawn_pool *spawn_pool)
+int spawn_pool_fd(const struct spawn_pool *pool)
 {
-    return spawn_pool->ready;
+    return pool->ready;
 }
 
 // --- calls from the runner ---
@@ -279,33 +278,33 @@ static void copy_request(struct spawn_pool_item *item, const struct spawn_reques
     }
 }
 
-struct spawn_pool_item *spawn_pool_add(struct spawn_pool *spawn_pool, const struct run_id *run,
+struct spawn_pool_item *spawn_pool_add(struct spawn_pool *pool, const struct run_id *run,
                                        const struct spawn_request *request, const struct spawn_pipes *pipes)
 {
     struct spawn_pool_item *item = base_alloc(1, sizeof *item);
     copy_request(item, request);
     item->pipes = *pipes;
     item->done.run = *run;
-    item->pool = spawn_pool;
-    pthread_mutex_lock(&spawn_pool->worker.mutex);
-    add_last(&spawn_pool->waiting, item);
-    if (++spawn_pool->waiting_count > spawn_pool->idle_count && thread_count(spawn_pool) < SPAWN_POOL_COUNT)
-        (void)add_thread(spawn_pool); // on failure the existing threads handle the request
-    pthread_cond_signal(&spawn_pool->worker.change);
-    pthread_mutex_unlock(&spawn_pool->worker.mutex);
+    item->pool = pool;
+    pthread_mutex_lock(&pool->worker.mutex);
+    add_last(&pool->waiting, item);
+    if (++pool->waiting_count > pool->idle_count && thread_count(pool) < SPAWN_POOL_COUNT)
+        (void)add_thread(pool); // on failure the existing threads handle the request
+    pthread_cond_signal(&pool->worker.change);
+    pthread_mutex_unlock(&pool->worker.mutex);
     return item;
 }
 
-bool spawn_pool_pop(struct spawn_pool *spawn_pool, struct spawn_pool_result *ret_done)
+bool spawn_pool_pop(struct spawn_pool *pool, struct spawn_pool_result *ret_done)
 {
     uint64_t count;
-    pthread_mutex_lock(&spawn_pool->worker.mutex);
-    struct spawn_pool_item *item = spawn_pool->done.first;
+    pthread_mutex_lock(&pool->worker.mutex);
+    struct spawn_pool_item *item = pool->done.first;
     if (item)
-        remove_item(&spawn_pool->done, item);
-    else if (spawn_pool->is_ready)
-        spawn_pool->is_ready = read(spawn_pool->ready, &count, sizeof count) < 0;
-    pthread_mutex_unlock(&spawn_pool->worker.mutex);
+        remove_item(&pool->done, item);
+    else if (pool->is_ready)
+        pool->is_ready = read(pool->ready, &count, sizeof count) < 0;
+    pthread_mutex_unlock(&pool->worker.mutex);
     if (!item)
         return false;
     *ret_done = item->done;
@@ -321,27 +320,27 @@ static pid_t pid_of(const struct spawn_pool_item *item)
 
 void spawn_pool_cancel(struct spawn_pool_item *item)
 {
-    struct spawn_pool *spawn_pool = item->pool;
-    pthread_mutex_lock(&spawn_pool->worker.mutex);
+    struct spawn_pool *pool = item->pool;
+    pthread_mutex_lock(&pool->worker.mutex);
     item->is_cancelled = true;
     // The pid is still valid: the child is reaped only after its item is popped, or by its own thread after
     // clearing the pid.
     if (pid_of(item) > 0)
         kill(pid_of(item), SIGKILL);
-    pthread_mutex_unlock(&spawn_pool->worker.mutex);
+    pthread_mutex_unlock(&pool->worker.mutex);
 }
 
 void spawn_pool_await(struct spawn_pool_item *item)
 {
-    struct spawn_pool *spawn_pool = item->pool;
-    pthread_mutex_lock(&spawn_pool->worker.mutex);
+    struct spawn_pool *pool = item->pool;
+    pthread_mutex_lock(&pool->worker.mutex);
     item->is_awaited = true;
-    if (spawn_pool->done.first) // the item may already have finished
-        signal_ready(spawn_pool);
-    pthread_mutex_unlock(&spawn_pool->worker.mutex);
+    if (pool->done.first) // the item may already have finished
+        signal_ready(pool);
+    pthread_mutex_unlock(&pool->worker.mutex);
 }
 
-static struct spawn_pool_item *find(const struct starters_list *list, pid_t pid)
+static struct spawn_pool_item *find(const struct item_list *list, pid_t pid)
 {
     struct spawn_pool_item *item = list->first;
     while (item && pid_of(item) != pid)
@@ -349,33 +348,33 @@ static struct spawn_pool_item *find(const struct starters_list *list, pid_t pid)
     return item;
 }
 
-bool spawn_pool_has(struct spawn_pool *spawn_pool, pid_t pid)
+bool spawn_pool_has(struct spawn_pool *pool, pid_t pid)
 {
-    pthread_mutex_lock(&spawn_pool->worker.mutex);
-    struct spawn_pool_item *item = find(&spawn_pool->busy, pid);
-    bool is_done = !item && find(&spawn_pool->done, pid);
+    pthread_mutex_lock(&pool->worker.mutex);
+    struct spawn_pool_item *item = find(&pool->busy, pid);
+    bool is_done = !item && find(&pool->done, pid);
     if (item)
         item->is_awaited = true;
     if (is_done)
-        signal_ready(spawn_pool);
-    pthread_mutex_unlock(&spawn_pool->worker.mutex);
+        signal_ready(pool);
+    pthread_mutex_unlock(&pool->worker.mutex);
     return item || is_done;
 }
 
-void spawn_pool_tick(struct spawn_pool *spawn_pool, uint64_t now_ms)
+void spawn_pool_tick(struct spawn_pool *pool, uint64_t now_ms)
 {
-    if (now_ms < spawn_pool_deadline_ms(spawn_pool))
+    if (now_ms < spawn_pool_deadline_ms(pool))
         return;
-    pthread_mutex_lock(&spawn_pool->worker.mutex);
-    (void)add_thread(spawn_pool); // on failure, retried after SPAWN_POOL_STUCK_MS
-    pthread_mutex_unlock(&spawn_pool->worker.mutex);
+    pthread_mutex_lock(&pool->worker.mutex);
+    (void)add_thread(pool); // on failure, retried after SPAWN_POOL_STUCK_MS
+    pthread_mutex_unlock(&pool->worker.mutex);
 }
 
-uint64_t spawn_pool_deadline_ms(struct spawn_pool *spawn_pool)
+uint64_t spawn_pool_deadline_ms(struct spawn_pool *pool)
 {
-    pthread_mutex_lock(&spawn_pool->worker.mutex);
-    bool is_stuck = spawn_pool->waiting.first && !spawn_pool->idle_count;
-    uint64_t deadline_ms = is_stuck ? spawn_pool->progress_ms + SPAWN_POOL_STUCK_MS : UINT64_MAX;
-    pthread_mutex_unlock(&spawn_pool->worker.mutex);
+    pthread_mutex_lock(&pool->worker.mutex);
+    bool is_stuck = pool->waiting.first && !pool->idle_count;
+    uint64_t deadline_ms = is_stuck ? pool->progress_ms + SPAWN_POOL_STUCK_MS : UINT64_MAX;
+    pthread_mutex_unlock(&pool->worker.mutex);
     return deadline_ms;
 }

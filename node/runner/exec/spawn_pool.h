@@ -32,28 +32,28 @@ struct spawn_pool_result {
 
 struct spawn_pool; // opaque; stays allocated while any of its threads runs
 
-struct spawn_pool *spawn_pool_open(void);             // returns NULL and sets errno on failure
-void spawn_pool_close(struct spawn_pool *spawn_pool); // does not interrupt starts in progress
+struct spawn_pool *spawn_pool_open(void);       // returns NULL and sets errno on failure
+void spawn_pool_close(struct spawn_pool *pool); // does not interrupt starts in progress
 // Returns a descriptor that becomes readable when a start fails or an awaited start finishes. Other
 // successful starts are collected at the runner's next wakeup, because a wakeup for each would cost as much
 // as the start.
-int spawn_pool_ready(const struct spawn_pool *spawn_pool);
+int spawn_pool_fd(const struct spawn_pool *pool);
 
 // Queues a copy of the request. The write ends of `pipes` are closed once the start has succeeded or failed.
-struct spawn_pool_item *spawn_pool_add(struct spawn_pool *spawn_pool, const struct run_id *run,
+struct spawn_pool_item *spawn_pool_add(struct spawn_pool *pool, const struct run_id *run,
                                        const struct spawn_request *request, const struct spawn_pipes *pipes);
 // Pops one finished start and frees the item that spawn_pool_add returned. Returns false if there is none.
-bool spawn_pool_pop(struct spawn_pool *spawn_pool, struct spawn_pool_result *ret_done) WARN_UNUSED;
+bool spawn_pool_pop(struct spawn_pool *pool, struct spawn_pool_result *ret_done) WARN_UNUSED;
 // Cancels a start, killing the child if it already exists. The item finishes as soon as the kernel releases
 // the child.
 void spawn_pool_cancel(struct spawn_pool_item *item);
-// Makes the spawn_pool_ready descriptor readable when this start finishes.
+// Makes the spawn_pool_fd descriptor readable when this start finishes.
 void spawn_pool_await(struct spawn_pool_item *item);
 // Returns true if `pid` belongs to a start that has not been collected yet. Such a process must not be
 // reaped.
-bool spawn_pool_has(struct spawn_pool *spawn_pool, pid_t pid);
+bool spawn_pool_has(struct spawn_pool *pool, pid_t pid);
 
-void spawn_pool_tick(struct spawn_pool *spawn_pool, uint64_t now_ms);
-uint64_t spawn_pool_deadline_ms(struct spawn_pool *spawn_pool);
+void spawn_pool_tick(struct spawn_pool *pool, uint64_t now_ms);
+uint64_t spawn_pool_deadline_ms(struct spawn_pool *pool);
 
 #endif

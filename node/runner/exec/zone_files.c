@@ -94,7 +94,7 @@ struct zone_file *zone_files_get(struct zone_files *files, const char *name)
     GROW(files->items, files->count + 1, files->capacity);
     struct zone_file *item = base_alloc(1, sizeof *item);
     strcpy(item->name, name);
-    (void)refresh(files, item); // a new entry has no earlier contents to differ from
+    (void)refresh(files, item); // `has_changed` stays false for a new entry
     files->items[files->count++] = item;
     return item;
 }

@@ -5,27 +5,27 @@
 #include "node/os/clock.h"
 #include "proto/reason/reason.h"
 
-static void send_reply(struct preflight *looks, const struct frame_preflight *query,
-                       const struct reason *found)
+static void send_reply(struct preflight *preflight, const struct frame_preflight *query,
+                       const struct reason *problem)
 {
     struct frame frame = {.kind = FRAME_PREFLIGHT, .preflight = *query};
-    reason_copy(frame.reason, sizeof frame.reason, found->packed);
-    child_send(looks->child, &frame);
+    reason_copy(frame.reason, sizeof frame.reason, problem->packed);
+    child_send(preflight->child, &frame);
 }
 
-static struct preflight_item *find_free_slot(struct preflight *looks)
+static struct preflight_item *find_free_slot(struct preflight *preflight)
 {
-    for (size_t i = 0; looks->started_count < PREFLIGHT_PER_BEAT_MAX && i < PREFLIGHT_COUNT_MAX; i++)
-        if (!looks->items[i].starting)
-            return &looks->items[i];
+    for (size_t i = 0; preflight->started_count < PREFLIGHT_PER_BEAT_MAX && i < PREFLIGHT_COUNT_MAX; i++)
+        if (!preflight->items[i].starting)
+            return &preflight->items[i];
     return NULL;
 }
 
 // Starts a dry run of the job's command. Returns false if no slot or descriptor is available.
-static bool start_dry_run(struct preflight *looks, const struct check *check,
+static bool start_dry_run(struct preflight *preflight, const struct check *check,
                           const struct frame_preflight *query)
 {
-    struct preflight_item *item = find_free_slot(looks);
+    struct preflight_item *item = find_free_slot(preflight);
     char *const empty[] = {NULL};
     struct spawn_request request = {.argv = empty,
                                     .environment = empty,
@@ -41,46 +41,47 @@ static bool start_dry_run(struct preflight *looks, const struct check *check,
     *item = (struct preflight_item){.query = *query, .until_ms = clock_now_ms() + PREFLIGHT_LIMIT_MS};
     memcpy(item->node, request.subject.node, sizeof item->node);
     clock_entropy(item->id.b, sizeof item->id.b);
-    item->starting = spawn_pool_add(looks->spawn_pool, &item->id, &request, &pipes);
-    looks->started_count++;
+    item->starting = spawn_pool_add(preflight->spawn_pool, &item->id, &request, &pipes);
+    preflight->started_count++;
     return true;
 }
 
-void preflight_start(struct preflight *looks, const struct check_context *context,
+void preflight_start(struct preflight *preflight, const struct check_context *context,
                      const struct frame_preflight *query, bool is_stopping)
 {
     struct check check;
-    struct reason found = {0};
+    struct reason problem = {0};
     const struct frame_start start = {.definition = query->definition, .cause = FRAME_MANUAL, .attempt = 1};
     int outcome = check_eligibility(&check, context, &start);
     if (outcome == CHECK_DENIED && check.self)
-        found = reason_make(REASON_PREFLIGHT_DENIED, check.self->name, check.reason.packed);
+        problem = reason_make(REASON_PREFLIGHT_DENIED, check.self->name, check.reason.packed);
     else if (outcome == 0 && check.user_error == REASON_USER_UNKNOWN)
-        found = reason_make(REASON_PREFLIGHT_USER_UNKNOWN, check.user.name, check.self->name);
-    if (outcome != 0 || check.user_error || is_stopping || !start_dry_run(looks, &check, query))
-        send_reply(looks, query, &found);
+        problem = reason_make(REASON_PREFLIGHT_USER_UNKNOWN, check.user.name, check.self->name);
+    if (outcome != 0 || check.user_error || is_stopping || !start_dry_run(preflight, &check, query))
+        send_reply(preflight, query, &problem);
     check_deinit(&check);
 }
 
-bool preflight_finish(struct preflight *looks, const struct spawn_pool_result *done)
+bool preflight_finish(struct preflight *preflight, const struct spawn_pool_result *done)
 {
-    for (struct preflight_item *item = looks->items; item < looks->items + PREFLIGHT_COUNT_MAX; item++) {
+    for (struct preflight_item *item = preflight->items; item < preflight->items + PREFLIGHT_COUNT_MAX;
+         item++) {
         if (!item->starting || !run_id_equal(&item->id, &done->run))
             continue;
-        struct reason found = done->exec_problem;
+        struct reason problem = done->exec_problem;
         if (done->reason.packed[0])
-            found = reason_make(REASON_PREFLIGHT_FAILED, item->node, done->reason.packed);
+            problem = reason_make(REASON_PREFLIGHT_FAILED, item->node, done->reason.packed);
         item->starting = NULL;
-        send_reply(looks, &item->query, &found);
+        send_reply(preflight, &item->query, &problem);
         return true;
     }
     return false;
 }
 
-void preflight_tick(struct preflight *looks, uint64_t now_ms)
+void preflight_tick(struct preflight *preflight, uint64_t now_ms)
 {
-    looks->started_count = 0;
+    preflight->started_count = 0;
     for (size_t i = 0; i < PREFLIGHT_COUNT_MAX; i++)
-        if (looks->items[i].starting && now_ms >= looks->items[i].until_ms)
-            spawn_pool_cancel(looks->items[i].starting);
+        if (preflight->items[i].starting && now_ms >= preflight->items[i].until_ms)
+            spawn_pool_cancel(preflight->items[i].starting);
 }

@@ -35,10 +35,10 @@ struct preflight {                 // set the two pointers and zero the rest
 };
 
 // Starts a preflight check. Replies at once if the job is denied, no slot is free or the runner is stopping.
-void preflight_start(struct preflight *looks, const struct check_context *context,
+void preflight_start(struct preflight *preflight, const struct check_context *context,
                      const struct frame_preflight *query, bool is_stopping);
-// Sends the reply; false if `done` is not a preflight check
-bool preflight_finish(struct preflight *looks, const struct spawn_pool_result *done);
-void preflight_tick(struct preflight *looks, uint64_t now_ms); // call on each heartbeat
+// Sends the reply for a finished dry run. Returns false if `done` is not a preflight check.
+bool preflight_finish(struct preflight *preflight, const struct spawn_pool_result *done);
+void preflight_tick(struct preflight *preflight, uint64_t now_ms); // call on each heartbeat
 
 #endif

@@ -52,7 +52,7 @@ static int open_signals(void)
 
 static int fail(const char *what, const char *why)
 {
-    process_log_log(EFFECT_ERROR, "%s: %s", what, why);
+    process_log(EFFECT_ERROR, "%s: %s", what, why);
     return 1;
 }
 
@@ -60,15 +60,14 @@ static int open_directory(struct runner *runner)
 {
     int outcome = agent_dir_open(&runner->dir, runner->options->directory);
     if (outcome != 0) {
-        process_log_log(EFFECT_ERROR, "%s", runner->dir.why);
+        process_log(EFFECT_ERROR, "%s", runner->dir.why);
         return outcome == AGENT_DIR_ABSENT ? RUNNER_NO_AGENT : 1;
     }
     if (agent_dir_has_left(&runner->dir)) {
-        process_log_log(
-            EFFECT_ERROR,
-            "the node in %s has left its fleet: erase it with katydid leave --erase --dir %s, then "
-            "join again",
-            runner->dir.path, runner->dir.path);
+        process_log(EFFECT_ERROR,
+                    "the node in %s has left its fleet: erase it with katydid leave --erase --dir %s, then "
+                    "join again",
+                    runner->dir.path, runner->dir.path);
         return 1;
     }
     // Cancel a leave request that a crashed agent did not finish
@@ -87,8 +86,8 @@ static int open_state(struct runner *runner)
         return fail("runner/journal", strerror(-r));
     lost += runner->journal.log.torn_bytes + runner->journal.log.damaged_bytes;
     if (lost)
-        process_log_log(EFFECT_WARNING, "skipped %llu truncated or corrupt bytes in %s/runner",
-                        (unsigned long long)lost, runner->options->directory);
+        process_log(EFFECT_WARNING, "skipped %llu truncated or corrupt bytes in %s/runner",
+                    (unsigned long long)lost, runner->options->directory);
     runner_end_leftovers(runner);
     return 0;
 }
@@ -124,20 +123,20 @@ static int open_sockets(struct runner *runner, bool is_upgrade)
     if (r == -EPERM && !is_upgrade)
         return fail("--group", "the agent must run as root or as a member of that group");
     if (r != 0) // not fatal: a full disk must not stop jobs from running
-        process_log_log(EFFECT_WARNING, "cannot give --group access to the agent: %s", strerror(-r));
+        process_log(EFFECT_WARNING, "cannot give --group access to the agent: %s", strerror(-r));
     hot_upgrade_open(&runner->upgrade);
     return 0;
 }
 
-// Continues after a hot upgrade.
+// Takes over the state of the previous runner after a hot upgrade. Returns 0, or 1 on failure.
 static int inherit(struct runner *runner)
 {
     runner->dir.path = base_copy_text(runner->options->directory);
     if (!hot_upgrade_inherit(&runner->upgrade))
         return 1;
     runner->is_ready = true; // jobs are running, so retry a network process that fails instead of exiting
-    process_log_service("READY=1"); // the previous runner may not have sent it yet
-    runner->wants_sweep = true;     // condition commands may have left processes behind
+    process_log_notify("READY=1"); // the previous runner may not have sent it yet
+    runner->wants_sweep = true;    // condition commands may have left processes behind
     return 0;
 }
 
@@ -204,8 +203,7 @@ static void close_all(struct runner *runner)
         close(runner->control);
         unlinkat(runner->dir.directory, "control", 0);
     }
-    if (runner->signals >= 0)
-        close(runner->signals);
+    file_close_fd(&runner->signals);
     condition_commands_deinit(&runner->conditions);
     sensor_cache_free(runner->sensors);
     spawn_pool_close(runner->spawn_pool);
@@ -250,12 +248,12 @@ static void stop(struct runner *runner)
         return;
     }
     if (runner->processes.live_count)
-        process_log_log(EFFECT_INFO, "stopping: %zu run%s being terminated", runner->processes.live_count,
-                        runner->processes.live_count == 1 ? " is" : "s are");
+        process_log(EFFECT_INFO, "stopping: %zu run%s being terminated", runner->processes.live_count,
+                    runner->processes.live_count == 1 ? " is" : "s are");
     runner->is_stopping = true;
     runner->stop_at_ms = clock_now_ms() + RUNNER_STOP_MS;
     reason_copy(runner->refusal, sizeof runner->refusal, REASON_CONST(AGENT_STOPPING));
-    process_log_service("STOPPING=1");
+    process_log_notify("STOPPING=1");
     runner_heartbeat(runner);
     stop_runs(runner, FRAME_TERM);
     child_stop(&runner->child, clock_now_ms());
@@ -263,24 +261,24 @@ static void stop(struct runner *runner)
 
 static void stop_when_idle(struct runner *runner)
 {
-    char more[64];
+    char message[64];
     if (runner->is_stopping || runner->idle_by_ms)
         return;
     runner->idle_by_ms = clock_now_ms() + RUNNER_IDLE_MS;
     if (runner->processes.live_count)
-        process_log_log(
+        process_log(
             EFFECT_INFO,
             "stopping once no job is running, in at most %d minutes; `katydid restart` avoids this wait",
             RUNNER_IDLE_MS / 60000);
-    snprintf(more, sizeof more, "EXTEND_TIMEOUT_USEC=%d000", RUNNER_IDLE_MS + 2 * RUNNER_STOP_MS);
-    process_log_service(more);
+    snprintf(message, sizeof message, "EXTEND_TIMEOUT_USEC=%d000", RUNNER_IDLE_MS + 2 * RUNNER_STOP_MS);
+    process_log_notify(message);
 }
 
 static void forget_ahead(struct runner *runner)
 {
     if (journal_forget_ahead(&runner->journal, clock_wall_ms()) != 0)
-        process_log_log(EFFECT_WARNING,
-                        "cannot remove future-dated starts from the journal after a clock change");
+        process_log(EFFECT_WARNING,
+                    "cannot remove future-dated starts from the journal after a clock change");
 }
 
 // Detects that the clock was set back, and forgets starts for due times that are now in the future so that
@@ -288,9 +286,9 @@ static void forget_ahead(struct runner *runner)
 static void detect_clock_jump(struct runner *runner)
 {
     int64_t clock_ms = clock_wall_ms() - (int64_t)(clock_boottime_ns() / 1000000);
-    bool is_back = runner->clock_ms && clock_ms + REPLAY_GUARD_EARLY_MS < runner->clock_ms;
+    bool went_back = runner->clock_ms && clock_ms + REPLAY_GUARD_EARLY_MS < runner->clock_ms;
     runner->clock_ms = clock_ms;
-    if (is_back)
+    if (went_back)
         forget_ahead(runner);
 }
 
@@ -304,9 +302,8 @@ static void handle_child_exit(struct runner *runner)
         forget_ahead(runner);
     }
     if (child->exit_status == CHILD_STATUS_LEFT && !agent_dir_is_leaving(&runner->dir)) {
-        process_log_log(EFFECT_ERROR,
-                        "the network process reports an unrequested leave from the fleet (a bug or "
-                        "a compromise); restarting it");
+        process_log(EFFECT_ERROR, "the network process reports an unrequested leave from the fleet (a bug or "
+                                  "a compromise); restarting it");
         child->exit_status = CHILD_STATUS_FAILED;
     }
     bool is_refused = child->exit_status == CHILD_STATUS_REFUSED && !runner->is_ready;
@@ -315,9 +312,8 @@ static void handle_child_exit(struct runner *runner)
         return;
     runner->exit_status = is_refused ? 1 : 0;
     if (child->exit_status == CHILD_STATUS_LEFT && agent_dir_mark_left(&runner->dir) != 0)
-        process_log_log(EFFECT_ERROR,
-                        "cannot record in %s that this node left its fleet: do not start it again",
-                        runner->options->directory);
+        process_log(EFFECT_ERROR, "cannot record in %s that this node left its fleet: do not start it again",
+                    runner->options->directory);
     stop(runner);
 }
 
@@ -328,7 +324,7 @@ static void read_signals(struct runner *runner)
     for (size_t i = 0; size > 0 && i < (size_t)size / sizeof *infos; i++)
         // SIGHUP means a closed terminal or a reload request; neither needs any action.
         if (infos[i].ssi_signo == SIGHUP)
-            process_log_log(EFFECT_INFO, "ignoring SIGHUP: changed files are reloaded automatically");
+            process_log(EFFECT_INFO, "ignoring SIGHUP: changed files are reloaded automatically");
         else if (infos[i].ssi_signo == SIGUSR1)
             stop_when_idle(runner);
         else if (infos[i].ssi_signo != SIGCHLD)
@@ -370,7 +366,8 @@ static void update_addresses(struct runner *runner)
     child_kill(&runner->child, "a configured host name resolves to a new address");
 }
 
-// A file trigger is watched only while its job is authorized to run on this node and its user exists.
+// Starts or stops the watcher of a file trigger. It runs only while the job is authorized on this node and
+// the job's user exists.
 static void authorize_watch(struct runner *runner, struct watchers_item *item, uint64_t now_ms)
 {
     struct check check;
@@ -418,15 +415,15 @@ static void tick(struct runner *runner)
         update_watches(runner, now_ms);
         condition_commands_tick(&runner->conditions, now_ms);
         preflight_tick(&runner->preflight, now_ms);
-        if (resolver_have_changed(runner->resolver))
+        if (resolver_has_changed(runner->resolver))
             update_addresses(runner);
-        memory_beat();
+        memory_tick();
     }
     if (now_ms >= runner->sync_at_ms)
         sync_journal(runner);
     if (!runner->is_ready && runner->child.state == CHILD_UP) {
         runner->is_ready = true;
-        process_log_service("READY=1");
+        process_log_notify("READY=1");
     }
     if (runner->idle_by_ms && !runner->is_stopping &&
         (!runner->processes.live_count || now_ms >= runner->idle_by_ms))
@@ -461,7 +458,7 @@ static void poll_once(struct runner *runner)
     struct pollfd ready[5] = {{.fd = runner->signals, .events = POLLIN},
                               {.fd = is_connected ? runner->child.link.fd : -1, .events = wanted},
                               {.fd = runner->watchers.ready, .events = POLLIN},
-                              {.fd = spawn_pool_ready(runner->spawn_pool), .events = POLLIN},
+                              {.fd = spawn_pool_fd(runner->spawn_pool), .events = POLLIN},
                               {.fd = hot_upgrade_descriptor(&runner->upgrade), .events = POLLIN}};
     gap_sleep(&runner->gap, now_ns + timeout_ms * UINT64_C(1000000));
     poll(ready, COUNT_OF(ready), (int)timeout_ms);

@@ -32,7 +32,7 @@ struct check_context runner_context(struct runner *runner)
     return (struct check_context){.verified = &runner->verified,
                                   .boot = runner->boot,
                                   .zones = &runner->zones,
-                                  .replay_guard = &runner->journal.seen,
+                                  .replay_guard = &runner->journal.guard,
                                   .rate_limit = &runner->rate_limit,
                                   .processes = &runner->processes,
                                   .watchers = &runner->watchers,
@@ -52,7 +52,7 @@ static void try_start(struct runner *runner, const struct frame_start *start)
     const struct check_context context = runner_context(runner);
     int outcome = check_start(&check, &context, start);
     if (outcome == 0)
-        outcome = start_when_check(runner, &check);
+        outcome = start_check_conditions(runner, &check);
     if (outcome == 0)
         start_run(runner, &check);
     else if (outcome == CHECK_NEED)
@@ -86,7 +86,7 @@ static void flush_records(struct runner *runner)
     if (verified_is_unsynced(&runner->verified)) {
         int r = verified_sync(&runner->verified);
         if (r != 0)
-            process_log_log(EFFECT_ERROR, "cannot write verified records to disk: %s", strerror(-r));
+            process_log(EFFECT_ERROR, "cannot write verified records to disk: %s", strerror(-r));
         for (size_t i = 0; r != 0 && i < runner->answer_count; i++) {
             runner->answers[i].ok = false;
             runner->answers[i].reason = reason_make(REASON_RECORD_NOT_WRITTEN, strerror(-r));
@@ -201,9 +201,9 @@ uint64_t runner_check_gap(struct runner *runner)
     uint64_t gap_ms = gap_wake(&runner->gap, now_ns);
     if (gap_ms <= RUNNER_GAP_MS)
         return now_ns;
-    process_log_log(EFFECT_WARNING,
-                    "the runner was suspended for %llu ms; no runs start until its jobs are taken over again",
-                    (unsigned long long)gap_ms);
+    process_log(EFFECT_WARNING,
+                "the runner was suspended for %llu ms; no runs start until its jobs are taken over again",
+                (unsigned long long)gap_ms);
     child_reset_watchdog(&runner->child, clock_now_ms());
     runner->resume_after_ns = now_ns;
     if (!runner->is_stopping)
@@ -229,7 +229,7 @@ void runner_listen(struct runner *runner)
                 close(delivery.descriptors[i]);
             child_kill(&runner->child, "it sent a malformed frame");
         } else {
-            child_heard(&runner->child, clock_now_ms());
+            child_on_frame(&runner->child, clock_now_ms());
             handle(runner, &delivery.frame);
         }
     }

@@ -16,7 +16,7 @@ enum {
     SETTLE_ROUND_MS = 5,
 };
 
-static bool is_known(const void *context, pid_t pid)
+static bool is_tracked(const void *context, pid_t pid)
 {
     const struct runner *runner = context;
     return pid == runner->child.pid || pid == runner->processes.shared.cleanup.pid ||
@@ -78,7 +78,7 @@ void runner_reap(struct runner *runner)
         if (waitid(P_ALL, 0, &info, WEXITED | WNOHANG | WNOWAIT) != 0 || info.si_pid == 0)
             return;
         if (spawn_pool_has(runner->spawn_pool, info.si_pid))
-            return; // reaped later, after start_collect has collected it
+            return; // the child is reaped after start_collect has handled its spawn
         reap_one(runner, info.si_pid);
         runner->wants_sweep = true;
     }
@@ -91,14 +91,15 @@ static void log_sweep(struct runner *runner, size_t count, uint64_t now_ms)
     if (!count || (runner->sweep_logged_ms && now_ms - runner->sweep_logged_ms < RUNNER_SWEEP_LOG_MS))
         return;
     runner->sweep_logged_ms = now_ms;
-    process_log_log(
+    process_log(
         EFFECT_INFO,
         "killed processes left behind by a run; set `background: keep` on the job to let them continue");
 }
 
 void runner_sweep(struct runner *runner, uint64_t now_ms)
 {
-    const struct descendants_filter filter = {.is_known = is_known, .is_live = is_live, .context = runner};
+    const struct descendants_filter filter = {
+        .is_tracked = is_tracked, .is_live = is_live, .context = runner};
     if (!runner->wants_sweep || now_ms - runner->swept_ms < RUNNER_SWEEP_MS)
         return;
     runner->wants_sweep = false;
@@ -120,7 +121,7 @@ void runner_add_leftover(void *context, const struct journal_leftover *leftover)
     bool same_boot = memcmp(leftover->boot, runner->boot, sizeof runner->boot) == 0;
     if (run.frame.kind == FRAME_STARTED && same_boot)
         run.cause = PROCESSES_SHUTDOWN; // same boot, so its processes may still exist
-    // A run that is already present was inherited in a hot upgrade
+    // A run that is already in the table was inherited in a hot upgrade, and is left unchanged.
     if (!processes_find(&runner->processes, &run.id))
         processes_add(&runner->processes, &run);
 }
@@ -147,21 +148,21 @@ static void kill_leftovers(struct runner *runner)
         if (count == 0)
             return;
         if (round == 0)
-            process_log_log(EFFECT_WARNING, "killed %zu process%s left over from a crashed runner", count,
-                            count == 1 ? "" : "es");
+            process_log(EFFECT_WARNING, "killed %zu process%s left over from a crashed runner", count,
+                        count == 1 ? "" : "es");
         nanosleep(&pause, NULL);
     }
-    process_log_log(EFFECT_ERROR, "cannot kill the processes left over from a crashed runner");
+    process_log(EFFECT_ERROR, "cannot kill the processes left over from a crashed runner");
 }
 
 void runner_end_leftovers(struct runner *runner)
 {
-    size_t lost = 0, here = 0;
+    size_t lost = 0, same_boot = 0;
     for (size_t i = 0; i < runner->processes.count; i++) {
         lost += is_lost(runner->processes.items[i]);
-        here += runner->processes.items[i]->cause == PROCESSES_SHUTDOWN;
+        same_boot += runner->processes.items[i]->cause == PROCESSES_SHUTDOWN;
     }
-    if (here)
+    if (same_boot)
         kill_leftovers(runner);
     for (size_t i = 0; i < runner->processes.count; i++) {
         struct processes_run *run = runner->processes.items[i];
@@ -177,6 +178,6 @@ void runner_end_leftovers(struct runner *runner)
         start_ended(runner, run);
     }
     if (lost)
-        process_log_log(EFFECT_WARNING, "%zu run%s lost when the previous runner died", lost,
-                        lost == 1 ? " was" : "s were");
+        process_log(EFFECT_WARNING, "%zu run%s lost when the previous runner died", lost,
+                    lost == 1 ? " was" : "s were");
 }

@@ -58,7 +58,7 @@ static void send_hello(struct runner *runner)
 
 void runner_journal_failed(struct runner *runner, int error)
 {
-    process_log_log(EFFECT_ERROR, "cannot write the journal: %s; no runs will start", strerror(-error));
+    process_log(EFFECT_ERROR, "cannot write the journal: %s; no runs will start", strerror(-error));
     if (runner->journal.log.failed && !runner->has_journal_failed)
         send_hello(runner);
     runner->has_journal_failed = runner->journal.log.failed;

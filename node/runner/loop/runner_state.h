@@ -1,6 +1,7 @@
 // runner_state.h - the state of the runner's main loop, private to runner*.c and start*.c.
 //
-// Calls go one way: runner -> runner_reap -> runner_listen -> start, start_when -> runner_talk, start_cause.
+// Calls between these files go one way:
+//    runner -> runner_reap -> runner_listen -> start, start_conditions -> runner_send, start_cause
 #ifndef NODE_RUNNER_LOOP_RUNNER_STATE_H
 #define NODE_RUNNER_LOOP_RUNNER_STATE_H
 
@@ -20,8 +21,8 @@ enum {
     RUNNER_BEAT_MS = 1000,
     // After a longer suspension, starts are refused until the network process sends RESUME
     RUNNER_GAP_MS = 1000,
-    // A run's start is reported at this age, plus 1 ms for each unreported run, since concurrent starts slow
-    // each other down. Most runs end sooner, and then only their result is sent.
+    // Delay before the start of a run is reported. Most runs end sooner, and then only their result is sent.
+    // Each unreported run adds 1 ms, because concurrent starts slow each other down.
     RUNNER_REPORT_MS = 50,
     RUNNER_SYNC_MS = 1000, // maximum delay before a journal entry is synced
     RUNNER_RESERVE_MS = 60000,
@@ -88,7 +89,7 @@ struct runner {
 };
 
 // runner_send.c - frames sent to the network process
-void runner_greet(struct runner *runner);
+void runner_greet(struct runner *runner); // sends HELLO and all runs to a new network process
 // Logs a journal write error. If the journal has failed for good, tells the network process that this node
 // has no slots.
 void runner_journal_failed(struct runner *runner, int error);
@@ -128,7 +129,7 @@ void start_ended(struct runner *runner, struct processes_run *run); // journals 
 
 // start_conditions.c - checks the job's conditions. Returns 0, or CHECK_DENIED with the rule and reason set
 // in `check`.
-int start_when_check(struct runner *runner, struct check *check) WARN_UNUSED;
+int start_check_conditions(struct runner *runner, struct check *check) WARN_UNUSED;
 
 // start_cause.c - builds the environment of an authorized start. The caller must deinit it.
 void start_cause_describe(const struct check *check, struct environment *environment);

@@ -48,7 +48,7 @@ static void queue_spawn(struct runner *runner, const struct check *check, const 
         argv[1] = "-c";
         argv[2] = definition->shell;
     }
-    // Exec does not modify the strings
+    // The cast is safe, because exec does not modify the strings.
     struct spawn_request request = {.argv = (char *const *)(uintptr_t)argv,
                                     .environment = environment.entries,
                                     .path = environment_find(&environment, "PATH"),
@@ -104,7 +104,7 @@ void start_ended(struct runner *runner, struct processes_run *run)
 {
     int r = journal_end(&runner->journal, &run->frame);
     if (r != 0)
-        process_log_log(EFFECT_ERROR, "cannot write a run's result to the journal: %s", strerror(-r));
+        process_log(EFFECT_ERROR, "cannot write a run's result to the journal: %s", strerror(-r));
     start_sync_soon(runner);
     run->reported_ms = clock_now_ms();
     child_send(&runner->child, &run->frame);
@@ -169,7 +169,7 @@ static void record_interval(struct runner *runner, const struct check *check)
     if (trigger->kind != DEFINITION_EVERY || (!trigger->from_end && !start->clock_offset_ms))
         return;
     if (!trigger->from_end)
-        started.paid_ns = check_period_ns(trigger) / check_part_count(check) + check_paid_ns(check, trigger);
+        started.paid_ns = check_period_ns(trigger) / check_task_count(check) + check_paid_ns(check, trigger);
     rate_limit_record_interval(&runner->rate_limit, &started);
 }
 

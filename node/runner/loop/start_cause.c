@@ -36,7 +36,7 @@ static const char *cause_text(const struct check *check)
 {
     static const char *const texts[] = {
         [DEFINITION_EVENT] = "event",   [DEFINITION_AFTER] = "after", [DEFINITION_BOOT] = "boot",
-        [DEFINITION_MEMBER] = "member", [DEFINITION_FILE] = "file",   [DEFINITION_NEWS] = "news",
+        [DEFINITION_MEMBER] = "member", [DEFINITION_FILE] = "file",   [DEFINITION_ALERT] = "news",
     };
     if (check_is_manual(check))
         return "order";
@@ -52,8 +52,8 @@ static int64_t due_ms(const struct check *check)
         return check->event_ms;
     if (check->start->due_ms)
         return check->start->due_ms;
-    const struct run_request *order = &check->request->request;
-    return order->not_before_ms ? order->not_before_ms : stamp_wall_ms(order->stamp);
+    const struct run_request *request = &check->request->request;
+    return request->not_before_ms ? request->not_before_ms : stamp_wall_ms(request->stamp);
 }
 
 // Appends `text` with backslashes and newlines escaped as \\ and \n, so that each path takes one line.
@@ -90,9 +90,9 @@ static void add_files(struct environment *environment, const struct check *check
     const char *path = check->definition.triggers[check->start->trigger].path, *name = NULL;
     struct buffer files = {0}, changes = {0};
     char more[16];
-    uint32_t what, listed = 0;
-    for (; (name = watch_report_next(report, name, &what)); listed++) {
-        const char *word = definition_file_change_text(what);
+    uint32_t kind, listed = 0;
+    for (; (name = watch_report_next(report, name, &kind)); listed++) {
+        const char *word = definition_file_change_text(kind);
         size_t before = files.size;
         if (listed)
             buffer_add_u8(&files, '\n');
@@ -122,14 +122,14 @@ static void add_upstream(struct environment *environment, const struct proofs_ca
 {
     struct buffer jobs = {0}, outcomes = {0}, runs = {0}, dues = {0};
     for (size_t i = 0; i < LIMIT_UPSTREAM_COUNT_MAX && upstream->results[i]; i++) {
-        const struct proofs_result *end = upstream->results[i];
+        const struct proofs_result *result = upstream->results[i];
         char run[2 * RUN_ID_SIZE + 1] = "-", due[INSTANT_TEXT_SIZE] = "-";
-        if (!run_id_equal(&end->run, &(struct run_id){{0}}))
-            hex_encode(end->run.b, RUN_ID_SIZE, run);
-        if (end->end.due_ms)
-            instant_print(end->end.due_ms, due);
-        add_word(&jobs, end->job);
-        add_word(&outcomes, ledger_status_text(end->end.status));
+        if (!run_id_equal(&result->run, &(struct run_id){{0}}))
+            hex_encode(result->run.b, RUN_ID_SIZE, run);
+        if (result->upstream.due_ms)
+            instant_print(result->upstream.due_ms, due);
+        add_word(&jobs, result->job);
+        add_word(&outcomes, ledger_status_text(result->upstream.status));
         add_word(&runs, run);
         add_word(&dues, due);
     }
@@ -162,7 +162,7 @@ static void add_event(struct environment *environment, const struct check *check
     set_text(environment, "KATYDID_EVENT_DATA", &data);
 }
 
-static void add_shard(struct environment *environment, struct spread_place part)
+static void add_shard(struct environment *environment, struct spread_task part)
 {
     char number[16];
     snprintf(number, sizeof number, "%u", part.number - 1u);
@@ -184,8 +184,8 @@ void start_cause_describe(const struct check *check, struct environment *environ
     if (check->start->trigger < check->definition.trigger_count)
         trigger_text_print(&check->definition.triggers[check->start->trigger], trigger);
     environment_set(environment, "KATYDID_TRIGGER", trigger);
-    if (check->start->part.number)
-        add_shard(environment, check->start->part);
+    if (check->start->task.number)
+        add_shard(environment, check->start->task);
     if (check->event)
         add_event(environment, check);
     if (check->member) {

@@ -19,7 +19,7 @@ static void start_command(struct runner *runner, const struct check *check, cons
     const char *argv[] = {"/bin/sh", "-c", conditions_command(&check->definition.when), NULL};
     struct environment environment;
     start_cause_describe(check, &environment);
-    // Exec does not modify the strings
+    // The cast is safe, because exec does not modify the strings.
     const struct spawn_request request = {.argv = (char *const *)(uintptr_t)argv,
                                           .environment = environment.entries,
                                           .path = environment_find(&environment, "PATH"),
@@ -55,7 +55,7 @@ static uint8_t check_conditions(struct runner *runner, struct check *check)
     return !rule && conditions_command(&check->definition.when) ? check_command(runner, check) : rule;
 }
 
-int start_when_check(struct runner *runner, struct check *check)
+int start_check_conditions(struct runner *runner, struct check *check)
 {
     uint8_t rule = check_conditions(runner, check);
     if (!rule)

@@ -45,7 +45,7 @@ struct landlock_beneath {
 } __attribute__((packed));
 
 PRINTF_LIKE(2, 3)
-static void add_missing(struct confine_report *report, const char *text, ...)
+static void add_missing(struct confine_report *report, const char *format, ...)
 {
     size_t size = strlen(report->missing);
     va_list arguments;
@@ -53,8 +53,8 @@ static void add_missing(struct confine_report *report, const char *text, ...)
         strcpy(report->missing + size, ", ");
         size += 2;
     }
-    va_start(arguments, text);
-    vsnprintf(report->missing + size, sizeof report->missing - size, text, arguments);
+    va_start(arguments, format);
+    vsnprintf(report->missing + size, sizeof report->missing - size, format, arguments);
     va_end(arguments);
 }
 
@@ -144,19 +144,19 @@ static bool confine_files(int net_directory, struct confine_report *report)
 void confine_self(int net_directory, struct confine_report *ret_report)
 {
     struct confine_report report = {0};
-    bool private = prctl(PR_SET_DUMPABLE, 0, 0, 0, 0) == 0 && prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) == 0;
-    if (!private)
+    bool is_private = prctl(PR_SET_DUMPABLE, 0, 0, 0, 0) == 0 && prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) == 0;
+    if (!is_private)
         add_missing(&report, "no_new_privs: %s", strerror(errno));
-    bool bare = drop_capabilities();
-    if (!bare)
+    bool has_no_caps = drop_capabilities();
+    if (!has_no_caps)
         add_missing(&report, "some capabilities could not be dropped");
-    bool files = confine_files(net_directory, &report);
+    bool has_landlock = confine_files(net_directory, &report);
     int filter = confine_filter_install();
     if (filter != 0)
         add_missing(&report, "no system call filter: %s", strerror(-filter));
-    int held = private + bare + files + (filter == 0);
-    report.confined = held == 4              ? MEMBER_CONFINED_FULL
-                      : files || filter == 0 ? MEMBER_CONFINED_PARTLY
-                                             : MEMBER_CONFINED_NO;
+    int layer_count = is_private + has_no_caps + has_landlock + (filter == 0);
+    report.confined = layer_count == 4              ? MEMBER_CONFINED_FULL
+                      : has_landlock || filter == 0 ? MEMBER_CONFINED_PARTLY
+                                                    : MEMBER_CONFINED_NO;
     *ret_report = report;
 }

@@ -1,7 +1,7 @@
 // confine_seccomp.c - the seccomp filter described in confine.h.
 #include "node/runner/sandbox/confine.h"
 
-#include <asm/unistd.h> // the kernel's syscall names; C libraries rename those with 32-bit time
+#include <asm/unistd.h> // for the __NR_ names; some C libraries rename the SYS_ ones for 32-bit time
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/audit.h>
@@ -53,31 +53,31 @@ struct rule {
     uint32_t value;
 };
 
-#define END     SECCOMP_RET_KILL_PROCESS
+#define KILL    SECCOMP_RET_KILL_PROCESS
 #define EPERM_  (SECCOMP_RET_ERRNO | EPERM)
 #define ENOSYS_ (SECCOMP_RET_ERRNO | ENOSYS)
-#define PASS    SECCOMP_RET_ALLOW
+#define ALLOW   SECCOMP_RET_ALLOW
 
 static const struct rule RULES[] = {
     // Executing programs and creating processes.
-    {__NR_execve, END, ALWAYS, 0, 0},
-    {__NR_execveat, END, ALWAYS, 0, 0},
-    {__NR_clone, END, LACKS_BIT, 0, CLONE_THREAD},
+    {__NR_execve, KILL, ALWAYS, 0, 0},
+    {__NR_execveat, KILL, ALWAYS, 0, 0},
+    {__NR_clone, KILL, LACKS_BIT, 0, CLONE_THREAD},
     {__NR_clone3, ENOSYS_, ALWAYS, 0, 0},
 #ifdef __NR_fork
-    {__NR_fork, END, ALWAYS, 0, 0},
-    {__NR_vfork, END, ALWAYS, 0, 0},
+    {__NR_fork, KILL, ALWAYS, 0, 0},
+    {__NR_vfork, KILL, ALWAYS, 0, 0},
 #endif
     // Accessing or signalling other processes.
-    {__NR_ptrace, END, ALWAYS, 0, 0},
-    {__NR_process_vm_readv, END, ALWAYS, 0, 0},
-    {__NR_process_vm_writev, END, ALWAYS, 0, 0},
-    {__NR_process_madvise, END, ALWAYS, 0, 0},
-    {__NR_process_mrelease, END, ALWAYS, 0, 0},
-    {__NR_pidfd_open, END, ALWAYS, 0, 0},
-    {__NR_pidfd_getfd, END, ALWAYS, 0, 0},
-    {__NR_pidfd_send_signal, END, ALWAYS, 0, 0},
-    {__NR_kcmp, END, ALWAYS, 0, 0},
+    {__NR_ptrace, KILL, ALWAYS, 0, 0},
+    {__NR_process_vm_readv, KILL, ALWAYS, 0, 0},
+    {__NR_process_vm_writev, KILL, ALWAYS, 0, 0},
+    {__NR_process_madvise, KILL, ALWAYS, 0, 0},
+    {__NR_process_mrelease, KILL, ALWAYS, 0, 0},
+    {__NR_pidfd_open, KILL, ALWAYS, 0, 0},
+    {__NR_pidfd_getfd, KILL, ALWAYS, 0, 0},
+    {__NR_pidfd_send_signal, KILL, ALWAYS, 0, 0},
+    {__NR_kcmp, KILL, ALWAYS, 0, 0},
     {__NR_kill, EPERM_, ALWAYS, 0, 0},
     {__NR_rt_sigqueueinfo, EPERM_, ALWAYS, 0, 0},
     {__NR_rt_tgsigqueueinfo, EPERM_, ALWAYS, 0, 0},
@@ -86,52 +86,52 @@ static const struct rule RULES[] = {
     {__NR_fcntl, EPERM_, EQUAL, 1, F_SETOWN_EX},
     {__NR_fcntl, EPERM_, EQUAL, 1, F_SETSIG},
     // Sockets: only IP, and netlink for listing addresses. The control socket is inherited already listening.
-    {__NR_socket, PASS, EQUAL, 0, AF_INET},
-    {__NR_socket, PASS, EQUAL, 0, AF_INET6},
-    {__NR_socket, PASS, EQUAL, 0, AF_NETLINK},
-    {__NR_socket, END, ALWAYS, 0, 0},
-    {__NR_socketpair, END, OTHER_THAN, 0, AF_UNIX},
-    // A stream pair cannot reach other sockets
-    {__NR_socketpair, END, OTHER_THAN, 1, SOCK_STREAM | SOCK_CLOEXEC},
+    {__NR_socket, ALLOW, EQUAL, 0, AF_INET},
+    {__NR_socket, ALLOW, EQUAL, 0, AF_INET6},
+    {__NR_socket, ALLOW, EQUAL, 0, AF_NETLINK},
+    {__NR_socket, KILL, ALWAYS, 0, 0},
+    {__NR_socketpair, KILL, OTHER_THAN, 0, AF_UNIX},
+    // Allow only stream socket pairs, which cannot send to any other socket.
+    {__NR_socketpair, KILL, OTHER_THAN, 1, SOCK_STREAM | SOCK_CLOEXEC},
     // Calls that could bypass this filter or that expose a large kernel attack surface.
     {__NR_io_uring_setup, ENOSYS_, ALWAYS, 0, 0}, // libuv 1.45 and later probes for io_uring
-    {__NR_io_uring_enter, END, ALWAYS, 0, 0},
-    {__NR_io_uring_register, END, ALWAYS, 0, 0},
-    {__NR_bpf, END, ALWAYS, 0, 0},
-    {__NR_perf_event_open, END, ALWAYS, 0, 0},
-    {__NR_userfaultfd, END, ALWAYS, 0, 0},
-    {__NR_add_key, END, ALWAYS, 0, 0},
-    {__NR_request_key, END, ALWAYS, 0, 0},
-    {__NR_keyctl, END, ALWAYS, 0, 0},
+    {__NR_io_uring_enter, KILL, ALWAYS, 0, 0},
+    {__NR_io_uring_register, KILL, ALWAYS, 0, 0},
+    {__NR_bpf, KILL, ALWAYS, 0, 0},
+    {__NR_perf_event_open, KILL, ALWAYS, 0, 0},
+    {__NR_userfaultfd, KILL, ALWAYS, 0, 0},
+    {__NR_add_key, KILL, ALWAYS, 0, 0},
+    {__NR_request_key, KILL, ALWAYS, 0, 0},
+    {__NR_keyctl, KILL, ALWAYS, 0, 0},
     // System administration.
-    {__NR_unshare, END, ALWAYS, 0, 0},
-    {__NR_setns, END, ALWAYS, 0, 0},
-    {__NR_mount, END, ALWAYS, 0, 0},
-    {__NR_umount2, END, ALWAYS, 0, 0},
-    {__NR_open_tree, END, ALWAYS, 0, 0},
-    {__NR_move_mount, END, ALWAYS, 0, 0},
-    {__NR_fsopen, END, ALWAYS, 0, 0},
-    {__NR_fsconfig, END, ALWAYS, 0, 0},
-    {__NR_fsmount, END, ALWAYS, 0, 0},
-    {__NR_fspick, END, ALWAYS, 0, 0},
-    {__NR_mount_setattr, END, ALWAYS, 0, 0},
-    {__NR_pivot_root, END, ALWAYS, 0, 0},
-    {__NR_chroot, END, ALWAYS, 0, 0},
-    {__NR_init_module, END, ALWAYS, 0, 0},
-    {__NR_finit_module, END, ALWAYS, 0, 0},
-    {__NR_delete_module, END, ALWAYS, 0, 0},
-    {__NR_kexec_load, END, ALWAYS, 0, 0},
-    {__NR_reboot, END, ALWAYS, 0, 0},
-    {__NR_swapon, END, ALWAYS, 0, 0},
-    {__NR_swapoff, END, ALWAYS, 0, 0},
-    {__NR_acct, END, ALWAYS, 0, 0},
-    {__NR_settimeofday, END, ALWAYS, 0, 0},
-    {__NR_clock_settime, END, ALWAYS, 0, 0},
-    {__NR_open_by_handle_at, END, ALWAYS, 0, 0},
+    {__NR_unshare, KILL, ALWAYS, 0, 0},
+    {__NR_setns, KILL, ALWAYS, 0, 0},
+    {__NR_mount, KILL, ALWAYS, 0, 0},
+    {__NR_umount2, KILL, ALWAYS, 0, 0},
+    {__NR_open_tree, KILL, ALWAYS, 0, 0},
+    {__NR_move_mount, KILL, ALWAYS, 0, 0},
+    {__NR_fsopen, KILL, ALWAYS, 0, 0},
+    {__NR_fsconfig, KILL, ALWAYS, 0, 0},
+    {__NR_fsmount, KILL, ALWAYS, 0, 0},
+    {__NR_fspick, KILL, ALWAYS, 0, 0},
+    {__NR_mount_setattr, KILL, ALWAYS, 0, 0},
+    {__NR_pivot_root, KILL, ALWAYS, 0, 0},
+    {__NR_chroot, KILL, ALWAYS, 0, 0},
+    {__NR_init_module, KILL, ALWAYS, 0, 0},
+    {__NR_finit_module, KILL, ALWAYS, 0, 0},
+    {__NR_delete_module, KILL, ALWAYS, 0, 0},
+    {__NR_kexec_load, KILL, ALWAYS, 0, 0},
+    {__NR_reboot, KILL, ALWAYS, 0, 0},
+    {__NR_swapon, KILL, ALWAYS, 0, 0},
+    {__NR_swapoff, KILL, ALWAYS, 0, 0},
+    {__NR_acct, KILL, ALWAYS, 0, 0},
+    {__NR_settimeofday, KILL, ALWAYS, 0, 0},
+    {__NR_clock_settime, KILL, ALWAYS, 0, 0},
+    {__NR_open_by_handle_at, KILL, ALWAYS, 0, 0},
 #ifdef __NR_ioperm
-    {__NR_ioperm, END, ALWAYS, 0, 0},
-    {__NR_iopl, END, ALWAYS, 0, 0},
-    {__NR_modify_ldt, END, ALWAYS, 0, 0},
+    {__NR_ioperm, KILL, ALWAYS, 0, 0},
+    {__NR_iopl, KILL, ALWAYS, 0, 0},
+    {__NR_modify_ldt, KILL, ALWAYS, 0, 0},
 #endif
     {__NR_personality, EPERM_, ALWAYS, 0, 0},
 // Calls that libraries may try, which fail without killing the process.
@@ -166,7 +166,7 @@ static const struct rule RULES[] = {
     {__NR_chown32, EPERM_, ALWAYS, 0, 0},
     {__NR_lchown32, EPERM_, ALWAYS, 0, 0},
     {__NR_fchown32, EPERM_, ALWAYS, 0, 0},
-    {__NR_clock_settime64, END, ALWAYS, 0, 0},
+    {__NR_clock_settime64, KILL, ALWAYS, 0, 0},
 #endif
 };
 
@@ -205,7 +205,7 @@ static void add_rule(struct program *program, const struct rule *rule)
     bool bit = rule->test == HAS_BIT || rule->test == LACKS_BIT;
     bool when_true = rule->test == EQUAL || rule->test == HAS_BIT;
     add(program, BPF_JMP | BPF_JEQ | BPF_K, number, 0, 4);
-    // Low 32 bits on a little-endian machine
+    // Load the low 32 bits of the argument. All supported architectures are little-endian.
     load(program, offsetof(struct seccomp_data, args) + 8 * (size_t)rule->argument);
     add(program, BPF_JMP | (bit ? BPF_JSET : BPF_JEQ) | BPF_K, rule->value, when_true ? 0 : 1,
         when_true ? 1 : 0);
@@ -218,17 +218,17 @@ int confine_filter_install(void)
     struct program program = {.size = 0};
     load(&program, offsetof(struct seccomp_data, arch));
     add(&program, BPF_JMP | BPF_JEQ | BPF_K, NATIVE_AUDIT_ARCH, 1, 0);
-    add(&program, BPF_RET | BPF_K, END, 0, 0);
+    add(&program, BPF_RET | BPF_K, KILL, 0, 0);
     load(&program, offsetof(struct seccomp_data, nr));
     add(&program, BPF_JMP | BPF_JGE | BPF_K, X32_BIT, 0, 1);
-    add(&program, BPF_RET | BPF_K, END, 0, 0);
+    add(&program, BPF_RET | BPF_K, KILL, 0, 0);
     for (size_t i = 0; i < COUNT_OF(RULES); i++)
         add_rule(&program, &RULES[i]);
     // Allow signals only to this process's own threads, which abort() needs.
     add_rule(&program, &(struct rule){__NR_tgkill, EPERM_, OTHER_THAN, 0, (uint32_t)getpid()});
     // musl's abort() uses tkill
     add_rule(&program, &(struct rule){__NR_tkill, EPERM_, OTHER_THAN, 0, (uint32_t)getpid()});
-    add(&program, BPF_RET | BPF_K, PASS, 0, 0);
+    add(&program, BPF_RET | BPF_K, ALLOW, 0, 0);
     struct sock_fprog filter = {.len = program.size, .filter = program.code};
     return prctl(PR_SET_SECCOMP, SECCOMP_MODE_FILTER, &filter, 0, 0) == 0 ? 0 : -errno;
 }

@@ -74,7 +74,7 @@ static int send_now(int fd, struct bytes frame, const int *descriptors, size_t c
     struct msghdr message = {.msg_iov = &vector, .msg_iovlen = 1};
     if (count) {
         message.msg_control = control.space;
-        // Musl declares this field as socklen_t
+        // The cast is for musl, which declares this field as socklen_t.
         message.msg_controllen = (socklen_t)CMSG_SPACE(sizeof(int) * count);
         struct cmsghdr *header = CMSG_FIRSTHDR(&message);
         *header = (struct cmsghdr){.cmsg_level = SOL_SOCKET,
@@ -88,8 +88,8 @@ static int send_now(int fd, struct bytes frame, const int *descriptors, size_t c
         if (errno == EINTR)
             continue;
         // These errors are temporary and clear when the peer reads.
-        bool later = errno == EAGAIN || errno == ENOBUFS || errno == ENOMEM || errno == ETOOMANYREFS;
-        return later ? LINK_FULL : LINK_CLOSED;
+        bool is_temporary = errno == EAGAIN || errno == ENOBUFS || errno == ENOMEM || errno == ETOOMANYREFS;
+        return is_temporary ? LINK_FULL : LINK_CLOSED;
     }
 }
 
@@ -118,17 +118,13 @@ static int enqueue(struct link *link, struct buffer *frame, const int *descripto
     return 0;
 }
 
-int link_send(struct link *link, const struct frame *frame, const int *descriptors, size_t descriptor_count)
+int link_send(struct link *link, const struct frame *frame, const int *descriptors, size_t count)
 {
     CLEANUP(buffer_deinit) struct buffer out = {0};
-    assert(descriptor_count <= LINK_DESCRIPTOR_COUNT_MAX);
+    assert(count <= LINK_DESCRIPTOR_COUNT_MAX);
     frame_encode(frame, &out);
-    int outcome = LINK_FULL;
-    if (!link->first)
-        outcome = send_now(link->fd, buffer_view(&out), descriptors, descriptor_count);
-    if (outcome == LINK_FULL)
-        outcome = enqueue(link, &out, descriptors, descriptor_count);
-    return outcome;
+    int outcome = link->first ? LINK_FULL : send_now(link->fd, buffer_view(&out), descriptors, count);
+    return outcome == LINK_FULL ? enqueue(link, &out, descriptors, count) : outcome;
 }
 
 int link_flush(struct link *link)
@@ -164,8 +160,8 @@ static size_t take_descriptors(struct msghdr *message, int out[RECEIVED_COUNT_MA
 
 static bool may_carry(const struct frame *frame, size_t count)
 {
-    bool with = frame->kind == FRAME_STARTED || frame->kind == FRAME_RUNNING;
-    return count == 0 || (with && count == LINK_DESCRIPTOR_COUNT_MAX);
+    bool has_pipes = frame->kind == FRAME_STARTED || frame->kind == FRAME_RUNNING;
+    return count == 0 || (has_pipes && count == LINK_DESCRIPTOR_COUNT_MAX);
 }
 
 int link_receive(struct link *link, struct link_delivery *ret_delivery)

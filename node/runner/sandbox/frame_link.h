@@ -45,8 +45,7 @@ void link_deinit(struct link *link);       // closes the socket and frees the qu
 
 // Sends a frame or queues a copy. Queued descriptors are duplicated, so the caller may close its own. Returns
 // 0, LINK_CLOSED or LINK_FULL.
-int link_send(struct link *link, const struct frame *frame, const int *descriptors,
-              size_t descriptor_count) WARN_UNUSED;
+int link_send(struct link *link, const struct frame *frame, const int *descriptors, size_t count) WARN_UNUSED;
 // Sends as many queued frames as possible. Returns 0 or LINK_CLOSED.
 int link_flush(struct link *link) WARN_UNUSED;
 bool link_wants_write(const struct link *link);

@@ -50,16 +50,16 @@ bool child_is_connected(const struct child *child)
     return child->state == CHILD_STARTING || child->state == CHILD_UP;
 }
 
-void child_heard(struct child *child, uint64_t now_ms)
+void child_on_frame(struct child *child, uint64_t now_ms)
 {
-    child->heard_ms = now_ms;
+    child->last_frame_ms = now_ms;
     if (child->state == CHILD_STARTING)
         set_state(child, CHILD_UP);
 }
 
 void child_reset_watchdog(struct child *child, uint64_t now_ms)
 {
-    child->heard_ms = now_ms;
+    child->last_frame_ms = now_ms;
 }
 
 void child_kill(struct child *child, const char *why)
@@ -67,7 +67,7 @@ void child_kill(struct child *child, const char *why)
     if (!child_is_connected(child))
         return;
     if (!child->is_stopping)
-        process_log_log(EFFECT_WARNING, "network process %ld: %s; killing it", (long)child->pid, why);
+        process_log(EFFECT_WARNING, "network process %ld: %s; killing it", (long)child->pid, why);
     set_state(child, CHILD_ENDING);
     child->kill_at_ms = UINT64_MAX;
     kill(child->pid, SIGKILL); // kill first, or the child would see the socket close and exit normally
@@ -117,21 +117,19 @@ void child_resume(struct child *child)
 static void log_exit(const struct child *child, int status)
 {
     if (WIFSIGNALED(status) && WTERMSIG(status) == SIGSYS)
-        process_log_log(
-            EFFECT_ERROR,
-            "network process %ld was killed for a forbidden system call (%llu times so far); this is "
-            "a bug or an attack",
-            (long)child->pid, (unsigned long long)child->violations);
+        process_log(EFFECT_ERROR,
+                    "network process %ld was killed for a forbidden system call (%llu times so far); this is "
+                    "a bug or an attack",
+                    (long)child->pid, (unsigned long long)child->violations);
     else if (WIFSIGNALED(status))
-        process_log_log(
-            EFFECT_WARNING,
-            "network process %ld was killed by signal %d; jobs keep running, restarting in %llu ms",
-            (long)child->pid, WTERMSIG(status), (unsigned long long)child->retry_ms);
+        process_log(EFFECT_WARNING,
+                    "network process %ld was killed by signal %d; jobs keep running, restarting in %llu ms",
+                    (long)child->pid, WTERMSIG(status), (unsigned long long)child->retry_ms);
     else if (WEXITSTATUS(status) != CHILD_STATUS_LEFT && WEXITSTATUS(status) != CHILD_STATUS_CLOCK_BACK &&
              (WEXITSTATUS(status) != CHILD_STATUS_REFUSED || child->starts > 1))
-        process_log_log(EFFECT_WARNING,
-                        "network process %ld exited with %d; jobs keep running, restarting in %llu ms",
-                        (long)child->pid, WEXITSTATUS(status), (unsigned long long)child->retry_ms);
+        process_log(EFFECT_WARNING,
+                    "network process %ld exited with %d; jobs keep running, restarting in %llu ms",
+                    (long)child->pid, WEXITSTATUS(status), (unsigned long long)child->retry_ms);
 }
 
 void child_ended(struct child *child, int status, uint64_t now_ms)
@@ -250,7 +248,7 @@ static void become_network_process(const struct child *child, int socket, pid_t 
     sigprocmask(SIG_SETMASK, &none, NULL);
     if (place_descriptors(fds) && become_owner(child->dir) &&
         prctl(PR_SET_PDEATHSIG, SIGKILL, 0, 0, 0) == 0 && getppid() == runner)
-        // Execve does not modify argv
+        // The cast is safe, because execve does not modify argv.
         execve("/proc/self/exe", (char *const *)(uintptr_t)argv, choose_environment());
     fprintf(stderr, "network process: cannot start: %s\n",
             errno == ENOSYS ? "Linux 5.9 or newer is required" : strerror(errno));
@@ -275,7 +273,7 @@ static int start(struct child *child, uint64_t now_ms)
     }
     link_init(&child->link, fds[0]);
     child->pid = pid;
-    child->started_ms = child->heard_ms = now_ms;
+    child->started_ms = child->last_frame_ms = now_ms;
     child->starts++;
     set_state(child, CHILD_STARTING);
     return 0;
@@ -288,7 +286,7 @@ static uint64_t silence_ms(const struct child *child)
 
 bool child_tick(struct child *child, uint64_t now_ms)
 {
-    if (child_is_connected(child) && now_ms - child->heard_ms >= silence_ms(child))
+    if (child_is_connected(child) && now_ms - child->last_frame_ms >= silence_ms(child))
         child_kill(child, "not responding");
     if (child->is_stopping && now_ms >= child->stop_at_ms)
         child_kill(child, "did not stop in time");
@@ -301,7 +299,7 @@ bool child_tick(struct child *child, uint64_t now_ms)
     int r = start(child, now_ms);
     if (r == 0)
         return true;
-    process_log_log(EFFECT_ERROR, "cannot start the network process: %s", strerror(-r));
+    process_log(EFFECT_ERROR, "cannot start the network process: %s", strerror(-r));
     child->retry_at_ms = now_ms + child->retry_ms;
     child->retry_ms = MIN_OF(child->retry_ms * 2, (uint64_t)CHILD_RETRY_MS_MAX);
     return false;
@@ -310,7 +308,7 @@ bool child_tick(struct child *child, uint64_t now_ms)
 uint64_t child_deadline_ms(const struct child *child)
 {
     if (child_is_connected(child))
-        return MIN_OF(child->heard_ms + silence_ms(child),
+        return MIN_OF(child->last_frame_ms + silence_ms(child),
                       child->is_stopping ? child->stop_at_ms : UINT64_MAX);
     if (child->state == CHILD_ENDING)
         return child->kill_at_ms;

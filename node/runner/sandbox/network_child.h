@@ -65,7 +65,7 @@ struct child {
     uint64_t kill_at_ms; // SIGKILL deadline in ENDING, or UINT64_MAX if already sent
     int exit_status;     // exit status of the last child, or -1 if there was none or a signal killed it
     uint64_t started_ms;
-    uint64_t heard_ms;
+    uint64_t last_frame_ms;
     uint64_t retry_at_ms;
     uint64_t retry_ms;
     uint64_t starts;
@@ -82,7 +82,7 @@ bool child_is_connected(const struct child *child);
 void child_send(struct child *child, const struct frame *frame);
 // Like child_send, and also passes a run's stdout and stderr pipes (borrowed), unless `output` is -1.
 void child_send_pipes(struct child *child, const struct frame *frame, int output, int errors);
-void child_heard(struct child *child, uint64_t now_ms);
+void child_on_frame(struct child *child, uint64_t now_ms); // call for each frame; resets the watchdog
 // Resets the watchdog timeout after the runner itself was suspended.
 void child_reset_watchdog(struct child *child, uint64_t now_ms);
 // Kills a misbehaving child and logs `why`.

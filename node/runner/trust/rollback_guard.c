@@ -40,27 +40,27 @@ static struct rollback_entry **find_list(const struct rollback_guard *guard, con
     return &guard->by_id[(size_t)start & (guard->slot_count - 1)];
 }
 
-static void link_id(struct rollback_guard *guard, struct rollback_entry *floor)
+static void link_id(struct rollback_guard *guard, struct rollback_entry *entry)
 {
-    struct rollback_entry **list = find_list(guard, &floor->definition.by.id);
-    floor->next_by_id = *list;
-    *list = floor;
+    struct rollback_entry **list = find_list(guard, &entry->definition.by.id);
+    entry->next_by_id = *list;
+    *list = entry;
 }
 
-static void unlink_id(struct rollback_guard *guard, struct rollback_entry *floor)
+static void unlink_id(struct rollback_guard *guard, struct rollback_entry *entry)
 {
-    struct rollback_entry **link = find_list(guard, &floor->definition.by.id);
-    while (*link != floor)
+    struct rollback_entry **link = find_list(guard, &entry->definition.by.id);
+    while (*link != entry)
         link = &(*link)->next_by_id;
-    *link = floor->next_by_id;
+    *link = entry->next_by_id;
 }
 
-static void set_definition(struct rollback_guard *guard, struct rollback_entry *floor,
+static void set_definition(struct rollback_guard *guard, struct rollback_entry *entry,
                            const struct rollback_definition *definition)
 {
-    unlink_id(guard, floor);
-    floor->definition = *definition;
-    link_id(guard, floor);
+    unlink_id(guard, entry);
+    entry->definition = *definition;
+    link_id(guard, entry);
 }
 
 static void grow(struct rollback_guard *guard)
@@ -89,16 +89,16 @@ static struct rollback_entry *find(const struct rollback_guard *guard, const uin
 // Returns the job's entry, creating it if necessary, or NULL if the table is full.
 static struct rollback_entry *get(struct rollback_guard *guard, const uint8_t job[16])
 {
-    struct rollback_entry *floor = find(guard, job);
-    if (floor || guard->count >= LIMIT_JOB_COUNT_MAX)
-        return floor;
+    struct rollback_entry *entry = find(guard, job);
+    if (entry || guard->count >= LIMIT_JOB_COUNT_MAX)
+        return entry;
     grow(guard);
-    floor = base_alloc(1, sizeof *floor);
-    memcpy(floor->job, job, 16);
-    guard->slots[find_slot(guard, job)] = floor;
-    link_id(guard, floor);
+    entry = base_alloc(1, sizeof *entry);
+    memcpy(entry->job, job, 16);
+    guard->slots[find_slot(guard, job)] = entry;
+    link_id(guard, entry);
     guard->count++;
-    return floor;
+    return entry;
 }
 
 static struct rollback_entry *get_named(struct rollback_guard *guard, const char *namespace_name,
@@ -121,35 +121,35 @@ bool rollback_has_definition(const struct rollback_guard *guard, const struct ha
 {
     if (!guard->slot_count)
         return false;
-    const struct rollback_entry *floor = *find_list(guard, id);
-    while (floor && !hash_equal(&floor->definition.by.id, id))
-        floor = floor->next_by_id;
-    return floor && floor->definition.incarnation;
+    const struct rollback_entry *entry = *find_list(guard, id);
+    while (entry && !hash_equal(&entry->definition.by.id, id))
+        entry = entry->next_by_id;
+    return entry && entry->definition.incarnation;
 }
 
 // --- queries and pruning ---
 
-uint64_t rollback_incarnation(const struct rollback_entry *floor)
+uint64_t rollback_incarnation(const struct rollback_entry *entry)
 {
-    return MAX_OF(floor->deleted.incarnation, floor->definition.incarnation);
+    return MAX_OF(entry->deleted.incarnation, entry->definition.incarnation);
 }
 
-static bool is_lifted(const struct rollback_entry *floor, const struct rollback_pause *pause)
+static bool is_lifted(const struct rollback_entry *entry, const struct rollback_pause *pause)
 {
-    for (size_t i = 0; i < floor->lift_count; i++)
-        if (floor->lifts[i].incarnation == pause->incarnation &&
-            hash_equal(&floor->lifts[i].pause, &pause->by.id))
+    for (size_t i = 0; i < entry->lift_count; i++)
+        if (entry->lifts[i].incarnation == pause->incarnation &&
+            hash_equal(&entry->lifts[i].pause, &pause->by.id))
             return true;
     return false;
 }
 
-bool rollback_is_paused(const struct rollback_entry *floor, int64_t wall_ms)
+bool rollback_is_paused(const struct rollback_entry *entry, int64_t wall_ms)
 {
-    uint64_t incarnation = rollback_incarnation(floor);
-    for (size_t i = 0; i < floor->pause_count; i++) {
-        const struct rollback_pause *pause = &floor->pauses[i];
-        bool in_time = pause->until_ms == 0 || wall_ms < pause->until_ms;
-        if (pause->incarnation == incarnation && in_time && !is_lifted(floor, pause))
+    uint64_t incarnation = rollback_incarnation(entry);
+    for (size_t i = 0; i < entry->pause_count; i++) {
+        const struct rollback_pause *pause = &entry->pauses[i];
+        bool is_active = pause->until_ms == 0 || wall_ms < pause->until_ms;
+        if (pause->incarnation == incarnation && is_active && !is_lifted(entry, pause))
             return true;
     }
     return false;
@@ -174,46 +174,46 @@ static bool is_dropped(const struct drop_filter *filter, uint64_t incarnation, c
 }
 
 // Removes the pauses and lifts that match the filter. Returns true if any were removed.
-static bool drop(struct rollback_entry *floor, struct drop_filter filter)
+static bool drop(struct rollback_entry *entry, struct drop_filter filter)
 {
     size_t pauses = 0, lifts = 0;
-    for (size_t i = 0; i < floor->pause_count; i++)
-        if (!is_dropped(&filter, floor->pauses[i].incarnation, &floor->pauses[i].by.id, &floor->pauses[i].by))
-            floor->pauses[pauses++] = floor->pauses[i];
-    for (size_t i = 0; i < floor->lift_count; i++)
-        if (!is_dropped(&filter, floor->lifts[i].incarnation, &floor->lifts[i].pause, &floor->lifts[i].by))
-            floor->lifts[lifts++] = floor->lifts[i];
-    bool changed = pauses < floor->pause_count || lifts < floor->lift_count;
-    floor->pause_count = pauses;
-    floor->lift_count = lifts;
+    for (size_t i = 0; i < entry->pause_count; i++)
+        if (!is_dropped(&filter, entry->pauses[i].incarnation, &entry->pauses[i].by.id, &entry->pauses[i].by))
+            entry->pauses[pauses++] = entry->pauses[i];
+    for (size_t i = 0; i < entry->lift_count; i++)
+        if (!is_dropped(&filter, entry->lifts[i].incarnation, &entry->lifts[i].pause, &entry->lifts[i].by))
+            entry->lifts[lifts++] = entry->lifts[i];
+    bool changed = pauses < entry->pause_count || lifts < entry->lift_count;
+    entry->pause_count = pauses;
+    entry->lift_count = lifts;
     return changed;
 }
 
 // Removes the pauses and resumes of earlier incarnations.
-static void drop_outdated(struct rollback_entry *floor)
+static void drop_outdated(struct rollback_entry *entry)
 {
-    drop(floor, (struct drop_filter){.before_incarnation = rollback_incarnation(floor)});
+    drop(entry, (struct drop_filter){.before_incarnation = rollback_incarnation(entry)});
 }
 
-static const struct rollback_lift *oldest_lift(const struct rollback_entry *floor)
+static const struct rollback_lift *oldest_lift(const struct rollback_entry *entry)
 {
     const struct rollback_lift *oldest = NULL;
-    for (size_t i = 0; i < floor->lift_count; i++)
-        if (!oldest || floor->lifts[i].stamp < oldest->stamp)
-            oldest = &floor->lifts[i];
+    for (size_t i = 0; i < entry->lift_count; i++)
+        if (!oldest || entry->lifts[i].stamp < oldest->stamp)
+            oldest = &entry->lifts[i];
     return oldest;
 }
 
 // Frees a slot by dropping the pauses that were lifted longest ago; returns false if there are none. This is
 // safe: a replayed pause only stops the job until its resume is resent too.
-static bool free_slot(struct rollback_entry *floor)
+static bool free_slot(struct rollback_entry *entry)
 {
-    while (floor->pause_count + floor->lift_count >= ROLLBACK_PAUSE_COUNT_MAX) {
-        const struct rollback_lift *oldest = oldest_lift(floor);
+    while (entry->pause_count + entry->lift_count >= ROLLBACK_PAUSE_COUNT_MAX) {
+        const struct rollback_lift *oldest = oldest_lift(entry);
         if (!oldest)
             return false;
         const struct hash pause = oldest->pause;
-        drop(floor, (struct drop_filter){.pause = &pause});
+        drop(entry, (struct drop_filter){.pause = &pause});
     }
     return true;
 }
@@ -232,32 +232,32 @@ static void read_signed(struct reader *reader, struct rollback_signed *ret)
     reader_copy(reader, ret->signer.b, sizeof ret->signer.b);
 }
 
-static void encode(const struct rollback_entry *floor, struct buffer *out)
+static void encode(const struct rollback_entry *entry, struct buffer *out)
 {
     buffer_add_u8(out, FORMAT);
-    buffer_add(out, floor->job, sizeof floor->job);
-    buffer_add_u64(out, floor->deleted.incarnation);
-    add_signed(out, &floor->deleted.by);
-    buffer_add_u64(out, floor->definition.incarnation);
-    buffer_add_u64(out, floor->definition.version);
-    buffer_add_u64(out, floor->definition.stamp);
-    add_signed(out, &floor->definition.by);
-    buffer_add_u16(out, (uint16_t)floor->pause_count);
-    for (size_t i = 0; i < floor->pause_count; i++) {
-        add_signed(out, &floor->pauses[i].by);
-        buffer_add_u64(out, floor->pauses[i].incarnation);
-        buffer_add_u64(out, (uint64_t)floor->pauses[i].until_ms);
+    buffer_add(out, entry->job, sizeof entry->job);
+    buffer_add_u64(out, entry->deleted.incarnation);
+    add_signed(out, &entry->deleted.by);
+    buffer_add_u64(out, entry->definition.incarnation);
+    buffer_add_u64(out, entry->definition.version);
+    buffer_add_u64(out, entry->definition.stamp);
+    add_signed(out, &entry->definition.by);
+    buffer_add_u16(out, (uint16_t)entry->pause_count);
+    for (size_t i = 0; i < entry->pause_count; i++) {
+        add_signed(out, &entry->pauses[i].by);
+        buffer_add_u64(out, entry->pauses[i].incarnation);
+        buffer_add_u64(out, (uint64_t)entry->pauses[i].until_ms);
     }
-    buffer_add_u16(out, (uint16_t)floor->lift_count);
-    for (size_t i = 0; i < floor->lift_count; i++) {
-        buffer_add(out, floor->lifts[i].pause.b, sizeof floor->lifts[i].pause.b);
-        buffer_add_u64(out, floor->lifts[i].incarnation);
-        buffer_add_u64(out, floor->lifts[i].stamp);
-        add_signed(out, &floor->lifts[i].by);
+    buffer_add_u16(out, (uint16_t)entry->lift_count);
+    for (size_t i = 0; i < entry->lift_count; i++) {
+        buffer_add(out, entry->lifts[i].pause.b, sizeof entry->lifts[i].pause.b);
+        buffer_add_u64(out, entry->lifts[i].incarnation);
+        buffer_add_u64(out, entry->lifts[i].stamp);
+        add_signed(out, &entry->lifts[i].by);
     }
 }
 
-static void decode_pauses(struct reader *reader, struct rollback_entry *floor)
+static void decode_pauses(struct reader *reader, struct rollback_entry *entry)
 {
     size_t count = reader_u16(reader);
     for (size_t i = 0; i < count && !reader->failed; i++) {
@@ -265,7 +265,7 @@ static void decode_pauses(struct reader *reader, struct rollback_entry *floor)
         read_signed(reader, &pause.by);
         pause.incarnation = reader_u64(reader);
         pause.until_ms = (int64_t)reader_u64(reader);
-        *APPEND(floor->pauses, floor->pause_count, floor->pause_capacity) = pause;
+        *APPEND(entry->pauses, entry->pause_count, entry->pause_capacity) = pause;
     }
     count = reader_u16(reader);
     for (size_t i = 0; i < count && !reader->failed; i++) {
@@ -274,7 +274,7 @@ static void decode_pauses(struct reader *reader, struct rollback_entry *floor)
         lift.incarnation = reader_u64(reader);
         lift.stamp = reader_u64(reader);
         read_signed(reader, &lift.by);
-        *APPEND(floor->lifts, floor->lift_count, floor->lift_capacity) = lift;
+        *APPEND(entry->lifts, entry->lift_count, entry->lift_capacity) = lift;
     }
 }
 
@@ -286,25 +286,25 @@ static void load_entry(void *context, struct bytes payload)
     struct reader reader = reader_of(payload);
     uint8_t format = reader_u8(&reader);
     reader_copy(&reader, job, sizeof job);
-    struct rollback_entry *floor = format == FORMAT ? get(guard, job) : NULL;
-    if (!floor)
+    struct rollback_entry *entry = format == FORMAT ? get(guard, job) : NULL;
+    if (!entry)
         return;
     struct rollback_definition definition;
-    floor->pause_count = floor->lift_count = 0;
-    floor->deleted.incarnation = reader_u64(&reader);
-    read_signed(&reader, &floor->deleted.by);
+    entry->pause_count = entry->lift_count = 0;
+    entry->deleted.incarnation = reader_u64(&reader);
+    read_signed(&reader, &entry->deleted.by);
     definition.incarnation = reader_u64(&reader);
     definition.version = reader_u64(&reader);
     definition.stamp = reader_u64(&reader);
     read_signed(&reader, &definition.by);
-    set_definition(guard, floor, &definition);
-    decode_pauses(&reader, floor);
+    set_definition(guard, entry, &definition);
+    decode_pauses(&reader, entry);
 }
 
-static int append(struct append_log *log, const struct rollback_entry *floor)
+static int append(struct append_log *log, const struct rollback_entry *entry)
 {
     CLEANUP(buffer_deinit) struct buffer out = {0};
-    encode(floor, &out);
+    encode(entry, &out);
     return append_log_append(log, buffer_view(&out));
 }
 
@@ -378,60 +378,60 @@ int rollback_define(struct rollback_guard *guard, const struct definition *defin
                                                   .version = definition->version,
                                                   .stamp = definition->stamp,
                                                   .by = *by};
-    struct rollback_entry *floor = get_named(guard, definition->namespace_name, definition->name);
-    if (!floor)
+    struct rollback_entry *entry = get_named(guard, definition->namespace_name, definition->name);
+    if (!entry)
         return ROLLBACK_FULL;
-    int order = compare(&candidate, &floor->definition);
+    int order = compare(&candidate, &entry->definition);
     if (order == 0)
         return ROLLBACK_KNOWN;
-    if (order < 0 || candidate.incarnation < floor->deleted.incarnation)
+    if (order < 0 || candidate.incarnation < entry->deleted.incarnation)
         return ROLLBACK_SUPERSEDED;
-    set_definition(guard, floor, &candidate);
-    drop_outdated(floor);
-    return append(&guard->log, floor);
+    set_definition(guard, entry, &candidate);
+    drop_outdated(entry);
+    return append(&guard->log, entry);
 }
 
 int rollback_delete(struct rollback_guard *guard, const struct removal *removal,
                     const struct rollback_signed *by)
 {
-    struct rollback_entry *floor = get_named(guard, removal->namespace_name, removal->name);
-    if (!floor)
+    struct rollback_entry *entry = get_named(guard, removal->namespace_name, removal->name);
+    if (!entry)
         return ROLLBACK_FULL;
-    if (removal->incarnation <= floor->deleted.incarnation)
-        return removal->incarnation == floor->deleted.incarnation ? ROLLBACK_KNOWN : ROLLBACK_SUPERSEDED;
-    floor->deleted = (struct rollback_delete){removal->incarnation, *by};
-    drop_outdated(floor);
-    return append(&guard->log, floor);
+    if (removal->incarnation <= entry->deleted.incarnation)
+        return removal->incarnation == entry->deleted.incarnation ? ROLLBACK_KNOWN : ROLLBACK_SUPERSEDED;
+    entry->deleted = (struct rollback_delete){removal->incarnation, *by};
+    drop_outdated(entry);
+    return append(&guard->log, entry);
 }
 
-static int add_pause(struct rollback_entry *floor, const struct pause *pause,
+static int add_pause(struct rollback_entry *entry, const struct pause *pause,
                      const struct rollback_signed *by)
 {
-    for (size_t i = 0; i < floor->pause_count; i++)
-        if (hash_equal(&floor->pauses[i].by.id, &by->id))
+    for (size_t i = 0; i < entry->pause_count; i++)
+        if (hash_equal(&entry->pauses[i].by.id, &by->id))
             return ROLLBACK_KNOWN;
-    if (!free_slot(floor))
+    if (!free_slot(entry))
         return ROLLBACK_FULL;
-    *APPEND(floor->pauses, floor->pause_count, floor->pause_capacity) =
+    *APPEND(entry->pauses, entry->pause_count, entry->pause_capacity) =
         (struct rollback_pause){*by, pause->incarnation, pause->until_ms};
     return 0;
 }
 
-static int add_lifts(struct rollback_entry *floor, const struct pause *resume,
+static int add_lifts(struct rollback_entry *entry, const struct pause *resume,
                      const struct rollback_signed *by)
 {
     int outcome = ROLLBACK_KNOWN;
     for (size_t i = 0; i < resume->lift_count; i++) {
         const struct rollback_lift lift = {resume->lifts[i], resume->incarnation, resume->stamp, *by};
-        bool known = false;
-        for (size_t k = 0; k < floor->lift_count; k++)
-            known |= hash_equal(&floor->lifts[k].pause, &lift.pause) &&
-                     hash_equal(&floor->lifts[k].by.id, &lift.by.id);
-        if (known)
+        bool is_duplicate = false;
+        for (size_t k = 0; k < entry->lift_count; k++)
+            is_duplicate |= hash_equal(&entry->lifts[k].pause, &lift.pause) &&
+                            hash_equal(&entry->lifts[k].by.id, &lift.by.id);
+        if (is_duplicate)
             continue;
-        if (!free_slot(floor))
+        if (!free_slot(entry))
             return ROLLBACK_FULL;
-        *APPEND(floor->lifts, floor->lift_count, floor->lift_capacity) = lift;
+        *APPEND(entry->lifts, entry->lift_count, entry->lift_capacity) = lift;
         outcome = 0;
     }
     return outcome;
@@ -439,29 +439,29 @@ static int add_lifts(struct rollback_entry *floor, const struct pause *resume,
 
 int rollback_pause(struct rollback_guard *guard, const struct pause *pause, const struct rollback_signed *by)
 {
-    struct rollback_entry *floor = get_named(guard, pause->namespace_name, pause->name);
-    if (!floor)
+    struct rollback_entry *entry = get_named(guard, pause->namespace_name, pause->name);
+    if (!entry)
         return ROLLBACK_FULL;
-    if (pause->incarnation < rollback_incarnation(floor))
+    if (pause->incarnation < rollback_incarnation(entry))
         return ROLLBACK_SUPERSEDED;
-    int outcome = pause->lift_count ? add_lifts(floor, pause, by) : add_pause(floor, pause, by);
-    return outcome ? outcome : append(&guard->log, floor);
+    int outcome = pause->lift_count ? add_lifts(entry, pause, by) : add_pause(entry, pause, by);
+    return outcome ? outcome : append(&guard->log, entry);
 }
 
 // --- applying revocations ---
 
-static bool recheck(struct rollback_guard *guard, struct rollback_entry *floor,
+static bool recheck(struct rollback_guard *guard, struct rollback_entry *entry,
                     const struct authority_log *log)
 {
-    bool changed = drop(floor, (struct drop_filter){.log = log});
-    if (floor->definition.incarnation && is_void(log, &floor->definition.by)) {
-        set_definition(guard, floor, &(struct rollback_definition){0});
+    bool changed = drop(entry, (struct drop_filter){.log = log});
+    if (entry->definition.incarnation && is_void(log, &entry->definition.by)) {
+        set_definition(guard, entry, &(struct rollback_definition){0});
         changed = true;
     }
-    if (floor->deleted.incarnation && is_void(log, &floor->deleted.by)) {
+    if (entry->deleted.incarnation && is_void(log, &entry->deleted.by)) {
         // Incarnations before the current one stay deleted, whoever deleted them.
-        uint64_t before = floor->definition.incarnation ? floor->definition.incarnation - 1 : 0;
-        floor->deleted = (struct rollback_delete){before, floor->definition.by};
+        uint64_t before = entry->definition.incarnation ? entry->definition.incarnation - 1 : 0;
+        entry->deleted = (struct rollback_delete){before, entry->definition.by};
         changed = true;
     }
     return changed;

@@ -48,7 +48,7 @@ struct rollback_pause {
     int64_t until_ms; // end of the pause, or 0 for until resumed
 };
 
-struct rollback_lift { // a resume's reference to one pause
+struct rollback_lift { // cancellation of one pause by a resume record
     struct hash pause;
     uint64_t incarnation;
     uint64_t stamp;
@@ -82,9 +82,10 @@ const struct rollback_entry *rollback_find(const struct rollback_guard *guard, c
                                            const char *name);
 // Returns true if `id` is the current definition of some job, which implies that its signature was verified.
 bool rollback_has_definition(const struct rollback_guard *guard, const struct hash *id);
-uint64_t rollback_incarnation(
-    const struct rollback_entry *floor); // odd if the job exists, even if deleted, 0 if unknown
-bool rollback_is_paused(const struct rollback_entry *floor, int64_t wall_ms);
+// Returns the job's incarnation: an odd number if the job exists, an even one if it was deleted, 0 if
+// unknown.
+uint64_t rollback_incarnation(const struct rollback_entry *entry);
+bool rollback_is_paused(const struct rollback_entry *entry, int64_t wall_ms);
 
 int rollback_define(struct rollback_guard *guard, const struct definition *definition,
                     const struct rollback_signed *by) WARN_UNUSED;

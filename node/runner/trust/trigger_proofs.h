@@ -22,13 +22,13 @@ struct proofs_request { // a verified run request
     struct node_id signer;
     struct run_request request; // the request, without its target list
     struct arena arena;         // holds its arguments and variables
-    bool is_for_me;             // the request has no targets or includes this node
+    bool targets_self;          // the request has no targets or includes this node
 };
 
 struct proofs_event {
     struct hash id;
     struct node_id signer;
-    bool is_of_node;           // signed by a node rather than an operator
+    bool is_from_node;         // signed by a node rather than an operator
     struct event_record event; // the event; its payload points into `data`
     struct buffer data;        // owned
 };
@@ -36,8 +36,8 @@ struct proofs_event {
 struct proofs_result {
     char job[NAME_JOB_SIZE];
     struct node_id signer;
-    struct run_id run;          // run id, or zero for a skip record
-    struct upstream_result end; // `end.job` is NULL so that the struct can be copied; use `job`
+    struct run_id run;               // run id, or zero for a skip record
+    struct upstream_result upstream; // its `job` pointer is NULL; use the `job` array above
 };
 
 struct proofs_cause {
@@ -50,22 +50,22 @@ struct proofs {
     size_t request_count, request_capacity;
     struct proofs_event *events; // owned
     size_t event_count, event_capacity;
-    size_t oldest_event;          // index of the next event to evict
-    struct proofs_cause *sources; // owned, oldest first
+    size_t oldest_event;         // index of the next event to evict
+    struct proofs_cause *causes; // owned, oldest first
     size_t cause_count, cause_capacity;
 };
 
-void proofs_deinit(struct proofs *shown); // safe on a zeroed struct
+void proofs_deinit(struct proofs *proofs); // safe on a zeroed struct
 
 // These lookups return NULL if there is no such entry.
-const struct proofs_request *proofs_find_request(const struct proofs *shown, const struct hash *id);
-const struct proofs_event *proofs_find_event(const struct proofs *shown, const struct hash *id);
-struct proofs_cause *proofs_find_cause(const struct proofs *shown, const struct hash *cause);
+const struct proofs_request *proofs_find_request(const struct proofs *proofs, const struct hash *id);
+const struct proofs_event *proofs_find_event(const struct proofs *proofs, const struct hash *id);
+struct proofs_cause *proofs_find_cause(const struct proofs *proofs, const struct hash *cause);
 
-// Takes over the arena if the request is new
-void proofs_add_request(struct proofs *shown, struct proofs_request *order);
-void proofs_add_event(struct proofs *shown, const struct proofs_event *event); // copies the data
-void proofs_add_result(struct proofs *shown, const struct hash *cause, uint8_t place,
-                       const struct proofs_result *end);
+// Stores a run request unless it is already stored, and then takes ownership of its arena.
+void proofs_add_request(struct proofs *proofs, struct proofs_request *request);
+void proofs_add_event(struct proofs *proofs, const struct proofs_event *event); // copies the data
+void proofs_add_result(struct proofs *proofs, const struct hash *cause, uint8_t index,
+                       const struct proofs_result *result);
 
 #endif

@@ -39,19 +39,19 @@ static int feed_authority(struct input *input)
 {
     struct verified_records *verified = input->verified;
     uint64_t needed;
-    int outcome = authority_log_add(&verified->authority, input->envelope.whole, &needed);
+    int outcome = authority_log_add(&verified->authority, input->envelope.raw, &needed);
     if (outcome == AUTHORITY_LOG_KNOWN)
         return 0;
     if (outcome != 0 && outcome != AUTHORITY_LOG_FORK)
         return refuse(input, authority_log_outcome_text(outcome));
-    int r = append_log_append(&verified->authority_file, input->envelope.whole);
+    int r = append_log_append(&verified->authority_file, input->envelope.raw);
     directory_recheck(&verified->directory, &verified->authority);
     directory_recheck(&verified->others, &verified->authority);
     return r ? r : rollback_recheck(&verified->rollback, &verified->authority);
 }
 
 // Returns true if the envelope is an operator-signed node record for this node.
-static bool is_about_us(struct input *input)
+static bool is_own_record(struct input *input)
 {
     const struct verified_records *verified = input->verified;
     const struct envelope *envelope = &input->envelope;
@@ -72,9 +72,9 @@ static void feed_other(struct verified_records *verified, const struct envelope 
         directory_init(&verified->others);
     }
     if (is_verified)
-        (void)!directory_restore(&verified->others, &verified->authority, envelope->whole);
+        (void)!directory_restore(&verified->others, &verified->authority, envelope->raw);
     else
-        (void)!directory_add(&verified->others, &verified->authority, envelope->whole);
+        (void)!directory_add(&verified->others, &verified->authority, envelope->raw);
     struct record_id dropped;
     while (directory_pop_dropped(&verified->others, &dropped)) {
         // These records are not on disk, so there is nothing to delete.
@@ -87,16 +87,16 @@ static int feed_node(struct input *input)
     const struct envelope *envelope = &input->envelope;
     const struct directory_record *kept =
         directory_find_record(&verified->directory, &(struct record_id){input->answer.record});
-    bool is_kept = kept && bytes_equal(directory_record_bytes(kept), envelope->whole);
+    bool is_kept = kept && bytes_equal(directory_record_bytes(kept), envelope->raw);
     feed_other(verified, envelope, is_kept);
-    if (is_kept || (verified_self(verified) && !is_about_us(input)))
+    if (is_kept || (verified_self(verified) && !is_own_record(input)))
         return 0; // the record does not change this node's identity
-    int outcome = directory_add(&verified->directory, &verified->authority, envelope->whole);
+    int outcome = directory_add(&verified->directory, &verified->authority, envelope->raw);
     if (outcome == DIRECTORY_KNOWN || outcome == DIRECTORY_OUTDATED)
         return 0;
     if (outcome != 0)
         return refuse(input, directory_outcome_text(outcome));
-    return append_log_append(&verified->node_file, envelope->whole);
+    return append_log_append(&verified->node_file, envelope->raw);
 }
 
 // --- jobs --------------------------------------------------------------------
@@ -144,8 +144,8 @@ static int feed_definition(struct input *input, const struct rollback_signed *by
 {
     struct verified_records *verified = input->verified;
     struct definition definition;
-    bool known = rollback_has_definition(&verified->rollback, &by->id);
-    if (!known && !verify(input))
+    bool is_verified = rollback_has_definition(&verified->rollback, &by->id);
+    if (!is_verified && !verify(input))
         return 0;
     if (definition_decode(input->envelope.body, &input->arena, &definition) != 0)
         return refuse(input, "the definition is malformed");
@@ -154,9 +154,9 @@ static int feed_definition(struct input *input, const struct rollback_signed *by
                                                .user = definition.user,
                                                .stamp = definition.stamp,
                                                .authority_number = definition.authority_number};
-    if (!known && !is_permitted(input, request))
+    if (!is_verified && !is_permitted(input, request))
         return 0;
-    int outcome = known ? 0 : rollback_define(&verified->rollback, &definition, by);
+    int outcome = is_verified ? 0 : rollback_define(&verified->rollback, &definition, by);
     if (outcome >= 0)
         definition_cache_add(&verified->definitions, &by->id, &input->envelope);
     return handle_outcome(input, outcome);
@@ -190,30 +190,26 @@ static int feed_delete(struct input *input, const struct rollback_signed *by)
     return handle_outcome(input, rollback_delete(&input->verified->rollback, &removal, by));
 }
 
-static bool is_target(const struct verified_records *verified, const struct run_request *order)
-{
-    return order->target_count == 0 || node_id_is_among(&verified->self, order->targets, order->target_count);
-}
-
 static int feed_request(struct input *input, const struct rollback_signed *by)
 {
     struct proofs_request item = {.id = by->id, .signer = by->signer};
-    struct run_request *order = &item.request;
-    if (run_request_decode(input->envelope.body, &item.arena, order) != 0) {
+    struct run_request *request = &item.request;
+    if (run_request_decode(input->envelope.body, &item.arena, request) != 0) {
         arena_deinit(&item.arena);
         return refuse(input, "the run request is malformed");
     }
-    const struct permission_request request = permission_run_request_request(
-        order->namespace_name, order->user, order->stamp, order->authority_number);
-    item.is_for_me = is_target(input->verified, order);
-    order->targets = NULL;
-    order->target_count = 0;
-    if (!run_request_changes_command(
-            order)) { // free the unused arena, since thousands of requests may be kept
+    const struct permission_request permission = permission_for_run_request(
+        request->namespace_name, request->user, request->stamp, request->authority_number);
+    item.targets_self = request->target_count == 0 ||
+                        node_id_is_among(&input->verified->self, request->targets, request->target_count);
+    request->targets = NULL;
+    request->target_count = 0;
+    // Free the arena unless it holds overrides, because thousands of requests may be stored.
+    if (!run_request_changes_command(request)) {
         arena_deinit(&item.arena);
         item.arena = (struct arena){0};
     }
-    if (is_permitted(input, request) && order->action == RUN_REQUEST_RUN)
+    if (is_permitted(input, permission) && request->action == RUN_REQUEST_RUN)
         proofs_add_request(&input->verified->proofs, &item);
     arena_deinit(&item.arena);
     return 0;
@@ -223,10 +219,10 @@ static int feed_request(struct input *input, const struct rollback_signed *by)
 static int feed_event(struct input *input, const struct rollback_signed *by)
 {
     struct verified_records *verified = input->verified;
-    bool is_of_operator = authority_log_find_operator(&verified->authority, &by->signer) != NULL;
-    bool is_of_node = !is_of_operator && verified_node(verified, &by->signer);
-    struct proofs_event item = {.id = by->id, .signer = by->signer, .is_of_node = is_of_node};
-    if (!is_signed_by(input, is_of_operator || is_of_node ? find_key(verified, &by->signer) : NULL))
+    bool is_from_operator = authority_log_find_operator(&verified->authority, &by->signer) != NULL;
+    bool is_from_node = !is_from_operator && verified_node(verified, &by->signer);
+    struct proofs_event item = {.id = by->id, .signer = by->signer, .is_from_node = is_from_node};
+    if (!is_signed_by(input, is_from_operator || is_from_node ? find_key(verified, &by->signer) : NULL))
         return 0;
     if (event_record_decode(input->envelope.body, &input->arena, &item.event) != 0)
         return refuse(input, "the event is malformed");
@@ -270,10 +266,11 @@ static int feed(struct input *input)
     }
 }
 
-int verified_feed(struct verified_records *verified, struct bytes bytes, struct verified_answer *ret_answer)
+int verified_feed(struct verified_records *verified, struct bytes envelope,
+                  struct verified_answer *ret_answer)
 {
     struct input input = {.verified = verified, .answer.ok = true};
-    int malformed = envelope_parse(bytes, &input.envelope);
+    int malformed = envelope_parse(envelope, &input.envelope);
     int r = malformed ? refuse(&input, envelope_outcome_text(malformed)) : feed(&input);
     if (r != 0) {
         input.answer.ok = false;
@@ -290,21 +287,22 @@ int verified_feed(struct verified_records *verified, struct bytes bytes, struct 
 static struct proofs_result result_of(const struct event_row *row)
 {
     const struct ledger_occurrence *occurrence = row_occurrence(row);
-    struct proofs_result end = {.signer = row->signer,
-                                .end = {.occurrence = occurrence_id_of(occurrence),
-                                        .due_ms = occurrence->due_ms,
-                                        .cause = occurrence->cause,
-                                        .status = row_status(row),
-                                        .ended_ms = row_written_ms(row)}};
-    memcpy(end.job, occurrence->job, sizeof end.job);
+    struct proofs_result result = {.signer = row->signer,
+                                   .upstream = {.occurrence = occurrence_id_of(occurrence),
+                                                .due_ms = occurrence->due_ms,
+                                                .cause = occurrence->cause,
+                                                .status = row_status(row),
+                                                .ended_ms = row_written_ms(row)}};
+    memcpy(result.job, occurrence->job, sizeof result.job);
     if (row->kind == EVENT_ROW_RESULT)
-        end.run = row->is.result.run;
-    return end;
+        result.run = row->is.result.run;
+    return result;
 }
 
 // Decodes row `index` of the envelope. Returns NULL, or why it is unusable. Rollout tasks cannot be
 // distinguished from per-node runs here; the core excludes them.
-static const char *read_result(const struct envelope *envelope, size_t index, struct proofs_result *ret_end)
+static const char *read_result(const struct envelope *envelope, size_t index,
+                               struct proofs_result *ret_result)
 {
     CLEANUP(arena_deinit) struct arena arena = {0};
     struct row_list list;
@@ -312,19 +310,19 @@ static const char *read_result(const struct envelope *envelope, size_t index, st
     const char *problem = "the upstream result is malformed";
     if (row_list_decode(envelope, &arena, &list) == 0 && index < list.count) {
         row_list_get(&list, index, &row);
-        problem = spread_place_of(&row_occurrence(&row)->target).number
+        problem = spread_task_of(&row_occurrence(&row)->target).number
                       ? "the result covers only one task of a run"
                       : NULL;
     }
     if (!problem)
-        *ret_end = result_of(&row);
+        *ret_result = result_of(&row);
     return problem;
 }
 
 // Verifies that a current node of the fleet signed an upstream result. Returns NULL, or the reason for
 // refusing it.
 static const char *verify_result(const struct verified_records *verified, const struct frame *frame,
-                                 struct proofs_result *ret_end)
+                                 struct proofs_result *ret_result)
 {
     struct envelope envelope;
     int malformed = envelope_parse(frame->data, &envelope);
@@ -338,17 +336,17 @@ static const char *verify_result(const struct verified_records *verified, const 
     int outcome = envelope_verify(&envelope, &verified->pin.fleet, &node->key, NULL);
     if (outcome)
         return envelope_outcome_text(outcome);
-    return read_result(&envelope, frame->index, ret_end);
+    return read_result(&envelope, frame->index, ret_result);
 }
 
 void verified_add_result(struct verified_records *verified, const struct frame *frame,
                          struct verified_answer *ret_answer)
 {
-    struct proofs_result end;
-    const char *problem = verify_result(verified, frame, &end);
+    struct proofs_result result;
+    const char *problem = verify_result(verified, frame, &result);
     *ret_answer = (struct verified_answer){.record = frame->cause, .ok = !problem};
     if (problem)
         ret_answer->reason = reason_make(REASON_RECORD_REFUSED, problem);
     else
-        proofs_add_result(&verified->proofs, &frame->cause, frame->upstream_index, &end);
+        proofs_add_result(&verified->proofs, &frame->cause, frame->upstream_index, &result);
 }

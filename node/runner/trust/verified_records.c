@@ -19,25 +19,25 @@ static int write_file(int directory, const char *name, const struct bytes *entri
     return r;
 }
 
-int verified_create(int runner_directory, const struct verified_initial *first)
+int verified_create(int runner_directory, const struct verified_initial *initial)
 {
-    AUTO_FREE struct bytes *chain = base_alloc(first->authority_count + 1, sizeof *chain);
+    AUTO_FREE struct bytes *chain = base_alloc(initial->authority_count + 1, sizeof *chain);
     static const char *const names[] = {"authority", "node", "floors", "journal"};
     // Remove files of an earlier attempt that failed before writing the pin
     for (size_t i = 0; i < COUNT_OF(names); i++)
         unlinkat(runner_directory, names[i], 0);
-    chain[0] = first->genesis;
-    for (size_t i = 0; i < first->authority_count; i++)
-        chain[i + 1] = first->authority[i];
-    int r = write_file(runner_directory, "authority", chain, first->authority_count + 1);
+    chain[0] = initial->genesis;
+    for (size_t i = 0; i < initial->authority_count; i++)
+        chain[i + 1] = initial->authority[i];
+    int r = write_file(runner_directory, "authority", chain, initial->authority_count + 1);
     if (r == 0)
-        r = write_file(runner_directory, "node", first->node, first->node_count);
-    // Create them empty now, in case the disk is full at the first start
+        r = write_file(runner_directory, "node", initial->node, initial->node_count);
+    // Create the remaining files empty now, in case the disk is full when the agent first starts.
     for (size_t i = 2; r == 0 && i < COUNT_OF(names); i++)
         r = write_file(runner_directory, names[i], NULL, 0);
     if (r == 0)
-        // Written last, so that a pin implies that all files exist
-        r = pin_save(runner_directory, &first->pin);
+        // The pin is written last, so its presence implies that all other files exist.
+        r = pin_save(runner_directory, &initial->pin);
     return r;
 }
 
@@ -55,7 +55,7 @@ static void load_authority(void *context, struct bytes envelope)
     if (!verified->authority.genesis_envelope.size)
         (void)!authority_log_init(&verified->authority, envelope, &verified->pin.fleet);
     else
-        // After a gap, the network process resends the missing entries
+        // Errors are ignored: if an entry is missing, the network process sends it and its successors again.
         (void)!authority_log_add(&verified->authority, envelope, &needed);
 }
 

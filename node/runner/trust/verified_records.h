@@ -54,7 +54,7 @@ struct verified_initial {
     const struct bytes *node;
     size_t node_count;
 };
-int verified_create(int runner_directory, const struct verified_initial *first) WARN_UNUSED;
+int verified_create(int runner_directory, const struct verified_initial *initial) WARN_UNUSED;
 
 // Loads the files in DIR/runner. Returns false, with a reason, if one is missing or damaged.
 bool verified_open(struct verified_records *verified, int runner_directory,

@@ -77,40 +77,38 @@ static struct hot_upgrade_message load_command_line(void)
 
 // --- handling the client ---
 
-static void disconnect(struct hot_upgrade *hot_upgrade)
+static void disconnect(struct hot_upgrade *upgrade)
 {
-    if (hot_upgrade->requester >= 0)
-        close(hot_upgrade->requester);
-    hot_upgrade_deinit_message(&hot_upgrade->request);
-    hot_upgrade->requester = -1;
-    hot_upgrade->program = NULL;
+    file_close_fd(&upgrade->requester);
+    hot_upgrade_deinit_message(&upgrade->request);
+    upgrade->program = NULL;
 }
 
-static void send_answer(struct hot_upgrade *hot_upgrade, const char *status, const char *detail)
+static void send_answer(struct hot_upgrade *upgrade, const char *status, const char *detail)
 {
-    hot_upgrade_send(hot_upgrade->requester, (const char *[]){status, detail}, HOT_UPGRADE_ANSWER_COUNT);
-    disconnect(hot_upgrade);
+    hot_upgrade_send(upgrade->requester, (const char *[]){status, detail}, HOT_UPGRADE_ANSWER_COUNT);
+    disconnect(upgrade);
 }
 
-PRINTF_LIKE(2, 3) static void refuse(struct hot_upgrade *hot_upgrade, const char *format, ...)
+PRINTF_LIKE(2, 3) static void refuse(struct hot_upgrade *upgrade, const char *format, ...)
 {
     char why[PROCESS_LOG_SIZE_MAX / 2];
     FORMAT_TEXT(why, format);
-    process_log_log(EFFECT_WARNING, "restart refused: %s", why);
-    send_answer(hot_upgrade, "refused", why);
+    process_log(EFFECT_WARNING, "restart refused: %s", why);
+    send_answer(upgrade, "refused", why);
 }
 
-static void send_offer(struct hot_upgrade *hot_upgrade)
+static void send_offer(struct hot_upgrade *upgrade)
 {
     const struct number oldest = number_of(UPGRADE_STATE_FORMAT_MIN),
                         newest = number_of(UPGRADE_STATE_FORMAT_MAX),
-                        store = number_of(hot_upgrade->store_version);
-    const char *const head[] = {oldest.text, newest.text, store.text, hot_upgrade->build, ""};
+                        store = number_of(upgrade->store_version);
+    const char *const head[] = {oldest.text, newest.text, store.text, upgrade->build, ""};
     struct hot_upgrade_message line = load_command_line();
     AUTO_FREE const char **words = base_alloc(COUNT_OF(head) + line.count, sizeof *words);
     memcpy(words, head, sizeof head);
     memcpy(words + COUNT_OF(head), line.words, line.count * sizeof *words);
-    hot_upgrade_send(hot_upgrade->requester, words, COUNT_OF(head) + line.count);
+    hot_upgrade_send(upgrade->requester, words, COUNT_OF(head) + line.count);
     hot_upgrade_deinit_message(&line);
 }
 
@@ -122,93 +120,90 @@ static bool has_unprotected_run(const struct processes *processes)
     return false;
 }
 
-static void accept_request(struct hot_upgrade *hot_upgrade, const char *format, const char *program,
+static void accept_request(struct hot_upgrade *upgrade, const char *format, const char *program,
                            bool is_exiting)
 {
     struct stat status;
     if (atoi(format) < UPGRADE_STATE_FORMAT_MIN || atoi(format) > UPGRADE_STATE_FORMAT_MAX) {
-        refuse(hot_upgrade, "the agent cannot save its runs in state format %.20s", format);
+        refuse(upgrade, "the agent cannot save its runs in state format %.20s", format);
     } else if (is_exiting) {
-        refuse(hot_upgrade, "the agent is stopping");
+        refuse(upgrade, "the agent is stopping");
     } else if (stat(program, &status) != 0) {
-        refuse(hot_upgrade, "%.500s: %s", program, strerror(errno));
-    } else if (agent_dir_has_own_network_user(hot_upgrade->state.dir) && !(status.st_mode & S_IXOTH)) {
-        refuse(hot_upgrade, "user katydid cannot execute the program: run chmod 755 %.500s", program);
+        refuse(upgrade, "%.500s: %s", program, strerror(errno));
+    } else if (agent_dir_has_own_network_user(upgrade->state.dir) && !(status.st_mode & S_IXOTH)) {
+        refuse(upgrade, "user katydid cannot execute the program: run chmod 755 %.500s", program);
     } else {
-        process_log_log(EFFECT_INFO, "restarting as %s", program);
-        hot_upgrade->program = program;
-        hot_upgrade->until_ms = UINT64_MAX;
+        process_log(EFFECT_INFO, "restarting as %s", program);
+        upgrade->program = program;
+        upgrade->until_ms = UINT64_MAX;
     }
 }
 
-int hot_upgrade_descriptor(const struct hot_upgrade *hot_upgrade)
+int hot_upgrade_descriptor(const struct hot_upgrade *upgrade)
 {
-    return hot_upgrade->program          ? -1
-           : hot_upgrade->requester >= 0 ? hot_upgrade->requester
-                                         : hot_upgrade->listener;
+    return upgrade->program ? -1 : upgrade->requester >= 0 ? upgrade->requester : upgrade->listener;
 }
 
-bool hot_upgrade_read(struct hot_upgrade *hot_upgrade, bool is_exiting)
+bool hot_upgrade_read(struct hot_upgrade *upgrade, bool is_exiting)
 {
-    struct hot_upgrade_message *request = &hot_upgrade->request;
-    if (hot_upgrade->requester < 0) {
-        hot_upgrade->requester = accept4(hot_upgrade->listener, NULL, NULL, SOCK_CLOEXEC);
-        hot_upgrade->until_ms = clock_now_ms() + HOT_UPGRADE_REQUEST_MS;
-        if (hot_upgrade->requester >= 0)
-            send_offer(hot_upgrade);
+    struct hot_upgrade_message *request = &upgrade->request;
+    if (upgrade->requester < 0) {
+        upgrade->requester = accept4(upgrade->listener, NULL, NULL, SOCK_CLOEXEC);
+        upgrade->until_ms = clock_now_ms() + HOT_UPGRADE_REQUEST_MS;
+        if (upgrade->requester >= 0)
+            send_offer(upgrade);
         return false;
     }
-    if (hot_upgrade_receive(hot_upgrade->requester, request) && request->count >= HOT_UPGRADE_REQUEST_COUNT)
-        accept_request(hot_upgrade, request->words[HOT_UPGRADE_FORMAT], request->words[HOT_UPGRADE_PROGRAM],
+    if (hot_upgrade_receive(upgrade->requester, request) && request->count >= HOT_UPGRADE_REQUEST_COUNT)
+        accept_request(upgrade, request->words[HOT_UPGRADE_FORMAT], request->words[HOT_UPGRADE_PROGRAM],
                        is_exiting);
     else
-        disconnect(hot_upgrade);
-    return hot_upgrade->program != NULL;
+        disconnect(upgrade);
+    return upgrade->program != NULL;
 }
 
 // --- before exec ---
 
 // Writes the upgrade state to an in-memory file. Returns a descriptor that survives exec, or -1 with errno
 // set.
-static int write_state(const struct upgrade_state *upgrade)
+static int write_state(const struct upgrade_state *state)
 {
     CLEANUP(buffer_deinit) struct buffer encoded = {0};
-    upgrade_state_encode(upgrade, &encoded);
+    upgrade_state_encode(state, &encoded);
     return file_open_memfd(buffer_view(&encoded), true);
 }
 
 // Execs the new program. Returns only on failure, with the errno value. Signals stay blocked and are
 // delivered to the new runner.
-static int exec_program(struct hot_upgrade *hot_upgrade)
+static int exec_program(struct hot_upgrade *upgrade)
 {
-    int file = write_state(&hot_upgrade->state);
+    int file = write_state(&upgrade->state);
     if (file < 0)
         return errno;
     struct hot_upgrade_message line = load_command_line();
-    const struct hot_upgrade_message *request = &hot_upgrade->request;
+    const struct hot_upgrade_message *request = &upgrade->request;
     size_t at = hot_upgrade_find_line(request, HOT_UPGRADE_REQUEST_COUNT);
     const char **words = at < request->count ? request->words + at : line.words;
     setenv(VARIABLE, number_of((size_t)file).text, 1);
-    upgrade_state_keep_open(&hot_upgrade->state, true);
-    execv(hot_upgrade->program, (char *const *)(uintptr_t)words); // exec does not modify the strings
+    upgrade_state_keep_open(&upgrade->state, true);
+    execv(upgrade->program, (char *const *)(uintptr_t)words); // exec does not modify the strings
     int error = errno;
-    upgrade_state_keep_open(&hot_upgrade->state, false);
+    upgrade_state_keep_open(&upgrade->state, false);
     unsetenv(VARIABLE);
     close(file);
     hot_upgrade_deinit_message(&line);
     return error;
 }
 
-static void try_upgrade(struct hot_upgrade *hot_upgrade)
+static void try_upgrade(struct hot_upgrade *upgrade)
 {
-    int error = journal_sync(hot_upgrade->journal, clock_wall_ms());
-    if (error && hot_upgrade->state.processes->live_count)
-        refuse(hot_upgrade, "cannot write the agent's journal: %s", strerror(-error));
-    else if (has_unprotected_run(hot_upgrade->state.processes))
-        refuse(hot_upgrade, "running jobs would be killed on this system; try again when no job is running");
+    int error = journal_sync(upgrade->journal, clock_wall_ms());
+    if (error && upgrade->state.processes->live_count)
+        refuse(upgrade, "cannot write the agent's journal: %s", strerror(-error));
+    else if (has_unprotected_run(upgrade->state.processes))
+        refuse(upgrade, "running jobs would be killed on this system; try again when no job is running");
     else
-        refuse(hot_upgrade, "cannot execute %.500s: %s", hot_upgrade->program,
-               strerror(exec_program(hot_upgrade)));
+        refuse(upgrade, "cannot execute %.500s: %s", upgrade->program, strerror(exec_program(upgrade)));
 }
 
 // Returns true if a spawn thread is still starting a command, which exec would interrupt. Arranges a wakeup
@@ -224,24 +219,24 @@ static bool awaits_start(const struct processes *processes)
     return awaits;
 }
 
-bool hot_upgrade_tick(struct hot_upgrade *hot_upgrade, bool is_exiting, bool is_network_down, uint64_t now_ms)
+bool hot_upgrade_tick(struct hot_upgrade *upgrade, bool is_exiting, bool is_network_down, uint64_t now_ms)
 {
-    bool was_accepted = hot_upgrade->program != NULL;
-    if (hot_upgrade->requester < 0)
+    bool was_accepted = upgrade->program != NULL;
+    if (upgrade->requester < 0)
         return false;
-    if (hot_upgrade->program && is_exiting)
-        refuse(hot_upgrade, "the agent is stopping");
-    else if (!hot_upgrade->program && now_ms >= hot_upgrade->until_ms)
-        disconnect(hot_upgrade);
-    else if (!hot_upgrade->program || !is_network_down)
+    if (upgrade->program && is_exiting)
+        refuse(upgrade, "the agent is stopping");
+    else if (!upgrade->program && now_ms >= upgrade->until_ms)
+        disconnect(upgrade);
+    else if (!upgrade->program || !is_network_down)
         return false;
-    else if (!awaits_start(hot_upgrade->state.processes))
-        try_upgrade(hot_upgrade);
-    else if (now_ms >= hot_upgrade->until_ms)
-        refuse(hot_upgrade, "a starting job is blocked on its command or directory; cancel that run first");
+    else if (!awaits_start(upgrade->state.processes))
+        try_upgrade(upgrade);
+    else if (now_ms >= upgrade->until_ms)
+        refuse(upgrade, "a starting job is blocked on its command or directory; cancel that run first");
     else
-        hot_upgrade->until_ms = MIN_OF(hot_upgrade->until_ms, now_ms + HOT_UPGRADE_START_MS);
-    return was_accepted && !hot_upgrade->program;
+        upgrade->until_ms = MIN_OF(upgrade->until_ms, now_ms + HOT_UPGRADE_START_MS);
+    return was_accepted && !upgrade->program;
 }
 
 // --- after exec ---
@@ -251,44 +246,42 @@ bool hot_upgrade_is_resuming(void)
     return getenv(VARIABLE) != NULL;
 }
 
-bool hot_upgrade_inherit(struct hot_upgrade *hot_upgrade)
+bool hot_upgrade_inherit(struct hot_upgrade *upgrade)
 {
     CLEANUP(buffer_deinit) struct buffer encoded = {0};
     const char *number = getenv(VARIABLE);
     int file = number ? atoi(number) : -1;
     unsetenv(VARIABLE);
     bool is_read = file > STDERR_FILENO && file_read(file, SIZE_MAX - 1, &encoded) == 0 &&
-                   upgrade_state_decode(buffer_view(&encoded), &hot_upgrade->state);
+                   upgrade_state_decode(buffer_view(&encoded), &upgrade->state);
     if (!is_read) {
-        process_log_log(EFFECT_ERROR, "cannot read the previous runner's state from $%s", VARIABLE);
+        process_log(EFFECT_ERROR, "cannot read the previous runner's state from $%s", VARIABLE);
         return false;
     }
     close(file);
-    upgrade_state_keep_open(&hot_upgrade->state, false);
-    cleanup_process_renew(&hot_upgrade->state.processes->shared.cleanup,
-                          &hot_upgrade->state.processes->shared.tree);
+    upgrade_state_keep_open(&upgrade->state, false);
+    cleanup_process_renew(&upgrade->state.processes->shared.cleanup, &upgrade->state.processes->shared.tree);
     return true;
 }
 
-void hot_upgrade_open(struct hot_upgrade *hot_upgrade)
+void hot_upgrade_open(struct hot_upgrade *upgrade)
 {
-    size_t count = hot_upgrade->state.processes->live_count;
-    hot_upgrade->listener = agent_dir_listen(hot_upgrade->state.dir, HOT_UPGRADE_SOCKET, SOCK_SEQPACKET);
-    if (hot_upgrade->listener < 0)
-        process_log_log(EFFECT_WARNING, "cannot listen for `katydid restart`: %s",
-                        strerror(-hot_upgrade->listener));
-    if (hot_upgrade->requester < 0)
+    size_t count = upgrade->state.processes->live_count;
+    upgrade->listener = agent_dir_listen(upgrade->state.dir, HOT_UPGRADE_SOCKET, SOCK_SEQPACKET);
+    if (upgrade->listener < 0)
+        process_log(EFFECT_WARNING, "cannot listen for `katydid restart`: %s", strerror(-upgrade->listener));
+    if (upgrade->requester < 0)
         return;
-    process_log_log(EFFECT_INFO, "restarted with %s; %zu run%s running", hot_upgrade->build, count,
-                    count == 1 ? " keeps" : "s keep");
-    send_answer(hot_upgrade, HOT_UPGRADE_DONE, number_of(count).text);
+    process_log(EFFECT_INFO, "restarted with %s; %zu run%s running", upgrade->build, count,
+                count == 1 ? " keeps" : "s keep");
+    send_answer(upgrade, HOT_UPGRADE_DONE, number_of(count).text);
 }
 
-void hot_upgrade_close(struct hot_upgrade *hot_upgrade)
+void hot_upgrade_close(struct hot_upgrade *upgrade)
 {
-    disconnect(hot_upgrade);
-    if (hot_upgrade->listener < 0)
+    disconnect(upgrade);
+    if (upgrade->listener < 0)
         return;
-    close(hot_upgrade->listener);
-    unlinkat(hot_upgrade->state.dir->directory, HOT_UPGRADE_SOCKET, 0);
+    close(upgrade->listener);
+    unlinkat(upgrade->state.dir->directory, HOT_UPGRADE_SOCKET, 0);
 }

@@ -52,7 +52,7 @@ struct hot_upgrade_message {
 // hot_upgrade_deinit_message in either case.
 bool hot_upgrade_receive(int socket, struct hot_upgrade_message *ret_message) WARN_UNUSED;
 void hot_upgrade_deinit_message(struct hot_upgrade_message *message);
-// A send error shows up as a missing answer
+// Sends `words` as one message. Errors are ignored; the caller notices that no answer arrives.
 void hot_upgrade_send(int socket, const char *const *words, size_t count);
 // Returns the index of the command line, which follows `head_count` or more strings and an empty one. Returns
 // message->count if there is none.
@@ -75,19 +75,19 @@ struct hot_upgrade {
 bool hot_upgrade_is_resuming(void);
 // Restores the previous runner's state. Logs an error and returns false if it cannot be read; all runs are
 // then lost.
-bool hot_upgrade_inherit(struct hot_upgrade *hot_upgrade) WARN_UNUSED;
+bool hot_upgrade_inherit(struct hot_upgrade *upgrade) WARN_UNUSED;
 // Starts listening for upgrade requests, and answers the client that requested this upgrade, if any. Call
 // once the runner is ready.
-void hot_upgrade_open(struct hot_upgrade *hot_upgrade);
-void hot_upgrade_close(struct hot_upgrade *hot_upgrade);
+void hot_upgrade_open(struct hot_upgrade *upgrade);
+void hot_upgrade_close(struct hot_upgrade *upgrade);
 
-int hot_upgrade_descriptor(const struct hot_upgrade *hot_upgrade); // descriptor to poll for reading, or -1
+int hot_upgrade_descriptor(const struct hot_upgrade *upgrade); // descriptor to poll for reading, or -1
 // Call when the descriptor is readable. Returns true if an upgrade was accepted: the caller must then stop
 // the network process. `is_exiting`: the runner has been asked to stop, so upgrades are refused.
-bool hot_upgrade_read(struct hot_upgrade *hot_upgrade, bool is_exiting) WARN_UNUSED;
+bool hot_upgrade_read(struct hot_upgrade *upgrade, bool is_exiting) WARN_UNUSED;
 // Executes the new program once the network process is down and no start is pending; does not return then.
 // Returns true if an accepted upgrade was aborted: the caller may restart the network process.
-bool hot_upgrade_tick(struct hot_upgrade *hot_upgrade, bool is_exiting, bool is_network_down,
+bool hot_upgrade_tick(struct hot_upgrade *upgrade, bool is_exiting, bool is_network_down,
                       uint64_t now_ms) WARN_UNUSED;
 
 #endif

@@ -4,7 +4,7 @@
 
 #include "proto/codec/wire.h"
 
-enum part { PART_AGENT = 1, PART_SHARED, PART_DYING, PART_RUN, PART_WATCH, PART_CHANGE };
+enum section { SECTION_AGENT = 1, SECTION_SHARED, SECTION_DYING, SECTION_RUN, SECTION_WATCH, SECTION_CHANGE };
 
 // ---- sections: each function both encodes and decodes ----
 
@@ -49,19 +49,19 @@ static void limits(struct wire *wire, struct run_limits *member)
     wire_bool(wire, &member->has_outsiders);
 }
 
-static void agent_part(struct wire *wire, const struct upgrade_state *upgrade)
+static void agent_section(struct wire *wire, const struct upgrade_state *state)
 {
-    WIRE_NUMBER(wire, upgrade->dir->directory, 4);
-    WIRE_NUMBER(wire, upgrade->dir->runner, 4);
-    WIRE_NUMBER(wire, upgrade->dir->net, 4);
-    WIRE_NUMBER(wire, upgrade->dir->lock, 4);
-    WIRE_NUMBER(wire, upgrade->dir->network_user, 4);
-    WIRE_NUMBER(wire, upgrade->dir->network_group, 4);
-    WIRE_NUMBER(wire, *upgrade->control, 4);
-    WIRE_NUMBER(wire, *upgrade->requester, 4);
+    WIRE_NUMBER(wire, state->dir->directory, 4);
+    WIRE_NUMBER(wire, state->dir->runner, 4);
+    WIRE_NUMBER(wire, state->dir->net, 4);
+    WIRE_NUMBER(wire, state->dir->lock, 4);
+    WIRE_NUMBER(wire, state->dir->network_user, 4);
+    WIRE_NUMBER(wire, state->dir->network_group, 4);
+    WIRE_NUMBER(wire, *state->control, 4);
+    WIRE_NUMBER(wire, *state->requester, 4);
 }
 
-static void shared_part(struct wire *wire, struct run_limits_shared *shared)
+static void shared_section(struct wire *wire, struct run_limits_shared *shared)
 {
     struct cgroup_tree *tree = &shared->tree;
     text(wire, tree->own, sizeof tree->own);
@@ -75,7 +75,7 @@ static void shared_part(struct wire *wire, struct run_limits_shared *shared)
     WIRE_NUMBER(wire, shared->cleanup.pipe, 4);
 }
 
-static void run_part(struct wire *wire, struct processes_run *run)
+static void run_section(struct wire *wire, struct processes_run *run)
 {
     WIRE_BYTES(wire, run->id.b);
     WIRE_BYTES(wire, run->job.b);
@@ -98,7 +98,7 @@ static void run_part(struct wire *wire, struct processes_run *run)
     wire_bool(wire, &run->keeps_background);
 }
 
-static void watch_part(struct wire *wire, struct watchers_item *item)
+static void watch_section(struct wire *wire, struct watchers_item *item)
 {
     WIRE_BYTES(wire, item->definition.b);
     WIRE_NUMBER(wire, item->trigger, 2);
@@ -109,7 +109,7 @@ static void watch_part(struct wire *wire, struct watchers_item *item)
     text(wire, item->error, sizeof item->error);
 }
 
-static void change_part(struct wire *wire, struct watchers_change *change)
+static void change_section(struct wire *wire, struct watchers_change *change)
 {
     WIRE_BYTES(wire, change->token.b);
     WIRE_BYTES(wire, change->definition.b);
@@ -123,43 +123,43 @@ static void change_part(struct wire *wire, struct watchers_change *change)
 // ---- writing ----
 
 // Fills in the size field of the section that starts at `begin`.
-static void close_part(struct wire *wire, size_t begin)
+static void close_section(struct wire *wire, size_t begin)
 {
     bytes_store(wire->out->size - begin, wire->out->data + begin - 4, 4);
 }
 
-static size_t open_part(struct wire *wire, enum part kind)
+static size_t open_section(struct wire *wire, enum section kind)
 {
     buffer_add_u8(wire->out, (uint8_t)kind);
     buffer_add_u32(wire->out, 0);
     return wire->out->size;
 }
 
-#define ADD_PART(wire, kind, members)                                                                        \
+#define ADD_SECTION(wire, kind, fields)                                                                      \
     do {                                                                                                     \
-        size_t begin = open_part(wire, kind);                                                                \
-        members;                                                                                             \
-        close_part(wire, begin);                                                                             \
+        size_t begin = open_section(wire, kind);                                                             \
+        fields;                                                                                              \
+        close_section(wire, begin);                                                                          \
     } while (0)
 
-void upgrade_state_encode(const struct upgrade_state *upgrade, struct buffer *out)
+void upgrade_state_encode(const struct upgrade_state *state, struct buffer *out)
 {
     struct wire writing = wire_writing(out), *wire = &writing;
-    struct processes *processes = upgrade->processes;
-    struct watchers *watches = upgrade->watchers;
+    struct processes *processes = state->processes;
+    struct watchers *watchers = state->watchers;
     buffer_add_u32(out, UPGRADE_STATE_FORMAT_MAX);
-    ADD_PART(wire, PART_AGENT, agent_part(wire, upgrade));
-    ADD_PART(wire, PART_SHARED, shared_part(wire, &processes->shared));
+    ADD_SECTION(wire, SECTION_AGENT, agent_section(wire, state));
+    ADD_SECTION(wire, SECTION_SHARED, shared_section(wire, &processes->shared));
     for (size_t i = 0; i < processes->shared.tree.dying_count; i++)
-        ADD_PART(wire, PART_DYING, buffer_add_u64(out, processes->shared.tree.dying[i]));
+        ADD_SECTION(wire, SECTION_DYING, buffer_add_u64(out, processes->shared.tree.dying[i]));
     for (size_t i = 0; i < processes->count; i++) {
         assert(!processes->items[i]->starting && !processes->items[i]->is_frozen);
-        ADD_PART(wire, PART_RUN, run_part(wire, processes->items[i]));
+        ADD_SECTION(wire, SECTION_RUN, run_section(wire, processes->items[i]));
     }
-    for (size_t i = 0; i < watches->count; i++)
-        ADD_PART(wire, PART_WATCH, watch_part(wire, &watches->items[i]));
-    for (size_t i = 0; i < watches->change_count; i++)
-        ADD_PART(wire, PART_CHANGE, change_part(wire, &watches->changes[i]));
+    for (size_t i = 0; i < watchers->count; i++)
+        ADD_SECTION(wire, SECTION_WATCH, watch_section(wire, &watchers->items[i]));
+    for (size_t i = 0; i < watchers->change_count; i++)
+        ADD_SECTION(wire, SECTION_CHANGE, change_section(wire, &watchers->changes[i]));
 }
 
 // ---- reading ----
@@ -167,56 +167,56 @@ void upgrade_state_encode(const struct upgrade_state *upgrade, struct buffer *ou
 static void read_run(struct wire *wire, struct processes *processes)
 {
     struct processes_run run = {0};
-    run_part(wire, &run);
+    run_section(wire, &run);
     if (!wire->failed)
         processes_add(processes, &run);
 }
 
-static void read_watch(struct wire *wire, struct watchers *watches)
+static void read_watch(struct wire *wire, struct watchers *watchers)
 {
     struct watchers_item item = {0};
-    watch_part(wire, &item);
+    watch_section(wire, &item);
     if (!wire->failed)
-        watchers_adopt(watches, &item);
+        watchers_adopt(watchers, &item);
 }
 
-static void read_change(struct wire *wire, struct watchers *watches)
+static void read_change(struct wire *wire, struct watchers *watchers)
 {
     struct watchers_change change = {0};
-    change_part(wire, &change);
+    change_section(wire, &change);
     if (watch_report_is_valid(&change.report))
-        *APPEND(watches->changes, watches->change_count, watches->change_capacity) = change;
+        *APPEND(watchers->changes, watchers->change_count, watchers->change_capacity) = change;
 }
 
-static bool read_part(uint8_t kind, struct bytes members, const struct upgrade_state *upgrade)
+static bool read_section(uint8_t kind, struct bytes fields, const struct upgrade_state *state)
 {
-    struct wire wire = wire_reading(members);
-    struct run_limits_shared *shared = &upgrade->processes->shared;
-    if (kind == PART_AGENT)
-        agent_part(&wire, upgrade);
-    else if (kind == PART_SHARED)
-        shared_part(&wire, shared);
-    else if (kind == PART_DYING)
+    struct wire wire = wire_reading(fields);
+    struct run_limits_shared *shared = &state->processes->shared;
+    if (kind == SECTION_AGENT)
+        agent_section(&wire, state);
+    else if (kind == SECTION_SHARED)
+        shared_section(&wire, shared);
+    else if (kind == SECTION_DYING)
         *APPEND(shared->tree.dying, shared->tree.dying_count, shared->tree.dying_capacity) =
             reader_u64(&wire.reader);
-    else if (kind == PART_RUN)
-        read_run(&wire, upgrade->processes);
-    else if (kind == PART_WATCH)
-        read_watch(&wire, upgrade->watchers);
-    else if (kind == PART_CHANGE)
-        read_change(&wire, upgrade->watchers);
+    else if (kind == SECTION_RUN)
+        read_run(&wire, state->processes);
+    else if (kind == SECTION_WATCH)
+        read_watch(&wire, state->watchers);
+    else if (kind == SECTION_CHANGE)
+        read_change(&wire, state->watchers);
     return !wire.failed;
 }
 
-bool upgrade_state_decode(struct bytes input, const struct upgrade_state *upgrade)
+bool upgrade_state_decode(struct bytes input, const struct upgrade_state *state)
 {
     struct reader reader = reader_of(input);
     uint32_t format = reader_u32(&reader);
     bool is_good = format >= UPGRADE_STATE_FORMAT_MIN && format <= UPGRADE_STATE_FORMAT_MAX;
     while (is_good && reader.rest.size) {
         uint8_t kind = reader_u8(&reader);
-        struct bytes members = reader_bytes(&reader, reader_u32(&reader));
-        is_good = !reader.failed && read_part(kind, members, upgrade);
+        struct bytes fields = reader_bytes(&reader, reader_u32(&reader));
+        is_good = !reader.failed && read_section(kind, fields, state);
     }
     return is_good;
 }
@@ -224,29 +224,29 @@ bool upgrade_state_decode(struct bytes input, const struct upgrade_state *upgrad
 // ---- descriptors ----
 
 // Sets or clears FD_CLOEXEC on each descriptor. Skips 0, which means "none" in a zeroed struct.
-static void keep_open(const int *descriptors, size_t count, bool keeps)
+static void keep_open(const int *descriptors, size_t count, bool is_kept)
 {
     for (size_t i = 0; i < count; i++)
         if (descriptors[i] > 0)
-            (void)fcntl(descriptors[i], F_SETFD, keeps ? 0 : FD_CLOEXEC);
+            (void)fcntl(descriptors[i], F_SETFD, is_kept ? 0 : FD_CLOEXEC);
 }
 
-void upgrade_state_keep_open(const struct upgrade_state *upgrade, bool keeps)
+void upgrade_state_keep_open(const struct upgrade_state *state, bool is_kept)
 {
-    const struct agent_dir *dir = upgrade->dir;
+    const struct agent_dir *dir = state->dir;
     const int own[] = {dir->directory,
                        dir->runner,
                        dir->net,
                        dir->lock,
-                       *upgrade->control,
-                       *upgrade->requester,
-                       upgrade->processes->shared.cleanup.pipe};
-    keep_open(own, COUNT_OF(own), keeps);
-    for (size_t i = 0; i < upgrade->processes->count; i++) {
-        const struct processes_run *run = upgrade->processes->items[i];
+                       *state->control,
+                       *state->requester,
+                       state->processes->shared.cleanup.pipe};
+    keep_open(own, COUNT_OF(own), is_kept);
+    for (size_t i = 0; i < state->processes->count; i++) {
+        const struct processes_run *run = state->processes->items[i];
         const int ends[] = {run->output, run->errors, run->parent_death.ends[0], run->parent_death.ends[1]};
-        keep_open(ends, COUNT_OF(ends), keeps);
+        keep_open(ends, COUNT_OF(ends), is_kept);
     }
-    for (size_t i = 0; i < upgrade->watchers->count; i++)
-        keep_open(&upgrade->watchers->items[i].output, 1, keeps);
+    for (size_t i = 0; i < state->watchers->count; i++)
+        keep_open(&state->watchers->items[i].output, 1, is_kept);
 }

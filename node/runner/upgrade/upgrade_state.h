@@ -28,11 +28,11 @@ struct upgrade_state { // all borrowed
 };
 
 // Serializes the upgrade state. No run may be frozen or still starting.
-void upgrade_state_encode(const struct upgrade_state *upgrade, struct buffer *out);
-// Restores the upgrade state into the empty objects that `upgrade` points to. Returns false if the input is
+void upgrade_state_encode(const struct upgrade_state *state, struct buffer *out);
+// Restores the upgrade state into the empty objects that `state` points to. Returns false if the input is
 // truncated or has an unsupported format version.
-bool upgrade_state_decode(struct bytes input, const struct upgrade_state *upgrade) WARN_UNUSED;
+bool upgrade_state_decode(struct bytes input, const struct upgrade_state *state) WARN_UNUSED;
 // Sets whether the file descriptors in the upgrade state stay open across exec.
-void upgrade_state_keep_open(const struct upgrade_state *upgrade, bool keeps);
+void upgrade_state_keep_open(const struct upgrade_state *state, bool is_kept);
 
 #endif

@@ -23,8 +23,8 @@ void batch_add(struct batch *batch, const struct snapshot_change *change)
 {
     size_t at;
     if (sorted_find(SORTED(batch->items, batch->count, compare_names), change->name, &at)) {
-        if (change->what != DEFINITION_FILE_CHANGE)
-            batch->items[at].what = change->what;
+        if (change->kind != DEFINITION_FILE_CHANGE)
+            batch->items[at].kind = change->kind;
         return;
     }
     if (batch->count == BATCH_COUNT_MAX) {
@@ -38,6 +38,6 @@ void batch_report(const struct batch *batch, struct watch_report *report)
 {
     report->count = (uint32_t)batch->count + batch->unnamed;
     for (size_t i = 0; i < batch->count; i++)
-        if (!watch_report_add(report, batch->items[i].what, batch->items[i].name))
+        if (!watch_report_add(report, batch->items[i].kind, batch->items[i].name))
             return;
 }

@@ -63,29 +63,30 @@ struct watchers {
     int ready;           // epoll descriptor for all watcher pipes, or -1
 };
 
-void watchers_init(struct watchers *watches, struct verified_records *verified, struct child *child);
-void watchers_deinit(struct watchers *watches); // kills all watchers
+void watchers_init(struct watchers *watchers, struct verified_records *verified, struct child *child);
+void watchers_deinit(struct watchers *watchers); // kills all watchers
 // Adopts a watcher from before a hot upgrade (upgrade_state.h). It is soon replaced without missing a change
 // (watch.h).
-void watchers_adopt(struct watchers *watches, const struct watchers_item *item);
+void watchers_adopt(struct watchers *watchers, const struct watchers_item *item);
 // Registers the file triggers of a definition that was just accepted.
-void watchers_register(struct watchers *watches, const struct hash *definition);
-void watchers_read(struct watchers *watches); // call when `ready` is readable
+void watchers_register(struct watchers *watchers, const struct hash *definition);
+void watchers_read(struct watchers *watchers); // call when `ready` is readable
 // Ends and removes the watches whose definition is no longer current; all of them if `is_stopping`.
-void watchers_prune(struct watchers *watches, bool is_stopping);
-// The item's job may run here: starts its watcher as `user`, unless one is running or is backing off.
-void watchers_enable(struct watchers *watches, struct watchers_item *item,
+void watchers_prune(struct watchers *watchers, bool is_stopping);
+// Starts the item's watcher as `user`, unless one is running or a restart is not yet due. Call only if the
+// job may run on this node.
+void watchers_enable(struct watchers *watchers, struct watchers_item *item,
                      const struct definition *definition, const struct account *user, uint64_t now_ms);
 // Stops the watcher of a job that may not run here. `user_error` is why `user` was not found, or REASON_NONE.
-void watchers_disable(struct watchers *watches, struct watchers_item *item, enum reason_code user_error,
+void watchers_disable(struct watchers *watchers, struct watchers_item *item, enum reason_code user_error,
                       const char *user);
 // Expires old file events and resends those that no START has consumed. Call once a second.
-void watchers_tick(struct watchers *watches, uint64_t now_ms);
-bool watchers_has(const struct watchers *watches, pid_t pid);
-void watchers_ended(struct watchers *watches, pid_t pid, uint64_t now_ms); // call for every reaped child
+void watchers_tick(struct watchers *watchers, uint64_t now_ms);
+bool watchers_has(const struct watchers *watchers, pid_t pid);
+void watchers_ended(struct watchers *watchers, pid_t pid, uint64_t now_ms); // call for every reaped child
 // Returns the file change with this token, or NULL.
-const struct watchers_change *watchers_find(const struct watchers *watches, const struct hash *token);
+const struct watchers_change *watchers_find(const struct watchers *watchers, const struct hash *token);
 // Stops resending a file change, because a START for it was accepted.
-void watchers_consume(struct watchers *watches, const struct hash *token);
+void watchers_consume(struct watchers *watchers, const struct hash *token);
 
 #endif

@@ -85,9 +85,9 @@ static bool has_changed(const struct snapshot_entry *a, const struct snapshot_en
            a->changed.tv_nsec != b->changed.tv_nsec;
 }
 
-static const struct snapshot_entry *find(const struct snapshot *snapshot, const struct snapshot_entry *like)
+static const struct snapshot_entry *find(const struct snapshot *snapshot, const struct snapshot_entry *key)
 {
-    return snapshot->count ? bsearch(like, snapshot->entries, snapshot->count, sizeof *like, compare_names)
+    return snapshot->count ? bsearch(key, snapshot->entries, snapshot->count, sizeof *key, compare_names)
                            : NULL;
 }
 
@@ -101,12 +101,12 @@ static bool has_moved(const struct snapshot *here, const struct snapshot *there,
     return false;
 }
 
-static void add_change(struct snapshot_changes *changes, uint32_t what, const char *name)
+static void add_change(struct snapshot_changes *changes, uint32_t kind, const char *name)
 {
-    if (!what)
+    if (!kind)
         return;
     struct snapshot_change *change = APPEND(changes->items, changes->count, changes->capacity);
-    change->what = what;
+    change->kind = kind;
     snprintf(change->name, sizeof change->name, "%s", name);
 }
 
@@ -115,19 +115,19 @@ struct snapshot_changes snapshot_compare(const struct snapshot *before, const st
 {
     struct snapshot_changes changes = {0};
     for (size_t i = 0; i < after->count; i++) {
-        const struct snapshot_entry *now = &after->entries[i], *was = find(before, now);
-        if (!was)
+        const struct snapshot_entry *now = &after->entries[i], *old = find(before, now);
+        if (!old)
             add_change(&changes,
                        wanted &
                            (has_moved(after, before, now) ? DEFINITION_FILE_MOVE : DEFINITION_FILE_CREATE),
                        now->name);
-        else if (has_changed(was, now))
+        else if (has_changed(old, now))
             add_change(&changes, wanted & DEFINITION_FILE_CHANGE, now->name);
     }
     for (size_t i = 0; i < before->count; i++) {
-        const struct snapshot_entry *was = &before->entries[i];
-        if (!find(after, was) && !has_moved(before, after, was))
-            add_change(&changes, wanted & DEFINITION_FILE_REMOVE, was->name);
+        const struct snapshot_entry *old = &before->entries[i];
+        if (!find(after, old) && !has_moved(before, after, old))
+            add_change(&changes, wanted & DEFINITION_FILE_REMOVE, old->name);
     }
     return changes;
 }

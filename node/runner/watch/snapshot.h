@@ -30,7 +30,7 @@ struct snapshot {
 };
 
 struct snapshot_change {
-    uint32_t what;           // one bit of enum definition_file_change
+    uint32_t kind;           // one bit of enum definition_file_change
     char name[NAME_MAX + 1]; // for a move, the new name
 };
 

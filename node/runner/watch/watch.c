@@ -34,8 +34,8 @@ struct watch {
     uint64_t changed_ms;  // when the last change was seen
     uint64_t reported_ms; // time of the last change report, or 0 if none
     bool is_state_sent;
-    int sent_problem;        // errno sent in the last state report
-    uint64_t other_since_ms; // time since which the state has differed from the reported one, or 0
+    int sent_problem;          // errno sent in the last state report
+    uint64_t differs_since_ms; // time since which the state has differed from the reported one, or 0
 };
 
 // Adds a new inotify watch if the path now refers to a different inode.
@@ -87,8 +87,8 @@ static bool report_changes(struct watch *watch, uint64_t now_ms)
 static int problem_of(const struct watch *watch)
 {
     const uint32_t others = DEFINITION_FILE_CHANGE | DEFINITION_FILE_REMOVE;
-    bool waits_for_it = !watch->pattern && !(watch->wanted & others);
-    return waits_for_it && watch->seen.problem == ENOENT ? 0 : watch->seen.problem;
+    bool awaits_creation = !watch->pattern && !(watch->wanted & others);
+    return awaits_creation && watch->seen.problem == ENOENT ? 0 : watch->seen.problem;
 }
 
 // Reports a lasting change in whether the path is readable. Returns false if the output is closed.
@@ -96,16 +96,16 @@ static bool report_state(struct watch *watch, uint64_t now_ms)
 {
     const struct watch_report report = {.problem = problem_of(watch)};
     if (watch->is_state_sent && report.problem == watch->sent_problem) {
-        watch->other_since_ms = 0;
+        watch->differs_since_ms = 0;
         return true;
     }
-    if (!watch->other_since_ms)
-        watch->other_since_ms = now_ms;
-    if (watch->is_state_sent && now_ms - watch->other_since_ms < WATCH_STATE_MS)
+    if (!watch->differs_since_ms)
+        watch->differs_since_ms = now_ms;
+    if (watch->is_state_sent && now_ms - watch->differs_since_ms < WATCH_STATE_MS)
         return true;
     watch->is_state_sent = true;
     watch->sent_problem = report.problem;
-    watch->other_since_ms = 0;
+    watch->differs_since_ms = 0;
     return write(STDOUT_FILENO, &report, sizeof report) == (ssize_t)sizeof report;
 }
 
@@ -143,7 +143,7 @@ static void code_state(struct wire *wire, struct watch *watch)
     for (size_t i = 0; i < pending_count; i++) {
         struct snapshot_change *change =
             wire->out ? &pending->items[i] : APPEND(pending->items, pending->count, pending->capacity);
-        WIRE_NUMBER(wire, change->what, 1);
+        WIRE_NUMBER(wire, change->kind, 1);
         code_name(wire, change->name);
     }
     WIRE_NUMBER(wire, pending->unnamed, 4);

@@ -15,7 +15,7 @@
 
 enum {
     WATCH_SCAN_MS = 2000,
-    WATCH_STATE_MS = 2000, // ignores the brief absence of a directory that is being replaced
+    WATCH_STATE_MS = 2000, // long enough to ignore a directory being replaced
     WATCH_QUIET_MS_DEFAULT = 1000,
     WATCH_ARGUMENT_COUNT = 5,
 };

@@ -4,21 +4,21 @@
 
 #include "proto/record/definition.h"
 
-bool watch_report_add(struct watch_report *report, uint32_t what, const char *name)
+bool watch_report_add(struct watch_report *report, uint32_t kind, const char *name)
 {
     size_t size = strlen(name) + 1;
     if (sizeof report->names - report->size < 1 + size)
         return false;
-    report->names[report->size] = (char)what;
+    report->names[report->size] = (char)kind;
     memcpy(&report->names[report->size + 1], name, size);
     report->size += 1 + (uint32_t)size;
     report->named++;
     return true;
 }
 
-static bool is_one_change(uint32_t what)
+static bool is_one_change(uint32_t kind)
 {
-    return what && what <= DEFINITION_FILE_ALL && !(what & (what - 1));
+    return kind && kind <= DEFINITION_FILE_ALL && !(kind & (kind - 1));
 }
 
 bool watch_report_is_valid(const struct watch_report *report)
@@ -36,11 +36,11 @@ bool watch_report_is_valid(const struct watch_report *report)
     return named == report->named && (named > 0) == (report->count > 0);
 }
 
-const char *watch_report_next(const struct watch_report *report, const char *name, uint32_t *ret_what)
+const char *watch_report_next(const struct watch_report *report, const char *name, uint32_t *ret_kind)
 {
     size_t at = name ? (size_t)(name - report->names) + strlen(name) + 1 : 0;
     if (at >= report->size)
         return NULL;
-    *ret_what = (uint8_t)report->names[at];
+    *ret_kind = (uint8_t)report->names[at];
     return &report->names[at + 1];
 }

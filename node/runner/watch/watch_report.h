@@ -23,9 +23,9 @@ struct watch_report {
 _Static_assert(sizeof(struct watch_report) <= PIPE_BUF, "a report must fit in one atomic pipe write");
 
 // Appends an entry. Returns false if it does not fit.
-bool watch_report_add(struct watch_report *report, uint32_t what, const char *name) WARN_UNUSED;
+bool watch_report_add(struct watch_report *report, uint32_t kind, const char *name) WARN_UNUSED;
 bool watch_report_is_valid(const struct watch_report *report);
 // Iterates over a valid report. Returns the name after `name` (the first if NULL), or NULL at the end.
-const char *watch_report_next(const struct watch_report *report, const char *name, uint32_t *ret_what);
+const char *watch_report_next(const struct watch_report *report, const char *name, uint32_t *ret_kind);
 
 #endif

@@ -13,7 +13,7 @@ void attacker_fail(const char *text, ...)
 {
     va_list arguments;
     va_start(arguments, text);
-    fputs("liar: ", stderr);
+    fputs("attacker: ", stderr);
     vfprintf(stderr, text, arguments);
     fputc('\n', stderr);
     va_end(arguments);

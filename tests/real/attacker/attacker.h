@@ -28,7 +28,7 @@ bool attacker_link_receive(struct attacker_link *link); // waits for data; false
 void attacker_link_close(struct attacker_link *link);
 // Sends validly signed but false claims: that this node owns, ran or skipped `job` ("namespace/name"), and
 // that it has the peer's address. Stops early if the peer closes the link.
-void attacker_lie(struct attacker_link *link, const char *job);
+void attacker_forge_history(struct attacker_link *link, const char *job);
 
 // `sign FILE SIGNER FLEET NUMBER JOB USER SHELL [OTHER]`: writes a definition that has been due every second
 // for an hour, and prints its record id. SIGNER is an operator's key file or a node's directory. FLEET is the

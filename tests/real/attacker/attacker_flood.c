@@ -99,7 +99,7 @@ static _Noreturn void pester_once(char **argv, size_t attack)
     if (attack < COUNT_OF(ATTACKS))
         ATTACKS[attack](&link);
     else
-        attacker_lie(&link, argv[3]);
+        attacker_forge_history(&link, argv[3]);
     _exit(0);
 }
 

@@ -154,7 +154,7 @@ static enum message_type forge_dispatch(const struct attacker_link *link, const 
 {
     const struct envelope_signer signer = agent_keys_signer(&link->keys);
     const struct node_id self = node_id_of(&signer.key), other = node_id_of(&link->stream.remote);
-    struct message_dispatch tell = {
+    struct message_dispatch dispatch = {
         .kind = (enum message_dispatch_kind)(
             MESSAGE_DISPATCH_OFFER + random_below(MESSAGE_DISPATCH_REFUSED - MESSAGE_DISPATCH_OFFER + 1)),
         .is_overdue = random_below(2),
@@ -165,9 +165,9 @@ static enum message_type forge_dispatch(const struct attacker_link *link, const 
                   .epoch = random_epoch(&self),
                   .count = 1,
                   .at_ms = clock_wall_ms()}};
-    tell.claim.run = run_of(&tell.claim.occurrence, &tell.claim.executor);
-    tell.claim.epoch.number = tell.claim.epoch.number % INT64_MAX + 1;
-    message_dispatch_encode(&tell, out);
+    dispatch.claim.run = run_of(&dispatch.claim.occurrence, &dispatch.claim.executor);
+    dispatch.claim.epoch.number = dispatch.claim.epoch.number % INT64_MAX + 1;
+    message_dispatch_encode(&dispatch, out);
     return MESSAGE_DISPATCH;
 }
 
@@ -191,7 +191,7 @@ static enum message_type forge_alive(const struct attacker_link *link, const cha
                                  .address_count = 1,
                                  .probe_interval_ms = LIMIT_PROBE_INTERVAL_MS_MIN,
                                  .slots = LIMIT_RUNNING_COUNT_MAX,
-                                 .takes_work = true,
+                                 .accepts_work = true,
                                  .clock_trusted = true,
                                  .clock_synced = true,
                                  .authority_number = random_below(1000),
@@ -206,7 +206,7 @@ static enum message_type forge_alive(const struct attacker_link *link, const cha
     return MESSAGE_MEMBERS;
 }
 
-void attacker_lie(struct attacker_link *link, const char *job)
+void attacker_forge_history(struct attacker_link *link, const char *job)
 {
     static enum message_type (*const forgers[])(const struct attacker_link *, const char *,
                                                 struct buffer *) = {

@@ -31,7 +31,7 @@ static void init_stream(struct attacker_link *link)
 {
     struct stream_options options = {.initiator = true, .purpose = STREAM_PEER, .fleet = link->keys.fleet};
     memcpy(options.identity.b, link->keys.datagram_secret, sizeof options.identity.b);
-    clock_entropy(options.one_time.b, sizeof options.one_time.b);
+    clock_entropy(options.ephemeral.b, sizeof options.ephemeral.b);
     stream_init(&link->stream, &options);
 }
 

@@ -111,7 +111,7 @@ bool attacker_is_network_process(int argc, char **argv)
 int attacker_runner(int argc, char **argv)
 {
     const struct runner_options options = {.directory = argv[0],
-                                           .build = "liar",
+                                           .build = "attacker",
                                            .arguments = (const char *const *)(argv + 1),
                                            .argument_count = (size_t)argc - 1};
     for (int i = 1; i < argc; i++)

@@ -192,7 +192,7 @@ class Channels(fleet_case.FleetCase):
     def test_mail_uses_sendmail_and_never_sends_plaintext_password(self):
         mail = self.mail_server()
         self.write(".msmtprc", f"account default\nhost 127.0.0.1\nport {mail.port}\nfrom nas@example.org\n")
-        self.assertIn("there is no sendmail on nas", self.send("mailto:me@example.org", PATH=self.fleet.folder).stderr)
+        self.assertIn("sendmail is not installed on nas", self.send("mailto:me@example.org", PATH=self.fleet.folder).stderr)
         self.assertIn("STARTTLS", self.send(f"smtp://me@example.org:sesame@127.0.0.1:{mail.port}/me@example.org").stderr)
         os.symlink(shutil.which("msmtp"), self.fleet.path("sendmail"))
         self.assertEqual(self.send("mailto:me@example.org", PATH=self.fleet.folder).returncode, fleet.DONE)
@@ -220,18 +220,18 @@ class Channels(fleet_case.FleetCase):
 
     def test_malicious_agent_cannot_inject_program_options(self):
         """A proxy between the command and the agent alters the node's name."""
-        os.mkdir(liar := self.fleet.path("liar"))
-        listener = socket.create_server(f"{liar}/control", family=socket.AF_UNIX)
+        os.mkdir(malicious := self.fleet.path("malicious"))
+        listener = socket.create_server(f"{malicious}/control", family=socket.AF_UNIX)
         self.addCleanup(listener.close)
 
         def relay(directory):
-            with listener.accept()[0] as asker, socket.socket(socket.AF_UNIX) as agent:
+            with listener.accept()[0] as client, socket.socket(socket.AF_UNIX) as agent:
                 agent.connect(f"{directory}/control")
-                while output := (source := select.select([asker, agent], [], [])[0][0]).recv(65536):
-                    (agent if source is asker else asker).sendall(output.replace(b"nas", b"-o;"))
+                while output := (source := select.select([client, agent], [], [])[0][0]).recv(65536):
+                    (agent if source is client else client).sendall(output.replace(b"nas", b"-o;"))
         threading.Thread(target=relay, args=(self.node.directory,), daemon=True).start()
         away = self.node.ask("members")["items"][0]["id"] + b"N\1".hex() + "00" * 14
-        self.node.directory = liar
+        self.node.directory = malicious
         answer = self.send(self.web.url, KATYDID_NEWS=away)
         self.assertEqual(answer.stdout, "sent\tHTTP 200\t? is offline\n", answer.stderr)
 

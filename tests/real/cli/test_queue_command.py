@@ -20,11 +20,11 @@ class Queues(fleet_case.FleetCase):
     def join(self, *options):
         two = self.fleet.join("two", self.one, "--label", "site=b", start=False)
         two.start(*options)
-        has_told = lambda node: [bool(row["capacity"]) and row["state"] for row in node.ask("members")["items"]]
-        fleet.wait_each([self.one, two], lambda node: has_told(node) == ["alive"] * 2, 30, "the nodes are connected")
+        member_states = lambda node: [bool(row["capacity"]) and row["state"] for row in node.ask("members")["items"]]
+        fleet.wait_each([self.one, two], lambda node: member_states(node) == ["alive"] * 2, 30, "the nodes are connected")
         return two
 
-    def order(self, job, *options, node="one"):
+    def request_run(self, job, *options, node="one"):
         """Requests a run that blocks until release() is called. Returns once the run is queued."""
         gate = self.fleet.path(job)
         self.one.add(job, *NEVER, "--node", node, *options, "--", "sh", "-c", f"until [ -e {gate} ]; do sleep 0.1; done")
@@ -41,9 +41,9 @@ class Queues(fleet_case.FleetCase):
     def test_run_queued_on_one_node_is_shown_on_all(self):
         self.start()
         self.join("--slots", "1", "--queue", "fifo")
-        self.order("backup", "--priority", "80", "--length", "50s", node="two")
-        self.order("report", "--length", "10s", node="two")
-        self.order("mail", node="two")
+        self.request_run("backup", "--priority", "80", "--length", "50s", node="two")
+        self.request_run("report", "--length", "10s", node="two")
+        self.request_run("mail", node="two")
 
         shown = self.one.run("queue").stdout
         self.assertRegex(shown, r"one: priority\S* \(the fleet's\); slots 0/\d+.*; 0 running, 0 waiting")
@@ -75,9 +75,9 @@ class Queues(fleet_case.FleetCase):
 
     def test_frozen_time_is_reported_separately_from_run_time(self):
         self.start("--slots", "1", "--queue", "srtf")
-        self.order("long", "--length", "1h")
+        self.request_run("long", "--length", "1h")
         fleet.wait_until(lambda: self.one.runs("long")[0]["started"], 30, "long has begun")
-        self.order("short", "--length", "1m")
+        self.request_run("short", "--length", "1m")
         fleet.wait_until(lambda: self.turn("long")["frozen_ms"] > 500, 30, "long is frozen")
         for command in (["runs"], ["why", "long"], ["jobs"]):
             self.assertRegex(self.one.run(*command).stdout, r"frozen for .*, having run ", command)
@@ -90,9 +90,9 @@ class Queues(fleet_case.FleetCase):
     def test_a_node_that_does_not_answer_is_named_and_the_others_are_shown(self):
         self.start("--slots", "1")
         two = self.join()
-        self.order("first")
-        self.order("second")
-        self.order("far", node="two")
+        self.request_run("first")
+        self.request_run("second")
+        self.request_run("far", node="two")
         two.freeze()
         begun = time.monotonic()
         self.assertIn("behind first", self.one.run("jobs").stdout)

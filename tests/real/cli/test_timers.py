@@ -37,7 +37,7 @@ class Imports(fleet_case.FleetCase):
         self.node.run("run", job, "--wait", status=status)
         return self.node.run("logs", job).stdout.strip()
 
-    def assert_says(self, text, *parts):
+    def assert_contains(self, text, *parts):
         for part in parts:
             self.assertIn(part, text)
 
@@ -88,7 +88,7 @@ class Systemd(Imports):
             "SuccessExitStatus=2 TEMPFAIL\n[Unit]\nConditionACPower=true",
             "OnBootSec=15min\nOnUnitInactiveSec=1.5h\nOnCalendar=6,18:00\nRandomizedDelaySec=600\nPersistent=yes")
         answer = self.node.run("import", "systemd", "a")
-        self.assert_says(answer.stdout, 'cron: "0 6,18 * * *"', "boot: {delay: 15m}", "every: {period: 1h30m, from: end}",
+        self.assert_contains(answer.stdout, 'cron: "0 6,18 * * *"', "boot: {delay: 15m}", "every: {period: 1h30m, from: end}",
                          "jitter: 10m", "catch_up: {run: last, within: 3650d}", "nice: 7", "ionice: idle",
                          "memory_limit: 67108864", "time_limit: 1h30m", "background: keep", "0,2,75", "when: {mains: yes}",
                          "node: one", "directory: /\n")
@@ -112,9 +112,9 @@ class Systemd(Imports):
         self.timer("boxed", "ExecStart=/a\nProtectSystem=strict\nPrivateTmp=no")
         self.timer("dynamic", "ExecStart=/a\nDynamicUser=yes")
         kept = self.node.run("import", "systemd").stdout
-        self.assert_says(kept, "unit=boxed.service", "unit=dynamic.service", "systemctl start")
+        self.assert_contains(kept, "unit=boxed.service", "unit=dynamic.service", "systemctl start")
         listed = self.node.run("import", "systemd", "--direct", "--diff", status=fleet.PARTIAL).stdout
-        self.assert_says(listed, "-> job one.timer.boxed\n       not carried over: ProtectSystem=\n",
+        self.assert_contains(listed, "-> job one.timer.boxed\n       not carried over: ProtectSystem=\n",
                          "-> not carried over: jobs do not support DynamicUser=")
 
     def test_inactive_timers_are_not_activated(self):
@@ -127,7 +127,7 @@ class Systemd(Imports):
         os.symlink("/dev/null", self.fleet.path("etc/masked.timer"))
         os.remove(self.fleet.path("etc/timers.target.wants/off.timer"))
         answer = self.node.run("import", "systemd", "--direct", status=fleet.PARTIAL)
-        self.assert_says(answer.stdout, "jobs: {}", "RemainAfterExit=", "not a valid systemd calendar",
+        self.assert_contains(answer.stdout, "jobs: {}", "RemainAfterExit=", "not a valid systemd calendar",
                          "a quote is not closed", "not UTF-8")
         self.assertIn("0 jobs, 4 not carried over", answer.stderr)
         self.assertNotIn("systemctl", answer.stderr)
@@ -147,9 +147,9 @@ class Systemd(Imports):
         os.mkfifo(self.fleet.path("lib/waits.service.d/a.conf"))
         answer = self.node.run("import", "systemd", "--user", "daemon", status=fleet.PARTIAL)
         self.assertNotRegex(answer.stdout, "of-root|user: root")
-        self.assert_says(answer.stdout, "one.daemon.timer.fine:", "cannot switch users", "Permission denied", "not a regular file",
+        self.assert_contains(answer.stdout, "one.daemon.timer.fine:", "cannot switch users", "Permission denied", "not a regular file",
                          "not a valid unit name", "too many or too long")
-        self.assert_says(answer.stderr, "1 job, 6 not carried", "logged in as daemon")
+        self.assert_contains(answer.stderr, "1 job, 6 not carried", "logged in as daemon")
         path = self.write("systemd/user/own.timer", "[Timer]\nOnCalendar=daily\n")
         self.assertIn("would run as root", self.node.run("import", "systemd", path, status=fleet.FAILED).stderr)
 
@@ -206,10 +206,10 @@ class Others(Imports):
 
     def test_an_anacrontab_becomes_jobs_that_catch_up(self):
         answer = self.node.run("import", "anacron", self.write("anacrontab", ANACRONTAB), "--user", ME, status=fleet.PARTIAL)
-        self.assert_says(answer.stdout, 'cron: "35 7 * * *"', 'cron: "26 3 * * SUN"', 'cron: "46 3 1 * *"', "period: 10d",
+        self.assert_contains(answer.stdout, 'cron: "35 7 * * *"', 'cron: "26 3 * * SUN"', 'cron: "46 3 1 * *"', "period: 10d",
                          "jitter: 45m", "within: 3650d", "group: one.anacron",
                          "anacrontab:11: 1 broken\n  # not carried over")
-        self.assert_says(answer.stderr, "4 jobs, 2 not carried over", "comment out these lines")
+        self.assert_contains(answer.stderr, "4 jobs, 2 not carried over", "comment out these lines")
         self.node.start()
         # The host may be on battery power
         self.node.run("apply", "-", stdin=answer.stdout.replace("when: {mains: yes}", ""))
@@ -217,10 +217,10 @@ class Others(Imports):
 
     def test_cronjob_command_is_imported(self):
         answer = self.node.run("import", "kubernetes", "-", "--user", ME, stdin=CRONJOBS, status=fleet.PARTIAL)
-        self.assert_says(answer.stdout, 'cron: "0 3 1-31/2 * 1"', "zone: Asia/Tokyo", "busy: skip", "within: 5m",
+        self.assert_contains(answer.stdout, 'cron: "0 3 1-31/2 * 1"', "zone: Asia/Tokyo", "busy: skip", "within: 5m",
                          "cpu_limit: 0.5", "retry: {times: 2, delay: 10s, growth: 2}", "the image busybox",
                          "line 18: volumes", "line 23: the variable KEY", "no `command` is set", "it is suspended")
-        self.assert_says(answer.stderr, "1 job, 5 not carried over", "kubectl -n shop patch cronjob report")
+        self.assert_contains(answer.stderr, "1 job, 5 not carried over", "kubectl -n shop patch cronjob report")
         self.node.start()
         self.node.run("apply", "-", stdin=answer.stdout)
         self.assertEqual(self.output("one.shop.cronjob.report"), "[a b][$(B)][$(NONE)]")

@@ -23,7 +23,7 @@ class Busy(fleet_case.FleetCase):
         self.one.init()
         self.one.start("--slots", "1")
 
-    def order(self, job, *options):
+    def request_run(self, job, *options):
         """Requests a run that blocks until release() is called."""
         gate = self.fleet.path(job)
         self.one.add(job, *NEVER, *options, "--", "sh", "-c", f"until [ -e {gate} ]; do sleep 0.1; done")
@@ -40,11 +40,11 @@ class Piped(Busy):
         self.assertIn("nothing has run", self.one.run("timeline").stderr)
         self.one.add("broken", *NEVER, "--", "false")
         self.one.run("run", "broken", "--wait", status=fleet.FAILED)
-        self.order("done")
-        self.order("backup", "--priority", "80")
+        self.request_run("done")
+        self.request_run("backup", "--priority", "80")
         self.release("done")
         fleet.wait_until(lambda: self.one.ended("done"), 30, "done has ended")
-        self.order(LONG_NAME)
+        self.request_run(LONG_NAME)
         frame, timeline = self.one.run("top").stdout, self.one.run("timeline").stdout
         self.assertIn("1 running  0 frozen  1 waiting", frame)
         self.assertRegex(frame, r"a-job-\S+> +one +waiting .* backup \(80\)")
@@ -111,9 +111,9 @@ class Live(Busy):
     def test_top_tracks_the_queue_and_window_size(self):
         self.open_terminal()
         self.start_top()
-        self.order("backup", "--priority", "80", "--length", "10m")
+        self.request_run("backup", "--priority", "80", "--length", "10m")
         for job in ("report", "mail", "index", "sweep", LONG_NAME):
-            self.order(job)
+            self.request_run(job)
         screen = self.wait_for_screen(r"1 running  0 frozen  5 waiting +q quits$")
         self.assertEqual(len(screen.splitlines()[0]), 80)
         self.assertRegex(screen, r"report +one +waiting +50 .*in \d+m.* backup \(80\)")

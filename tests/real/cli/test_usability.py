@@ -117,7 +117,7 @@ class Usability(fleet_case.FleetCase):
                  "bare": (f"run: [{bare}]", "has no first line like #!/bin/sh"),
                  "python": (f"run: [{self.script('py', '#!/usr/bin/env python9')}]", "written for python9, which is not on one"),
                  "mode": (f"run: [{self.script('mode', '#!/bin/sh', 0o644)}]", "chmod +x"),
-                 "line": ("run: [rsync -a /a /b]", 'write --shell "rsync -a /a /b"'),
+                 "line": ("run: [rsync -a /a /b]", 'use --shell "rsync -a /a /b"'),
                  "missing": ("run: [no-such-program]", "there is no command no-such-program on one"),
                  "stranger": ("run: [date], user: nobody2", "there is no user nobody2 on one"),
                  "bare-by-shell": (f"shell: {bare}", None),
@@ -231,7 +231,7 @@ class Usability(fleet_case.FleetCase):
               r"  last 24h +2 ok, 3 failed\n  next ", "status")
         self.assertNotIn("replicas", "".join(shown(r"^failed: exit 12, .*\n  > no tape\n", "why", "tape")))
         shown(r"failed: exit 12; log: .*\n.*replicas", "why", "tape", "--all")
-        shown(r"\(by hand\)", "runs")
+        shown(r"\(manual\)", "runs")
         one.add("wide", "--cron", "1,7,9,20 2,5,9 1,15,L 1,4,9 *", "--zone", "Europe/Berlin", "--shell", "echo word; " * 20)
         shown(r"shell: .*\n {8}\S", "show", "wide")
         shown(r"  when    .*\n {10}\S(.*\n)+  clock   ", "check", self.script("jobs.yaml", one.run("export").stdout))

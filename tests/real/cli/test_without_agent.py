@@ -55,9 +55,9 @@ class Offline(unittest.TestCase):
     def test_check_reports_dst_changes_in_the_coming_year(self):
         items = json.loads(self.run_cli("--json", "check", self.write("jobs.yaml", JOBS)).stdout)["items"]
         effects = {item["job"]: [change["effect"] for change in item["clock_changes"]] for item in items}
-        self.assertEqual(sorted(effects["early"]), ["runs in the skipped interval start right after the jump (gap: run-after)",
+        self.assertCountEqual(effects["early"], ["runs in the skipped interval start right after the jump (gap: run-after)",
                                                     "runs in the repeated interval happen only once (overlap: once)"])
-        self.assertEqual(sorted(effects["twice"]), ["runs in the skipped interval are dropped (gap: skip)",
+        self.assertCountEqual(effects["twice"], ["runs in the skipped interval are dropped (gap: skip)",
                                                     "runs in the repeated interval happen twice (overlap: twice)"])
         self.assertEqual(set(effects["last-friday"]), {"no due time is affected"})
         self.assertEqual(len(items[0]["next"]), 5)
@@ -165,7 +165,7 @@ jobs:
         self.assertIn("0 3 * * * true\n    -> not carried over: CRON_TZ=Mars/Olympus", output)
         self.assertIn("0 4 * * * true\n    -> job here.root.true", output)
         many = "\n".join(f"V{i}=1" for i in range(300)) + "\n0 3 * * * true\n"
-        self.assertIn("0 3 * * * true\n    -> not carried over: more variables", self.imported(many))
+        self.assertIn("0 3 * * * true\n    -> not carried over: too many environment variables", self.imported(many))
 
     def test_import_truncates_overlong_text(self):
         output = self.imported("0 3 * * * true\n61 * * * * " + "ä" * 500000 + "\n")

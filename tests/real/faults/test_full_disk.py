@@ -54,7 +54,7 @@ class Disk(fleet_case.FleetCase):
                 except OSError:
                     size //= 2
 
-    def make_room(self):
+    def free_space(self):
         os.remove(os.path.join(self.net, "filler"))
 
     def test_full_disk_refuses_new_work_but_allows_stopping_jobs(self):
@@ -69,7 +69,7 @@ class Disk(fleet_case.FleetCase):
         jobs = {job["name"]: job for job in self.node.ask("jobs")}
         self.assertTrue(jobs["one"]["paused"])
         self.assertNotIn("two", jobs)
-        self.make_room()
+        self.free_space()
         fleet.wait_until(lambda: self.node.status()["storage"] == "ok", 60, "the node recovers by itself")
         self.node.add("after", "--every", "30d", "--", "true")
         now_ms = history.ms_of(self.node.status()["time"])
@@ -88,7 +88,7 @@ class Disk(fleet_case.FleetCase):
         self.fill()
         self.noticed()
         self.assertIn("disk is full", self.node.run("run", "job", status=fleet.FAILED).stderr)
-        self.make_room()
+        self.free_space()
         fleet.wait_until(lambda: self.node.status()["storage"] == "ok", 60, "the node recovers by itself")
         self.node.run("run", "job", "--wait")
         self.assertEqual(len(self.node.runs("job")), 1)
@@ -108,7 +108,7 @@ class Disk(fleet_case.FleetCase):
         self.assertEqual(answer["storage"], "full")
         self.assertGreater(answer["generation"], before)
         self.assertGreater(answer["stored_bytes"], 16 << 10)
-        self.make_room()
+        self.free_space()
         fleet.wait_until(lambda: self.node.status()["storage"] == "ok", 60, "the node recovers by itself")
         self.node.run("pause", "one")
         self.node.run("rm", "two")

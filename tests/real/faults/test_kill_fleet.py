@@ -16,13 +16,13 @@ class Kills(three_nodes.ThreeNodeCase):
         self.tick = self.mark("tick")
         self.nodes[0].add("tick", "--every", "1s", "--shell", self.tick.line)
         self.nodes[1].add("long", "--every", "3s", "--shell", "echo begin; sleep 2; echo end")
-        self.person = load.Load(*self.nodes)
-        self.person.start()
+        self.load = load.Load(*self.nodes)
+        self.load.start()
         rounds = fleet.count(40, 200)
         for _ in range(rounds):
             self.kill_random_node()
             self.watch()
-        self.person.finish()
+        self.load.finish()
         while self.back_at:
             self.revive()
         self.check_table()
@@ -30,7 +30,7 @@ class Kills(three_nodes.ThreeNodeCase):
         self.check_history("long", 3000)
         self.check_starts()
         self.report("kill -9 of a node of a loaded fleet", rounds, "rounds", "200")
-        self.report("acknowledged changes and outcomes lost", 0, f"of {len(self.person.added) + len(self.reported)}", "0")
+        self.report("acknowledged changes and outcomes lost", 0, f"of {len(self.load.added) + len(self.reported)}", "0")
 
     def kill_random_node(self):
         """Kills one running node after a random delay, restarting other nodes in the meantime."""
@@ -69,7 +69,7 @@ class Kills(three_nodes.ThreeNodeCase):
             node.wait_ready()
         self.wait_equal_tables()
         for node in self.nodes:
-            self.assertEqual(self.person.losses(node, "tick", "long"), [], node.name)
+            self.assertEqual(self.load.losses(node, "tick", "long"), [], node.name)
 
     def check_history(self, job, period_ms):
         # Asserts that everything due before the last agent start soon gets an outcome without operator action.

@@ -45,7 +45,7 @@ class Switch(fleet_case.FleetCase):
                                      stdout=subprocess.PIPE, text=True, preexec_fn=processes.die_with_the_test)
         fleet.wait_until(lambda: self.ask("hello", 1) == 0, 10, "the echo server responds")
 
-    def heard(self):
+    def received(self):
         self.echo.kill()
         return self.echo.communicate()[0].split()
 
@@ -65,11 +65,11 @@ class Switch(fleet_case.FleetCase):
         self.assertEqual(self.ask("unplugged", 0.3), 1)
         self.fleet.network.plug(2)
         fleet.wait_until(lambda: self.ask("plugged", 1) == 0, 10, "the network is restored")
-        heard = self.heard()
-        self.assertIn("found", heard)
-        self.assertIn("unanswered", heard)
-        self.assertNotIn("lost", heard)
-        self.assertNotIn("unplugged", heard)
+        received = self.received()
+        self.assertIn("found", received)
+        self.assertIn("unanswered", received)
+        self.assertNotIn("lost", received)
+        self.assertNotIn("unplugged", received)
 
 
 class Subnets(fleet_case.FleetCase):

@@ -357,13 +357,13 @@ def drop_reply(address):
 def drop_final_message(address):
     """Returns a proxy handler that drops only what the joining node sends after it was admitted."""
     def serve(connection):
-        is_told = False
+        has_replied = False
 
         def downward(data):
-            nonlocal is_told
-            is_told = is_told or len(data) > MESSAGE_2
+            nonlocal has_replied
+            has_replied = has_replied or len(data) > MESSAGE_2
             return data
-        relay(connection, address, lambda data: b"" if is_told else data, downward)
+        relay(connection, address, lambda data: b"" if has_replied else data, downward)
     return serve
 
 

@@ -61,9 +61,9 @@ class Restart(fleet_case.FleetCase):
         for program in (other, fleet.BINARY) * fleet.count(1, 25):
             before = len(lines_of(ticks))
             answer = self.restart_as(program)
-            self.assertRegex(answer.stdout, r"^restarted with \S+ in .*; \d runs? go(es)? on\n$", answer.stderr)
+            self.assertRegex(answer.stdout, r"^restarted with \S+ in .*; \d runs? continues?\n$", answer.stderr)
             self.assertEqual("service install" in answer.stderr, program == other)
-            for pid in (self.one.runner, *filter(None, [self.one.find_warden()])):
+            for pid in (self.one.runner, *filter(None, [self.one.find_cleanup_process()])):
                 self.assertEqual(processes.executable_of(pid), os.path.realpath(program))
             fleet.wait_until(lambda: len(lines_of(ticks)) > before, 30, "scheduled runs continue")
         self.open_gate()
@@ -177,9 +177,9 @@ class Restart(fleet_case.FleetCase):
         with socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET) as listener:
             listener.bind(path)
             listener.listen()
-            for offer, why in (("998 999 1 9.0  katydid agent", "differ too much"),
+            for offer, why in (("998 999 6 9.0  katydid agent", "differ too much"),
                                ("1 999 999 9.0 more  katydid agent", "cannot read"),
-                               ("1 999 5 9.0 more  katydid agent --warp", "does not accept")):
+                               ("1 999 6 9.0 more  katydid agent --warp", "does not accept")):
                 asking = subprocess.Popen(self.one.command("restart"), stderr=subprocess.PIPE, text=True,
                                           env=self.fleet.environment)
                 with listener.accept()[0] as call:

@@ -10,7 +10,7 @@ import fleet_case
 
 
 class Conditions(fleet_case.FleetCase):
-    def order(self, name, *options):
+    def request_run(self, name, *options):
         """Adds a job and requests a manual run. Returns the process that waits for the run to finish."""
         self.one.add(name, "--cron", "0 0 29 2 *", *options, "--", "true")
         return subprocess.Popen(self.one.command("run", name, "--wait"), env=self.fleet.environment, text=True,
@@ -24,7 +24,7 @@ class Conditions(fleet_case.FleetCase):
         return f"{rows[0]['outcome']}: {rows[0]['reason'] or ''}"
 
     def outcome(self, name, *options):
-        return self.end_of(name, self.order(name, *options))
+        return self.end_of(name, self.request_run(name, *options))
 
     def wait_for_why(self, name, text):
         fleet.wait_until(lambda: text in self.one.run("why", name, status=None).stdout, 30, f"`why` shows {text}")
@@ -68,8 +68,8 @@ class Sensors(Conditions):
 
     def test_condition_command_is_retried_and_times_out(self):
         flag, noted = self.fleet.path("flag"), self.fleet.path("pid")
-        hangs = self.order("hangs", "--when", f"command=sleep 600 & echo $! > {noted}; wait")
-        waits = self.order("waits", "--when", 'command=test -e "$FLAG"', "--env", f"FLAG={flag}", "--wait-limit", "1h")
+        hangs = self.request_run("hangs", "--when", f"command=sleep 600 & echo $! > {noted}; wait")
+        waits = self.request_run("waits", "--when", 'command=test -e "$FLAG"', "--env", f"FLAG={flag}", "--wait-limit", "1h")
         self.wait_for_why("waits", "the condition command exited with 1")
         self.assertRegex(self.outcome("never", "--when", "command=echo no; exit 3", "--wait-limit", "2s"),
                          r"^skipped: .* exited with 3|^missed: wait limit")  # "missed" can occur if the host stalls
@@ -92,8 +92,8 @@ class Links(Conditions):
         inside = ("-n", self.fleet.network.name_of(self.one.index))
         network.ip(*inside, "link", "add", "dock0", "type", "veth", "peer", "name", "dock1")
         network.ip(*inside, "route", "add", "default", "dev", "eth0", "metric", "700")
-        docked = self.order("docked", "--when", "link=dock0", "--wait-limit", "1h")
-        free = self.order("free", "--when", "unmetered=yes", "--wait-limit", "1h")
+        docked = self.request_run("docked", "--when", "link=dock0", "--wait-limit", "1h")
+        free = self.request_run("free", "--when", "unmetered=yes", "--wait-limit", "1h")
         self.assertRegex(self.outcome("online", "--when", "link=any"), "^ok")
         self.wait_for_why("docked", "link dock0 is down")
         self.wait_for_why("free", "link eth0 is metered")

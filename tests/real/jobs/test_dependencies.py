@@ -4,7 +4,7 @@ import history
 import fleet_case
 import three_nodes
 
-TELL = ("echo cause=$KATYDID_CAUSE job=$KATYDID_UPSTREAM_JOB outcome=$KATYDID_UPSTREAM_OUTCOME "
+PRINT_UPSTREAM = ("echo cause=$KATYDID_CAUSE job=$KATYDID_UPSTREAM_JOB outcome=$KATYDID_UPSTREAM_OUTCOME "
         "runs=$KATYDID_UPSTREAM_RUNS due=$KATYDID_UPSTREAM_DUE")
 
 
@@ -18,8 +18,8 @@ class OneNode(fleet_case.FleetCase):
 
     def test_chain_runs_in_order_and_each_job_gets_its_upstream_result(self):
         self.node.add("a", "--every", "30d", "--", "true")
-        self.node.add("b", "--after", "a", "--shell", TELL)
-        self.node.add("c", "--after", "b", "--shell", TELL)
+        self.node.add("b", "--after", "a", "--shell", PRINT_UPSTREAM)
+        self.node.add("c", "--after", "b", "--shell", PRINT_UPSTREAM)
         self.node.run("run", "a")
         self.wait_ends("c", 1)
         reported = dict(word.split("=", 1) for word in self.node.run("logs", "b").stdout.split())
@@ -33,7 +33,7 @@ class OneNode(fleet_case.FleetCase):
     def test_success_and_failure_trigger_different_jobs(self):
         self.node.add("a", "--every", "30d", "--shell", "exit 3")
         self.node.add("good", "--after", "a", "--", "true")
-        self.node.add("bad", "--after", "a", "--outcome", "not-ok", "--shell", TELL)
+        self.node.add("bad", "--after", "a", "--outcome", "not-ok", "--shell", PRINT_UPSTREAM)
         self.node.run("run", "a", status=None)
         self.wait_ends("bad", 1)
         self.assertIn("outcome=failed", self.node.run("logs", "bad").stdout)
@@ -88,7 +88,7 @@ jobs:
   both:
     after: {jobs: [a, b], wait: all}
     shell: "%s"
-""" % TELL
+""" % PRINT_UPSTREAM
         self.node.run("apply", *fleet.USER, "-", stdin=text)
         self.wait_ends("both", 2)
         reported = dict(word.split("=", 1) for word in self.node.run("logs", "both").stdout.split() if "=" in word)
@@ -141,7 +141,7 @@ class ThreeNodes(three_nodes.ThreeNodeCase):
     def test_next_owner_runs_downstream_job_after_failover(self):
         node = self.nodes[0]
         node.add("a", "--every", "30d", "--shell", "sleep 4")
-        node.add("b", "--after", "a", "--shell", TELL)
+        node.add("b", "--after", "a", "--shell", PRINT_UPSTREAM)
         owner = self.owner_of("b")
         others = self.others(owner)
         self.owner_of("a")

@@ -39,7 +39,7 @@ class Events(three_nodes.ThreeNodeCase):
         self.assertEqual(len(other.ended("deploy")), 1)
 
     def test_only_permitted_senders_trigger_a_job(self):
-        out = self.fleet.path("heard")
+        out = self.fleet.path("received")
         anna, bert = self.nodes[:2]
         anna.add("people", "--event", "usb/*", "--shell", f"echo people $KATYDID_EVENT_FROM >> {out}")
         anna.add("machines", "--event", "usb/*", "--event-from", "nodes", "--shell",

@@ -33,8 +33,8 @@ class FanOut(three_nodes.ThreeNodeCase):
         self.assertGreater(len({part["node"] for part in end["parts"]}), 1, end)
         for name in ("cut", end["run"][:8]):
             self.assertEqual(self.nodes[1].run("logs", name).stdout, "".join(f"{n} of 5\n" for n in range(5)))
-        (whole,) = self.nodes[2].ask("runs", "cut", "--limit", "1")["items"]
-        self.assertEqual((whole["outcome"], whole["node"], len(whole["parts"])), ("ok", None, 5))
+        (fanout,) = self.nodes[2].ask("runs", "cut", "--limit", "1")["items"]
+        self.assertEqual((fanout["outcome"], fanout["node"], len(fanout["parts"])), ("ok", None, 5))
         self.assertEqual(node.runs("cut", "--duplicates"), [])
         table = node.run("runs", "cut").stdout
         self.assertRegex(table, r"\n  shard 3/5 +ok +(anna|bert|cleo) ")
@@ -48,8 +48,8 @@ class FanOut(three_nodes.ThreeNodeCase):
         end = self.node.ask("run", "odd", "--wait", status=fleet.FAILED)
         self.assertIn("1 of 3", end["reason"])
         self.assertEqual([(part["outcome"], part["attempt"]) for part in end["parts"]], [("ok", 1), ("failed", 2), ("ok", 1)])
-        (whole,) = self.node.runs(None, "--failed")
-        self.assertEqual([part["part"] for part in whole["parts"]], ["shard 2/3"])
+        (fanout,) = self.node.runs(None, "--failed")
+        self.assertEqual([part["part"] for part in fanout["parts"]], ["shard 2/3"])
         why = self.node.run("why", "odd").stdout
         self.assertRegex(why, r"(?s)^failed: 1 of 3 .*\nshard 1/3 +ok .*\nshard 2/3 +failed .*\nshard 3/3 +ok ")
 
@@ -73,9 +73,9 @@ class FanOut(three_nodes.ThreeNodeCase):
         victim = self.fleet.node(next(node for _, _, node, _ in mark.starts() if node != owner.name))
         victim.kill()
         os.mkdir(gate)
-        whole = fleet.wait_until(lambda: [row for row in owner.runs("slow", status=None) if row["outcome"]], 60, "the run ends")[0]
-        self.assertEqual(whole["outcome"], "ok", whole)
-        self.assertNotIn(victim.name, [part["node"] for part in whole["parts"]])
+        fanout = fleet.wait_until(lambda: [row for row in owner.runs("slow", status=None) if row["outcome"]], 60, "the run ends")[0]
+        self.assertEqual(fanout["outcome"], "ok", fanout)
+        self.assertNotIn(victim.name, [part["node"] for part in fanout["parts"]])
         output = owner.run("run", "odd", "--on", victim.name, status=fleet.FAILED).stderr
         self.assertIn("appears to be offline", output)
 

@@ -7,7 +7,7 @@ import fleet
 import processes
 import fleet_case
 
-SAYS = 'printf "%s\\n" "$KATYDID_CAUSE $KATYDID_FILE_CHANGE $KATYDID_FILE"'
+PRINT_EVENT = 'printf "%s\\n" "$KATYDID_CAUSE $KATYDID_FILE_CHANGE $KATYDID_FILE"'
 
 
 class Files(fleet_case.FleetCase):
@@ -23,7 +23,7 @@ class Files(fleet_case.FleetCase):
         return path
 
     def add(self, name, *options):
-        self.one.run("add", name, *options, "--spread", "all", "--user", "root", "--shell", SAYS)
+        self.one.run("add", name, *options, "--spread", "all", "--user", "root", "--shell", PRINT_EVENT)
         self.wait_watched(name)
 
     def watchers(self):
@@ -99,7 +99,7 @@ class Files(fleet_case.FleetCase):
     def test_unwatchable_path_is_reported_and_recovers(self):
         missing = os.path.join(self.folder, "later")
         self.one.run("add", "ingest", "--file", missing, "--file-match", "*.csv", "--spread", "all", "--user", "root",
-                     "--quiet-for", "100ms", "--shell", SAYS)
+                     "--quiet-for", "100ms", "--shell", PRINT_EVENT)
         output = f"waiting for {missing}: no such directory"
         self.wait_problem("ingest", output)
         self.assertIn(output, self.one.run("status", status=None).stdout)
@@ -114,11 +114,11 @@ class Files(fleet_case.FleetCase):
         self.assertEqual(self.outputs("ingest", 1)[0], f"file create {missing}/a.csv")
         shutil.rmtree(missing)
         self.wait_problem("ingest", output)
-        story = [line["what"] for line in self.one.ask("why", "ingest")["story"]]
-        self.assertIn("the watched path is accessible again", story)
+        event_log = [line["what"] for line in self.one.ask("why", "ingest")["story"]]
+        self.assertIn("the watched path is accessible again", event_log)
         os.mkdir(missing, 0o700)
         self.wait_problem("ingest", "none")
-        self.one.run("add", "secret", "--file", missing, "--spread", "all", "--user", "nobody", "--shell", SAYS)
+        self.one.run("add", "secret", "--file", missing, "--spread", "all", "--user", "nobody", "--shell", PRINT_EVENT)
         self.wait_problem("secret", "not readable for user nobody")
         text = f"katydid: 1\njobs:\n  flag: {{file: {{path: {self.folder}/flag, on: create}}, spread: all, user: root, run: ['true']}}\n"
         self.one.run("apply", "-", stdin=text)
@@ -148,7 +148,7 @@ class Files(fleet_case.FleetCase):
         self.assertLessEqual(len(self.one.ended("ingest")), 4)
 
     def test_the_watch_has_the_rights_of_the_jobs_user_and_ends_with_the_job(self):
-        self.one.run("add", "ingest", "--file", self.folder, "--spread", "all", "--user", "nobody", "--shell", SAYS)
+        self.one.run("add", "ingest", "--file", self.folder, "--spread", "all", "--user", "nobody", "--shell", PRINT_EVENT)
         self.wait_watched("ingest")
         pid = self.watchers()[0][0]
         with open(f"/proc/{pid}/status", encoding="utf-8") as file:

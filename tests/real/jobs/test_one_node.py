@@ -127,7 +127,7 @@ class ManualRuns(fleet_case.FleetCase):
         self.assertEqual(len(self.node.runs("flaky")), 1)
 
     def test_backfill_reruns_a_range_or_only_its_missing_runs(self):
-        reported = self.fleet.path("told")
+        reported = self.fleet.path("signalled")
         self.node.add("hourly", "--every", "1h", "--shell",
                       f"echo $KATYDID_CAUSE $KATYDID_DUE >> {reported}; [ ! -e {reported}.fails ]")
         asked = self.node.ask("run", "hourly", "--from", "190m ago", "--until", "30m ago")
@@ -154,22 +154,22 @@ class ManualRuns(fleet_case.FleetCase):
         self.node.run("run", "hourly", "--from", "1h ago", "--until", "in 5m", status=fleet.USAGE)
 
     def test_next_describes_non_calendar_triggers(self):
-        jobs = {"told": "event: deploy.*", "later": "after: told", "booted": "boot: {delay: 30s}, spread: all",
+        jobs = {"signalled": "event: deploy.*", "later": "after: signalled", "booted": "boot: {delay: 30s}, spread: all",
                 "seen": "file: /srv/in, spread: all", "both": "at: '2020-01-01T00:00Z', member: dead",
                 "mixed": "every: 1h, event: deploy", "gone": "at: '2020-01-01T00:00Z'"}
         text = "katydid: 1\njobs:\n" + "".join(f"  {name}: {{{when}, shell: 'true'}}\n" for name, when in jobs.items())
         self.node.run("apply", *fleet.USER, "-", stdin=text)
         output = {name: self.node.run("next", name).stdout for name in jobs}
-        self.assertEqual(output["told"], "when an operator emits the event deploy.*\n")
-        self.assertEqual(output["later"], "each time told has ended ok\n")
+        self.assertEqual(output["signalled"], "when an operator emits the event deploy.*\n")
+        self.assertEqual(output["later"], "each time signalled has ended ok\n")
         self.assertEqual(output["booted"], "30 seconds after a machine it may run on has booted\n")
         self.assertIn("when /srv/in, or a file in it, is created", output["seen"])
         self.assertIn("when a node dies", output["both"])
         self.assertEqual(output["gone"], "never again\n")
         # Ten due times, a heading, and the other triggers
         self.assertEqual(len(output["mixed"].splitlines()), 10 + 1 + 1)
-        self.assertIn("or when an operator tells", output["mixed"].splitlines()[-1])
-        self.assertEqual(self.node.ask("next", "told"), [])
+        self.assertIn("or when an operator emits", output["mixed"].splitlines()[-1])
+        self.assertEqual(self.node.ask("next", "signalled"), [])
 
     def test_each_run_names_its_trigger(self):
         text = ("katydid: 1\njobs:\n  several: {cron: '*/2 * * * * *', every: 3s, event: go, zone: UTC, busy: queue,\n"
@@ -184,14 +184,14 @@ class ManualRuns(fleet_case.FleetCase):
             self.assertEqual(self.node.run("logs", row["run"], "--raw").stdout.splitlines()[0],
                              f"{words[trigger]}, {trigger}")
         self.assertEqual(len({row["trigger"]["index"] for row in named().values()}), 3)
-        ordered = [row for row in self.node.ended("several", "ok") if row["by_order"]]
-        self.assertEqual(ordered[0]["trigger"], None)
-        self.assertEqual(self.node.run("logs", ordered[0]["run"], "--raw").stdout, "order, order\n")
+        manual = [row for row in self.node.ended("several", "ok") if row["by_order"]]
+        self.assertEqual(manual[0]["trigger"], None)
+        self.assertEqual(self.node.run("logs", manual[0]["run"], "--raw").stdout, "order, order\n")
         self.assertIn("TRIGGER", self.node.run("runs", "several").stdout)
         row = named()["event go"]
         reported = self.node.ask("why", "several", row["due"])
         self.assertEqual(reported["trigger"]["text"], "event go")
-        reported = self.node.ask("why", "several", ordered[0]["due"])
+        reported = self.node.ask("why", "several", manual[0]["due"])
         self.assertEqual((reported["outcome"], reported["trigger"]), ("ok", None))
 
     def test_run_is_found_by_the_time_that_runs_shows(self):

@@ -23,7 +23,7 @@ class Rolling(three_nodes.ThreeNodeCase):
         for part in batch:
             self.assertGreaterEqual(history.ms_of(part["started"]) - history.ms_of(canary["ended"]), 500)
 
-    def whole(self, node, job, outcome):
+    def fanout(self, node, job, outcome):
         return fleet.wait_until(lambda: [row for row in node.runs(job, status=None) if row["outcome"] == outcome], 60,
                                 f"{job} is {outcome}")[0]
 
@@ -37,7 +37,7 @@ class Rolling(three_nodes.ThreeNodeCase):
         os.mkdir(mended)
         self.assertEqual(len(mark.starts()), 2)
         self.nodes[1].run("resume", "stops")
-        self.assertEqual([part["attempt"] for part in self.whole(self.node, "stops", "ok")["parts"]], [1, 2, 1])
+        self.assertEqual([part["attempt"] for part in self.fanout(self.node, "stops", "ok")["parts"]], [1, 2, 1])
         first, second, again, third = [node for _, _, node, _ in mark.starts()]
         self.assertEqual((second, sorted((first, second, third))), (again, list(three_nodes.NAMES)))
 
@@ -51,7 +51,7 @@ class Rolling(three_nodes.ThreeNodeCase):
         fleet.wait_until(lambda: len(mark.starts()) == 2, 30, "the rollout has started")
         owner.kill()
         os.mkdir(gate)
-        self.whole(second, job, "ok")
+        self.fanout(second, job, "ok")
         self.assertEqual([node for _, _, node, _ in mark.starts()], list(three_nodes.NAMES))
 
 

@@ -124,7 +124,7 @@ class Limits(SandboxCase):
         if not self.offers("frozen by cgroup"):
             self.skipTest("no cgroup can be made here")
         pid, name = self.start_escaped_child()
-        processes.send(fleet.wait_until(self.node.find_warden, 30, "the cleanup process is running"), signal.SIGKILL)
+        processes.send(fleet.wait_until(self.node.find_cleanup_process, 30, "the cleanup process is running"), signal.SIGKILL)
         self.node.agent.kill()
         self.node.agent.wait()
         self.assertTrue(processes.is_running(pid))

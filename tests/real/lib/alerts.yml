@@ -1,6 +1,6 @@
 # alerts.yml - input for `promtool test rules` (test_metrics.py): alerts that take hours to fire, and cases that must
 # not fire.
-rule_files: [../../tools/prometheus/katydid.rules.yml]
+rule_files: [../../../tools/prometheus/katydid.rules.yml]
 evaluation_interval: 5m
 tests:
   - name: a job that last succeeded 49 hours ago fails and recovers, as reported by two nodes

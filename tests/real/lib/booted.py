@@ -273,7 +273,7 @@ class Systemd(Debian, fleet_case.FleetCase):
         pi.reboot()
         nas.wait("katydid members | grep 'pi.*alive'")
         self.begin_long_job(nas, "cut")
-        self.assertIn("stay in /var/lib/katydid", nas.type("apt-get purge -y katydid | grep katydid:"))
+        self.assertIn("remain in /var/lib/katydid", nas.type("apt-get purge -y katydid | grep katydid:"))
         self.assertFalse(nas.holds("pgrep katydid || kill -0 $(cat /opt/cut.starts)"))
         self.assertEqual(nas.type("find /etc /usr /var/lib/systemd -name '*katydid*' -o -name needrestart"), "")
         nas.fetch(install)
@@ -324,7 +324,7 @@ http.server.HTTPServer(("", 8080), Phone).serve_forever()"""
 
     def add_phone_channel(self, nas):
         phone = self.fleet.node("phone")
-        server = subprocess.Popen([*phone.prefix, sys.executable, "-c", self.PHONE, f"{nas.root}/opt/heard"], stderr=subprocess.DEVNULL)
+        server = subprocess.Popen([*phone.prefix, sys.executable, "-c", self.PHONE, f"{nas.root}/opt/alerts"], stderr=subprocess.DEVNULL)
         self.addCleanup(server.wait)
         self.addCleanup(server.kill)
         url = f"http://{phone.address.split(':')[0]}:8080/"
@@ -346,16 +346,16 @@ http.server.HTTPServer(("", 8080), Phone).serve_forever()"""
 
         self.add_phone_channel(nas)
         nas.type("katydid add copy --every 10s --node pi2 --user root -- ls /opt/disk")
-        nas.wait("grep 'copy failed on pi2' /opt/heard && grep 'No such file' /opt/heard")
+        nas.wait("grep 'copy failed on pi2' /opt/alerts && grep 'No such file' /opt/alerts")
         self.assertIn("copy", nas.type("! " + documented_command("katydid status")))
         pi2.type("mkdir /opt/disk")
-        nas.wait("grep 'copy has recovered' /opt/heard")
-        self.assertEqual(nas.type("cat /opt/heard").count("copy failed"), 1)
+        nas.wait("grep 'copy has recovered' /opt/alerts")
+        self.assertEqual(nas.type("cat /opt/alerts").count("copy failed"), 1)
 
         pi2.reboot()
         pi2.type("rm /opt/ticks")
         processes.send(pi1.init(), 9)
-        nas.wait("katydid members | grep 'pi1.*away'")
+        nas.wait("katydid members | grep 'pi1.*offline'")
         new = self.machine("new")
         self.invite("katydid invite --replace", nas, new)
         for machine, name in (pi2, "pi2"), (new, "pi1"):

@@ -15,7 +15,7 @@ PATIENCE_S = 30
 
 def missing():
     """Returns the reason why browser tests cannot run here, or "" if they can."""
-    if not os.path.exists(os.path.join(PAGE, "text_page.c")):
+    if not os.path.exists(os.path.join(PAGE, "page.c")):
         return "this build has left the page out; cmake says why"
     return "" if CHROMIUM else "chromium-headless-shell is not installed"
 

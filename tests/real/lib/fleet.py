@@ -30,7 +30,7 @@ PAUSE_MAX_S = 0.02 if os.environ.get("KATYDID_FULL") == "1" else 0.4  # full-siz
 USER = ["--user", "root"] if os.geteuid() == 0 else []
 
 DONE, FAILED, USAGE, NO_AGENT, NOT_FOUND, PARTIAL = range(6)
-WARDEN = "katydid-warden"  # cleanup process of an agent that has frozen or limited a run
+CLEANUP = "katydid-cleanup"  # cleanup process of an agent that has frozen or limited a run
 DRAIN = "katydid-drain"  # process that reads the output of a run's background processes
 
 
@@ -195,12 +195,12 @@ class Node:
         """Returns the pid of the network process, or None while it is being restarted."""
         own = os.path.realpath(BINARY)
         for pid in processes.children_of(self.runner):
-            if processes.executable_of(pid) == own and processes.is_running(pid) and processes.name_of(pid) not in (WARDEN, DRAIN):
+            if processes.executable_of(pid) == own and processes.is_running(pid) and processes.name_of(pid) not in (CLEANUP, DRAIN):
                 return pid
         return None
 
-    def find_warden(self):
-        return next((pid for pid in processes.children_of(self.runner) if processes.name_of(pid) == WARDEN), None)
+    def find_cleanup_process(self):
+        return next((pid for pid in processes.children_of(self.runner) if processes.name_of(pid) == CLEANUP), None)
 
     def network_process(self):
         return wait_until(self.find_network_process, 30, f"{self.name} has a network process")

@@ -6,7 +6,7 @@ import fleet
 import network
 import http_client
 
-CUT_S = 6  # minimum for pi to be clearly older than its clone (TWIN_TIE_MS); otherwise either may become passive
+CUT_S = 6  # minimum for pi to be clearly older than its clone (CLONE_TIE_MS); otherwise either may become passive
 JOBS = """katydid: 1
 defaults: {%s}
 jobs:

@@ -8,7 +8,7 @@ import struct
 
 from control import field
 
-RESULT, VERDICT = 0x42, 0x43  # proto/record/envelope.h
+RESULT, SKIP = 0x42, 0x43  # proto/record/envelope.h
 MISSED, FAILED, OK = 3, 8, 9  # proto/record/ledger.h
 
 
@@ -40,7 +40,7 @@ class Past:
 
     def missed(self, signer, job, dues):
         message = field(2, dues[-1]) + field(3, len(dues)) + field(4, MISSED) + field(5, b"\x02NO_NODE\x03") + field(6, dues[-1])
-        self.add(VERDICT, signer, message, job=job, first=dues[0], last=dues[-1], count=len(dues), step=0, run=None, status=MISSED)
+        self.add(SKIP, signer, message, job=job, first=dues[0], last=dues[-1], count=len(dues), step=0, run=None, status=MISSED)
 
 
 def once(due_ms):

@@ -83,7 +83,7 @@ def check_moves(tab):
     wait_address(tab, "job=check-door$")
 
 
-def check_trouble(tab):
+def check_incidents(tab):
     tab.go("#/timeline?span_ms=900000&job=check-door")
     tab.wait(".account", r"\d+ duplicates?.* \d+ takeovers? · .*shed.* offline · pi partitioned .*no answer from shed")
     point_at(tab, "link", "took over check-door at")

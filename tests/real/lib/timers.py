@@ -113,9 +113,9 @@ def compare_times(event, zone, ours, theirs, count):
     own_zone = event.split()[-1] if event.split()[-1] in ZONES else zone
     odd = sorted(time_s for time_s in ours ^ theirs if not is_ambiguous(time_s, own_zone))
     if not odd:
-        return "known: in the hour that the clock shows twice"
+        return "known: in the repeated hour at the end of DST"
     if all(time_s in ours and fits(event, own_zone, time_s) for time_s in odd):
-        return "known: systemd steps over a time that fits by its own word"
+        return "known: systemd skips a time that matches its own expression"
     return f"only {'katydid' if odd[0] in ours else 'systemd'} is due at @{odd[0]}"
 
 
@@ -123,7 +123,7 @@ def compare_refusal(event, job, reason, theirs):
     if job and re.search(r"~\S*,", event):
         return "known: systemd refuses some lists of days from the end"
     if job or (theirs and "years only" not in reason):
-        return f"only one takes it: {reason or 'systemd refuses it'}"
+        return f"only one accepts it: {reason or 'systemd refuses it'}"
     return "refused by both" if theirs is None else "listed by import: years with gaps" if theirs else "never due"
 
 
@@ -131,15 +131,15 @@ def compare_events(node, events, zone, starts_s, count):
     """Compares katydid with systemd. Returns counts by category and a line for each unexpected difference."""
     counts, differences = collections.Counter(), []
     for event, (job, reason) in zip(events, import_events(node, events, zone)):
-        first, verdicts = systemd_times(event, zone, starts_s[0], count), set()
+        first, findings = systemd_times(event, zone, starts_s[0], count), set()
         for start_s in starts_s if job and first is not None else []:
             theirs = first if start_s == starts_s[0] else systemd_times(event, zone, start_s, count)
             ours = katydid_times(node, job, start_s, count)
             counts["due times"] += len(ours)
-            verdicts.add(compare_times(event, zone, ours, theirs, count) if theirs is not None else "known: systemd gives up")
-        for verdict in (verdicts - {None} or {"the same"}) if verdicts else {compare_refusal(event, job, reason, first)}:
-            if verdict.startswith("only"):
-                differences.append(f"{event} ({zone}): {verdict}")
+            findings.add(compare_times(event, zone, ours, theirs, count) if theirs is not None else "known: systemd gives up")
+        for finding in (findings - {None} or {"the same"}) if findings else {compare_refusal(event, job, reason, first)}:
+            if finding.startswith("only"):
+                differences.append(f"{event} ({zone}): {finding}")
             else:
-                counts[verdict] += 1
+                counts[finding] += 1
     return counts, differences

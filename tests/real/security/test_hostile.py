@@ -70,26 +70,26 @@ class Hostile(three_nodes.ThreeNodeCase):
         before = {node: processes.resident_bytes_of(pid) for node, pid in pids.items()}
         strangers = Strangers(f"{self.fleet.network.prefix}.200", [node.address for node in self.nodes])
         strangers.start()
-        liars = [subprocess.Popen([ATTACKER, "pester", self.rogue.directory, f"{node.address}:{network.PORT}", str(seconds),
+        attackers = [subprocess.Popen([ATTACKER, "pester", self.rogue.directory, f"{node.address}:{network.PORT}", str(seconds),
                                    f"main/{self.job}"], stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True)
                  for node in self.nodes]
         begun_ms = three_nodes.now_ms()
-        for liar in liars:
-            output = liar.communicate()[0].strip()
+        for attacker in attackers:
+            output = attacker.communicate()[0].strip()
             self.report("links of a member that says anything", output)
         due_count = (three_nodes.now_ms() - begun_ms) // 1000
         started = {due for due, _, _, _ in watched.starts() if due >= begun_ms}
         self.report("starts of a 1 s job meanwhile", f"{len(started)} of {due_count}")
         self.report_lateness(begun_ms)
         for node, pid in pids.items():
-            self.assertEqual(node.find_network_process(), pid, f"{node.name}'s network process lives")
+            self.assertEqual(node.find_network_process(), pid, f"{node.name}'s network process survives")
             growth = processes.resident_bytes_of(pid) / before[node]
             self.report(f"memory of {node.name} afterwards", growth, "x", "<= 2")
             if fleet.count(0, 1):  # only in full-size runs, since sanitizers retain freed memory
                 self.assertLessEqual(growth, 2)
         self.assertGreater(len(started), due_count // 2, "the job ran meanwhile")
         owner.kill()
-        self.report("take-over with silent strangers at every door", self.wait_for_starts(watched, 1), "s", "<= 15")
+        self.report("takeover with idle connections on every port", self.wait_for_starts(watched, 1), "s", "<= 15")
         strangers.is_over = True
         strangers.join()
         self.report("silent connections made", strangers.count)

@@ -60,11 +60,11 @@ class Forged(three_nodes.ThreeNodeCase):
             "own-in-another-fleet": self.sign("own-in-another-fleet", own, fleet_id="00" * 32),
         }
 
-    def liar(self, *arguments, status=fleet.DONE):
+    def run_attacker(self, *arguments, status=fleet.DONE):
         for _ in range(3):
             answer = subprocess.run([ATTACKER, *arguments], capture_output=True, text=True, timeout=120, check=False,
                                     env=self.fleet.environment)
-            if "the node says no more" not in answer.stderr:
+            if "no response from the node" not in answer.stderr:
                 break  # otherwise retry: the peer declared the stopped node dead just then and dropped our link
         self.assertEqual(answer.returncode, status, f"{arguments}: {answer.stdout}{answer.stderr}")
         return answer
@@ -73,7 +73,7 @@ class Forged(three_nodes.ThreeNodeCase):
         """Writes a signed definition whose job appends to the mark file every second. Returns the file's path."""
         path = self.fleet.path(f"{name}.record")
         shell = [self.mark.line] + ([other] if other else [])
-        answer = self.liar("sign", path, signer, fleet_id, str(self.number), f"main/{name}", self.run_as, *shell)
+        answer = self.run_attacker("sign", path, signer, fleet_id, str(self.number), f"main/{name}", self.run_as, *shell)
         os.chmod(path, 0o644)
         self.ids[path] = answer.stdout.strip()
         return path
@@ -96,7 +96,7 @@ class Forged(three_nodes.ThreeNodeCase):
         """Control case: signs with an authorized key, to show that the forgeries fail only because of their
         signatures."""
         path = self.sign("honest", os.path.join(self.fleet.keys, "operator.key"))
-        self.liar("put", self.nodes[0].directory, path)
+        self.run_attacker("put", self.nodes[0].directory, path)
         fleet.wait_until(lambda: len(self.mark.starts()) >= 2, 30, "the valid job runs")
         return path
 
@@ -107,7 +107,7 @@ class SubmittedForgeries(Forged):
         for node in self.nodes:
             for name, path in self.forged.items():
                 count = self.rejected(node)
-                answer = self.liar("put", node.directory, path, status=fleet.FAILED)
+                answer = self.run_attacker("put", node.directory, path, status=fleet.FAILED)
                 lines = answer.stderr.splitlines()
                 self.assertEqual((len(lines), answer.stdout), (1, ""), answer.stderr)
                 self.assertEqual(lines[0], f"katydid: refused: {REFUSALS[name]}")
@@ -119,23 +119,23 @@ class SubmittedForgeries(Forged):
 
     def test_forgeries_are_refused_from_a_peer(self):
         before = self.state()
-        for liar in self.nodes[1:]:
-            victims = self.others(liar)
-            liar.stop()  # the attack tool now uses this node's keys and must receive the replies
+        for malicious in self.nodes[1:]:
+            victims = self.others(malicious)
+            malicious.stop()  # the attack tool now uses this node's keys and must receive the replies
             for victim in victims:
                 for name, path in self.forged.items():
-                    self.push(liar, victim, name, path)
-            liar.start()
+                    self.push(malicious, victim, name, path)
+            malicious.start()
         fleet.wait_until(lambda: self.state() == before, 30, "all tables are as they were")
         self.honest()
         self.check_only("honest")
 
-    def push(self, liar, victim, name, path):
+    def push(self, malicious, victim, name, path):
         before, count = victim.status()["table_digest"], self.rejected(victim)
-        answer = self.liar("push", liar.directory, f"{victim.address}:{network.PORT}", path)
+        answer = self.run_attacker("push", malicious.directory, f"{victim.address}:{network.PORT}", path)
         self.assertIn("1 records were handled", answer.stdout)
         counted = self.rejected(victim) - count
-        self.report(f"{name}, pushed by {liar.name} to {victim.name}", answer.stdout.splitlines()[0], f"counted {counted}")
+        self.report(f"{name}, pushed by {malicious.name} to {victim.name}", answer.stdout.splitlines()[0], f"counted {counted}")
         self.assertEqual(victim.status()["table_digest"], before)
         if name not in STRANGERS:  # records from unknown signers are held while the signer is looked up
             self.assertGreaterEqual(counted, 1)
@@ -143,7 +143,7 @@ class SubmittedForgeries(Forged):
     def test_valid_record_is_accepted_from_a_peer(self):
         path = self.sign("pushed", os.path.join(self.fleet.keys, "operator.key"))
         self.nodes[2].stop()
-        self.liar("push", self.nodes[2].directory, f"{self.nodes[0].address}:{network.PORT}", path)
+        self.run_attacker("push", self.nodes[2].directory, f"{self.nodes[0].address}:{network.PORT}", path)
         self.nodes[2].start()
         fleet.wait_until(lambda: len(self.mark.starts()) >= 2, 30, "the job runs")
         self.check_only("pushed")
@@ -181,7 +181,7 @@ class CompromisedNetworkProcess(Forged):
     def test_label_scope_restricts_job_to_matching_nodes(self):
         path = self.sign("edge", self.key("edge"))
         for node in self.nodes:
-            self.liar("put", node.directory, path)
+            self.run_attacker("put", node.directory, path)
         fleet.wait_until(lambda: len(self.mark.starts()) >= 4, 30, "the job runs")
         self.assertEqual({name for _, _, name, _ in self.mark.starts()}, {"bert"})
         for node in self.nodes:

@@ -144,13 +144,13 @@ class Api(fleet_case.FleetCase):
     def test_damaged_requests_harm_nothing(self):
         rng, process = random.Random(1), self.node.network_process()
         head = f" HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer {self.http.token}\r\nEmpty:\r\n"
-        whole = (f"GET /v1/queue?names=one&names=%6Fne&limit=3&job=a/b&fields=node{head}\r\n"
+        original = (f"GET /v1/queue?names=one&names=%6Fne&limit=3&job=a/b&fields=node{head}\r\n"
                  f'POST /v1/records{head}Content-Length: 20\r\n\r\n{{"records":["AAAA"]}}').encode()
         for _ in range(fleet.count(400, 20000)):
-            text = bytearray(whole)
+            text = bytearray(original)
             for _ in range(rng.randint(1, 4)):
-                at, start = rng.randrange(len(text)), rng.randrange(len(whole))
-                text[at:at + rng.randint(0, 8)] = rng.choice((rng.randbytes(1), whole[start:start + 20]))
+                at, start = rng.randrange(len(text)), rng.randrange(len(original))
+                text[at:at + rng.randint(0, 8)] = rng.choice((rng.randbytes(1), original[start:start + 20]))
             with self.http.connect() as connection, contextlib.suppress(ConnectionError):
                 for piece in (text[:at], text[at:]):
                     connection.sendall(piece)
@@ -160,7 +160,7 @@ class Api(fleet_case.FleetCase):
     def test_stalled_clients_do_not_block_others(self):
         self.node.add("much", "--every", "30d", "--shell", "seq 900000")
         self.node.run("run", "much", "--wait")
-        whole = self.node.run("logs", "much").stdout.encode()
+        original = self.node.run("logs", "much").stdout.encode()
         http, (_, most) = self.http, resource.getrlimit(resource.RLIMIT_NOFILE)
         resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
         silent, deaf = [http.connect() for _ in range(1010)], []
@@ -170,7 +170,7 @@ class Api(fleet_case.FleetCase):
             deaf[-1].connect((http.host, http.port))
             deaf[-1].sendall(f"GET /v1/logs?job=much HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer {http.token}\r\n\r\n".encode())
         self.assertEqual(read_all(silent[0]), b"")
-        self.assertEqual(http.fetch("/v1/logs/text", job="much").body, whole)
+        self.assertEqual(http.fetch("/v1/logs/text", job="much").body, original)
         self.node.run("run", "much", "--wait")
         self.node.stop()
         for connection in silent + deaf:

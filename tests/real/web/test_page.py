@@ -67,7 +67,7 @@ class OneFleet(Page):
         self.tab.faults()
         self.tab.open(web)
         self.check_problems()
-        timeline.check_trouble(self.tab)
+        timeline.check_incidents(self.tab)
         self.check_conflicts()
         self.check_signing()
         self.check_malicious_agent()
@@ -322,9 +322,9 @@ class Performance(Page):
         self.tab.wait(".account", "21 nodes offline .*Takeovers after")
 
     def test_three_hundred_nodes_and_ten_thousand_jobs(self):
-        whole = "document.querySelector('tbody tr') && !document.querySelector('.waiting')"
+        is_loaded = "document.querySelector('tbody tr') && !document.querySelector('.waiting')"
         for view in ("now", "jobs", "nodes", f"nodes/{self.node}"):
-            times, sizes = zip(*(self.first_view(f"#/{view}", whole) for _ in range(7)))
+            times, sizes = zip(*(self.first_view(f"#/{view}", is_loaded) for _ in range(7)))
             self.report(f"first view of {view}, median of 7", statistics.median(times), "ms", "<= 1000")
             self.report(f"first view of {view}, slowest", max(times), "ms", "<= 1000")
             self.report(f"first view of {view}, over the wire", max(sizes), "kB", "<= 300")

@@ -80,7 +80,7 @@ class Signing(fleet_case.FleetCase):
         web.ask("/person/apply", {"text": long + '    note: "a\\u202eb\\U000e0041"\n', "version": ""})
         shown = web.ask("/person/job", job="lab/long")
         edit = {"text": shown["text"], "version": shown["version"]}
-        with self.subTest("a letter that turns the line round, and one that is not seen"):
+        with self.subTest("a right-to-left override and an invisible character"):
             self.assertIn('note: "a\\u202eb\\U000e0041"', shown["text"])
             self.assertEqual(web.ask("/person/check", edit)["diff"], "")
         with self.subTest("the end of a long script"):

@@ -39,7 +39,7 @@ void sim_check_deinit(struct sim_check *check)
     free(check->forgeries);
     free(check->starts);
     free(check->holds);
-    sim_propagation_deinit(&check->heard);
+    sim_propagation_deinit(&check->propagation);
 }
 
 void sim_check_booted(struct sim *sim, struct sim_node *node)
@@ -133,7 +133,7 @@ static void track_takeover(struct sim *sim, const struct job *job, struct sim_ow
 static bool was_dead(const struct core *core, const struct node_id *id)
 {
     const struct members_node *member = gossip_find(core->fleet.gossip, id);
-    return fleet_is_gone(&core->fleet, id) || (member && member->state_ms == core->self.now_ms);
+    return fleet_is_offline(&core->fleet, id) || (member && member->state_ms == core->self.now_ms);
 }
 
 // Records a completed takeover as a promise by every node that answered, or that was asked and is not dead.
@@ -224,12 +224,12 @@ void sim_check_stepped(struct sim *sim, struct sim_node *node)
 }
 
 // Returns the attempt if another node dispatched it to this one, or NULL.
-static const struct attempts_entry *find_dispatched(const struct sim_node *node, const struct job *job,
-                                                    const struct run_id *id)
+static const struct attempt *find_dispatched(const struct sim_node *node, const struct job *job,
+                                             const struct run_id *id)
 {
     const struct run *run = runs_find(&node->core->runs, id);
-    const struct attempts_due *due = run ? attempts_find(&job->attempts, &run->key) : NULL;
-    const struct attempts_entry *attempt = due ? attempts_find_attempt(due, id) : NULL;
+    const struct attempts_row *due = run ? attempts_find(&job->attempts, &run->key) : NULL;
+    const struct attempt *attempt = due ? attempts_find_attempt(due, id) : NULL;
     return attempt && attempt->epoch.number && !node_id_equal(&attempt->epoch.node, &node->identity->id)
                ? attempt
                : NULL;
@@ -241,7 +241,7 @@ static void check_owner(struct sim *sim, struct sim_node *node, const char *name
     struct sim_ownership *hold = hold_of(sim, name, node->index);
     if (!job || !job->row || job->spec.is_per_node || !hold || node->core->jobs.count > TRACKED_MAX)
         return;
-    const struct attempts_entry *remote = find_dispatched(node, job, run);
+    const struct attempt *remote = find_dispatched(node, job, run);
     // The takeover reply already listed this run as running
     bool is_again = run_id_equal(run, &hold->asked_run);
     hold->asked_run = *run;

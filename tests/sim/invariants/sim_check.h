@@ -70,17 +70,17 @@ struct sim_check {
     struct sim_start *starts; // owned; in start order
     size_t start_count, start_capacity;
     size_t asked_count, denied_count; // START frames sent by cores; denials under rules 1-8
-    size_t duplicate_count;       // due times started again although the first run was alive or had succeeded
-    bool allows_denials;          // the scenario provokes denials on purpose
-    int64_t lag_ms;               // tolerated time error of an isolated node with a wrong clock
-    bool is_time_unknown;         // a majority of clocks may be wrong, so fleet time may be wrong too
-    int64_t propagation_ms;       // maximum time for a change to reach every node
-    bool is_strict;               // a duplicate run is a failure while all nodes are connected
-    uint64_t disturbed_ms;        // true time of the last fault that may have separated nodes
-    uint64_t cloned_ms;           // last true time at which two machines acted as one node (sim_clone.h)
-    uint64_t split_ms;            // last true time at which a running node was considered dead (sim_group.h)
-    struct sim_propagation heard; // uptime intervals of all nodes
-    struct sim_ownership *holds;  // owned; indexed by job, then node
+    size_t duplicate_count; // due times started again although the first run was alive or had succeeded
+    bool allows_denials;    // the scenario provokes denials on purpose
+    int64_t lag_ms;         // tolerated time error of an isolated node with a wrong clock
+    bool is_time_unknown;   // a majority of clocks may be wrong, so fleet time may be wrong too
+    int64_t propagation_ms; // maximum time for a change to reach every node
+    bool is_strict;         // a duplicate run is a failure while all nodes are connected
+    uint64_t disturbed_ms;  // true time of the last fault that may have separated nodes
+    uint64_t cloned_ms;     // last true time at which two machines acted as one node (sim_clone.h)
+    uint64_t split_ms;      // last true time at which a running node was considered dead (sim_group.h)
+    struct sim_propagation propagation; // uptime intervals of all nodes
+    struct sim_ownership *holds;        // owned; indexed by job, then node
     size_t hold_count;
     struct sim_forgery *forgeries; // owned
     size_t forgery_count, forgery_capacity;

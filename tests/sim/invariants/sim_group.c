@@ -20,7 +20,7 @@ void sim_group_stepped(struct sim_node *node)
         const struct sim_node *other = sim->nodes[i];
         const struct node_id *id = &other->identity->id;
         bool is_running = other != node && other->runner.is_running && !node_id_equal(id, &core->self.id);
-        if (is_running && (!directory_find(&core->self.directory, id) || fleet_is_gone(&core->fleet, id)))
+        if (is_running && (!directory_find(&core->self.directory, id) || fleet_is_offline(&core->fleet, id)))
             sim->check->split_ms = sim->now_ms;
     }
 }

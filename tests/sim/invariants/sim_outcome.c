@@ -65,12 +65,12 @@ static bool matches_version(const struct sim *sim, const struct control_run *row
 {
     struct sim_version unbounded = *version;
     uint64_t count = 0;
-    int64_t heard_ms = MAX_OF(sim->check->propagation_ms, (int64_t)AHEAD_MS);
+    int64_t grace_ms = MAX_OF(sim->check->propagation_ms, (int64_t)AHEAD_MS);
     unbounded.until_ms = INT64_MAX;
     if (version->from_end || version->waits)
         return strcmp(version->job, row->job) == 0;
     if (strcmp(version->job, row->job) != 0 || sim_version_next(&unbounded, row->due_ms - 1) != row->due_ms ||
-        (version->until_ms != INT64_MAX && row->last_due_ms > version->until_ms + heard_ms))
+        (version->until_ms != INT64_MAX && row->last_due_ms > version->until_ms + grace_ms))
         return false;
     for (int64_t due_ms = row->due_ms; due_ms <= row->last_due_ms;
          due_ms = sim_version_next(&unbounded, due_ms))
@@ -193,7 +193,7 @@ static void read_row(struct sim *sim, const struct sim_node *node, const struct 
     if (is_per_node(sim, row->job) &&
         strcmp(row->node[0] ? row->node : row->owner, node->identity->name) != 0)
         return; // this row belongs to another node
-    bool is_part = row->is_part || row->part_text[0], is_fanout = parts_of(sim, row->job)->kind && !is_part;
+    bool is_part = row->is_task || row->task_text[0], is_fanout = parts_of(sim, row->job)->kind && !is_part;
     if (row->has_run && !is_fanout)
         check_run(sim, node, row);
     if (is_fanout && row->status == LEDGER_OK)
@@ -203,7 +203,7 @@ static void read_row(struct sim *sim, const struct sim_node *node, const struct 
             if (outcomes->items[i].due_ms == row->due_ms)
                 outcomes->items[i].task_claimed_ms =
                     MAX_OF(outcomes->items[i].task_claimed_ms, row->claimed_ms);
-        sim_log(sim, "    %s: %s, attempt %u on %s: %s", row->part_text, ledger_status_text(row->status),
+        sim_log(sim, "    %s: %s, attempt %u on %s: %s", row->task_text, ledger_status_text(row->status),
                 row->attempt, row->node, reason_text(row->reason).text);
         return;
     }
@@ -293,10 +293,11 @@ static bool is_hidden_by_forgery(struct sim *sim, const char *name, int64_t due_
 {
     const int64_t gap_ms = 15000; // claims are never made further ahead
     for (size_t i = 0; sim->check->is_time_unknown && i < sim->check->forgery_count; i++) {
-        const struct sim_forgery *lie = &sim->check->forgeries[i];
-        if (strcmp(lie->occurrence.job, name) == 0 && due_ms < lie->occurrence.due_ms &&
-            lie->occurrence.due_ms - due_ms <= gap_ms && sim->nodes[lie->node]->up_ms > lie->at_ms &&
-            sim_check_has_owned_since(sim, name, lie->node, lie->at_ms))
+        const struct sim_forgery *forgery = &sim->check->forgeries[i];
+        if (strcmp(forgery->occurrence.job, name) == 0 && due_ms < forgery->occurrence.due_ms &&
+            forgery->occurrence.due_ms - due_ms <= gap_ms &&
+            sim->nodes[forgery->node]->up_ms > forgery->at_ms &&
+            sim_check_has_owned_since(sim, name, forgery->node, forgery->at_ms))
             return true;
     }
     return false;

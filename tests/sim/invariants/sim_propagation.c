@@ -17,36 +17,36 @@ enum {
     SYNC_MS = 10000,    // time for a full sync, needed if one of them goes down again
 };
 
-void sim_propagation_deinit(struct sim_propagation *heard)
+void sim_propagation_deinit(struct sim_propagation *propagation)
 {
-    free(heard->spans);
+    free(propagation->spans);
 }
 
 void sim_propagation_up(struct sim *sim, const struct sim_node *node)
 {
-    struct sim_propagation *heard = &sim->check->heard;
-    GROW(heard->spans, heard->count + 1, heard->capacity);
-    heard->spans[heard->count++] =
+    struct sim_propagation *propagation = &sim->check->propagation;
+    GROW(propagation->spans, propagation->count + 1, propagation->capacity);
+    propagation->spans[propagation->count++] =
         (struct sim_span){.node = node->index, .from_ms = sim->now_ms, .until_ms = UINT64_MAX};
 }
 
 void sim_propagation_down(struct sim *sim, const struct sim_node *node)
 {
-    struct sim_propagation *heard = &sim->check->heard;
-    for (size_t i = heard->count; i-- > 0;) {
-        if (heard->spans[i].node != node->index)
+    struct sim_propagation *propagation = &sim->check->propagation;
+    for (size_t i = propagation->count; i-- > 0;) {
+        if (propagation->spans[i].node != node->index)
             continue;
-        heard->spans[i].until_ms = sim->now_ms;
+        propagation->spans[i].until_ms = sim->now_ms;
         return;
     }
 }
 
 bool sim_propagation_was_down(const struct sim *sim, size_t node, uint64_t since_ms)
 {
-    const struct sim_propagation *heard = &sim->check->heard;
+    const struct sim_propagation *propagation = &sim->check->propagation;
     uint64_t until_ms = sim->now_ms;
-    for (size_t i = heard->count; i-- > 0 && until_ms > since_ms;) {
-        const struct sim_span *span = &heard->spans[i];
+    for (size_t i = propagation->count; i-- > 0 && until_ms > since_ms;) {
+        const struct sim_span *span = &propagation->spans[i];
         if (span->node != node)
             continue;
         if (span->until_ms != UINT64_MAX && span->until_ms + SILENT_MS <= until_ms)
@@ -70,7 +70,7 @@ static bool knows_end(const struct sim_node *node, const struct sim_start *start
 {
     const struct job *job = node->core ? jobs_find(&node->core->jobs, start->job) : NULL;
     for (size_t i = 0; job && i < job->attempts.count; i++) {
-        const struct attempts_due *due = &job->attempts.items[i];
+        const struct attempts_row *due = &job->attempts.items[i];
         for (size_t k = 0; k < due->attempt_count; k++)
             if (run_id_equal(&due->attempts[k].run, &start->run))
                 return due->attempts[k].status != LEDGER_OPEN;
@@ -80,11 +80,11 @@ static bool knows_end(const struct sim_node *node, const struct sim_start *start
 
 static bool has_arrived(const struct sim *sim, size_t from, uint64_t known_ms, size_t to)
 {
-    const struct sim_propagation *heard = &sim->check->heard;
-    for (size_t i = 0; i < heard->count; i++)
-        for (size_t k = 0; k < heard->count; k++)
-            if (heard->spans[i].node == from && heard->spans[k].node == to &&
-                arrival_ms(sim, &heard->spans[i], known_ms, &heard->spans[k]) <= sim->now_ms)
+    const struct sim_propagation *propagation = &sim->check->propagation;
+    for (size_t i = 0; i < propagation->count; i++)
+        for (size_t k = 0; k < propagation->count; k++)
+            if (propagation->spans[i].node == from && propagation->spans[k].node == to &&
+                arrival_ms(sim, &propagation->spans[i], known_ms, &propagation->spans[k]) <= sim->now_ms)
                 return true;
     return false;
 }

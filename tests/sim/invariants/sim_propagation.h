@@ -22,7 +22,7 @@ struct sim_propagation {
     size_t count, capacity;
 };
 
-void sim_propagation_deinit(struct sim_propagation *heard);
+void sim_propagation_deinit(struct sim_propagation *propagation);
 void sim_propagation_up(struct sim *sim, const struct sim_node *node);
 void sim_propagation_down(struct sim *sim, const struct sim_node *node);
 

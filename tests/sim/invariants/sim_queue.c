@@ -13,8 +13,8 @@ enum {
 // preemptible run that is too new for the queue to have frozen it.
 static bool uses_slots(const struct sim_node *node, const struct sim_run *run)
 {
-    uint64_t heard_ms = MAX_OF(run->started_ms, node->gap_end_ms) + SYNC_MS;
-    return !run->frozen_since_ms && !run->is_stopping && (run->is_pinned || node->sim->now_ms >= heard_ms);
+    uint64_t synced_ms = MAX_OF(run->started_ms, node->gap_end_ms) + SYNC_MS;
+    return !run->frozen_since_ms && !run->is_stopping && (run->is_pinned || node->sim->now_ms >= synced_ms);
 }
 
 // Checks capacity and parallelism at a start. Skips runs of an earlier process if the node has lost data.
@@ -39,7 +39,7 @@ void sim_queue_started(struct sim_node *node, const struct sim_run *run, const s
                  node->identity->name, definition->name, (unsigned long long)slots, (unsigned long long)gpus);
     if (definition->max_parallel &&
         !sim_rule(node->sim, SIM_RULE_PARALLEL,
-                  of_job <= definition->max_parallel * MAX_OF(definition->parts.count, 1U)))
+                  of_job <= definition->max_parallel * MAX_OF(definition->fanout.count, 1U)))
         sim_fail(node->sim, "%s has %llu runs of %s", node->identity->name, (unsigned long long)of_job,
                  definition->name);
 }

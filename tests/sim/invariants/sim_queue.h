@@ -7,7 +7,7 @@ struct sim_node;
 struct sim_run;
 
 void sim_queue_started(struct sim_node *node, const struct sim_run *run, const struct definition *definition);
-// Called when the runner is told to freeze a run
+// Called when the runner receives a request to freeze a run
 void sim_queue_frozen(struct sim_node *node, const struct sim_run *run);
 void sim_queue_stepped(struct sim_node *node);
 

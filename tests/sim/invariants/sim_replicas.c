@@ -10,12 +10,12 @@
 #include <sqlite3.h>
 #include <string.h>
 
-static const char items_of[] = "SELECT kind, version, trigger, target, first, last, status, life, cause,"
-                               " (SELECT substr(envelope, 3, 16) FROM ledger WHERE row = item.ledger)"
+static const char items_of[] = "SELECT kind, version, trigger, target, first, last, status, incarnation,"
+                               " cause, (SELECT substr(envelope, 3, 16) FROM ledger WHERE row = item.ledger)"
                                " FROM item WHERE job = ?1 AND at < ?2 AND last >= ?3";
 #define SAME_ITEM                                                                                            \
     "SELECT 1 FROM item WHERE job = ?1 AND kind = ?2 AND version = ?3 AND trigger = ?4 AND target = ?5"      \
-    " AND status = ?8 AND life = ?9"
+    " AND status = ?8 AND incarnation = ?9"
 // A replica may store the due time as part of a range. Triggered runs have no due time and match by cause.
 static const char same_due[] = SAME_ITEM " AND first <= ?6 AND last >= ?7 AND cause IS NULL LIMIT 1";
 static const char same_cause[] = SAME_ITEM " AND cause = ?10 LIMIT 1";

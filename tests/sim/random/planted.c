@@ -44,12 +44,12 @@ static bool fails_without_bug(uint64_t seed)
     return failed > 0;
 }
 
-static bool is_found(const struct plant *plant, const struct seed_batch *lives)
+static bool is_found(const struct plant *plant, const struct seed_batch *batch)
 {
     struct finding finding = {.since_s = monotonic_seconds()};
     uint64_t failed;
     plants_choose(plant);
-    uint64_t done = seed_batch_run(lives, record_failure, &finding, &failed);
+    uint64_t done = seed_batch_run(batch, record_failure, &finding, &failed);
     double seconds = monotonic_seconds() - finding.since_s;
     if (failed)
         printf("planted: rule %u: %s: found after %llu seeds, %.1f s, by seed %llu: %s\n", plant->rule,
@@ -67,7 +67,7 @@ int main(int argc, char **argv)
         {"plant", required_argument, NULL, 'n'}, {"seed", required_argument, NULL, 's'},
         {"count", required_argument, NULL, 'c'}, {"parallel", required_argument, NULL, 'p'},
         {"quick", no_argument, NULL, 'q'},       {0}};
-    struct seed_batch lives = {.first = 1, .count = 1000, .seconds = 3600, .parallel = 1};
+    struct seed_batch batch = {.first = 1, .count = 1000, .seconds = 3600, .parallel = 1};
     const char *only = NULL;
     bool is_quick = false;
     size_t tried = 0, found = 0;
@@ -76,11 +76,11 @@ int main(int argc, char **argv)
         if (option == 'n')
             only = optarg;
         else if (option == 's')
-            lives.first = strtoull(optarg, NULL, 10);
+            batch.first = strtoull(optarg, NULL, 10);
         else if (option == 'c')
-            lives.count = strtoull(optarg, NULL, 10);
+            batch.count = strtoull(optarg, NULL, 10);
         else if (option == 'p')
-            lives.parallel = (size_t)MAX_OF(atoi(optarg), 1);
+            batch.parallel = (size_t)MAX_OF(atoi(optarg), 1);
         else if (option == 'q')
             is_quick = true;
         else
@@ -94,7 +94,7 @@ int main(int argc, char **argv)
         if (only && strcmp(only, plants[i].name) != 0)
             continue;
         tried++;
-        found += is_found(&plants[i], &lives);
+        found += is_found(&plants[i], &batch);
     }
     printf("planted: %zu of %zu bugs found\n", found, tried);
     return tried && found == tried ? 0 : 1;

@@ -126,7 +126,8 @@ const struct plant plants[] = {
     [DEMANDS_ARE_IGNORED - 1] = {"demand", 8, "a run uses one slot regardless of its demand",
                                  .is_slow = true},
     [ALL_ARE_PREEMPTIBLE - 1] = {"frozen", 8, "non-preemptible runs are frozen", .is_slow = true},
-    [THAWS_ARE_NOT_SENT - 1] = {"thaw", 5, "the runner is not told to resume a frozen run", .is_slow = true},
+    [THAWS_ARE_NOT_SENT - 1] = {"thaw", 5, "the runner gets no request to resume a frozen run",
+                                .is_slow = true},
     [QUEUE_NOT_WOKEN - 1] = {"idle", 5, "the queue is not checked when a run ends", .is_slow = false},
     [QUEUED_DO_NOT_COUNT - 1] = {"parallel", 8, "a queued run does not make its job busy", .is_slow = true},
     [EXPIRY_NOT_RECORDED - 1] = {"unlimited", 5, "a run that waits too long gets no outcome",
@@ -201,9 +202,9 @@ bool __wrap_table_job_is_paused(const struct table_job *job, int64_t wall_ms)
     return !is_planted(PAUSES_ARE_IGNORED) && __real_table_job_is_paused(job, wall_ms);
 }
 
-WRAP(struct attempts_due *, attempts_find, const struct attempt_table *known, const struct attempts_key *key);
+WRAP(struct attempts_row *, attempts_find, const struct attempt_table *known, const struct attempts_key *key);
 
-struct attempts_due *__wrap_attempts_find(const struct attempt_table *known, const struct attempts_key *key)
+struct attempts_row *__wrap_attempts_find(const struct attempt_table *known, const struct attempts_key *key)
 {
     bool hides = is_planted(MANUAL_RUNS_REPEAT) && key->trigger == OCCURRENCE_RUN_REQUEST;
     return hides ? NULL : __real_attempts_find(known, key);
@@ -231,9 +232,9 @@ void __wrap_jobs_add_pending(struct job *job, const struct jobs_pending *pending
     __real_jobs_add_pending(job, &made);
 }
 
-WRAP(enum ledger_status, history_status, const struct history_due *due);
+WRAP(enum ledger_status, history_status, const struct history_item *due);
 
-enum ledger_status __wrap_history_status(const struct history_due *due)
+enum ledger_status __wrap_history_status(const struct history_item *due)
 {
     enum ledger_status status = __real_history_status(due);
     if (is_planted(OUTCOMES_ARE_LOW) && due->run_count > 1)
@@ -259,11 +260,11 @@ void __wrap_takeover_start(struct takeovers *takeovers, struct job *job)
     schedule_job(takeovers->schedule, job);
 }
 
-WRAP(bool, fleet_is_gone, const struct fleet *fleet, const struct node_id *id);
+WRAP(bool, fleet_is_offline, const struct fleet *fleet, const struct node_id *id);
 
-bool __wrap_fleet_is_gone(const struct fleet *fleet, const struct node_id *id)
+bool __wrap_fleet_is_offline(const struct fleet *fleet, const struct node_id *id)
 {
-    return is_planted(PEERS_ASSUMED_DEAD) || __real_fleet_is_gone(fleet, id);
+    return is_planted(PEERS_ASSUMED_DEAD) || __real_fleet_is_offline(fleet, id);
 }
 
 WRAP(void, takeover_drop_all, struct takeovers *takeovers);
@@ -373,25 +374,24 @@ void __wrap_peer_query_fleet(struct ingest *ingest, struct answer *answer, struc
 }
 
 // Returns whether the bug leaves `due` to the live node that claimed it. Dead nodes fall under another rule.
-static bool is_left_to_another(const struct schedule *schedule, const struct attempts_due *due)
+static bool is_left_to_another(const struct schedule *schedule, const struct attempts_row *due)
 {
-    const struct attempts_entry *open =
-        due && is_planted(CLAIMS_ARE_TRUSTED) ? attempts_open_attempt(due) : NULL;
+    const struct attempt *open = due && is_planted(CLAIMS_ARE_TRUSTED) ? attempts_open_attempt(due) : NULL;
     return open && !node_id_equal(&open->executor, &schedule->self->id) &&
-           !fleet_is_gone(schedule->fleet, &open->executor);
+           !fleet_is_offline(schedule->fleet, &open->executor);
 }
 
 // Two wrappers are needed: an owner checks a claim at its due time, and again when it reviews the whole job.
-WRAP(bool, recovery_known, struct schedule *schedule, struct job *job, const struct attempts_key *key);
-WRAP(void, recovery_of_due, struct schedule *schedule, struct job *job, const struct attempts_due *due);
+WRAP(bool, recovery_if_claimed, struct schedule *schedule, struct job *job, const struct attempts_key *key);
+WRAP(void, recovery_of_due, struct schedule *schedule, struct job *job, const struct attempts_row *due);
 
-bool __wrap_recovery_known(struct schedule *schedule, struct job *job, const struct attempts_key *key)
+bool __wrap_recovery_if_claimed(struct schedule *schedule, struct job *job, const struct attempts_key *key)
 {
     return is_left_to_another(schedule, attempts_find(&job->attempts, key)) ||
-           __real_recovery_known(schedule, job, key);
+           __real_recovery_if_claimed(schedule, job, key);
 }
 
-void __wrap_recovery_of_due(struct schedule *schedule, struct job *job, const struct attempts_due *due)
+void __wrap_recovery_of_due(struct schedule *schedule, struct job *job, const struct attempts_row *due)
 {
     if (!is_left_to_another(schedule, due))
         __real_recovery_of_due(schedule, job, due);
@@ -463,13 +463,13 @@ void __wrap_ledger_apply_row(struct ingest *ingest, const struct event_row *row)
     __real_ledger_apply_row(ingest, row);
 }
 
-WRAP(struct queue_entry *, queue_add, struct queue *queue, const struct queue_params *wish,
+WRAP(struct queue_entry *, queue_add, struct queue *queue, const struct queue_params *params,
      const struct resources *demand, uint64_t now_ms);
 
-struct queue_entry *__wrap_queue_add(struct queue *queue, const struct queue_params *wish,
+struct queue_entry *__wrap_queue_add(struct queue *queue, const struct queue_params *params,
                                      const struct resources *demand, uint64_t now_ms)
 {
-    struct queue_params changed = *wish;
+    struct queue_params changed = *params;
     if (is_planted(ALL_ARE_PREEMPTIBLE))
         changed.preemptible = DEFINITION_PREEMPTIBLE_YES;
     return __real_queue_add(queue, &changed,
@@ -544,12 +544,12 @@ struct permit_list __wrap_permits_list(struct permits *permits, const char *grou
 }
 
 WRAP(struct rollout, rollout_of, const struct attempt_table *known, const struct definition *definition,
-     const struct attempts_due *whole);
+     const struct attempts_row *fanout);
 
 struct rollout __wrap_rollout_of(const struct attempt_table *known, const struct definition *definition,
-                                 const struct attempts_due *whole)
+                                 const struct attempts_row *fanout)
 {
-    struct rollout rollout = __real_rollout_of(known, definition, whole);
+    struct rollout rollout = __real_rollout_of(known, definition, fanout);
     if (is_planted(FAILED_TASKS_COUNT_AS_OK)) {
         rollout.ok_count += rollout.failed_count;
         rollout.failed_count = rollout.fresh_count = 0;

@@ -152,7 +152,7 @@ static bool is_isolated(const struct sim_node *node)
         return node->joined_ms;
     const struct members *members = gossip_members(node->core->fleet.gossip);
     for (size_t i = 0; i < members->count; i++)
-        if (!members_is_self(members, members->nodes[i]) && members->nodes[i]->heard_since_ms)
+        if (!members_is_self(members, members->nodes[i]) && members->nodes[i]->confirmed_ms)
             return false;
     return true;
 }

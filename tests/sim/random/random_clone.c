@@ -35,8 +35,8 @@ static struct sim_node *find_clone(struct random_run *world)
         asked->core && asked->core->fleet.gossip
             ? gossip_find(asked->core->fleet.gossip, &world->clone->identity->id)
             : NULL;
-    for (size_t i = 0; member && member->copy.ip_size && i < sim->node_count; i++)
-        if (address_equal(&member->copy, &sim->nodes[i]->identity->address) &&
+    for (size_t i = 0; member && member->clone.ip_size && i < sim->node_count; i++)
+        if (address_equal(&member->clone, &sim->nodes[i]->identity->address) &&
             sim_clone_is_passive(sim->nodes[i]))
             return sim->nodes[i];
     return NULL;

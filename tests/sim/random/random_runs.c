@@ -113,21 +113,21 @@ static void prepare_storage(void)
     assert(outcome == SQLITE_OK);
 }
 
-uint64_t seed_batch_run(const struct seed_batch *lives, random_runs_done_fn *ended, void *context,
+uint64_t seed_batch_run(const struct seed_batch *batch, random_runs_done_fn *ended, void *context,
                         uint64_t *ret_failed_count)
 {
     struct child running[PARALLEL_MAX] = {0};
-    size_t parallel = MIN_OF(lives->parallel, (size_t)PARALLEL_MAX), running_count = 0;
+    size_t parallel = MIN_OF(batch->parallel, (size_t)PARALLEL_MAX), running_count = 0;
     uint64_t started = 0, done = 0, failed = 0;
-    double end_s = monotonic_seconds() + lives->seconds;
+    double end_s = monotonic_seconds() + batch->seconds;
     prepare_storage();
     for (;;) {
         for (size_t i = 0; i < parallel; i++) {
-            bool may_start = started < lives->count && (started == 0 || monotonic_seconds() < end_s) &&
-                             (lives->keep_going || !failed);
+            bool may_start = started < batch->count && (started == 0 || monotonic_seconds() < end_s) &&
+                             (batch->keep_going || !failed);
             if (running[i].pid || !may_start)
                 continue;
-            start_child(&running[i], lives->first + started++);
+            start_child(&running[i], batch->first + started++);
             running_count++;
         }
         if (!running_count)

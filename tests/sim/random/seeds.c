@@ -98,22 +98,22 @@ static uint64_t count_idle_rules(const struct tally *tally)
     return idle;
 }
 
-static int run_all(struct seed_batch *lives, bool twice)
+static int run_all(struct seed_batch *batch, bool twice)
 {
-    struct tally tally = {.first = lives->first};
+    struct tally tally = {.first = batch->first};
     uint64_t failed, failed_again = 0, idle = 0;
     double start_s = monotonic_seconds();
     if (twice)
-        tally.traces = base_alloc((size_t)lives->count, sizeof *tally.traces);
-    uint64_t done = seed_batch_run(lives, record_result, &tally, &failed);
+        tally.traces = base_alloc((size_t)batch->count, sizeof *tally.traces);
+    uint64_t done = seed_batch_run(batch, record_result, &tally, &failed);
     if (twice) {
         tally.is_second = true;
         if (getenv("SIM_IGNORE_WORDING"))
             setenv("KATYDID_SCRAMBLE", "1", 1);
-        lives->count = done;
-        lives->seconds *= 10;
-        done += seed_batch_run(lives, record_result, &tally, &failed_again);
-        tally.differing += count_equal_traces(&tally, lives->count);
+        batch->count = done;
+        batch->seconds *= 10;
+        done += seed_batch_run(batch, record_result, &tally, &failed_again);
+        tally.differing += count_equal_traces(&tally, batch->count);
         free(tally.traces);
     }
     double seconds = monotonic_seconds() - start_s;
@@ -137,16 +137,16 @@ static void record_trace(void *context, uint64_t seed, const struct sim_world_re
         fprintf(stderr, "sim: seed %llu FAILED: %s\n", (unsigned long long)seed, result->failure);
 }
 
-static int print_traces(struct seed_batch *lives)
+static int print_traces(struct seed_batch *batch)
 {
-    struct tally tally = {.first = lives->first};
+    struct tally tally = {.first = batch->first};
     uint64_t failed;
-    tally.traces = base_alloc((size_t)lives->count, sizeof *tally.traces);
-    lives->keep_going = true;
+    tally.traces = base_alloc((size_t)batch->count, sizeof *tally.traces);
+    batch->keep_going = true;
     setenv("SIM_QUIET", "1", 1);
-    uint64_t done = seed_batch_run(lives, record_trace, &tally, &failed);
+    uint64_t done = seed_batch_run(batch, record_trace, &tally, &failed);
     for (uint64_t i = 0; i < done; i++)
-        printf("%llu %016llx\n", (unsigned long long)(lives->first + i), (unsigned long long)tally.traces[i]);
+        printf("%llu %016llx\n", (unsigned long long)(batch->first + i), (unsigned long long)tally.traces[i]);
     free(tally.traces);
     return failed ? 1 : 0;
 }
@@ -166,20 +166,20 @@ int main(int argc, char **argv)
         {"go-on", no_argument, NULL, 'g'},         {"loud", no_argument, NULL, 'l'},
         {"twice", no_argument, NULL, '2'},         {"traces", no_argument, NULL, 'r'},
         {"scramble", no_argument, NULL, 'x'},      {0}};
-    struct seed_batch lives = {.first = draw_seed(), .count = UINT64_MAX, .seconds = -1, .parallel = 1};
+    struct seed_batch batch = {.first = draw_seed(), .count = UINT64_MAX, .seconds = -1, .parallel = 1};
     bool twice = false, traces = false;
     int option;
     while ((option = getopt_long(argc, argv, "", options, NULL)) != -1) {
         if (option == 's')
-            lives.first = strtoull(optarg, NULL, 10);
+            batch.first = strtoull(optarg, NULL, 10);
         else if (option == 'c')
-            lives.count = strtoull(optarg, NULL, 10);
+            batch.count = strtoull(optarg, NULL, 10);
         else if (option == 't')
-            lives.seconds = atof(optarg);
+            batch.seconds = atof(optarg);
         else if (option == 'p')
-            lives.parallel = (size_t)MAX_OF(atoi(optarg), 1);
+            batch.parallel = (size_t)MAX_OF(atoi(optarg), 1);
         else if (option == 'g')
-            lives.keep_going = true;
+            batch.keep_going = true;
         else if (option == 'l')
             setenv("SIM_LOUD", "1", 1);
         else if (option == '2')
@@ -191,12 +191,12 @@ int main(int argc, char **argv)
         else
             return 2;
     }
-    if ((twice || traces) && lives.count == UINT64_MAX) {
+    if ((twice || traces) && batch.count == UINT64_MAX) {
         fprintf(stderr, "sim_seeds: --twice and --traces need --count\n");
         return 2;
     }
-    if (lives.seconds < 0)
-        lives.seconds = lives.count == UINT64_MAX ? 60 : HUGE_VAL;
+    if (batch.seconds < 0)
+        batch.seconds = batch.count == UINT64_MAX ? 60 : HUGE_VAL;
     setvbuf(stdout, NULL, _IOLBF, 0);
-    return traces ? print_traces(&lives) : run_all(&lives, twice);
+    return traces ? print_traces(&batch) : run_all(&batch, twice);
 }

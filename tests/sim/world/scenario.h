@@ -32,7 +32,7 @@ void scenario_end(struct sim *sim);
 // Operator actions. Each asserts that the node accepted the record and stored it durably.
 void scenario_define(struct sim_node *node, const struct sim_job *job);
 void scenario_define_many(struct sim_node *node, size_t count); // defines daily jobs named job-0, job-1 ...
-void scenario_admit(struct sim_node *node, size_t number);      // admits a late joiner (sim_fleet_make_late)
+void scenario_admit(struct sim_node *node, size_t number);      // admits a late node (sim_fleet_make_late)
 struct hash scenario_pause(struct sim_node *node, const char *name);
 void scenario_resume(struct sim_node *node, const char *name);
 void scenario_delete(struct sim_node *node, const char *name);

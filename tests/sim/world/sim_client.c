@@ -122,7 +122,7 @@ struct sim_answer *sim_client_send(struct sim *sim, struct sim_node *node,
 
 void sim_client_hang_up(struct sim *sim, struct sim_answer *answer)
 {
-    const struct event event = {.kind = EVENT_CONTROL_GONE, .is.control.client = answer->client};
+    const struct event event = {.kind = EVENT_CONTROL_CLOSED, .is.control.client = answer->client};
     if (!answer->is_done)
         sim_node_post(answer->node, 0, &event, (struct bytes){0});
     forget(sim, answer);

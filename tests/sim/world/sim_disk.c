@@ -56,7 +56,7 @@ static void put_fleet(struct sim_disk *disk)
                                            .record = fleet->records[i].id.hash,
                                            .record_kind = envelope.kind,
                                            .signer = envelope.signer,
-                                           .envelope = envelope.whole};
+                                           .envelope = envelope.raw};
         perform(disk, &write);
     }
 }

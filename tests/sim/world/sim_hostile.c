@@ -30,9 +30,9 @@ static void send_record(struct sim_node *attacker, const struct node_id *to, uin
     envelope_sign(&attacker->identity->signer, (enum envelope_kind)record.data[0],
                   bytes_of(record.data + 1, record.size - 1), &envelope);
     struct bytes item = buffer_view(&envelope);
-    const struct message_reply told = {.number = 1, .done = true, .envelopes = {.items = &item, .count = 1}};
-    if (how == SIM_HOSTILE_TOLD)
-        message_reply_encode(&told, &message);
+    const struct message_reply reply = {.number = 1, .done = true, .envelopes = {.items = &item, .count = 1}};
+    if (how == SIM_HOSTILE_REPLY)
+        message_reply_encode(&reply, &message);
     else
         (void)message_list_encode(&item, 1, &message);
     (void)links_send(&attacker->core->net, to, types[how - SIM_HOSTILE_KEEP], buffer_view(&message));

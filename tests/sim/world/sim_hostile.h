@@ -9,7 +9,7 @@ enum sim_hostile_record { // message type that carries a forged record
     SIM_HOSTILE_KEEP = 0x80,
     SIM_HOSTILE_PROVISIONAL,
     SIM_HOSTILE_RECORDS,
-    SIM_HOSTILE_TOLD,
+    SIM_HOSTILE_REPLY,
     SIM_HOSTILE_WHAT_COUNT,
 };
 

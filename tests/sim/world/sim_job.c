@@ -190,7 +190,7 @@ static struct definition definition_of(const struct sim_job *job, struct shape *
                                     .retry_jitter_ms = job->retry_jitter_ms,
                                     .total_limit_ms = job->total_limit_ms,
                                     .pause_after = job->pause_after,
-                                    .parts = job->parts,
+                                    .fanout = job->parts,
                                     .retry_on = job->retry_on,
                                     .success_pattern = job->success_pattern,
                                     .failure_pattern = job->failure_pattern,
@@ -333,19 +333,19 @@ struct sim_record sim_job_delete(struct sim *sim, const char *job)
 }
 
 // Completes and signs a run request. The caller sets its action and targets.
-static struct sim_record sign_request(struct sim *sim, const char *job, struct run_request order)
+static struct sim_record sign_request(struct sim *sim, const char *job, struct run_request request)
 {
     struct sim_record record = {0};
-    order.incarnation = find_or_add(sim, job)->incarnation;
-    order.not_before_ms = sim_wall_ms(sim);
-    order.not_after_ms = sim_wall_ms(sim) + REQUEST_TTL_MS;
-    order.stamp = next_stamp(sim);
-    order.authority_number = 1;
-    snprintf(order.namespace_name, sizeof order.namespace_name, "main");
-    snprintf(order.name, sizeof order.name, "%s", job);
-    for (size_t i = 0; i < sizeof order.random; i++)
-        order.random[i] = (uint8_t)sim_random(sim, 256);
-    record.id = support_sign_order(&sim->fleet->operator_, &order, &record.envelope);
+    request.incarnation = find_or_add(sim, job)->incarnation;
+    request.not_before_ms = sim_wall_ms(sim);
+    request.not_after_ms = sim_wall_ms(sim) + REQUEST_TTL_MS;
+    request.stamp = next_stamp(sim);
+    request.authority_number = 1;
+    snprintf(request.namespace_name, sizeof request.namespace_name, "main");
+    snprintf(request.name, sizeof request.name, "%s", job);
+    for (size_t i = 0; i < sizeof request.random; i++)
+        request.random[i] = (uint8_t)sim_random(sim, 256);
+    record.id = support_sign_run_request(&sim->fleet->operator_, &request, &record.envelope);
     return record;
 }
 

@@ -325,7 +325,7 @@ void sim_net_close(struct sim_node *from, uint64_t number)
 }
 
 // Drops the streams of a process that has ended. Peers see a close only if the machine still has power.
-void sim_net_end_process(struct sim_node *node, bool kernel_lives)
+void sim_net_end_process(struct sim_node *node, bool host_stays_up)
 {
     struct sim *sim = node->sim;
     for (struct sim_stream *stream = sim->net->streams, *next; stream; stream = next) {
@@ -334,7 +334,7 @@ void sim_net_end_process(struct sim_node *node, bool kernel_lives)
             if (stream->nodes[end] != node || !stream->is_open[end] || is_same_process(stream, end))
                 continue;
             stream->is_open[end] = false;
-            if (kernel_lives && is_connected(sim, stream, end))
+            if (host_stays_up && is_connected(sim, stream, end))
                 close_end(stream, 1 - end, latency_ms(sim));
         }
         free_if_closed(sim, stream);

@@ -41,6 +41,6 @@ void sim_net_datagram(struct sim_node *from, const struct address *to, struct by
 void sim_net_open(struct sim_node *from, uint64_t stream, const struct address *to);
 void sim_net_send(struct sim_node *from, uint64_t stream, struct bytes data);
 void sim_net_close(struct sim_node *from, uint64_t stream);
-void sim_net_end_process(struct sim_node *node, bool kernel_lives);
+void sim_net_end_process(struct sim_node *node, bool host_stays_up);
 
 #endif

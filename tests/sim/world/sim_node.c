@@ -109,7 +109,7 @@ static void trace_write(struct sim *sim, const struct effect_write *write)
     sim_trace(sim, write->envelope.data, write->envelope.size);
     sim_trace(sim, write->value.data, write->value.size);
     if (write->kind == EFFECT_WRITE_EVENT_LOG)
-        sim_trace(sim, write->story.what, strlen(write->story.what));
+        sim_trace(sim, write->log_entry.what, strlen(write->log_entry.what));
 }
 
 // Restarts the network process at its own request. By now, its earlier writes are committed or have failed.
@@ -131,8 +131,8 @@ static void perform(struct sim_node *node, const struct effect *effect)
     case EFFECT_STORE:
         trace_write(sim, &effect->is.write);
         if (effect->is.write.kind == EFFECT_WRITE_EVENT_LOG)
-            sim_log(sim, "%s: %s %s", node->identity->name, effect->is.write.story.job,
-                    effect->is.write.story.what);
+            sim_log(sim, "%s: %s %s", node->identity->name, effect->is.write.log_entry.job,
+                    effect->is.write.log_entry.what);
         sim_disk_write(&node->disk, &effect->is.write);
         return;
     case EFFECT_QUERY:

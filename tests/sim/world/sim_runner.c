@@ -240,16 +240,16 @@ static struct denial check_definition(const struct sim_runner *runner, const str
         return (struct denial){2, "not permitted"};
     if (definition->node[0] && strcmp(definition->node, runner->node->identity->name) != 0)
         return (struct denial){3, "not for this node"};
-    if (start->part.count != definition->parts.count ||
-        (definition->parts.kind == SPREAD_ROLLING && !start->targeted))
-        return (struct denial){3, "not one of its parts"};
+    if (start->task.count != definition->fanout.count ||
+        (definition->fanout.kind == SPREAD_ROLLING && !start->targeted))
+        return (struct denial){3, "not one of the job's tasks"};
     return (struct denial){0, NULL};
 }
 
 // Returns how long after its due time a run may still start.
 static int64_t lateness_ms(const struct frame_start *start, const struct definition *definition)
 {
-    if (start->cause == FRAME_QUEUED || start->cause == FRAME_RETRY || definition->parts.kind)
+    if (start->cause == FRAME_QUEUED || start->cause == FRAME_RETRY || definition->fanout.kind)
         return 24 * 3600 * 1000;
     int64_t window_ms = definition->catch_up == DEFINITION_CATCH_UP_NONE ? 0
                         : definition->catch_up_within_ms ? (int64_t)definition->catch_up_within_ms
@@ -267,7 +267,7 @@ static struct denial check_interval(const struct sim_runner *runner, const struc
         if (hash_equal(&run->start.definition, &start->definition) && run->start.trigger == start->trigger &&
             run->start.due_ms != start->due_ms &&
             run->started_ms + trigger->period_ms > runner->node->sim->now_ms)
-            return (struct denial){4, "sooner than its period"};
+            return (struct denial){4, "the interval has not elapsed"};
     }
     return (struct denial){0, NULL};
 }
@@ -295,7 +295,7 @@ static struct denial check_due(const struct sim_runner *runner, const struct fra
     if (start->clock_offset_ms &&
         (definition->triggers[start->trigger].kind == DEFINITION_CRON ||
          definition->triggers[start->trigger].kind == DEFINITION_AT || definition->blackout_count))
-        return (struct denial){4, "it goes by the clock"};
+        return (struct denial){4, "the trigger is time-based"};
     if (start->due_ms == 0 && !hash_is_zero(&start->cause_record))
         return check_event(runner, start, &definition->triggers[start->trigger]);
     bool is_backfill = start->due_ms && !hash_is_zero(&start->cause_record);
@@ -304,7 +304,7 @@ static struct denial check_due(const struct sim_runner *runner, const struct fra
     if (is_backfill || !sim_jobs_is_due(runner->node->sim, &start->definition, start->due_ms))
         return (struct denial){4, "not a due time"};
     if (start->due_ms > wall_ms)
-        return (struct denial){4, "it lies ahead"};
+        return (struct denial){4, "the time is in the future"};
     if (definition->triggers[start->trigger].from_end)
         return check_interval(runner, start, &definition->triggers[start->trigger]);
     if (start->due_ms + lateness_ms(start, definition) < wall_ms)
@@ -320,7 +320,7 @@ static struct denial check_attempt(const struct sim_runner *runner, const struct
 {
     if (start->attempt <= sim_runner_last_attempt(runner, occurrence, start->clock_offset_ms))
         return (struct denial){5, "this attempt was made"};
-    bool rolls = definition->parts.kind == SPREAD_ROLLING;
+    bool rolls = definition->fanout.kind == SPREAD_ROLLING;
     if (start->attempt > (rolls ? LIMIT_ATTEMPT_MAX : 1 + definition->retry_times + RERUN_COUNT))
         return (struct denial){5, "too many attempts"};
     return (struct denial){0, NULL};
@@ -345,7 +345,7 @@ static void authorize(struct sim_runner *runner, const struct frame *frame,
         .incarnation = definition->incarnation,
         .schedule_version = start->trigger == FRAME_TRIGGER_MANUAL ? 0 : definition->schedule_version,
         .trigger = start->trigger,
-        .target = start->targeted ? runner->node->identity->id : spread_target(start->part),
+        .target = start->targeted ? runner->node->identity->id : spread_target(start->task),
         .due_ms = start->due_ms,
         .cause = start->cause_record};
     name_join_job(definition->namespace_name, definition->name, occurrence.job);

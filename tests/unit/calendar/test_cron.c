@@ -72,7 +72,7 @@ static bool same_meaning(const char *left, const char *right)
     struct cron a = parsed(left), b = parsed(right);
     return a.seconds == b.seconds && a.minutes == b.minutes && a.hours == b.hours &&
            memcmp(&a.days, &b.days, sizeof a.days) == 0 && a.is_real_time == b.is_real_time &&
-           a.is_spread == b.is_spread;
+           a.is_hashed == b.is_hashed;
 }
 
 static void equal_expressions_are_equal_sets(void **state)

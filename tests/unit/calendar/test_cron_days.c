@@ -119,7 +119,7 @@ static void hashed_values_never_change(void **state)
     struct cron cron = parsed_for("H H H H H H", "main/backup");
     assert_true(cron.seconds == 1ULL << 22 && cron.minutes == 1ULL << 10 && cron.hours == 1u << 5);
     assert_true(cron.days.days == 1u << 15 && cron.days.months == 1u << 2 && cron.days.weekdays == 1u << 2);
-    assert_true(cron.is_spread && !parsed("0 * * * *").is_spread);
+    assert_true(cron.is_hashed && !parsed("0 * * * *").is_hashed);
     assert_false(cron.is_real_time);
 }
 

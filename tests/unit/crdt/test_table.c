@@ -103,7 +103,8 @@ static void an_operator_stays_within_its_scope(void **state)
                      TABLE_OUT_OF_SCOPE);
     assert_int_equal(support_table_take(&fx, support_delete(&fx, &carol, "backup", 2, 5)),
                      TABLE_OUT_OF_SCOPE);
-    assert_int_equal(support_table_take(&fx, support_order(&fx, &carol, "backup", 5)), TABLE_OUT_OF_SCOPE);
+    assert_int_equal(support_table_take(&fx, support_run_request(&fx, &carol, "backup", 5)),
+                     TABLE_OUT_OF_SCOPE);
     assert_int_equal(support_table_take(&fx, support_pause(&fx, &carol, "backup", 1, 5)), 0);
     assert_true(table_job_is_paused(job("backup"), SUPPORT_WALL_MS));
 }
@@ -365,15 +366,15 @@ static void a_recreation_that_is_void_leaves_the_job_deleted(void **state)
 static void run_request_is_stored_independently_of_jobs(void **state)
 {
     (void)state;
-    struct support_record record = support_order(&fx, &fx.alice, "backup", 0);
+    struct support_record record = support_run_request(&fx, &fx.alice, "backup", 0);
     assert_int_equal(support_table_add(&fx, &record), 0);
-    const struct table_run_request *order = table_find_run_request(&fx.table, &record.id);
-    assert_int_equal(order->order.action, RUN_REQUEST_RUN);
-    assert_string_equal(order->order.name, "backup");
-    assert_ptr_equal(table_pop_changed_run_request(&fx.table), order);
+    const struct table_run_request *request = table_find_run_request(&fx.table, &record.id);
+    assert_int_equal(request->body.action, RUN_REQUEST_RUN);
+    assert_string_equal(request->body.name, "backup");
+    assert_ptr_equal(table_pop_changed_run_request(&fx.table), request);
     assert_null(table_pop_changed_run_request(&fx.table));
-    assert_ptr_equal(table_next_run_request(&fx.table, NULL), order);
-    assert_null(table_next_run_request(&fx.table, order));
+    assert_ptr_equal(table_next_run_request(&fx.table, NULL), request);
+    assert_null(table_next_run_request(&fx.table, request));
     revoke(SUPPORT_ALICE, 5);
     assert_true(table_run_request_is_denied(table_find_run_request(&fx.table, &record.id)));
     assert_non_null(table_pop_changed_run_request(&fx.table));
@@ -386,7 +387,7 @@ static void run_request_is_stored_independently_of_jobs(void **state)
 static void run_request_is_pruned_a_day_after_its_window(void **state)
 {
     (void)state;
-    struct support_record record = support_order(&fx, &fx.alice, "backup", 0);
+    struct support_record record = support_run_request(&fx, &fx.alice, "backup", 0);
     support_table_add(&fx, &record);
     int64_t end_ms = SUPPORT_WALL_MS + 600000 + DAY;
     int64_t hour_ms = end_ms - end_ms % HOUR;
@@ -579,7 +580,7 @@ static void a_restored_table_is_the_same_table(void **state)
     support_table_take(&fx, support_define(&fx, &fx.alice, "backup", 1, 1));
     support_table_take(&fx, support_define(&fx, &fx.bob, "backup", 1, 1));
     support_table_add(&fx, &pause);
-    support_table_take(&fx, support_order(&fx, &fx.alice, "backup", 0));
+    support_table_take(&fx, support_run_request(&fx, &fx.alice, "backup", 0));
     support_table_take(&fx, support_delete(&fx, &fx.alice, "gone", 2, 5));
     struct table other;
     table_init(&other);

@@ -417,14 +417,14 @@ static void deletes_and_recreations_by_revoked_signer(void **state)
     define(&fx.alice, "job", 3, 1, REVOKED_MS + 20); // invalidated by the revocation
     delete (&fx.alice, 4, REVOKED_MS + 20);          // invalidated by the revocation
     define(&fx.bob, "other", 1, 1, 3);
-    put(support_order(&fx, &fx.alice, "other", 10));
-    put(support_order(&fx, &fx.alice, "other", REVOKED_MS + 30)); // invalidated by the revocation
+    put(support_run_request(&fx, &fx.alice, "other", 10));
+    put(support_run_request(&fx, &fx.alice, "other", REVOKED_MS + 30)); // invalidated by the revocation
     revoke(SUPPORT_ALICE);
     struct table_job *job = converge(&table);
     assert_int_equal(job->incarnation, 2);
-    const struct table_run_request *order = table_next_run_request(&table, NULL);
-    assert_true(table_run_request_is_denied(order));
-    assert_null(table_next_run_request(&table, order));
+    const struct table_run_request *request = table_next_run_request(&table, NULL);
+    assert_true(table_run_request_is_denied(request));
+    assert_null(table_next_run_request(&table, request));
     table_deinit(&table);
 }
 
@@ -520,7 +520,7 @@ static void sign_plain(const struct plain *plain)
         put(support_delete(&fx, signer, name, plain->incarnation, plain->at_ms));
         break;
     case TABLE_RECORD_RUN_REQUEST:
-        put(support_order(&fx, signer, name, plain->at_ms));
+        put(support_run_request(&fx, signer, name, plain->at_ms));
         break;
     }
 }
@@ -530,7 +530,7 @@ static bool oracle_counts(size_t i)
     return !is_revoked || plains[i].signer == 1 || plains[i].at_ms <= REVOKED_MS;
 }
 
-static uint64_t oracle_life(int job)
+static uint64_t oracle_incarnation(int job)
 {
     uint64_t incarnation = 0;
     for (size_t i = 0; i < RANDOM_COUNT; i++)
@@ -587,7 +587,7 @@ static void check_against_oracle(const struct table *table)
 {
     for (int job = 0; job < JOB_COUNT; job++) {
         const struct table_job *got = table_find_job(table, "main", job_name(job));
-        uint64_t incarnation = oracle_life(job);
+        uint64_t incarnation = oracle_incarnation(job);
         assert_int_equal(got ? got->incarnation : 0, incarnation);
         size_t active = oracle_active(job, incarnation);
         if (active == RANDOM_COUNT) {

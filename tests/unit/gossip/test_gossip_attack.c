@@ -124,7 +124,7 @@ static void unsolicited_acks_are_ignored(void **state)
     struct buffer wire = {0};
     support_fleet_kill(fleet, 4);
     for (size_t time = 0; time < 100; time++) { // an attacker keeps replaying acks from the dead node
-        struct decoded_record ack = {.type = PACKET_ACK, .sequence = (uint32_t)time};
+        struct packet ack = {.type = PACKET_ACK, .sequence = (uint32_t)time};
         buffer_clear(&wire);
         packet_encode(&ack, &wire);
         for (size_t to = 0; to < 4; to++)
@@ -143,7 +143,7 @@ static void a_relayed_ack_counts_only_from_a_helper_that_was_asked(void **state)
     struct buffer wire = {0};
     support_fleet_kill(fleet, 4);
     for (size_t time = 0; time < 100; time++) {
-        struct decoded_record relayed = {.type = PACKET_RELAYED, .sequence = (uint32_t)time};
+        struct packet relayed = {.type = PACKET_RELAYED, .sequence = (uint32_t)time};
         buffer_clear(&wire);
         packet_encode(&relayed, &wire);
         support_fleet_send(fleet, 3, 0, buffer_view(&wire));
@@ -163,7 +163,7 @@ static void zero_timeout_requests_produce_no_suspicions(void **state)
     for (size_t i = 0; i < fleet->count; i++)
         before += fleet->nodes[i].suspicions_signed;
     for (uint32_t time = 0; time < 100; time++) { // request indirect probes of node 4 with a timeout of 0 ms
-        struct decoded_record ask = {.type = PACKET_ASK, .sequence = time, .target = fleet->nodes[4].id};
+        struct packet ask = {.type = PACKET_PING_REQ, .sequence = time, .target = fleet->nodes[4].id};
         buffer_clear(&wire);
         packet_encode(&ask, &wire);
         for (size_t to = 1; to < 4; to++)
@@ -247,14 +247,14 @@ static void unverified_address_gets_no_rumors(void **state)
     assert_int_equal(support_fleet_view(fleet, 0, 4)->reached.ip_size, 0);
     for (size_t time = 0; time < 20; time++) {
         uint8_t data[64] = {(uint8_t)(time + 1)};
-        struct rumor_input news = {.class = RUMOR_NEWS, .data = bytes_of(data, sizeof data), .urgent = true};
+        struct rumor_input news = {.class = RUMOR_APP, .data = bytes_of(data, sizeof data), .urgent = true};
         struct gossip_output output;
         news.key.b[0] = data[0];
         support_fleet_run(fleet, 50);
         assert_int_equal(gossip_spread(fleet->nodes[0].gossip, &news), 0);
         while (gossip_next_output(fleet->nodes[0].gossip, &output))
             if (output.kind == GOSSIP_SEND && output.address.ip[0] == 192)
-                assert_int_not_equal(output.data.data[0], PACKET_NEWS);
+                assert_int_not_equal(output.data.data[0], PACKET_RUMORS);
     }
     buffer_deinit(&claim);
     support_fleet_free(fleet);

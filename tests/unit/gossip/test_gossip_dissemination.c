@@ -26,7 +26,7 @@ static void report(const char *what, uint64_t value, const char *unit)
 static void spread(struct support_fleet *fleet, uint32_t number, size_t size)
 {
     uint8_t data[RUMOR_SIZE_MAX] = {0};
-    struct rumor_input news = {.class = RUMOR_NEWS, .data = bytes_of(data, size), .urgent = true};
+    struct rumor_input news = {.class = RUMOR_APP, .data = bytes_of(data, size), .urgent = true};
     memcpy(data, &number, sizeof number);
     memcpy(news.key.b, data, sizeof news.key.b);
     support_fleet_run(fleet, 0);
@@ -34,10 +34,10 @@ static void spread(struct support_fleet *fleet, uint32_t number, size_t size)
     support_fleet_flush(fleet, 0);
 }
 
-static bool all_have_news(const struct support_fleet *fleet, size_t pieces)
+static bool all_have_rumor(const struct support_fleet *fleet, size_t pieces)
 {
     for (size_t i = 1; i < fleet->count; i++)
-        if (fleet->nodes[i].news_count < pieces)
+        if (fleet->nodes[i].rumor_count < pieces)
             return false;
     return true;
 }
@@ -52,7 +52,7 @@ static uint64_t median_arrival_ms(const struct support_fleet *fleet, uint64_t st
 {
     uint64_t arrivals[SUPPORT_NODE_COUNT_MAX];
     for (size_t i = 1; i < fleet->count; i++)
-        arrivals[i - 1] = fleet->nodes[i].news_ms - start_ms;
+        arrivals[i - 1] = fleet->nodes[i].rumor_ms - start_ms;
     qsort(arrivals, fleet->count - 1, sizeof *arrivals, ascending);
     return arrivals[(fleet->count - 1) / 2];
 }
@@ -64,7 +64,7 @@ static void urgent_rumor_reaches_all_nodes(void **state)
     fleet->forwards = true;
     uint64_t start_ms = fleet->now_ms;
     spread(fleet, 1, 64);
-    uint64_t took_ms = support_fleet_run_until(fleet, all_have_news, 1, 10000);
+    uint64_t took_ms = support_fleet_run_until(fleet, all_have_rumor, 1, 10000);
     report("100 nodes, urgent rumor reaches half", median_arrival_ms(fleet, start_ms), "ms");
     report("100 nodes, urgent rumor reaches all", took_ms, "ms");
     assert_in_range(median_arrival_ms(fleet, start_ms), 0, 20);
@@ -79,7 +79,7 @@ static void rumor_survives_ten_percent_loss(void **state)
     fleet->forwards = true;
     fleet->loss_permille = 100;
     spread(fleet, 1, 64);
-    uint64_t took_ms = support_fleet_run_until(fleet, all_have_news, 1, 10000);
+    uint64_t took_ms = support_fleet_run_until(fleet, all_have_rumor, 1, 10000);
     report("100 nodes, 10 % loss, rumor reaches all", took_ms, "ms");
     assert_in_range(took_ms, 0, 1500);
     support_fleet_free(fleet);
@@ -93,7 +93,7 @@ static void each_rumor_is_delivered_once(void **state)
     spread(fleet, 1, 64);
     support_fleet_run(fleet, 4000);
     for (size_t i = 1; i < fleet->count; i++)
-        assert_int_equal(fleet->nodes[i].news_count, 1);
+        assert_int_equal(fleet->nodes[i].rumor_count, 1);
     support_fleet_free(fleet);
 }
 
@@ -108,7 +108,7 @@ static void rumor_burst_is_delivered_during_membership_churn(void **state)
     for (uint32_t number = 0; number < 50; number++)
         spread(fleet, number, 700);
     fleet->count = 40;
-    uint64_t took_ms = support_fleet_run_until(fleet, all_have_news, 50, 20000);
+    uint64_t took_ms = support_fleet_run_until(fleet, all_have_rumor, 50, 20000);
     fleet->count = 60;
     report("40 of 60 nodes left, 50 rumors of 700 bytes reach all", took_ms, "ms");
     assert_in_range(took_ms, 0, 5000);
@@ -266,14 +266,14 @@ static void rumor_flood_switches_to_anti_entropy(void **state)
         spread(fleet, number, 64);
     support_fleet_run(fleet, 2000);
     for (size_t i = 1; i < fleet->count; i++) {
-        delivered += fleet->nodes[i].news_count;
-        fleet->nodes[i].news_count = 0;
+        delivered += fleet->nodes[i].rumor_count;
+        fleet->nodes[i].rumor_count = 0;
     }
     assert_in_range(delivered, 0, fleet->count); // only the first rumor, sent before the flood was detected
     assert_true(fleet->nodes[0].differs_count >= reports + GOSSIP_FAN_OUT);
     fleet->forwards = true;
     spread(fleet, 9999, 64);
-    assert_in_range(support_fleet_run_until(fleet, all_have_news, 1, 2000), 0, 1000);
+    assert_in_range(support_fleet_run_until(fleet, all_have_rumor, 1, 2000), 0, 1000);
     support_fleet_free(fleet);
 }
 
@@ -281,11 +281,11 @@ static void vital_rumor_is_sent_during_a_flood(void **state)
 {
     (void)state;
     struct support_fleet *fleet = formed(4, 6);
-    const struct rumor_input news = {.class = RUMOR_NEWS, .data = bytes_of_text("revoked"), .is_vital = true};
+    const struct rumor_input news = {.class = RUMOR_APP, .data = bytes_of_text("revoked"), .is_vital = true};
     gossip_flood(fleet->nodes[0].gossip);
     assert_int_equal(gossip_spread(fleet->nodes[0].gossip, &news), 0);
     gossip_flood(fleet->nodes[0].gossip);
-    assert_in_range(support_fleet_run_until(fleet, all_have_news, 1, 2000), 0, 1000);
+    assert_in_range(support_fleet_run_until(fleet, all_have_rumor, 1, 2000), 0, 1000);
     support_fleet_free(fleet);
 }
 

@@ -68,7 +68,7 @@ static struct member_alive alive_of(uint64_t generation, uint64_t incarnation)
                                  .instance = {(uint8_t)generation},
                                  .addresses = &home,
                                  .address_count = 1,
-                                 .takes_work = true};
+                                 .accepts_work = true};
 }
 
 static int add_alive_text(struct table *table, uint8_t signer, const struct member_alive *alive,
@@ -331,7 +331,7 @@ static void the_fingerprint_is_the_same_for_the_same_live_members(void **state)
     struct packet_fingerprint refuted = members_fingerprint(&one.members);
     assert_true(packet_fingerprint_equal(&before, &refuted));
     struct member_alive drained = alive_of(1, 3);
-    drained.takes_work = false;
+    drained.accepts_work = false;
     assert_int_equal(add_alive_text(&one, A, &drained, "drained"), 0);
     struct packet_fingerprint changed = members_fingerprint(&one.members);
     assert_false(packet_fingerprint_equal(&before, &changed));

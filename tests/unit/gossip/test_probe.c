@@ -146,7 +146,7 @@ static void timeout_asks_three_helpers_and_retries(void **state)
     tick_at(world, START_MS + INTERVAL_MS / 2); // the default timeout, since there are no RTT samples
     bool is_helper[COUNT_MAX] = {false};
     for (size_t i = 0; i < PROBE_HELPER_COUNT; i++) {
-        struct probe_action ask = expect(world, PROBE_ASK);
+        struct probe_action ask = expect(world, PROBE_PING_REQ);
         size_t helper = ask.helper.b[0] - 1U;
         assert_true(helper != 0 && helper != 4 && !is_helper[helper]);
         assert_int_equal(ask.sequence, ping.sequence);
@@ -223,9 +223,9 @@ static void low_rtt_shortens_the_timeout(void **state)
     tick_at(world, START_MS + PROBE_TIMEOUT_MS_MIN - 1);
     struct probe_action action;
     while (probe_next(&world->probe, &action))
-        assert_int_not_equal(action.kind, PROBE_ASK);
+        assert_int_not_equal(action.kind, PROBE_PING_REQ);
     tick_at(world, START_MS + PROBE_TIMEOUT_MS_MIN);
-    expect(world, PROBE_ASK);
+    expect(world, PROBE_PING_REQ);
     world_free(world);
 }
 
@@ -294,7 +294,7 @@ static void a_late_ack_still_ends_the_indirect_phase(void **state)
     struct probe_action ping = expect(world, PROBE_PING);
     world->probe.next_ms = UINT64_MAX;
     tick_at(world, START_MS + INTERVAL_MS / 2);
-    struct probe_action ask = expect(world, PROBE_ASK);
+    struct probe_action ask = expect(world, PROBE_PING_REQ);
     assert_true(ack(world, 2, ping.sequence));
     struct node_id target;
     // The probe has already ended
@@ -314,7 +314,7 @@ static void relayed_ack_is_accepted_only_from_helpers(void **state)
     tick_at(world, START_MS + INTERVAL_MS / 2);
     bool was_asked[COUNT_MAX] = {false};
     while (probe_next(&world->probe, &ask)) {
-        if (ask.kind != PROBE_ASK)
+        if (ask.kind != PROBE_PING_REQ)
             continue;
         helper = ask.helper;
         was_asked[helper.b[0]] = true;
@@ -338,7 +338,7 @@ static void helper_suspicions_are_used_only_on_failure(void **state)
         world->probe.next_ms = UINT64_MAX;
         tick_at(world, START_MS + INTERVAL_MS / 2);
         while (probe_next(&world->probe, &action))
-            if (action.kind == PROBE_ASK)
+            if (action.kind == PROBE_PING_REQ)
                 probe_nacked(&world->probe, &action.helper, sequence, bytes_of_text("signed"));
         probe_nacked(&world->probe, &(struct node_id){{99}}, sequence, bytes_of_text("uninvited"));
         if (answered)
@@ -407,7 +407,7 @@ static void lost_large_ping_is_distinguished_from_a_slow_one(void **state)
         assert_true(again.is_retry);
         assert_true(
             probe_acked(&world->probe, &ping.target, is_lost ? again.sequence : ping.sequence, &success));
-        assert_true(success.is_large_known);
+        assert_true(success.was_large);
         assert_int_equal(success.is_large_lost, is_lost);
         world_free(world);
     }
@@ -422,7 +422,7 @@ static void send_error_starts_the_indirect_phase(void **state)
     world->probe.next_ms = UINT64_MAX;
     probe_send_failed(&world->probe, &ping.target, START_MS);
     tick_at(world, START_MS);
-    expect(world, PROBE_ASK);
+    expect(world, PROBE_PING_REQ);
     world_free(world);
 }
 
@@ -456,7 +456,7 @@ static void local_delay_extends_pending_probes(void **state)
     expect_nothing(world);
     assert_true(ack(world, 2, sequence));
     tick_at(world, START_MS + 5000 + INTERVAL_MS / 2);
-    ask = expect(world, PROBE_ASK);
+    ask = expect(world, PROBE_PING_REQ);
     assert_true(node_id_equal(&ask.target, &other.target));
     world_free(world);
 }

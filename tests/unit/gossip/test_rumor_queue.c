@@ -11,7 +11,7 @@
 struct packed { // the rumors selected for one packet
     size_t count;
     size_t bytes;
-    size_t news_bytes;
+    size_t rumor_bytes;
     uint8_t classes[256];
     uint8_t keys[256];
 };
@@ -23,7 +23,7 @@ static void pack(void *context, const struct rumor *rumor)
     packed->classes[packed->count] = rumor->class;
     packed->keys[packed->count++] = rumor->key.b[0];
     packed->bytes += size;
-    packed->news_bytes += rumor->class >= RUMOR_NEWS ? size : 0;
+    packed->rumor_bytes += rumor->class >= RUMOR_APP ? size : 0;
 }
 
 static struct node_id node_of(uint8_t number)
@@ -53,7 +53,7 @@ static void rumor_is_dropped_at_the_retransmit_limit(void **state)
 {
     (void)state;
     struct rumors rumors = {0};
-    assert_int_equal(add(&rumors, RUMOR_NEWS, 1, 100, 0), 0);
+    assert_int_equal(add(&rumors, RUMOR_APP, 1, 100, 0), 0);
     for (unsigned i = 0; i < 5; i++)
         assert_int_equal(pick(&rumors, 9, 1000, 5).count, 1);
     assert_int_equal(pick(&rumors, 9, 1000, 5).count, 0);
@@ -66,13 +66,13 @@ static void receiving_a_rumor_counts_as_a_send(void **state)
     (void)state;
     struct rumors rumors = {0};
     const struct hash key = {{1}};
-    assert_int_equal(add(&rumors, RUMOR_NEWS, 1, 100, 0), 0);
+    assert_int_equal(add(&rumors, RUMOR_APP, 1, 100, 0), 0);
     for (unsigned i = 0; i < 3; i++)
-        rumor_heard(&rumors, RUMOR_NEWS, &key);
+        rumor_received(&rumors, RUMOR_APP, &key);
     for (unsigned i = 0; i < 2; i++)
         assert_int_equal(pick(&rumors, 9, 1000, 5).count, 1);
     assert_int_equal(pick(&rumors, 9, 1000, 5).count, 0);
-    rumor_heard(&rumors, RUMOR_NEWS, &key); // has no effect once the rumor is dropped
+    rumor_received(&rumors, RUMOR_APP, &key); // has no effect once the rumor is dropped
     assert_int_equal(rumors.count, 0);
     rumor_deinit(&rumors);
 }
@@ -92,15 +92,15 @@ static void a_newer_one_with_the_same_key_replaces_the_older(void **state)
 {
     (void)state;
     struct rumors rumors = {0};
-    assert_int_equal(add(&rumors, RUMOR_NEWS, 1, 100, 7), 0);
-    assert_int_equal(add(&rumors, RUMOR_NEWS, 1, 100, 7), RUMOR_KNOWN);
+    assert_int_equal(add(&rumors, RUMOR_APP, 1, 100, 7), 0);
+    assert_int_equal(add(&rumors, RUMOR_APP, 1, 100, 7), RUMOR_KNOWN);
     pick(&rumors, 9, 1000, 5);
-    assert_int_equal(add(&rumors, RUMOR_NEWS, 1, 50, 8), 0);
+    assert_int_equal(add(&rumors, RUMOR_APP, 1, 50, 8), 0);
     assert_int_equal(rumors.count, 1);
     struct hash key = {{1}};
-    assert_int_equal(rumor_find(&rumors, RUMOR_NEWS, &key)->sends, 0);
+    assert_int_equal(rumor_find(&rumors, RUMOR_APP, &key)->sends, 0);
     // The same key in another class is a separate rumor
-    assert_int_equal(add(&rumors, RUMOR_NEWS + 1, 1, 50, 8), 0);
+    assert_int_equal(add(&rumors, RUMOR_APP + 1, 1, 50, 8), 0);
     assert_int_equal(rumors.count, 2);
     rumor_deinit(&rumors);
 }
@@ -109,8 +109,8 @@ static void oversized_rumor_is_rejected(void **state)
 {
     (void)state;
     struct rumors rumors = {0};
-    assert_int_equal(add(&rumors, RUMOR_NEWS, 1, RUMOR_SIZE_MAX + 1, 0), RUMOR_TOO_LARGE);
-    assert_int_equal(add(&rumors, RUMOR_NEWS, 1, RUMOR_SIZE_MAX, 0), 0);
+    assert_int_equal(add(&rumors, RUMOR_APP, 1, RUMOR_SIZE_MAX + 1, 0), RUMOR_TOO_LARGE);
+    assert_int_equal(add(&rumors, RUMOR_APP, 1, RUMOR_SIZE_MAX, 0), 0);
     assert_int_equal(pick(&rumors, 9, PACKET_SIZE_MAX - PACKET_HEADER_SIZE_MAX, 5).count, 1);
     rumor_deinit(&rumors);
 }
@@ -119,7 +119,7 @@ static void rumor_is_not_sent_to_its_source_or_subject(void **state)
 {
     (void)state;
     struct rumors rumors = {0};
-    struct rumor_input input = {.class = RUMOR_NEWS, .from = node_of(5), .data = bytes_of("x", 1)};
+    struct rumor_input input = {.class = RUMOR_APP, .from = node_of(5), .data = bytes_of("x", 1)};
     assert_int_equal(rumor_add(&rumors, &input, 0), 0);
     struct node_id six = node_of(6);
     input =
@@ -136,7 +136,7 @@ static void least_sent_then_newest_go_first(void **state)
     (void)state;
     struct rumors rumors = {0};
     for (uint8_t key = 1; key <= 4; key++)
-        add(&rumors, RUMOR_NEWS, key, 97, 0); // 100 bytes including overhead
+        add(&rumors, RUMOR_APP, key, 97, 0); // 100 bytes including overhead
     struct packed first = pick(&rumors, 9, 200, 5);
     assert_int_equal(first.keys[0], 4);
     assert_int_equal(first.keys[1], 3);
@@ -150,14 +150,14 @@ static void priority_is_suspicion_then_alive_then_application(void **state)
 {
     (void)state;
     struct rumors rumors = {0};
-    add(&rumors, RUMOR_NEWS, 1, 30, 0);
+    add(&rumors, RUMOR_APP, 1, 30, 0);
     add(&rumors, RUMOR_ALIVE, 2, 30, 0);
     add(&rumors, RUMOR_SUSPICION, 3, 30, 0);
     struct packed packed = pick(&rumors, 9, 1000, 5);
     assert_int_equal(packed.count, 3);
     assert_int_equal(packed.classes[0], RUMOR_SUSPICION);
     assert_int_equal(packed.classes[1], RUMOR_ALIVE);
-    assert_int_equal(packed.classes[2], RUMOR_NEWS);
+    assert_int_equal(packed.classes[2], RUMOR_APP);
     rumor_deinit(&rumors);
 }
 
@@ -168,11 +168,11 @@ static void half_a_packet_is_reserved_for_application_rumors(void **state)
     for (uint8_t key = 0; key < 200; key++) {
         add(&rumors, RUMOR_ALIVE, key, 200, 0);
         add(&rumors, RUMOR_SUSPICION, key, 130, 0);
-        add(&rumors, RUMOR_NEWS, key, 100, 0);
+        add(&rumors, RUMOR_APP, key, 100, 0);
     }
     struct packed packed = pick(&rumors, 9, 1000, 8);
-    assert_true(packed.news_bytes >= 400);
-    assert_true(packed.bytes - packed.news_bytes <= 500);
+    assert_true(packed.rumor_bytes >= 400);
+    assert_true(packed.bytes - packed.rumor_bytes <= 500);
     rumor_deinit(&rumors);
 }
 
@@ -180,7 +180,7 @@ static void unused_reserve_goes_to_membership(void **state)
 {
     (void)state;
     struct rumors rumors = {0};
-    add(&rumors, RUMOR_NEWS, 1, 50, 0);
+    add(&rumors, RUMOR_APP, 1, 50, 0);
     for (uint8_t key = 0; key < 20; key++)
         add(&rumors, RUMOR_SUSPICION, key, 97, 0);
     struct packed packed = pick(&rumors, 9, 1000, 8);
@@ -193,8 +193,8 @@ static void a_second_packet_to_the_same_member_repeats_nothing(void **state)
     (void)state;
     struct rumors rumors = {0};
     struct packed packed = {0};
-    add(&rumors, RUMOR_NEWS, 1, 97, 0);
-    add(&rumors, RUMOR_NEWS, 2, 97, 0);
+    add(&rumors, RUMOR_APP, 1, 97, 0);
+    add(&rumors, RUMOR_APP, 2, 97, 0);
     struct rumor_plan plan = {.to = node_of(9), .space_bytes = 100, .sends_needed = 8};
     rumor_pick(&rumors, &plan, pack, &packed);
     plan.is_continued = true;
@@ -209,7 +209,7 @@ static void unsent_rumor_expires(void **state)
 {
     (void)state;
     struct rumors rumors = {0};
-    struct rumor_input input = {.class = RUMOR_NEWS, .data = bytes_of("x", 1)};
+    struct rumor_input input = {.class = RUMOR_APP, .data = bytes_of("x", 1)};
     assert_int_equal(rumor_add(&rumors, &input, 1000), 0);
     rumor_expire(&rumors, 1000 + RUMOR_AGE_MS_MAX - 1);
     assert_int_equal(rumors.count, 1);
@@ -243,7 +243,7 @@ static void the_queue_is_bounded(void **state)
     (void)state;
     struct rumors rumors = {0};
     for (uint32_t i = 0; i < RUMOR_COUNT_MAX + 100; i++) {
-        struct rumor_input input = {.class = RUMOR_NEWS, .data = bytes_of("x", 1)};
+        struct rumor_input input = {.class = RUMOR_APP, .data = bytes_of("x", 1)};
         memcpy(input.key.b, &i, sizeof i);
         assert_int_equal(rumor_add(&rumors, &input, 0), 0);
     }
@@ -261,13 +261,13 @@ static void dropping_application_rumors_keeps_membership(void **state)
     const uint8_t data[100] = {0};
     assert_int_equal(add(&rumors, RUMOR_ALIVE, 1, 100, 0), 0);
     for (uint16_t i = 0; i <= RUMOR_FLOOD_COUNT; i++) {
-        struct rumor_input input = {.class = RUMOR_NEWS, .data = bytes_of(data, sizeof data)};
+        struct rumor_input input = {.class = RUMOR_APP, .data = bytes_of(data, sizeof data)};
         memcpy(input.key.b, &i, sizeof i);
         assert_int_equal(rumor_add(&rumors, &input, 0), 0);
     }
-    rumor_forget_news(&rumors);
+    rumor_drop_app(&rumors);
     assert_int_equal(rumors.count, 1);
-    assert_int_equal(add(&rumors, RUMOR_NEWS, 2, 100, 0), 0); // later rumors are sent as usual
+    assert_int_equal(add(&rumors, RUMOR_APP, 2, 100, 0), 0); // later rumors are sent as usual
     assert_int_equal(pick(&rumors, 9, 1000, 5).count, 2);
     rumor_deinit(&rumors);
 }
@@ -276,7 +276,7 @@ static void every_rumor_is_sent_exactly_the_required_times(void **state)
 {
     (void)state;
     enum { SENDS = 8, COUNT = 60 };
-    static const uint8_t classes[] = {RUMOR_ALIVE, RUMOR_SUSPICION, RUMOR_LEAVE, RUMOR_NEWS, RUMOR_NEWS + 3};
+    static const uint8_t classes[] = {RUMOR_ALIVE, RUMOR_SUSPICION, RUMOR_LEAVE, RUMOR_APP, RUMOR_APP + 3};
     static const uint8_t seed[RANDOM_SEED_SIZE] = {5};
     struct rumors rumors = {0};
     struct random random;

@@ -82,7 +82,7 @@ static void reply(uint64_t client, const char *text, bool last)
     struct control_reply reply = {.kind = CONTROL_REPLY_END, .last = last, .exit_status = 4, .text = text};
     if (!last) {
         reply.kind = CONTROL_REPLY_EVENT_LOG;
-        reply.is.story = (struct control_log_entry){.node = "", .what = text, .job = ""};
+        reply.is.log_entry = (struct control_log_entry){.node = "", .what = text, .job = ""};
     }
     struct buffer message = {0};
     control_reply_encode(&reply, &message);
@@ -123,7 +123,7 @@ static void request_is_delivered_and_replies_arrive_in_order(void **state)
         uint32_t length = reader_u32(&reader);
         arena_allow(&arena, length);
         assert_int_equal(control_reply_decode(reader_bytes(&reader, length), &arena, &got), 0);
-        assert_string_equal(i ? got.text : got.is.story.what, i ? "two" : "one");
+        assert_string_equal(i ? got.text : got.is.log_entry.what, i ? "two" : "one");
         assert_int_equal(got.last, i == 1);
         arena_deinit(&arena);
     }
@@ -176,7 +176,7 @@ static void disconnect_during_request_is_reported(void **state)
     send_request(client, "main/a");
     support_feed_run(&feed, EVENT_CONTROL, 1);
     close(client);
-    support_feed_run(&feed, EVENT_CONTROL_GONE, 1);
+    support_feed_run(&feed, EVENT_CONTROL_CLOSED, 1);
     assert_int_equal(feed.events[1].is.control.client, feed.events[0].is.control.client);
     reply(feed.events[0].is.control.client, "to nobody", true);
 }
@@ -276,7 +276,7 @@ static void client_that_never_reads_is_dropped(void **state)
     server.queue_size_max = 4 * 1024 * 1024;
     for (size_t sent = 0; sent < 2 * server.queue_size_max; sent += LIMIT_TEXT_SIZE_MAX)
         reply(id, text, false);
-    support_feed_run(&feed, EVENT_CONTROL_GONE, 1);
+    support_feed_run(&feed, EVENT_CONTROL_CLOSED, 1);
     assert_int_equal(server.client_count, 0);
     free(text);
     close(client);

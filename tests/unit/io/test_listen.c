@@ -69,7 +69,7 @@ static void dynamic_port_reuses_previous_port(void **state)
     support_feed_poll(&feed);
     tcp_open(&tcp[0], &feed.loop, &feed.feed);
     udp_open(&udp[0], &feed.loop, &feed.feed);
-    config.before[config.before_count++] = first.bound[0];
+    config.previous[config.previous_count++] = first.bound[0];
     assert_true(listen_bind(&config, &tcp[1], &udp[1], &second));
     assert_int_equal(second.bound_count, 1);
     assert_true(address_equal(&second.bound[0], &first.bound[0]));
@@ -81,7 +81,7 @@ static void busy_previous_port_falls_back_to_a_new_one(void **state)
     struct listen_result first, second;
     struct listen_config config = config_for("127.0.0.1:0");
     assert_true(listen_bind(&config, &tcp[0], &udp[0], &first));
-    config.before[config.before_count++] = first.bound[0];
+    config.previous[config.previous_count++] = first.bound[0];
     assert_true(listen_bind(&config, &tcp[1], &udp[1], &second));
     assert_int_not_equal(second.bound[0].port, first.bound[0].port);
     assert_int_equal(udp_start(&udp[1]), 0);
@@ -97,16 +97,16 @@ static void ports_file_is_loaded_unless_invalid(void **state)
     struct listen_result result = {.bound_count = 1};
     assert_true(address_parse("127.0.0.1:4711", 0, &result.bound[0]));
     listen_load_ports(folder, &config);
-    assert_int_equal(config.before_count, 0);
+    assert_int_equal(config.previous_count, 0);
     listen_save_ports(folder, &config, &result);
     listen_load_ports(folder, &config);
-    assert_int_equal(config.before_count, 1);
-    assert_true(address_equal(&config.before[0], &result.bound[0]));
+    assert_int_equal(config.previous_count, 1);
+    assert_true(address_equal(&config.previous[0], &result.bound[0]));
     int file = openat(folder, "ports", O_WRONLY | O_TRUNC | O_CLOEXEC);
     assert_int_equal(write(file, "what\n", 5), 5);
     close(file);
     listen_load_ports(folder, &config);
-    assert_int_equal(config.before_count, 0);
+    assert_int_equal(config.previous_count, 0);
     assert_int_equal(unlinkat(folder, "ports", 0), 0);
     close(folder);
     assert_int_equal(rmdir(directory), 0);
@@ -187,9 +187,9 @@ static void address_options_are_parsed(void **state)
     const char *const words[] = {"--listen",    "127.0.0.1:1", "--listen", "[::1]",
                                  "--advertise", "192.0.2.1",   "--seed",   "192.0.2.2"};
     assert_true(daemon_options_parse(words, COUNT_OF(words), &options));
-    assert_int_equal(options.wish.listen_count, 2);
-    assert_int_equal(options.wish.listen[1].port, SOCKET_PORT_DEFAULT);
-    assert_int_equal(options.wish.advertise[0].port, 0);
+    assert_int_equal(options.listen.listen_count, 2);
+    assert_int_equal(options.listen.listen[1].port, SOCKET_PORT_DEFAULT);
+    assert_int_equal(options.listen.advertise[0].port, 0);
     assert_int_equal(options.seeds[0].port, SOCKET_PORT_DEFAULT);
 }
 

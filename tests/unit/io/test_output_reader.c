@@ -69,7 +69,7 @@ static void consume(struct job *job, uint64_t until)
         left -= (uint64_t)size;
     }
     job->taken = until;
-    output_taken(&output, &run, taken);
+    output_consumed(&output, &run, taken);
 }
 
 static size_t fill(int descriptor)
@@ -198,10 +198,10 @@ static void a_noisy_job_does_not_silence_a_quiet_one(void **state)
     fill(noisy.out);
     write_text(quiet.out, "me too");
     support_feed_poll(&feed);
-    size_t heard = 0;
+    size_t source = 0;
     for (size_t i = 0; i < feed.count; i++)
-        heard += run_id_equal(&feed.events[i].is.output.run, &other_run);
-    assert_int_equal(heard, 1);
+        source += run_id_equal(&feed.events[i].is.output.run, &other_run);
+    assert_int_equal(source, 1);
     close(noisy.out);
     close(noisy.err);
     close(quiet.out);
@@ -242,9 +242,9 @@ static void removed_run_emits_no_events(void **state)
     close(job.err);
 }
 
-static void remove_run_on_event(struct support_feed *heard, const struct event *event)
+static void remove_run_on_event(struct support_feed *source, const struct event *event)
 {
-    (void)heard;
+    (void)source;
     output_remove(&output, &event->is.output.run);
 }
 

@@ -42,7 +42,7 @@ static struct ledger_result result_of(const struct ledger_claim *claim, enum led
                                   .generation = claim->executor_generation};
 }
 
-static const struct attempts_due *due_at(const struct attempt_table *known, int64_t due_ms)
+static const struct attempts_row *due_at(const struct attempt_table *known, int64_t due_ms)
 {
     struct ledger_occurrence occurrence = occurrence_at(due_ms);
     struct attempts_key key = attempts_key_of(&occurrence, due_ms);
@@ -59,7 +59,7 @@ static void a_claim_covers_every_due_time_it_names(void **state)
     attempts_claim(&known, &claim);
     assert_int_equal(known.count, 5);
     for (int64_t due_ms = 10000; due_ms < 15000; due_ms += 1000) {
-        const struct attempts_due *due = due_at(&known, due_ms);
+        const struct attempts_row *due = due_at(&known, due_ms);
         assert_non_null(due);
         assert_non_null(attempts_open_attempt(due));
         assert_int_equal(due->status, LEDGER_OPEN);
@@ -73,14 +73,14 @@ static void result_before_claim_gives_the_same_state(void **state)
     (void)state;
     struct ledger_claim claim = claim_of(&anna, 10000, 3);
     struct ledger_result result = result_of(&claim, LEDGER_OK);
-    for (int order = 0; order < 2; order++) {
+    for (int request = 0; request < 2; request++) {
         struct attempt_table known = {0};
-        if (order == 0)
+        if (request == 0)
             attempts_claim(&known, &claim);
         attempts_result(&known, &result, &anna);
-        if (order == 1)
+        if (request == 1)
             attempts_claim(&known, &claim);
-        const struct attempts_due *due = due_at(&known, 10000);
+        const struct attempts_row *due = due_at(&known, 10000);
         assert_int_equal(due->attempt_count, 1);
         assert_int_equal(due->status, LEDGER_OK);
         assert_int_equal(due->attempts[0].status, LEDGER_OK);
@@ -109,7 +109,7 @@ static void higher_epoch_wins_between_two_open_claims(void **state)
     struct ledger_claim of_anna = claim_of(&anna, 10000, 7), of_bert = claim_of(&bert, 10000, 8);
     attempts_claim(&known, &of_bert);
     attempts_claim(&known, &of_anna);
-    const struct attempts_entry *open = attempts_open_attempt(due_at(&known, 10000));
+    const struct attempt *open = attempts_open_attempt(due_at(&known, 10000));
     assert_true(node_id_equal(&open->executor, &bert));
     attempts_deinit(&known);
 }
@@ -204,7 +204,7 @@ static void expect_all_ok(const struct attempt_table *known)
 {
     assert_int_equal(known->count, 5);
     for (int64_t due_ms = 10000; due_ms < 15000; due_ms += 1000) {
-        const struct attempts_due *due = due_at(known, due_ms);
+        const struct attempts_row *due = due_at(known, due_ms);
         assert_int_equal(due->status, LEDGER_OK);
         assert_null(attempts_open_attempt(due));
         assert_int_equal(due->attempt_count, due_ms == 12000 ? 2 : 1);
@@ -214,10 +214,10 @@ static void expect_all_ok(const struct attempt_table *known)
 static void ranges_merge_the_same_in_any_order(void **state)
 {
     (void)state;
-    for (int order = 0; order < 120; order++) {
+    for (int request = 0; request < 120; request++) {
         struct attempt_table known = {0};
         int left[PIECE_COUNT] = {0, 1, 2, 3, 4};
-        for (int count = PIECE_COUNT, rest = order; count > 0; count--) {
+        for (int count = PIECE_COUNT, rest = request; count > 0; count--) {
             int at = rest % count;
             rest /= count;
             apply_piece(&known, left[at]);
@@ -239,7 +239,7 @@ static void future_timestamps_are_clamped_to_now(void **state)
     attempts_claim(&known, &claim);
     attempts_result(&known, &result, &anna);
     attempts_clamp_times(&known, now_ms);
-    const struct attempts_due *due = due_at(&known, 10000);
+    const struct attempts_row *due = due_at(&known, 10000);
     assert_int_equal(due->settled_ms, now_ms);
     assert_int_equal(due->attempts[0].claimed_ms, now_ms);
     assert_int_equal(due->attempts[0].ended_ms, now_ms);

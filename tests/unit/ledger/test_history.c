@@ -51,14 +51,14 @@ static void run(struct history *gather, const struct node_id *node, enum ledger_
     history_row(gather, &row, &row.signer);
 }
 
-static const struct due *know_no_trigger(const void *context, const struct history_due *range)
+static const struct due *know_no_trigger(const void *context, const struct history_item *range)
 {
     (void)context;
     (void)range;
     return NULL;
 }
 
-static const struct due *know_this_trigger(const void *context, const struct history_due *range)
+static const struct due *know_this_trigger(const void *context, const struct history_item *range)
 {
     (void)range;
     return context;
@@ -71,7 +71,7 @@ static void assert_rows(struct history *gather, const char *expected)
     char text[512] = "";
     history_sort(gather);
     for (size_t i = gather->count; i-- > 0;) {
-        const struct history_due *due = &gather->items[i];
+        const struct history_item *due = &gather->items[i];
         size_t used = strlen(text);
         snprintf(text + used, sizeof text - used, "%s%d-%d %s", used ? ", " : "",
                  (int)(due->key.due_ms / SECOND_MS), (int)(due->last_due_ms / SECOND_MS),

@@ -151,7 +151,7 @@ static void poison_job_guard_trips_after_two_nodes_died(void **state)
     (void)claim(&known, 3, &bert);
     // The second node may still be running the attempt
     assert_false(retry_is_poison(&known.items[0], NULL, &ended));
-    const struct attempts_entry *open = attempts_open_attempt(&known.items[0]);
+    const struct attempt *open = attempts_open_attempt(&known.items[0]);
     assert_true(retry_is_poison(&known.items[0], open, &ended));
     assert_memory_equal(&ended.ids[0], &anna, sizeof anna);
     assert_memory_equal(&ended.ids[1], &bert, sizeof bert);

@@ -11,7 +11,7 @@
 
 enum { DUE_MS = 1000 };
 
-static const struct definition rolling = {.name = "", .namespace_name = "", .parts.kind = SPREAD_ROLLING};
+static const struct definition rolling = {.name = "", .namespace_name = "", .fanout.kind = SPREAD_ROLLING};
 
 // Adds an attempt on `node` (0 means the fan-out run itself). The attempt ends 10 ms after its claim, unless
 // `status` is LEDGER_OPEN.
@@ -49,7 +49,7 @@ static void tasks_are_counted_by_status(void **state)
     assert_int_equal(rollout.failed_count, 2);
     assert_int_equal(rollout.unrun_count, 2);
     assert_int_equal(rollout.unrun, LEDGER_SKIPPED);
-    assert_int_equal(rollout.begun_ms, DUE_MS + 100);
+    assert_int_equal(rollout.started_ms, DUE_MS + 100);
     assert_int_equal(rollout.ended_ms, DUE_MS + 410); // tasks that never ran do not extend the end time
     attempts_deinit(&known);
 }

@@ -84,12 +84,12 @@ static void logging_never_blocks(void **state)
     const int count = 4096; // more lines than fit in a default pipe buffer
     (void)state;
     for (int i = 0; i < count; i++)
-        process_log_log(EFFECT_INFO, "%0100d", i);
+        process_log(EFFECT_INFO, "%0100d", i);
     bool is_shared = fcntl(stalled.writer, F_GETFL) & O_NONBLOCK;
     size_t received = 0;
     for (ssize_t size; (size = read(stalled.reader, text, 101)) > 0;)
         received += size == 101;
-    process_log_log(EFFECT_INFO, "again");
+    process_log(EFFECT_INFO, "again");
     ssize_t size = read(stalled.reader, text, sizeof text - 1);
     restore(&stalled);
     assert_false(is_shared); // other users of the pipe stay in blocking mode

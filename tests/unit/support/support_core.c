@@ -229,7 +229,7 @@ struct node_id support_core_alive(struct support_core *core, uint8_t number, str
 struct node_id support_core_add_peer(struct support_core *core, uint8_t number, const struct labels *labels)
 {
     const struct member_alive alive = {
-        .incarnation = 1, .slots = 4, .takes_work = true, .clock_trusted = true};
+        .incarnation = 1, .slots = 4, .accepts_work = true, .clock_trusted = true};
     admit(core, number, labels);
     (void)peers_update(&core->net);
     return support_core_alive(core, number, alive);
@@ -239,7 +239,7 @@ struct node_id support_core_add_executor(struct support_core *core, uint8_t numb
 {
     static const struct resources_item slots = {RESOURCES_SLOTS, 4};
     const struct member_alive alive = {
-        .incarnation = 1, .slots = 4, .capacity = {&slots, 1}, .takes_work = true, .clock_trusted = true};
+        .incarnation = 1, .slots = 4, .capacity = {&slots, 1}, .accepts_work = true, .clock_trusted = true};
     admit(core, number, NULL);
     (void)peers_update(&core->net);
     const struct node_id id = support_core_alive(core, number, alive);
@@ -295,12 +295,11 @@ static void answer_ping(struct support_core *core, const struct gossip_output *o
 {
     const struct node_id from = output->node;
     const struct address address = output->address;
-    struct decoded_record ping;
+    struct packet ping;
     struct buffer bytes = {0};
     if (output->kind != GOSSIP_SEND || packet_decode(output->data, &ping) || ping.type != PACKET_PING)
         return;
-    const struct decoded_record ack = {
-        .type = PACKET_ACK, .sequence = ping.sequence, .wall_ms = (uint64_t)wall_ms};
+    const struct packet ack = {.type = PACKET_ACK, .sequence = ping.sequence, .wall_ms = (uint64_t)wall_ms};
     packet_encode(&ack, &bytes);
     gossip_receive(core->fleet.gossip, &from, &address, buffer_view(&bytes));
     buffer_deinit(&bytes);
@@ -359,7 +358,7 @@ struct job *support_core_job(struct support_core *core, const struct definition 
     job->spec.since = job->spec.signed_since = made.since;
     job->spec.max_clock_error_ms = made.max_clock_error_ms;
     job->spec.is_per_node = made.spread == DEFINITION_SPREAD_ALL;
-    job->spec.fanout_kind = (uint8_t)made.parts.kind;
+    job->spec.fanout_kind = (uint8_t)made.fanout.kind;
     job->spec.runs_anywhere = !definition_chooses_nodes(&made);
     job->spec.zone_tag = jobs_zone_tag(&made);
     job->trigger_count = made.trigger_count;

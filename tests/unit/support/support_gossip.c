@@ -142,7 +142,7 @@ void support_fleet_sign_alive(struct support_fleet *fleet, size_t i, uint64_t in
         .address_count = 1,
         .probe_interval_ms = 1000,
         .slots = 4,
-        .takes_work = node->takes_work,
+        .accepts_work = node->takes_work,
         .clock_trusted = true,
         .version = "0.1.0",
     };
@@ -291,12 +291,12 @@ static void perform(struct support_fleet *fleet, size_t i, const struct gossip_o
     case GOSSIP_DELIVER:
         record.from = output->node;
         record.vouched_ms = output->vouched_ms;
-        if (output->class < RUMOR_NEWS) {
+        if (output->class < RUMOR_APP) {
             add_record(fleet, i, &record);
             break;
         }
-        node->news_count++;
-        node->news_ms = fleet->now_ms;
+        node->rumor_count++;
+        node->rumor_ms = fleet->now_ms;
         if (fleet->forwards) {
             struct rumor_input news = {
                 .class = output->class, .data = output->data, .from = output->node, .urgent = true};

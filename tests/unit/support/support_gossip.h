@@ -32,8 +32,8 @@ struct support_node {
     size_t inbox_count, inbox_capacity;
     struct buffer *memory; // owned; membership records saved by the previous process
     size_t memory_count;
-    size_t news_count;                // application rumors delivered
-    uint64_t news_ms;                 // time at which the last application rumor arrived
+    size_t rumor_count;               // application rumors delivered
+    uint64_t rumor_ms;                // time at which the last application rumor arrived
     size_t clone_count;               // clone notifications received
     size_t suspicions_signed;         // total suspicions signed by this node
     struct gossip_output differs[64]; // GOSSIP_DIFFERS outputs, oldest first

@@ -46,7 +46,7 @@ void inviter_connect(struct inviter *inviter, struct join_client *join_client, c
 // Exchanges messages until the node stops replying. Returns the outcome of `join_client`, or 0 if it is still
 // waiting.
 int inviter_exchange(struct inviter *inviter, struct join_client *join_client);
-// Single steps of inviter_exchange(): the first passes the joiner's output to the node, and the second
+// Single steps of inviter_exchange(): the first passes the joining node's output to the node, and the second
 // returns the node's replies, which the caller frees.
 void inviter_receive(struct inviter *inviter, struct join_client *join_client);
 struct buffer inviter_take_replies(struct inviter *inviter);

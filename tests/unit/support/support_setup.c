@@ -14,9 +14,9 @@ static void add(struct support_setup *setup, const struct public_key *signer, st
         abort();
     const struct record_id id = envelope_id(&envelope, &setup->trust.fleet, signer);
     if (envelope.kind == ENVELOPE_ALIVE)
-        node_setup_add_member(&setup->records, envelope.whole);
+        node_setup_add_member(&setup->records, envelope.raw);
     else
-        node_setup_add_record(&setup->records, &id.hash, envelope.whole);
+        node_setup_add_record(&setup->records, &id.hash, envelope.raw);
 }
 
 static struct record_id sign(struct support_setup *setup, const struct envelope_signer *signer,

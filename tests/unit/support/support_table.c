@@ -153,11 +153,12 @@ struct support_record support_delete(const struct support_table *fixture,
     return record;
 }
 
-struct support_record support_order(const struct support_table *fixture, const struct envelope_signer *signer,
-                                    const char *name, int64_t at_ms)
+struct support_record support_run_request(const struct support_table *fixture,
+                                          const struct envelope_signer *signer, const char *name,
+                                          int64_t at_ms)
 {
     struct support_record record = {0};
-    struct run_request order = {
+    struct run_request request = {
         .random = {1, 2, 3},
         .action = RUN_REQUEST_RUN,
         .namespace_name = "main",
@@ -167,7 +168,7 @@ struct support_record support_order(const struct support_table *fixture, const s
         .stamp = support_stamp(at_ms),
         .authority_number = head_of(fixture),
     };
-    snprintf(order.name, sizeof order.name, "%s", name);
-    record.id = support_sign_order(signer, &order, &record.envelope);
+    snprintf(request.name, sizeof request.name, "%s", name);
+    record.id = support_sign_run_request(signer, &request, &record.envelope);
     return record;
 }

@@ -51,7 +51,8 @@ struct support_record support_resume(const struct support_table *fixture,
 struct support_record support_delete(const struct support_table *fixture,
                                      const struct envelope_signer *signer, const char *name,
                                      uint64_t incarnation, int64_t at_ms);
-struct support_record support_order(const struct support_table *fixture, const struct envelope_signer *signer,
-                                    const char *name, int64_t at_ms);
+struct support_record support_run_request(const struct support_table *fixture,
+                                          const struct envelope_signer *signer, const char *name,
+                                          int64_t at_ms);
 
 #endif

@@ -124,11 +124,11 @@ struct record_id support_sign_removal(const struct envelope_signer *signer, cons
     return id;
 }
 
-struct record_id support_sign_order(const struct envelope_signer *signer, const struct run_request *order,
-                                    struct buffer *out)
+struct record_id support_sign_run_request(const struct envelope_signer *signer,
+                                          const struct run_request *request, struct buffer *out)
 {
     struct buffer body = {0};
-    run_request_encode(order, &body);
+    run_request_encode(request, &body);
     struct record_id id = envelope_sign(signer, ENVELOPE_RUN_REQUEST, buffer_view(&body), out);
     buffer_deinit(&body);
     return id;

@@ -51,7 +51,7 @@ struct record_id support_sign_pause(const struct envelope_signer *signer, const 
                                     struct buffer *out);
 struct record_id support_sign_removal(const struct envelope_signer *signer, const struct removal *removal,
                                       struct buffer *out);
-struct record_id support_sign_order(const struct envelope_signer *signer, const struct run_request *order,
-                                    struct buffer *out);
+struct record_id support_sign_run_request(const struct envelope_signer *signer,
+                                          const struct run_request *request, struct buffer *out);
 
 #endif

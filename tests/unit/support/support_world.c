@@ -193,7 +193,7 @@ static void answer(const struct support_world *world, int socket, const struct c
         answer_put(world, socket, request);
         break;
     case CONTROL_MEMBERS:
-    case CONTROL_LOOK:
+    case CONTROL_PREFLIGHT:
         end(socket, 0, "");
         break;
     default:

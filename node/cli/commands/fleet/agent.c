@@ -14,12 +14,12 @@
 #include "node/io/http/auth.h"
 #include "node/io/store/schema.h"
 #include "node/os/capacity.h"
+#include "node/os/socket.h"
 #include "node/runner/loop/runner.h"
 
 struct args {
-    const char
-        // Options and values
-        *items[2 * (LIMIT_ADDRESS_COUNT_MAX + RESOURCES_COUNT_MAX + AUTH_NAME_COUNT_MAX + 4)];
+    // Command line for the network process: each option is followed by its value.
+    const char *items[2 * (LIMIT_ADDRESS_COUNT_MAX + RESOURCES_COUNT_MAX + AUTH_NAME_COUNT_MAX + 4)];
     size_t count;
     char resources[RESOURCES_COUNT_MAX][RESOURCES_NAME_SIZE + RESOURCES_TEXT_SIZE];
 };
@@ -37,9 +37,9 @@ static int add_listen(const struct command_line *line, struct args *args)
         struct address address;
         if (i == LIMIT_ADDRESS_COUNT_MAX)
             return print_usage("--listen: at most %d addresses", LIMIT_ADDRESS_COUNT_MAX);
-        if (!address_parse(text, OPTION_PORT_DEFAULT, &address))
+        if (!address_parse(text, SOCKET_PORT_DEFAULT, &address))
             return print_usage("--listen %s: expected a numeric address and port, like 0.0.0.0:%d or [::]:%d",
-                               text, OPTION_PORT_DEFAULT, OPTION_PORT_DEFAULT);
+                               text, SOCKET_PORT_DEFAULT, SOCKET_PORT_DEFAULT);
         add_option(args, "--listen", text);
     }
     return COMMAND_DONE;
@@ -113,7 +113,7 @@ static int add_discipline(const struct command_line *line, struct args *args)
 }
 
 static int read_addresses(const struct command_line *line, const char *option,
-                          const char *places[LIMIT_ADDRESS_COUNT_MAX], size_t *ret_count)
+                          const char *hosts[LIMIT_ADDRESS_COUNT_MAX], size_t *ret_count)
 {
     const char *text;
     for (size_t i = 0; (text = command_line_find_nth(line, option, i)); i++) {
@@ -122,7 +122,7 @@ static int read_addresses(const struct command_line *line, const char *option,
         if (i == LIMIT_ADDRESS_COUNT_MAX)
             return print_usage("%s: at most %d addresses", where, LIMIT_ADDRESS_COUNT_MAX);
         RETURN_IF_ERROR(option_check_host(where, text));
-        places[i] = text;
+        hosts[i] = text;
         *ret_count = i + 1;
     }
     return COMMAND_DONE;
@@ -157,13 +157,13 @@ static int read_group(const struct command_line *line, struct args *args, struct
 
 static int read_options(const struct command_line *line, struct args *args, struct runner_options *options)
 {
-    struct resolver_config *places = &options->addresses;
+    struct resolver_config *addresses = &options->addresses;
     RETURN_IF_ERROR(add_listen(line, args));
     RETURN_IF_ERROR(add_http(line, args));
     RETURN_IF_ERROR(add_capacity(line, args));
     RETURN_IF_ERROR(add_discipline(line, args));
-    RETURN_IF_ERROR(read_addresses(line, "advertise", places->advertise, &places->advertise_count));
-    RETURN_IF_ERROR(read_addresses(line, "seed", places->seeds, &places->seed_count));
+    RETURN_IF_ERROR(read_addresses(line, "advertise", addresses->advertise, &addresses->advertise_count));
+    RETURN_IF_ERROR(read_addresses(line, "seed", addresses->seeds, &addresses->seed_count));
     RETURN_IF_ERROR(read_metered(line, &options->machine));
     RETURN_IF_ERROR(read_group(line, args, options));
     if (command_line_has(line, "no-beacon"))

@@ -79,9 +79,10 @@ static int add_key(struct backup *backup)
     struct keystore_key key;
     AUTO_FREE char *path =
         chosen ? base_copy_text(chosen) : keystore_path(backup->session.trust.keys, KEYSTORE_OPERATOR_FILE);
-    bool is_wanted = !command_line_has(backup->line, "no-key") && (chosen || access(path, F_OK) == 0);
-    int status = is_wanted ? keystore_read(path, &file, &key) : COMMAND_DONE;
-    if (is_wanted && status == COMMAND_DONE) {
+    if (command_line_has(backup->line, "no-key") || (!chosen && access(path, F_OK) != 0))
+        return COMMAND_DONE;
+    int status = keystore_read(path, &file, &key);
+    if (status == COMMAND_DONE) {
         if (key.role != KEYSTORE_OPERATOR ||
             !hash_equal(&key.fleet.hash, &backup->session.trust.log.fleet.hash))
             status = print_failure(
@@ -115,7 +116,7 @@ static int add_members(struct backup *backup)
         if (reply.is.member.state == CONTROL_LEFT)
             continue;
         archive_add(&backup->writer, ARCHIVE_MEMBER, bytes_of(&reply.is.member.node, sizeof(struct node_id)));
-        backup->inventory.machines++;
+        backup->inventory.nodes++;
     }
     return client_end(client);
 }
@@ -227,10 +228,10 @@ static int write_all(struct backup *backup, FILE *file, const char *passphrase)
 
 static int check_target(const char *path)
 {
-    struct stat there;
-    if (lstat(path, &there) != 0)
+    struct stat status;
+    if (lstat(path, &status) != 0)
         return COMMAND_DONE;
-    if (!S_ISREG(there.st_mode))
+    if (!S_ISREG(status.st_mode))
         return print_failure("%s is not a regular file; specify one, or redirect the output with >", path);
     if (!archive_may_replace(path))
         return print_failure("%s exists and is not a backup, so it was not overwritten; choose another file",

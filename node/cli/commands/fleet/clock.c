@@ -13,11 +13,11 @@
 
 static json_t *clock_document(const struct control_status *status)
 {
-    bool is_known = status->clock_error_ms && status->clock_error_ms < UINT32_MAX;
+    bool has_bound = status->clock_error_ms && status->clock_error_ms < UINT32_MAX;
     return json_pack("{s:o, s:o, s:b, s:s, s:o, s:I, s:I}", "node", document_text(status->node_name), "time",
                      document_time(status->wall_ms), "trusted", status->clock_trusted, "reason",
                      reason_text(status->clock_reason).text, "error_ms",
-                     is_known ? json_integer(status->clock_error_ms) : json_null(), "offset_ms",
+                     has_bound ? json_integer(status->clock_error_ms) : json_null(), "offset_ms",
                      (json_int_t)status->clock_offset_ms, "peers", (json_int_t)status->clock_peers);
 }
 
@@ -60,12 +60,12 @@ static void print_clock(const struct control_status *status)
 static int show_clock(const struct command_line *line, struct client *client)
 {
     struct control_reply reply;
-    RETURN_IF_ERROR(client_ask_self(client, &reply));
+    RETURN_IF_ERROR(client_query_self(client, &reply));
     if (command_line_has(line, "json"))
         document_print(clock_document(&reply.is.status));
     else
         print_clock(&reply.is.status);
-    return COMMAND_DONE; // other problems are reported by `status`
+    return COMMAND_DONE; // an untrusted clock is not a failure of this command
 }
 
 static int trust(const struct command_line *line, struct client *client)
@@ -73,7 +73,7 @@ static int trust(const struct command_line *line, struct client *client)
     struct control_request request = {.kind = CONTROL_CLOCK_TRUST, .undo = command_line_has(line, "undo")};
     struct control_reply reply;
     char node[NAME_SIZE] = "";
-    if (client_ask_self(client, &reply) == COMMAND_DONE)
+    if (client_query_self(client, &reply) == COMMAND_DONE)
         snprintf(node, sizeof node, "%s", reply.is.status.node_name);
     if (client_execute(client, &request) != COMMAND_DONE)
         return client_end(client);

@@ -110,36 +110,31 @@ static void print_screen(const struct expelling *expelling)
                      expelling->node, expelling->node);
 }
 
-static int expel(const struct command_line *line, struct session *session)
+int commands_expel(const struct command_line *line)
 {
+    CLEANUP(session_close) struct session session = {0};
+    RETURN_IF_ERROR(nodes_open(line, &session));
     const struct directory_node *node;
-    RETURN_IF_ERROR(nodes_find(session, command_line_argument(line, 0), &node));
+    RETURN_IF_ERROR(nodes_find(&session, command_line_argument(line, 0), &node));
     bool is_purged = command_line_has(line, "purge");
     if (node->is_revoked && !is_purged)
         return print_failure("%s is already expelled", node->name);
-    if (node_id_equal(&node->id, &session->trust.node))
+    if (node_id_equal(&node->id, &session.trust.node))
         return print_failure(
             "%s is the local node: run this command on another node, or run `katydid leave` here",
             node->name);
     CLEANUP(expelling_deinit) struct expelling expelling = {.node = node->name, .is_purged = is_purged};
-    RETURN_IF_ERROR(nodes_check_scope(session, &node->labels));
+    RETURN_IF_ERROR(nodes_check_scope(&session, &node->labels));
     if (is_purged)
-        RETURN_IF_ERROR(nodes_check_unique(&session->directory, command_line_argument(line, 0), node));
-    RETURN_IF_ERROR(job_view_each(&session->client, &session->trust, track_job, &expelling));
-    RETURN_IF_ERROR(nodes_expel(session, node, is_purged, session_add(session)));
-    RETURN_IF_ERROR(session_put(session));
+        RETURN_IF_ERROR(nodes_check_unique(&session.directory, command_line_argument(line, 0), node));
+    RETURN_IF_ERROR(job_view_each(&session.client, &session.trust, track_job, &expelling));
+    RETURN_IF_ERROR(nodes_expel(&session, node, is_purged, session_add(&session)));
+    RETURN_IF_ERROR(session_put(&session));
     expelling.is_expelled = true;
-    RETURN_IF_ERROR(wait_for_owners(session, &expelling));
+    RETURN_IF_ERROR(wait_for_owners(&session, &expelling));
     if (command_line_has(line, "json"))
         print_document(&expelling);
     else
         print_screen(&expelling);
     return COMMAND_DONE;
-}
-
-int commands_expel(const struct command_line *line)
-{
-    CLEANUP(session_close) struct session session = {0};
-    RETURN_IF_ERROR(nodes_open(line, &session));
-    return expel(line, &session);
 }

@@ -21,7 +21,7 @@ struct setup {
     char node_name[NAME_SIZE];
     char fleet_name[NAME_SIZE];
     struct labels labels;
-    struct arena arena; // backs `labels`
+    struct arena arena; // holds the memory of `labels`
     char *passphrase;   // NULL if the keys are stored unencrypted
     struct keystore_key root, spare, operator_;
     struct agent_keys node;

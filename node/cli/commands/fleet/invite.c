@@ -23,7 +23,7 @@ enum { EXPIRES_MS_DEFAULT = 24 * 3600 * 1000 };
 
 struct inviting {
     struct session session;
-    struct arena arena; // backs the labels
+    struct arena arena; // holds the memory of the invite's labels
     struct invite invite;
     struct token token;
     struct secret_key token_secret;
@@ -99,7 +99,7 @@ static int load_addresses(struct inviting *inviting)
 {
     struct control_reply reply;
     bool all_local = true;
-    RETURN_IF_ERROR(client_ask_self(&inviting->session.client, &reply));
+    RETURN_IF_ERROR(client_query_self(&inviting->session.client, &reply));
     for (size_t i = 0; i < reply.is.status.listen_count; i++)
         add_address(&inviting->token, reply.is.status.listen[i], &all_local);
     if (!inviting->token.address_count)
@@ -217,16 +217,14 @@ static int handle_invite(struct listing *listing, struct bytes record)
     struct envelope envelope;
     struct invite invite;
     CLEANUP(arena_deinit) struct arena arena = {0};
-    int outcome = envelope_parse(record, &envelope);
-    outcome = outcome ? outcome : invite_decode(envelope.body, &arena, &invite);
-    if (!outcome) {
-        const struct authority_log_operator *by =
-            authority_log_find_operator(&listing->session.trust.log, &envelope.signer);
-        show_invite(listing, by ? by->name : "?", &invite);
-        if (listing->revokes)
-            revoke_invite(&listing->session, &invite);
-    }
-    return outcome ? print_failure("the agent sent an invite that cannot be parsed") : COMMAND_DONE;
+    if (envelope_parse(record, &envelope) || invite_decode(envelope.body, &arena, &invite))
+        return print_failure("the agent sent an invite that cannot be parsed");
+    const struct authority_log_operator *by =
+        authority_log_find_operator(&listing->session.trust.log, &envelope.signer);
+    show_invite(listing, by ? by->name : "?", &invite);
+    if (listing->revokes)
+        revoke_invite(&listing->session, &invite);
+    return COMMAND_DONE;
 }
 
 static int fetch_invites(const struct command_line *line, struct listing *listing)
@@ -243,8 +241,8 @@ static int fetch_invites(const struct command_line *line, struct listing *listin
         if (status == COMMAND_DONE)
             status = handle_invite(listing, reply.is.record);
     int end = client_end(client);
-    status = status == COMMAND_DONE ? end : status;
-    return status == COMMAND_DONE ? session_put(&listing->session) : status;
+    RETURN_IF_ERROR(status == COMMAND_DONE ? end : status);
+    return session_put(&listing->session);
 }
 
 static void print_invites(const struct command_line *line, struct listing *listing)

@@ -21,11 +21,12 @@
 #include "node/cli/setup/node_setup.h"
 #include "node/cli/setup/tcp_client.h"
 #include "node/os/clock.h"
+#include "node/os/socket.h"
 
 enum {
     TOKEN_FILE_SIZE_MAX = 16 * 1024, // allows for line breaks added by a mail program
     FAILURES_SIZE = 2048,
-    ANSWER_MS = 30 * 1000,
+    REPLY_TIMEOUT_MS = 30 * 1000,
 };
 
 struct joining {
@@ -35,9 +36,9 @@ struct joining {
     struct agent_dir dir;
     struct agent_keys keys;
     struct join_client join_client;
-    int socket; // open until our keys record is sent to the inviting node; -1 if closed
+    int socket; // connection to the inviting node, or -1
     struct join_verify new_node;
-    struct buffer keys_record; // signed envelope
+    struct buffer keys_record; // this node's signed keys record
     struct record_id keys_id;
     char failures[FAILURES_SIZE]; // error text for each address tried
 };
@@ -48,14 +49,14 @@ static int read_all(int file, const char *path, char *out, size_t *ret_size)
 {
     size_t size = 0;
     for (;;) {
-        ssize_t part = read(file, out + size, TOKEN_FILE_SIZE_MAX - size);
-        if (part < 0 && errno == EINTR)
+        ssize_t count = read(file, out + size, TOKEN_FILE_SIZE_MAX - size);
+        if (count < 0 && errno == EINTR)
             continue;
-        if (part < 0)
+        if (count < 0)
             return print_failure("%s: %s", path, strerror(errno));
-        size += (size_t)part;
+        size += (size_t)count;
         bool is_line = isatty(file) && size && out[size - 1] == '\n';
-        if (part == 0 || is_line)
+        if (count == 0 || is_line)
             break;
         if (size == TOKEN_FILE_SIZE_MAX)
             return print_failure("%s: far too large for a token", path);
@@ -176,8 +177,8 @@ static int run_exchange(struct join_client *join_client, int socket)
     struct tcp_client_data data = {.size = 1};
     int error = tcp_client_send(socket, join_client_output(join_client));
     while (!error && !join_client->outcome && data.size) {
-        bool is_asked = join_client->stream.state == STREAM_OPEN;
-        error = tcp_client_receive(socket, is_asked ? ANSWER_MS : LIMIT_HANDSHAKE_MS, &data);
+        bool is_open = join_client->stream.state == STREAM_OPEN;
+        error = tcp_client_receive(socket, is_open ? REPLY_TIMEOUT_MS : LIMIT_HANDSHAKE_MS, &data);
         if (!error && data.size && join_client_receive(join_client, bytes_of(data.bytes, data.size)) == 0)
             error = tcp_client_send(socket, join_client_output(join_client));
     }
@@ -212,12 +213,12 @@ static bool try_address(struct joining *joining, const struct address *address)
     return outcome == JOIN_CLIENT_REFUSED;
 }
 
-static int ask_inviter(struct joining *joining)
+static int contact_inviter(struct joining *joining)
 {
-    bool is_over = false;
-    for (size_t i = 0; i < joining->token.address_count && !is_over; i++)
-        is_over = try_address(joining, &joining->token.addresses[i]);
-    if (!is_over)
+    bool is_final = false;
+    for (size_t i = 0; i < joining->token.address_count && !is_final; i++)
+        is_final = try_address(joining, &joining->token.addresses[i]);
+    if (!is_final)
         return print_failure("cannot join: %s; check that the agent that issued the token is running and "
                              "reachable, and add --at ADDRESS if its address has changed",
                              joining->failures);
@@ -242,16 +243,6 @@ static int verify_reply(struct joining *joining)
 
 // ---- saving ----
 
-static void add_seeds(const struct token *token, struct buffer *out)
-{
-    for (size_t i = 0; i < token->address_count; i++) {
-        char text[ADDRESS_TEXT_SIZE];
-        address_print(&token->addresses[i], text);
-        buffer_add_text(out, text);
-        buffer_add_u8(out, '\n');
-    }
-}
-
 // Writes the node's initial state, including the other members' alive records, which the network process uses
 // to find them.
 static int save(struct joining *joining)
@@ -262,9 +253,13 @@ static int save(struct joining *joining)
     node_setup_add_record(&records, &joining->keys_id.hash, buffer_view(&joining->keys_record));
     for (size_t i = 0; i < new_node->member_count; i++)
         node_setup_add_member(&records, new_node->members[i]);
-    add_seeds(&joining->token, &seeds);
+    for (size_t i = 0; i < joining->token.address_count; i++) {
+        char text[ADDRESS_TEXT_SIZE];
+        address_print(&joining->token.addresses[i], text);
+        buffer_add_format(&seeds, "%s\n", text);
+    }
     return node_setup_save_member(&joining->dir,
-                                  &(struct node_setup_known){&new_node->log, &new_node->directory},
+                                  &(struct node_setup_fleet){&new_node->log, &new_node->directory},
                                   &joining->keys, &records, buffer_view(&seeds));
 }
 
@@ -303,7 +298,7 @@ static void print_joined(const struct command_line *line, const struct joining *
 static int join(const struct command_line *line, struct joining *joining)
 {
     RETURN_IF_ERROR(load_keys(joining));
-    RETURN_IF_ERROR(ask_inviter(joining));
+    RETURN_IF_ERROR(contact_inviter(joining));
     RETURN_IF_ERROR(verify_reply(joining));
     joining->keys.fleet = joining->token.fleet;
     joining->keys_id =
@@ -321,12 +316,12 @@ static int join(const struct command_line *line, struct joining *joining)
 // usually keep the original's host name, and the original still uses it.
 static void rename_clone(const struct command_line *line, const char *path, char name[NAME_SIZE])
 {
-    char taken[NAME_SIZE];
+    char original[NAME_SIZE];
     uint8_t suffix[2];
-    if (!leave_is_clone(line, path, taken) || strcmp(taken, name) != 0)
+    if (!leave_is_clone(line, path, original) || strcmp(original, name) != 0)
         return;
     clock_entropy(suffix, sizeof suffix);
-    snprintf(name, NAME_SIZE, "%.*s-%.4s", (int)(NAME_SIZE - sizeof "-0000"), taken,
+    snprintf(name, NAME_SIZE, "%.*s-%.4s", (int)(NAME_SIZE - sizeof "-0000"), original,
              print_hex(suffix, sizeof suffix).text);
 }
 
@@ -397,7 +392,7 @@ int commands_rejoin(const struct command_line *line)
 {
     CLEANUP(client_close) struct client client = {0};
     struct socket_lookup host;
-    RETURN_IF_ERROR(option_find_host("rejoin", command_line_argument(line, 0), OPTION_PORT_DEFAULT, &host));
+    RETURN_IF_ERROR(option_find_host("rejoin", command_line_argument(line, 0), SOCKET_PORT_DEFAULT, &host));
     RETURN_IF_ERROR(client_open(line, &client));
     return rejoin(line, &client, &host);
 }

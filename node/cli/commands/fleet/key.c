@@ -40,14 +40,17 @@ static void describe_scope(const struct scope *scope, struct buffer *out)
     buffer_add_u8(out, 0);
 }
 
-static const char *state_of(const struct authority_log_operator *operator_)
+enum key_state { KEY_VALID, KEY_REVOKED, KEY_POSTDATED, KEY_EXPIRED };
+static const char *const STATE_NAMES[] = {"valid", "revoked", "postdated", "ended"};
+
+static enum key_state state_of(const struct authority_log_operator *operator_)
 {
     const struct authority_log_grant *grant = &operator_->grants[operator_->grant_count - 1];
     if (operator_->is_revoked)
-        return "revoked";
+        return KEY_REVOKED;
     if (permission_term_is_postdated(grant->granted_ms, grant->not_after_ms, clock_wall_ms()))
-        return "postdated";
-    return grant->not_after_ms && grant->not_after_ms < clock_wall_ms() ? "ended" : "valid";
+        return KEY_POSTDATED;
+    return grant->not_after_ms && grant->not_after_ms < clock_wall_ms() ? KEY_EXPIRED : KEY_VALID;
 }
 
 static json_t *operator_document(const struct authority_log_operator *operator_)
@@ -64,7 +67,7 @@ static json_t *operator_document(const struct authority_log_operator *operator_)
     json_object_set_new(object, "users", document_texts(grant->scope.users, grant->scope.user_count));
     json_object_set_new(object, "labels", document_labels(&grant->scope.labels));
     json_object_set_new(object, "expires", document_time(grant->not_after_ms));
-    json_object_set_new(object, "state", json_string(state_of(operator_)));
+    json_object_set_new(object, "state", json_string(STATE_NAMES[state_of(operator_)]));
     return object;
 }
 
@@ -76,11 +79,10 @@ static void add_operator(struct grid *grid, const struct zone_file *zone,
     describe_scope(&grant->scope, &scope);
     grid_add(grid, operator_->name);
     grid_add(grid, print_hex(&operator_->id, 4).text);
-    const char *state = state_of(operator_);
-    bool is_valid = strcmp(state, "valid") == 0;
-    grid_add_colour(grid, state, is_valid ? TERMINAL_GREEN : TERMINAL_RED);
+    enum key_state state = state_of(operator_);
+    grid_add_colour(grid, STATE_NAMES[state], state == KEY_VALID ? TERMINAL_GREEN : TERMINAL_RED);
     grid_add(grid, local_time_short(zone->zone, grant->not_after_ms, clock_wall_ms()).text);
-    grid_add(grid, is_valid ? (const char *)scope.data : "nothing");
+    grid_add(grid, state == KEY_VALID ? (const char *)scope.data : "nothing");
 }
 
 static int list(const struct command_line *line)
@@ -134,12 +136,11 @@ int key_root_open(const struct command_line *line, const struct trust *trust, st
     const char *chosen = command_line_find(line, "root");
     AUTO_FREE char *path = chosen ? base_copy_text(chosen) : keystore_path(trust->keys, KEYSTORE_ROOT_FILE);
     struct authority_log_head head = authority_log_get_head(&trust->log);
-    int status = COMMAND_FAILED;
     *ret_root = (struct key_root){.number = head.number, .previous = head.id.hash};
     if (!chosen && access(path, F_OK))
-        print_failure("no root key in %s: run this where it is kept, or give --root FILE", trust->keys);
-    else
-        status = keystore_load(path, &ret_root->key);
+        return print_failure("no root key in %s: run this where it is kept, or give --root FILE",
+                             trust->keys);
+    int status = keystore_load(path, &ret_root->key);
     if (status == COMMAND_DONE)
         status = check_root(trust, path, &ret_root->key);
     if (status != COMMAND_DONE)

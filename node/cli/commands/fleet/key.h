@@ -11,9 +11,9 @@
 #include "node/cli/keys/keystore.h"
 
 // Each function runs one `key` subcommand and returns a command_status.
-int key_request(const struct command_line *line); // key_grant.c
-int key_grant(const struct command_line *line);   // key_grant.c
-int key_revoke(const struct command_line *line);  // key_revoke.c
+int key_request(const struct command_line *line);
+int key_grant(const struct command_line *line);
+int key_revoke(const struct command_line *line);
 
 // Finds an operator by name or id prefix, preferring one that is not revoked. Returns NULL if there is no
 // match.

@@ -70,18 +70,6 @@ static bool key_request_parse(const char *text, struct key_request *ret_request)
     return true;
 }
 
-static int load_fleet(const struct command_line *line, struct fleet_id *ret_fleet)
-{
-    struct pin pin;
-    AUTO_FREE char *directory = location_agent(line);
-    int status = trust_load_pin(directory, &pin);
-    if (status == COMMAND_DONE)
-        *ret_fleet = pin.fleet;
-    else
-        print_notice("a key belongs to one fleet: run this on one of its nodes, or select a node with --dir");
-    return status;
-}
-
 // Saves the new key to --out, or else to the user's key directory, where commands look for it.
 static int save_key(const struct command_line *line, const struct keystore_key *key, char **ret_path)
 {
@@ -125,7 +113,14 @@ int key_request(const struct command_line *line)
     if (!name_is_valid(bytes_of_text(name)))
         return print_usage("`%.80s` is not a valid operator name", name);
     keystore_generate(KEYSTORE_OPERATOR, name, &key);
-    RETURN_IF_ERROR(load_fleet(line, &key.fleet));
+    AUTO_FREE char *directory = location_agent(line);
+    struct pin pin;
+    int status = trust_load_pin(directory, &pin);
+    if (status != COMMAND_DONE) {
+        print_notice("a key belongs to one fleet: run this on one of its nodes, or select a node with --dir");
+        return status;
+    }
+    key.fleet = pin.fleet;
     RETURN_IF_ERROR(save_key(line, &key, &path));
     print_request(line, &key, path);
     return COMMAND_DONE;
@@ -135,7 +130,7 @@ int key_request(const struct command_line *line)
 
 struct granting {
     struct session session;
-    struct arena arena; // backs the scope's lists
+    struct arena arena; // holds the memory of the scope's lists
     struct authority_entry entry;
     const struct authority_log_grant *before; // the operator's current grant, or NULL for a new operator
 };
@@ -190,13 +185,13 @@ static int select_operator(const struct command_line *line, struct granting *gra
     bool is_request = strcmp(target, "-") == 0 || access(target, F_OK) == 0;
     RETURN_IF_ERROR(is_request ? use_request(granting, target) : use_operator(granting, target));
     const struct node_id id = node_id_of(&granting->entry.operator_.key);
-    const struct authority_log_operator *known =
+    const struct authority_log_operator *existing =
         authority_log_find_operator(&granting->session.trust.log, &id);
-    if (known && known->is_revoked)
+    if (existing && existing->is_revoked)
         return print_failure("the key of %s was permanently revoked; create a new one with `katydid key "
                              "request %s` on their machine",
-                             known->name, known->name);
-    granting->before = known ? &known->grants[known->grant_count - 1] : NULL;
+                             existing->name, existing->name);
+    granting->before = existing ? &existing->grants[existing->grant_count - 1] : NULL;
     return COMMAND_DONE;
 }
 
@@ -235,15 +230,10 @@ static int read_words(const struct command_line *line, const char *option, struc
 
 static int check_actions(const struct words *actions)
 {
-    static const char *const KNOWN[] = {"*", "define", "pause", "trigger", "invite"};
-    for (size_t i = 0; i < actions->count; i++) {
-        bool is_known = false;
-        for (size_t k = 0; k < COUNT_OF(KNOWN); k++)
-            is_known = is_known || strcmp(actions->items[i], KNOWN[k]) == 0;
-        if (!is_known)
+    for (size_t i = 0; i < actions->count; i++)
+        if (!name_is_listed(actions->items[i], "*,define,pause,trigger,invite"))
             return print_usage("--action `%.80s`: expected define, pause, trigger or invite",
                                actions->items[i]);
-    }
     return COMMAND_DONE;
 }
 

@@ -22,15 +22,15 @@ struct revocation {
     struct record_prefix *keep; // owned
     size_t keep_count, keep_capacity;
     size_t stop_count; // number of deletions, pauses and resumes in `keep`
-    json_t *machines;  // owned: names of the nodes that this key admitted
+    json_t *nodes;     // owned: names of the nodes that this key admitted
 };
 
-static void add_machine(struct revocation *revocation, struct bytes body)
+static void add_node(struct revocation *revocation, struct bytes body)
 {
     CLEANUP(arena_deinit) struct arena arena = {0};
     struct admission admission;
     if (admission_decode(body, &arena, &admission) == 0)
-        json_array_append_new(revocation->machines, document_text(admission.name));
+        json_array_append_new(revocation->nodes, document_text(admission.name));
 }
 
 // Adds a record (its id followed by its envelope) to the keep list. Returns false if it is malformed. The
@@ -45,7 +45,7 @@ static bool keep_record(struct revocation *revocation, struct bytes record)
     struct record_prefix *kept = APPEND(revocation->keep, revocation->keep_count, revocation->keep_capacity);
     memcpy(kept->b, record.data, sizeof kept->b);
     if (envelope.kind == ENVELOPE_ADMISSION)
-        add_machine(revocation, envelope.body);
+        add_node(revocation, envelope.body);
     revocation->stop_count += envelope.kind == ENVELOPE_PAUSE || envelope.kind == ENVELOPE_DELETE;
     return true;
 }
@@ -72,11 +72,11 @@ static int revocation_put(const struct revocation *revocation, const struct publ
     size_t count =
         MAX_OF((revocation->keep_count + LIMIT_KEEP_COUNT_MAX - 1) / LIMIT_KEEP_COUNT_MAX, (size_t)1);
     for (size_t i = 0; i < count; i++) {
-        size_t named = i * LIMIT_KEEP_COUNT_MAX, left = revocation->keep_count - named;
+        size_t first = i * LIMIT_KEEP_COUNT_MAX, left = revocation->keep_count - first;
         struct authority_entry entry = {.change = AUTHORITY_REVOKE,
                                         .revoke = {.key = *key,
                                                    .stamp = stamp_of_wall_ms(clock_wall_ms()),
-                                                   .keep = revocation->keep ? revocation->keep + named : NULL,
+                                                   .keep = revocation->keep ? revocation->keep + first : NULL,
                                                    .keep_count = MIN_OF(left, (size_t)LIMIT_KEEP_COUNT_MAX),
                                                    .more = i + 1 < count}};
         key_root_sign(root, &entry, session_add(session));
@@ -206,11 +206,11 @@ static bool has_others(const struct revoking *revoking)
 
 static void print_revoked(const struct command_line *line, const struct revoking *revoking)
 {
-    json_t *machines = revoking->revocation.machines;
+    json_t *nodes = revoking->revocation.nodes;
     const struct print_text id = print_hex(&revoking->id, sizeof revoking->id);
     if (command_line_has(line, "json")) {
         document_print(json_pack("{s:s, s:s, s:O, s:b, s:O}", "name", revoking->name, "id", id.text, "jobs",
-                                 revoking->jobs, "adopted", revoking->adopts, "machines", machines));
+                                 revoking->jobs, "adopted", revoking->adopts, "machines", nodes));
         return;
     }
     print_line("the key of %s (%.8s) is revoked: its signatures are no longer accepted, whatever their date",
@@ -223,7 +223,7 @@ static void print_revoked(const struct command_line *line, const struct revoking
         print_line("          read one with `katydid show JOB`; `katydid key revoke %.8s --adopt` re-signs "
                    "them all with your key, so they run again",
                    id.text);
-    print_names("admitted", machines, ": they remain in the fleet; see `katydid members`");
+    print_names("admitted", nodes, ": they remain in the fleet; see `katydid members`");
     if (revoking->revocation.stop_count)
         print_line("kept      its existing pauses, resumes and deletions");
     if (!has_others(revoking))
@@ -253,10 +253,10 @@ static int revoke(const struct command_line *line, struct revoking *revoking)
 
 int key_revoke(const struct command_line *line)
 {
-    struct revoking revoking = {.jobs = json_array(), .revocation.machines = json_array()};
+    struct revoking revoking = {.jobs = json_array(), .revocation.nodes = json_array()};
     int status = revoke(line, &revoking);
     json_decref(revoking.jobs);
-    json_decref(revoking.revocation.machines);
+    json_decref(revoking.revocation.nodes);
     free(revoking.revocation.keep);
     key_root_close(&revoking.root);
     session_close(&revoking.session);

@@ -83,35 +83,30 @@ static int report_job(void *context, const struct job_view *view)
 {
     const struct relabel *relabel = context;
     const struct definition *definition = &view->signed_.definition;
-    bool is_in = labels_cover(relabel->after, &definition->where);
-    if (is_in != labels_cover(&relabel->node->labels, &definition->where) &&
+    bool fits = labels_cover(relabel->after, &definition->where);
+    if (fits != labels_cover(&relabel->node->labels, &definition->where) &&
         definition_allows_name(definition, relabel->node->name))
-        print_notice("%s may %s", name_short_job(view->job), is_in ? "run there now" : "no longer run there");
+        print_notice("%s may %s", name_short_job(view->job), fits ? "run there now" : "no longer run there");
     return COMMAND_DONE;
-}
-
-static int label(const struct command_line *line, struct session *session)
-{
-    const struct directory_node *node;
-    struct labelling labelling = {.count = 0};
-    RETURN_IF_ERROR(nodes_find(session, command_line_argument(line, 0), &node));
-    if (node->is_revoked)
-        return print_failure("%s was expelled", node->name);
-    RETURN_IF_ERROR(nodes_check_scope(session, &node->labels));
-    RETURN_IF_ERROR(change_all(line, node, &labelling));
-    struct labels labels = {labelling.items, labelling.count};
-    RETURN_IF_ERROR(nodes_check_scope(session, &labels));
-    struct node_record record = nodes_record(session, node);
-    record.labels = labels;
-    nodes_sign(session, &record, session_add(session));
-    RETURN_IF_ERROR(session_put(session));
-    print_labels(line, node->name, &labels);
-    return job_view_each(&session->client, &session->trust, report_job, &(struct relabel){node, &labels});
 }
 
 int commands_label(const struct command_line *line)
 {
     CLEANUP(session_close) struct session session = {0};
     RETURN_IF_ERROR(nodes_open(line, &session));
-    return label(line, &session);
+    const struct directory_node *node;
+    struct labelling labelling = {.count = 0};
+    RETURN_IF_ERROR(nodes_find(&session, command_line_argument(line, 0), &node));
+    if (node->is_revoked)
+        return print_failure("%s was expelled", node->name);
+    RETURN_IF_ERROR(nodes_check_scope(&session, &node->labels));
+    RETURN_IF_ERROR(change_all(line, node, &labelling));
+    struct labels labels = {labelling.items, labelling.count};
+    RETURN_IF_ERROR(nodes_check_scope(&session, &labels));
+    struct node_record record = nodes_record(&session, node);
+    record.labels = labels;
+    nodes_sign(&session, &record, session_add(&session));
+    RETURN_IF_ERROR(session_put(&session));
+    print_labels(line, node->name, &labels);
+    return job_view_each(&session.client, &session.trust, report_job, &(struct relabel){node, &labels});
 }

@@ -29,7 +29,7 @@ enum {
 static int find_own_name(struct client *client, char ret_name[NAME_SIZE])
 {
     struct control_reply reply;
-    RETURN_IF_ERROR(client_ask_self(client, &reply));
+    RETURN_IF_ERROR(client_query_self(client, &reply));
     snprintf(ret_name, NAME_SIZE, "%.*s", NAME_SIZE - 1, reply.is.status.node_name);
     return COMMAND_DONE;
 }
@@ -76,29 +76,24 @@ static void print_moved(const struct command_line *line, const char *text, json_
     print_line("%s", text);
 }
 
-static int drain(const struct command_line *line, struct client *client)
-{
-    char own_name[NAME_SIZE];
-    RETURN_IF_ERROR(find_own_name(client, own_name));
-    struct control_request request = {
-        .kind = CONTROL_DRAIN, .undo = command_line_has(line, "undo"), .now = command_line_has(line, "now")};
-    json_auto_t *before = fetch_owners(client);
-    client->no_timeout = true; // draining waits for local runs to finish
-    if (client_execute(client, &request) != COMMAND_DONE)
-        return client_end(client);
-    AUTO_FREE char *text = base_copy_text(client->end.text);
-    json_auto_t *after = fetch_owners(client), *moved = compare_owners(before, after, own_name);
-    print_moved(line, text, moved);
-    return COMMAND_DONE;
-}
-
 int commands_drain(const struct command_line *line)
 {
     CLEANUP(client_close) struct client client = {0};
     if (command_line_has(line, "undo") && command_line_has(line, "now"))
         return print_usage("--undo cannot be combined with --now");
     RETURN_IF_ERROR(client_open(line, &client));
-    return drain(line, &client);
+    char own_name[NAME_SIZE];
+    RETURN_IF_ERROR(find_own_name(&client, own_name));
+    struct control_request request = {
+        .kind = CONTROL_DRAIN, .undo = command_line_has(line, "undo"), .now = command_line_has(line, "now")};
+    json_auto_t *before = fetch_owners(&client);
+    client.no_timeout = true; // draining waits for local runs to finish
+    if (client_execute(&client, &request) != COMMAND_DONE)
+        return client_end(&client);
+    AUTO_FREE char *text = base_copy_text(client.end.text);
+    json_auto_t *after = fetch_owners(&client), *moved = compare_owners(before, after, own_name);
+    print_moved(line, text, moved);
+    return COMMAND_DONE;
 }
 
 // ---- leave ----
@@ -134,12 +129,12 @@ static int remove_folder(int parent, const char *name, int depth)
 // else.
 static int erase(const char *directory)
 {
-    static const char *const PARTS[] = {"net", "runner", "control", "pin", "lock"};
+    static const char *const ENTRIES[] = {"net", "runner", "control", "pin", "lock"};
     int descriptor = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC), error = descriptor < 0 ? -errno : 0;
-    for (size_t i = 0; i < COUNT_OF(PARTS) && !error; i++) {
-        error = remove_entry(descriptor, PARTS[i], 0);
+    for (size_t i = 0; i < COUNT_OF(ENTRIES) && !error; i++) {
+        error = remove_entry(descriptor, ENTRIES[i], 0);
         if (error)
-            print_notice("%s/%s: %s", directory, PARTS[i], strerror(-error));
+            print_notice("%s/%s: %s", directory, ENTRIES[i], strerror(-error));
     }
     if (descriptor >= 0)
         close(descriptor);
@@ -219,7 +214,7 @@ static char *move_aside(const char *directory)
         size--;
     char *former = print_new("%.*s.former", (int)size, directory);
     if (access(former, F_OK) == 0)
-        (void)!erase(former); // left over from an interrupted command
+        (void)!erase(former); // DIR.former was left by an interrupted command
     if (rename(directory, former) == 0)
         return former;
     free(former);
@@ -231,13 +226,13 @@ bool leave_is_clone(const struct command_line *line, const char *directory, char
     struct agent_dir dir;
     struct control_reply reply;
     CLEANUP(client_close) struct client client = {0};
-    bool runs = agent_dir_open(&dir, directory) == AGENT_DIR_LOCKED;
+    bool is_running = agent_dir_open(&dir, directory) == AGENT_DIR_LOCKED;
     agent_dir_close(&dir);
-    bool is_copy = runs && client_open(line, &client) == COMMAND_DONE &&
-                   client_ask_self(&client, &reply) == COMMAND_DONE && reply.is.status.is_clone;
-    if (is_copy)
+    bool is_clone = is_running && client_open(line, &client) == COMMAND_DONE &&
+                    client_query_self(&client, &reply) == COMMAND_DONE && reply.is.status.is_clone;
+    if (is_clone)
         snprintf(ret_name, NAME_SIZE, "%.*s", NAME_SIZE - 1, reply.is.status.node_name);
-    return is_copy;
+    return is_clone;
 }
 
 int leave_clear_dir(const struct command_line *line, const char *directory, char **ret_former)
@@ -251,9 +246,9 @@ int leave_clear_dir(const struct command_line *line, const char *directory, char
     return outcome == AGENT_DIR_LOCKED ? leave(line, directory, true) : status;
 }
 
-void leave_finish(const char *directory, const char *former, bool is_taken)
+void leave_finish(const char *directory, const char *former, bool is_replaced)
 {
-    if (is_taken) {
+    if (is_replaced) {
         (void)!erase(former);
         return;
     }

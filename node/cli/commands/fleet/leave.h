@@ -13,7 +13,7 @@ bool leave_is_clone(const struct command_line *line, const char *directory, char
 // Otherwise the directory is renamed and *ret_former is set to the new path, which the caller must pass to
 // leave_finish() and free. *ret_former is NULL if nothing was renamed.
 int leave_clear_dir(const struct command_line *line, const char *directory, char **ret_former) WARN_UNUSED;
-// Erases the renamed directory `former` if a new node was created (`is_taken`); otherwise moves it back.
-void leave_finish(const char *directory, const char *former, bool is_taken);
+// Erases the renamed directory `former` if a new node was created (`is_replaced`); otherwise moves it back.
+void leave_finish(const char *directory, const char *former, bool is_replaced);
 
 #endif

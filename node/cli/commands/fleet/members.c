@@ -12,26 +12,26 @@
 #include "node/io/json/reply_json.h"
 #include "node/os/clock.h"
 
-// A member that went silent within this time of the agent's start counts as never seen
+// A member that went silent within this time after the agent started is shown as never seen.
 enum { START_MS = 3000 };
 
 // ---- members ----
 
 static struct print_text describe_problem(const struct control_member *member, uint64_t up_ms)
 {
-    const int64_t now_ms = clock_wall_ms(), heard_ms = (now_ms - (int64_t)member->silent_ms) / 60000 * 60000;
+    const int64_t now_ms = clock_wall_ms(), seen_ms = (now_ms - (int64_t)member->silent_ms) / 60000 * 60000;
     bool is_silent = member->state == CONTROL_SUSPECT || member->state == CONTROL_DEAD;
     if (is_silent && member->silent_ms + START_MS >= up_ms)
         return print_format("not seen since this agent started");
     if (is_silent)
         return print_format("%s since %s", member->state == CONTROL_DEAD ? "offline" : "silent",
-                            local_time_short(zone_file_local().zone, heard_ms, now_ms).text);
-    if (member->state == CONTROL_UNHEARD)
+                            local_time_short(zone_file_local().zone, seen_ms, now_ms).text);
+    if (member->state == CONTROL_UNCONFIRMED)
         return print_format("never seen; is its agent running?");
     if (member->isolated)
         return print_format("isolated");
-    if (member->state == CONTROL_ALIVE && !(member->takes_work && member->clock_trusted))
-        return print_format(member->takes_work ? "clock not trusted" : "accepts no work");
+    if (member->state == CONTROL_ALIVE && !(member->accepts_work && member->clock_trusted))
+        return print_format(member->accepts_work ? "clock not trusted" : "accepts no work");
     return (struct print_text){""};
 }
 
@@ -41,7 +41,7 @@ static void add_member(struct grid *grid, const struct control_member *member, u
                                                    [CONTROL_SUSPECT] = TERMINAL_YELLOW,
                                                    [CONTROL_DEAD] = TERMINAL_RED,
                                                    [CONTROL_LEFT] = TERMINAL_DIM,
-                                                   [CONTROL_UNHEARD] = TERMINAL_YELLOW};
+                                                   [CONTROL_UNCONFIRMED] = TERMINAL_YELLOW};
     char labels[512] = "";
     for (size_t i = 0; i < member->labels.count; i++) {
         size_t used = strlen(labels);
@@ -76,7 +76,7 @@ static int print_table(struct client *client, bool is_all)
                                            "?CLOCK", "?VERSION", "?CONFINED", ""};
     struct control_reply reply;
     CLEANUP(grid_deinit) struct grid grid = {0};
-    RETURN_IF_ERROR(client_ask_self(client, &reply));
+    RETURN_IF_ERROR(client_query_self(client, &reply));
     const uint64_t up_ms = reply.is.status.up_ms;
     grid_init(&grid, HEADINGS, COUNT_OF(HEADINGS));
     client_send(client, &(struct control_request){.kind = CONTROL_MEMBERS});
@@ -122,7 +122,7 @@ int commands_owner(const struct command_line *line)
            (without[request.name_count] = command_line_find_nth(line, "without", request.name_count)))
         request.name_count++;
     RETURN_IF_ERROR(client_open(line, &client));
-    RETURN_IF_ERROR(client_ask(&client, &request, CONTROL_REPLY_OWNER, &reply));
+    RETURN_IF_ERROR(client_query(&client, &request, CONTROL_REPLY_OWNER, &reply));
     if (command_line_has(line, "json"))
         document_print(reply_json(&reply, NULL));
     else

@@ -35,7 +35,7 @@ struct restart {
 
 static bool receive(int socket, size_t count_min, struct hot_upgrade_message *ret_message)
 {
-    poll(&(struct pollfd){.fd = socket, .events = POLLIN}, 1, CLIENT_ANSWER_MS);
+    poll(&(struct pollfd){.fd = socket, .events = POLLIN}, 1, CLIENT_TIMEOUT_MS);
     return hot_upgrade_receive(socket, ret_message) && ret_message->count >= count_min;
 }
 
@@ -120,10 +120,10 @@ static int check_options(const struct command_table *table, const struct restart
 
 static int request_upgrade(struct restart *restart)
 {
-    const struct print_text form = print_format("%d", choose_format(restart));
+    const struct print_text format = print_format("%d", choose_format(restart));
     if (readlink("/proc/self/exe", restart->program, sizeof restart->program - 1) < 0)
         return print_failure("cannot locate this executable: /proc/self/exe: %s", strerror(errno));
-    restart->request[HOT_UPGRADE_FORMAT] = form.text;
+    restart->request[HOT_UPGRADE_FORMAT] = format.text;
     restart->request[HOT_UPGRADE_PROGRAM] = restart->program;
     hot_upgrade_send(restart->socket, restart->request, restart->request_count);
     if (!receive(restart->socket, HOT_UPGRADE_ANSWER_COUNT, &restart->answer))
@@ -168,9 +168,9 @@ static int await_agent(const struct command_line *line, struct restart *restart)
 {
     struct control_reply reply;
     client_close(&restart->client);
-    int status = client_open(line, &restart->client);
+    RETURN_IF_ERROR(client_open(line, &restart->client));
     restart->client.awaited = "the restarted agent; running jobs continue";
-    return status == COMMAND_DONE ? client_ask_self(&restart->client, &reply) : status;
+    return client_query_self(&restart->client, &reply);
 }
 
 static void restart_close(struct restart *restart)
@@ -186,7 +186,7 @@ static void restart_close(struct restart *restart)
 int commands_restart(const struct command_line *line)
 {
     CLEANUP(restart_close) struct restart restart = {.socket = -1};
-    uint64_t begun_ms = clock_now_ms();
+    uint64_t start_ms = clock_now_ms();
     RETURN_IF_ERROR(client_open(line, &restart.client));
     RETURN_IF_ERROR(connect_agent(&restart));
     RETURN_IF_ERROR(check_versions(&restart));
@@ -194,7 +194,7 @@ int commands_restart(const struct command_line *line)
     RETURN_IF_ERROR(check_options(line->table, &restart));
     RETURN_IF_ERROR(request_upgrade(&restart));
     RETURN_IF_ERROR(await_agent(line, &restart));
-    print_done(line, &restart, clock_now_ms() - begun_ms);
+    print_done(line, &restart, clock_now_ms() - start_ms);
     warn_service_path(&restart);
     return COMMAND_DONE;
 }

@@ -31,8 +31,8 @@ struct restoring {
     struct node_id self;
     char name[NAME_SIZE];
     bool has_expelled;
-    struct arena arena;    // backs the labels
-    struct buffer cursors; // parcel of signed cursor records
+    struct arena arena;    // holds the memory of this node's labels
+    struct buffer cursors; // record batch of signed cursors
     struct node_setup_records records;
     struct inventory inventory;
 };
@@ -92,12 +92,12 @@ static bool load_log(struct restoring *restoring)
 
 static bool load_nodes(struct restoring *restoring)
 {
-    CLEANUP(buffer_deinit) struct buffer parcel = {0};
+    CLEANUP(buffer_deinit) struct buffer batch = {0};
     struct bytes record;
     for (size_t at = 0; next_record(&restoring->archive, ENVELOPE_INVITE, ENVELOPE_NODE, &at, &record);)
-        record_batch_add(&parcel, record);
+        record_batch_add(&batch, record);
     bool is_valid =
-        nodes_fill(buffer_view(&parcel), &restoring->session.trust.log, &restoring->session.directory);
+        nodes_fill(buffer_view(&batch), &restoring->session.trust.log, &restoring->session.directory);
     directory_resolve_names(&restoring->session.directory);
     return is_valid && directory_find(&restoring->session.directory, &restoring->maker);
 }
@@ -150,20 +150,16 @@ static int check_seen(const struct restoring *restoring)
 static int load_key(struct restoring *restoring, struct keystore_key *ret_key)
 {
     const char *chosen = command_line_find(restoring->line, "operator");
-    const struct bytes kept = find_item(&restoring->archive, ARCHIVE_KEY);
+    const struct bytes saved = find_item(&restoring->archive, ARCHIVE_KEY);
     AUTO_FREE char *own = keystore_path(restoring->session.trust.keys, KEYSTORE_OPERATOR_FILE);
-    int status;
-    if (chosen || access(own, F_OK) == 0) {
-        status = keystore_load(chosen ? chosen : own, ret_key);
-    } else if (kept.size && kept.size < sizeof restoring->key.text) {
-        memcpy(restoring->key.text, kept.data, kept.size);
-        status = keystore_open("the key in the backup", &restoring->key, ret_key);
-    } else {
-        status = print_failure(
+    if (chosen || access(own, F_OK) == 0)
+        return keystore_load(chosen ? chosen : own, ret_key);
+    if (!saved.size || saved.size >= sizeof restoring->key.text)
+        return print_failure(
             "%s contains no operator key, and one is needed to admit this machine: use --operator FILE",
             restoring->path);
-    }
-    return status;
+    memcpy(restoring->key.text, saved.data, saved.size);
+    return keystore_open("the key in the backup", &restoring->key, ret_key);
 }
 
 static int open_signer(struct restoring *restoring)
@@ -309,11 +305,11 @@ static int save_key(const struct restoring *restoring)
 
 static int save(struct restoring *restoring, const struct agent_dir *dir)
 {
-    const struct node_setup_known known = {&restoring->session.trust.log, &restoring->session.directory};
+    const struct node_setup_fleet state = {&restoring->session.trust.log, &restoring->session.directory};
     RETURN_IF_ERROR(save_key(restoring));
     pack_table(restoring);
     pack_history(restoring);
-    return node_setup_save_member(dir, &known, &restoring->node, &restoring->records, (struct bytes){0});
+    return node_setup_save_member(dir, &state, &restoring->node, &restoring->records, (struct bytes){0});
 }
 
 // ---- output ----
@@ -366,7 +362,7 @@ static void print_restored(struct restoring *restoring, const char *directory)
 {
     json_auto_t *missing = list_missing(restoring);
     inventory_count(&restoring->inventory, &restoring->session.trust.log, &restoring->table);
-    restoring->inventory.machines = json_array_size(missing) + 1;
+    restoring->inventory.nodes = json_array_size(missing) + 1;
     if (command_line_has(restoring->line, "json")) {
         json_t *document = inventory_document(&restoring->inventory);
         json_object_update_new(document,

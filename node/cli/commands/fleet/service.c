@@ -98,11 +98,11 @@ static int run_shell(const char *command, const char *failure)
 static bool is_installed(const char *path, struct bytes content)
 {
     struct stat status;
-    CLEANUP(buffer_deinit) struct buffer there = {0};
+    CLEANUP(buffer_deinit) struct buffer current = {0};
     if (lstat(path, &status) != 0 || status.st_uid != 0 ||
         (status.st_mode & ~(mode_t)S_IWUSR) != (S_IFREG | 0555))
         return false;
-    return file_load(path, content.size, &there) == 0 && bytes_equal(buffer_view(&there), content);
+    return file_load(path, content.size, &current) == 0 && bytes_equal(buffer_view(&current), content);
 }
 
 // Replaces the file atomically, so the binary of a running program is never overwritten in place.
@@ -185,10 +185,8 @@ static bool has_node(const struct service *service)
 
 static bool has_agent(const struct service *service)
 {
-    struct client client;
-    bool has = client_open_quietly(service->directory, &client);
-    client_close(&client);
-    return has;
+    CLEANUP(client_close) struct client client = {0};
+    return client_open_quietly(service->directory, &client);
 }
 
 // ---- install ----
@@ -288,12 +286,10 @@ static bool await_agent(const struct service *service)
 {
     const struct control_request request = {.kind = CONTROL_STATUS, .local = true};
     for (uint64_t until_ms = clock_now_ms() + START_WAIT_MS; clock_now_ms() < until_ms; poll(NULL, 0, 100)) {
-        struct client client;
+        CLEANUP(client_close) struct client client = {0};
         struct control_reply reply;
-        bool answers = client_open_quietly(service->directory, &client) &&
-                       client_find(&client, &request, CONTROL_REPLY_STATUS, &reply);
-        client_close(&client);
-        if (answers)
+        if (client_open_quietly(service->directory, &client) &&
+            client_find(&client, &request, CONTROL_REPLY_STATUS, &reply))
             return true;
     }
     return false;
@@ -303,12 +299,11 @@ static int upgrade_agent(const struct service *service)
 {
     CLEANUP(buffer_deinit) struct buffer captured = {0};
     AUTO_FREE char *command = print_new("%s restart --dir %s", service->program, service->directory);
-    bool is_done = try_shell(command, &captured);
-    if (is_done)
-        report(service, "%s", (const char *)captured.data);
-    else
-        print_failure("installed, but the old agent is still running; %s", (const char *)captured.data);
-    return is_done ? COMMAND_DONE : COMMAND_FAILED;
+    if (!try_shell(command, &captured))
+        return print_failure("installed, but the old agent is still running; %s",
+                             (const char *)captured.data);
+    report(service, "%s", (const char *)captured.data);
+    return COMMAND_DONE;
 }
 
 static int start(struct service *service)
@@ -318,8 +313,8 @@ static int start(struct service *service)
     service->runs = true;
     if (has_agent(service))
         return upgrade_agent(service);
-    (void)succeeds(
-        service->manager->stop); // the manager may consider it started although the agent has exited
+    // Stop first: the manager may consider the service started although the agent has exited.
+    (void)succeeds(service->manager->stop);
     if (succeeds(service->manager->start) && await_agent(service))
         return COMMAND_DONE;
     return print_failure("the service is installed, but its agent did not start; see `%s`",

@@ -9,6 +9,7 @@
 #include "node/cli/doctor/job_check.h"
 #include "node/cli/doctor/member_check.h"
 #include "node/cli/options/option.h"
+#include "node/cli/output/local_time.h"
 #include "node/os/clock.h"
 
 enum { DAY_MS = 24 * 3600 * 1000 };
@@ -40,12 +41,12 @@ static const struct advice {
     {REASON_FINDING_KEY_EXPIRED, "key", "katydid key list", false},
     {REASON_FINDING_KEY_POSTDATED, "key", "katydid key list", false},
     {REASON_FINDING_AUTHORITY_FORK, "key", "katydid key list", false},
-    {REASON_NONE, "node", "katydid members", false}, // all other codes
+    {REASON_NONE, "node", "katydid members", false}, // default for all other reason codes
 };
 
 static bool is_of_job(const struct control_problem *problem)
 {
-    return problem->matter == CONTROL_OF_JOB || problem->matter == CONTROL_OF_CHANNEL;
+    return problem->topic == CONTROL_OF_JOB || problem->topic == CONTROL_OF_CHANNEL;
 }
 
 static bool has_older_zone_data(const char *problem)
@@ -64,7 +65,8 @@ static void report_problem(struct doctor_context *doctor, const struct control_p
     const bool is_remote = advice->is_remote || has_older_zone_data(problem->text);
     const struct report_finding finding = {
         .kind = advice->kind, .needs_action = true, .on = is_remote ? problem->subject : NULL};
-    report_add(&doctor->report, &finding, "%s", doctor_text(doctor, problem->text).text);
+    report_add(&doctor->report, &finding, "%s",
+               local_time_reason_brief(doctor->zone.zone, problem->text, doctor->now_ms).text);
     if (advice->command || is_remote)
         report_command(&doctor->report, "%s", advice->command ? advice->command : "katydid doctor");
     else if (strcmp(finding.kind, "disk") == 0)
@@ -85,7 +87,7 @@ static void report_problems(struct doctor_context *doctor)
         report_skipped(&doctor->report, "further problems that `katydid status` does not list");
 }
 
-static bool ask_status(struct doctor_context *doctor)
+static bool fetch_status(struct doctor_context *doctor)
 {
     struct control_reply reply;
     if (!client_find(&doctor->client, &(struct control_request){.kind = CONTROL_STATUS}, CONTROL_REPLY_STATUS,
@@ -95,7 +97,7 @@ static bool ask_status(struct doctor_context *doctor)
     doctor->problem_count = MIN_OF(reply.is.status.finding_count, COUNT_OF(doctor->problems));
     for (size_t i = 0; i < doctor->problem_count; i++) {
         const struct control_problem *found = &reply.is.status.findings[i];
-        doctor->problems[i] = (struct control_problem){found->matter, doctor_copy(doctor, found->subject),
+        doctor->problems[i] = (struct control_problem){found->topic, doctor_copy(doctor, found->subject),
                                                        doctor_copy(doctor, found->text)};
     }
     if (reply.is.status.drained) {
@@ -110,7 +112,7 @@ static bool ask_status(struct doctor_context *doctor)
 
 // Runs the checks that need the agent. Nodes are checked first, because node problems often cause job
 // problems.
-static int ask_agent(struct doctor_context *doctor, const struct command_line *line)
+static int check_fleet(struct doctor_context *doctor, const struct command_line *line)
 {
     report_ok(&doctor->report, "the agent");
     report_problems(doctor);
@@ -129,10 +131,9 @@ static int ask_agent(struct doctor_context *doctor, const struct command_line *l
 // another user.
 static int fail_to_connect(const struct command_line *line)
 {
-    struct client client;
-    int status = client_open(line, &client);
-    client_close(&client);
-    return status == COMMAND_DONE ? print_failure("the agent started a moment ago; try again") : status;
+    CLEANUP(client_close) struct client client = {0};
+    RETURN_IF_ERROR(client_open(line, &client));
+    return print_failure("the agent started a moment ago; try again");
 }
 
 static int run_checks(struct doctor_context *doctor, const struct command_line *line)
@@ -144,9 +145,9 @@ static int run_checks(struct doctor_context *doctor, const struct command_line *
         return fail_to_connect(line);
     if (!is_open)
         host_check_absent(doctor);
-    else if (!host_check_stopped(doctor) && !(answers = ask_status(doctor)))
+    else if (!host_check_stopped(doctor) && !(answers = fetch_status(doctor)))
         host_check_hung(doctor);
-    int status = answers ? ask_agent(doctor, line) : COMMAND_DONE;
+    int status = answers ? check_fleet(doctor, line) : COMMAND_DONE;
     if (!answers)
         report_skipped(&doctor->report, "jobs and other nodes (run `katydid doctor` on another node)");
     if (!report_has_kind(&doctor->report, "disk"))
@@ -183,5 +184,5 @@ int commands_doctor(const struct command_line *line)
     else
         report_print(&doctor.report, doctor.job ? name_short_job(job) : doctor.fleet,
                      doctor_time(&doctor, doctor.since_ms / 60000 * 60000).text);
-    return report_count_needs(&doctor.report, NULL) ? COMMAND_FAILED : COMMAND_DONE;
+    return report_count_urgent(&doctor.report, NULL) ? COMMAND_FAILED : COMMAND_DONE;
 }

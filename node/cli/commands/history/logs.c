@@ -24,9 +24,9 @@ struct tail {
 
 struct printer {
     bool is_json, is_raw;
-    struct tail tails[3]; // indexed by stream
+    struct tail tails[3]; // incomplete character of each output stream
     uint64_t next_offset; // expected offset of the next chunk; a gap means that output was dropped
-    uint64_t note_offset; // offset of the last note, plus 1
+    uint64_t note_offset; // offset of the last printed note plus 1, or 0 if none
     bool is_line_open;
     bool has_failed;
     struct print_text run; // run id in hex, or "" until the first chunk arrives
@@ -78,7 +78,7 @@ static void print_escaped(struct printer *printer, struct bytes data, uint8_t st
 static void print_note(struct printer *printer, struct bytes data)
 {
     if (printer->is_line_open && !printer->is_raw && isatty(STDOUT_FILENO))
-        write_out(printer, bytes_of_text("\n")); // stdout and stderr share the terminal
+        write_out(printer, bytes_of_text("\n")); // end the open line, as both streams share the terminal
     print_notice("%.*s", (int)MIN_OF(data.size, (size_t)LIMIT_TEXT_SIZE_MAX), (const char *)data.data);
 }
 
@@ -140,10 +140,10 @@ static bool next_reply(struct client *client, struct printer *printer, struct co
     return true;
 }
 
-// Prints the output of one run. A fan-out run has no output of its own, so its tasks are added to `parts`
+// Prints the output of one run. A fan-out run has no output of its own, so its tasks are added to `tasks`
 // instead.
 static int follow(const struct command_line *line, struct client *client, const struct run_ref *ref,
-                  struct task_rows *parts)
+                  struct task_rows *tasks)
 {
     struct control_reply reply;
     struct printer printer = {.is_json = command_line_has(line, "json"),
@@ -157,8 +157,8 @@ static int follow(const struct command_line *line, struct client *client, const 
         has_output = true;
         if (reply.kind == CONTROL_REPLY_LOG && skip_printed(&printer, &reply.is.log))
             print_chunk(&printer, &reply.is.log);
-        else if (reply.kind == CONTROL_REPLY_RUN && parts)
-            task_rows_add(parts, &reply.is.run);
+        else if (reply.kind == CONTROL_REPLY_RUN && tasks)
+            task_rows_add(tasks, &reply.is.run);
     }
     if (!has_output && client->end.exit_status == COMMAND_DONE && !client->end.text[0])
         print_notice("no output");
@@ -171,24 +171,13 @@ static int follow(const struct command_line *line, struct client *client, const 
 static int show_task(const struct command_line *line, struct client *client, const struct control_run *row)
 {
     struct run_ref ref = {0};
-    bool names_node = row->part_number && row->node[0];
+    bool names_node = row->task_number && row->node[0];
     bool is_silent = !row->has_run || (row->ended_ms && !row->output_bytes && row->status != LEDGER_LOST);
     hex_encode(row->run.b, RUN_ID_SIZE, ref.run);
-    print_notice("%s%s%s: %s%s%s%s", row->part_text, names_node ? " on " : "", names_node ? row->node : "",
+    print_notice("%s%s%s: %s%s%s%s", row->task_text, names_node ? " on " : "", names_node ? row->node : "",
                  ledger_status_text(row->status), row->reason[0] ? ", " : "", reason_text(row->reason).text,
                  is_silent ? "; no output" : "");
     return is_silent ? COMMAND_DONE : follow(line, client, &ref, NULL);
-}
-
-static int show(const struct command_line *line, struct client *client, const struct run_ref *ref)
-{
-    CLEANUP(task_rows_deinit) struct task_rows parts = {0};
-    int status = follow(line, client, ref, &parts);
-    for (size_t i = 0; i < parts.count && (status == COMMAND_DONE || status == COMMAND_PARTIAL); i++) {
-        int task_status = show_task(line, client, &parts.rows[i]);
-        status = task_status == COMMAND_DONE ? status : task_status;
-    }
-    return status;
 }
 
 int commands_logs(const struct command_line *line)
@@ -197,5 +186,11 @@ int commands_logs(const struct command_line *line)
     struct run_ref ref = {0};
     RETURN_IF_ERROR(client_open(line, &client));
     RETURN_IF_ERROR(run_ref_resolve(&client, command_line_argument(line, 0), &ref));
-    return show(line, &client, &ref);
+    CLEANUP(task_rows_deinit) struct task_rows tasks = {0};
+    int status = follow(line, &client, &ref, &tasks);
+    for (size_t i = 0; i < tasks.count && (status == COMMAND_DONE || status == COMMAND_PARTIAL); i++) {
+        int task_status = show_task(line, &client, &tasks.rows[i]);
+        status = task_status == COMMAND_DONE ? status : task_status;
+    }
+    return status;
 }

@@ -21,16 +21,16 @@ static void print_head(const struct control_queue *queue)
                queue->frozen ? print_format("%u frozen, ", queue->frozen).text : "", queue->waiting);
 }
 
-static void add_turn(struct grid *grid, const struct control_queue_entry *turn, int64_t now_ms)
+static void add_entry(struct grid *grid, const struct control_queue_entry *entry, int64_t now_ms)
 {
-    grid_add_format(grid, "  %s", name_short_job(turn->job));
-    grid_add_colour(grid, queue_row_state(turn), queue_row_colour(turn));
-    grid_add_format(grid, "%u", turn->priority);
-    grid_add(grid, queue_row_span(turn->waited_ms).text);
-    grid_add(grid, queue_row_length(turn).text);
-    grid_add(grid, queue_row_start(turn, now_ms).text);
-    grid_add(grid, queue_row_end(turn, now_ms).text);
-    grid_add(grid, queue_row_behind(turn).text);
+    grid_add_format(grid, "  %s", name_short_job(entry->job));
+    grid_add_colour(grid, queue_row_state(entry), queue_row_colour(entry));
+    grid_add_format(grid, "%u", entry->priority);
+    grid_add(grid, queue_row_span(entry->waited_ms).text);
+    grid_add(grid, queue_row_length(entry).text);
+    grid_add(grid, queue_row_start(entry, now_ms).text);
+    grid_add(grid, queue_row_end(entry, now_ms).text);
+    grid_add(grid, queue_row_behind(entry).text);
 }
 
 static void print_node(const struct queues *queues, const struct queues_node *node, int64_t now_ms)
@@ -39,10 +39,10 @@ static void print_node(const struct queues *queues, const struct queues_node *no
                                            "?LENGTH", "START", "END",        "BEHIND"};
     CLEANUP(grid_deinit) struct grid grid = {0};
     grid_init(&grid, HEADINGS, COUNT_OF(HEADINGS));
-    for (size_t i = 0; i < node->turn_count; i++)
-        add_turn(&grid, &queues->turns[node->turn_index + i], now_ms);
+    for (size_t i = 0; i < node->count; i++)
+        add_entry(&grid, &queues->entries[node->first + i], now_ms);
     print_head(&node->queue);
-    if (node->turn_count)
+    if (node->count)
         grid_print(&grid, stdout);
     if (queues_count_more(node))
         print_line("  and %llu more", (unsigned long long)queues_count_more(node));
@@ -53,12 +53,13 @@ static void print_screen(const struct queues *queues)
     int64_t now_ms = clock_wall_ms();
     bool has_guess = false;
     for (size_t i = 0; i < queues->node_count; i++) {
-        if (i && (queues->nodes[i - 1].turn_count || queues->nodes[i].turn_count))
+        if (i && (queues->nodes[i - 1].count || queues->nodes[i].count))
             printf("\n");
         print_node(queues, &queues->nodes[i], now_ms);
     }
-    for (size_t i = 0; i < queues->turn_count; i++)
-        has_guess |= queues->turns[i].is_guess && (queues->turns[i].start_ms || queues->turns[i].end_ms);
+    for (size_t i = 0; i < queues->entry_count; i++)
+        has_guess |=
+            queues->entries[i].is_guess && (queues->entries[i].start_ms || queues->entries[i].end_ms);
     if (has_guess)
         printf("\n~ marks a guess: the job's duration is neither configured nor measured yet\n");
 }

@@ -38,7 +38,7 @@ struct list {
     const char *problem; // the listed job's problem, or NULL if none
 };
 
-static const struct control_queue_entry *find_turn(const struct list *list, const struct control_run *row)
+static const struct control_queue_entry *find_entry(const struct list *list, const struct control_run *row)
 {
     return row->status == LEDGER_OPEN && row->has_run ? queues_find_run(&list->queues, row->node, &row->run)
                                                       : NULL;
@@ -46,29 +46,29 @@ static const struct control_queue_entry *find_turn(const struct list *list, cons
 
 // Adds queue state to the unfinished runs. Only the node that holds a run knows its queue position, so those
 // nodes are queried.
-static void add_turns(const struct client *client, const char *job, struct list *list)
+static void add_queue_state(const struct client *client, const char *job, struct list *list)
 {
     const char **nodes = base_alloc(list->runs.count + 1, sizeof *nodes);
     size_t count = 0;
     for (size_t i = 0; i < list->runs.count; i++)
         if (list->runs.rows[i].status == LEDGER_OPEN && list->runs.rows[i].has_run &&
-            !list->runs.rows[i].part_count)
+            !list->runs.rows[i].task_count)
             nodes[count++] = list->runs.rows[i].node;
     if (count)
         queues_fetch_extra(client, job, nodes, count, &list->queues);
     free(nodes);
     for (struct control_run *row = list->runs.rows; count && row < list->runs.rows + list->runs.count;
          row++) {
-        const struct control_queue_entry *turn = find_turn(list, row);
-        if (!turn)
+        const struct control_queue_entry *entry = find_entry(list, row);
+        if (!entry)
             continue;
-        row->usage.waited_ms = turn->waited_ms;
-        row->usage.frozen_ms = turn->frozen_ms;
-        if (turn->state != CONTROL_RUNNING)
+        row->usage.waited_ms = entry->waited_ms;
+        row->usage.frozen_ms = entry->frozen_ms;
+        if (entry->state != CONTROL_RUNNING)
             row->reason = arena_text(
                 &list->runs.texts,
                 bytes_of_text(
-                    reason_make(REASON_QUEUED, queue_row_sentence(turn, clock_wall_ms()).text).packed));
+                    reason_make(REASON_QUEUED, queue_row_sentence(entry, clock_wall_ms()).text).packed));
     }
 }
 
@@ -83,8 +83,7 @@ static size_t shared_digits(const struct run_id *a, const struct run_id *b)
 
 static int compare_ids(const void *a, const void *b)
 {
-    const struct run_id *left = a, *right = b;
-    return memcmp(left->b, right->b, RUN_ID_SIZE);
+    return memcmp(a, b, RUN_ID_SIZE);
 }
 
 static size_t distinct_size(const struct list *list)
@@ -139,18 +138,18 @@ static void add_row(const struct list *list, const struct control_run *row, stru
     if (control_run_took_ms(row) >= 0)
         took = print_duration(control_run_took_ms(row));
     if (!list->has_job)
-        grid_add(grid, row->is_part ? "" : name_short_job(row->job));
-    if (row->is_part)
-        grid_add_format(grid, "  %s", row->part_text);
+        grid_add(grid, row->is_task ? "" : name_short_job(row->job));
+    if (row->is_task)
+        grid_add_format(grid, "  %s", row->task_text);
     else if (row->count > 1)
         grid_add_format(grid, "%s to %s (%llu)", due.text, describe_time(list, row->last_due_ms).text,
                         (unsigned long long)row->count);
     else
         grid_add_format(grid, "%s%s%s%s", due.text, row->trigger == 0xffff ? " (manual)" : "",
-                        row->part_text[0] ? ", " : "", row->part_text);
+                        row->task_text[0] ? ", " : "", row->task_text);
     grid_add_colour(grid, ledger_status_text(row->status), terminal_colour_of(row->status));
-    if (row->part_count)
-        grid_add_format(grid, "%u task%s", (unsigned)row->part_count, row->part_count == 1 ? "" : "s");
+    if (row->task_count)
+        grid_add_format(grid, "%u task%s", (unsigned)row->task_count, row->task_count == 1 ? "" : "s");
     else
         grid_add(grid, row->node[0] ? row->node : "-");
     grid_add(grid, late.text);
@@ -162,11 +161,11 @@ static void add_row(const struct list *list, const struct control_run *row, stru
     if (list->has_triggers)
         grid_add(grid, row->trigger_text[0] ? row->trigger_text : "-");
     const struct reason_text reason = local_time_reason(list->zone.zone, row->reason, clock_wall_ms());
-    // Omit the redundant "all tasks ok"
-    grid_add(grid, row->part_count && row->status == LEDGER_OK ? "" : reason.text);
+    // A successful fan-out run shows no reason, which would only say that all tasks are ok.
+    grid_add(grid, row->task_count && row->status == LEDGER_OK ? "" : reason.text);
 }
 
-static bool differ(const struct control_run *a, const struct control_run *b)
+static bool triggers_differ(const struct control_run *a, const struct control_run *b)
 {
     return a->trigger != b->trigger && a->trigger != UINT16_MAX && b->trigger != UINT16_MAX &&
            strcmp(a->job, b->job) == 0;
@@ -176,7 +175,7 @@ static bool has_several_triggers(const struct list *list)
 {
     for (size_t i = 0; i < list->runs.count; i++)
         for (size_t k = 0; k < i; k++)
-            if (differ(&list->runs.rows[i], &list->runs.rows[k]))
+            if (triggers_differ(&list->runs.rows[i], &list->runs.rows[k]))
                 return true;
     return false;
 }
@@ -206,7 +205,7 @@ static void print_grid(struct list *list)
         list->has_seconds |=
             list->runs.rows[i].due_ms / 1000 % 60 || list->runs.rows[i].last_due_ms / 1000 % 60;
     for (size_t i = 0; i < list->runs.count; i++)
-        if (list->has_job || !list->runs.rows[i].is_part || list->runs.rows[i].status != LEDGER_OK)
+        if (list->has_job || !list->runs.rows[i].is_task || list->runs.rows[i].status != LEDGER_OK)
             add_row(list, &list->runs.rows[i], &grid);
     if (list->runs.count)
         grid_print(&grid, stdout);
@@ -214,14 +213,14 @@ static void print_grid(struct list *list)
 
 static void print_document(const struct list *list, const struct control_reply *end)
 {
-    json_t *items = json_array(), *parts = items;
+    json_t *items = json_array(), *tasks = items;
     for (const struct control_run *row = list->runs.rows;
          list->runs.count && row < list->runs.rows + list->runs.count; row++) {
         json_t *object = reply_json_run(row);
-        json_object_set_new(object, "queue", reply_json_turn(find_turn(list, row)));
-        json_array_append_new(row->is_part ? parts : items, object);
-        if (!row->is_part)
-            parts = json_object_get(object, "parts");
+        json_object_set_new(object, "queue", reply_json_entry(find_entry(list, row)));
+        json_array_append_new(row->is_task ? tasks : items, object);
+        if (!row->is_task)
+            tasks = json_object_get(object, "parts");
     }
     document_print(json_pack("{s:o, s:b, s:o}", "items", items, "complete", end->complete, "unreachable",
                              document_texts(end->unreachable, end->unreachable_count)));
@@ -247,7 +246,7 @@ static int show(const struct command_line *line, struct client *client, struct c
     int status = (int)client->end.exit_status;
     if (status != COMMAND_DONE && status != COMMAND_PARTIAL)
         return client_end(client);
-    add_turns(client, request->job, list);
+    add_queue_state(client, request->job, list);
     if (command_line_has(line, "json"))
         print_document(list, &client->end);
     else

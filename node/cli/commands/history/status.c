@@ -19,19 +19,19 @@
 #include "proto/reason/reason.h"
 
 enum {
-    RUN_COUNT_MAX = 2000, // most runs examined for the 24-hour summary
+    RUN_COUNT_MAX = 2000, // maximum number of runs examined for the 24-hour summary
     DAY_MS = 24 * 3600 * 1000,
     NEXT_COUNT = 2,
 };
 
 // ---- this node ----
 
-static uint64_t size_of_files(int directory, const char *part)
+static uint64_t size_of_files(int directory, const char *name)
 {
     struct dirent *entry;
     struct stat status;
     uint64_t size_bytes = 0;
-    int folder = openat(directory, part, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+    int folder = openat(directory, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
     DIR *list = folder < 0 ? NULL : fdopendir(folder);
     while (list && (entry = readdir(list))) {
         if (!fstatat(folder, entry->d_name, &status, AT_SYMLINK_NOFOLLOW) && S_ISREG(status.st_mode))
@@ -63,7 +63,8 @@ static void print_node(const struct control_status *status, uint64_t size_bytes)
                print_hex(&status->fleet, 8).text, (unsigned long long)status->authority_number);
     print_line("node      %s, katydid %s, up %s, %s%s", status->node_name, status->version,
                print_duration((int64_t)status->up_ms / 1000 * 1000).text,
-               status->takes_work ? "accepts work" : "accepts no work", status->drained ? " (drained)" : "");
+               status->accepts_work ? "accepts work" : "accepts no work",
+               status->drained ? " (drained)" : "");
     for (size_t i = 0; i < status->listen_count; i++)
         print_line("%s  %s", i ? "        " : "address ", status->listen[i]);
     print_line("members   %u alive, %u suspect, %u dead%s", status->members_alive, status->members_suspect,
@@ -152,12 +153,12 @@ static bool print_failed(struct overview *overview, const struct job_entry *job)
     const char *name = name_short_job(job->name);
     if (!last.count)
         return false;
-    const struct print_text often = print_format(", %llu times%s in a row", (unsigned long long)last.count,
-                                                 last.has_more ? " or more" : "");
+    const struct print_text repeats = print_format(", %llu times%s in a row", (unsigned long long)last.count,
+                                                   last.has_more ? " or more" : "");
     AUTO_FREE char *text =
         print_new("job %s: %s %s%s%s%s%s%s; `katydid %s %s`", name, ledger_status_text(job->status),
                   print_relative(MIN_OF(job->at_ms, clock_wall_ms()), clock_wall_ms()).text,
-                  last.node[0] ? " on " : "", last.node, last.count > 1 ? often.text : "",
+                  last.node[0] ? " on " : "", last.node, last.count > 1 ? repeats.text : "",
                   last.reason[0] ? ": " : "", last.reason, last.output_bytes ? "logs" : "why", name);
     print_marked(text);
     if (last.output_bytes) {
@@ -180,7 +181,7 @@ static void print_problem(struct overview *overview, const struct control_proble
 }
 
 struct day {
-    uint64_t counts[LEDGER_OK + 1]; // indexed by outcome
+    uint64_t counts[LEDGER_OK + 1]; // number of runs with each outcome
     size_t row_count;
     int64_t since_ms;
 };
@@ -195,7 +196,7 @@ static struct day fetch_day(struct client *client, bool duplicates)
                                                   .duplicates = duplicates});
     while (client_next(client, CONTROL_REPLY_RUN, &reply)) {
         const struct control_run *row = &reply.is.run;
-        if (row->is_part || row->is_duplicate || (size_t)row->status >= COUNT_OF(day.counts))
+        if (row->is_task || row->is_duplicate || (size_t)row->status >= COUNT_OF(day.counts))
             continue;
         day.counts[row->status] += MAX_OF(row->count, (uint64_t)1);
         if (++day.row_count == RUN_COUNT_MAX)
@@ -210,16 +211,16 @@ static void print_day(struct overview *overview)
     if (clock_now_ms() > overview->until_ms)
         return;
     const struct day day = fetch_day(&overview->client, false);
-    size_t twice = day.row_count && clock_now_ms() <= overview->until_ms
-                       ? fetch_day(&overview->client, true).row_count
-                       : 0;
+    size_t duplicates = day.row_count && clock_now_ms() <= overview->until_ms
+                            ? fetch_day(&overview->client, true).row_count
+                            : 0;
     for (int status = LEDGER_OK; status > LEDGER_OPEN; status--)
         if (day.counts[status])
             buffer_add_format(&text, "%s%llu %s", text.size ? ", " : "",
                               (unsigned long long)day.counts[status],
                               ledger_status_text((enum ledger_status)status));
     buffer_add_format(&text, "%s%s", text.size ? "" : "no finished runs",
-                      twice ? print_format("; %zu ran twice", twice).text : "");
+                      duplicates ? print_format("; %zu ran twice", duplicates).text : "");
     buffer_add_u8(&text, 0);
     // On a busy fleet the summary covers less than 24 hours.
     const struct print_text span = print_relative(day.since_ms, clock_wall_ms());
@@ -258,14 +259,7 @@ static void print_overview(const struct control_status *status, const char *dire
     free(overview.failed);
 }
 
-// ---- for scripts ----
-
-static void print_status_document(const struct control_reply *reply, const char *directory)
-{
-    json_t *object = reply_json(reply, NULL);
-    json_object_set_new(object, "stored_bytes", document_number(stored_bytes(directory)));
-    document_print(object);
-}
+// ---- the command ----
 
 int commands_status(const struct command_line *line)
 {
@@ -273,13 +267,16 @@ int commands_status(const struct command_line *line)
     struct control_reply reply;
     const uint64_t until_ms = clock_now_ms() + LAST_RUN_TIMEOUT_MS;
     RETURN_IF_ERROR(client_open(line, &client));
-    RETURN_IF_ERROR(
-        client_ask(&client, &(struct control_request){.kind = CONTROL_STATUS}, CONTROL_REPLY_STATUS, &reply));
-    if (command_line_has(line, "json"))
-        print_status_document(&reply, client.directory);
-    else
+    RETURN_IF_ERROR(client_query(&client, &(struct control_request){.kind = CONTROL_STATUS},
+                                 CONTROL_REPLY_STATUS, &reply));
+    if (command_line_has(line, "json")) {
+        json_t *object = reply_json(&reply, NULL);
+        json_object_set_new(object, "stored_bytes", document_number(stored_bytes(client.directory)));
+        document_print(object);
+    } else {
         print_overview(&reply.is.status, client.directory, until_ms);
-    if (command_line_has(line, "node") && !command_line_has(line, "json"))
-        print_node(&reply.is.status, stored_bytes(client.directory));
+        if (command_line_has(line, "node"))
+            print_node(&reply.is.status, stored_bytes(client.directory));
+    }
     return (int)client.end.exit_status; // nonzero if something needs attention
 }

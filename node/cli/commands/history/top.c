@@ -18,7 +18,7 @@ enum {
     SPAN_DEFAULT_MS = 60 * 1000,
     RUN_COUNT_MAX = 1000,
     ONCE_HEIGHT = 1000,
-    ONCE_TURN_COUNT = 20,
+    ONCE_ENTRY_COUNT = 20,
 };
 
 struct top {
@@ -55,9 +55,9 @@ static bool fetch_members(struct client *client, struct top_frame *frame)
 
 static bool has_run_ended(const struct queues *before, const struct queues *after)
 {
-    for (size_t i = 0; i < before->turn_count; i++) {
-        const struct control_queue_entry *turn = &before->turns[i];
-        if (turn->state != CONTROL_WAITING && !queues_find_run(after, turn->node, &turn->run))
+    for (size_t i = 0; i < before->entry_count; i++) {
+        const struct control_queue_entry *entry = &before->entries[i];
+        if (entry->state != CONTROL_WAITING && !queues_find_run(after, entry->node, &entry->run))
             return true;
     }
     return false;
@@ -75,9 +75,9 @@ static bool fetch_history(struct top *top, struct top_frame *next)
 }
 
 // Fetches a new frame. On failure returns false and keeps the old frame; top->client.end has the error.
-static bool refresh(struct top *top, uint32_t turn_count)
+static bool refresh(struct top *top, uint32_t entry_count)
 {
-    const struct control_request request = {.kind = CONTROL_QUEUE, .limit = turn_count};
+    const struct control_request request = {.kind = CONTROL_QUEUE, .limit = entry_count};
     struct top_frame next = {.span_ms = top->frame.span_ms, .is_live = top->frame.is_live};
     bool is_ok = fetch_members(&top->client, &next) && queues_fetch(&top->client, &request, &next.queues);
     next.at_ms = clock_wall_ms();
@@ -119,7 +119,7 @@ static bool wait_for_agent(void *context, int socket)
         return true;
     top->frame.problem = "the agent is not responding; waiting for it";
     draw(top);
-    return poll_screen(top, socket, CLIENT_ANSWER_MS);
+    return poll_screen(top, socket, CLIENT_TIMEOUT_MS);
 }
 
 // Reconnects to the agent, so that the rest of an interrupted reply is not mistaken for the next reply.
@@ -144,8 +144,8 @@ static int watch(struct top *top)
     while (!top->is_quit) {
         top->client.wait = wait_for_agent;
         top->client.wait_context = top;
-        uint32_t turn_count = (uint32_t)MIN_OF(screen_size().height, (size_t)QUEUES_LIMIT_MAX);
-        if ((top->client.socket < 0 || !refresh(top, turn_count)) && !top->is_quit)
+        uint32_t entry_count = (uint32_t)MIN_OF(screen_size().height, (size_t)QUEUES_LIMIT_MAX);
+        if ((top->client.socket < 0 || !refresh(top, entry_count)) && !top->is_quit)
             reconnect(top);
         draw(top);
         (void)poll_screen(top, -1, REFRESH_MS);
@@ -157,7 +157,7 @@ static int watch(struct top *top)
 static int print_once(struct top *top)
 {
     CLEANUP(page_deinit) struct page page = {.width = screen_size().width};
-    if (refresh(top, ONCE_TURN_COUNT)) {
+    if (refresh(top, ONCE_ENTRY_COUNT)) {
         top_frame_draw(&top->frame, top->zone, ONCE_HEIGHT, &page);
         fwrite(page.text.data, 1, page.text.size, stdout);
     }

@@ -6,11 +6,11 @@
 #include "node/cli/output/local_time.h"
 #include "node/cli/output/queue_row.h"
 
-enum part { PART_NODES, PART_TURNS, PART_TIMELINE, PART_COUNT };
+enum pane { PANE_NODES, PANE_QUEUE, PANE_TIMELINE, PANE_COUNT };
 
 enum {
     HEAD_HEIGHT = 2,     // lines above a table's rows: an empty line and the heading
-    PART_HEIGHT_MIN = 4, // heading, one row and the "and N more" line
+    PANE_HEIGHT_MIN = 4, // heading, one row and the "and N more" line
 };
 
 struct totals {
@@ -66,7 +66,7 @@ static void add_node(const struct top_frame_member *member, const struct queues_
                                          [CONTROL_SUSPECT] = "suspect",
                                          [CONTROL_DEAD] = "dead",
                                          [CONTROL_LEFT] = "left",
-                                         [CONTROL_UNHEARD] = "unheard"};
+                                         [CONTROL_UNCONFIRMED] = "unheard"};
     CLEANUP(buffer_deinit) struct buffer used = {0};
     grid_add_format(grid, "%s%s", member->name, member->is_self ? " *" : "");
     if (!node) {
@@ -105,13 +105,13 @@ static void add_nodes(const struct top_frame *frame, bool all_fit, struct grid *
 // exceed those in `grid`.
 static void draw_table(const struct grid *grid, unsigned long long count, size_t height, struct page *page)
 {
-    size_t shown = MIN_OF(grid_row_count(grid), height - HEAD_HEIGHT);
-    if (shown < count && shown == height - HEAD_HEIGHT)
-        shown--;
+    size_t visible = MIN_OF(grid_row_count(grid), height - HEAD_HEIGHT);
+    if (visible < count && visible == height - HEAD_HEIGHT)
+        visible--;
     page_end_line(page);
-    page_add_grid(page, grid, shown);
-    if (shown < count) {
-        page_add(page, print_format("and %llu more", count - shown).text, TERMINAL_DIM);
+    page_add_grid(page, grid, visible);
+    if (visible < count) {
+        page_add(page, print_format("and %llu more", count - visible).text, TERMINAL_DIM);
         page_end_line(page);
     }
 }
@@ -126,7 +126,7 @@ static void draw_nodes(const struct top_frame *frame, size_t height, struct page
 }
 
 // Orders runs by state (running, frozen, waiting), then by start time, then as their nodes reported them.
-static int compare_turns(const void *a, const void *b)
+static int compare_entries(const void *a, const void *b)
 {
     static const int RANKS[] = {[CONTROL_RUNNING] = 0, [CONTROL_FROZEN] = 1, [CONTROL_WAITING] = 2};
     const struct control_queue_entry *left = *(const struct control_queue_entry *const *)a;
@@ -140,49 +140,49 @@ static int compare_turns(const void *a, const void *b)
     return (left > right) - (left < right);
 }
 
-static void add_turn(const struct control_queue_entry *turn, int64_t now_ms, struct grid *grid)
+static void add_entry(const struct control_queue_entry *entry, int64_t now_ms, struct grid *grid)
 {
-    bool is_waiting = turn->state == CONTROL_WAITING;
-    uint64_t span_ms = is_waiting ? turn->waited_ms : turn->ran_ms;
-    grid_add(grid, name_short_job(turn->job));
-    grid_add(grid, turn->node);
-    grid_add_colour(grid, queue_row_state(turn), queue_row_colour(turn));
-    grid_add_format(grid, "%u", turn->priority);
+    bool is_waiting = entry->state == CONTROL_WAITING;
+    uint64_t span_ms = is_waiting ? entry->waited_ms : entry->ran_ms;
+    grid_add(grid, name_short_job(entry->job));
+    grid_add(grid, entry->node);
+    grid_add_colour(grid, queue_row_state(entry), queue_row_colour(entry));
+    grid_add_format(grid, "%u", entry->priority);
     grid_add(grid, span_ms < 1000 ? "0s" : queue_row_span(span_ms / 1000 * 1000).text);
-    grid_add(grid, is_waiting ? queue_row_start(turn, now_ms).text : "");
-    grid_add(grid, queue_row_end(turn, now_ms).text);
-    grid_add(grid, queue_row_behind(turn).text);
+    grid_add(grid, is_waiting ? queue_row_start(entry, now_ms).text : "");
+    grid_add(grid, queue_row_end(entry, now_ms).text);
+    grid_add(grid, queue_row_behind(entry).text);
 }
 
-static void draw_turns(const struct top_frame *frame, unsigned long long count, size_t height,
+static void draw_queue(const struct top_frame *frame, unsigned long long count, size_t height,
                        struct page *page)
 {
     static const char *const HEADINGS[] = {"JOB", "NODE", "STATE", ">PRI", ">TIME", "START", "END", "BEHIND"};
     const struct queues *queues = &frame->queues;
-    const struct control_queue_entry **turns = base_alloc(queues->turn_count + 1, sizeof *turns);
+    const struct control_queue_entry **entries = base_alloc(queues->entry_count + 1, sizeof *entries);
     CLEANUP(grid_deinit) struct grid grid = {0};
-    for (size_t i = 0; i < queues->turn_count; i++)
-        turns[i] = &queues->turns[i];
-    qsort(turns, queues->turn_count, sizeof *turns, compare_turns);
+    for (size_t i = 0; i < queues->entry_count; i++)
+        entries[i] = &queues->entries[i];
+    qsort(entries, queues->entry_count, sizeof *entries, compare_entries);
     grid_init(&grid, HEADINGS, COUNT_OF(HEADINGS));
-    for (size_t i = 0; i < MIN_OF(queues->turn_count, height); i++)
-        add_turn(turns[i], frame->at_ms, &grid);
+    for (size_t i = 0; i < MIN_OF(queues->entry_count, height); i++)
+        add_entry(entries[i], frame->at_ms, &grid);
     draw_table(&grid, count, height, page);
-    free(turns);
+    free(entries);
 }
 
 // Divides the available lines among the screen's sections. Each first gets its minimum height, then the rest
 // is dealt out round-robin.
-static void divide_height(const size_t wanted[PART_COUNT], size_t lines, size_t ret_heights[PART_COUNT])
+static void divide_height(const size_t wanted[PANE_COUNT], size_t lines, size_t ret_heights[PANE_COUNT])
 {
-    for (size_t i = 0; i < PART_COUNT; i++) {
-        size_t min = MIN_OF(wanted[i], (size_t)PART_HEIGHT_MIN);
+    for (size_t i = 0; i < PANE_COUNT; i++) {
+        size_t min = MIN_OF(wanted[i], (size_t)PANE_HEIGHT_MIN);
         ret_heights[i] = min <= lines ? min : 0;
         lines -= ret_heights[i];
     }
     for (size_t before = 0; lines && lines != before;) {
         before = lines;
-        for (size_t i = 0; i < PART_COUNT && lines; i++) {
+        for (size_t i = 0; i < PANE_COUNT && lines; i++) {
             bool grows = ret_heights[i] && ret_heights[i] < wanted[i];
             ret_heights[i] += grows;
             lines -= grows;
@@ -196,7 +196,7 @@ void top_frame_draw(const struct top_frame *frame, const struct zone *zone, size
     struct timeline timeline = {.from_ms = frame->at_ms - (int64_t)frame->span_ms, .until_ms = frame->at_ms};
     struct totals totals = totals_of(&frame->queues);
     unsigned long long count = totals.running + totals.frozen + totals.waiting;
-    size_t heights[PART_COUNT], turn_count = frame->queues.turn_count;
+    size_t heights[PANE_COUNT], entry_count = frame->queues.entry_count;
     draw_title(frame, zone, page);
     if (!frame->at_ms)
         return;
@@ -205,17 +205,17 @@ void top_frame_draw(const struct top_frame *frame, const struct zone *zone, size
     timeline.from_ms = MIN_OF(MAX_OF(timeline.from_ms, frame->recent.complete_since_ms), frame->at_ms - 1000);
     recent_fill(&frame->recent, &frame->queues, &timeline);
     const size_t wanted[] = {
-        [PART_NODES] = HEAD_HEIGHT + frame->member_count,
-        [PART_TURNS] = count ? HEAD_HEIGHT + turn_count + (count > turn_count) : 0,
-        [PART_TIMELINE] = timeline.row_count ? 1 + TIMELINE_FRAME_HEIGHT + timeline.row_count : 0,
+        [PANE_NODES] = HEAD_HEIGHT + frame->member_count,
+        [PANE_QUEUE] = count ? HEAD_HEIGHT + entry_count + (count > entry_count) : 0,
+        [PANE_TIMELINE] = timeline.row_count ? 1 + TIMELINE_FRAME_HEIGHT + timeline.row_count : 0,
     };
     divide_height(wanted, height - 1, heights);
-    if (heights[PART_NODES])
-        draw_nodes(frame, heights[PART_NODES], page);
-    if (heights[PART_TURNS])
-        draw_turns(frame, count, heights[PART_TURNS], page);
-    if (heights[PART_TIMELINE]) {
+    if (heights[PANE_NODES])
+        draw_nodes(frame, heights[PANE_NODES], page);
+    if (heights[PANE_QUEUE])
+        draw_queue(frame, count, heights[PANE_QUEUE], page);
+    if (heights[PANE_TIMELINE]) {
         page_end_line(page);
-        timeline_draw(&timeline, zone, heights[PART_TIMELINE] - 1 - TIMELINE_FRAME_HEIGHT, page);
+        timeline_draw(&timeline, zone, heights[PANE_TIMELINE] - 1 - TIMELINE_FRAME_HEIGHT, page);
     }
 }

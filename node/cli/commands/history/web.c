@@ -20,7 +20,7 @@ enum { IDLE_CHECK_MS = 60 * 1000, IDLE_MAX_MS = 60 * 60 * 1000 };
 
 struct server {
     struct router site;
-    struct web_signing person;
+    struct web_signing signing;
     const char *directory;
     uv_loop_t loop;
     uv_timer_t idle_timer;
@@ -35,14 +35,14 @@ static int connect_to_agent(void *context)
     return error ? error : socket;
 }
 
-static void serve_person(struct router *site, struct http_client *client, const struct http_request *request)
+static void serve_signing(struct router *site, struct http_client *client, const struct http_request *request)
 {
-    web_signing_serve(&CONTAINER_OF(site, struct server, site)->person, client, request);
+    web_signing_serve(&CONTAINER_OF(site, struct server, site)->signing, client, request);
 }
 
 static void stop_server(struct server *server)
 {
-    web_signing_close(&server->person);
+    web_signing_close(&server->signing);
     router_close(&server->site);
     uv_close((uv_handle_t *)&server->idle_timer, NULL);
     for (size_t i = 0; i < COUNT_OF(server->signals); i++)
@@ -84,11 +84,11 @@ static void print_link(const struct command_line *line, struct server *server)
 {
     char address[ADDRESS_TEXT_SIZE];
     address_print(&server->site.http.address, address);
-    AUTO_FREE char *link = print_new("http://%s/#token=%s", address, server->site.gate.token);
+    AUTO_FREE char *link = print_new("http://%s/#token=%s", address, server->site.auth.token);
     unsigned port = server->site.http.address.port;
     if (command_line_has(line, "json"))
         document_print(
-            json_pack("{s:s, s:s, s:s}", "link", link, "address", address, "token", server->site.gate.token));
+            json_pack("{s:s, s:s, s:s}", "link", link, "address", address, "token", server->site.auth.token));
     else
         print_line("%s", link);
     fflush(stdout);
@@ -116,10 +116,10 @@ static void watch_shutdown(struct server *server)
 static int serve(const struct command_line *line, const char *directory, const struct address *address)
 {
     struct server server = {.site.gateway = {.connect = connect_to_agent, .context = &server},
-                            .site.serve_signing = serve_person,
-                            .person = {.loop = &server.loop, .line = line},
+                            .site.serve_signing = serve_signing,
+                            .signing = {.loop = &server.loop, .line = line},
                             .directory = directory};
-    auth_make_token(server.site.gate.token);
+    auth_make_token(server.site.auth.token);
     int result = uv_loop_init(&server.loop);
     if (result)
         return print_failure("cannot start the web server: %s", uv_strerror(result));

@@ -67,7 +67,7 @@ static void on_exited(uv_process_t *process, int64_t status, int signal_number)
 
 static void start_io(struct web_child *child, struct bytes input)
 {
-    // Libuv does not modify the data
+    // Casting away const is safe, because libuv does not modify the data.
     const uv_buf_t text = uv_buf_init((char *)(uintptr_t)input.data, (unsigned)input.size);
     if (!input.size || uv_write(&child->write, (uv_stream_t *)&child->pipes[0], &text, 1, on_write))
         close_once(&child->pipes[0]);

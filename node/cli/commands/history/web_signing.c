@@ -20,13 +20,13 @@ struct action {
     const char *path, *method;
     bool signs;
     call_step *begin;
-    // `needs` (one is required) and `takes` (allowed) are comma-separated lists of request fields
-    const char *command, *needs, *takes;
+    // `required` and `allowed` list request fields, separated by commas. One of `required` must be present.
+    const char *command, *required, *allowed;
 };
 
 struct web_signing_call {
     struct web_signing_call *next;
-    struct web_signing *person;
+    struct web_signing *signing;
     const struct action *action;
     struct http_client *client; // NULL once the client has disconnected or been answered
     struct http_watcher watcher;
@@ -67,14 +67,14 @@ static struct words words_of(const struct web_signing_call *call, const char *co
     static const char *const PASSED_ON[] = {"--dir", "--keys", "--operator"};
     struct words words = {{"katydid", command, argument}, 3};
     for (size_t i = 0; i < COUNT_OF(PASSED_ON); i++)
-        add_option(&words, PASSED_ON[i], command_line_find(call->person->line, PASSED_ON[i] + 2));
+        add_option(&words, PASSED_ON[i], command_line_find(call->signing->line, PASSED_ON[i] + 2));
     return words;
 }
 
 static void start(struct web_signing_call *call, struct words *words, const char *input, call_step *then)
 {
     call->then = then;
-    web_child_start(&call->child, call->person->loop, words->list, bytes_of_text(input ? input : ""));
+    web_child_start(&call->child, call->signing->loop, words->list, bytes_of_text(input ? input : ""));
 }
 
 static void start_apply(struct web_signing_call *call, const char *text, bool is_dry, call_step *then)
@@ -171,9 +171,9 @@ static void reply_job(struct web_signing_call *call)
 {
     if (refuse_if_failed(call))
         return;
-    json_t *shown = child_json(call), *conflicts = json_array();
-    const json_t *definition = json_object_get(shown, "definition"),
-                 *others = json_object_get(shown, "conflicts");
+    json_t *job = child_json(call), *conflicts = json_array();
+    const json_t *definition = json_object_get(job, "definition"),
+                 *others = json_object_get(job, "conflicts");
     json_t *answer = version_document(definition);
     CLEANUP(buffer_deinit) struct buffer version = {0};
     buffer_add_text(&version, text_in(definition, "record"));
@@ -182,10 +182,10 @@ static void reply_job(struct web_signing_call *call)
         if (i < LIMIT_SETTLED_COUNT_MAX)
             buffer_add_format(&version, ",%s", text_in(json_array_get(others, i), "record"));
     }
-    json_object_update_new(answer, json_pack("{s:s, s:o, s:o}", "job", text_in(shown, "name"), "version",
+    json_object_update_new(answer, json_pack("{s:s, s:o, s:o}", "job", text_in(job, "name"), "version",
                                              document_bytes(buffer_view(&version)), "conflicts", conflicts));
     respond(call, 200, answer);
-    json_decref(shown);
+    json_decref(job);
 }
 
 static void begin_job(struct web_signing_call *call)
@@ -275,30 +275,30 @@ static bool is_valid_field(const char *name, const char *value)
 }
 
 // Validates the request's fields. Returns false after sending an error response.
-static bool check_fields(const struct action *action, json_t *members, struct http_client *client)
+static bool check_fields(const struct action *action, json_t *fields, struct http_client *client)
 {
-    bool has_need = !action->needs[0];
-    for (void *at = json_object_iter(members); at; at = json_object_iter_next(members, at)) {
+    bool has_required = !action->required[0];
+    for (void *at = json_object_iter(fields); at; at = json_object_iter_next(fields, at)) {
         const char *name = json_object_iter_key(at), *value = json_string_value(json_object_iter_value(at));
-        if (!name[0] || !name_is_listed(name, action->takes) || !value || !is_valid_field(name, value)) {
+        if (!name[0] || !name_is_listed(name, action->allowed) || !value || !is_valid_field(name, value)) {
             http_refuse(client, 400, "%s accepts only these string fields, with valid job and run names: %s",
-                        action->path, action->takes);
+                        action->path, action->allowed);
             return false;
         }
-        has_need |= name_is_listed(name, action->needs);
+        has_required |= name_is_listed(name, action->required);
     }
-    bool has_version = action->begin != begin_apply || json_object_get(members, "version");
-    if (!has_need || !has_version)
+    bool has_version = action->begin != begin_apply || json_object_get(fields, "version");
+    if (!has_required || !has_version)
         http_refuse(client, 400, "%s needs a JSON object with: %s", action->path,
-                    has_need ? "version" : action->needs);
-    return has_need && has_version;
+                    has_required ? "version" : action->required);
+    return has_required && has_version;
 }
 
 // Returns the request's fields from its JSON body or its `job` query parameter, or NULL if there are none or
 // the JSON is invalid.
-static json_t *read_members(const struct http_request *request)
+static json_t *read_fields(const struct http_request *request)
 {
-    // The request header's size is already limited
+    // The arena needs no limit, because the size of the request header is already limited.
     CLEANUP(arena_deinit) struct arena arena = {.ceiling = SIZE_MAX};
     const char *job = route_find_value(request->query, "job", &arena);
     return request->body.size ? json_loadb((const char *)request->body.data, request->body.size,
@@ -309,11 +309,11 @@ static json_t *read_members(const struct http_request *request)
 
 // Returns true if another call may start; otherwise responds with 429. Only one call may sign at a time,
 // because there is one terminal for passphrase prompts.
-static bool check_capacity(const struct web_signing *person, const struct action *action,
+static bool check_capacity(const struct web_signing *signing, const struct action *action,
                            struct http_client *client)
 {
     size_t count = 0;
-    for (const struct web_signing_call *call = person->calls; call; call = call->next, count++) {
+    for (const struct web_signing_call *call = signing->calls; call; call = call->next, count++) {
         if (action->signs && call->action->signs) {
             http_refuse(client, 429,
                         "another signature is in progress; check whether `katydid web` is asking for a "
@@ -328,7 +328,7 @@ static bool check_capacity(const struct web_signing *person, const struct action
 
 static void call_free(struct web_signing_call *call)
 {
-    struct web_signing_call **link = &call->person->calls;
+    struct web_signing_call **link = &call->signing->calls;
     while (*link != call)
         link = &(*link)->next;
     *link = call->next;
@@ -365,40 +365,40 @@ static void on_disconnect(struct http_watcher *watcher, struct http_client *clie
         web_child_stop(&call->child);
 }
 
-static void begin(struct web_signing *person, const struct action *action, struct http_client *client,
-                  json_t *members)
+static void begin(struct web_signing *signing, const struct action *action, struct http_client *client,
+                  json_t *fields)
 {
     struct web_signing_call *call = base_alloc(1, sizeof *call);
-    *call = (struct web_signing_call){.next = person->calls,
-                                      .person = person,
+    *call = (struct web_signing_call){.next = signing->calls,
+                                      .signing = signing,
                                       .action = action,
                                       .client = client,
                                       .watcher = {on_drained, on_disconnect},
-                                      .fields = json_incref(members),
+                                      .fields = json_incref(fields),
                                       .child.ended = child_ended};
-    person->calls = call;
+    signing->calls = call;
     http_watch(client, &call->watcher);
     action->begin(call);
 }
 
-void web_signing_serve(struct web_signing *person, struct http_client *client,
+void web_signing_serve(struct web_signing *signing, struct http_client *client,
                        const struct http_request *request)
 {
     const struct action *action = ACTIONS;
     while (action < ACTIONS + COUNT_OF(ACTIONS) && strcmp(action->path, request->path) != 0)
         action++;
-    json_auto_t *members = read_members(request);
+    json_auto_t *fields = read_fields(request);
     if (action == ACTIONS + COUNT_OF(ACTIONS))
         http_refuse(client, 404, "no such path");
     else if (strcmp(action->method, request->method) != 0)
         http_refuse(client, 405, "method not allowed; use %s", action->method);
-    else if (check_fields(action, members, client) && check_capacity(person, action, client))
-        begin(person, action, client, members);
+    else if (check_fields(action, fields, client) && check_capacity(signing, action, client))
+        begin(signing, action, client, fields);
 }
 
-void web_signing_close(struct web_signing *person)
+void web_signing_close(struct web_signing *signing)
 {
-    for (struct web_signing_call *call = person->calls; call; call = call->next) {
+    for (struct web_signing_call *call = signing->calls; call; call = call->next) {
         if (call->client) {
             http_watch(call->client, NULL);
             http_refuse(call->client, 503, "`katydid web` has stopped");

@@ -34,8 +34,8 @@ struct web_signing {
     struct web_signing_call *calls;  // owned
 };
 
-void web_signing_serve(struct web_signing *person, struct http_client *client,
+void web_signing_serve(struct web_signing *signing, struct http_client *client,
                        const struct http_request *request);
-void web_signing_close(struct web_signing *person); // stops the children; the loop frees their memory
+void web_signing_close(struct web_signing *signing); // stops the children; the loop frees their memory
 
 #endif

@@ -56,7 +56,7 @@ static struct why_upstream find_run(struct client *client, const char *job, int6
     while (client_next(client, CONTROL_REPLY_RUN, &reply)) {
         const struct control_run *run = &reply.is.run;
         bool is_exact = run->due_ms <= at_ms && at_ms <= run->last_due_ms;
-        if (run->is_part || run->due_ms > at_ms + FIND_AFTER_MS ||
+        if (run->is_task || run->due_ms > at_ms + FIND_AFTER_MS ||
             (last.is_found && (has_exact || !is_exact)))
             continue; // rows arrive newest first
         has_exact = is_exact;
@@ -131,34 +131,34 @@ struct inquiry {
     struct print_text last_line; // last output line of a failed run
     bool has_time;               // the user specified a time
     bool has_why;
-    struct control_why why; // its strings are valid until the client's next request
-    struct task_rows parts;
+    struct control_why why; // the agent's reply; its strings are valid until the client's next request
+    struct task_rows tasks;
     struct why_upstream upstream;
     struct queues queues;
-    const struct control_queue_entry *turn; // the run's entry in `queues`, or NULL if it is not queued
-    struct reason queued;                   // reason text for `turn`
+    const struct control_queue_entry *entry; // the run's entry in `queues`, or NULL if it is not queued
+    struct reason queued;                    // reason text for `entry`
     struct grid grid;
-    json_t *story;
+    json_t *events;
     int64_t now_ms;
     int64_t last_at_ms;
 };
 
-static void add_event(struct inquiry *inquiry, const struct control_log_entry *story)
+static void add_event(struct inquiry *inquiry, const struct control_log_entry *entry)
 {
     const struct zone *zone = inquiry->zone.zone;
     if (inquiry->is_json) {
-        const struct control_reply reply = {.kind = CONTROL_REPLY_EVENT_LOG, .is.story = *story};
-        json_array_append_new(inquiry->story, reply_json(&reply, NULL));
+        const struct control_reply reply = {.kind = CONTROL_REPLY_EVENT_LOG, .is.log_entry = *entry};
+        json_array_append_new(inquiry->events, reply_json(&reply, NULL));
         return;
     }
-    if (!inquiry->is_all && story->is_internal)
+    if (!inquiry->is_all && entry->is_internal)
         return;
-    bool is_other_day = inquiry->last_at_ms && !local_time_same_day(zone, story->at_ms, inquiry->last_at_ms);
-    inquiry->last_at_ms = story->at_ms;
-    grid_add_format(&inquiry->grid, "%.*s%s", is_other_day ? 15 : 0, local_time_long(zone, story->at_ms).text,
-                    local_time_of_day(zone, story->at_ms).text);
-    grid_add(&inquiry->grid, story->node);
-    grid_add(&inquiry->grid, local_time_reason(zone, story->what, inquiry->now_ms).text);
+    bool is_other_day = inquiry->last_at_ms && !local_time_same_day(zone, entry->at_ms, inquiry->last_at_ms);
+    inquiry->last_at_ms = entry->at_ms;
+    grid_add_format(&inquiry->grid, "%.*s%s", is_other_day ? 15 : 0, local_time_long(zone, entry->at_ms).text,
+                    local_time_of_day(zone, entry->at_ms).text);
+    grid_add(&inquiry->grid, entry->node);
+    grid_add(&inquiry->grid, local_time_reason(zone, entry->what, inquiry->now_ms).text);
 }
 
 static struct reason_text upstream_text(const struct inquiry *inquiry)
@@ -172,11 +172,11 @@ static bool has_calendar(const struct definition *definition)
     return !definition || due_count_calendars(definition);
 }
 
-static void print_times_around(const struct inquiry *inquiry, const char *asked)
+static void print_times_around(const struct inquiry *inquiry, const char *time)
 {
     const struct control_why *why = &inquiry->why;
     wrap_format(
-        "%s was not due %s (%s); previous due time: %s, next: %s", name_short_job(why->job), asked,
+        "%s was not due %s (%s); previous due time: %s, next: %s", name_short_job(why->job), time,
         inquiry->zone.name,
         why->before_ms ? local_time_short(inquiry->zone.zone, why->before_ms, inquiry->now_ms).text : "none",
         why->after_ms ? local_time_short(inquiry->zone.zone, why->after_ms, inquiry->now_ms).text : "none");
@@ -194,20 +194,20 @@ static void print_not_due(const struct inquiry *inquiry)
 {
     const char *job = name_short_job(inquiry->why.job);
     CLEANUP(buffer_deinit) struct buffer waits = {0};
-    struct print_text asked = local_time_short(inquiry->zone.zone, inquiry->why.due_ms, inquiry->now_ms);
+    struct print_text time = local_time_short(inquiry->zone.zone, inquiry->why.due_ms, inquiry->now_ms);
     if (inquiry->upstream.is_found) {
         wrap_format("%s did not run: %s; %s runs %s", job, upstream_text(inquiry).text, job,
                     RUNS_WHEN[inquiry->upstream.wanted]);
     } else if (is_without_times(inquiry)) {
         wrap_format("this node cannot compute when %s is due", job);
     } else if (has_calendar(inquiry->definition)) {
-        print_times_around(inquiry, asked.text);
+        print_times_around(inquiry, time.text);
     } else {
         job_text_when(
             inquiry->definition,
-            &(struct job_text_reader){inquiry->zone.zone, inquiry->zone.name, inquiry->now_ms, false},
+            &(struct job_text_viewer){inquiry->zone.zone, inquiry->zone.name, inquiry->now_ms, false},
             &waits);
-        wrap_format("%s was not due %s (%s); it has no time-based schedule: %s", job, asked.text,
+        wrap_format("%s was not due %s (%s); it has no time-based schedule: %s", job, time.text,
                     inquiry->zone.name, (const char *)waits.data);
     }
 }
@@ -248,8 +248,8 @@ static void print_screen(const struct inquiry *inquiry)
     if (why->is_due && inquiry->upstream.is_found)
         wrap_format("since then: %s; %s runs %s", upstream_text(inquiry).text, name_short_job(why->job),
                     RUNS_WHEN[inquiry->upstream.wanted]);
-    task_rows_print(&inquiry->parts);
-    if (inquiry->parts.count)
+    task_rows_print(&inquiry->tasks);
+    if (inquiry->tasks.count)
         putchar('\n');
     if (grid_row_count(&inquiry->grid))
         grid_print(&inquiry->grid, stdout);
@@ -265,9 +265,9 @@ static void print_document(struct inquiry *inquiry, const struct control_reply *
     json_object_set_new(object, "zone", document_text(inquiry->zone.name));
     json_object_set_new(object, "note", document_text_or_null(inquiry->note));
     json_object_set_new(object, "upstream", why_upstream_document(&inquiry->upstream));
-    json_object_set_new(object, "queue", reply_json_turn(inquiry->turn));
-    json_object_set_new(object, "parts", task_rows_document(&inquiry->parts));
-    json_object_set_new(object, "story", json_incref(inquiry->story));
+    json_object_set_new(object, "queue", reply_json_entry(inquiry->entry));
+    json_object_set_new(object, "parts", task_rows_document(&inquiry->tasks));
+    json_object_set_new(object, "story", json_incref(inquiry->events));
     json_object_set_new(object, "complete", json_boolean(end->complete));
     json_object_set_new(object, "unreachable", document_texts(end->unreachable, end->unreachable_count));
     document_print(object);
@@ -277,20 +277,20 @@ static void find_last_line(const struct client *client, struct inquiry *inquiry)
 {
     const struct control_why *why = &inquiry->why;
     bool has_failed = ledger_status_is(why->status, LEDGER_IS_COMMAND_FAILURE);
-    if (has_failed && why->has_run && !inquiry->is_json && !inquiry->parts.count)
+    if (has_failed && why->has_run && !inquiry->is_json && !inquiry->tasks.count)
         inquiry->last_line = last_run_fetch_line(client, &why->run, clock_now_ms() + LAST_RUN_TIMEOUT_MS);
 }
 
-static void find_turn(const struct client *client, struct inquiry *inquiry)
+static void find_queue_entry(const struct client *client, struct inquiry *inquiry)
 {
     struct control_why *why = &inquiry->why;
-    if (!why->is_due || !why->has_run || why->status != LEDGER_OPEN || inquiry->parts.count)
+    if (!why->is_due || !why->has_run || why->status != LEDGER_OPEN || inquiry->tasks.count)
         return;
     queues_fetch_extra(client, why->job, &why->node, 1, &inquiry->queues);
-    inquiry->turn = queues_find_run(&inquiry->queues, why->node, &why->run);
-    if (!inquiry->turn || inquiry->turn->state == CONTROL_RUNNING)
+    inquiry->entry = queues_find_run(&inquiry->queues, why->node, &why->run);
+    if (!inquiry->entry || inquiry->entry->state == CONTROL_RUNNING)
         return;
-    inquiry->queued = reason_make(REASON_QUEUED, queue_row_sentence(inquiry->turn, clock_wall_ms()).text);
+    inquiry->queued = reason_make(REASON_QUEUED, queue_row_sentence(inquiry->entry, clock_wall_ms()).text);
     why->reason = inquiry->queued.packed;
 }
 
@@ -308,14 +308,14 @@ static int query_and_print(struct client *client, const struct control_request *
             inquiry->why = reply.is.why;
             client_keep(client);
         } else if (reply.kind == CONTROL_REPLY_RUN) {
-            task_rows_add(&inquiry->parts, &reply.is.run);
+            task_rows_add(&inquiry->tasks, &reply.is.run);
         } else if (reply.kind == CONTROL_REPLY_EVENT_LOG) {
-            add_event(inquiry, &reply.is.story);
+            add_event(inquiry, &reply.is.log_entry);
         }
     }
     if (!inquiry->has_why)
         return client_end(client);
-    find_turn(client, inquiry);
+    find_queue_entry(client, inquiry);
     find_last_line(client, inquiry);
     if (inquiry->why.is_due &&
         (inquiry->has_time || upstream_time_ms(&inquiry->upstream) <= inquiry->why.due_ms))
@@ -363,14 +363,14 @@ int commands_why(const struct command_line *line)
 {
     struct inquiry inquiry = {.is_json = command_line_has(line, "json"),
                               .is_all = command_line_has(line, "all"),
-                              .story = json_array(),
+                              .events = json_array(),
                               .now_ms = clock_wall_ms()};
     char name[NAME_JOB_SIZE];
     int status = job_view_name(command_line_argument(line, 0), name);
     if (status == COMMAND_DONE)
         status = explain(line, name, &inquiry);
-    json_decref(inquiry.story);
-    task_rows_deinit(&inquiry.parts);
+    json_decref(inquiry.events);
+    task_rows_deinit(&inquiry.tasks);
     queues_deinit(&inquiry.queues);
     grid_deinit(&inquiry.grid);
     return status;

@@ -113,14 +113,14 @@ static void print_added(const struct command_line *line, const struct job_schema
 {
     const struct definition *definition = &job->definition;
     const char *at = command_line_find(line, "at");
-    char parts[JOB_SPREAD_TEXT_SIZE];
+    char fanout[JOB_SPREAD_TEXT_SIZE];
     int64_t second;
-    job_spread_explain(&definition->parts, parts);
+    job_spread_explain(&definition->fanout, fanout);
     print_line("added %s, to run as %s", name, definition->user);
     if (job->needs_zone && !job->has_zone)
         print_line("zone  %s (this machine's; use --zone to change it)", definition->zone);
-    if (parts[0])
-        print_line("runs  %s", parts);
+    if (fanout[0])
+        print_line("runs  %s", fanout);
     print_next(preview, is_once(definition) ? "once" : "next");
     if (at && is_once(definition) && typed_time_parse_clock(at, &second))
         print_line("note  for every day: katydid set %s --daily %s", name, at);

@@ -323,13 +323,6 @@ static json_t *diff_document(const struct plan *plan)
     return document_bytes(bytes_of(text, size));
 }
 
-static json_t *dry_document(const struct plan *plan)
-{
-    const struct signer *signer = &plan->session.signer;
-    return json_pack("{s:o, s:{s:s, s:b}}", "diff", diff_document(plan), "signer", "name",
-                     signer->operator_->name, "is_sealed", signer->is_sealed);
-}
-
 // Prints the steps and totals. `why_not` is the reason that the plan was not applied, or "" if it was.
 static void print_plan(const struct command_line *line, const struct plan *plan, const char *why_not)
 {
@@ -347,7 +340,9 @@ static void print_plan(const struct command_line *line, const struct plan *plan,
     }
     json_object_set_new(document, "dry_run", json_boolean(why_not[0]));
     if (is_json && command_line_has(line, "dry-run"))
-        json_object_update_new(document, dry_document(plan));
+        json_object_update_new(document, json_pack("{s:o, s:{s:s, s:b}}", "diff", diff_document(plan),
+                                                   "signer", "name", plan->session.signer.operator_->name,
+                                                   "is_sealed", plan->session.signer.is_sealed));
     if (is_json)
         document_print(json_incref(document));
     else

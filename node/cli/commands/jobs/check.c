@@ -25,10 +25,10 @@
 enum {
     CHECK_NEXT_COUNT = 5,
     CHECK_CLASH_DEFAULT = 5,
-    CHECK_CLASH_SHOWN = 5,
+    CHECK_CLASH_MAX = 5,
     CHECK_CLASH_DAYS = 7,
     CHECK_TIME_COUNT_MAX = 500000, // due times examined for clashes, over all jobs
-    CHECK_NAMES_SHOWN = 4,
+    CHECK_NAMES_MAX = 4,
 };
 
 #define DAY_MS (24LL * 3600 * 1000)
@@ -133,18 +133,11 @@ static json_t *list_triggers(const struct definition *definition, const struct p
     return list;
 }
 
-static void print_where(const struct definition *definition)
-{
-    CLEANUP(buffer_deinit) struct buffer words = {0};
-    job_text_where(definition, &words);
-    wrap_field("  where   ", "%s", (const char *)words.data);
-}
-
 static json_t *check_job(const struct definition *definition, bool is_json)
 {
     struct preview preview;
     struct preview_error error;
-    char job[NAME_JOB_SIZE], modifiers[EXPLAIN_TEXT_SIZE] = "", parts[JOB_SPREAD_TEXT_SIZE];
+    char job[NAME_JOB_SIZE], modifiers[EXPLAIN_TEXT_SIZE] = "", fanout[JOB_SPREAD_TEXT_SIZE];
     int64_t now_ms = clock_wall_ms();
     name_join_job(definition->namespace_name, definition->name, job);
     if (preview_open_definition(definition, is_json ? NULL : job_time_zone_name(definition), &preview,
@@ -159,12 +152,15 @@ static json_t *check_job(const struct definition *definition, bool is_json)
     json_object_set_new(object, "but", document_text_or_null(modifiers));
     if (modifiers[0] && !is_json)
         wrap_field("  but     ", "%s", modifiers);
-    job_spread_explain(&definition->parts, parts);
-    json_object_set_new(object, "runs", document_text_or_null(parts));
-    if (parts[0] && !is_json)
-        wrap_field("  runs    ", "%s", parts);
-    if (definition_chooses_nodes(definition) && !is_json)
-        print_where(definition);
+    job_spread_explain(&definition->fanout, fanout);
+    json_object_set_new(object, "runs", document_text_or_null(fanout));
+    if (fanout[0] && !is_json)
+        wrap_field("  runs    ", "%s", fanout);
+    if (definition_chooses_nodes(definition) && !is_json) {
+        CLEANUP(buffer_deinit) struct buffer words = {0};
+        job_text_where(definition, &words);
+        wrap_field("  where   ", "%s", (const char *)words.data);
+    }
     json_object_set_new(object, "next", list_times(&preview, definition, is_json, blackouts));
     json_object_set_new(object, "in_blackout", blackouts);
     char buffer[PREVIEW_WHY_SIZE];
@@ -229,23 +225,23 @@ static bool is_same_clash(const struct instant_of_job *instants, const struct cl
 }
 
 // Finds times at which more than `max` jobs are due, counting each set of jobs once. Returns how many were
-// found, at most CHECK_CLASH_SHOWN.
+// found, at most CHECK_CLASH_MAX.
 static size_t find_clashes(const struct instant_of_job *instants, size_t count, size_t max,
-                           struct clash clashes[CHECK_CLASH_SHOWN])
+                           struct clash clashes[CHECK_CLASH_MAX])
 {
     size_t found = 0;
     for (size_t first = 0, end; first < count; first = end) {
-        size_t known = 0;
+        size_t index = 0;
         for (end = first; end < count && instants[end].due_ms == instants[first].due_ms;)
             end++;
         struct clash clash = {instants[first].due_ms, first, end - first, 1};
-        while (known < found && !is_same_clash(instants, &clashes[known], &clash))
-            known++;
+        while (index < found && !is_same_clash(instants, &clashes[index], &clash))
+            index++;
         if (clash.count <= max)
             continue;
-        if (known < found)
-            clashes[known].times++;
-        else if (found < CHECK_CLASH_SHOWN)
+        if (index < found)
+            clashes[index].times++;
+        else if (found < CHECK_CLASH_MAX)
             clashes[found++] = clash;
     }
     return found;
@@ -266,21 +262,21 @@ static json_t *list_clash(const struct job_set *set, const struct instant_of_job
 
 static void print_clash(const struct clash *clash, const json_t *names)
 {
-    char utc[INSTANT_TEXT_SIZE], some[CHECK_NAMES_SHOWN * (NAME_JOB_SIZE + 2) + 8] = "";
+    char utc[INSTANT_TEXT_SIZE], some[CHECK_NAMES_MAX * (NAME_JOB_SIZE + 2) + 8] = "";
     struct phrase phrase;
     phrase_init(&phrase, some, sizeof some);
-    for (size_t i = 0; i < MIN_OF(json_array_size(names), (size_t)CHECK_NAMES_SHOWN); i++)
+    for (size_t i = 0; i < MIN_OF(json_array_size(names), (size_t)CHECK_NAMES_MAX); i++)
         phrase_add(&phrase, "%s%s", i ? ", " : "", json_string_value(json_array_get(names, i)));
     instant_print(clash->due_ms, utc);
     wrap_field("clash: ", "%zu jobs are due at the same time, %s and %zu more times within %d days: %s%s",
                clash->count, utc, clash->times - 1, (int)CHECK_CLASH_DAYS, some,
-               clash->count > CHECK_NAMES_SHOWN ? " ..." : "");
+               clash->count > CHECK_NAMES_MAX ? " ..." : "");
 }
 
 static json_t *check_clashes(const struct job_set *set, size_t max, bool is_json)
 {
     json_t *list = json_array();
-    struct clash clashes[CHECK_CLASH_SHOWN];
+    struct clash clashes[CHECK_CLASH_MAX];
     struct instant_of_job *instants = base_alloc(CHECK_TIME_COUNT_MAX, sizeof *instants);
     size_t found = find_clashes(instants, collect_times(set, instants), max, clashes);
     for (size_t i = 0; i < found; i++) {

@@ -29,15 +29,6 @@ static int read_name(const struct command_line *line, struct event_record *event
     return COMMAND_DONE;
 }
 
-static int read_expiry(const struct command_line *line, uint64_t *ret_ms)
-{
-    RETURN_IF_ERROR(option_duration(line, "expires", ret_ms));
-    if (*ret_ms == 0 || *ret_ms > LIMIT_EVENT_MS_MAX)
-        return print_usage("--expires %s: must be greater than 0 and at most 24h",
-                           command_line_find(line, "expires"));
-    return COMMAND_DONE;
-}
-
 static int read_data(const struct command_line *line, struct buffer *data)
 {
     const char *text = command_line_find(line, "data"), *path = command_line_find(line, "data-file");
@@ -99,7 +90,7 @@ static int emit_as_node(const struct command_line *line, const struct event_reco
                                             .record_count = event->data.size ? 1 : 0,
                                             .at_ms = clock_wall_ms() + (int64_t)expires_ms};
     RETURN_IF_ERROR(client_open(line, &client));
-    RETURN_IF_ERROR(client_ask(&client, &request, CONTROL_REPLY_PUT, &reply));
+    RETURN_IF_ERROR(client_query(&client, &request, CONTROL_REPLY_PUT, &reply));
     if (reply.is.put.outcome == CONTROL_PUT_REFUSED)
         return print_failure("refused: %s", reply.is.put.text);
     print_done(line, event, &(struct record_id){reply.is.put.record});
@@ -112,7 +103,10 @@ int commands_emit(const struct command_line *line)
     CLEANUP(buffer_deinit) struct buffer data = {0};
     uint64_t expires_ms = EXPIRES_MS_DEFAULT;
     RETURN_IF_ERROR(read_name(line, &event));
-    RETURN_IF_ERROR(read_expiry(line, &expires_ms));
+    RETURN_IF_ERROR(option_duration(line, "expires", &expires_ms));
+    if (expires_ms == 0 || expires_ms > LIMIT_EVENT_MS_MAX)
+        return print_usage("--expires %s: must be greater than 0 and at most 24h",
+                           command_line_find(line, "expires"));
     RETURN_IF_ERROR(read_data(line, &data));
     event.data = buffer_view(&data);
     return command_line_has(line, "as-node") ? emit_as_node(line, &event, expires_ms)

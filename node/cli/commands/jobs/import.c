@@ -16,17 +16,17 @@
 #include "node/cli/import/cron/anacrontab.h"
 #include "node/cli/import/cron/crontab_location.h"
 #include "node/cli/import/cron/run_parts.h"
-#include "node/cli/import/import_text.h"
 #include "node/cli/import/kubernetes/cronjob.h"
 #include "node/cli/import/systemd/unit_import.h"
 #include "node/cli/jobfile/job_defaults.h"
 #include "node/cli/jobfile/zone_file.h"
 #include "node/cli/options/option.h"
+#include "node/cli/output/arena_text.h"
 #include "node/cli/output/print.h"
 #include "proto/base/name.h"
 #include "proto/base/text.h"
 
-enum { NOTES_SHOWN_MAX = 20 };
+enum { NOTE_COUNT_MAX = 20 };
 
 struct task {
     const struct command_line *line;
@@ -35,7 +35,7 @@ struct task {
     char path[PATH_MAX];              // path argument, or "" if none
     char machine[NAME_SIZE];
     struct zone_file zone;
-    const char *verified; // evidence from which the dialect was detected, or NULL
+    const char *evidence; // file from which the cron dialect was detected, or NULL
     bool is_toggle;       // --disable-old or --enable-old was given
     bool is_copy;         // the input is a copy, not a file that cron reads
 };
@@ -63,7 +63,7 @@ static int import_file(struct task *task, const char *path)
 
 // Returns the cron expression for a run-parts directory ("@daily" for /etc/cron.daily), or NULL for any other
 // directory.
-static const char *part_expression(const char *directory)
+static const char *run_parts_schedule(const char *directory)
 {
     static const char *const EXPRESSIONS[] = {"@hourly", "@daily", "@weekly", "@monthly", "@yearly"};
     const char *dot = strrchr(directory, '.');
@@ -117,7 +117,7 @@ static int import_folder(struct task *task, const char *folder)
     for (int i = 0; i < count; i++) {
         AUTO_FREE char *path = print_new("%s/%s", folder, entries[i]->d_name);
         if (status == COMMAND_DONE)
-            status = import_entry(task, path, part_expression(folder));
+            status = import_entry(task, path, run_parts_schedule(folder));
         free(entries[i]);
     }
     free(entries);
@@ -184,24 +184,24 @@ static bool has_user_field(const struct task *task, bool is_folder)
 static int find_owner(struct task *task, enum crontab_location_kind place, bool is_folder)
 {
     const char *user = command_line_find(task->line, "user"), *path = task->path;
-    bool is_parts = is_folder && part_expression(path);
+    bool is_run_parts = is_folder && run_parts_schedule(path);
     if (place == CRONTAB_LOCATION_OF_USER)
         return !user || (!is_folder && strcmp(user, strrchr(path, '/') + 1) == 0)
                    ? COMMAND_DONE
                    : print_usage(
                          "a crontab in that directory belongs to the user it is named after; omit --user");
-    if (is_parts && task->is_toggle)
+    if (is_run_parts && task->is_toggle)
         return print_usage("these are programs, not crontab lines; disable one with `chmod -x`");
-    if (!is_parts && (place == CRONTAB_LOCATION_OF_SYSTEM || has_user_field(task, is_folder)))
+    if (!is_run_parts && (place == CRONTAB_LOCATION_OF_SYSTEM || has_user_field(task, is_folder)))
         return user ? print_usage("--user cannot be used: the lines of this crontab have a user field")
                     : COMMAND_DONE;
-    if (!user && is_folder && !(is_parts && text_starts_with(path, "/etc/cron.")))
-        return print_usage("specify whose files these are: --user NAME%s",
-                           is_parts ? ""
-                                    : ", or --user-field if they are root's and their lines name the user");
-    task->source.user = user       ? user
-                        : is_parts ? "root"
-                                   : location_user(); // cron runs these directories as root
+    if (!user && is_folder && !(is_run_parts && text_starts_with(path, "/etc/cron.")))
+        return print_usage(
+            "specify whose files these are: --user NAME%s",
+            is_run_parts ? "" : ", or --user-field if they are root's and their lines name the user");
+    task->source.user = user           ? user
+                        : is_run_parts ? "root"
+                                       : location_user(); // cron runs these directories as root
     return task->source.user ? COMMAND_DONE
                              : print_usage("when running as root, specify whose crontab this is: --user "
                                            "NAME, or --user-field if its lines name the user");
@@ -283,9 +283,9 @@ static void print_jobs(const struct command_line *line, const struct import_resu
 
 static void print_advice(struct import_result *result, size_t line_count_max)
 {
-    const char *advice = import_text_from_buffer(&result->arena, &result->advice);
+    const char *advice = arena_text_from_buffer(&result->arena, &result->advice);
     for (size_t count = 0; *advice && count < line_count_max; count++)
-        print_notice("%s", import_text_next_line(&result->arena, &advice));
+        print_notice("%s", arena_text_next_line(&result->arena, &advice));
     if (*advice)
         print_notice("there are more such notes; --diff shows each at its line");
 }
@@ -309,13 +309,13 @@ static int print_crontab_result(struct task *task)
     print_jobs(task->line, &task->import.result);
     if (!command_line_has(task->line, "dialect"))
         print_notice("parsed as %s does (%s%s); use --dialect to override", task->source.dialect->daemon,
-                     task->verified ? "found " : "no daemon is installed",
-                     task->verified ? task->verified : "");
+                     task->evidence ? "found " : "no daemon is installed",
+                     task->evidence ? task->evidence : "");
     if (task->import.job_count && task->source.machine->is_local &&
         crontab_job_loses_limits(task->source.dialect))
         print_notice(
             "the limits in /etc/security do not apply to jobs; use `ulimit` in a command that needs one");
-    print_advice(&task->import.result, NOTES_SHOWN_MAX);
+    print_advice(&task->import.result, NOTE_COUNT_MAX);
     int status = print_summary(&task->import, true);
     warn_still_in_cron(task);
     return status;
@@ -344,7 +344,7 @@ static void find_path(struct task *task)
     snprintf(task->path, sizeof task->path, "%.*s", (int)size, typed ? typed : "");
     AUTO_FREE char *real = strcmp(task->path, "-") != 0 ? realpath(task->path, NULL) : NULL;
     if (real && crontab_location_of(task->path) == CRONTAB_LOCATION_ELSEWHERE &&
-        (crontab_location_of(real) != CRONTAB_LOCATION_ELSEWHERE || part_expression(real)))
+        (crontab_location_of(real) != CRONTAB_LOCATION_ELSEWHERE || run_parts_schedule(real)))
         snprintf(task->path, sizeof task->path, "%s", real);
 }
 
@@ -352,7 +352,7 @@ static int find_dialect(struct task *task)
 {
     const char *word = command_line_find(task->line, "dialect");
     task->source.dialect =
-        word ? crontab_dialect_find(word) : crontab_dialect_detect(task->path, &task->verified);
+        word ? crontab_dialect_find(word) : crontab_dialect_detect(task->path, &task->evidence);
     return task->source.dialect ? COMMAND_DONE
                                 : print_usage("--dialect %s: expected one of " CRONTAB_DIALECT_WORDS, word);
 }
@@ -401,7 +401,7 @@ static int check_options(const struct command_line *line, const char *format)
     static const char *const FORMAT_OF[][2] = {{"system", "crontab"},     {"user-field", "crontab"},
                                                {"dialect", "crontab"},    {"disable-old", "crontab"},
                                                {"enable-old", "crontab"}, {"direct", "systemd"}};
-    if (!import_text_is_among(format, "crontab systemd anacron kubernetes"))
+    if (!arena_text_is_among(format, "crontab systemd anacron kubernetes"))
         return print_usage("import %s: expected crontab, systemd, anacron or kubernetes", format);
     for (size_t i = 0; i < COUNT_OF(CONFLICTS); i++)
         if (command_line_has(line, CONFLICTS[i][0]) && command_line_has(line, CONFLICTS[i][1]))

@@ -6,7 +6,7 @@
 
 #include "node/cli/client/session.h"
 #include "node/cli/import/cron/crontab_location.h"
-#include "node/cli/import/import_text.h"
+#include "node/cli/output/arena_text.h"
 #include "node/cli/output/print.h"
 #include "proto/reason/reason.h"
 
@@ -119,7 +119,7 @@ static int rewrite(const struct crontab_import_file *file, const struct search *
     struct bytes text = file->text;
     size_t mark = strlen(CRONTAB_OFF), changed = 0;
     for (size_t number = 1; text.size; number++) {
-        struct bytes line = import_text_next_raw_line(&text);
+        struct bytes line = arena_text_next_raw_line(&text);
         bool adds = search && should_disable_line(search, file->path, number);
         bool drops = !search && line.size >= mark && memcmp(line.data, CRONTAB_OFF, mark) == 0;
         buffer_add_text(&out, adds ? CRONTAB_OFF : "");

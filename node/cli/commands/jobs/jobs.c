@@ -55,7 +55,7 @@ static void add_row(struct list *list, const struct job_view *view)
     CLEANUP(buffer_deinit) struct buffer when = {0}, where = {0};
     struct row *row = APPEND(list->rows, list->count, list->capacity);
     job_text_when(&view->signed_.definition,
-                  &(struct job_text_reader){list->zone.zone, list->zone.name, clock_wall_ms(), false}, &when);
+                  &(struct job_text_viewer){list->zone.zone, list->zone.name, clock_wall_ms(), false}, &when);
     job_text_where(&view->signed_.definition, &where);
     *row = (struct row){.job = *view->row,
                         .when = copy_text(list, (const char *)when.data),
@@ -79,30 +79,30 @@ static int add_job(void *context, const struct job_view *view)
     return COMMAND_DONE;
 }
 
-static void add_turn(struct list *list, const struct control_queue_entry *turn)
+static void add_entry(struct list *list, const struct control_queue_entry *entry)
 {
-    const json_t *number = json_object_get(list->indexes, turn->job);
+    const json_t *number = json_object_get(list->indexes, entry->job);
     size_t index = (size_t)json_integer_value(number);
     if (!number)
         return;
     if (list->documents)
         json_array_append_new(json_object_get(json_array_get(list->documents, index), "queue"),
-                              reply_json_turn(turn));
-    else if (turn->state == CONTROL_RUNNING)
+                              reply_json_entry(entry));
+    else if (entry->state == CONTROL_RUNNING)
         list->rows[index].has_running = true;
     else if (!list->rows[index].waiting)
-        list->rows[index].waiting = turn;
+        list->rows[index].waiting = entry;
 }
 
 // Adds queue entries to the jobs. A job row does not say on which node its runs are waiting, so all nodes are
 // queried, once for the whole table.
-static void add_turns(const struct client *client, struct list *list)
+static void add_queue_state(const struct client *client, struct list *list)
 {
     queues_fetch_extra(client, "", NULL, 0, &list->queues);
     for (size_t i = 0; i < json_array_size(list->documents); i++)
         json_object_set_new(json_array_get(list->documents, i), "queue", json_array());
-    for (size_t i = 0; i < list->queues.turn_count; i++)
-        add_turn(list, &list->queues.turns[i]);
+    for (size_t i = 0; i < list->queues.entry_count; i++)
+        add_entry(list, &list->queues.entries[i]);
 }
 
 static void add_reasons(struct client *client, struct list *list)
@@ -191,7 +191,7 @@ static int fetch_jobs(struct session *session, struct list *list)
         return status;
     for (size_t i = 0; i < end->unreachable_count; i++)
         json_object_set_new(list->unreachable, end->unreachable[i], json_true());
-    add_turns(&session->client, list);
+    add_queue_state(&session->client, list);
     add_reasons(&session->client, list);
     return status;
 }

@@ -78,29 +78,29 @@ static void describe_dst(const struct preview *preview, int64_t before_ms, int64
                  describe_offset(period.before_s).text, describe_offset(period.utc_offset_s).text);
 }
 
-// Adds one due time to the table. If `shown` is not the job's time zone, a DST note names the zone that
+// Adds one due time to the table. If `display` is not the job's time zone, a DST note names the zone that
 // changed.
-static void add_row(struct grid *grid, const struct preview *preview, const struct zone_file *shown,
+static void add_row(struct grid *grid, const struct preview *preview, const struct zone_file *display,
                     int64_t before_ms, int64_t due_ms)
 {
-    const struct print_text mark = preview_mark(preview, shown->zone, due_ms, clock_wall_ms());
+    const struct print_text mark = preview_mark(preview, display->zone, due_ms, clock_wall_ms());
     char utc[INSTANT_TEXT_SIZE], dst[DST_NOTE_TEXT_SIZE];
     char note[sizeof mark + ZONE_FILE_NAME_SIZE + sizeof ": " + sizeof dst];
-    bool is_other = strcmp(shown->name, preview->zone.name) != 0;
+    bool is_other = strcmp(display->name, preview->zone.name) != 0;
     instant_print(due_ms, utc);
     describe_dst(preview, before_ms, due_ms, dst);
     snprintf(note, sizeof note, "%s%s%s%s%s", mark.text, mark.text[0] && dst[0] ? " " : "",
              is_other && dst[0] ? preview->zone.name : "", is_other && dst[0] ? ": " : "", dst);
-    grid_add(grid, local_time_long(shown->zone, due_ms).text);
+    grid_add(grid, local_time_long(display->zone, due_ms).text);
     grid_add(grid, utc);
     grid_add(grid, print_relative(due_ms, clock_wall_ms()).text);
     grid_add_colour(grid, note, TERMINAL_YELLOW);
 }
 
-static void print_times(const struct preview *preview, const struct zone_file *shown,
+static void print_times(const struct preview *preview, const struct zone_file *display,
                         const struct range *range, bool is_json, bool has_events)
 {
-    const struct print_text heading = print_format("LOCAL (%s)", shown->name);
+    const struct print_text heading = print_format("LOCAL (%s)", display->name);
     const char *headings[] = {heading.text, "UTC", "WHEN", ""};
     CLEANUP(grid_deinit) struct grid grid = {0};
     grid_init(&grid, headings, COUNT_OF(headings));
@@ -109,7 +109,7 @@ static void print_times(const struct preview *preview, const struct zone_file *s
     int64_t before_ms = range->after_ms, due_ms;
     for (uint32_t i = 0; i < range->count && preview_next(preview, before_ms, &due_ms); i++) {
         json_array_append_new(times, document_time(due_ms));
-        add_row(&grid, preview, shown, before_ms, due_ms);
+        add_row(&grid, preview, display, before_ms, due_ms);
         will_run |= !preview_blackout_end_ms(preview, due_ms);
         before_ms = due_ms;
     }
@@ -122,7 +122,7 @@ static void print_times(const struct preview *preview, const struct zone_file *s
     if (!is_json && !has_events && grid_row_count(&grid) && grid_row_count(&grid) < range->count)
         printf("never again after that\n");
     if (!is_json && grid_row_count(&grid) && !will_run)
-        print_line("%s", preview_outside(preview, shown->zone, before_ms).text);
+        print_line("%s", preview_outside(preview, display->zone, before_ms).text);
 }
 
 static int fail_usage(const struct command_line *line, int outcome, const struct trigger_error *error)
@@ -135,17 +135,17 @@ static int fail_usage(const struct command_line *line, int outcome, const struct
 }
 
 static int print_preview(const struct command_line *line, const struct preview *preview,
-                         const struct zone_file *shown, bool has_events)
+                         const struct zone_file *display, bool has_events)
 {
     struct range range;
-    RETURN_IF_ERROR(read_range(line, shown->zone, &range));
-    print_times(preview, shown, &range, command_line_has(line, "json"), has_events);
+    RETURN_IF_ERROR(read_range(line, display->zone, &range));
+    print_times(preview, display, &range, command_line_has(line, "json"), has_events);
     return COMMAND_DONE;
 }
 
 // Returns true if the cron expression uses H (as in H, H/15 or H(0-29)). An H inside a name such as THU does
 // not count.
-static bool has_spread(const char *expression)
+static bool has_hash(const char *expression)
 {
     for (const char *at = expression; *at; at++)
         if ((*at == 'H' || *at == 'h') && (at == expression || !isalpha((unsigned char)at[-1])))
@@ -160,7 +160,7 @@ static int next_of_expression(const struct command_line *line, const char *expre
     int outcome = preview_open_cron(expression, command_line_find(line, "zone"), &preview, &error);
     if (outcome)
         return fail_usage(line, outcome, &error.error);
-    if (has_spread(expression))
+    if (has_hash(expression))
         print_notice("H is derived from the job's name and differs per job; `katydid next JOB` shows a job's "
                      "actual times");
     int status = print_preview(line, &preview, &preview.zone, false);
@@ -187,12 +187,12 @@ static int next_of_definition(const struct command_line *line, const struct defi
 {
     struct preview preview;
     struct preview_error error;
-    struct zone_file shown;
+    struct zone_file display;
     if (preview_open_definition(definition, job_time_zone_name(definition), &preview, &error))
         return print_failure("%s: zone %s: %s", name_short_job(job), definition->zone, error.error.text);
-    int status = job_time_open_zone(line, definition, &shown);
+    int status = job_time_open_zone(line, definition, &display);
     if (status == COMMAND_DONE)
-        status = print_preview(line, &preview, &shown,
+        status = print_preview(line, &preview, &display,
                                due_count_calendars(definition) < definition->trigger_count);
     if (status == COMMAND_DONE && !command_line_has(line, "json"))
         print_event_triggers(definition, preview.zone.zone);
@@ -213,7 +213,5 @@ int commands_next(const struct command_line *line)
 {
     const char *typed = command_line_argument(line, 0);
     char namespace_name[NAME_SIZE], name[NAME_SIZE];
-    if (name_split_job(typed, namespace_name, name))
-        return next_of_job(line);
-    return next_of_expression(line, typed);
+    return name_split_job(typed, namespace_name, name) ? next_of_job(line) : next_of_expression(line, typed);
 }

@@ -19,7 +19,7 @@
 
 enum {
     TEST_WITHIN_MS = 30 * 1000,
-    TO_WIDTH = 32, // column width
+    TO_WIDTH = 32, // width of the TO column
     LAST_WIDTH = 48,
     ROW_COUNT = 8, // recent runs searched for the last finished one
 };
@@ -32,7 +32,7 @@ struct sending {
     char node[NAME_SIZE];
     // Last output line of `send`, or else the run's reason
     char message[DELIVERY_ANSWER_SIZE + ALERT_MESSAGE_TITLE_SIZE];
-    struct print_text answer, title; // of the delivered message; "" if none was sent
+    struct print_text answer, title; // receiver's answer and alert title, or "" if nothing was sent
 };
 
 // Reads the tab-separated line that `send` prints after a delivery: a label, the receiver's answer, the
@@ -44,14 +44,14 @@ static void read_delivery(struct sending *sending)
         return;
     sending->answer = print_format("%.*s", (int)(last - first - 1), first + 1);
     sending->title = print_format("%s", last + 1);
-    AUTO_FREE char *said = print_new("sent (%s): %s", sending->answer.text, sending->title.text);
-    snprintf(sending->message, sizeof sending->message, "%s", said);
+    AUTO_FREE char *text = print_new("sent (%s): %s", sending->answer.text, sending->title.text);
+    snprintf(sending->message, sizeof sending->message, "%s", text);
 }
 
 // Sends `request` and fills `ret` from the newest finished run in the reply.
 static void find_sending(struct client *client, const struct control_request *request, struct sending *ret)
 {
-    static const char OURS[] = "katydid: ";
+    static const char PREFIX[] = "katydid: ";
     struct control_reply reply;
     struct control_run end = {0};
     CLEANUP(buffer_deinit) struct buffer line = {0};
@@ -67,8 +67,8 @@ static void find_sending(struct client *client, const struct control_request *re
     }
     if (end.output_bytes)
         alert_message_find_tail(client, &end.run, 1, &line);
-    if (line.size > strlen(OURS) && memcmp(line.data, OURS, strlen(OURS)) == 0)
-        buffer_drop_front(&line, strlen(OURS));
+    if (line.size > strlen(PREFIX) && memcmp(line.data, PREFIX, strlen(PREFIX)) == 0)
+        buffer_drop_front(&line, strlen(PREFIX));
     if (line.size)
         snprintf(ret->message, sizeof ret->message, "%.*s", (int)line.size, (const char *)line.data);
     read_delivery(ret);
@@ -99,7 +99,7 @@ static struct print_text describe_trigger(const struct definition_trigger *trigg
 {
     bool has_jobs = trigger->changes & DEFINITION_OF_JOBS,
          has_machines = trigger->changes & DEFINITION_OF_MACHINES;
-    if (trigger->kind != DEFINITION_NEWS)
+    if (trigger->kind != DEFINITION_ALERT)
         return print_format("heartbeat every %s", print_duration((int64_t)trigger->period_ms).text);
     return print_format("%s%s%s",
                         !has_jobs            ? ""
@@ -131,7 +131,7 @@ static void add_row(struct grid *grid, const struct listed *item, const struct s
 {
     const struct print_text at =
         local_time_short(zone_file_local().zone, last->at_ms / 60000 * 60000, clock_wall_ms());
-    const char *said = last->title.text[0] ? last->title.text : last->message;
+    const char *text = last->title.text[0] ? last->title.text : last->message;
     grid_add(grid, definition_channel_name(item->job));
     grid_add(grid, shorten((const char *)item->to.data, TO_WIDTH).text);
     grid_add(grid, item->is_paused ? "nothing: paused" : item->subjects.text);
@@ -140,7 +140,7 @@ static void add_row(struct grid *grid, const struct listed *item, const struct s
     else
         grid_add_colour(
             grid,
-            shorten(print_format("%s %s, %s", ledger_status_text(last->status), at.text, said).text,
+            shorten(print_format("%s %s, %s", ledger_status_text(last->status), at.text, text).text,
                     LAST_WIDTH)
                 .text,
             terminal_colour_of(last->status));
@@ -269,11 +269,11 @@ static int put_channel(struct session *session, struct job_schema_job *job)
 
 static void print_added(const struct definition *definition)
 {
-    char hears[EXPLAIN_TEXT_SIZE];
+    char subjects[EXPLAIN_TEXT_SIZE];
     struct destination destination;
-    trigger_view_explain(definition, 0, zone_file_local().zone, hears);
-    if (definition->triggers[0].kind == DEFINITION_NEWS)
-        print_line("%s gets alerts for: %s", definition->name, hears);
+    trigger_view_explain(definition, 0, zone_file_local().zone, subjects);
+    if (definition->triggers[0].kind == DEFINITION_ALERT)
+        print_line("%s gets alerts for: %s", definition->name, subjects);
     else
         print_line("%s sends a %s while any node of the fleet is running", definition->name,
                    describe_trigger(definition->triggers).text);
@@ -355,14 +355,14 @@ static int send_alert(const struct command_line *line)
     CLEANUP(client_close) struct client client = {0};
     CLEANUP(alert_message_deinit) struct alert_message message = {0};
     struct hash cause;
-    struct alert news;
+    struct alert alert;
     if (!job || !definition_channel_name(job) ||
-        (encoded && (!hex_decode(encoded, cause.b, sizeof cause.b) || !alert_decode(&cause, &news))))
+        (encoded && (!hex_decode(encoded, cause.b, sizeof cause.b) || !alert_decode(&cause, &alert))))
         return print_usage("`notify send` is run by channels; use `katydid notify test NAME` to try one");
     RETURN_IF_ERROR(read_destination(line, &destination));
     RETURN_IF_ERROR(client_open(line, &client));
     RETURN_IF_ERROR(
-        alert_message_write(&client, encoded ? &news : NULL, definition_channel_name(job), &message));
+        alert_message_write(&client, encoded ? &alert : NULL, definition_channel_name(job), &message));
     client_close(&client); // delivery can be slow and needs no connection
     return deliver(&destination, &message);
 }

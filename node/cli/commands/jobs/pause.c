@@ -91,15 +91,13 @@ int commands_resume(const struct command_line *line)
     // An automatic pause (circuit breaker or halted rollout) has no pause record, and the job's owner may be
     // unreachable. A resume that lists the definition's id lifts such a pause.
     const struct definition *definition = &session.view.signed_.definition;
-    if (count == 0 && (definition->pause_after || definition->parts.kind == SPREAD_ROLLING))
+    if (count == 0 && (definition->pause_after || definition->fanout.kind == SPREAD_ROLLING))
         ids[count++] = session.view.signed_.id.hash;
-    if (count == 0) {
-        print_notice("%s is not paused; nothing was done", name_short_job(session.view.job));
-        if (session.is_printing)
-            sign_print(NULL, 0);
-    } else {
-        RETURN_IF_ERROR(put_pause(line, &session, &(struct pause){.lifts = ids, .lift_count = count}));
-    }
+    if (count)
+        return put_pause(line, &session, &(struct pause){.lifts = ids, .lift_count = count});
+    print_notice("%s is not paused; nothing was done", name_short_job(session.view.job));
+    if (session.is_printing)
+        sign_print(NULL, 0);
     return COMMAND_DONE;
 }
 

@@ -28,54 +28,45 @@
 #define WITHIN_MS_DEFAULT (10LL * 60 * 1000)
 #define WITHIN_MS_MAX     (7LL * 24 * 3600 * 1000)
 
-static int read_within(const struct command_line *line, uint64_t *ret_ms)
-{
-    RETURN_IF_ERROR(option_duration(line, "within", ret_ms));
-    if (*ret_ms == 0 || *ret_ms > WITHIN_MS_MAX)
-        return print_usage("--within %s: must be greater than 0 and at most 7d",
-                           command_line_find(line, "within"));
-    return COMMAND_DONE;
-}
-
 // Builds a request for the job in `view`. A deleted job may still have active runs, so the request then names
 // its last incarnation.
 static struct run_request new_request(enum run_request_action action, const struct job_view *view,
                                       uint64_t within_ms)
 {
-    struct run_request order = {.action = action};
-    order.incarnation = view->row ? view->signed_.definition.incarnation : view->dead_incarnation - 1;
-    if (!name_split_job(view->job, order.namespace_name, order.name))
+    struct run_request request = {.action = action};
+    request.incarnation = view->row ? view->signed_.definition.incarnation : view->dead_incarnation - 1;
+    if (!name_split_job(view->job, request.namespace_name, request.name))
         assert(false);
-    order.not_before_ms = clock_wall_ms();
-    order.not_after_ms = order.not_before_ms + (int64_t)within_ms;
-    return order;
+    request.not_before_ms = clock_wall_ms();
+    request.not_after_ms = request.not_before_ms + (int64_t)within_ms;
+    return request;
 }
 
-static int put_request(struct session *session, struct run_request *order, struct record_id *ret_id)
+static int put_request(struct session *session, struct run_request *request, struct record_id *ret_id)
 {
-    clock_entropy(order->random, sizeof order->random);
-    order->stamp = sign_stamp(&session->signer);
-    *ret_id = sign_run_request(&session->signer, order, session_add(session));
+    clock_entropy(request->random, sizeof request->random);
+    request->stamp = sign_stamp(&session->signer);
+    *ret_id = sign_run_request(&session->signer, request, session_add(session));
     return session_put(session);
 }
 
 int run_request_now(struct session *session, uint64_t within_ms, struct record_id *ret_id)
 {
-    struct run_request order = new_request(RUN_REQUEST_RUN, &session->view, within_ms);
-    return put_request(session, &order, ret_id);
+    struct run_request request = new_request(RUN_REQUEST_RUN, &session->view, within_ms);
+    return put_request(session, &request, ret_id);
 }
 
 // ---- run --from --until: backfill the due times of a past range ----
 
 enum {
-    ROW_COUNT_MAX = 10000, // most runs examined for --missing
-    ORDER_COUNT_MAX = 100, // most ranges of due times requested at once
+    ROW_COUNT_MAX = 10000, // maximum number of runs examined for --missing
+    RANGE_COUNT_MAX = 100, // maximum number of ranges of due times requested at once
 };
 
 struct backfill {
     struct preview preview;
     int64_t from_ms, until_ms;
-    struct past_due {
+    struct backfill_due {
         int64_t due_ms;
         bool is_wanted;
     } dues[BACKFILL_COUNT_MAX]; // in ascending order
@@ -136,13 +127,13 @@ static int list_dues(const char *job, struct backfill *backfill)
         return print_failure("%s was due %llu times in that range; at most %d can be requested at once", job,
                              (unsigned long long)count, BACKFILL_COUNT_MAX);
     while (backfill->count < BACKFILL_COUNT_MAX && next_due(backfill, due_ms, &due_ms))
-        backfill->dues[backfill->count++] = (struct past_due){due_ms, true};
+        backfill->dues[backfill->count++] = (struct backfill_due){due_ms, true};
     return COMMAND_DONE;
 }
 
 static void skip_succeeded(struct backfill *backfill, const struct control_run *row)
 {
-    bool is_of_schedule = row->trigger != OCCURRENCE_RUN_REQUEST && !row->part_text[0];
+    bool is_of_schedule = row->trigger != OCCURRENCE_RUN_REQUEST && !row->task_text[0];
     for (size_t i = 0; is_of_schedule && row->status == LEDGER_OK && i < backfill->count; i++)
         if (backfill->dues[i].due_ms >= row->due_ms && backfill->dues[i].due_ms <= row->last_due_ms)
             backfill->dues[i].is_wanted = false;
@@ -156,7 +147,7 @@ static int find_missing(struct client *client, const char *job, struct backfill 
     struct control_reply reply;
     size_t rows = 0;
     client_send(client, &request);
-    for (; client_next(client, CONTROL_REPLY_RUN, &reply); rows += !reply.is.run.is_part)
+    for (; client_next(client, CONTROL_REPLY_RUN, &reply); rows += !reply.is.run.is_task)
         skip_succeeded(backfill, &reply.is.run);
     if (client->end.exit_status != COMMAND_DONE && client->end.exit_status != COMMAND_PARTIAL)
         return client_end(client);
@@ -176,8 +167,8 @@ static size_t count_ranges(const struct backfill *backfill)
     return count;
 }
 
-static int request_ranges(struct session *session, const struct backfill *backfill, struct run_request *order,
-                          json_t *ids, size_t *ret_count)
+static int request_ranges(struct session *session, const struct backfill *backfill,
+                          struct run_request *request, json_t *ids, size_t *ret_count)
 {
     struct record_id id;
     for (size_t i = 0; i < backfill->count; i++) {
@@ -187,21 +178,21 @@ static int request_ranges(struct session *session, const struct backfill *backfi
         while (i + 1 < backfill->count && backfill->dues[i + 1].is_wanted)
             i++;
         *ret_count += i + 1 - first;
-        order->from_ms = backfill->dues[first].due_ms;
-        order->until_ms = backfill->dues[i].due_ms;
-        RETURN_IF_ERROR(put_request(session, order, &id));
+        request->from_ms = backfill->dues[first].due_ms;
+        request->until_ms = backfill->dues[i].due_ms;
+        RETURN_IF_ERROR(put_request(session, request, &id));
         json_array_append_new(ids, document_hex(&id, sizeof id));
     }
     return COMMAND_DONE;
 }
 
 static int request_backfill(const struct command_line *line, struct session *session,
-                            const struct backfill *backfill, struct run_request *order)
+                            const struct backfill *backfill, struct run_request *request)
 {
     const char *job = name_short_job(session->view.job);
     json_auto_t *ids = json_array();
     size_t count = 0;
-    RETURN_IF_ERROR(request_ranges(session, backfill, order, ids, &count));
+    RETURN_IF_ERROR(request_ranges(session, backfill, request, ids, &count));
     if (command_line_has(line, "json"))
         document_print(json_pack("{s:s, s:I, s:O}", "name", job, "count", (json_int_t)count, "orders", ids));
     else
@@ -216,9 +207,9 @@ static void backfill_free(struct backfill **backfill)
     free(*backfill);
 }
 
-// Backfills a past range. Signs one copy of the run request `order` for each contiguous range of due times;
+// Backfills a past range. Signs one copy of `request` for each contiguous range of due times;
 // with --missing there may be several.
-static int run_backfill(const struct command_line *line, struct session *session, struct run_request *order)
+static int run_backfill(const struct command_line *line, struct session *session, struct run_request *request)
 {
     const struct job_view *view = &session->view;
     CLEANUP(backfill_free) struct backfill *backfill = base_alloc(1, sizeof *backfill);
@@ -232,107 +223,108 @@ static int run_backfill(const struct command_line *line, struct session *session
         RETURN_IF_ERROR(find_missing(&session->client, view->job, backfill));
     if (count_ranges(backfill) == 0)
         print_notice("nothing is missing: every run in the range succeeded");
-    else if (count_ranges(backfill) > ORDER_COUNT_MAX)
+    else if (count_ranges(backfill) > RANGE_COUNT_MAX)
         return print_failure("the missing runs form %zu ranges; at most %d can be requested at once",
-                             count_ranges(backfill), ORDER_COUNT_MAX);
+                             count_ranges(backfill), RANGE_COUNT_MAX);
     else
-        return request_backfill(line, session, backfill, order);
+        return request_backfill(line, session, backfill, request);
     return COMMAND_DONE;
 }
 
 // ---- run ----
 
-static void print_end(const struct control_run *row, const struct task_rows *parts)
+static void print_result(const struct control_run *row, const struct task_rows *tasks)
 {
     struct print_text took = {""};
     if (row->started_ms && row->ended_ms)
         took = print_format(", took %s", print_duration(row->ended_ms - row->started_ms).text);
     print_line("%s%s%s%s%s%s", ledger_status_text(row->status), row->reason[0] ? ": " : "",
                reason_text(row->reason).text, row->node[0] ? ", on " : "", row->node, took.text);
-    task_rows_print(parts);
+    task_rows_print(tasks);
     if (row->has_run && row->output_bytes)
         print_line("log: katydid logs %s", print_hex(&row->run, 4).text);
 }
 
-static json_t *end_document(const struct control_run *row, const struct task_rows *parts)
+static json_t *result_document(const struct control_run *row, const struct task_rows *tasks)
 {
     json_t *object = reply_json(&(struct control_reply){.kind = CONTROL_REPLY_RUN, .is.run = *row},
                                 "run,outcome,reason,reason_code,reason_clauses,node,exit_code");
-    if (parts->count)
-        json_object_set_new(object, "parts", task_rows_document(parts));
+    if (tasks->count)
+        json_object_set_new(object, "parts", task_rows_document(tasks));
     return object;
 }
 
-// Summarizes a job that runs on every node and so has one result per node. Adds each result to `parts` as a
+// Summarizes a job that runs on every node and so has one result per node. Adds each result to `tasks` as a
 // task, and returns a row with the status of the first one that is not ok.
-static struct control_run summarize(const struct task_rows *ends, struct task_rows *parts,
+static struct control_run summarize(const struct task_rows *results, struct task_rows *tasks,
                                     struct reason *reason)
 {
-    const struct control_run *worst = ends->rows;
+    const struct control_run *worst = results->rows;
     size_t ok_count = 0;
-    for (const struct control_run *end = ends->rows; end < ends->rows + ends->count; end++) {
-        struct control_run part = *end;
-        const struct print_text text = print_format("node %s", end->part_text);
-        part.part_text = text.text;
-        task_rows_add(parts, &part);
-        ok_count += end->status == LEDGER_OK;
+    for (const struct control_run *row = results->rows; row < results->rows + results->count; row++) {
+        struct control_run task = *row;
+        const struct print_text text = print_format("node %s", row->task_text);
+        task.task_text = text.text;
+        task_rows_add(tasks, &task);
+        ok_count += row->status == LEDGER_OK;
         if (worst->status == LEDGER_OK)
-            worst = end;
+            worst = row;
     }
-    task_rows_sort(parts);
-    *reason = reason_make(REASON_TASKS_OK, ok_count, ends->count, "nodes");
+    task_rows_sort(tasks);
+    *reason = reason_make(REASON_TASKS_OK, ok_count, results->count, "nodes");
     return (struct control_run){.status = worst->status == LEDGER_OPEN ? LEDGER_LOST : worst->status,
                                 .reason = reason->packed,
                                 .node = "",
                                 .exit_code = -1};
 }
 
-static int show_end(const struct task_rows *ends, struct task_rows *parts, json_t *document)
+static int show_result(const struct task_rows *results, struct task_rows *tasks, json_t *document)
 {
     struct reason reason;
-    const struct control_run end = ends->count == 1 ? ends->rows[0] : summarize(ends, parts, &reason);
+    const struct control_run row =
+        results->count == 1 ? results->rows[0] : summarize(results, tasks, &reason);
     if (document)
-        json_object_update_new(document, end_document(&end, parts));
+        json_object_update_new(document, result_document(&row, tasks));
     else
-        print_end(&end, parts);
-    return end.status == LEDGER_OK ? COMMAND_DONE : COMMAND_FAILED;
+        print_result(&row, tasks);
+    return row.status == LEDGER_OK ? COMMAND_DONE : COMMAND_FAILED;
 }
 
-static int wait_for_end(struct client *client, const struct record_id *order, json_t *document)
+static int wait_for_result(struct client *client, const struct record_id *request_id, json_t *document)
 {
-    const struct print_text id = print_hex(order, HASH_SIZE);
+    const struct print_text id = print_hex(request_id, HASH_SIZE);
     struct control_reply reply;
-    CLEANUP(task_rows_deinit) struct task_rows ends = {0}, parts = {0};
+    CLEANUP(task_rows_deinit) struct task_rows results = {0}, tasks = {0};
     client->no_timeout = true;
     client_send(client, &(struct control_request){.kind = CONTROL_WAIT, .run = id.text});
     while (client_next(client, CONTROL_REPLY_RUN, &reply)) {
         struct control_run *row = &reply.is.run;
-        if (!row->is_part)
-            row->part_text = row->node[0] ? row->node : row->owner; // a run that never started has no node
-        task_rows_add(row->is_part ? &parts : &ends, row);
+        if (!row->is_task)
+            row->task_text = row->node[0] ? row->node : row->owner; // a run that never started has no node
+        task_rows_add(row->is_task ? &tasks : &results, row);
     }
-    return ends.count ? show_end(&ends, &parts, document) : client_end(client);
+    return results.count ? show_result(&results, &tasks, document) : client_end(client);
 }
 
 static int run(const struct command_line *line, struct session *session, uint64_t within_ms)
 {
     const struct job_view *view = &session->view;
     bool is_json = command_line_has(line, "json");
-    struct run_request order = new_request(RUN_REQUEST_RUN, view, within_ms);
+    struct run_request request = new_request(RUN_REQUEST_RUN, view, within_ms);
     struct run_options options;
     struct record_id id;
-    RETURN_IF_ERROR(run_options_read(line, session, &options, &order));
+    RETURN_IF_ERROR(run_options_read(line, session, &options, &request));
     if (command_line_has(line, "from") || command_line_has(line, "until") ||
         command_line_has(line, "missing"))
-        return run_backfill(line, session, &order);
-    int status = put_request(session, &order, &id);
+        return run_backfill(line, session, &request);
+    int status = put_request(session, &request, &id);
     if (status != COMMAND_DONE || session->is_printing)
         return status;
     json_t *document = is_json ? json_pack("{s:s, s:o}", "name", name_short_job(view->job), "order",
                                            document_hex(&id, sizeof id))
                                : NULL;
     if (command_line_has(line, "wait"))
-        status = wait_for_end(&session->client, &id, document);
+        status = wait_for_result(&session->client, &id, document);
     else if (!is_json)
         print_line("requested a run of %s; `katydid runs %s` shows it", name_short_job(view->job),
                    name_short_job(view->job));
@@ -348,7 +340,10 @@ int commands_run(const struct command_line *line)
     if (command_line_has(line, "print-records") &&
         (command_line_has(line, "wait") || command_line_has(line, "from")))
         return print_usage("--print-records cannot be combined with --wait or --from");
-    RETURN_IF_ERROR(read_within(line, &within_ms));
+    RETURN_IF_ERROR(option_duration(line, "within", &within_ms));
+    if (within_ms == 0 || within_ms > WITHIN_MS_MAX)
+        return print_usage("--within %s: must be greater than 0 and at most 7d",
+                           command_line_find(line, "within"));
     RETURN_IF_ERROR(session_open_job(line, SCOPE_TRIGGER, &session));
     if (session.view.row->paused)
         return print_failure("%s is paused; `katydid resume %s` first", name_short_job(session.view.job),
@@ -363,10 +358,10 @@ static int cancel(const struct command_line *line, struct session *session, cons
     const struct job_view *view = &session->view;
     struct record_id record_id;
     const struct print_text id = print_hex(target, target ? RUN_ID_SIZE : 0);
-    struct run_request order = new_request(RUN_REQUEST_CANCEL, view, WITHIN_MS_DEFAULT);
+    struct run_request request = new_request(RUN_REQUEST_CANCEL, view, WITHIN_MS_DEFAULT);
     if (target)
-        order.run = *target;
-    RETURN_IF_ERROR(put_request(session, &order, &record_id));
+        request.run = *target;
+    RETURN_IF_ERROR(put_request(session, &request, &record_id));
     if (command_line_has(line, "json"))
         document_print(json_pack("{s:s, s:o, s:o}", "name", name_short_job(view->job), "run",
                                  document_text_or_null(id.text), "order",
@@ -381,8 +376,8 @@ static int cancel(const struct command_line *line, struct session *session, cons
 // if it is a halted rollout.
 static bool has_ended(const struct control_run *row, const struct job_view *view)
 {
-    bool rolls = view->row && view->signed_.definition.parts.kind == SPREAD_ROLLING;
-    if (row->part_count)
+    bool rolls = view->row && view->signed_.definition.fanout.kind == SPREAD_ROLLING;
+    if (row->task_count)
         return row->ended_ms && !(rolls && row->status == LEDGER_FAILED);
     return row->ended_ms && !(view->row && retry_is_wanted(&view->signed_.definition, row->attempt,
                                                            row->status, row->ended_ms));

@@ -25,12 +25,6 @@ static struct print_text describe_next(const struct control_job *row, const stru
                         print_relative(row->next_ms, now_ms).text);
 }
 
-static struct print_text describe_last(const struct control_job *row, const struct zone *zone, int64_t now_ms)
-{
-    return print_format("%s %s", ledger_status_text(row->last_status),
-                        local_time_short(zone, row->last_due_ms, now_ms).text);
-}
-
 struct display {
     const struct trust *trust;
     const struct job_view *view;
@@ -161,8 +155,8 @@ static int print_job(const struct display *display)
     print_owners(row);
     wrap_field("next      ", "%s", describe_next(row, display->zone.zone, display->now_ms).text);
     if (row->last_due_ms)
-        wrap_field("last      ", "%s%s", describe_last(row, display->zone.zone, display->now_ms).text,
-                   row->running ? "; running now" : "");
+        wrap_field("last      ", "%s %s%s", ledger_status_text(row->last_status),
+                   time_of(display, row->last_due_ms).text, row->running ? "; running now" : "");
     print_signature(display);
     if (row->problem[0])
         wrap_field("problem   ", "%s", reason_text(row->problem).text);
@@ -207,6 +201,8 @@ int commands_export(const struct command_line *line)
     CLEANUP(buffer_deinit) struct buffer yaml = {0};
     RETURN_IF_ERROR(session_open(line, &session));
     RETURN_IF_ERROR(job_view_each(&session.client, &session.trust, add_job, &yaml));
-    job_yaml_print_file(buffer_view(&yaml), yaml.size > 0);
+    printf("katydid: 1\njobs:%s\n", yaml.size ? "" : " {}");
+    if (yaml.size)
+        fwrite(yaml.data, 1, yaml.size, stdout);
     return COMMAND_DONE;
 }

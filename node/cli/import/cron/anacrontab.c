@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "node/calendar/calendar.h"
-#include "node/cli/import/import_text.h"
+#include "node/cli/output/arena_text.h"
 
 #define SPOOL     "/var/spool/anacron"
 #define BLANKS    " \t"
@@ -32,8 +32,7 @@ static bool read_hours(struct parser *parser, const char *value)
 {
     uint64_t first;
     if (!strchr(value, '-') ||
-        !import_text_number(import_text_trim(&parser->imported->arena, value, strcspn(value, "-")), 23,
-                            &first))
+        !arena_text_number(arena_text_trim(&parser->imported->arena, value, strcspn(value, "-")), 23, &first))
         return false;
     parser->start_minute = first * 60 + 1; // cronie starts anacron at one minute past each hour
     parser->hours = value;
@@ -44,18 +43,18 @@ static bool read_hours(struct parser *parser, const char *value)
 // part of the value.
 static const char *read_setting(struct parser *parser, const char *name, const char *value)
 {
-    const char *word = import_text_trim(&parser->imported->arena, value, strlen(value));
+    const char *word = arena_text_trim(&parser->imported->arena, value, strlen(value));
     if (strcmp(name, "START_HOURS_RANGE") == 0)
         return read_hours(parser, word) ? NULL : "expected a range of hours such as 3-22";
     if (strcmp(name, "RANDOM_DELAY") == 0)
-        return import_text_number(word, DAY_MINUTES, &parser->random_minutes)
+        return arena_text_number(word, DAY_MINUTES, &parser->random_minutes)
                    ? NULL
                    : "expected a number of minutes, up to one day";
     if (strcmp(name, "SHELL") == 0)
         parser->shell = value;
     if (!import_result_set_variable(&parser->common, name, value))
         return "this variable cannot be set for a job";
-    if (strcmp(name, "MAILTO") == 0 && !import_text_is_among(word, "root \"\"") && *word)
+    if (strcmp(name, "MAILTO") == 0 && !arena_text_is_among(word, "root \"\"") && *word)
         return "output is stored, not mailed (`katydid logs`); use `katydid notify add` for failure alerts";
     return NULL;
 }
@@ -70,8 +69,8 @@ static int64_t last_day(const struct parser *parser, const char *name)
     const char *text;
     uint64_t date;
     if (parser->imported->machine.is_local && strcmp(parser->user, "root") == 0 &&
-        !import_text_read_file(arena, import_text_format(arena, SPOOL "/%s", name), &text) &&
-        import_text_number(import_text_trim(arena, text, strlen(text)), 21991231, &date) && date > 19700101 &&
+        !arena_text_read_file(arena, arena_text_format(arena, SPOOL "/%s", name), &text) &&
+        arena_text_number(arena_text_trim(arena, text, strlen(text)), 21991231, &date) && date > 19700101 &&
         date / 100 % 100 - 1 < 12 && date % 100 - 1 < 31)
         return calendar_days_of((struct calendar_date){(int32_t)(date / 10000), (int32_t)(date / 100 % 100),
                                                        (int32_t)(date % 100)});
@@ -84,14 +83,14 @@ static const char *days_of(struct arena *arena, const char *period, int64_t day)
     static const char *const WEEKDAYS[] = {"SUN", "MON", "TUE", "WED", "THU", "FRI", "SAT"};
     const struct calendar_date date = calendar_date_of(day);
     int of_month = MIN_OF(date.day, DAY_OF_EVERY_MONTH);
-    if (import_text_is_among(period, "1 @daily"))
+    if (arena_text_is_among(period, "1 @daily"))
         return "* * *";
-    if (import_text_is_among(period, "7 @weekly"))
-        return import_text_format(arena, "* * %s", WEEKDAYS[calendar_weekday_of(day)]);
+    if (arena_text_is_among(period, "7 @weekly"))
+        return arena_text_format(arena, "* * %s", WEEKDAYS[calendar_weekday_of(day)]);
     if (strcmp(period, "@monthly") == 0)
-        return import_text_format(arena, "%d * *", of_month);
-    return import_text_is_among(period, "@yearly @annually")
-               ? import_text_format(arena, "%d %d *", of_month, (int)date.month)
+        return arena_text_format(arena, "%d * *", of_month);
+    return arena_text_is_among(period, "@yearly @annually")
+               ? arena_text_format(arena, "%d %d *", of_month, (int)date.month)
                : NULL;
 }
 
@@ -102,9 +101,9 @@ static const char *set_time(struct import_result_job *job, const char *period, i
     if (days)
         return import_result_add_trigger(
             job, (struct definition_trigger){.kind = DEFINITION_CRON,
-                                             .expression = import_text_format(
+                                             .expression = arena_text_format(
                                                  job->arena, "%d %d %s", minute % 60, minute / 60, days)});
-    if (!import_text_number(period, (uint64_t)(LIMIT_PERIOD_MS_MAX / DAY_MS), &day_count) || day_count == 0)
+    if (!arena_text_number(period, (uint64_t)(LIMIT_PERIOD_MS_MAX / DAY_MS), &day_count) || day_count == 0)
         return "the period must be 1 to 3660 days, @daily, @weekly, @monthly or @yearly";
     import_result_note(job, "a period of %s days keeps its time of day in UTC", period);
     return import_result_add_trigger(
@@ -134,12 +133,12 @@ static void set_anacron_defaults(const struct parser *parser, struct import_resu
 
 static void import_job(const struct parser *parser, struct import_result_job *job, const char *line)
 {
-    const char *period = import_text_next_word(job->arena, &line),
-               *delay = import_text_next_word(job->arena, &line),
-               *name = import_text_next_word(job->arena, &line);
+    const char *period = arena_text_next_word(job->arena, &line),
+               *delay = arena_text_next_word(job->arena, &line),
+               *name = arena_text_next_word(job->arena, &line);
     const char *why = import_result_set_user(job, parser->user);
     uint64_t minutes = 0;
-    if (!*line || strchr(name, '/') || !import_text_number(delay, INT32_MAX, &minutes))
+    if (!*line || strchr(name, '/') || !arena_text_number(delay, INT32_MAX, &minutes))
         why = "expected a period, a delay in minutes, a name and a command; anacron also ignores this line";
     if (!why)
         why = set_time(job, period, (int)((parser->start_minute + minutes) % DAY_MINUTES),
@@ -149,12 +148,11 @@ static void import_job(const struct parser *parser, struct import_result_job *jo
         set_anacron_defaults(parser, job);
     }
     bool is_root = strcmp(parser->user, "root") == 0;
-    (void)import_result_end(
-        parser->imported, job,
-        import_text_format(job->arena, "%s%sanacron.%s",
-                           is_root ? "" : import_text_name(job->arena, parser->user, false),
-                           is_root ? "" : ".", name),
-        why);
+    (void)import_result_end(parser->imported, job,
+                            arena_text_format(job->arena, "%s%sanacron.%s",
+                                              is_root ? "" : arena_text_name(job->arena, parser->user, false),
+                                              is_root ? "" : ".", name),
+                            why);
 }
 
 static void import_line(struct parser *parser, const char *source, const char *line)
@@ -166,7 +164,7 @@ static void import_line(struct parser *parser, const char *source, const char *l
         import_job(parser, &job, line);
         return;
     }
-    const char *why = read_setting(parser, import_text_trim(job.arena, line, name_size), equals + 1);
+    const char *why = read_setting(parser, arena_text_trim(job.arena, line, name_size), equals + 1);
     if (why)
         (void)import_result_end(parser->imported, &job, "", why);
 }
@@ -179,20 +177,20 @@ const char *anacrontab_import(struct import_result *imported, const char *path, 
                             .common = import_result_begin(imported, path),
                             .shell = "/bin/sh",
                             .start_minute = START_MINUTE};
-    const char *text, *why = import_text_read_file(arena, path, &text);
+    const char *text, *why = arena_text_read_file(arena, path, &text);
     if (why)
-        return import_text_format(arena, "%s: %s", path, why);
+        return arena_text_format(arena, "%s: %s", path, why);
     for (size_t number = 1, more; *text; number += 1 + more) {
         struct buffer joined = {0};
-        const char *line = import_text_next_line(arena, &text);
-        for (more = 0; import_text_ends_with(line, "\\") && *text;
-             more++, line = import_text_next_line(arena, &text))
+        const char *line = arena_text_next_line(arena, &text);
+        for (more = 0; arena_text_ends_with(line, "\\") && *text;
+             more++, line = arena_text_next_line(arena, &text))
             buffer_add(&joined, line, strlen(line) - 1);
         buffer_add_text(&joined, line);
-        line = import_text_from_buffer(arena, &joined);
+        line = arena_text_from_buffer(arena, &joined);
         line += strspn(line, BLANKS);
         if (*line && *line != '#')
-            import_line(&parser, import_text_format(arena, "%s:%zu: %s", path, number, line), line);
+            import_line(&parser, arena_text_format(arena, "%s:%zu: %s", path, number, line), line);
     }
     if (imported->job_count)
         import_result_advise(imported,

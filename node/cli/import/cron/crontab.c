@@ -137,14 +137,11 @@ const char *crontab_setting(const struct crontab_item *item, const char *name)
 
 static bool is_shorthand(const struct scan *scan, const char *word)
 {
-    static const char *const WORDS[] = {"@yearly", "@annually", "@monthly", "@weekly", "@daily", "@hourly"};
-    for (size_t i = 0; i < COUNT_OF(WORDS); i++)
-        if (strcmp(word, WORDS[i]) == 0)
-            return true;
-    if (strcmp(word, "@reboot") == 0 || strcmp(word, "@midnight") == 0)
+    if (name_is_listed(word, "@yearly,@annually,@monthly,@weekly,@daily,@hourly"))
+        return true;
+    if (name_is_listed(word, "@reboot,@midnight"))
         return !is(scan, CRONTAB_DIALECT_SUPERCRONIC);
-    return is(scan, CRONTAB_DIALECT_BSD) &&
-           (strcmp(word, "@every_minute") == 0 || strcmp(word, "@every_second") == 0);
+    return is(scan, CRONTAB_DIALECT_BSD) && name_is_listed(word, "@every_minute,@every_second");
 }
 
 static bool read_shorthand(struct scan *scan)
@@ -318,7 +315,7 @@ static void read_job(struct scan *scan)
         (void)mark_unsupported(scan, NULL, "this is an anacrontab line: use `katydid import anacron`");
         return;
     }
-    // A leading - only disables cronie's logging
+    // Skip a leading -, which only disables cronie's logging.
     scan->at += *scan->at == '-' && is(scan, CRONTAB_DIALECT_CRONIE);
     if (!(*scan->at == '@' ? read_shorthand(scan) : read_fields(scan)) ||
         (scan->has_users && !read_user(scan)) || !read_options(scan) || !check_command(scan))

@@ -24,7 +24,7 @@ static const struct crontab_dialect DIALECTS[] = {
 static const struct {
     const char *path;
     enum crontab_dialect_kind kind;
-} SIGNS[] = {
+} MARKERS[] = {
     {"/usr/bin/cronnext", CRONTAB_DIALECT_CRONIE}, // on SUSE, cronie's daemon is named cron
     {"/usr/sbin/cron", CRONTAB_DIALECT_DEBIAN},
     {"/usr/local/bin/supercronic", CRONTAB_DIALECT_SUPERCRONIC}, // often added to images that also have crond
@@ -51,19 +51,19 @@ static bool is_busybox(const char *path)
     return real && strcmp(strrchr(real, '/'), "/busybox") == 0;
 }
 
-const struct crontab_dialect *crontab_dialect_detect(const char *path, const char **ret_sign)
+const struct crontab_dialect *crontab_dialect_detect(const char *path, const char **ret_marker)
 {
     enum crontab_dialect_kind kind = CRONTAB_DIALECT_DEBIAN;
-    *ret_sign = NULL;
-    for (size_t i = 0; i < COUNT_OF(SIGNS) && !*ret_sign; i++) {
-        if (access(SIGNS[i].path, F_OK) != 0)
+    *ret_marker = NULL;
+    for (size_t i = 0; i < COUNT_OF(MARKERS) && !*ret_marker; i++) {
+        if (access(MARKERS[i].path, F_OK) != 0)
             continue;
-        *ret_sign = SIGNS[i].path;
-        kind = is_busybox(SIGNS[i].path) ? CRONTAB_DIALECT_BUSYBOX : SIGNS[i].kind;
+        *ret_marker = MARKERS[i].path;
+        kind = is_busybox(MARKERS[i].path) ? CRONTAB_DIALECT_BUSYBOX : MARKERS[i].kind;
     }
-    // Debian's cron never reads it
+    // Debian's cron never reads /etc/crontabs, so a file there belongs to busybox.
     if (kind == CRONTAB_DIALECT_DEBIAN && path && name_glob("/etc/crontabs*", path)) {
-        *ret_sign = "/etc/crontabs";
+        *ret_marker = "/etc/crontabs";
         kind = CRONTAB_DIALECT_BUSYBOX;
     }
     return &DIALECTS[kind];

@@ -40,9 +40,9 @@ struct crontab_dialect {
 };
 
 const struct crontab_dialect *crontab_dialect_find(const char *word); // NULL if the name is unknown
-// Detects the local cron daemon that reads the crontab at `path` (NULL for any). Sets *ret_sign to the file
+// Detects the local cron daemon that reads the crontab at `path` (NULL for any). Sets *ret_marker to the file
 // that identified the daemon, or to NULL if Debian's cron is assumed by default.
-const struct crontab_dialect *crontab_dialect_detect(const char *path, const char **ret_sign);
+const struct crontab_dialect *crontab_dialect_detect(const char *path, const char **ret_marker);
 
 // Returns true if the daemon reads a file with this name in /etc/cron.d.
 bool crontab_dialect_reads(const struct crontab_dialect *dialect, const char *name);

@@ -9,7 +9,7 @@
 #include "node/calendar/trigger_error.h"
 #include "node/cli/import/cron/crontab_name.h"
 #include "node/cli/import/cron/run_parts.h"
-#include "node/cli/import/import_text.h"
+#include "node/cli/output/arena_text.h"
 #include "node/cli/output/print.h"
 #include "node/os/clock.h"
 #include "proto/base/name.h"
@@ -43,8 +43,8 @@ static const char *shorten(struct crontab_import *import, const char *text)
     size_t size = strlen(text);
     if (size <= LINE_SHOWN_MAX)
         return text;
-    return import_text_format(&import->result.arena, "%.*s... (%zu bytes)",
-                              trigger_error_quoted(text, size, LINE_SHOWN_MAX), text, size);
+    return arena_text_format(&import->result.arena, "%.*s... (%zu bytes)",
+                             trigger_error_quoted(text, size, LINE_SHOWN_MAX), text, size);
 }
 
 static void report_line(const struct cursor *cursor, const char *outcome)
@@ -77,12 +77,12 @@ static void skip_line(const struct cursor *cursor, const char *why)
     const struct crontab_item *item = cursor->item;
     struct arena *arena = &cursor->import->result.arena;
     const char *outcome =
-        item->column ? import_text_format(arena, "not carried over: column %zu: %s", item->column, why)
-                     : import_text_format(arena, "not carried over: %s", why);
+        item->column ? arena_text_format(arena, "not carried over: column %zu: %s", item->column, why)
+                     : arena_text_format(arena, "not carried over: %s", why);
     report_line(cursor, outcome);
     import_result_comment(&cursor->import->result,
-                          import_text_format(arena, "line %zu, %s: %s", item->line, outcome,
-                                             shorten(cursor->import, item->text)));
+                          arena_text_format(arena, "line %zu, %s: %s", item->line, outcome,
+                                            shorten(cursor->import, item->text)));
     cursor->import->result.skipped_count++;
 }
 
@@ -104,12 +104,11 @@ static const char *hint_of(const struct cursor *cursor, const char *program)
     const char *path = cursor->source->path, *user = cursor->source->user;
     const char *file = strrchr(path, '/') ? strrchr(path, '/') + 1 : path;
     if (!cursor->item->line) // script names repeat in cron.daily and cron.weekly
-        return import_text_format(arena, "%s.%s.%s", import_text_name(arena, user, false),
-                                  cursor->item->expression + 1, file);
-    if (user || import_text_is_among(file, "crontab -"))
-        return import_text_format(arena, "%s.%s", user ? import_text_name(arena, user, false) : "etc",
-                                  program);
-    return text_starts_with(program, file) ? program : import_text_format(arena, "%s-%s", file, program);
+        return arena_text_format(arena, "%s.%s.%s", arena_text_name(arena, user, false),
+                                 cursor->item->expression + 1, file);
+    if (user || arena_text_is_among(file, "crontab -"))
+        return arena_text_format(arena, "%s.%s", user ? arena_text_name(arena, user, false) : "etc", program);
+    return text_starts_with(program, file) ? program : arena_text_format(arena, "%s-%s", file, program);
 }
 
 // ---- jobs ----
@@ -133,7 +132,7 @@ static void warn_missing_home(const struct cursor *cursor, const struct definiti
         access(home, F_OK) == 0 || errno != ENOENT)
         return;
     note_line(cursor,
-              import_text_format(
+              arena_text_format(
                   &cursor->import->result.arena,
                   "home directory %.200s is missing: the job fails until you create it or set `directory`",
                   home));
@@ -323,6 +322,6 @@ void crontab_import_script(struct crontab_import *import, const struct crontab_j
     *item = (struct crontab_item){.kind = CRONTAB_JOB,
                                   .text = owned.path,
                                   .expression = expression,
-                                  .command = import_text_quote(&import->result.arena, owned.path)};
+                                  .command = arena_text_quote(&import->result.arena, owned.path)};
     import_item(&(struct cursor){import, &owned, item}, false);
 }

@@ -7,10 +7,10 @@
 #include <unistd.h>
 
 #include "node/calendar/cron.h"
-#include "node/cli/import/import_text.h"
 #include "node/cli/jobfile/job_value.h"
 #include "node/cli/jobfile/job_yaml.h"
 #include "node/cli/jobfile/zone_file.h"
+#include "node/cli/output/arena_text.h"
 #include "node/os/clock.h"
 
 enum {
@@ -34,7 +34,7 @@ static const struct crontab_setting *read_variables(const char *path, struct are
                                                     const struct crontab_setting *settings)
 {
     CLEANUP(buffer_deinit) struct buffer text = {0};
-    for (char *rest = import_text_load(path, &text), *line; (line = strsep(&rest, "\n"));) {
+    for (char *rest = arena_text_load(path, &text), *line; (line = strsep(&rest, "\n"));) {
         line += strspn(line, " \t");
         line += name_glob("export *", line) ? strlen("export ") : 0;
         line[strcspn(line, "#")] = '\0';
@@ -66,21 +66,21 @@ static bool has_expired(const char *user)
 static bool inherits_path(void)
 {
     CLEANUP(buffer_deinit) struct buffer text = {0};
-    return strstr(import_text_load("/lib/systemd/system/cron.service", &text), "/cron -f -P") != NULL;
+    return strstr(arena_text_load("/lib/systemd/system/cron.service", &text), "/cron -f -P") != NULL;
 }
 
-const struct crontab_setting *crontab_job_read_session(const struct crontab_dialect *dialect, bool is_here,
+const struct crontab_setting *crontab_job_read_session(const struct crontab_dialect *dialect, bool is_local,
                                                        struct arena *arena)
 {
     bool is_debian = dialect->kind == CRONTAB_DIALECT_DEBIAN;
     arena->ceiling = SIZE_MAX;
-    // Same as an unset LANG
+    // Debian's cron leaves LANG unset, which is equivalent to LANG=C.
     const struct crontab_setting *settings = is_debian ? set(arena, NULL, "LANG", "C") : NULL;
-    if (is_here && has_pam(dialect))
+    if (is_local && has_pam(dialect))
         settings = read_variables("/etc/environment", arena, settings);
-    if (is_here && is_debian)
+    if (is_local && is_debian)
         settings = read_variables("/etc/default/locale", arena, settings);
-    return !dialect->path || (is_here && is_debian && inherits_path())
+    return !dialect->path || (is_local && is_debian && inherits_path())
                ? settings
                : set(arena, settings, "PATH", dialect->path);
 }
@@ -88,7 +88,7 @@ const struct crontab_setting *crontab_job_read_session(const struct crontab_dial
 static bool has_settings(const char *path)
 {
     CLEANUP(buffer_deinit) struct buffer text = {0};
-    for (char *rest = import_text_load(path, &text), *line; (line = strsep(&rest, "\n"));)
+    for (char *rest = arena_text_load(path, &text), *line; (line = strsep(&rest, "\n"));)
         if (strcspn(line, "#") > strspn(line, " \t"))
             return true;
     return false;
@@ -240,10 +240,10 @@ const char *crontab_job_make(const struct crontab_job_source *source, const stru
     if (problem)
         return problem;
     if (source->machine->is_local && has_pam(source->dialect) && has_expired(definition->user))
-        return import_text_format(job->arena, "the account of %s has expired, so cron does not run its jobs",
-                                  definition->user);
+        return arena_text_format(job->arena, "the account of %s has expired, so cron does not run its jobs",
+                                 definition->user);
     if (zone_name && *zone_name && !zone_file_open(zone_name, &zone, why))
-        return import_text_format(job->arena, "CRON_TZ=%.60s: %s", zone_name, why);
+        return arena_text_format(job->arena, "CRON_TZ=%.60s: %s", zone_name, why);
     definition->name[0] = 'x'; // any valid name, for the size check below
     definition->zone = zone_name && *zone_name ? zone_name : definition->zone;
     definition->directory = home && *home == '/' ? home : NULL;

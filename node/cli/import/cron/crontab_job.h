@@ -20,7 +20,7 @@ struct crontab_job_source {
 };
 
 // Returns the daemon's default environment: PATH and, for the local machine, /etc/environment and the locale.
-const struct crontab_setting *crontab_job_read_session(const struct crontab_dialect *dialect, bool is_here,
+const struct crontab_setting *crontab_job_read_session(const struct crontab_dialect *dialect, bool is_local,
                                                        struct arena *arena);
 // Returns true if PAM sets resource limits for local cron commands. Imported jobs do not get these limits.
 bool crontab_job_loses_limits(const struct crontab_dialect *dialect);

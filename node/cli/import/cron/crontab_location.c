@@ -10,8 +10,8 @@
 #include <sys/xattr.h>
 #include <unistd.h>
 
-#include "node/cli/import/import_text.h"
 #include "node/cli/jobfile/job_set.h"
+#include "node/cli/output/arena_text.h"
 #include "node/cli/output/print.h"
 #include "node/os/file.h"
 #include "node/os/file_update.h"
@@ -59,23 +59,18 @@ static const char *check_user_crontab(const struct crontab_dialect *dialect, con
     return NULL;
 }
 
-static bool is_link(const char *path)
-{
-    struct stat status;
-    return lstat(path, &status) == 0 && S_ISLNK(status.st_mode);
-}
-
 const char *crontab_location_why_ignored(const struct crontab_dialect *dialect, const char *path)
 {
     enum crontab_location_kind kind = crontab_location_of(path);
-    struct stat status;
+    struct stat status, entry;
     if (kind == CRONTAB_LOCATION_ELSEWHERE || dialect->kind == CRONTAB_DIALECT_SUPERCRONIC ||
         stat(path, &status) != 0)
         return NULL;
     const char *name = strrchr(path, '/') + 1;
     if (status.st_nlink != 1 && dialect->kind != CRONTAB_DIALECT_BUSYBOX)
         return "cron ignores files with several hard links, so it never ran";
-    if (kind == CRONTAB_LOCATION_OF_USER && dialect->kind == CRONTAB_DIALECT_DEBIAN && is_link(path))
+    if (kind == CRONTAB_LOCATION_OF_USER && dialect->kind == CRONTAB_DIALECT_DEBIAN &&
+        lstat(path, &entry) == 0 && S_ISLNK(entry.st_mode))
         return "cron does not follow symbolic links there, so it never ran";
     if (kind == CRONTAB_LOCATION_OF_USER)
         return check_user_crontab(dialect, name, &status);
@@ -99,7 +94,7 @@ int crontab_location_read(const char *path, struct buffer *ret_text)
 
 // ---- rewriting a crontab ----
 
-enum { CHANGED = -1 }; // distinct from all errno values
+enum { CHANGED = -1 }; // result for a file modified since it was read; not an errno value
 
 static int write_own(struct bytes before, struct bytes text)
 {
@@ -125,7 +120,7 @@ static bool copy_attributes(int from, int to)
     char names[4096], value[4096];
     ssize_t size = flistxattr(from, names, sizeof names);
     for (const char *name = names; name - names < size; name += strlen(name) + 1) {
-        if (import_text_is_among(name, "security.ima security.evm"))
+        if (arena_text_is_among(name, "security.ima security.evm"))
             continue;
         ssize_t length = fgetxattr(from, name, value, sizeof value);
         if (length < 0 || (fsetxattr(to, name, value, (size_t)length, 0) != 0 && errno != ENOTSUP))
@@ -134,8 +129,8 @@ static bool copy_attributes(int from, int to)
     return size >= 0 || errno == ENOTSUP;
 }
 
-// Replaces the file and keeps the owner, mode and attributes of `old`. Returns 0, or an errno if it is
-// unchanged.
+// Replaces the file and keeps the owner, mode and attributes of `old`. Returns 0, or an errno if the file
+// could not be replaced.
 static int put_in_place(int directory, const char *name, int old, struct bytes text)
 {
     struct stat status;

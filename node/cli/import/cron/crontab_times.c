@@ -124,17 +124,11 @@ static bool parse_list(struct field *field)
     }
     if (field->kind == CRON_FIELD_WEEKDAY && field->values >> 7)
         field->values = (field->values & 0x7f) | 1;
-    // They ignore the rest
+    // Debian's cron and busybox ignore trailing characters in a field.
     return !*at || is(field, CRONTAB_DIALECT_DEBIAN) || is(field, CRONTAB_DIALECT_BUSYBOX);
 }
 
 // ---- converting to katydid's syntax ----
-
-static bool read_ours(const struct field *field, struct cron_field *ret, struct trigger_error *ret_error)
-{
-    const struct cron_field_text where = {field->written, 0, strlen(field->written)};
-    return cron_field_read(field->kind, &where, "", ret, ret_error);
-}
 
 static bool has_shared_words(const struct field *field)
 {
@@ -187,10 +181,12 @@ static int read_field(struct field *field, struct crontab_times *times)
 {
     struct cron_field ours = {0};
     struct trigger_error error;
-    bool is_known = read_ours(field, &ours, &error), fits = strlen(field->written) < sizeof field->text;
-    field->is_verbatim = is_known && fits && has_shared_words(field);
+    const struct cron_field_text text = {field->written, 0, strlen(field->written)};
+    bool is_parsed = cron_field_read(field->kind, &text, "", &ours, &error);
+    bool fits = strlen(field->written) < sizeof field->text;
+    field->is_verbatim = is_parsed && fits && has_shared_words(field);
     if (!field->is_verbatim && !parse_list(field))
-        return explain_bad(field, is_known ? NULL : error.text, times);
+        return explain_bad(field, is_parsed ? NULL : error.text, times);
     if (!field->is_verbatim && !field->values)
         return fail(times, CRONTAB_TIMES_USELESS,
                     "the range `%.40s` goes backwards and matches no %s in %s, so the line never ran",
@@ -198,7 +194,7 @@ static int read_field(struct field *field, struct crontab_times *times)
     field->is_full = field->values == full_mask(field);
     if (field->kind == CRON_FIELD_DAY)
         field->values &= ~UINT64_C(1); // busybox counts days from 0
-    bool is_same = is_known && fits && ours.values == field->values && !strpbrk(field->written, "~#");
+    bool is_same = is_parsed && fits && ours.values == field->values && !strpbrk(field->written, "~#");
     if (field->is_verbatim || is_same)
         snprintf(field->text, sizeof field->text, "%s", field->written);
     else

@@ -4,13 +4,13 @@
 #include <string.h>
 
 #include "node/calendar/shorthand.h"
-#include "node/cli/import/import_text.h"
 #include "node/cli/jobfile/job_file.h"
+#include "node/cli/output/arena_text.h"
 #include "proto/base/text.h"
 
 enum {
     BACKOFF_COUNT_DEFAULT = 6,
-    BACKOFF_MS = 10 * 1000, // doubled each time
+    BACKOFF_MS = 10 * 1000, // delay before the first retry; doubled for each further one
     GRACE_MS_DEFAULT = 30 * 1000,
 };
 
@@ -24,8 +24,8 @@ struct importer {
 static const char *text_of(const struct job_file_node *map, const char *key, const char *fallback)
 {
     const struct job_file_node *node = job_file_find(map, key);
-    return node && node->kind == JOB_FILE_SCALAR && !import_text_is_among(node->text, "null ~") ? node->text
-                                                                                                : fallback;
+    return node && node->kind == JOB_FILE_SCALAR && !arena_text_is_among(node->text, "null ~") ? node->text
+                                                                                               : fallback;
 }
 
 static size_t count_of(const struct job_file_node *list)
@@ -33,17 +33,17 @@ static size_t count_of(const struct job_file_node *list)
     return list && list->kind == JOB_FILE_LIST ? list->count : 0;
 }
 
-// Reports each key of `map` as dropped, unless it is in `known`: the keys that are imported or have no
+// Reports each key of `map` as dropped, unless it is in `handled`: the keys that are imported or have no
 // meaning outside a cluster.
 static void report_dropped_keys(struct import_result_job *job, const struct job_file_node *map,
-                                const char *known)
+                                const char *handled)
 {
     for (size_t i = 0; map && map->kind == JOB_FILE_MAP && i < map->count; i++) {
         const struct job_file_entry *entry = &map->entries[i];
         bool is_empty = entry->value->kind != JOB_FILE_SCALAR && entry->value->count == 0;
-        bool is_one = import_text_is_among(entry->key, "parallelism completions") &&
+        bool is_one = arena_text_is_among(entry->key, "parallelism completions") &&
                       strcmp(text_of(map, entry->key, ""), "1") == 0;
-        if (!is_empty && !is_one && !import_text_is_among(entry->key, known))
+        if (!is_empty && !is_one && !arena_text_is_among(entry->key, handled))
             import_result_note_dropped(job, "line %zu: %s", entry->place.line, entry->key);
     }
 }
@@ -52,7 +52,7 @@ static uint64_t number_of(struct import_result_job *job, const struct job_file_n
                           uint64_t max, uint64_t fallback)
 {
     const char *text = text_of(map, key, NULL);
-    if (text && !import_text_number(text, max, &fallback))
+    if (text && !arena_text_number(text, max, &fallback))
         import_result_note_dropped(job, "%s: %s is not a number up to %llu", key, text,
                                    (unsigned long long)max);
     return fallback;
@@ -72,17 +72,17 @@ static const char *convert_days(struct arena *arena, const char *field, const ch
 {
     struct buffer out = {0};
     while (*field) {
-        const char *item = import_text_trim(arena, field, strcspn(field, ",")), *step = strchr(item, '/');
+        const char *item = arena_text_trim(arena, field, strcspn(field, ",")), *step = strchr(item, '/');
         field += strcspn(field, ",");
         if (step && strchr("*?", *item))
-            item = strcmp(step, "/1") == 0 ? "*" : import_text_format(arena, "%s%s", all, step);
+            item = strcmp(step, "/1") == 0 ? "*" : arena_text_format(arena, "%s%s", all, step);
         else if (step && !strchr(item, '-'))
-            item = import_text_format(arena, "%.*s%s%s", (int)(step - item), item, end, step);
+            item = arena_text_format(arena, "%.*s%s%s", (int)(step - item), item, end, step);
         buffer_add_text(&out, item);
         buffer_add_text(&out, *field ? "," : "");
         field += *field == ',';
     }
-    return import_text_from_buffer(arena, &out);
+    return arena_text_from_buffer(arena, &out);
 }
 
 // Converts a Kubernetes cron expression to katydid's syntax. Returns NULL unless it has five fields.
@@ -90,12 +90,12 @@ static const char *convert_expression(struct arena *arena, const char *text)
 {
     const char *fields[5];
     for (size_t i = 0; i < COUNT_OF(fields); i++)
-        fields[i] = import_text_next_word(arena, &text);
+        fields[i] = arena_text_next_word(arena, &text);
     if (*text || !*fields[4])
         return NULL;
-    return import_text_format(arena, "%s %s %s %s %s", fields[0], fields[1],
-                              convert_days(arena, fields[2], "1-31", ""), fields[3],
-                              convert_days(arena, fields[4], "0-6", "-6"));
+    return arena_text_format(arena, "%s %s %s %s %s", fields[0], fields[1],
+                             convert_days(arena, fields[2], "1-31", ""), fields[3],
+                             convert_days(arena, fields[4], "0-6", "-6"));
 }
 
 static const char *set_schedule(struct import_result_job *job, const struct job_file_node *spec)
@@ -106,10 +106,10 @@ static const char *set_schedule(struct import_result_job *job, const struct job_
     job->definition.zone = text_of(spec, "timeZone", job->machine->zone);
     if (text_starts_with(text, "TZ=") || text_starts_with(text, "CRON_TZ=")) {
         text = strchr(text, '=') + 1;
-        job->definition.zone = import_text_trim(job->arena, text, strcspn(text, " "));
+        job->definition.zone = arena_text_trim(job->arena, text, strcspn(text, " "));
         text += strcspn(text, " ");
     }
-    text = import_text_trim(job->arena, text, strlen(text));
+    text = arena_text_trim(job->arena, text, strlen(text));
     if (shorthand_read(text, &trigger.period_ms, &error) == SHORTHAND_EVERY)
         return import_result_add_trigger(job, trigger);
     trigger = (struct definition_trigger){
@@ -126,7 +126,7 @@ static void set_policies(struct import_result_job *job, const struct job_file_no
     definition->busy = strcmp(policy, "Forbid") == 0    ? DEFINITION_BUSY_SKIP
                        : strcmp(policy, "Replace") == 0 ? DEFINITION_BUSY_REPLACE
                                                         : DEFINITION_BUSY_ALLOW;
-    if (!import_text_is_among(policy, "Allow Forbid Replace"))
+    if (!arena_text_is_among(policy, "Allow Forbid Replace"))
         import_result_note_dropped(job, "concurrencyPolicy: %s", policy);
     definition->catch_up_within_ms =
         span_ms_of(job, spec, "startingDeadlineSeconds", IMPORT_RESULT_CATCH_UP_MS);
@@ -156,12 +156,12 @@ static const char *expand(struct import_result_job *job, const char *text)
         size_t size = text_starts_with(text, "$(") ? strcspn(text + 2, ")") : 0;
         const char *value =
             size && text[2 + size]
-                ? import_result_find_variable(job, import_text_trim(job->arena, text + 2, size))
+                ? import_result_find_variable(job, arena_text_trim(job->arena, text + 2, size))
                 : NULL;
         buffer_add(&out, value ? value : text, value ? strlen(value) : 1);
         text += value ? size + 3 : text_starts_with(text, "$$") ? 2 : 1;
     }
-    return import_text_from_buffer(job->arena, &out);
+    return arena_text_from_buffer(job->arena, &out);
 }
 
 static void set_variables(struct import_result_job *job, const struct job_file_node *list)
@@ -181,15 +181,15 @@ static const char *set_command(struct import_result_job *job, const struct job_f
                                *arguments = job_file_find(container, "args");
     size_t first_count = count_of(command), count = first_count + count_of(arguments);
     if (!first_count)
-        return import_text_format(job->arena,
-                                  "no `command` is set: the entrypoint is defined by the image, %s",
-                                  text_of(container, "image", "which is missing"));
+        return arena_text_format(job->arena,
+                                 "no `command` is set: the entrypoint is defined by the image, %s",
+                                 text_of(container, "image", "which is missing"));
     const char **argv = arena_alloc(job->arena, count, sizeof *argv);
     for (size_t i = 0; i < count; i++) {
         const struct job_file_node *word =
             i < first_count ? command->items[i] : arguments->items[i - first_count];
         if (word->kind != JOB_FILE_SCALAR)
-            return import_text_format(job->arena, "line %zu: an argument must be a string", word->place.line);
+            return arena_text_format(job->arena, "line %zu: an argument must be a string", word->place.line);
         argv[i] = expand(job, word->text);
     }
     job->definition.argv = argv;
@@ -200,12 +200,12 @@ static const char *set_command(struct import_result_job *job, const struct job_f
 static void set_limits(struct import_result_job *job, const struct job_file_node *limits)
 {
     const char *memory = text_of(limits, "memory", NULL), *cpu = text_of(limits, "cpu", NULL);
-    bool is_binary = memory && import_text_ends_with(memory, "i");
+    bool is_binary = memory && arena_text_ends_with(memory, "i");
     char *unit;
-    if (memory && !import_result_read_size(import_text_trim(job->arena, memory, strlen(memory) - is_binary),
+    if (memory && !import_result_read_size(arena_text_trim(job->arena, memory, strlen(memory) - is_binary),
                                            is_binary ? 1024 : 1000, &job->definition.memory_limit_bytes))
         import_result_note_dropped(job, "the memory limit %s", memory);
-    double milli = cpu ? strtod(cpu, &unit) * (import_text_ends_with(cpu, "m") ? 1 : 1000) : 0;
+    double milli = cpu ? strtod(cpu, &unit) * (arena_text_ends_with(cpu, "m") ? 1 : 1000) : 0;
     if (cpu && milli >= 10 && milli <= 1024000 && (!*unit || strcmp(unit, "m") == 0))
         job->definition.cpu_limit_milli = (uint32_t)(milli + 0.5);
     else if (cpu)
@@ -247,7 +247,7 @@ static const char *make_job(const struct importer *importer, struct import_resul
                             const struct job_file_node *spec)
 {
     const struct job_file_node *batch = job_file_find(job_file_find(spec, "jobTemplate"), "spec");
-    if (import_text_is_among(text_of(spec, "suspend", ""), "true True TRUE yes on"))
+    if (arena_text_is_among(text_of(spec, "suspend", ""), "true True TRUE yes on"))
         return "it is suspended";
     const char *why = import_result_set_user(job, importer->user);
     if (why || (why = set_schedule(job, spec)) ||
@@ -268,17 +268,16 @@ static void import_object(struct importer *importer, const struct job_file_node 
         return;
     const char *name = text_of(metadata, "name", "cronjob"), *space = text_of(metadata, "namespace", NULL);
     struct import_result_job job =
-        import_result_begin(importer->imported, import_text_format(arena, "%s:%zu: CronJob %s",
-                                                                   importer->path, object->place.line, name));
-    const char *hint = import_text_format(arena, "%s.cronjob.%s", space ? space : "default", name);
+        import_result_begin(importer->imported, arena_text_format(arena, "%s:%zu: CronJob %s", importer->path,
+                                                                  object->place.line, name));
+    const char *hint = arena_text_format(arena, "%s.cronjob.%s", space ? space : "default", name);
     if (import_result_end(importer->imported, &job, hint,
                           make_job(importer, &job, job_file_find(object, "spec"))))
         import_result_advise(
             importer->imported,
             "after apply, suspend the old one or it runs twice: kubectl%s%s patch cronjob %s -p "
             "'{\"spec\":{\"suspend\":true}}'",
-            space ? " -n " : "", space ? import_text_quote(arena, space) : "",
-            import_text_quote(arena, name));
+            space ? " -n " : "", space ? arena_text_quote(arena, space) : "", arena_text_quote(arena, name));
 }
 
 static void shift_lines(struct job_file_node *node, size_t by)
@@ -306,29 +305,29 @@ static void import_document(struct importer *importer, const char *text, size_t 
         return;
     }
     struct import_result_job job =
-        import_result_begin(importer->imported, import_text_format(arena, "%s:%zu", importer->path,
-                                                                   lines_before + error.place.line));
+        import_result_begin(importer->imported, arena_text_format(arena, "%s:%zu", importer->path,
+                                                                  lines_before + error.place.line));
     (void)import_result_end(
         importer->imported, &job, "",
-        import_text_format(arena, "%s; import the output of `kubectl get cronjobs -o yaml` instead",
-                           error.text));
+        arena_text_format(arena, "%s; import the output of `kubectl get cronjobs -o yaml` instead",
+                          error.text));
 }
 
 const char *cronjob_import(struct import_result *imported, const char *path, const char *user)
 {
     struct importer importer = {.imported = imported, .path = path, .user = user};
     struct buffer document = {0};
-    const char *text, *why = import_text_read_file(&imported->arena, path, &text);
+    const char *text, *why = arena_text_read_file(&imported->arena, path, &text);
     if (why)
-        return import_text_format(&imported->arena, "%s: %s", path, why);
+        return arena_text_format(&imported->arena, "%s: %s", path, why);
     for (size_t number = 1, before = 0; *text; number++) {
-        const char *line = import_text_next_line(&imported->arena, &text);
+        const char *line = arena_text_next_line(&imported->arena, &text);
         bool is_separator = text_starts_with(line, "---") && strchr(" \t", line[3]);
         buffer_add_text(&document, is_separator ? "" : line);
         buffer_add_text(&document, "\n");
         if (!is_separator && *text)
             continue;
-        import_document(&importer, import_text_from_buffer(&imported->arena, &document), before);
+        import_document(&importer, arena_text_from_buffer(&imported->arena, &document), before);
         before = number;
     }
     return NULL;

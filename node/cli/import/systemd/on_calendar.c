@@ -187,12 +187,12 @@ static int next_value(const struct part *part, int after)
 static void add_value(struct buffer *out, const struct part *part, int value)
 {
     static const char *const WEEKDAYS[] = {"MON", "TUE", "WED", "THU", "FRI", "SAT", "SUN"};
-    char text[16];
-    if (part->is_from_end)
-        snprintf(text, sizeof text, value == 1 ? "L" : "L-%d", value - 1);
+    if (part->high == WEEK - 1)
+        buffer_add_text(out, WEEKDAYS[value]);
+    else if (part->is_from_end)
+        buffer_add_format(out, value == 1 ? "L" : "L-%d", value - 1);
     else
-        snprintf(text, sizeof text, "%d", value);
-    buffer_add_text(out, part->high == WEEK - 1 ? WEEKDAYS[value] : text);
+        buffer_add_format(out, "%d", value);
 }
 
 // Appends the evenly spaced values that start at `first` as a range, if that is shorter, or else only
@@ -208,10 +208,8 @@ static int add_range(struct buffer *out, const struct part *part, int first)
         return first;
     buffer_add_text(out, "-");
     add_value(out, part, last);
-    if (step > 1) {
-        buffer_add_text(out, "/");
-        add_value(out, part, step);
-    }
+    if (step > 1)
+        buffer_add_format(out, "/%d", step);
     return last;
 }
 

@@ -5,8 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "node/cli/import/import_text.h"
 #include "node/cli/import/systemd/unit_value.h"
+#include "node/cli/output/arena_text.h"
 #include "proto/base/text.h"
 
 #define NAME_LETTERS "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_"
@@ -61,36 +61,36 @@ static void add_split(const struct script *script, struct line *line, const char
 {
     const char *value = find_variable(script, name), *word;
     if (!value)
-        add_word(line, NULL, import_text_format(script->arena, "$%s", name));
+        add_word(line, NULL, arena_text_format(script->arena, "$%s", name));
     while (value && unit_value_word(script->arena, &value, &word) != UNIT_VALUE_END)
-        add_word(line, word, import_text_quote(script->arena, word));
+        add_word(line, word, arena_text_quote(script->arena, word));
 }
 
 static void add_joined(const struct script *script, struct line *line, const char *word)
 {
     struct arena *arena = script->arena;
-    struct buffer known = {0};
+    struct buffer literal = {0};
     const char *before = ""; // shell text up to the last unresolved variable
-    while (*word && known.size + strlen(before) <= LIMIT_DEFINITION_SIZE_MAX) { // longer text is rejected
+    while (*word && literal.size + strlen(before) <= LIMIT_DEFINITION_SIZE_MAX) { // longer text is rejected
         size_t size = text_starts_with(word, "${") ? strcspn(word + 2, "}") : 0;
         if (!size || !word[2 + size] || !is_name(word + 2, size)) {
-            buffer_add_u8(&known, (uint8_t)*word);
+            buffer_add_u8(&literal, (uint8_t)*word);
             word += text_starts_with(word, "$$") ? 2 : 1;
             continue;
         }
-        const char *name = import_text_trim(arena, word + 2, size), *value = find_variable(script, name);
+        const char *name = arena_text_trim(arena, word + 2, size), *value = find_variable(script, name);
         if (value)
-            buffer_add_text(&known, value);
+            buffer_add_text(&literal, value);
         else
-            before = import_text_format(
+            before = arena_text_format(
                 arena, "%s%s\"${%s}\"", before,
-                known.size ? import_text_quote(arena, import_text_from_buffer(arena, &known)) : "", name);
+                literal.size ? arena_text_quote(arena, arena_text_from_buffer(arena, &literal)) : "", name);
         word += size + 3;
     }
-    const char *rest = import_text_from_buffer(arena, &known);
+    const char *rest = arena_text_from_buffer(arena, &literal);
     add_word(
         line, *before ? NULL : rest,
-        import_text_format(arena, "%s%s", before, *rest || !*before ? import_text_quote(arena, rest) : ""));
+        arena_text_format(arena, "%s%s", before, *rest || !*before ? arena_text_quote(arena, rest) : ""));
 }
 
 // ---- lines ----
@@ -98,7 +98,7 @@ static void add_joined(const struct script *script, struct line *line, const cha
 static void add_argument(const struct script *script, struct line *line, const char *word)
 {
     if (line->count == 0 || strchr(line->prefixes, ':'))
-        add_word(line, word, import_text_quote(script->arena, word));
+        add_word(line, word, arena_text_quote(script->arena, word));
     else if (*word == '$' && is_name(word + 1, strlen(word + 1)))
         add_split(script, line, word + 1);
     else
@@ -123,7 +123,7 @@ static void read_line(const struct script *script, struct line *line, const char
         if (outcome == UNIT_VALUE_END)
             return;
         if (index == 0) {
-            line->prefixes = import_text_trim(script->arena, word, strspn(word, "-+!:@|"));
+            line->prefixes = arena_text_trim(script->arena, word, strspn(word, "-+!:@|"));
             word += strlen(line->prefixes);
         }
         word = unit_file_expand(script->service, word);
@@ -151,8 +151,8 @@ static const char *read_lines(struct script *script, const char *key)
             if ((script->size_bytes += line->shell.size) > LIMIT_DEFINITION_SIZE_MAX)
                 return "its command lines are too long for a job";
             if (line->problem || !line->count)
-                return import_text_format(script->arena, "%s=%s: %s", key, setting->value,
-                                          line->problem ? line->problem : "a command is missing");
+                return arena_text_format(script->arena, "%s=%s: %s", key, setting->value,
+                                         line->problem ? line->problem : "a command is missing");
         }
     }
     return NULL;
@@ -168,7 +168,7 @@ static bool wants_root(const struct script *script, const struct line *line)
 // Returns true if the shell would treat `program` as a builtin or keyword.
 static bool is_builtin(const char *program)
 {
-    return import_text_is_among(
+    return arena_text_is_among(
         program, "echo printf test [ kill pwd time cd exit exec eval set export . if for while");
 }
 
@@ -178,8 +178,7 @@ static void add_line(const struct script *script, const struct line *line, const
                      struct buffer *out)
 {
     if (user && !wants_root(script, line))
-        buffer_add_text(out, import_text_format(script->arena, "runuser -p -u %s -- ",
-                                                import_text_quote(script->arena, user)));
+        buffer_add_format(out, "runuser -p -u %s -- ", arena_text_quote(script->arena, user));
     else if (is_builtin(line->words[0]))
         buffer_add_text(out, "env ");
     buffer_add(out, line->shell.data, line->shell.size);
@@ -200,10 +199,10 @@ static void add_file(const struct script *script, const char *value, struct buff
     import_result_note_dropped(
         script->job, "EnvironmentFile=%s is read by the shell, as %s: quote values that contain spaces or $",
         value, script->job->definition.user);
-    path = import_text_quote(script->arena, path);
+    path = arena_text_quote(script->arena, path);
     if (*value == '-')
-        buffer_add_text(out, import_text_format(script->arena, "[ ! -e %s ] || ", path));
-    buffer_add_text(out, import_text_format(script->arena, "{ set -a; . %s; set +a; }\n", path));
+        buffer_add_format(out, "[ ! -e %s ] || ", path);
+    buffer_add_format(out, "{ set -a; . %s; set +a; }\n", path);
 }
 
 // Switches the job to root if any line requires root privileges. Returns the original user, who runs the
@@ -216,9 +215,9 @@ static const char *switch_to_root(const struct script *script)
         index++;
     if (index == script->count || strcmp(job->definition.user, "root") == 0)
         return NULL;
-    const char *user = import_text_format(script->arena, "%s", job->definition.user);
+    const char *user = arena_text_format(script->arena, "%s", job->definition.user);
     const struct passwd *entry = job->machine->is_local ? getpwnam(user) : NULL;
-    const char *home = entry ? import_text_format(script->arena, "%s", entry->pw_dir) : NULL;
+    const char *home = entry ? arena_text_format(script->arena, "%s", entry->pw_dir) : NULL;
     const char *const variables[][2] = {{"USER", user}, {"LOGNAME", user}, {"HOME", home}};
     for (size_t i = 0; i < COUNT_OF(variables); i++)
         if (!import_result_find_variable(job, variables[i][0]) &&
@@ -240,7 +239,7 @@ static const char *write_shell(const struct script *script, const char *first)
         add_file(script, file->value, &out);
     for (size_t i = 0; i < script->count; i++)
         add_line(script, &script->lines[i], user, &out);
-    return import_text_from_buffer(script->arena, &out);
+    return arena_text_from_buffer(script->arena, &out);
 }
 
 static void write_command(const struct script *script, const char *first)
@@ -266,7 +265,7 @@ const char *unit_command_set(struct import_result_job *job, struct unit_file *se
                             .has_files = unit_file_find(service, "EnvironmentFile") != NULL};
     const char *why = unit_file_find(service, "ExecStart")
                           ? NULL
-                          : import_text_format(script.arena, "%s has no ExecStart=", service->name);
+                          : arena_text_format(script.arena, "%s has no ExecStart=", service->name);
     for (size_t i = 0; i < COUNT_OF(KEYS) && !why; i++)
         why = read_lines(&script, KEYS[i]);
     if (!why)

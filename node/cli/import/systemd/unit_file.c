@@ -9,8 +9,8 @@
 #include <unistd.h>
 
 #include "node/calendar/ascii.h"
-#include "node/cli/import/import_text.h"
 #include "node/cli/import/systemd/unit_value.h"
+#include "node/cli/output/arena_text.h"
 #include "proto/base/text.h"
 
 enum { LINE_COUNT_MAX = 2000 }; // excluding comments; Debian's longest units have about 100
@@ -24,7 +24,7 @@ static void add_folders(struct unit_file_manager *manager, const char *list)
     while (*list && manager->folder_count < UNIT_FILE_FOLDER_COUNT_MAX) {
         int size = (int)strcspn(list, ":"), is_home = *list == '~' && manager->home;
         if (size)
-            manager->folders[manager->folder_count++] = import_text_format(
+            manager->folders[manager->folder_count++] = arena_text_format(
                 manager->arena, "%s%.*s", is_home ? manager->home : "", size - is_home, list + is_home);
         list += size + (list[size] == ':');
     }
@@ -61,7 +61,7 @@ static const char *escape_glob(struct arena *arena, const char *text)
 static void each_in(struct arena *arena, const char *folder, const char *pattern, glob_t *ret)
 {
     *ret = (glob_t){0};
-    (void)glob(import_text_format(arena, "%s/%s", escape_glob(arena, folder), pattern), 0, NULL, ret);
+    (void)glob(arena_text_format(arena, "%s/%s", escape_glob(arena, folder), pattern), 0, NULL, ret);
 }
 
 void unit_file_each(const struct unit_file_manager *manager, const char *pattern,
@@ -71,7 +71,7 @@ void unit_file_each(const struct unit_file_manager *manager, const char *pattern
         glob_t found;
         each_in(manager->arena, manager->folders[i], pattern, &found);
         for (size_t k = 0; k < found.gl_pathc; k++)
-            visit(context, import_text_format(manager->arena, "%s", found.gl_pathv[k]));
+            visit(context, arena_text_format(manager->arena, "%s", found.gl_pathv[k]));
         globfree(&found);
     }
 }
@@ -80,7 +80,7 @@ static const char *find_path(const struct unit_file_manager *manager, const char
 {
     struct stat status;
     for (size_t i = 0; i < manager->folder_count; i++) {
-        const char *path = import_text_format(manager->arena, "%s/%s", manager->folders[i], name);
+        const char *path = arena_text_format(manager->arena, "%s/%s", manager->folders[i], name);
         if (lstat(path, &status) == 0)
             return path;
     }
@@ -91,7 +91,7 @@ static const char *find_path(const struct unit_file_manager *manager, const char
 static const char *template_of(struct arena *arena, const char *name)
 {
     const char *at = strchr(name, '@');
-    return at ? import_text_format(arena, "%.*s%s", (int)(at + 1 - name), name, strrchr(name, '.')) : name;
+    return at ? arena_text_format(arena, "%.*s%s", (int)(at + 1 - name), name, strrchr(name, '.')) : name;
 }
 
 // ---- parsing ----
@@ -100,15 +100,15 @@ static bool is_timing(const struct unit_file_setting *setting)
 {
     return strcmp(setting->section, "Timer") == 0 &&
            (strcmp(setting->key, "OnCalendar") == 0 ||
-            (text_starts_with(setting->key, "On") && import_text_ends_with(setting->key, "Sec")));
+            (text_starts_with(setting->key, "On") && arena_text_ends_with(setting->key, "Sec")));
 }
 
 // Returns true if the empty assignment `empty` resets `earlier`. It resets its own key, or the entire group
 // for timer, Condition and Assert settings. Dependencies are never reset.
 static bool resets(const struct unit_file_setting *empty, const struct unit_file_setting *earlier)
 {
-    if (import_text_is_among(empty->key,
-                             "Wants Requires Requisite BindsTo Conflicts OnFailure OnSuccess After Before"))
+    if (arena_text_is_among(empty->key,
+                            "Wants Requires Requisite BindsTo Conflicts OnFailure OnSuccess After Before"))
         return false;
     return strcmp(empty->key, earlier->key) == 0 || (is_timing(empty) && is_timing(earlier)) ||
            (text_starts_with(empty->key, "Condition") && text_starts_with(earlier->key, "Condition")) ||
@@ -120,7 +120,7 @@ static bool resets(const struct unit_file_setting *empty, const struct unit_file
 static bool is_relevant(const struct unit_file *unit, const char *section)
 {
     return strcmp(section, "Unit") == 0 ||
-           strcmp(section, import_text_ends_with(unit->name, ".timer") ? "Timer" : "Service") == 0;
+           strcmp(section, arena_text_ends_with(unit->name, ".timer") ? "Timer" : "Service") == 0;
 }
 
 static void add_setting(struct unit_file *unit, const char *section, const char *line)
@@ -131,8 +131,8 @@ static void add_setting(struct unit_file *unit, const char *section, const char 
         return;
     struct unit_file_setting *setting = arena_alloc(arena, 1, sizeof *setting), **link = &unit->settings;
     *setting = (struct unit_file_setting){.section = section,
-                                          .key = import_text_trim(arena, line, (size_t)(equals - line)),
-                                          .value = import_text_trim(arena, equals + 1, strlen(equals + 1))};
+                                          .key = arena_text_trim(arena, line, (size_t)(equals - line)),
+                                          .value = arena_text_trim(arena, equals + 1, strlen(equals + 1))};
     while (*link) {
         if (!*setting->value && resets(setting, *link))
             *link = (*link)->next;
@@ -156,7 +156,7 @@ static const char *next_line(struct arena *arena, const char **text)
 {
     struct buffer joined = {0};
     while (**text) {
-        const char *line = import_text_next_line(arena, text);
+        const char *line = arena_text_next_line(arena, text);
         char first = line[strspn(line, " \t")];
         if (first == '#' || first == ';')
             continue;
@@ -165,8 +165,8 @@ static const char *next_line(struct arena *arena, const char **text)
             break;
         joined.data[joined.size - 1] = ' ';
     }
-    const char *line = import_text_from_buffer(arena, &joined);
-    return import_text_trim(arena, line, strlen(line));
+    const char *line = arena_text_from_buffer(arena, &joined);
+    return arena_text_trim(arena, line, strlen(line));
 }
 
 static const char *read_file(struct unit_file *unit, const char *path)
@@ -174,19 +174,19 @@ static const char *read_file(struct unit_file *unit, const char *path)
     struct arena *arena = unit->manager->arena;
     struct stat status;
     if (stat(path, &status) == 0 && !S_ISREG(status.st_mode)) // reading a pipe could block forever
-        return S_ISCHR(status.st_mode) ? NULL : import_text_format(arena, "%s: not a regular file", path);
-    const char *text, *section = "", *why = import_text_read_file(arena, path, &text);
+        return S_ISCHR(status.st_mode) ? NULL : arena_text_format(arena, "%s: not a regular file", path);
+    const char *text, *section = "", *why = arena_text_read_file(arena, path, &text);
     if (why)
-        return import_text_format(arena, "%s: %s", path, why);
+        return arena_text_format(arena, "%s: %s", path, why);
     text += text_starts_with(text, "\xef\xbb\xbf") ? 3 : 0;
     for (size_t count = 0; *text; count++) {
         const char *line = next_line(arena, &text);
         if (count == LINE_COUNT_MAX)
-            return import_text_format(arena, "%s: more than %d lines", path, LINE_COUNT_MAX);
+            return arena_text_format(arena, "%s: more than %d lines", path, LINE_COUNT_MAX);
         if ((unit->size_bytes += strlen(line)) > LIMIT_DEFINITION_SIZE_MAX)
-            return import_text_format(arena, "%s: the unit is too large for a job", path);
+            return arena_text_format(arena, "%s: the unit is too large for a job", path);
         if (*line == '[')
-            section = import_text_trim(arena, line + 1, strcspn(line + 1, "]"));
+            section = arena_text_trim(arena, line + 1, strcspn(line + 1, "]"));
         else
             add_setting(unit, section, line);
     }
@@ -217,9 +217,9 @@ static void find_drop_ins(struct arena *arena, const char *folder, const char *n
                           struct drop_ins *drop_ins)
 {
     glob_t found;
-    each_in(arena, import_text_format(arena, "%s/%s.d", folder, name), "*.conf", &found);
+    each_in(arena, arena_text_format(arena, "%s/%s.d", folder, name), "*.conf", &found);
     for (size_t i = 0; i < found.gl_pathc; i++)
-        add_drop_in(drop_ins, import_text_format(arena, "%s", found.gl_pathv[i]));
+        add_drop_in(drop_ins, arena_text_format(arena, "%s", found.gl_pathv[i]));
     globfree(&found);
 }
 
@@ -235,7 +235,7 @@ static const char *read_drop_ins(struct unit_file *unit)
         for (int size = (int)MIN_OF(strcspn(name, "@"), (size_t)(type - name)); size > 1; size--)
             if (name[size - 1] == '-')
                 find_drop_ins(arena, manager->folders[i],
-                              import_text_format(arena, "%.*s%s", size, name, type), &drop_ins);
+                              arena_text_format(arena, "%.*s%s", size, name, type), &drop_ins);
     }
     for (size_t i = 0; i < manager->folder_count; i++)
         find_drop_ins(arena, manager->folders[i], type + 1, &drop_ins);
@@ -251,14 +251,15 @@ const char *unit_file_load(const struct unit_file_manager *manager, const char *
     const char *type = strrchr(name, '.');
     *ret = (struct unit_file){.manager = manager, .name = name};
     if (!type || type == name || name[strspn(name, NAME_LETTERS)] || strchr(type, '@'))
-        return import_text_format(manager->arena, "%s is not a valid unit name", name);
+        return arena_text_format(manager->arena, "%s is not a valid unit name", name);
     ret->path = find_path(manager, name);
     if (!ret->path)
         ret->path = find_path(manager, template_of(manager->arena, name));
     if (!ret->path)
-        return import_text_format(manager->arena, "there is no %s", name);
-    if (stat(ret->path, &status) == 0 && (S_ISCHR(status.st_mode) || status.st_size == 0))
-        return import_text_format(manager->arena, "%s is masked", name);
+        return arena_text_format(manager->arena, "there is no %s", name);
+    ret->is_masked = stat(ret->path, &status) == 0 && (S_ISCHR(status.st_mode) || status.st_size == 0);
+    if (ret->is_masked)
+        return arena_text_format(manager->arena, "%s is masked", name);
     const char *why = read_file(ret, ret->path);
     return why ? why : read_drop_ins(ret);
 }
@@ -313,8 +314,8 @@ static const char *unescape(struct arena *arena, const char *text)
 static const char *name_specifier(const struct unit_file *unit, char letter)
 {
     struct arena *arena = unit->manager->arena;
-    const char *stem = import_text_trim(arena, unit->name, (size_t)(strrchr(unit->name, '.') - unit->name));
-    const char *prefix = import_text_trim(arena, stem, strcspn(stem, "@"));
+    const char *stem = arena_text_trim(arena, unit->name, (size_t)(strrchr(unit->name, '.') - unit->name));
+    const char *prefix = arena_text_trim(arena, stem, strcspn(stem, "@"));
     const char *instance = strchr(stem, '@') ? strchr(stem, '@') + 1 : "";
     const char *final = strrchr(prefix, '-') ? strrchr(prefix, '-') + 1 : prefix;
     const char *path = unescape(arena, *instance ? instance : prefix);
@@ -326,7 +327,7 @@ static const char *name_specifier(const struct unit_file *unit, char letter)
                                   unescape(arena, instance),
                                   final,
                                   unescape(arena, final),
-                                  import_text_format(arena, "/%s", path + (*path == '/')),
+                                  arena_text_format(arena, "/%s", path + (*path == '/')),
                                   unit->path};
     static const char LETTERS[] = "nNpPiIjJfy";
     return strchr(LETTERS, letter) ? values[strchr(LETTERS, letter) - LETTERS] : NULL;
@@ -343,17 +344,17 @@ static const char *manager_specifier(const struct unit_file_manager *manager, ch
     const struct passwd *entry = getpwnam(manager->user ? manager->user : "root");
     for (size_t i = 0; i < COUNT_OF(PLACES); i++)
         if (letter == PLACES[i][0][0])
-            return manager->user ? import_text_format(manager->arena, "%s%s", manager->home, PLACES[i][2])
+            return manager->user ? arena_text_format(manager->arena, "%s%s", manager->home, PLACES[i][2])
                                  : PLACES[i][1];
     if (letter == 'u' || letter == 'T' || letter == 'V')
         return letter == 'T' ? "/tmp" : letter == 'V' ? "/var/tmp" : manager->user ? manager->user : "root";
     if (entry && letter == 'h')
-        return import_text_format(manager->arena, "%s", entry->pw_dir);
+        return arena_text_format(manager->arena, "%s", entry->pw_dir);
     if (letter == 't' && !manager->user)
         return "/run";
     if (entry && (letter == 't' || letter == 'U'))
-        return import_text_format(manager->arena, "%s%u", letter == 't' ? "/run/user/" : "",
-                                  (unsigned)entry->pw_uid);
+        return arena_text_format(manager->arena, "%s%u", letter == 't' ? "/run/user/" : "",
+                                 (unsigned)entry->pw_uid);
     return NULL;
 }
 
@@ -361,7 +362,7 @@ static const char *resolve_specifier(const struct unit_file *unit, char letter)
 {
     char host[256] = "";
     if ((letter == 'H' || letter == 'l') && gethostname(host, sizeof host - 1) == 0)
-        return import_text_trim(unit->manager->arena, host, strcspn(host, letter == 'l' ? "." : ""));
+        return arena_text_trim(unit->manager->arena, host, strcspn(host, letter == 'l' ? "." : ""));
     const char *value = name_specifier(unit, letter);
     return value ? value : manager_specifier(unit->manager, letter);
 }
@@ -369,7 +370,7 @@ static const char *resolve_specifier(const struct unit_file *unit, char letter)
 const char *unit_file_expand(const struct unit_file *unit, const char *text)
 {
     struct buffer out = {0};
-    bool is_known = true;
+    bool is_resolved = true;
     for (; *text; text++) {
         if (*text != '%' || !(ascii_is_letter(text[1]) || ascii_is_digit(text[1]))) {
             buffer_add_u8(&out, (uint8_t)*text);
@@ -378,8 +379,8 @@ const char *unit_file_expand(const struct unit_file *unit, const char *text)
         }
         const char *value = resolve_specifier(unit, *++text);
         buffer_add_text(&out, value ? value : "");
-        is_known &= value != NULL;
+        is_resolved &= value != NULL;
     }
-    const char *expanded = import_text_from_buffer(unit->manager->arena, &out);
-    return is_known ? expanded : NULL;
+    const char *expanded = arena_text_from_buffer(unit->manager->arena, &out);
+    return is_resolved ? expanded : NULL;
 }

@@ -28,8 +28,9 @@ struct unit_file_setting {
 
 struct unit_file {
     const struct unit_file_manager *manager; // borrowed
-    const char *name;                        // "backup@home.timer"
+    const char *name;                        // full unit name, like "backup@home.timer"
     const char *path;
+    bool is_masked;                     // the unit file is empty or a link to /dev/null
     size_t size_bytes;                  // total size of the unit's files, without comments
     struct unit_file_setting *settings; // in order of application, without those reset by an empty value
 };

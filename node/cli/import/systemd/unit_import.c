@@ -8,9 +8,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "node/cli/import/import_text.h"
 #include "node/cli/import/systemd/unit_service.h"
 #include "node/cli/import/systemd/unit_timer.h"
+#include "node/cli/output/arena_text.h"
 #include "proto/base/text.h"
 
 struct timer {
@@ -61,7 +61,7 @@ static void choose_file(void *context, const char *path)
 static bool is_user_unit_dir(struct arena *arena, const char *folder)
 {
     AUTO_FREE char *real = realpath(folder, NULL);
-    return real && strstr(import_text_format(arena, "%s/", real), "/systemd/user/");
+    return real && strstr(arena_text_format(arena, "%s/", real), "/systemd/user/");
 }
 
 // Selects the timer file `what`, or all timers in that directory, and puts the directory first on the search
@@ -71,18 +71,18 @@ static const char *choose_path(struct search *search, const char *what)
     struct arena *arena = search->manager.arena;
     struct stat status;
     if (stat(what, &status) != 0)
-        return import_text_format(arena, "%s: %s", what, strerror(errno));
-    if (!S_ISDIR(status.st_mode) && !import_text_ends_with(what, ".timer"))
-        return import_text_format(
+        return arena_text_format(arena, "%s: %s", what, strerror(errno));
+    if (!S_ISDIR(status.st_mode) && !arena_text_ends_with(what, ".timer"))
+        return arena_text_format(
             arena, "%s is not a timer: give the .timer file; its service is looked up in the same directory",
             what);
     const char *path =
-        strchr(what, '/') || S_ISDIR(status.st_mode) ? what : import_text_format(arena, "./%s", what);
+        strchr(what, '/') || S_ISDIR(status.st_mode) ? what : arena_text_format(arena, "./%s", what);
     const char *folder = S_ISDIR(status.st_mode)
                              ? path
-                             : import_text_format(arena, "%.*s", (int)(strrchr(path, '/') - path), path);
+                             : arena_text_format(arena, "%.*s", (int)(strrchr(path, '/') - path), path);
     if (!search->manager.user && is_user_unit_dir(arena, folder))
-        return import_text_format(
+        return arena_text_format(
             arena, "%s is a user unit and would run as root; give its owner with --user NAME", what);
     const struct unit_file_manager alone = {.arena = arena, .folders = {folder}, .folder_count = 1};
     if (S_ISDIR(status.st_mode))
@@ -100,17 +100,18 @@ static const char *choose(struct search *search, const char *what)
     unit_file_each(&search->manager, "*.wants/*.timer", record_link, search);
     unit_file_each(&search->manager, "*.requires/*.timer", record_link, search);
     for (size_t i = 0; !what && i < search->count; i++) {
-        const char *why = unit_file_load(&search->manager, search->timers[i].name, &unit);
-        search->timers[i].is_chosen = !why || !import_text_ends_with(why, " is masked");
+        // A load error is reported later, when the timer is imported.
+        (void)unit_file_load(&search->manager, search->timers[i].name, &unit);
+        search->timers[i].is_chosen = !unit.is_masked;
     }
     if (!what)
         return NULL;
-    if (strchr(what, '/') || import_text_is_among(what, ". ..") ||
-        (import_text_ends_with(what, ".timer") && access(what, F_OK) == 0))
+    if (strchr(what, '/') || arena_text_is_among(what, ". ..") ||
+        (arena_text_ends_with(what, ".timer") && access(what, F_OK) == 0))
         return choose_path(search, what);
-    const char *name = import_text_ends_with(what, ".timer")
+    const char *name = arena_text_ends_with(what, ".timer")
                            ? what
-                           : import_text_format(search->manager.arena, "%s.timer", what);
+                           : arena_text_format(search->manager.arena, "%s.timer", what);
     get_timer(search, name)->is_chosen = true;
     return unit_file_load(&search->manager, name, &unit);
 }
@@ -132,8 +133,8 @@ static const char *set_service(const struct search *search, struct import_result
         return "with RemainAfterExit= the timer started it only once; a job would do so each time";
     const struct import_result_job before = *job;
     why = unit_service_translate(job, &service);
-    unit_file_each(&search->manager, import_text_format(job->arena, "%s.wants/*", name), drop_link, job);
-    unit_file_each(&search->manager, import_text_format(job->arena, "%s.requires/*", name), drop_link, job);
+    unit_file_each(&search->manager, arena_text_format(job->arena, "%s.wants/*", name), drop_link, job);
+    unit_file_each(&search->manager, arena_text_format(job->arena, "%s.requires/*", name), drop_link, job);
     if (!search->may_delegate || (!why && job->dropped_count == before.dropped_count))
         return why;
     const char *reason = why ? why : job->last_dropped;
@@ -165,13 +166,13 @@ static const char *make_job(const struct search *search, const struct timer *tim
                             struct import_result_job *job)
 {
     struct unit_file unit;
-    if (import_text_ends_with(stem, "@"))
+    if (arena_text_ends_with(stem, "@"))
         return "it is a template; name one of its instances, like NAME@INSTANCE.timer";
     const char *why = unit_file_load(&search->manager, timer->name, &unit);
     if (why)
         return why;
     job->source =
-        strchr(stem, '@') ? import_text_format(job->arena, "%s (%s)", timer->name, unit.path) : unit.path;
+        strchr(stem, '@') ? arena_text_format(job->arena, "%s (%s)", timer->name, unit.path) : unit.path;
     job->definition.note = unit_file_expand(&unit, unit_file_value(&unit, "Description", ""));
     const char *service = unit_file_expand(&unit, unit_file_value(&unit, "Unit", "%N.service"));
     note_enablement(job, search, timer);
@@ -185,28 +186,29 @@ static const char *make_job(const struct search *search, const struct timer *tim
 static void import_timer(struct search *search, const struct timer *timer)
 {
     struct arena *arena = search->manager.arena;
-    const char *stem = import_text_trim(arena, timer->name, strlen(timer->name) - strlen(".timer"));
+    const char *stem = arena_text_trim(arena, timer->name, strlen(timer->name) - strlen(".timer"));
     struct import_result_job job = import_result_begin(search->imported, timer->name);
-    bool is_elsewhere = job.machine->node && !job.machine->is_local; // its enabled timers are unknown
+    // Another machine's enabled timers are unknown, so assume that this timer is one of them.
+    bool is_elsewhere = job.machine->node && !job.machine->is_local;
     const char *user = search->manager.user;
-    const char *hint = import_text_format(
-        arena, "%s%stimer.%s", user ? import_text_name(arena, user, false) : "", user ? "." : "", stem);
+    const char *hint = arena_text_format(
+        arena, "%s%stimer.%s", user ? arena_text_name(arena, user, false) : "", user ? "." : "", stem);
     if (import_result_end(search->imported, &job, hint, make_job(search, timer, stem, &job)) &&
         (timer->link || is_elsewhere))
-        buffer_add_text(timer->is_by_package ? &search->to_mask : &search->to_disable,
-                        import_text_format(arena, " %s", import_text_quote(arena, timer->name)));
+        buffer_add_format(timer->is_by_package ? &search->to_mask : &search->to_disable, " %s",
+                          arena_text_quote(arena, timer->name));
 }
 
 // ---- all timers ----
 
 static void advise_disable(struct search *search, const char *verb, const char *undo, struct buffer *names)
 {
-    const char *list = import_text_from_buffer(search->manager.arena, names), *user = search->manager.user;
+    const char *list = arena_text_from_buffer(search->manager.arena, names), *user = search->manager.user;
     if (*list)
         import_result_advise(
             search->imported,
             "after apply, turn off the old timers%s%s or they run twice (undo: %s): systemctl%s %s --now%s",
-            user ? ", logged in as " : "", user ? import_text_format(search->manager.arena, "%s,", user) : "",
+            user ? ", logged in as " : "", user ? arena_text_format(search->manager.arena, "%s,", user) : "",
             undo, user ? " --user" : "", verb, list);
 }
 
@@ -247,19 +249,19 @@ const char *unit_import_timers(struct import_result *imported, const struct unit
 {
     const struct passwd *entry = import->user ? getpwnam(import->user) : NULL;
     if (import->user && !entry)
-        return import_text_format(&imported->arena, "there is no user %s on this machine", import->user);
-    const char *home = entry ? import_text_format(&imported->arena, "%s", entry->pw_dir) : NULL;
+        return arena_text_format(&imported->arena, "there is no user %s on this machine", import->user);
+    const char *home = entry ? arena_text_format(&imported->arena, "%s", entry->pw_dir) : NULL;
     if (!entry || geteuid() != 0 || entry->pw_uid == 0)
         return import_timers(imported, import, home, what);
     uid_t user = entry->pw_uid;
     gid_t group = entry->pw_gid, own_group = getegid();
     if (initgroups(import->user, group) != 0 || setegid(group) != 0 || seteuid(user) != 0)
-        return import_text_format(&imported->arena, "cannot read with the permissions of %s: %s",
-                                  import->user, strerror(errno));
+        return arena_text_format(&imported->arena, "cannot read with the permissions of %s: %s", import->user,
+                                 strerror(errno));
     const char *why = import_timers(imported, import, home, what);
     if (seteuid(0) != 0 || setegid(own_group) != 0)
         return strerror(errno);
-    return why ? import_text_format(&imported->arena, "%s (read with the permissions of %s)", why,
-                                    import->user)
+    return why ? arena_text_format(&imported->arena, "%s (read with the permissions of %s)", why,
+                                   import->user)
                : NULL;
 }

@@ -5,10 +5,10 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "node/cli/import/import_text.h"
 #include "node/cli/import/systemd/unit_command.h"
 #include "node/cli/import/systemd/unit_condition.h"
 #include "node/cli/import/systemd/unit_value.h"
+#include "node/cli/output/arena_text.h"
 #include "proto/base/text.h"
 
 enum { STOP_MS_DEFAULT = 90 * 1000 };
@@ -18,7 +18,7 @@ enum { STOP_MS_DEFAULT = 90 * 1000 };
 static bool set_nice(struct import_result_job *job, const char *value)
 {
     uint64_t nice;
-    if (!import_text_number(value, 19, &nice))
+    if (!arena_text_number(value, 19, &nice))
         return false;
     job->definition.nice = (uint32_t)nice;
     return true;
@@ -26,9 +26,9 @@ static bool set_nice(struct import_result_job *job, const char *value)
 
 static bool set_io_class(struct import_result_job *job, const char *value)
 {
-    if (import_text_is_among(value, "idle 3"))
+    if (arena_text_is_among(value, "idle 3"))
         job->definition.ionice = DEFINITION_IONICE_IDLE;
-    return import_text_is_among(value, "idle 3 best-effort 2");
+    return arena_text_is_among(value, "idle 3 best-effort 2");
 }
 
 static bool set_io_priority(struct import_result_job *job, const char *value)
@@ -47,8 +47,8 @@ static bool set_memory(struct import_result_job *job, const char *value)
 static bool set_quota(struct import_result_job *job, const char *value)
 {
     uint64_t percent;
-    if (!import_text_ends_with(value, "%") ||
-        !import_text_number(import_text_trim(job->arena, value, strlen(value) - 1), 102400, &percent))
+    if (!arena_text_ends_with(value, "%") ||
+        !arena_text_number(arena_text_trim(job->arena, value, strlen(value) - 1), 102400, &percent))
         return false;
     job->definition.cpu_limit_milli = (uint32_t)percent * 10;
     return true;
@@ -57,7 +57,7 @@ static bool set_quota(struct import_result_job *job, const char *value)
 static bool set_tasks(struct import_result_job *job, const char *value)
 {
     uint64_t count = 0;
-    bool is_read = strcmp(value, "infinity") == 0 || import_text_number(value, 1000000, &count);
+    bool is_read = strcmp(value, "infinity") == 0 || arena_text_number(value, 1000000, &count);
     job->definition.process_limit = (uint32_t)count;
     return is_read;
 }
@@ -65,12 +65,12 @@ static bool set_tasks(struct import_result_job *job, const char *value)
 static bool set_directory(struct import_result_job *job, const char *value)
 {
     job->definition.directory = *value == '/' ? value : NULL;
-    return *value == '/' || import_text_is_among(value, "~ -~");
+    return *value == '/' || arena_text_is_among(value, "~ -~");
 }
 
 static bool set_kill_mode(struct import_result_job *job, const char *value)
 {
-    if (import_text_is_among(value, "process none"))
+    if (arena_text_is_among(value, "process none"))
         job->definition.background = DEFINITION_BACKGROUND_KEEP;
     return true;
 }
@@ -106,14 +106,14 @@ static bool is_own_group(struct import_result_job *job, const char *value)
 static bool is_plain_type(struct import_result_job *job, const char *value)
 {
     (void)job;
-    return import_text_is_among(value, "oneshot simple exec idle");
+    return arena_text_is_among(value, "oneshot simple exec idle");
 }
 
 // Returns true if the output goes to the journal or is discarded. The run's log replaces both.
 static bool is_logged(struct import_result_job *job, const char *value)
 {
     (void)job;
-    return import_text_is_among(value, "journal syslog inherit null");
+    return arena_text_is_among(value, "journal syslog inherit null");
 }
 
 static void set_values(struct import_result_job *job, struct unit_file *service, bool is_oneshot)
@@ -147,7 +147,7 @@ static void set_values(struct import_result_job *job, struct unit_file *service,
             setting->is_used = value && rows[i].set(job, value);
     }
     (void)unit_file_find(service,
-                         is_oneshot ? "RuntimeMaxSec" : "TimeoutStartSec"); // no effect for this type
+                         is_oneshot ? "RuntimeMaxSec" : "TimeoutStartSec"); // ignored for this Type=
 }
 
 // ---- list settings ----
@@ -160,7 +160,7 @@ static void set_environment(struct import_result_job *job, struct unit_file *ser
         while (unit_value_word(job->arena, &text, &word) == 0) {
             const char *pair = unit_file_expand(service, word), *equals = pair ? strchr(pair, '=') : NULL;
             if (!equals || !import_result_set_variable(
-                               job, import_text_trim(job->arena, pair, (size_t)(equals - pair)), equals + 1))
+                               job, arena_text_trim(job->arena, pair, (size_t)(equals - pair)), equals + 1))
                 import_result_note_dropped(job, "Environment=%s", word);
         }
     }
@@ -176,7 +176,7 @@ static int exit_code_of(const char *word)
     for (size_t i = 0; i < COUNT_OF(SYSEXITS); i++)
         if (strcmp(word, SYSEXITS[i]) == 0)
             return 64 + (int)i;
-    return import_text_number(word, UINT8_MAX, &code) ? (int)code : -1;
+    return arena_text_number(word, UINT8_MAX, &code) ? (int)code : -1;
 }
 
 static void set_success(struct import_result_job *job, struct unit_file *service)
@@ -188,7 +188,7 @@ static void set_success(struct import_result_job *job, struct unit_file *service
         while (unit_value_word(job->arena, &text, &word) == 0) {
             int code = exit_code_of(word);
             if (code > 0)
-                definition->success_codes = import_text_format(
+                definition->success_codes = arena_text_format(
                     job->arena, "%s,%d", definition->success_codes ? definition->success_codes : "0", code);
             setting->is_used &= code >= 0;
         }
@@ -209,7 +209,7 @@ static bool has_only_boot_targets(struct arena *arena, const char *names)
         "multi-user.target shutdown.target initrd-switch-root.target";
     const char *name;
     while (unit_value_word(arena, &names, &name) == 0)
-        if (!import_text_is_among(name, TARGETS))
+        if (!arena_text_is_among(name, TARGETS))
             return false;
     return true;
 }
@@ -224,9 +224,9 @@ static bool changes_nothing(const struct unit_file_setting *setting)
     bool is_off_by_default =
         text_starts_with(key, "Private") || text_starts_with(key, "Protect") ||
         text_starts_with(key, "Restrict") ||
-        import_text_is_among(
+        arena_text_is_among(
             key, "Restart RemainAfterExit DynamicUser LockPersonality MemoryDenyWriteExecute WakeSystem");
-    return import_text_is_among(key, FOR_SYSTEMD) || text_starts_with(key, "X-") ||
+    return arena_text_is_among(key, FOR_SYSTEMD) || text_starts_with(key, "X-") ||
            (is_off_by_default && unit_value_is_off(setting->value));
 }
 
@@ -234,8 +234,8 @@ static bool changes_nothing(const struct unit_file_setting *setting)
 // when a job is due.
 static bool is_ordering(struct arena *arena, const struct unit_file_setting *setting)
 {
-    return import_text_is_among(setting->key, "After Before") ||
-           (import_text_is_among(setting->key, "Wants Requires Conflicts") &&
+    return arena_text_is_among(setting->key, "After Before") ||
+           (arena_text_is_among(setting->key, "Wants Requires Conflicts") &&
             has_only_boot_targets(arena, setting->value));
 }
 
@@ -245,9 +245,7 @@ static void add_key(struct buffer *list, const struct unit_file *unit,
     for (const struct unit_file_setting *other = unit->settings; other != setting; other = other->next)
         if (!other->is_used && strcmp(other->key, setting->key) == 0)
             return;
-    buffer_add_text(list, list->size ? " " : "");
-    buffer_add_text(list, setting->key);
-    buffer_add_text(list, "=");
+    buffer_add_format(list, "%s%s=", list->size ? " " : "", setting->key);
 }
 
 void unit_service_report_unused(struct import_result_job *job, struct unit_file *unit)
@@ -256,17 +254,17 @@ void unit_service_report_unused(struct import_result_job *job, struct unit_file 
     for (struct unit_file_setting *setting = unit->settings; setting; setting = setting->next) {
         setting->is_used |= changes_nothing(setting);
         if (!setting->is_used && is_ordering(job->arena, setting)) {
-            buffer_add_text(&order, import_text_format(job->arena, " %s=%s", setting->key, setting->value));
+            buffer_add_format(&order, " %s=%s", setting->key, setting->value);
             setting->is_used = true;
         }
         if (!setting->is_used)
             add_key(&dropped, unit, setting);
     }
     if (dropped.size)
-        import_result_note_dropped(job, "%s", import_text_from_buffer(job->arena, &dropped));
+        import_result_note_dropped(job, "%s", arena_text_from_buffer(job->arena, &dropped));
     if (order.size)
         import_result_note(job, "a job is not ordered relative to units, as %s was:%s", unit->name,
-                           import_text_from_buffer(job->arena, &order));
+                           arena_text_from_buffer(job->arena, &order));
 }
 
 // ---- services ----
@@ -282,10 +280,10 @@ static const char *find_user(struct unit_file *service)
     const char *user =
         unit_file_expand(service, unit_file_value(service, "User", manager->user ? manager->user : "root"));
     uint64_t id;
-    if (!user || !import_text_number(user, UINT32_MAX, &id))
+    if (!user || !arena_text_number(user, UINT32_MAX, &id))
         return user;
     const struct passwd *entry = getpwuid((uid_t)id);
-    return entry ? import_text_format(manager->arena, "%s", entry->pw_name) : user;
+    return entry ? arena_text_format(manager->arena, "%s", entry->pw_name) : user;
 }
 
 // Returns the shell code for UMask= and Assert...= that precedes the commands, or NULL if there is none.
@@ -296,11 +294,11 @@ static const char *first_lines(struct import_result_job *job, struct unit_file *
     if (mask)
         mask->is_used = strspn(mask->value, "01234567") == strlen(mask->value);
     if (mask && mask->is_used)
-        lines = import_text_format(job->arena, "umask %s\n", mask->value);
+        lines = arena_text_format(job->arena, "umask %s\n", mask->value);
     if (asserts)
-        lines = import_text_format(job->arena,
-                                   "%s%s || { echo 'an assertion of the service does not hold'; exit 1; }\n",
-                                   lines, asserts);
+        lines = arena_text_format(job->arena,
+                                  "%s%s || { echo 'an assertion of the service does not hold'; exit 1; }\n",
+                                  lines, asserts);
     return *lines ? lines : NULL;
 }
 
@@ -308,17 +306,17 @@ const char *unit_service_translate(struct import_result_job *job, struct unit_fi
 {
     struct definition *definition = &job->definition;
     const char *user = find_user(service);
-    if (!import_text_ends_with(service->name, ".service"))
-        return import_text_format(job->arena, "%s is not a service", service->name);
+    if (!arena_text_ends_with(service->name, ".service"))
+        return arena_text_format(job->arena, "%s is not a service", service->name);
     // Dropping these settings would run the command as root or on the wrong files.
     if (unit_file_is_on(service, "DynamicUser") || unit_file_find(service, "RootDirectory") ||
         unit_file_find(service, "RootImage"))
         return "jobs do not support DynamicUser=, RootDirectory= or RootImage=";
     const char *owner = service->manager->user;
     if (owner && (!user || strcmp(user, owner) != 0))
-        return import_text_format(job->arena,
-                                  "User=%s: the systemd instance of %s cannot switch users, so it never ran",
-                                  unit_file_value(service, "User", ""), owner);
+        return arena_text_format(job->arena,
+                                 "User=%s: the systemd instance of %s cannot switch users, so it never ran",
+                                 unit_file_value(service, "User", ""), owner);
     const char *why = import_result_set_user(job, user ? user : unit_file_value(service, "User", ""));
     if (why)
         return why;
@@ -340,21 +338,21 @@ const char *unit_service_translate(struct import_result_job *job, struct unit_fi
 // Polls for completion, because `systemctl start --wait` needs D-Bus, which small machines may not have.
 void unit_service_delegate(struct import_result_job *job, struct unit_file *service)
 {
-    const char *name = import_text_quote(job->arena, service->name), *wait = "";
-    if (import_text_ends_with(service->name, ".service") && !is_oneshot(service))
+    const char *name = arena_text_quote(job->arena, service->name), *wait = "";
+    if (arena_text_ends_with(service->name, ".service") && !is_oneshot(service))
         wait = "until systemctl is-active \"$unit\" | grep -qx -e inactive -e failed; do sleep 1; done\n"
                "! systemctl -q is-failed \"$unit\" || status=1\n";
     snprintf(job->definition.user, sizeof job->definition.user, "root");
     job->definition.directory = "/";
     job->definition.grace_ms = STOP_MS_DEFAULT;
     job->definition.shell =
-        import_text_format(job->arena,
-                           "unit=%s since=$(date +%%s.%%6N) status=0\n"
-                           "trap 'systemctl stop \"$unit\"; exit 1' TERM\n"
-                           "systemctl start \"$unit\" || status=$?\n"
-                           "%s"
-                           "journalctl --sync && journalctl -q -o cat -u \"$unit\" --since \"@$since\"\n"
-                           "exit $status\n",
-                           name, wait);
+        arena_text_format(job->arena,
+                          "unit=%s since=$(date +%%s.%%6N) status=0\n"
+                          "trap 'systemctl stop \"$unit\"; exit 1' TERM\n"
+                          "systemctl start \"$unit\" || status=$?\n"
+                          "%s"
+                          "journalctl --sync && journalctl -q -o cat -u \"$unit\" --since \"@$since\"\n"
+                          "exit $status\n",
+                          name, wait);
     unit_condition_add(job, service);
 }

@@ -7,10 +7,10 @@
 
 #include "node/calendar/calendar.h"
 #include "node/calendar/cron.h"
-#include "node/cli/import/import_text.h"
 #include "node/cli/import/systemd/on_calendar.h"
 #include "node/cli/import/systemd/unit_condition.h"
 #include "node/cli/import/systemd/unit_value.h"
+#include "node/cli/output/arena_text.h"
 #include "node/os/clock.h"
 #include "proto/base/text.h"
 
@@ -104,12 +104,12 @@ static const char *open_event(struct import_result_job *job, struct event *event
     char why[ZONE_FILE_WHY_SIZE];
     if (is_local_abbreviation(event->calendar.zone))
         return "name the zone, like Europe/Berlin, or leave it out";
-    event->zone_name = *event->calendar.zone ? import_text_format(job->arena, "%s", event->calendar.zone)
+    event->zone_name = *event->calendar.zone ? arena_text_format(job->arena, "%s", event->calendar.zone)
                                              : job->machine->zone;
     if (!zone_file_open_typed(event->zone_name, &event->zone, why))
-        return import_text_format(job->arena, "%s", why);
+        return arena_text_format(job->arena, "%s", why);
     if (!cron_parse(event->calendar.expression, "", &event->cron, &error))
-        return import_text_format(job->arena, "%s", error.text);
+        return arena_text_format(job->arena, "%s", error.text);
     return NULL;
 }
 
@@ -117,14 +117,14 @@ static const char *add_expression(struct import_result_job *job, const struct ev
 {
     for (size_t i = 0; i < job->definition.trigger_count; i++)
         if (job->definition.triggers[i].expression && strcmp(job->definition.zone, event->zone_name) != 0)
-            return import_text_format(job->arena, "a job can have only one zone, and this one uses %s",
-                                      job->definition.zone);
+            return arena_text_format(job->arena, "a job can have only one zone, and this one uses %s",
+                                     job->definition.zone);
     job->definition.zone = event->zone_name;
     job->definition.gap = DEFINITION_GAP_SKIP;
     return import_result_add_trigger(
         job, (struct definition_trigger){
                  .kind = DEFINITION_CRON,
-                 .expression = import_text_format(job->arena, "%s", event->calendar.expression)});
+                 .expression = arena_text_format(job->arena, "%s", event->calendar.expression)});
 }
 
 // Adds the trigger for one OnCalendar= value. Returns NULL, or an error message.
@@ -171,7 +171,7 @@ static const char *add_span(struct import_result_job *job, const char *key, cons
 
 static bool is_time(const char *key)
 {
-    return import_text_is_among(
+    return arena_text_is_among(
         key, "OnCalendar OnBootSec OnStartupSec OnActiveSec OnUnitActiveSec OnUnitInactiveSec");
 }
 
@@ -221,6 +221,6 @@ void unit_timer_set(struct import_result_job *job, struct unit_file *timer)
     // a failed run.
     for (struct unit_file_setting *setting = timer->settings; setting; setting = setting->next)
         if (text_starts_with(setting->key, "Assert"))
-            setting->key = import_text_format(job->arena, "Condition%s", setting->key + strlen("Assert"));
+            setting->key = arena_text_format(job->arena, "Condition%s", setting->key + strlen("Assert"));
     unit_condition_add(job, timer);
 }

@@ -5,7 +5,7 @@
 #include <strings.h>
 
 #include "node/calendar/ascii.h"
-#include "node/cli/import/import_text.h"
+#include "node/cli/output/arena_text.h"
 
 #define SPACES " \t\n\r"
 
@@ -48,7 +48,7 @@ static double unit_ms(const char *text, size_t size)
     if (size)
         memcpy(name, text, MIN_OF(size, sizeof name - 1));
     for (size_t i = 0; i < COUNT_OF(UNITS); i++)
-        if (import_text_is_among(name, UNITS[i].names))
+        if (arena_text_is_among(name, UNITS[i].names))
             return UNITS[i].ms;
     return 0;
 }
@@ -143,6 +143,6 @@ int unit_value_word(struct arena *arena, const char **text, const char **ret_wor
             buffer_add_u8(&word, (uint8_t)*c);
     }
     *text = c;
-    *ret_word = import_text_from_buffer(arena, &word);
+    *ret_word = arena_text_from_buffer(arena, &word);
     return quote ? UNIT_VALUE_OPEN : 0;
 }

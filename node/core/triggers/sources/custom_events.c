@@ -16,8 +16,7 @@ static struct event_set_trust trust_of(const struct trigger_sources *sources)
 
 static void drop_from_disk(struct trigger_sources *sources)
 {
-    struct record_id dropped;
-    while (event_set_pop_dropped(&sources->self->events, &dropped)) {
+    for (struct record_id dropped; event_set_pop_dropped(&sources->self->events, &dropped);) {
         const struct effect_write write = {
             .kind = EFFECT_WRITE_RECORD_DROP, .class = EFFECT_WRITE_MUST, .record = dropped.hash};
         outbox_write(&sources->self->outbox, &write);
@@ -26,27 +25,26 @@ static void drop_from_disk(struct trigger_sources *sources)
 
 static void warn_full(struct trigger_sources *sources)
 {
-    struct custom_events *custom_events = &sources->custom_events;
-    if (custom_events->warned_ms &&
-        sources->self->now_ms - custom_events->warned_ms < CUSTOM_EVENTS_REPORT_MS)
+    struct custom_events *events = &sources->custom_events;
+    if (events->warned_ms && sources->self->now_ms - events->warned_ms < CUSTOM_EVENTS_REPORT_MS)
         return;
-    custom_events->warned_ms = sources->self->now_ms;
+    events->warned_ms = sources->self->now_ms;
     outbox_notice(&sources->self->outbox, EFFECT_WARNING,
                   "too many unexpired events (%zu); rejecting new events from the busiest sender",
                   sources->self->events.count);
 }
 
 int custom_events_add(struct trigger_sources *sources, struct bytes envelope, enum ingest_origin origin,
-                      struct ingest_result *note)
+                      struct ingest_result *result)
 {
     struct event_set *set = &sources->self->events;
     const struct event_set_trust trust = trust_of(sources);
     int outcome = origin == INGEST_DISK ? event_set_restore(set, &trust, envelope)
                   : origin == INGEST_CLIENT
-                      ? event_set_submit(set, &trust, envelope, sources->self->wall_ms, &note->id)
-                      : event_set_add(set, &trust, envelope, &note->id);
+                      ? event_set_submit(set, &trust, envelope, sources->self->wall_ms, &result->id)
+                      : event_set_add(set, &trust, envelope, &result->id);
     drop_from_disk(sources);
-    note->text = event_set_outcome_text(outcome);
+    result->text = event_set_outcome_text(outcome);
     switch (outcome) {
     case 0:
         if (sources->self->is_ready) // evaluate triggers now, unless that was done a moment ago
@@ -82,11 +80,10 @@ void custom_events_tick(struct trigger_sources *sources)
 struct reason custom_events_explain(const struct trigger_sources *sources, const struct hash *cause)
 {
     const struct event_set_item *item = event_set_find(&sources->self->events, cause);
-    const struct authority_log_operator *operator_ =
-        item && !item->is_of_node ? authority_log_find_operator(&sources->self->authority, &item->signer)
-                                  : NULL;
     if (!item)
         return reason_make(REASON_BY_EXPIRED_EVENT);
+    const struct authority_log_operator *operator_ =
+        item->is_from_node ? NULL : authority_log_find_operator(&sources->self->authority, &item->signer);
     return reason_make(REASON_BY_EVENT, item->name,
                        operator_ ? operator_->name : fleet_node_name(sources->fleet, &item->signer));
 }

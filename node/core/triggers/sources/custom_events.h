@@ -33,13 +33,13 @@ struct custom_events {
     uint64_t warned_ms;  // monotonic time of the last "too many events" warning, or 0 if none
 };
 
-// Adds an event record on behalf of ingest_record(). Returns 0 or an ingest_outcome explained in `note`.
+// Adds an event record on behalf of ingest_record(). Returns 0 or an ingest_outcome explained in `result`.
 int custom_events_add(struct trigger_sources *sources, struct bytes envelope, enum ingest_origin origin,
-                      struct ingest_result *note);
-void custom_events_recheck(
-    struct trigger_sources *sources);                     // call after the authority log or directory changes
+                      struct ingest_result *result);
+// Checks the signers of all events again. Call after the authority log or the directory changes.
+void custom_events_recheck(struct trigger_sources *sources);
 void custom_events_tick(struct trigger_sources *sources); // drops expired events; call once per second
-struct reason custom_events_explain(const struct trigger_sources *sources,
-                                    const struct hash *cause); // see cause_explain
+// Returns a reason that names the event with this cause hash and its sender.
+struct reason custom_events_explain(const struct trigger_sources *sources, const struct hash *cause);
 
 #endif

@@ -24,7 +24,7 @@ enum event_throttle {
 struct event_throttle_item {
     int64_t at_ms; // wall time at which the event was emitted
     bool is_started;
-    enum event_throttle decision; // output: the decision
+    enum event_throttle decision; // output of event_throttle_decide
 };
 
 struct event_throttle_rules {
@@ -38,8 +38,8 @@ enum { EVENT_THROTTLE_PER_HOUR = 60 };
 // Returns the number of runs per hour that a throttle allows, or EVENT_THROTTLE_PER_HOUR if `throttle_ms` is
 // 0.
 size_t event_throttle_per_hour(uint64_t throttle_ms);
-// Decides each item, which must be sorted by at_ms. Returns when the first waiting item may start, or
-// INT64_MAX.
+// Sets the decision of each item; the items must be sorted by at_ms. Returns the wall time at which the first
+// waiting item may start, or INT64_MAX.
 int64_t event_throttle_decide(struct event_throttle_item *items, size_t count,
                               const struct event_throttle_rules *rules, int64_t wall_ms);
 

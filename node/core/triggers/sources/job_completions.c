@@ -29,30 +29,30 @@ static void item_free(struct completions_item *item)
     free(item);
 }
 
-static void clear_downstreams(struct completions *ends)
+static void clear_downstreams(struct completions *store)
 {
-    for (size_t i = 0; i < ends->downstream_count; i++)
-        buffer_deinit(&ends->downstreams[i].patterns);
-    ends->downstream_count = 0;
+    for (size_t i = 0; i < store->downstream_count; i++)
+        buffer_deinit(&store->downstreams[i].patterns);
+    store->downstream_count = 0;
 }
 
-void completions_deinit(struct completions *ends)
+void completions_deinit(struct completions *store)
 {
-    for (size_t i = 0; i < ends->count; i++)
-        item_free(ends->items[i]);
-    clear_downstreams(ends);
-    free(ends->items);
-    free(ends->downstreams);
-    *ends = (struct completions){0};
+    for (size_t i = 0; i < store->count; i++)
+        item_free(store->items[i]);
+    clear_downstreams(store);
+    free(store->items);
+    free(store->downstreams);
+    *store = (struct completions){0};
 }
 
 // --- downstream jobs ---
 
-static void add_downstream(struct completions *ends, struct job *job,
+static void add_downstream(struct completions *store, struct job *job,
                            const struct definition_trigger *trigger)
 {
     struct completions_downstream *downstream =
-        APPEND(ends->downstreams, ends->downstream_count, ends->downstream_capacity);
+        APPEND(store->downstreams, store->downstream_count, store->downstream_capacity);
     *downstream = (struct completions_downstream){
         .job = job, .outcome = trigger->outcome, .wants_all = trigger->all && trigger->latest};
     for (size_t i = 0; i < trigger->job_count; i++)
@@ -61,18 +61,18 @@ static void add_downstream(struct completions *ends, struct job *job,
 
 void completions_refresh(struct trigger_sources *sources)
 {
-    struct completions *ends = &sources->completions;
-    if (!ends->is_stale)
+    struct completions *store = &sources->completions;
+    if (!store->is_stale)
         return;
-    ends->is_stale = false;
-    clear_downstreams(ends);
+    store->is_stale = false;
+    clear_downstreams(store);
     for (size_t i = 0; i < sources->jobs->count; i++) {
         struct job *job = sources->jobs->items[i];
         const struct definition *definition =
             job->spec.has_dependencies ? jobs_definition(sources->jobs, job) : NULL;
         for (size_t k = 0; definition && k < definition->trigger_count; k++)
             if (definition->triggers[k].kind == DEFINITION_AFTER)
-                add_downstream(ends, job, &definition->triggers[k]);
+                add_downstream(store, job, &definition->triggers[k]);
     }
 }
 
@@ -99,36 +99,36 @@ static bool is_wanted(const struct completions_downstream *downstream, const cha
 
 // --- storing completions ---
 
-static void remove_first(struct completions *ends)
+static void remove_first(struct completions *store)
 {
-    ends->size -= ends->items[0]->envelope.size;
-    item_free(ends->items[0]);
-    SORTED_REMOVE(ends->items, ends->count, 0);
+    store->size -= store->items[0]->envelope.size;
+    item_free(store->items[0]);
+    SORTED_REMOVE(store->items, store->count, 0);
 }
 
 // Returns true if the same job has a newer completion. The newest is kept for triggers that use `latest`.
-static bool is_superseded(const struct completions *ends, const struct completions_item *item)
+static bool is_superseded(const struct completions *store, const struct completions_item *item)
 {
-    for (size_t i = 0; i < ends->count; i++)
-        if (ends->items[i]->end.ended_ms > item->end.ended_ms &&
-            strcmp(ends->items[i]->occurrence.job, item->occurrence.job) == 0)
+    for (size_t i = 0; i < store->count; i++)
+        if (store->items[i]->result.ended_ms > item->result.ended_ms &&
+            strcmp(store->items[i]->occurrence.job, item->occurrence.job) == 0)
             return true;
     return false;
 }
 
 static void evict_old(struct trigger_sources *sources)
 {
-    struct completions *ends = &sources->completions;
-    while (ends->count && (ends->count >= COMPLETIONS_COUNT_MAX || ends->size > COMPLETIONS_SIZE_MAX ||
-                           (ends->items[0]->end.ended_ms < sources->self->wall_ms - KEEP_MS &&
-                            is_superseded(ends, ends->items[0]))))
-        remove_first(ends);
+    struct completions *store = &sources->completions;
+    while (store->count && (store->count >= COMPLETIONS_COUNT_MAX || store->size > COMPLETIONS_SIZE_MAX ||
+                            (store->items[0]->result.ended_ms < sources->self->wall_ms - KEEP_MS &&
+                             is_superseded(store, store->items[0]))))
+        remove_first(store);
 }
 
-static bool is_stored(const struct completions *ends, const struct event_row *row)
+static bool is_stored(const struct completions *store, const struct event_row *row)
 {
-    for (size_t i = ends->count; i-- > 0;)
-        if (ends->items[i]->index == row->index && hash_equal(&ends->items[i]->record, &row->record))
+    for (size_t i = store->count; i-- > 0;)
+        if (store->items[i]->index == row->index && hash_equal(&store->items[i]->record, &row->record))
             return true;
     return false;
 }
@@ -136,21 +136,21 @@ static bool is_stored(const struct completions *ends, const struct event_row *ro
 static void add_item(struct trigger_sources *sources, const struct event_row *row,
                      const struct completions_item *fields)
 {
-    struct completions *ends = &sources->completions;
+    struct completions *store = &sources->completions;
     evict_old(sources);
     struct completions_item *item = base_alloc(1, sizeof *item);
     *item = *fields;
     item->record = row->record;
     item->index = row->index;
     item->signer = row->signer;
-    item->serial = ++ends->serial;
+    item->serial = ++store->serial;
     buffer_add(&item->envelope, row->envelope.data, row->envelope.size);
-    item->end.job = item->occurrence.job;
-    item->end.occurrence = occurrence_id_of(&item->occurrence);
-    item->end.due_ms = item->occurrence.due_ms;
-    item->end.cause = item->occurrence.cause;
-    *APPEND(ends->items, ends->count, ends->capacity) = item;
-    ends->size += item->envelope.size;
+    item->result.job = item->occurrence.job;
+    item->result.occurrence = occurrence_id_of(&item->occurrence);
+    item->result.due_ms = item->occurrence.due_ms;
+    item->result.cause = item->occurrence.cause;
+    *APPEND(store->items, store->count, store->capacity) = item;
+    store->size += item->envelope.size;
 }
 
 // Returns false for a failure that will be retried. A fan-out run is always final: only its tasks are
@@ -159,8 +159,8 @@ static bool is_final(const struct trigger_sources *sources, const struct complet
 {
     const struct job *job = jobs_find(sources->jobs, item->occurrence.job);
     const struct definition *definition = job ? jobs_definition(sources->jobs, job) : NULL;
-    return !item->attempt || item->end.status == LEDGER_OK || !definition || definition->parts.kind ||
-           !retry_is_wanted(definition, item->attempt, item->end.status, item->end.ended_ms);
+    return !item->attempt || item->result.status == LEDGER_OK || !definition || definition->fanout.kind ||
+           !retry_is_wanted(definition, item->attempt, item->result.status, item->result.ended_ms);
 }
 
 // Logs an upstream failure for each downstream job that names the upstream job exactly and needs it to
@@ -168,8 +168,9 @@ static bool is_final(const struct trigger_sources *sources, const struct complet
 static void log_not_triggered(struct trigger_sources *sources, const struct completions_item *fields)
 {
     const char *upstream = fields->occurrence.job;
-    bool should_log = sources->self->is_ready && fields->end.ended_ms > sources->self->wall_ms - RECENT_MS &&
-                      fields->end.status != LEDGER_OK && is_final(sources, fields);
+    bool should_log = sources->self->is_ready &&
+                      fields->result.ended_ms > sources->self->wall_ms - RECENT_MS &&
+                      fields->result.status != LEDGER_OK && is_final(sources, fields);
     for (size_t i = 0; should_log && i < sources->completions.downstream_count; i++) {
         const struct completions_downstream *downstream = &sources->completions.downstreams[i];
         const char *pattern = (const char *)downstream->patterns.data;
@@ -180,7 +181,7 @@ static void log_not_triggered(struct trigger_sources *sources, const struct comp
         if (is_named && downstream->outcome == DEFINITION_OUTCOME_OK &&
             downstream->job->ownership.role == OWNER_STATE_OWNER)
             event_log_add(sources->self, downstream->job, NULL, REASON_LOG_UPSTREAM_NOT_OK, upstream,
-                          ledger_status_text(fields->end.status));
+                          ledger_status_text(fields->result.status));
     }
 }
 
@@ -189,10 +190,11 @@ void completions_add(struct trigger_sources *sources, const struct event_row *ro
     bool is_result = row->kind == EVENT_ROW_RESULT, is_awaited = false;
     const struct ledger_result *result = &row->is.result;
     const struct ledger_skip *skip = &row->is.skip;
-    const struct completions_item fields = {.occurrence = is_result ? result->occurrence : skip->occurrence,
-                                            .end = {.status = is_result ? result->status : skip->status,
-                                                    .ended_ms = is_result ? result->ended_ms : skip->at_ms},
-                                            .attempt = is_result ? MAX_OF(result->attempt, 1U) : 0};
+    const struct completions_item fields = {
+        .occurrence = is_result ? result->occurrence : skip->occurrence,
+        .result = {.status = is_result ? result->status : skip->status,
+                   .ended_ms = is_result ? result->ended_ms : skip->at_ms},
+        .attempt = is_result ? MAX_OF(result->attempt, 1U) : 0};
     bool of_hook = is_hook(sources, fields.occurrence.job);
     completions_refresh(sources);
     if (!sources->completions.downstream_count ||
@@ -200,7 +202,7 @@ void completions_add(struct trigger_sources *sources, const struct event_row *ro
         return; // downstream jobs depend on a fan-out run, not on its tasks
     for (size_t i = 0; i < sources->completions.downstream_count; i++)
         is_awaited |= is_wanted(&sources->completions.downstreams[i], fields.occurrence.job, of_hook,
-                                fields.end.status);
+                                fields.result.status);
     if (is_awaited && !is_stored(&sources->completions, row))
         add_item(sources, row, &fields);
     log_not_triggered(sources, &fields);
@@ -236,18 +238,18 @@ static void add_holders_of(struct trigger_sources *sources, const struct job *jo
 
 void completions_offer(struct trigger_sources *sources, const struct hash *record, struct bytes envelope)
 {
-    const struct completions *ends = &sources->completions;
+    const struct completions *store = &sources->completions;
     struct holders holders = {0};
-    for (size_t i = 0; i < ends->downstream_count; i++) {
+    for (size_t i = 0; i < store->downstream_count; i++) {
         bool is_awaited = false;
-        for (size_t k = ends->count; !is_awaited && k-- > 0;) {
-            const struct completions_item *item = ends->items[k];
+        for (size_t k = store->count; !is_awaited && k-- > 0;) {
+            const struct completions_item *item = store->items[k];
             const char *of = item->occurrence.job;
             is_awaited = hash_equal(&item->record, record) &&
-                         is_wanted(&ends->downstreams[i], of, is_hook(sources, of), item->end.status);
+                         is_wanted(&store->downstreams[i], of, is_hook(sources, of), item->result.status);
         }
         if (is_awaited)
-            add_holders_of(sources, ends->downstreams[i].job, &holders);
+            add_holders_of(sources, store->downstreams[i].job, &holders);
     }
     if (holders.count)
         replication_record_at(sources->ledger, record, envelope, holders.ids, holders.count);
@@ -256,12 +258,12 @@ void completions_offer(struct trigger_sources *sources, const struct hash *recor
 
 void completions_offer_again(struct trigger_sources *sources, const struct job *job)
 {
-    const struct completions *ends = &sources->completions;
+    const struct completions *store = &sources->completions;
     completions_refresh(sources);
-    for (size_t i = 0; i < ends->count; i++) {
-        const struct completions_item *item = ends->items[i];
-        bool is_recent = item->end.ended_ms > sources->self->wall_ms - COMPLETIONS_WINDOW_MS;
-        bool is_same = i > 0 && hash_equal(&ends->items[i - 1]->record, &item->record);
+    for (size_t i = 0; i < store->count; i++) {
+        const struct completions_item *item = store->items[i];
+        bool is_recent = item->result.ended_ms > sources->self->wall_ms - COMPLETIONS_WINDOW_MS;
+        bool is_same = i > 0 && hash_equal(&store->items[i - 1]->record, &item->record);
         if (is_recent && !is_same && strcmp(item->occurrence.job, job->name) == 0)
             completions_offer(sources, &item->record, buffer_view(&item->envelope));
     }
@@ -282,24 +284,24 @@ static bool is_named(const struct definition *definition, const char *downstream
 void completions_view_init(struct completions_view *view, const struct trigger_sources *sources,
                            const struct job *job)
 {
-    const struct completions *ends = &sources->completions;
-    *view = (struct completions_view){.ends = base_alloc(ends->count + 1, sizeof *view->ends),
-                                      .items = base_alloc(ends->count + 1, sizeof *view->items)};
-    for (size_t i = 0; i < ends->count; i++) {
-        const struct completions_item *item = ends->items[i];
+    const struct completions *store = &sources->completions;
+    *view = (struct completions_view){.results = base_alloc(store->count + 1, sizeof *view->results),
+                                      .items = base_alloc(store->count + 1, sizeof *view->items)};
+    for (size_t i = 0; i < store->count; i++) {
+        const struct completions_item *item = store->items[i];
         bool of_hook = is_hook(sources, item->occurrence.job);
         if (!is_final(sources, item) ||
             !is_named(jobs_definition(sources->jobs, job), job->name, item->occurrence.job, of_hook))
             continue;
-        view->ends[view->count] = item->end;
-        view->ends[view->count].is_hook = of_hook;
+        view->results[view->count] = item->result;
+        view->results[view->count].is_hook = of_hook;
         view->items[view->count++] = item;
     }
 }
 
 void completions_view_deinit(struct completions_view *view)
 {
-    free(view->ends);
+    free(view->results);
     free(view->items);
 }
 
@@ -307,9 +309,9 @@ bool completions_find(const struct upstream_trigger *of, const struct completion
                       struct completions_found *ret)
 {
     struct upstream_result chosen[LIMIT_UPSTREAM_COUNT_MAX];
-    ret->count = upstream_choose(of, view->ends, view->count, newest, ret->chosen);
+    ret->count = upstream_choose(of, view->results, view->count, newest, ret->chosen);
     for (size_t i = 0; i < ret->count; i++)
-        chosen[i] = view->ends[ret->chosen[i]];
+        chosen[i] = view->results[ret->chosen[i]];
     return ret->count && upstream_cause(of, chosen, ret->count, &ret->cause);
 }
 
@@ -339,7 +341,7 @@ static bool find_upstreams(const struct trigger_sources *sources, const struct j
 
 bool completions_prove(struct trigger_sources *sources, const struct job *job, const struct attempts_key *key)
 {
-    struct completions_view view;
+    CLEANUP(completions_view_deinit) struct completions_view view = {0};
     struct completions_found found;
     bool is_found = find_upstreams(sources, job, key, &view, &found);
     for (size_t i = 0; is_found && i < found.count; i++) {
@@ -353,37 +355,34 @@ bool completions_prove(struct trigger_sources *sources, const struct job *job, c
                                     .data = buffer_view(&item->envelope)};
         outbox_frame(&sources->self->outbox, &frame);
     }
-    completions_view_deinit(&view);
     return is_found;
 }
 
 bool completions_send(struct trigger_sources *sources, const struct job *job, const struct attempts_key *key,
                       const struct node_id *to)
 {
-    struct completions_view view;
+    CLEANUP(completions_view_deinit) struct completions_view view = {0};
     struct completions_found found;
     bool is_found = find_upstreams(sources, job, key, &view, &found);
     for (size_t i = 0; to && is_found && i < found.count; i++) {
         const struct bytes envelope = buffer_view(&view.items[found.chosen[i]]->envelope);
         (void)replication_send(sources->ledger, to, &envelope, 1);
     }
-    completions_view_deinit(&view);
     return is_found;
 }
 
 struct reason completions_explain(const struct trigger_sources *sources, const struct job *job,
                                   const struct attempts_key *key)
 {
-    struct completions_view view;
+    CLEANUP(completions_view_deinit) struct completions_view view = {0};
     struct completions_found found;
     struct reason reason = {0};
     bool is_found = find_upstreams(sources, job, key, &view, &found);
     for (size_t i = 0; is_found && i < found.count; i++) {
-        const struct upstream_result *end = &view.ends[found.chosen[i]];
-        reason_append(
-            &reason,
-            reason_make(REASON_BY_UPSTREAM, end->job, ledger_status_text(end->status), end->due_ms).packed);
+        const struct upstream_result *result = &view.results[found.chosen[i]];
+        reason_append(&reason, reason_make(REASON_BY_UPSTREAM, result->job,
+                                           ledger_status_text(result->status), result->due_ms)
+                                   .packed);
     }
-    completions_view_deinit(&view);
     return reason.packed[0] ? reason : reason_make(REASON_BY_SOME_UPSTREAM);
 }

@@ -41,8 +41,8 @@ enum {
 
 struct completions_item {
     struct ledger_occurrence occurrence;
-    struct upstream_result end; // end.job points into `occurrence`
-    uint32_t attempt;           // attempt number, or 0 for a skip record
+    struct upstream_result result; // the outcome; its job name points into `occurrence`
+    uint32_t attempt;              // attempt number, or 0 for a skip record
     struct hash record;
     uint32_t index; // position of the item within its record
     struct node_id signer;
@@ -53,7 +53,7 @@ struct completions_item {
 struct completions_downstream { // one `after` trigger of a downstream job
     struct job *job;            // borrowed
     enum definition_outcome outcome;
-    bool wants_all;         // also needs non-matching outcomes, because only the latest result counts
+    bool wants_all;         // true if all outcomes are kept, because only the latest result counts
     struct buffer patterns; // owned; concatenated NUL-terminated job name patterns
 };
 
@@ -67,8 +67,8 @@ struct completions {
     uint64_t serial, processed;
 };
 
-struct completions_view {         // the completions relevant to one downstream job, in order of arrival
-    struct upstream_result *ends; // owned
+struct completions_view {            // the completions relevant to one downstream job, in order of arrival
+    struct upstream_result *results; // owned
     const struct completions_item **items; // owned
     size_t count;
 };
@@ -79,7 +79,7 @@ struct completions_found { // the occurrence that a completion triggers, and the
     size_t count;
 };
 
-void completions_deinit(struct completions *ends);
+void completions_deinit(struct completions *store);
 
 // Stores a result or skip record if a downstream job waits for it.
 void completions_add(struct trigger_sources *sources, const struct event_row *row);
@@ -87,8 +87,8 @@ void completions_add(struct trigger_sources *sources, const struct event_row *ro
 void completions_offer(struct trigger_sources *sources, const struct hash *record, struct bytes envelope);
 // Offers the job's recent results again after a takeover, in case the old owner died before delivering them.
 void completions_offer_again(struct trigger_sources *sources, const struct job *job);
-bool completions_has_pending(
-    const struct trigger_sources *sources);                // true if there are unprocessed completions
+// Returns true if there are unprocessed completions.
+bool completions_has_pending(const struct trigger_sources *sources);
 void completions_refresh(struct trigger_sources *sources); // rebuilds the downstream list if it is stale
 
 // Collects the completions that `job` depends on. The view is valid only until the next completions_add().

@@ -15,36 +15,35 @@
 #include <stdlib.h>
 #include <string.h>
 
-void member_events_deinit(struct member_events *member_events)
+void member_events_deinit(struct member_events *events)
 {
-    free(member_events->nodes);
-    free(member_events->changes);
-    *member_events = (struct member_events){0};
+    free(events->nodes);
+    free(events->changes);
+    *events = (struct member_events){0};
 }
 
-static struct member_events_node *get_node(struct member_events *member_events, const struct node_id *id,
+static struct member_events_node *get_node(struct member_events *events, const struct node_id *id,
                                            enum member_events_state first)
 {
     size_t at;
-    if (sorted_find(SORTED(member_events->nodes, member_events->node_count, sorted_by_node), id, &at))
-        return &member_events->nodes[at];
+    if (sorted_find(SORTED(events->nodes, events->node_count, sorted_by_node), id, &at))
+        return &events->nodes[at];
     struct member_events_node *added =
-        SORTED_INSERT(member_events->nodes, member_events->node_count, member_events->node_capacity, at);
+        SORTED_INSERT(events->nodes, events->node_count, events->node_capacity, at);
     *added = (struct member_events_node){.id = *id, .state = first};
     return added;
 }
 
 void member_events_ready(struct trigger_sources *sources)
 {
-    const struct directory_node *node = NULL;
-    while ((node = directory_next(&sources->self->directory, node)))
+    for (const struct directory_node *node = NULL; (node = directory_next(&sources->self->directory, node));)
         (void)get_node(&sources->member_events, &node->id, MEMBER_EVENTS_UNKNOWN);
 }
 
 static void add_event(struct trigger_sources *sources, enum definition_member_change kind,
                       const struct member_events_node *node)
 {
-    struct member_events *member_events = &sources->member_events;
+    struct member_events *events = &sources->member_events;
     struct member_events_change change = {.member = {.change = (uint8_t)kind,
                                                      .node = node->id,
                                                      .generation = node->generation,
@@ -54,9 +53,9 @@ static void add_event(struct trigger_sources *sources, enum definition_member_ch
     change.cause = member_change_cause(&change.member);
     if (member_events_find(sources, &change.cause))
         return;
-    if (member_events->change_count == MEMBER_EVENTS_COUNT_MAX)
-        SORTED_REMOVE(member_events->changes, member_events->change_count, 0);
-    *APPEND(member_events->changes, member_events->change_count, member_events->change_capacity) = change;
+    if (events->change_count == MEMBER_EVENTS_COUNT_MAX)
+        SORTED_REMOVE(events->changes, events->change_count, 0);
+    *APPEND(events->changes, events->change_count, events->change_capacity) = change;
     sources_check_at(sources, sources->self->now_ms);
 }
 
@@ -111,28 +110,23 @@ void member_events_on_change(struct trigger_sources *sources, const struct node_
 
 void member_events_tick(struct trigger_sources *sources)
 {
-    struct member_events *member_events = &sources->member_events;
-    size_t old = 0;
-    for (size_t i = 0; i < member_events->node_count;
-         i++) // catch up on nodes seen before this node was ready
-        if (member_events->nodes[i].state == MEMBER_EVENTS_UNKNOWN)
-            member_events_on_change(sources, &member_events->nodes[i].id);
-    while (old < member_events->change_count &&
-           sources->self->now_ms - member_events->changes[old].at_now_ms > MEMBER_EVENTS_KEEP_MS)
-        old++;
-    member_events->change_count -= old;
-    if (old)
-        memmove(member_events->changes, member_events->changes + old,
-                member_events->change_count * sizeof *member_events->changes);
+    struct member_events *events = &sources->member_events;
+    // Classify the nodes that gossip reported before this node was ready.
+    for (size_t i = 0; i < events->node_count; i++)
+        if (events->nodes[i].state == MEMBER_EVENTS_UNKNOWN)
+            member_events_on_change(sources, &events->nodes[i].id);
+    while (events->change_count &&
+           sources->self->now_ms - events->changes[0].at_now_ms > MEMBER_EVENTS_KEEP_MS)
+        SORTED_REMOVE(events->changes, events->change_count, 0);
 }
 
 const struct member_events_change *member_events_find(const struct trigger_sources *sources,
                                                       const struct hash *cause)
 {
-    const struct member_events *member_events = &sources->member_events;
-    for (size_t i = member_events->change_count; i-- > 0;)
-        if (hash_equal(&member_events->changes[i].cause, cause))
-            return &member_events->changes[i];
+    const struct member_events *events = &sources->member_events;
+    for (size_t i = events->change_count; i-- > 0;)
+        if (hash_equal(&events->changes[i].cause, cause))
+            return &events->changes[i];
     return NULL;
 }
 

@@ -51,9 +51,9 @@ struct member_events {
     size_t change_count, change_capacity;
 };
 
-void member_events_deinit(struct member_events *member_events);
-void member_events_ready(
-    struct trigger_sources *sources); // registers the nodes loaded from disk, which cause no join event
+void member_events_deinit(struct member_events *events);
+// Registers the nodes loaded from disk, so that they cause no join event.
+void member_events_ready(struct trigger_sources *sources);
 // Records a membership event, if there is one, after gossip changed the state of node `id`.
 void member_events_on_change(struct trigger_sources *sources, const struct node_id *id);
 void member_events_tick(struct trigger_sources *sources); // drops old events; call once per second
@@ -63,7 +63,7 @@ const struct member_events_change *member_events_find(const struct trigger_sourc
                                                       const struct hash *cause);
 // Sends the runner the records that authenticate the event's node. Returns false if the event is unknown.
 bool member_events_feed(struct trigger_sources *sources, const struct hash *cause);
-struct reason member_events_explain(const struct trigger_sources *sources,
-                                    const struct hash *cause); // see cause_explain
+// Returns a reason that names the node and the kind of change with this cause hash.
+struct reason member_events_explain(const struct trigger_sources *sources, const struct hash *cause);
 
 #endif

@@ -66,7 +66,7 @@ size_t cause_count_recent(const struct trigger_sources *sources, const struct jo
 {
     size_t count = 0;
     for (size_t i = 0; i < job->attempts.count; i++) {
-        const struct attempts_due *due = &job->attempts.items[i];
+        const struct attempts_row *due = &job->attempts.items[i];
         count += cause_is_of(job, due, trigger) &&
                  due->attempts[0].claimed_ms > sources->self->wall_ms - CAUSE_HOUR_MS;
     }
@@ -97,7 +97,7 @@ const char *cause_blackout_reason(const struct trigger_sources *sources, const s
         return NULL;
     enum definition_trigger_kind kind = cause_trigger_kind(sources, job, key->trigger);
     bool uses_current_time = kind == DEFINITION_BOOT || kind == DEFINITION_FILE ||
-                             kind == DEFINITION_MEMBER || kind == DEFINITION_NEWS;
+                             kind == DEFINITION_MEMBER || kind == DEFINITION_ALERT;
     return uses_current_time ? blackout_reason(job, key->trigger, sources->self->wall_ms) : NULL;
 }
 
@@ -115,14 +115,14 @@ struct reason cause_explain(const struct trigger_sources *sources, const struct 
         return reason_make(REASON_BY_FILE);
     case DEFINITION_AFTER:
         return completions_explain(sources, job, key);
-    case DEFINITION_NEWS:
+    case DEFINITION_ALERT:
         return reason_make(alert_reason(&key->cause));
     default:
         return reason_make(REASON_BY_UNKNOWN);
     }
 }
 
-bool cause_is_of(const struct job *job, const struct attempts_due *due, uint16_t trigger)
+bool cause_is_of(const struct job *job, const struct attempts_row *due, uint16_t trigger)
 {
     return attempts_is_event(&due->key) && due->key.trigger == trigger &&
            due->key.schedule_version == job->spec.schedule_version && due->attempt_count > 0 &&

@@ -33,7 +33,7 @@ struct attempts_key cause_key(const struct trigger_sources *sources, const struc
 bool cause_is_known(const struct trigger_sources *sources, const struct job *job, uint16_t trigger,
                     const struct hash *cause);
 // Returns true if `due` is a claimed occurrence of this trigger in the current schedule version.
-bool cause_is_of(const struct job *job, const struct attempts_due *due, uint16_t trigger);
+bool cause_is_of(const struct job *job, const struct attempts_row *due, uint16_t trigger);
 // Returns the number of occurrences of the trigger claimed within the last CAUSE_HOUR_MS.
 size_t cause_count_recent(const struct trigger_sources *sources, const struct job *job, uint16_t trigger);
 

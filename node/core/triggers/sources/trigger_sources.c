@@ -11,8 +11,8 @@ void sources_load(struct trigger_sources *sources, struct bytes boot_done)
 
 void sources_check_at(struct trigger_sources *sources, uint64_t now_ms)
 {
-    uint64_t *look_ms = &sources->check.check_ms;
-    *look_ms = *look_ms ? MIN_OF(*look_ms, now_ms) : now_ms;
+    uint64_t *check_ms = &sources->check.check_ms;
+    *check_ms = *check_ms ? MIN_OF(*check_ms, now_ms) : now_ms;
 }
 
 uint64_t sources_deadline_ms(const struct trigger_sources *sources)

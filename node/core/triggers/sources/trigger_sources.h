@@ -1,11 +1,11 @@
 // trigger_sources.h - sources of non-calendar triggers: their recent events, and the timer for re-evaluating
 // triggers.
 //
-//   boot.h       this machine booted
-//   custom_events.h  an operator or a node emitted a custom event
+//   boot.h             this machine booted
+//   custom_events.h    an operator or a node emitted a custom event
 //   member_events.h    a node joined, left or died
-//   job_completions.h       an upstream job finished
-//   job_health.h     a job failed or recovered
+//   job_completions.h  an upstream job finished
+//   job_health.h       a job failed or recovered
 //
 // triggers/triggers.h turns these events into runs. Files are watched by the runner, which reports changes.
 #ifndef NODE_CORE_TRIGGERS_SOURCES_TRIGGER_SOURCES_H

@@ -65,63 +65,63 @@ struct criteria {
     const struct upstream_result *until; // exclude results later than this one, unless NULL
 };
 
-static bool meets(const struct criteria *criteria, const struct upstream_result *end)
+static bool meets(const struct criteria *criteria, const struct upstream_result *result)
 {
-    return upstream_matches(criteria->job, end->job, end->is_hook) &&
-           strcmp(criteria->downstream, end->job) != 0 &&
-           (!criteria->along || is_same_moment(end, criteria->along)) &&
-           (!criteria->until || !is_later(end, criteria->until));
+    return upstream_matches(criteria->job, result->job, result->is_hook) &&
+           strcmp(criteria->downstream, result->job) != 0 &&
+           (!criteria->along || is_same_moment(result, criteria->along)) &&
+           (!criteria->until || !is_later(result, criteria->until));
 }
 
 // Finds the latest result that meets the criteria; fails if its outcome does not match the trigger. When
 // matching by due time, other outcomes are skipped, because an occurrence's outcome can still change.
-static bool find_result(const struct criteria *criteria, const struct upstream_result *ends, size_t count,
+static bool find_result(const struct criteria *criteria, const struct upstream_result *results, size_t count,
                         size_t *ret_at)
 {
     size_t found = count;
     for (size_t i = 0; i < count; i++) {
-        bool counts = meets(criteria, &ends[i]) &&
-                      (!criteria->along || upstream_fits(criteria->trigger, ends[i].status));
-        if (counts && (found == count || is_later(&ends[i], &ends[found])))
+        bool counts = meets(criteria, &results[i]) &&
+                      (!criteria->along || upstream_fits(criteria->trigger, results[i].status));
+        if (counts && (found == count || is_later(&results[i], &results[found])))
             found = i;
     }
-    if (found == count || !upstream_fits(criteria->trigger, ends[found].status))
+    if (found == count || !upstream_fits(criteria->trigger, results[found].status))
         return false;
     *ret_at = found;
     return true;
 }
 
-size_t upstream_choose(const struct upstream_trigger *of, const struct upstream_result *ends, size_t count,
+size_t upstream_choose(const struct upstream_trigger *of, const struct upstream_result *results, size_t count,
                        size_t newest, size_t ret_chosen[LIMIT_UPSTREAM_COUNT_MAX])
 {
     const struct definition_trigger *trigger = of->trigger;
     size_t chosen[LIMIT_UPSTREAM_COUNT_MAX];
-    if (!upstream_is_named(trigger, of->downstream, ends[newest].job, ends[newest].is_hook) ||
-        !upstream_fits(trigger, ends[newest].status))
+    if (!upstream_is_named(trigger, of->downstream, results[newest].job, results[newest].is_hook) ||
+        !upstream_fits(trigger, results[newest].status))
         return 0;
     if (!trigger->all) {
         ret_chosen[0] = newest;
         return 1;
     }
     struct criteria criteria = {.trigger = trigger, .downstream = of->downstream};
-    *(trigger->latest ? &criteria.until : &criteria.along) = &ends[newest];
+    *(trigger->latest ? &criteria.until : &criteria.along) = &results[newest];
     for (size_t i = 0; i < trigger->job_count; i++) {
         criteria.job = trigger->jobs[i];
-        if (!find_result(&criteria, ends, count, &chosen[i]))
+        if (!find_result(&criteria, results, count, &chosen[i]))
             return 0;
     }
     memcpy(ret_chosen, chosen, trigger->job_count * sizeof *chosen);
     return trigger->job_count;
 }
 
-static struct hash cause_of_moment(const struct upstream_trigger *of, const struct upstream_result *end)
+static struct hash cause_of_moment(const struct upstream_trigger *of, const struct upstream_result *result)
 {
     struct hasher hasher;
     hasher_start(&hasher, "katydid-join-1");
     hasher_add_text(&hasher, of->downstream);
     hasher_add_u64(&hasher, of->index);
-    hasher_add_u64(&hasher, (uint64_t)end->due_ms);
-    hasher_add(&hasher, end->cause.b, sizeof end->cause.b);
+    hasher_add_u64(&hasher, (uint64_t)result->due_ms);
+    hasher_add(&hasher, result->cause.b, sizeof result->cause.b);
     return hasher_finish(&hasher);
 }
 

@@ -45,9 +45,9 @@ struct upstream_trigger { // identifies one trigger of a downstream job
     uint16_t index; // position of the trigger in the definition
 };
 
-// Selects the results that trigger the downstream job now that ends[newest] has arrived. Writes one index for
+// Selects the results that trigger the downstream job once results[newest] has arrived. Writes one index for
 // `any`, or one per upstream job (in trigger order) for `all`. Returns their number, or 0 if nothing fires.
-size_t upstream_choose(const struct upstream_trigger *of, const struct upstream_result *ends, size_t count,
+size_t upstream_choose(const struct upstream_trigger *of, const struct upstream_result *results, size_t count,
                        size_t newest, size_t ret_chosen[LIMIT_UPSTREAM_COUNT_MAX]);
 // Computes the cause from the results selected by upstream_choose(). Returns false if they do not satisfy the
 // trigger.

@@ -272,10 +272,10 @@ static void older_of_two_clones_stays_active(void **state)
         assert_int_equal(clone->started_count, started);
         const struct members_node *seen = gossip_find(sim->nodes[0]->core->fleet.gossip, &node->identity->id);
         // Every node knows the clone's address
-        assert_true(address_equal(&seen->copy, &clone->identity->address));
+        assert_true(address_equal(&seen->clone, &clone->identity->address));
         sim_node_kill(clone);
         sim_run(sim, MINUTES(1));
-        assert_int_equal(gossip_find(sim->nodes[0]->core->fleet.gossip, &node->identity->id)->copy.ip_size,
+        assert_int_equal(gossip_find(sim->nodes[0]->core->fleet.gossip, &node->identity->id)->clone.ip_size,
                          0);
         scenario_end(sim);
     }
@@ -386,7 +386,7 @@ static void clone_becomes_active_when_original_is_gone(void **state)
     scenario_wait(sim, is_passive, clone, SECONDS(20));
     sim_check_disturbed(sim);
     sim_node_power_cut(node);
-    sim_run(sim, CLONE_GONE_MS + MINUTES(1));
+    sim_run(sim, CLONE_OFFLINE_MS + MINUTES(1));
     assert_false(clone->core->fleet.clone.is_passive);
     assert_true(fleet_is_counted(&sim->nodes[0]->core->fleet, &clone->identity->id));
     scenario_end(sim);
@@ -493,7 +493,7 @@ static bool is_clone_reported(struct sim *sim, void *context)
 {
     const struct sim_node *clone = context;
     const struct members_node *seen = gossip_find(sim->nodes[0]->core->fleet.gossip, &clone->identity->id);
-    return address_equal(&seen->copy, &clone->identity->address);
+    return address_equal(&seen->clone, &clone->identity->address);
 }
 
 static void clone_address_is_reported_after_renumbering(void **state)

@@ -45,7 +45,7 @@ static void directly_linked_peer_cannot_use_relay(void **state)
     struct stream_options options = {
         .initiator = true, .purpose = STREAM_PEER, .fleet = attacker->self.fleet};
     memcpy(options.identity.b, attacker->self.datagram_secret, sizeof options.identity.b);
-    memset(options.one_time.b, 7, sizeof options.one_time.b);
+    memset(options.ephemeral.b, 7, sizeof options.ephemeral.b);
     stream_init(&call, &options);
     struct buffer body = detour_to(victim, &attacker->self.id, buffer_view(stream_output(&call)));
     uint64_t rejected = victim->self.rejected;
@@ -84,7 +84,7 @@ static size_t count_unverified(const struct sim_node *node)
 {
     size_t count = 0;
     for (size_t i = 0; i < node->core->net.links.count; i++)
-        count += node->core->net.links.items[i]->is_accepted && !node->core->net.links.items[i]->is_open;
+        count += node->core->net.links.items[i]->is_inbound && !node->core->net.links.items[i]->is_open;
     return count;
 }
 
@@ -95,11 +95,11 @@ static void idle_unauthenticated_connections_are_limited(void **state)
     for (int i = 0; i < 100; i++)
         sim_hostile_connect(sim->nodes[1], 1);
     sim_run(sim, 10);
-    assert_int_equal(count_unverified(sim->nodes[1]), CONNECTION_LIMIT_UNPROVED_OF_SOURCE);
+    assert_int_equal(count_unverified(sim->nodes[1]), CONNECTION_LIMIT_UNAUTH_PER_SOURCE);
     for (uint8_t i = 0; i < 200; i++)
         sim_hostile_connect(sim->nodes[1], i);
     sim_run(sim, 10);
-    assert_int_equal(count_unverified(sim->nodes[1]), CONNECTION_LIMIT_UNPROVED);
+    assert_int_equal(count_unverified(sim->nodes[1]), CONNECTION_LIMIT_UNAUTH);
     sim_run(sim, 2 * LIMIT_HANDSHAKE_MS);
     assert_int_equal(count_unverified(sim->nodes[1]), 0);
     scenario_end(sim);

@@ -305,10 +305,10 @@ static void poison_job_crashes_only_two_machines(void **state)
         }
         assert_int_equal(scenario_starts(sim, "hungry"), 2);
         assert_int_equal(count_on(sim), comes_back ? 5 : 3);
-        size_t told = 0;
+        size_t reported = 0;
         for (size_t i = 0; i < sim->node_count; i++)
-            told += sim->nodes[i]->is_on && scenario_count(sim->nodes[i], "hungry", LEDGER_LOST) == 1;
-        assert_int_equal(told, count_on(sim));
+            reported += sim->nodes[i]->is_on && scenario_count(sim->nodes[i], "hungry", LEDGER_LOST) == 1;
+        assert_int_equal(reported, count_on(sim));
         scenario_end(sim);
     }
 }

@@ -329,18 +329,18 @@ static void forged_cursor_skips_no_due_time(void **state)
         scenario_until(sim, "2026-09-22 10:01:30");
         owner_rank(&sim->nodes[0]->core->jobs, jobs_find(&sim->nodes[0]->core->jobs, "main/tick"), NULL, 0,
                    &rank);
-        struct sim_node *liar = sim->nodes[0];
+        struct sim_node *attacker = sim->nodes[0];
         for (size_t i = 0; i < 5; i++)
             if (!is_among(&sim->nodes[i]->identity->id, &rank))
-                liar = sim->nodes[i];
+                attacker = sim->nodes[i];
         struct ledger_cursor cursor = {.incarnation = 1,
                                        .schedule_version =
-                                           sim_malicious_due(liar, "main/tick", 0).schedule_version,
+                                           sim_malicious_due(attacker, "main/tick", 0).schedule_version,
                                        .decided_ms = sim_wall_ms(sim) + 55000,
                                        .epoch.number = 1};
         memcpy(cursor.job, "main/tick", sizeof "main/tick");
         for (size_t i = 0; i < 5; i++)
-            sim_malicious_cursor(liar, sim->nodes[i], &cursor);
+            sim_malicious_cursor(attacker, sim->nodes[i], &cursor);
         sim_run(sim, SECONDS(2));
         for (size_t i = 0; i < 5; i++)
             sim_node_power_cut(sim->nodes[i]);

@@ -7,7 +7,7 @@
 #include <string.h>
 
 static const struct definition_trigger OF_ALL = {
-    .kind = DEFINITION_NEWS, .changes = DEFINITION_OF_ALL, .delay_ms = MINUTES(2)};
+    .kind = DEFINITION_ALERT, .changes = DEFINITION_OF_ALL, .delay_ms = MINUTES(2)};
 static const struct sim_job PHONE = {.name = "phone",
                                      .waits = &OF_ALL,
                                      .work = {"for=400"},

@@ -34,12 +34,12 @@ static void collect_reply(const struct control_reply *reply, void *context)
     struct scrape *scrape = context;
     if (reply->kind == CONTROL_REPLY_METRICS)
         add_metrics(scrape, &reply->is.metrics);
-    if (reply->kind != CONTROL_REPLY_STANDING)
+    if (reply->kind != CONTROL_REPLY_HEALTH)
         return;
     scrape->job_count++;
-    scrape->known_count += reply->is.standing.known;
-    if (strcmp(reply->is.standing.job, "main/backup") == 0)
-        scrape->backup = reply->is.standing;
+    scrape->known_count += reply->is.health.is_reported;
+    if (strcmp(reply->is.health.job, "main/backup") == 0)
+        scrape->backup = reply->is.health;
 }
 
 static struct scrape scrape(struct sim_node *node)
@@ -82,10 +82,10 @@ static void the_last_success_outlives_restarts_and_its_owner(void **state)
     const uint64_t takeovers = scrape(other).sum.takeovers - owner->core->self.metrics.takeovers;
     sim_node_power_cut(owner);
     for (int i = 0; i < 30; i++, sim_run(sim, SECONDS(1))) {
-        const struct scrape told = scrape(other);
-        assert_int_equal(told.backup.last_success_ms, success_ms);
-        assert_int_equal(told.node_count, 5);
-        assert_int_equal(told.answered_count, 4);
+        const struct scrape reported = scrape(other);
+        assert_int_equal(reported.backup.last_success_ms, success_ms);
+        assert_int_equal(reported.node_count, 5);
+        assert_int_equal(reported.answered_count, 4);
     }
     assert_int_equal(scrape(other).sum.takeovers, takeovers + 1);
     scenario_end(sim);
@@ -121,9 +121,9 @@ static void job_counts_as_failing_until_it_succeeds(void **state)
     assert_int_equal(counted(node, LEDGER_FAILED, "exit"), 20);
     bury_and_restart(sim);
     sim_run(sim, SECONDS(5));
-    const struct control_job_health told = scrape(node).backup;
-    assert_true(success_ms && told.last_success_ms == success_ms);
-    assert_true(told.failing == 1 && told.last_failure == LEDGER_FAILED);
+    const struct control_job_health reported = scrape(node).backup;
+    assert_true(success_ms && reported.last_success_ms == success_ms);
+    assert_true(reported.failing == 1 && reported.last_failure == LEDGER_FAILED);
     assert_int_equal(counted(node, LEDGER_FAILED, "exit"), 0);
     scenario_define(node, &nightly);
     scenario_run_now(node, "backup");
@@ -150,13 +150,13 @@ static void each_due_time_is_counted_once(void **state)
         assert_int_equal(counted(sim->nodes[i], LEDGER_SKIPPED, "paused"), skipped_count);
     scenario_delete(sim->nodes[0], "backup");
     sim_run(sim, SECONDS(20));
-    const struct scrape told = scrape(sim->nodes[1]);
+    const struct scrape reported = scrape(sim->nodes[1]);
     uint64_t start_count = 0;
     for (size_t i = 0; i < METRICS_BUCKET_COUNT; i++)
-        start_count += told.sum.late_counts[i];
+        start_count += reported.sum.late_counts[i];
     assert_int_equal(start_count, scenario_starts(sim, "backup"));
-    assert_int_equal(told.sum.outcomes[metrics_reason_index(LEDGER_OK, "")], start_count);
-    assert_int_equal(told.sum.takeovers + told.job_count, 0);
+    assert_int_equal(reported.sum.outcomes[metrics_reason_index(LEDGER_OK, "")], start_count);
+    assert_int_equal(reported.sum.takeovers + reported.job_count, 0);
     scenario_end(sim);
 }
 
@@ -180,10 +180,10 @@ static void metrics_cover_more_jobs_than_one_page(void **state)
     struct sim *sim = scenario_begin(5, 2, "2026-09-22 10:00:20");
     scenario_define_many(sim->nodes[0], count);
     (void)scenario_wait(sim, scenario_all_owned, &count, MINUTES(2));
-    const struct scrape told = scrape(sim->nodes[1]);
-    assert_int_equal(told.answered_count, 2);
-    assert_int_equal(told.known_count, count);
-    assert_int_equal(told.owned_count, count);
+    const struct scrape reported = scrape(sim->nodes[1]);
+    assert_int_equal(reported.answered_count, 2);
+    assert_int_equal(reported.known_count, count);
+    assert_int_equal(reported.owned_count, count);
     scenario_end(sim);
 }
 

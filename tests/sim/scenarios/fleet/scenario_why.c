@@ -25,10 +25,10 @@ static void collect_reply(const struct control_reply *reply, void *context)
         reason_copy(report->reason, sizeof report->reason, reason_text(reply->is.why.reason).text);
     } else if (reply->kind == CONTROL_REPLY_EVENT_LOG) {
         size_t used = strlen(report->lines);
-        snprintf(report->lines + used, sizeof report->lines - used, "%s: %s\n", reply->is.story.node,
-                 reason_text(reply->is.story.what).text);
-        assert_true((uint64_t)reply->is.story.at_ms >= report->last_ms); // entries arrive in time order
-        report->last_ms = (uint64_t)reply->is.story.at_ms;
+        snprintf(report->lines + used, sizeof report->lines - used, "%s: %s\n", reply->is.log_entry.node,
+                 reason_text(reply->is.log_entry.what).text);
+        assert_true((uint64_t)reply->is.log_entry.at_ms >= report->last_ms); // entries arrive in time order
+        report->last_ms = (uint64_t)reply->is.log_entry.at_ms;
     }
 }
 

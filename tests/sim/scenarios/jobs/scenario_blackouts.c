@@ -50,9 +50,9 @@ static void assert_skipped(struct sim *sim, const char *job, const char *reason,
     for (size_t i = 0; i < sim->node_count; i++) {
         if (!sim_node_is_up(sim->nodes[i]))
             continue;
-        struct skipped_rows rows_told = skipped(sim->nodes[i], job, reason);
-        assert_int_equal(rows_told.rows, rows);
-        assert_int_equal(rows_told.count, count);
+        struct skipped_rows reported = skipped(sim->nodes[i], job, reason);
+        assert_int_equal(reported.rows, rows);
+        assert_int_equal(reported.count, count);
     }
 }
 

@@ -49,7 +49,7 @@ static void collect_reply(const struct control_reply *reply, void *context)
     if (reply->kind == CONTROL_REPLY_WHY)
         reason_copy(report->reason, sizeof report->reason, reason_text(reply->is.why.reason).text);
     if (reply->kind == CONTROL_REPLY_EVENT_LOG)
-        report->wait_count += strstr(reason_text(reply->is.story.what).text,
+        report->wait_count += strstr(reason_text(reply->is.log_entry.what).text,
                                      "waiting up to 10m for a condition: " READING) != NULL;
 }
 
@@ -199,7 +199,7 @@ static void next_due_time_replaces_waiting_run(void **state)
         set_condition(sim, 0);
         sim_run(sim, SECONDS(10));
         assert_in_range(scenario_starts(sim, "backup"), 1, 1 + SECONDS(10) / often.every_ms);
-        assert_non_null(strstr(why(sim).reason, "the next due time takes its place"));
+        assert_non_null(strstr(why(sim).reason, "superseded by the next due time"));
         scenario_end(sim);
     }
 }

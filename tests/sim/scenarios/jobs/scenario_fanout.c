@@ -28,7 +28,7 @@ struct report { // status and reason of the newest due time
 static void collect_reply(const struct control_reply *reply, void *context)
 {
     struct report *report = context;
-    if (reply->kind != CONTROL_REPLY_RUN || reply->is.run.is_part || report->count++)
+    if (reply->kind != CONTROL_REPLY_RUN || reply->is.run.is_task || report->count++)
         return;
     report->status = reply->is.run.status;
     reason_copy(report->reason, sizeof report->reason, reason_text(reply->is.run.reason).text);

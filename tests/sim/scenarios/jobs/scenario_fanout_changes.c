@@ -39,7 +39,7 @@ struct report { // status and reason of the oldest due time
 static void collect_reply(const struct control_reply *reply, void *context)
 {
     struct report *report = context;
-    if (reply->kind != CONTROL_REPLY_RUN || reply->is.run.is_part)
+    if (reply->kind != CONTROL_REPLY_RUN || reply->is.run.is_task)
         return;
     report->status = reply->is.run.status;
     reason_copy(report->reason, sizeof report->reason, reason_text(reply->is.run.reason).text);
@@ -260,7 +260,7 @@ static void late_claims_do_not_reopen_failed_shards(void **state)
         .epoch.number = 1};
     for (size_t i = 0; i < 2; i++) {
         sim_malicious_claim(other, scenario_owner(sim, "work"), &claim);
-        claim.occurrence.target = spread_target((struct spread_place){.number = 1, .count = 2});
+        claim.occurrence.target = spread_target((struct spread_task){.number = 1, .count = 2});
     }
     sim_run(sim, MINUTES(2));
     assert_first(sim, LEDGER_FAILED, "2 of 2 shards failed");

@@ -48,9 +48,9 @@ static void collect_reply(const struct control_reply *reply, void *context)
             if (reason_code(reply->is.status.problems[i]) == REASON_FINDING_LONG_WAIT)
                 reason_copy(report->text, sizeof report->text,
                             reason_text(reply->is.status.problems[i]).text);
-    } else if (reply->kind == CONTROL_REPLY_TURN && !report->count++) {
-        report->turn = reply->is.turn;
-        snprintf(report->text, sizeof report->text, "%s", reply->is.turn.behind);
+    } else if (reply->kind == CONTROL_REPLY_QUEUE_ENTRY && !report->count++) {
+        report->turn = reply->is.queue_entry;
+        snprintf(report->text, sizeof report->text, "%s", reply->is.queue_entry.behind);
     } else if (reply->kind == CONTROL_REPLY_RUN && !report->count++) {
         report->run = reply->is.run;
         reason_copy(report->text, sizeof report->text, reason_text(reply->is.run.reason).text);

@@ -48,12 +48,12 @@ static const struct explained expressions[] = {
     {"*/20 * 9-17 * * *", "every 20 seconds of every minute of hours 9 to 17 every day"},
     {"1,2,9 */7 9 * * *", "at seconds 1, 2 and 9 in minutes 0, 7, 14 ... 56 of hour 9 every day"},
     // Days of the week.
-    {"30 2 * * SUN", "at 02:30 on every Sunday"},
+    {"30 2 * * SUN", "at 02:30 every Sunday"},
     {"0 6 * * 1,3,5", "at 06:00 on Mondays, Wednesdays and Fridays"},
-    {"0 6 * * SAT,SUN", "at 06:00 at weekends"},
+    {"0 6 * * SAT,SUN", "at 06:00 on weekends"},
     {"0 6 * * FRI-SUN", "at 06:00 on Fridays to Sundays"},
-    {"* * * * 2", "every minute on every Tuesday"},
-    {"0 6 * 6-8 MON", "at 06:00 on every Monday in June to August"},
+    {"* * * * 2", "every minute every Tuesday"},
+    {"0 6 * 6-8 MON", "at 06:00 every Monday in June to August"},
     {"0 18 * * 5L", "at 18:00 on the last Friday of the month"},
     {"0 18 * * MON#2", "at 18:00 on the second Monday of the month"},
     {"0 18 * 3,9 TUE,MON#1,FRIL",
@@ -75,14 +75,14 @@ static const struct explained expressions[] = {
     {"0 0 13 * FRI", "at 00:00 on day 13 or on Fridays (both day fields set: either may match)"},
     {"0 0 13 * +FRI", "at 00:00 on day 13 of the month, but only on Fridays"},
     {"0 0 1-7 3 +MON-FRI", "at 00:00 on days 1 to 7 of March, but only on weekdays"},
-    {"0 0 * * +FRI", "at 00:00 on every Friday"},
+    {"0 0 * * +FRI", "at 00:00 every Friday"},
     {"5~5 3 * * *", "at 03:05 every day (~: chosen by the job's name)"},
     {"0 0 L 3 MON#1",
      "at 00:00 on the last day or on the first Monday in March (both day fields set: either may match)"},
     {"0 0 */2 * FRI",
      "at 00:00 on days 1, 3, 5 ... 31 and also on Fridays (a * in a day field: both must match)"},
     {"0 0 1-31 * FRI", "at 00:00 every day"},
-    {"@weekly", "at 00:00 on every Sunday"},
+    {"@weekly", "at 00:00 every Sunday"},
 };
 
 static struct trigger *compiled(struct trigger_source source, const struct zone *zone)
@@ -118,7 +118,7 @@ static void zone_and_spread_come_at_the_end(void **state)
 {
     (void)state;
     assert_described((struct trigger_source){.kind = TRIGGER_CRON, .expression = "30 2 * * SUN"}, zone_utc(),
-                     "Europe/Berlin", "at 02:30 on every Sunday, Europe/Berlin");
+                     "Europe/Berlin", "at 02:30 every Sunday, Europe/Berlin");
     assert_described(
         (struct trigger_source){.kind = TRIGGER_CRON, .expression = "H 3 * * *", .job_name = "main/backup"},
         zone_utc(), "UTC", "at 03:10 every day (H: chosen by the job's name), UTC");

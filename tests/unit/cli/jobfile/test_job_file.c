@@ -101,8 +101,8 @@ static struct spread parts_of(const char *text, const char *printed)
     struct buffer out = {0};
     read_text(text, &set);
     const struct definition *definition = &set.jobs[0].definition;
-    const struct spread parts = definition->parts;
-    assert_true(definition->spread == DEFINITION_SPREAD_ONE && spread_are_valid(&parts));
+    const struct spread parts = definition->fanout;
+    assert_true(definition->spread == DEFINITION_SPREAD_ONE && spread_is_valid(&parts));
     buffer_add_text(&out, HEAD);
     job_yaml_print(definition, "a", &out);
     buffer_add_u8(&out, 0);

@@ -113,7 +113,7 @@ static void start(struct server *server, uint8_t identity)
     server->keys = (struct agent_keys){.signing_seed = {2}, .datagram_secret = {3}};
     struct join_client_options options = {
         .token = &server->token, .keys = &server->keys, .name = "gateway", .one_time = secret_of(6)};
-    struct stream_options stream = {.identity = secret_of(identity), .one_time = secret_of(7)};
+    struct stream_options stream = {.identity = secret_of(identity), .ephemeral = secret_of(7)};
     join_client_init(&server->join_client, &options);
     stream_init(&server->stream, &stream);
 }
@@ -132,7 +132,8 @@ static int deliver(struct server *server)
     return outcome;
 }
 
-// Runs the handshake up to the join request and stores it in `ret_request`. Returns 0 or the joiner's error.
+// Runs the handshake up to the join request and stores it in `ret_request`. Returns 0 or the joining node's
+// error.
 static int handshake(struct server *server, struct join_request *ret_request)
 {
     struct stream_event event;

@@ -17,7 +17,7 @@ enum { GATEWAY = 150, CAMERA, SIZE_MAX_OF_TEST = 64 };
 static struct inviter inviter;
 static struct agent_keys gateway;
 static struct join_client join_client;
-static struct bytes records[SIZE_MAX_OF_TEST]; // views into the joiner's record buffer
+static struct bytes records[SIZE_MAX_OF_TEST]; // views into the joining node's record buffer
 static size_t record_count;
 
 static int setup(void **state)
@@ -301,19 +301,19 @@ static void parcel_truncated_inside_a_record_is_malformed(void **state)
 
 int main(void)
 {
-#define STORY(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
+#define JOIN_TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
     const struct CMUnitTest tests[] = {
-        STORY(valid_records_verify_in_any_order),
-        STORY(missing_record_is_detected),
-        STORY(flipped_bit_is_detected),
-        STORY(another_fleet_or_an_older_log_is_refused),
-        STORY(a_log_of_another_root_is_refused),
-        STORY(another_inviter_or_token_is_refused),
-        STORY(admission_of_another_node_is_rejected),
-        STORY(admission_not_signed_by_the_inviter_is_rejected),
-        STORY(invite_by_unauthorized_signer_is_rejected),
-        STORY(alive_record_needs_a_valid_signature),
-        STORY(parcel_truncated_inside_a_record_is_malformed),
+        JOIN_TEST(valid_records_verify_in_any_order),
+        JOIN_TEST(missing_record_is_detected),
+        JOIN_TEST(flipped_bit_is_detected),
+        JOIN_TEST(another_fleet_or_an_older_log_is_refused),
+        JOIN_TEST(a_log_of_another_root_is_refused),
+        JOIN_TEST(another_inviter_or_token_is_refused),
+        JOIN_TEST(admission_of_another_node_is_rejected),
+        JOIN_TEST(admission_not_signed_by_the_inviter_is_rejected),
+        JOIN_TEST(invite_by_unauthorized_signer_is_rejected),
+        JOIN_TEST(alive_record_needs_a_valid_signature),
+        JOIN_TEST(parcel_truncated_inside_a_record_is_malformed),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

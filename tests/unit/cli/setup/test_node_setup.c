@@ -86,8 +86,8 @@ static void network_process_owns_its_files(void **state)
     create_node();
     assert_int_equal(stat_at(dir.net, STORE_FILE).st_uid, dir.network_user);
     assert_int_equal(stat_at(dir.net, STORE_FILE).st_mode & 0777, 0600);
-    assert_int_equal(stat_at(dir.net, RESERVE_FILE_FILE).st_uid, dir.network_user);
-    assert_int_equal(stat_at(dir.runner, RESERVE_FILE_FILE).st_size, RESERVE_FILE_SIZE);
+    assert_int_equal(stat_at(dir.net, RESERVE_FILE_NAME).st_uid, dir.network_user);
+    assert_int_equal(stat_at(dir.runner, RESERVE_FILE_NAME).st_size, RESERVE_FILE_SIZE);
     assert_int_equal(faccessat(dir.runner, STORE_FILE, F_OK, 0), -1);
 }
 

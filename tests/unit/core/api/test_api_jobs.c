@@ -130,7 +130,7 @@ static void last_outcome_comes_from_the_owner(void **state)
     report_latest(LEDGER_FAILED, 2000);
     report_latest(LEDGER_OK, 1000); // an older result from the previous owner
     assert_int_equal(last_status(), LEDGER_OK);
-    job->ownership.role = OWNER_STATE_NOT_MINE;
+    job->ownership.role = OWNER_STATE_NONE;
     assert_int_equal(last_status(), LEDGER_FAILED);
 }
 

@@ -42,7 +42,7 @@ static void drain_ends_when_no_jobs_or_runs_remain(void **state)
     drain((struct control_request){0});
     assert_true(core->self.drained);
     assert_false(support_client_read(core)->is_over);
-    job->ownership.role = OWNER_STATE_NOT_MINE; // another node took over the job
+    job->ownership.role = OWNER_STATE_NONE; // another node took over the job
     const struct run_id id = {{1}};
     struct run *run = runs_add(&core->runs, &id, job);
     tick_after(POLL_MS);
@@ -60,7 +60,7 @@ static void drain_counts_jobs_that_cannot_move(void **state)
     drain((struct control_request){0});
     const struct support_replies *got = support_client_read(core);
     assert_int_equal(got->last.exit_status, 0);
-    assert_non_null(strstr(got->last.text, "2 jobs stay, because no other node may run them"));
+    assert_non_null(strstr(got->last.text, "2 jobs stay here because no other node is eligible to run them"));
 }
 
 static void drain_and_undo_are_persisted(void **state)
@@ -138,7 +138,7 @@ static void leave_replicates_local_records_first(void **state)
     anti_entropy_recheck(&core->ledger); // this node may hold the only copy of some records
     leave();
     tick_after(5000);
-    assert_int_equal(stage(), ANSWER_HANDING_OVER);
+    assert_int_equal(stage(), ANSWER_REPLICATING);
     // All replicas are in sync
     core->ledger.anti_entropy.is_wanted = core->ledger.anti_entropy.is_walking = false;
     tick_after(POLL_MS);
@@ -157,7 +157,7 @@ static void leave_completes_after_client_disconnects(void **state)
 {
     (void)state;
     leave();
-    answer_client_gone(&core->answers, SUPPORT_CLIENT);
+    answer_drop_client(&core->answers, SUPPORT_CLIENT);
     tick_after(1500);
     assert_non_null(support_core_next(core, EFFECT_EXIT));
 }

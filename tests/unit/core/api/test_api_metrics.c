@@ -20,7 +20,7 @@ static void query_metrics(void)
     const struct definition definition = support_definition("backup");
     other = support_core_add_executor(core, SUPPORT_NODE + 1, 1);
     support_core_job(core, &definition)->health =
-        (struct job_health){.is_recalling = true, .is_recalled = true};
+        (struct job_health){.metrics_queried = true, .metrics_read = true};
     support_client_send(core, (struct control_request){.kind = CONTROL_METRICS});
     api_tick(&core->api);
 }
@@ -29,14 +29,14 @@ static void query_metrics(void)
 static void send_page(struct message_health job, const struct control_reply *metrics)
 {
     struct buffer encoded = {0}, body = {0};
-    struct message_reply told = {
+    struct message_reply reply = {
         .number = core->answers.items[0]->query, .done = true, .metrics.jobs = {&job, 1}};
     if (metrics)
         control_reply_encode(metrics, &encoded);
     else
-        memcpy(told.metrics.last_job, job.job, sizeof job.job);
-    told.metrics.metrics = buffer_view(&encoded);
-    message_reply_encode(&told, &body);
+        memcpy(reply.metrics.last_job, job.job, sizeof job.job);
+    reply.metrics.metrics = buffer_view(&encoded);
+    message_reply_encode(&reply, &body);
     assert_true(peer_reply_received(&core->api, &other, buffer_view(&body)));
     buffer_deinit(&encoded);
     buffer_deinit(&body);
@@ -107,7 +107,7 @@ static void forged_node_name_and_future_times_are_ignored(void **state)
     const struct support_replies *got = read_reply();
     assert_string_equal(got->replies[0].is.metrics.node, fleet_node_name(&core->fleet, &other));
     assert_int_equal(got->replies[0].is.metrics.waiting, 3);
-    assert_true(got->replies[2].is.standing.known && !got->replies[2].is.standing.last_success_ms);
+    assert_true(got->replies[2].is.health.is_reported && !got->replies[2].is.health.last_success_ms);
 }
 
 static void every_outcome_has_a_counter_whatever_its_reason(void **state)

@@ -123,7 +123,7 @@ static void full_disk_accepts_only_records_that_stop_jobs(void **state)
     (void)state;
     char reason[256];
     struct support_record job = definition_by(&core->keys.alice, "backup");
-    struct support_record run = support_order(&core->keys, &core->keys.alice, "backup", 10);
+    struct support_record run = support_run_request(&core->keys, &core->keys.alice, "backup", 10);
     struct support_record pause = support_pause(&core->keys, &core->keys.alice, "backup", 1, 20);
     struct support_record late = definition_by(&core->keys.alice, "report");
     put(&job);

@@ -158,7 +158,7 @@ static void claim_of_expelled_node_becomes_lost(void **state)
 
 static struct ledger_occurrence shard_of(struct ledger_occurrence parent, uint16_t number)
 {
-    parent.target = spread_target((struct spread_place){number, 2});
+    parent.target = spread_target((struct spread_task){number, 2});
     return parent;
 }
 
@@ -178,14 +178,14 @@ static void tasks_follow_their_run_and_ignore_the_limit(void **state)
     for (int64_t minute = 1; minute <= 3; minute++)
         give_shards(minute, LEDGER_OK);
     const struct support_replies *got = expect_runs((const int64_t[]){3, 3, 3, 2, 2, 2}, 6);
-    assert_int_equal(got->replies[0].is.run.part_count, 2);
+    assert_int_equal(got->replies[0].is.run.task_count, 2);
     assert_string_equal(got->replies[0].is.run.node, "");
-    assert_true(got->replies[2].is.run.is_part);
-    assert_string_equal(got->replies[2].is.run.part_text, "part 2/2");
+    assert_true(got->replies[2].is.run.is_task);
+    assert_string_equal(got->replies[2].is.run.task_text, "part 2/2");
     query_runs((struct control_request){.failed = true});
     give_shards(1, LEDGER_FAILED);
     give_shards(2, LEDGER_OK);
-    assert_int_equal(expect_runs((const int64_t[]){1, 1}, 2)->replies[1].is.run.part_number, 2);
+    assert_int_equal(expect_runs((const int64_t[]){1, 1}, 2)->replies[1].is.run.task_number, 2);
     query_runs((struct control_request){.duplicates = true});
     give_shards(1, LEDGER_OK);
     (void)expect_runs(NULL, 0);
@@ -218,12 +218,15 @@ static void unknown_job_has_no_runs(void **state)
 
 static struct ledger_occurrence wait_for_manual_run(void)
 {
-    struct support_record order = support_order(&core->keys, &core->keys.alice, "backup", NOW * MINUTE_MS);
-    struct ledger_occurrence of = {
-        .job = "main/backup", .incarnation = 1, .trigger = OCCURRENCE_RUN_REQUEST, .cause = order.id.hash};
+    struct support_record run_request =
+        support_run_request(&core->keys, &core->keys.alice, "backup", NOW * MINUTE_MS);
+    struct ledger_occurrence of = {.job = "main/backup",
+                                   .incarnation = 1,
+                                   .trigger = OCCURRENCE_RUN_REQUEST,
+                                   .cause = run_request.id.hash};
     char id[2 * HASH_SIZE + 1];
-    hex_encode(order.id.hash.b, HASH_SIZE, id);
-    support_core_add_record(core, order);
+    hex_encode(run_request.id.hash.b, HASH_SIZE, id);
+    support_core_add_record(core, run_request);
     support_client_send(core, (struct control_request){.kind = CONTROL_WAIT, .run = id, .local = true});
     return of;
 }
@@ -274,7 +277,7 @@ static void wait_for_fanout_returns_the_overall_result(void **state)
     support_client_rows_done(core);
     const struct support_replies *got = support_client_read(core);
     assert_true(got->is_over && got->last.exit_status == 1 && got->count == 2);
-    assert_int_equal(got->replies[0].is.run.part_count, 1);
+    assert_int_equal(got->replies[0].is.run.task_count, 1);
 }
 
 static void wait_ends_when_unclaimed_request_expires(void **state)
@@ -331,9 +334,9 @@ static void page_ends_where_a_node_may_have_truncated(void **state)
 static void delayed_manual_run_is_paged_by_claim_time(void **state)
 {
     (void)state;
-    const struct ledger_occurrence order = {
+    const struct ledger_occurrence run_request = {
         .job = "main/backup", .incarnation = 1, .trigger = OCCURRENCE_RUN_REQUEST, .cause = {{1}}};
-    struct event_row claim = claimed(&order, 1), result = ended(&order, 1, LEDGER_OK);
+    struct event_row claim = claimed(&run_request, 1), result = ended(&run_request, 1, LEDGER_OK);
     claim.is.claim.at_ms = at_minute(2).due_ms;
     result.is.result.run = claim.is.claim.run;
     result.is.result.started_ms = result.is.result.ended_ms = at_minute(9).due_ms;

@@ -32,7 +32,7 @@ static void status_counts_jobs_runs_and_members(void **state)
     struct job *job = add_job("a");
     (void)add_job("b");
     add_job("c")->spec.is_paused = true;
-    jobs_find(&core->jobs, "main/b")->ownership.role = OWNER_STATE_NOT_MINE;
+    jobs_find(&core->jobs, "main/b")->ownership.role = OWNER_STATE_NONE;
     jobs_add_pending(job, &(struct jobs_pending){.attempt = 1, .cause = FRAME_QUEUED});
     jobs_add_pending(job, &(struct jobs_pending){.attempt = 1, .cause = FRAME_SCHEDULED});
     runs_add(&core->runs, &id, job)->state = RUN_RUNNING;

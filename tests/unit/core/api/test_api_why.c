@@ -98,8 +98,8 @@ static void unknown_job_is_an_error(void **state)
 static void give_entry(const struct node_id *node, const char *about, int64_t at_ms, const char *what)
 {
     struct event_row row = {.kind = EVENT_ROW_LOG_ENTRY};
-    row.is.story = (struct event_log_entry){.stamp = (uint64_t)at_ms << 16, .node = *node, .what = what};
-    snprintf(row.is.story.job, sizeof row.is.story.job, "%s", about);
+    row.is.log_entry = (struct event_log_entry){.stamp = (uint64_t)at_ms << 16, .node = *node, .what = what};
+    snprintf(row.is.log_entry.job, sizeof row.is.log_entry.job, "%s", about);
     support_client_row(core, &row, node);
 }
 
@@ -156,17 +156,17 @@ static void expect_entries(const char *const *lines, size_t count)
     assert_int_equal(got->replies[0].is.why.status, LEDGER_FAILED);
     assert_int_equal(got->count, 1 + count);
     for (size_t i = 0; i < count; i++)
-        assert_string_equal(reason_text(got->replies[1 + i].is.story.what).text, lines[i]);
+        assert_string_equal(reason_text(got->replies[1 + i].is.log_entry.what).text, lines[i]);
 }
 
 static void entries_are_sorted_and_deduplicated(void **state)
 {
     (void)state;
-    static const char *const lines[] = {"took the job", "started run ab000000", "the disk is slow",
+    static const char *const lines[] = {"took over the job", "started run ab000000", "the disk is slow",
                                         "failed: exit 3; no output", "replicas 1/2: node-100"};
     begin_query();
     give_entry(&core->self.id, "main/backup", minute(5) + 1000, "the disk is slow");
-    give_entry(&other, "main/backup", minute(5) - 1000, "took the job");
+    give_entry(&other, "main/backup", minute(5) - 1000, "took over the job");
     // A duplicate entry, logged when the record was read again
     give_entry(&core->self.id, "main/backup", minute(5) + 1500, "the disk is slow");
     expect_entries(lines, COUNT_OF(lines));
@@ -175,12 +175,12 @@ static void entries_are_sorted_and_deduplicated(void **state)
 static void node_entries_appear_only_for_involved_nodes(void **state)
 {
     (void)state;
-    static const char *const lines[] = {"started run ab000000", "takes work again",
+    static const char *const lines[] = {"started run ab000000", "accepts work again",
                                         "failed: exit 3; no output", "replicas 1/2: node-100"};
     const struct node_id stranger = {{9}};
     begin_query();
-    give_entry(&stranger, "", minute(5) + 500, "was drained by a person");
-    give_entry(&core->self.id, "", minute(5) + 600, "takes work again");
+    give_entry(&stranger, "", minute(5) + 500, "was drained by an operator");
+    give_entry(&core->self.id, "", minute(5) + 600, "accepts work again");
     expect_entries(lines, COUNT_OF(lines));
 }
 
@@ -191,11 +191,11 @@ static void entries_of_other_due_times_are_omitted(void **state)
                                         "replicas 1/2: node-100"};
     struct event_row row = {.kind = EVENT_ROW_LOG_ENTRY};
     begin_query();
-    row.is.story = (struct event_log_entry){.job = "main/backup",
-                                            .occurrence = {{1}},
-                                            .stamp = (uint64_t)minute(5) << 16,
-                                            .node = core->self.id,
-                                            .what = "attempt 2 will follow attempt 1"};
+    row.is.log_entry = (struct event_log_entry){.job = "main/backup",
+                                                .occurrence = {{1}},
+                                                .stamp = (uint64_t)minute(5) << 16,
+                                                .node = core->self.id,
+                                                .what = "attempt 2 will follow attempt 1"};
     support_client_row(core, &row, &core->self.id);
     expect_entries(lines, COUNT_OF(lines));
 }
@@ -208,29 +208,29 @@ static void the_longest_entry_that_a_peer_may_send_is_not_cut(void **state)
         strcat(line, "ä");
     begin_query();
     give_entry(&other, "main/backup", minute(5), line);
-    assert_int_equal(strlen(read_reply()->replies[1].is.story.what), LIMIT_TEXT_SIZE_MAX);
+    assert_int_equal(strlen(read_reply()->replies[1].is.log_entry.what), LIMIT_TEXT_SIZE_MAX);
 }
 
 static void forged_and_malformed_peer_entries_are_dropped(void **state)
 {
     (void)state;
     struct buffer body = {0};
-    struct message_log_entry stories[] = {
+    struct message_log_entry entries[] = {
         {.job = "main/backup", .stamp = 1, .node = core->self.id, .what = "forged"},
         {.job = "backup", .stamp = 2, .node = other, .what = "no reply holds it"},
         {.job = "main/backup", .stamp = 3, .node = other, .what = "its own"}};
     support_client_send(core, (struct control_request){.kind = CONTROL_EVENT_LOG});
     message_reply_encode(&(struct message_reply){.number = core->answers.items[0]->query,
                                                  .done = true,
-                                                 .log_entries = stories,
-                                                 .log_entry_count = COUNT_OF(stories)},
+                                                 .log_entries = entries,
+                                                 .log_entry_count = COUNT_OF(entries)},
                          &body);
     assert_true(peer_reply_received(&core->api, &other, buffer_view(&body)));
     buffer_deinit(&body);
     support_client_rows_done(core);
     const struct support_replies *got = support_client_read(core);
     assert_int_equal(got->count, 1);
-    assert_string_equal(got->replies[0].is.story.what, "its own");
+    assert_string_equal(got->replies[0].is.log_entry.what, "its own");
 }
 
 #define TEST(test) cmocka_unit_test_setup_teardown(test, set_up, support_core_tear_down)

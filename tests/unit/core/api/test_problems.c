@@ -16,7 +16,7 @@ enum { OTHER = SUPPORT_NODE + 1 };
 
 static struct support_core *const core = &support_core_fixture;
 static const struct member_alive healthy = {
-    .incarnation = 2, .slots = 4, .takes_work = true, .clock_trusted = true};
+    .incarnation = 2, .slots = 4, .accepts_work = true, .clock_trusted = true};
 
 static struct problems find(void)
 {
@@ -64,7 +64,7 @@ static void dead_node_is_reported_with_expel_hint(void **state)
     support_core_wait(core, &other);
     (void)support_core_alive(core, OTHER + 1, healthy);
     assert_one_problem("node-101 has been offline for", "`katydid expel node-101`");
-    assert_int_equal(find().findings[0].matter, CONTROL_OF_NODE);
+    assert_int_equal(find().findings[0].topic, CONTROL_OF_NODE);
     assert_string_equal(find().findings[0].subject, "node-101");
 }
 
@@ -74,12 +74,12 @@ static void failed_job_is_reported_until_it_succeeds(void **state)
     struct job *job = job_called("backup");
     jobs_update_last(&job->outcomes.last, LEDGER_FAILED, SUPPORT_WALL_MS);
     assert_one_problem("job backup: failed", "`katydid why backup`");
-    assert_int_equal(find().findings[0].matter, CONTROL_OF_JOB);
+    assert_int_equal(find().findings[0].topic, CONTROL_OF_JOB);
     assert_string_equal(find().findings[0].subject, "main/backup");
     job->spec.is_paused = true;
     assert_no_problem();
     job->spec.is_paused = false;
-    job->ownership.role = OWNER_STATE_NOT_MINE; // only the owner's outcome counts
+    job->ownership.role = OWNER_STATE_NONE; // only the owner's outcome counts
     assert_no_problem();
     job->reported.last = job->outcomes.last;
     job->reported.received_ms = 1;
@@ -110,7 +110,7 @@ static void jobs_that_share_a_problem_share_a_line(void **state)
         struct definition definition = support_definition((const char *[]){"a", "b", "c"}[i]);
         definition.triggers = &daily;
         definition.zone = "Mars/Olympus";
-        core->self.zones.known.unknown[0] = support_core_job(core, &definition)->spec.zone_tag;
+        core->self.zones.announced.unknown[0] = support_core_job(core, &definition)->spec.zone_tag;
     }
     (void)zones_find(&core->self, "Mars/Olympus", &problem);
     strcpy(core->self.zones.items[0].problem, "time zone Mars/Olympus is unknown: install or update tzdata");
@@ -154,7 +154,7 @@ static void shared_problem_counts_once_in_the_overflow(void **state)
         definition.zone = is_lost ? "Mars/Olympus" : definition.zone;
         struct job *job = support_core_job(core, &definition);
         if (is_lost)
-            core->self.zones.known.unknown[0] = job->spec.zone_tag;
+            core->self.zones.announced.unknown[0] = job->spec.zone_tag;
         else
             jobs_set_problem(job, "trigger 1: no such day");
     }

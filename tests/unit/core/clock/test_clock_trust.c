@@ -254,12 +254,12 @@ static void small_backward_step_undoes_nothing(void **state)
 static void horizon_allows_for_a_wrong_clock_while_loading(void **state)
 {
     (void)state;
-    assert_int_equal(clock_horizon_ms(&core->self), SUPPORT_WALL_MS + LEARN_AHEAD_MS);
+    assert_int_equal(clock_horizon_ms(&core->self), SUPPORT_WALL_MS + CLOCK_HORIZON_MS);
     core->self.clock.stored_ms = SUPPORT_WALL_MS + HOUR_MS;
-    assert_int_equal(clock_horizon_ms(&core->self), SUPPORT_WALL_MS + LEARN_AHEAD_MS);
+    assert_int_equal(clock_horizon_ms(&core->self), SUPPORT_WALL_MS + CLOCK_HORIZON_MS);
     core->self.is_ready = false;
     assert_int_equal(clock_horizon_ms(&core->self),
-                     SUPPORT_WALL_MS + HOUR_MS + CLOCK_STORE_MS + LEARN_AHEAD_MS);
+                     SUPPORT_WALL_MS + HOUR_MS + CLOCK_STORE_MS + CLOCK_HORIZON_MS);
     core->self.clock.built_ms = SUPPORT_WALL_MS + 1;
     assert_true(clock_horizon_ms(&core->self) == INT64_MAX);
 }

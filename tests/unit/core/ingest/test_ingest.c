@@ -11,7 +11,7 @@
 
 #include <cmocka.h>
 
-enum { OTHER = SUPPORT_NODE + 1, NEWCOMER };
+enum { OTHER = SUPPORT_NODE + 1, NEW_NODE };
 
 static struct support_core *const core = &support_core_fixture;
 
@@ -127,10 +127,10 @@ static struct record_id receive_record(const struct node_id *from, struct suppor
 }
 
 // Returns the signed keys of a node that is still unknown here, and its node record in `ret_node`.
-static struct support_envelope keys_of_newcomer(struct support_envelope *ret_node)
+static struct support_envelope new_node_keys(struct support_envelope *ret_node)
 {
-    const struct envelope_signer signer = support_signer(&core->self.fleet, NEWCOMER);
-    *ret_node = support_sign_node(&core->keys.alice, NEWCOMER, NULL, 1,
+    const struct envelope_signer signer = support_signer(&core->self.fleet, NEW_NODE);
+    *ret_node = support_sign_node(&core->keys.alice, NEW_NODE, NULL, 1,
                                   authority_log_get_head(&core->self.authority).number);
     return support_sign_keys(&signer, &ret_node->id, 1);
 }
@@ -138,8 +138,8 @@ static struct support_envelope keys_of_newcomer(struct support_envelope *ret_nod
 static void record_of_unknown_signer_is_deferred(void **state)
 {
     (void)state;
-    const struct node_id other = support_core_add_peer(core, OTHER, NULL), new_node = support_id(NEWCOMER);
-    struct support_envelope node, keys = keys_of_newcomer(&node);
+    const struct node_id other = support_core_add_peer(core, OTHER, NULL), new_node = support_id(NEW_NODE);
+    struct support_envelope node, keys = new_node_keys(&node);
     ingest_peer_record(&core->ingest, &other, buffer_view(&keys.bytes));
     assert_int_equal(core->net.sync.waiting_count, 1);
     assert_int_equal(core->self.rejected, 0);
@@ -179,10 +179,10 @@ static void unknown_peer_may_only_send_identity_records(void **state)
 {
     (void)state;
     struct support_record job = definition("backup", 1);
-    struct support_envelope node, keys = keys_of_newcomer(&node);
+    struct support_envelope node, keys = new_node_keys(&node);
     const struct bytes items[] = {buffer_view(&job.envelope), buffer_view(&node.bytes),
                                   buffer_view(&keys.bytes)};
-    const struct node_id new_node = support_id(NEWCOMER);
+    const struct node_id new_node = support_id(NEW_NODE);
     struct buffer body = {0};
     message_list_encode(items, COUNT_OF(items), &body);
     ingest_peer_introduction(&core->ingest, buffer_view(&body));

@@ -165,7 +165,7 @@ static void deleting_a_job_skips_its_pending_starts(void **state)
     again.incarnation = 3;
     const struct job *job = define(&again);
     assert_int_equal(job->attempts.count, 0);
-    assert_int_equal(job->ownership.role, OWNER_STATE_NOT_MINE);
+    assert_int_equal(job->ownership.role, OWNER_STATE_NONE);
 }
 
 static void new_incarnation_inherits_no_state(void **state)
@@ -177,7 +177,7 @@ static void new_incarnation_inherits_no_state(void **state)
     assert_ptr_equal(define(&again), job);
     assert_int_equal(job->attempts.count, 0);
     assert_int_equal(job->pending.count, 0);
-    assert_int_equal(job->ownership.role, OWNER_STATE_NOT_MINE);
+    assert_int_equal(job->ownership.role, OWNER_STATE_NONE);
     assert_int_equal(job->ownership.promised.number, 0);
 }
 

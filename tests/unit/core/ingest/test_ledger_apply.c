@@ -31,7 +31,7 @@ static int set_up(void **state)
     other = support_core_add_peer(core, OTHER, NULL);
     definition.triggers = &every_minute;
     job = support_core_job(core, &definition);
-    job->ownership.role = OWNER_STATE_NOT_MINE;
+    job->ownership.role = OWNER_STATE_NONE;
     job->ownership.epoch = (struct ledger_epoch){0};
     job->ownership.promised = (struct ledger_epoch){3, owner_id};
     support_core_advance(core, HOUR_MS);
@@ -77,7 +77,7 @@ static struct event_row result_of(const struct event_row *claim, enum ledger_sta
     return row;
 }
 
-static const struct attempts_due *known_at(int64_t due)
+static const struct attempts_row *known_at(int64_t due)
 {
     const struct attempts_key key = schedule_key(&core->schedule, job, &job->triggers[0], minute(due));
     return attempts_find(&job->attempts, &key);
@@ -261,7 +261,7 @@ static void cursor_is_accepted_from_owner_or_own_disk(void **state)
                      SUPPORT_WALL_MS); // a cursor is accepted only from the owner
     row.signer = owner_id;
     ledger_apply_row(&core->ingest, &row);
-    assert_int_equal(job->triggers[0].cursor.decided_ms, minute(50) - LEARN_AHEAD_MS);
+    assert_int_equal(job->triggers[0].cursor.decided_ms, minute(50) - CLOCK_HORIZON_MS);
     row.signer = core->self.id;
     core->self.is_ready = false; // at startup, this node's own cursor is accepted from disk
     ledger_apply_row(&core->ingest, &row);
@@ -330,7 +330,7 @@ static void cursor_from_old_epoch_does_not_cover_recent_times(void **state)
     assert_int_equal(job->triggers[0].cursor.decided_ms, SUPPORT_WALL_MS);
     support_core_advance(core, LEDGER_APPLY_OLD_CURSOR_MS);
     ledger_apply_row(&core->ingest, &row);
-    assert_int_equal(job->triggers[0].cursor.decided_ms, minute(50) - LEARN_AHEAD_MS);
+    assert_int_equal(job->triggers[0].cursor.decided_ms, minute(50) - CLOCK_HORIZON_MS);
 }
 
 // Regression test for seeds 8100051 and 8200317. A broken disk lost the claims, but the runner remembered one

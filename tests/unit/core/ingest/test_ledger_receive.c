@@ -25,7 +25,7 @@ static int set_up(void **state)
     support_core_set_up(state);
     other = support_core_add_peer(core, OTHER, NULL);
     job = support_core_job(core, &definition);
-    job->ownership.role = OWNER_STATE_NOT_MINE;
+    job->ownership.role = OWNER_STATE_NONE;
     job->ownership.promised.node = other;
     support_core_advance(core, HOUR_MS);
     support_core_drain(core);

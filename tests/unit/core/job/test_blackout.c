@@ -120,7 +120,7 @@ static void events_outside_the_allowed_times_are_skipped(void **state)
     assert_null(blackout_reason(&job, 0, FIRST_MS + 2 * HOUR_MS));
     assert_non_null(blackout_reason(&job, 0, FIRST_MS + 2 * HOUR_MS + 1));
     assert_null(blackout_reason(&job, 1, FIRST_MS)); // a manual run has no trigger and ignores blackouts
-    assert_int_equal(blackout_slot_end_ms(&slot, FIRST_MS), FIRST_MS + HOUR_MS);
+    assert_int_equal(blackout_event_end_ms(&slot, FIRST_MS), FIRST_MS + HOUR_MS);
     jobs_clear_trigger(&slot);
 }
 

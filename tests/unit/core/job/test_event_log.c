@@ -18,7 +18,7 @@ static struct event_log_entry next(void)
     assert_int_equal(effect->is.write.kind, EFFECT_WRITE_EVENT_LOG);
     // Entries may be dropped when the disk is full
     assert_int_equal(effect->is.write.class, EFFECT_WRITE_MAY);
-    return effect->is.write.story;
+    return effect->is.write.log_entry;
 }
 
 static void entry_names_its_job_and_occurrence(void **state)

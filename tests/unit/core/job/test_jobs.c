@@ -118,7 +118,7 @@ static void trigger_problem_is_reported_once_and_not_while_paused(void **state)
 static void last_outcome_is_that_of_the_latest_due_time(void **state)
 {
     (void)state;
-    struct jobs_last last = {0};
+    struct job_last last = {0};
     assert_false(jobs_is_failure(&last));
     jobs_update_last(&last, LEDGER_FAILED, 2000);
     jobs_update_last(&last, LEDGER_OK, 1000); // reported later, but due earlier

@@ -10,12 +10,12 @@
 
 #include <cmocka.h>
 
-enum { OTHER = SUPPORT_NODE + 1, LIFE_COUNT = 32 };
+enum { OTHER = SUPPORT_NODE + 1, INCARNATIONS = 32 };
 
 static struct support_core *const core = &support_core_fixture;
 static const struct label storage[] = {{"role", "storage"}};
 static const struct member_alive willing = {
-    .incarnation = 2, .slots = 4, .takes_work = true, .clock_trusted = true};
+    .incarnation = 2, .slots = 4, .accepts_work = true, .clock_trusted = true};
 
 static struct job *job_of(const struct definition *definition)
 {
@@ -35,13 +35,13 @@ static struct owner_rank rank_of(const struct job *job)
     return rank;
 }
 
-// Returns how many of LIFE_COUNT incarnations of the job the node would own. Each incarnation is ranked
+// Returns how many of INCARNATIONS incarnations of the job the node would own. Each incarnation is ranked
 // independently.
 static size_t count_owned(struct job *job, const struct node_id *id)
 {
     size_t count = 0;
     const uint64_t incarnation = job->incarnation;
-    for (job->incarnation = 1; job->incarnation < 2 * LIFE_COUNT; job->incarnation += 2) {
+    for (job->incarnation = 1; job->incarnation < 2 * INCARNATIONS; job->incarnation += 2) {
         struct owner_rank rank = rank_of(job);
         count += node_id_equal(&rank.nodes[0], id);
     }
@@ -79,7 +79,7 @@ static void single_node_owns_and_stores_everything(void **state)
     struct owner_rank rank = rank_of(job);
     assert_int_equal(rank.count, 1);
     assert_false(rank.none_eligible);
-    assert_int_equal(count_owned(job, &core->self.id), LIFE_COUNT);
+    assert_int_equal(count_owned(job, &core->self.id), INCARNATIONS);
 }
 
 static void jobs_are_distributed_with_three_replicas_each(void **state)
@@ -93,10 +93,10 @@ static void jobs_are_distributed_with_three_replicas_each(void **state)
     assert_int_equal(rank_of(job).count, OWNER_REPLICA_COUNT);
     for (size_t i = 0; i < COUNT_OF(ids); i++) {
         size_t count = count_owned(job, &ids[i]);
-        assert_in_range(count, 1, LIFE_COUNT / 2);
+        assert_in_range(count, 1, INCARNATIONS / 2);
         sum += count;
     }
-    assert_int_equal(sum, LIFE_COUNT);
+    assert_int_equal(sum, INCARNATIONS);
 }
 
 static void removing_a_node_promotes_only_its_successors(void **state)
@@ -105,7 +105,7 @@ static void removing_a_node_promotes_only_its_successors(void **state)
     struct job *job = any_job();
     for (uint8_t i = 1; i < 5; i++)
         (void)support_core_add_peer(core, (uint8_t)(SUPPORT_NODE + i), NULL);
-    for (job->incarnation = 1; job->incarnation < 2 * LIFE_COUNT; job->incarnation += 2) {
+    for (job->incarnation = 1; job->incarnation < 2 * INCARNATIONS; job->incarnation += 2) {
         struct owner_rank before = rank_of(job), after;
         owner_rank(&core->jobs, job, &before.nodes[0], 1, &after);
         assert_memory_equal(&after.nodes[0], &before.nodes[1], sizeof after.nodes[0]);
@@ -124,7 +124,7 @@ static void ineligible_node_can_only_be_a_replica(void **state)
     assert_true(rank_of(job).none_eligible);
     assert_int_equal(rank_of(job).count, 1); // one node must still record that the job is suspended
     const struct node_id nas = support_core_add_peer(core, OTHER, &(struct labels){storage, 1});
-    assert_int_equal(count_owned(job, &nas), LIFE_COUNT);
+    assert_int_equal(count_owned(job, &nas), INCARNATIONS);
     assert_false(rank_of(job).none_eligible);
     assert_int_equal(rank_of(job).count, 2);
 }
@@ -141,8 +141,8 @@ static void node_with_wrong_clock_is_last_resort_and_owns_no_cron_job(void **sta
     assert_false(rank_of(interval).none_eligible);
     assert_true(rank_of(calendar).none_eligible);
     const struct node_id other = support_core_add_peer(core, OTHER, NULL);
-    assert_int_equal(count_owned(interval, &other), LIFE_COUNT);
-    assert_int_equal(count_owned(calendar, &other), LIFE_COUNT);
+    assert_int_equal(count_owned(interval, &other), INCARNATIONS);
+    assert_int_equal(count_owned(calendar, &other), INCARNATIONS);
 }
 
 static void job_can_require_a_bounded_clock_error(void **state)
@@ -167,7 +167,7 @@ static void node_without_the_time_zone_is_not_the_owner(void **state)
     job->spec.zone_tag = lacking.zones.unknown[0] = 42;
     (void)support_core_add_peer(core, OTHER, NULL);
     (void)support_core_alive(core, OTHER, lacking);
-    assert_int_equal(count_owned(job, &core->self.id), LIFE_COUNT);
+    assert_int_equal(count_owned(job, &core->self.id), INCARNATIONS);
     assert_int_equal(rank_of(job).count, 2);
 }
 
@@ -180,7 +180,7 @@ static void node_with_broken_disk_is_the_last_choice_as_replica(void **state)
     for (uint8_t i = 0; i < 3; i++)
         (void)support_core_add_peer(core, (uint8_t)(OTHER + i), NULL);
     const struct node_id forgetful = support_core_alive(core, OTHER, broken);
-    for (job->incarnation = 1; job->incarnation < 2 * LIFE_COUNT; job->incarnation += 2) {
+    for (job->incarnation = 1; job->incarnation < 2 * INCARNATIONS; job->incarnation += 2) {
         struct owner_rank rank = rank_of(job);
         for (size_t i = 0; i < rank.count; i++)
             assert_memory_not_equal(&rank.nodes[i], &forgetful, sizeof forgetful);
@@ -198,7 +198,7 @@ static void returning_node_is_replica_at_once_and_owner_later(void **state)
     assert_int_equal(rank_of(job).count, 2);
     assert_true(core->fleet.recheck_ms > core->self.now_ms && core->fleet.recheck_ms != UINT64_MAX);
     support_core_advance(core, (int64_t)(core->fleet.recheck_ms - core->self.now_ms));
-    assert_in_range(count_owned(job, &other), LIFE_COUNT / 4, 3 * LIFE_COUNT / 4);
+    assert_in_range(count_owned(job, &other), INCARNATIONS / 4, 3 * INCARNATIONS / 4);
 }
 
 static void offline_node_may_hold_records(void **state)
@@ -228,7 +228,7 @@ static void reason_is_given_when_no_node_is_eligible(void **state)
     struct job *job = job_of(&definition);
     const struct node_id nas = support_core_add_peer(core, OTHER, &(struct labels){storage, 1});
     struct member_alive drained = willing;
-    drained.takes_work = false;
+    drained.accepts_work = false;
     (void)support_core_alive(core, OTHER, drained);
     assert_reason(job, "node-101 accepts no work; node-100 does not have role=storage");
     support_core_lose(core, &nas);

@@ -13,16 +13,16 @@ static void takeover_epoch_exceeds_all_promises(void **state)
 {
     (void)state;
     struct owner_state ownership;
-    owner_state_begin(&ownership, &(struct ledger_epoch){4, other});
-    owner_state_take(&ownership, &self);
+    owner_state_init(&ownership, &(struct ledger_epoch){4, other});
+    owner_state_acquire(&ownership, &self);
     assert_int_equal(ownership.role, OWNER_STATE_TAKING);
     assert_int_equal(ownership.epoch.number, 5);
     assert_int_equal(ledger_epoch_compare(&ownership.epoch, &ownership.promised), 0);
     owner_state_complete(&ownership);
     owner_state_end(&ownership);
     owner_state_promise(&ownership, &(struct ledger_epoch){9, other});
-    assert_int_equal(ownership.role, OWNER_STATE_NOT_MINE);
-    owner_state_take(&ownership, &self);
+    assert_int_equal(ownership.role, OWNER_STATE_NONE);
+    owner_state_acquire(&ownership, &self);
     assert_int_equal(ownership.epoch.number, 10);
 }
 
@@ -30,7 +30,7 @@ static void lower_epoch_is_ignored(void **state)
 {
     (void)state;
     struct owner_state ownership;
-    owner_state_begin(&ownership, &(struct ledger_epoch){4, other});
+    owner_state_init(&ownership, &(struct ledger_epoch){4, other});
     owner_state_observe(&ownership, &(struct ledger_epoch){3, other});
     owner_state_observe(&ownership,
                         &(struct ledger_epoch){4, self}); // for equal epoch numbers the higher node id wins
@@ -44,10 +44,10 @@ static void epoch_of_expelled_node_is_never_reused(void **state)
 {
     (void)state;
     struct owner_state ownership;
-    owner_state_begin(&ownership, &(struct ledger_epoch){4, other});
-    owner_state_void(&ownership);
+    owner_state_init(&ownership, &(struct ledger_epoch){4, other});
+    owner_state_revoke(&ownership);
     assert_true(node_id_is_zero(&ownership.promised.node));
-    owner_state_take(&ownership, &self);
+    owner_state_acquire(&ownership, &self);
     assert_int_equal(ownership.epoch.number, 6);
 }
 
@@ -55,8 +55,8 @@ static void maximum_epoch_does_not_wrap(void **state)
 {
     (void)state;
     struct owner_state ownership;
-    owner_state_begin(&ownership, &(struct ledger_epoch){UINT64_MAX, self});
-    owner_state_take(&ownership, &self);
+    owner_state_init(&ownership, &(struct ledger_epoch){UINT64_MAX, self});
+    owner_state_acquire(&ownership, &self);
     assert_true(ownership.epoch.number == UINT64_MAX);
 }
 
@@ -64,12 +64,12 @@ static void per_node_epoch_is_at_least_the_generation(void **state)
 {
     (void)state;
     struct owner_state ownership;
-    owner_state_begin(&ownership, &(struct ledger_epoch){4, self});
-    owner_state_own_each(&ownership, &self, 40);
+    owner_state_init(&ownership, &(struct ledger_epoch){4, self});
+    owner_state_own_local(&ownership, &self, 40);
     assert_int_equal(ownership.epoch.number, 40);
     assert_int_equal(ownership.role, OWNER_STATE_OWNER);
     owner_state_end(&ownership);
-    owner_state_own_each(&ownership, &self, 40);
+    owner_state_own_local(&ownership, &self, 40);
     assert_int_equal(ownership.epoch.number, 41);
 }
 

@@ -15,14 +15,15 @@ static const struct attempts_key any = {.due_ms = SUPPORT_WALL_MS};
 static struct job *job_in(struct spread parts)
 {
     struct definition definition = support_definition("work");
-    definition.parts = parts;
+    definition.fanout = parts;
     return support_core_job(core, &definition);
 }
 
-static bool goes_to(const struct job *job, struct placement_request wish, const struct node_id *node)
+static bool goes_to(const struct job *job, struct placement_request request, const struct node_id *node)
 {
     struct node_id chosen;
-    return placement_choose(&core->jobs, job, &wish, &chosen) ? node && node_id_equal(&chosen, node) : !node;
+    return placement_choose(&core->jobs, job, &request, &chosen) ? node && node_id_equal(&chosen, node)
+                                                                 : !node;
 }
 
 static void busy_owner_offloads_to_a_free_node_that_has_not_declined(void **state)
@@ -46,7 +47,7 @@ static void spread_over_n_nodes_gives_each_at_most_one_task(void **state)
     struct job *job = job_in((struct spread){.kind = SPREAD_NODES, .count = 3});
     struct attempts_key key = any;
     for (uint16_t i = 0; i < 3; i++) {
-        key.target = spread_target((struct spread_place){(uint16_t)(i + 1), 3});
+        key.target = spread_target((struct spread_task){(uint16_t)(i + 1), 3});
         assert_true(goes_to(job, (struct placement_request){.key = &key}, nodes[i]));
         struct ledger_claim claim = schedule_claim_of(&core->schedule, job, &key, 1);
         claim.executor = nodes[i] ? *nodes[i] : claim.executor;

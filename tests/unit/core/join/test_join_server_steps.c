@@ -14,11 +14,11 @@
 
 #include <cmocka.h>
 
-enum { JOINER_SEED = SUPPORT_NODE + 50, LINK = 2, EXPIRES_MS = 60000, TOKEN = 0xd4 };
+enum { NEW_NODE_SEED = SUPPORT_NODE + 50, LINK = 2, EXPIRES_MS = 60000, TOKEN = 0xd4 };
 
 static struct support_core *const core = &support_core_fixture;
 static struct token token;
-static struct agent_keys joiner_keys;
+static struct agent_keys new_node_keys;
 static struct join_client join_client;
 static struct link *join_link;
 
@@ -44,9 +44,9 @@ static int set_up(void **state)
     memcpy(own.datagram_secret, core->self.datagram_secret, sizeof own.datagram_secret);
     token = (struct token){.fleet = core->self.fleet, .inviter_key = agent_keys_datagram_key(&own)};
     memset(token.seed, TOKEN, sizeof token.seed);
-    joiner_keys = (struct agent_keys){0};
-    memset(joiner_keys.signing_seed, JOINER_SEED, sizeof joiner_keys.signing_seed);
-    memset(joiner_keys.datagram_secret, JOINER_SEED, sizeof joiner_keys.datagram_secret);
+    new_node_keys = (struct agent_keys){0};
+    memset(new_node_keys.signing_seed, NEW_NODE_SEED, sizeof new_node_keys.signing_seed);
+    memset(new_node_keys.datagram_secret, NEW_NODE_SEED, sizeof new_node_keys.datagram_secret);
     add_invite(1);
     return 0;
 }
@@ -87,7 +87,7 @@ static bool exchange(void)
 static bool start_join(const char *name)
 {
     const struct join_client_options options = {
-        .token = &token, .keys = &joiner_keys, .name = name, .one_time = {{1}}};
+        .token = &token, .keys = &new_node_keys, .name = name, .one_time = {{1}}};
     join_client_init(&join_client, &options);
     join_link = links_add(&core->net, LINK, false);
     return exchange();
@@ -142,7 +142,7 @@ static void node_is_admitted_once_the_write_is_durable(void **state)
 static void second_request_and_foreign_keys_are_rejected(void **state)
 {
     (void)state;
-    const struct envelope_signer other = support_signer(&core->self.fleet, JOINER_SEED + 1);
+    const struct envelope_signer other = support_signer(&core->self.fleet, NEW_NODE_SEED + 1);
     struct support_envelope keys = support_sign_keys(&other, &(struct record_id){{{1}}}, 1);
     assert_true(start_join("camera"));
     flush_writes();

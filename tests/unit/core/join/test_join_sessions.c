@@ -11,7 +11,7 @@
 
 #include <cmocka.h>
 
-enum { GUEST = SUPPORT_NODE + 1, EXPIRES_MS = 60000 };
+enum { SESSION = SUPPORT_NODE + 1, EXPIRES_MS = 60000 };
 
 static struct support_core *const core = &support_core_fixture;
 
@@ -35,14 +35,14 @@ static struct record_id invite(uint8_t token, uint32_t uses)
     return add(support_sign_invite(&core->keys.alice, &invite));
 }
 
-static void admit(const struct record_id *by, uint32_t use, uint8_t guest)
+static void admit(const struct record_id *by, uint32_t use, uint8_t session)
 {
     struct admission admission = {.invite = by->hash,
                                   .use = use,
-                                  .node_key = support_signer(&core->self.fleet, guest).key,
-                                  .salt = {guest},
+                                  .node_key = support_signer(&core->self.fleet, session).key,
+                                  .salt = {session},
                                   .weight = 100};
-    snprintf(admission.name, sizeof admission.name, "guest-%u", guest);
+    snprintf(admission.name, sizeof admission.name, "guest-%u", session);
     (void)add(support_sign_admission(&core->self.signer, &admission));
 }
 
@@ -59,9 +59,9 @@ static void invite_is_open_while_uses_remain(void **state)
     (void)state;
     const struct record_id id = invite(1, 2);
     assert_int_equal(count_open(), 1);
-    admit(&id, 0, GUEST);
+    admit(&id, 0, SESSION);
     assert_int_equal(count_open(), 1);
-    admit(&id, 1, GUEST + 1);
+    admit(&id, 1, SESSION + 1);
     assert_int_equal(count_open(), 0);
 }
 
@@ -69,17 +69,17 @@ static void returning_node_finds_its_own_admission(void **state)
 {
     (void)state;
     const struct record_id id = invite(1, 5), another = invite(2, 5);
-    const struct public_key guest = support_signer(&core->self.fleet, GUEST).key,
-                            stranger = support_signer(&core->self.fleet, GUEST + 1).key;
-    admit(&id, 0, GUEST);
-    struct invite_uses uses = join_sessions_count_uses(&core->net, &id, &guest);
+    const struct public_key session = support_signer(&core->self.fleet, SESSION).key,
+                            stranger = support_signer(&core->self.fleet, SESSION + 1).key;
+    admit(&id, 0, SESSION);
+    struct invite_uses uses = join_sessions_count_uses(&core->net, &id, &session);
     assert_int_equal(uses.next, 1);
     assert_non_null(uses.own);
     uses = join_sessions_count_uses(&core->net, &id, &stranger);
     assert_int_equal(uses.next, 1);
     assert_null(uses.own);
     assert_non_null(uses.last);
-    assert_int_equal(join_sessions_count_uses(&core->net, &another, &guest).next, 0);
+    assert_int_equal(join_sessions_count_uses(&core->net, &another, &session).next, 0);
 }
 
 static void expired_or_revoked_invite_is_not_open(void **state)

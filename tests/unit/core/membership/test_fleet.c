@@ -16,7 +16,7 @@ enum { OTHER = SUPPORT_NODE + 1, THIRD };
 
 static struct support_core *const core = &support_core_fixture;
 static const struct member_alive healthy = {
-    .incarnation = 2, .slots = 4, .takes_work = true, .clock_trusted = true, .clock_error_ms = 20};
+    .incarnation = 2, .slots = 4, .accepts_work = true, .clock_trusted = true, .clock_error_ms = 20};
 
 // --- member states ---
 
@@ -27,11 +27,11 @@ static void state_goes_from_unheard_to_alive_to_left(void **state)
     const struct node_id nobody = {{9}};
     assert_int_equal(fleet_state_of(&core->fleet, &nobody), FLEET_UNHEARD);
     assert_int_equal(fleet_state_of(&core->fleet, &other), FLEET_ALIVE);
-    assert_true(fleet_is_counted(&core->fleet, &other) && !fleet_is_gone(&core->fleet, &other));
+    assert_true(fleet_is_counted(&core->fleet, &other) && !fleet_is_offline(&core->fleet, &other));
     support_core_expel(core, OTHER); // expulsion overrides the node's own alive record
     assert_int_equal(fleet_state_of(&core->fleet, &other), FLEET_LEFT);
     assert_false(fleet_is_counted(&core->fleet, &other));
-    assert_true(fleet_is_gone(&core->fleet, &other));
+    assert_true(fleet_is_offline(&core->fleet, &other));
 }
 
 static void unresponsive_member_is_declared_dead(void **state)
@@ -40,7 +40,7 @@ static void unresponsive_member_is_declared_dead(void **state)
     const struct node_id other = support_core_add_peer(core, OTHER, NULL);
     support_core_wait(core, &other);
     assert_int_equal(fleet_state_of(&core->fleet, &other), FLEET_DEAD);
-    assert_true(fleet_is_gone(&core->fleet, &other));
+    assert_true(fleet_is_offline(&core->fleet, &other));
     assert_true(fleet_is_alone(&core->fleet));
     struct node_id ids[2];
     assert_int_equal(fleet_list(&core->fleet, UINT64_MAX, ids, 2), 0);
@@ -145,17 +145,17 @@ static void a_member_is_shown_as_it_last_described_itself(void **state)
     struct member_alive idle = healthy;
     struct control_member member;
     char address[ADDRESS_TEXT_SIZE];
-    idle.takes_work = false;
+    idle.accepts_work = false;
     (void)support_core_add_peer(core, OTHER, NULL);
     const struct node_id other = support_core_alive(core, OTHER, idle);
     support_core_advance(core, 700);
     fleet_show_member(&core->fleet, directory_find(&core->self.directory, &other), &member, address);
     assert_string_equal(member.name, "node-101");
     assert_string_equal(member.address, "192.0.2.101:5289");
-    assert_false(member.takes_work || member.self);
+    assert_false(member.accepts_work || member.self);
     assert_int_equal(member.silent_ms, 700);
     fleet_show_member(&core->fleet, directory_find(&core->self.directory, &core->self.id), &member, address);
-    assert_true(member.takes_work && member.self);
+    assert_true(member.accepts_work && member.self);
 }
 
 // --- alive records from members ---
@@ -241,7 +241,7 @@ static void own_alive_record_reflects_local_state(void **state)
     core->self.storage = EVENT_STORAGE_FAILED;
     const struct member_alive alive = fleet_describe_self(&core->fleet, 3);
     assert_int_equal(alive.incarnation, 3);
-    assert_false(alive.takes_work);
+    assert_false(alive.accepts_work);
     assert_int_equal(alive.storage, MEMBER_STORAGE_FAILED);
     assert_int_equal(alive.authority_number, authority_log_get_head(&core->self.authority).number);
 }

@@ -25,7 +25,7 @@ static int set_up(void **state)
 static struct job *fresh(const struct definition *definition)
 {
     struct job *job = support_core_job(core, definition);
-    job->ownership.role = OWNER_STATE_NOT_MINE;
+    job->ownership.role = OWNER_STATE_NONE;
     job->ownership.epoch = job->ownership.promised = (struct ledger_epoch){0};
     return job;
 }
@@ -58,7 +58,7 @@ static void no_takeover_before_the_fleet_has_settled(void **state)
     const struct definition definition = support_definition("backup");
     const struct job *job = fresh(&definition);
     update_owners();
-    assert_int_equal(job->ownership.role, OWNER_STATE_NOT_MINE);
+    assert_int_equal(job->ownership.role, OWNER_STATE_NONE);
     support_core_wait(core, NULL);
     update_owners();
     assert_int_equal(job->ownership.role, OWNER_STATE_OWNER);
@@ -72,7 +72,7 @@ static void first_replica_records_skips_if_no_node_is_eligible(void **state)
     definition.where = (struct labels){storage, 1};
     const struct job *job = fresh(&definition);
     update_owners();
-    assert_int_equal(job->ownership.role, OWNER_STATE_NOT_MINE);
+    assert_int_equal(job->ownership.role, OWNER_STATE_NONE);
     assert_true(job->ranking.records_skips);
     assert_string_equal(reason_text(job->problem).text, "no eligible node: no node has role=storage");
     (void)support_core_add_peer(core, OTHER, &(struct labels){storage, 1});
@@ -96,7 +96,7 @@ static void per_node_job_is_owned_without_takeover(void **state)
     job->spec.needs_clock = true;
     core->self.clock.is_distrusted = true;
     update_owners();
-    assert_int_equal(job->ownership.role, OWNER_STATE_NOT_MINE);
+    assert_int_equal(job->ownership.role, OWNER_STATE_NONE);
 }
 
 static void returning_node_delays_takeover_from_a_live_owner(void **state)
@@ -115,7 +115,7 @@ static void returning_node_delays_takeover_from_a_live_owner(void **state)
     job->ownership.promised = (struct ledger_epoch){5, other};
     core->fleet.returned_ms = core->self.now_ms;
     update_owners();
-    assert_int_equal(job->ownership.role, OWNER_STATE_NOT_MINE);
+    assert_int_equal(job->ownership.role, OWNER_STATE_NONE);
     assert_int_equal(core->fleet.recheck_ms, core->self.now_ms + fleet_returning_ms(&core->fleet));
     support_core_advance(core, (int64_t)fleet_returning_ms(&core->fleet));
     update_owners();
@@ -125,13 +125,13 @@ static void returning_node_delays_takeover_from_a_live_owner(void **state)
 static void only_changes_that_affect_jobs_trigger_reranking(void **state)
 {
     (void)state;
-    struct member_alive alive = {.incarnation = 2, .slots = 4, .takes_work = true, .clock_trusted = true};
+    struct member_alive alive = {.incarnation = 2, .slots = 4, .accepts_work = true, .clock_trusted = true};
     (void)support_core_add_peer(core, OTHER, NULL);
     assert_true(owner_has_changed(&core->takeovers));
     (void)support_core_alive(core, OTHER, alive); // an update with unchanged contents
     assert_false(owner_has_changed(&core->takeovers));
     alive.incarnation++;
-    alive.takes_work = false;
+    alive.accepts_work = false;
     (void)support_core_alive(core, OTHER, alive);
     assert_true(owner_has_changed(&core->takeovers));
 }

@@ -37,7 +37,7 @@ static int set_up(void **state)
 
 static void start_takeover(void)
 {
-    job->ownership.role = OWNER_STATE_NOT_MINE;
+    job->ownership.role = OWNER_STATE_NONE;
     job->ownership.promised = (struct ledger_epoch){7, other};
     takeover_start(&core->takeovers, job);
     takeover_flush(&core->takeovers);
@@ -47,7 +47,7 @@ static struct message_promise_job promise(void)
 {
     return (struct message_promise_job){.job = "main/backup",
                                         .incarnation = 1,
-                                        .asked_number = 8,
+                                        .request_epoch = 8,
                                         .epoch_number = 8,
                                         .epoch_node = core->self.id,
                                         .previous_owner = other};
@@ -103,7 +103,7 @@ static void reply_to_another_takeover_is_ignored(void **state)
     struct message_promise_job answers[3] = {promise(), promise(), promise()};
     const struct node_id stranger = {{1}};
     start_takeover();
-    answers[0].asked_number = answers[0].epoch_number = 7;
+    answers[0].request_epoch = answers[0].epoch_number = 7;
     answers[1].incarnation = 3;
     for (size_t i = 0; i < 2; i++)
         receive_reply(&other, &answers[i]);
@@ -119,7 +119,7 @@ static void refused_takeover_is_retried_with_a_higher_epoch(void **state)
     refusal.epoch_node = other;
     start_takeover();
     receive_reply(&other, &refusal);
-    assert_int_equal(job->ownership.role, OWNER_STATE_NOT_MINE);
+    assert_int_equal(job->ownership.role, OWNER_STATE_NONE);
     assert_int_equal(job->ownership.promised.number, 20);
     assert_in_range(job->takeover.retry_ms, core->self.now_ms + 1000, core->self.now_ms + 2000);
 }
@@ -187,7 +187,7 @@ static void newly_learned_open_claims_cause_another_round(void **state)
     assert_int_equal(job->ownership.role, OWNER_STATE_TAKING);
     assert_int_equal(job->takeover.round, 1);
     assert_int_equal(job->ownership.epoch.number, 9);
-    answer.asked_number = answer.epoch_number = 9;
+    answer.request_epoch = answer.epoch_number = 9;
     takeover_flush(&core->takeovers);
     receive_reply(&other, &answer);
     assert_int_equal(job->ownership.role, OWNER_STATE_OWNER);
@@ -246,7 +246,7 @@ static void a_promise_is_durable_before_it_is_given(void **state)
     support_core_advance(core, MINUTE_MS);
     schedule_wake(&core->schedule, job);
     receive_request(2, 1);
-    assert_int_equal(job->ownership.role, OWNER_STATE_NOT_MINE); // the node gives up ownership immediately
+    assert_int_equal(job->ownership.role, OWNER_STATE_NONE); // the node gives up ownership immediately
     assert_int_equal(job->pending.count, 0);
     assert_int_equal(support_core_count_sent(core, &other, MESSAGE_TAKEOVER_REPLY), 0);
     receive_request(2, 1); // a repeated request while the first is pending
@@ -295,7 +295,7 @@ static void request_for_unknown_incarnation_waits_for_the_definition(void **stat
     struct definition definition = support_definition("backup");
     definition.incarnation = 3;
     job = support_core_job(core, &definition);
-    job->ownership.role = OWNER_STATE_NOT_MINE;
+    job->ownership.role = OWNER_STATE_NONE;
     job->ownership.promised = job->ownership.epoch = (struct ledger_epoch){0};
     takeover_flush(&core->takeovers); // as at the end of a step
     settle();
@@ -319,7 +319,7 @@ static void a_job_whose_records_do_not_fit_is_not_answered(void **state)
     struct buffer body = {0};
     asked[0].open[0] = (struct message_range){SUPPORT_WALL_MS - MINUTE_MS, SUPPORT_WALL_MS};
     (void)support_core_job(core, &definition);
-    support_core_add_record(core, support_order(&core->keys, &core->keys.alice, "report", 10));
+    support_core_add_record(core, support_run_request(&core->keys, &core->keys.alice, "report", 10));
     message_takeover_encode(asked, COUNT_OF(asked), &body);
     assert_true(takeover_on_request(&core->takeovers, &other, buffer_view(&body)));
     buffer_deinit(&body);
@@ -362,7 +362,7 @@ static void a_node_is_asked_about_more_jobs_as_it_answers(void **state)
         snprintf(name, sizeof name, "job-%d", i);
         const struct definition definition = support_definition(name);
         struct job *more = support_core_job(core, &definition);
-        more->ownership.role = OWNER_STATE_NOT_MINE;
+        more->ownership.role = OWNER_STATE_NONE;
         takeover_start(&core->takeovers, more);
     }
     takeover_flush(&core->takeovers);
@@ -370,7 +370,7 @@ static void a_node_is_asked_about_more_jobs_as_it_answers(void **state)
     const struct message_promise_job answer = promise();
     receive_reply(&other, &answer);
     assert_int_equal(count_asked(), TAKEOVER_UNANSWERED_MAX - 1);
-    support_core_advance(core, TAKEOVER_GATHER_MS);
+    support_core_advance(core, TAKEOVER_BATCH_MS);
     takeover_flush(&core->takeovers);
     assert_int_equal(count_asked(), TAKEOVER_UNANSWERED_MAX);
     // Unanswered requests time out, so they do not block the remaining jobs forever

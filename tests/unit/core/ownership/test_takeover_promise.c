@@ -9,7 +9,7 @@
 
 #include <cmocka.h>
 
-enum { OTHER = SUPPORT_NODE + 1, LIFE_COUNT = 32 };
+enum { OTHER = SUPPORT_NODE + 1, INCARNATIONS = 32 };
 
 static struct support_core *const core = &support_core_fixture;
 
@@ -57,10 +57,10 @@ static void promise_loaded_before_its_job_is_kept(void **state)
     job->ownership.promised.number = 9;
     write_and_load(job, 3); // incarnation 3 has not been loaded into the table yet
     assert_int_equal(core->takeovers.promise_count, 1);
-    takeover_remember(&core->takeovers, job);
+    takeover_restore(&core->takeovers, job);
     assert_int_equal(job->ownership.promised.number, 0);
     job->incarnation = 3;
-    takeover_remember(&core->takeovers, job);
+    takeover_restore(&core->takeovers, job);
     assert_int_equal(job->ownership.promised.number, 9);
     assert_int_equal(core->takeovers.promise_count, 0);
 }
@@ -81,7 +81,7 @@ static void promise_for_old_incarnation_is_deleted(void **state)
 static void find_incarnation(struct job *job, const struct node_id *first)
 {
     struct owner_rank rank;
-    for (job->incarnation = 1; job->incarnation < 2 * LIFE_COUNT; job->incarnation += 2) {
+    for (job->incarnation = 1; job->incarnation < 2 * INCARNATIONS; job->incarnation += 2) {
         owner_rank(&core->jobs, job, NULL, 0, &rank);
         if (node_id_equal(&rank.nodes[0], first))
             return;
@@ -89,25 +89,25 @@ static void find_incarnation(struct job *job, const struct node_id *first)
     fail_msg("the node never ranks first");
 }
 
-static void first_ranked_node_has_priority_while_the_owner_lives(void **state)
+static void first_ranked_node_has_priority_while_the_owner_is_up(void **state)
 {
     (void)state;
     const struct node_id first = support_core_add_peer(core, OTHER, NULL);
     const struct node_id second = support_core_add_peer(core, OTHER + 1, NULL);
     struct job *job = any_job();
     find_incarnation(job, &first);
-    assert_true(takeover_is_turn(&core->takeovers, job, &first));
+    assert_true(takeover_is_allowed(&core->takeovers, job, &first));
     assert_null(job->takeover.early);
     // Tolerated briefly, because the requester's view of the fleet may differ
-    assert_true(takeover_is_turn(&core->takeovers, job, &second));
+    assert_true(takeover_is_allowed(&core->takeovers, job, &second));
     assert_int_equal(job->ownership.promised.number, 1);
     support_core_advance(core, TAKEOVER_EARLY_MS);
-    assert_false(takeover_is_turn(&core->takeovers, job, &second));
-    assert_true(takeover_is_turn(&core->takeovers, job, &first));
+    assert_false(takeover_is_allowed(&core->takeovers, job, &second));
+    assert_true(takeover_is_allowed(&core->takeovers, job, &first));
     support_core_advance(core, TAKEOVER_EARLY_AGAIN_MS - TAKEOVER_EARLY_MS - 1);
-    assert_false(takeover_is_turn(&core->takeovers, job, &second));
+    assert_false(takeover_is_allowed(&core->takeovers, job, &second));
     support_core_advance(core, 1);
-    assert_true(takeover_is_turn(&core->takeovers, job, &second));
+    assert_true(takeover_is_allowed(&core->takeovers, job, &second));
 }
 
 static void out_of_turn_requests_are_limited(void **state)
@@ -118,8 +118,8 @@ static void out_of_turn_requests_are_limited(void **state)
     struct job *job = any_job();
     find_incarnation(job, &first);
     for (int i = 0; i < TAKEOVER_EARLY_COUNT_MAX; i++)
-        assert_true(takeover_is_turn(&core->takeovers, job, &second));
-    assert_false(takeover_is_turn(&core->takeovers, job, &second));
+        assert_true(takeover_is_allowed(&core->takeovers, job, &second));
+    assert_false(takeover_is_allowed(&core->takeovers, job, &second));
 }
 
 static void any_live_node_may_take_over_from_a_departed_owner(void **state)
@@ -131,11 +131,11 @@ static void any_live_node_may_take_over_from_a_departed_owner(void **state)
     struct job *job = any_job();
     job->ownership.promised.node = owner;
     (void)support_core_alive(core, OTHER + 1, drained);
-    assert_false(takeover_is_turn(&core->takeovers, job, &requester));
+    assert_false(takeover_is_allowed(&core->takeovers, job, &requester));
     support_core_lose(core, &owner);
-    assert_true(takeover_is_turn(&core->takeovers, job, &requester));
+    assert_true(takeover_is_allowed(&core->takeovers, job, &requester));
     support_core_wait(core, &requester);
-    assert_false(takeover_is_turn(&core->takeovers, job, &requester));
+    assert_false(takeover_is_allowed(&core->takeovers, job, &requester));
 }
 
 static void claim_raises_the_known_epoch_by_a_bounded_amount(void **state)
@@ -145,7 +145,7 @@ static void claim_raises_the_known_epoch_by_a_bounded_amount(void **state)
     const struct node_id forger = support_core_add_peer(core, OTHER + 1, NULL);
     struct job *job = any_job();
     find_incarnation(job, &owner);
-    job->ownership.role = OWNER_STATE_NOT_MINE;
+    job->ownership.role = OWNER_STATE_NONE;
     job->ownership.promised = (struct ledger_epoch){5, owner};
     takeover_note_epoch(&core->takeovers, job, &(struct ledger_epoch){6, forger});
     // ignored: the owner is alive and the other node does not rank first
@@ -181,7 +181,7 @@ int main(void)
         SUPPORT_CORE_TEST(promise_survives_a_restart),
         SUPPORT_CORE_TEST(promise_loaded_before_its_job_is_kept),
         SUPPORT_CORE_TEST(promise_for_old_incarnation_is_deleted),
-        SUPPORT_CORE_TEST(first_ranked_node_has_priority_while_the_owner_lives),
+        SUPPORT_CORE_TEST(first_ranked_node_has_priority_while_the_owner_is_up),
         SUPPORT_CORE_TEST(out_of_turn_requests_are_limited),
         SUPPORT_CORE_TEST(any_live_node_may_take_over_from_a_departed_owner),
         SUPPORT_CORE_TEST(claim_raises_the_known_epoch_by_a_bounded_amount),

@@ -126,7 +126,7 @@ static void node_that_times_out_is_reported(void **state)
     (void)state;
     const uint64_t query = ask_for_runs();
     api_rows_done(&core->api, query, false);
-    support_core_advance(core, ASK_TIMEOUT_MS - 1);
+    support_core_advance(core, QUERY_TIMEOUT_MS - 1);
     peer_reply_tick(&core->api);
     assert_int_equal(core->answers.count, 1);
     support_core_advance(core, 1);
@@ -238,7 +238,7 @@ static void only_the_owner_reports_the_last_outcome(void **state)
     assert_int_equal(reply.latest_count, 1);
     assert_int_equal(reply.latest[0].status, LEDGER_FAILED);
     arena_deinit(&arena);
-    job->ownership.role = OWNER_STATE_NOT_MINE;
+    job->ownership.role = OWNER_STATE_NONE;
     receive_query(MESSAGE_QUERY_STATUS);
     assert_int_equal(last_reply(&arena).latest_count, 0);
     arena_deinit(&arena);
@@ -263,7 +263,7 @@ static void an_owner_that_lacks_a_feature_is_named_on_a_node_that_has_it(void **
 
     // The requester's side: the same report arrives for a job that this node could run.
     struct job *job = jobs_find(&core->jobs, "main/backup");
-    job->ownership.role = OWNER_STATE_NOT_MINE;
+    job->ownership.role = OWNER_STATE_NONE;
     strcpy(reply.latest[0].job, job->name);
     support_client_send(core, (struct control_request){.kind = CONTROL_JOBS});
     api_latest(&core->api, core->answers.items[0]->query, &reply.latest[0]);

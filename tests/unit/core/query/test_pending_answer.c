@@ -2,6 +2,7 @@
 // ends.
 #include "node/core/query/pending_answer.h"
 #include "proto/base/arena.h"
+#include "proto/reason/reason.h"
 #include "tests/unit/support/support_core.h"
 
 #include <setjmp.h>
@@ -58,13 +59,13 @@ static void unreachable_nodes_make_answer_incomplete(void **state)
 static void disconnect_drops_only_that_clients_requests(void **state)
 {
     (void)state;
-    struct ask_peer peers[] = {{.query = 1}, {.query = 2}, {.query = 3}};
+    struct answer_peer peers[] = {{.query = 1}, {.query = 2}, {.query = 3}};
     (void)new_answer(ANNA, 1);
     const struct answer *stays = new_answer(BERT, 2);
     (void)new_answer(ANNA, 3);
     core->answers.peers = base_copy(peers, sizeof peers);
     core->answers.peer_count = core->answers.peer_capacity = COUNT_OF(peers);
-    answer_client_gone(&core->answers, ANNA);
+    answer_drop_client(&core->answers, ANNA);
     assert_int_equal(core->answers.count, 1);
     assert_ptr_equal(answer_find(&core->answers, 2), stays);
     assert_null(answer_find(&core->answers, 1));
@@ -75,25 +76,25 @@ static void disconnect_drops_only_that_clients_requests(void **state)
 static void answer_is_late_after_deadline_or_if_unknown(void **state)
 {
     (void)state;
-    new_answer(ANNA, 1)->deadline_ms = core->self.now_ms + ASK_TIMEOUT_MS;
+    new_answer(ANNA, 1)->deadline_ms = core->self.now_ms + QUERY_TIMEOUT_MS;
     assert_false(answer_is_late(&core->answers, 1));
     assert_true(answer_is_late(&core->answers, 2));
-    support_core_advance(core, ASK_TIMEOUT_MS);
+    support_core_advance(core, QUERY_TIMEOUT_MS);
     assert_true(answer_is_late(&core->answers, 1));
 }
 
 static void finished_manual_run_wakes_its_waiter(void **state)
 {
     (void)state;
-    const struct hash order = {{1}}, other = {{2}}, none = {{0}};
+    const struct hash cause = {{1}}, other = {{2}}, none = {{0}};
     struct answer *answer = new_answer(ANNA, 0), *follower = new_answer(BERT, 0);
     answer->stage = ANSWER_WAITING;
-    answer->cause = order;
+    answer->cause = cause;
     answer->poll_ms = follower->poll_ms = core->self.now_ms + 500;
     answer_cause_settled(&core->answers, &other);
     answer_cause_settled(&core->answers, &none);
     assert_int_equal(answer->poll_ms, core->self.now_ms + 500);
-    answer_cause_settled(&core->answers, &order);
+    answer_cause_settled(&core->answers, &cause);
     assert_int_equal(answer->poll_ms, core->self.now_ms);
     assert_int_equal(follower->poll_ms, core->self.now_ms + 500);
 }
@@ -127,6 +128,24 @@ static void log_segments_are_sorted_and_deduplicated(void **state)
     answer_reply_page(&core->answers, answer);
     assert_int_equal(count_replies(), 3);
     assert_int_equal(answer->next_segment, 5);
+}
+
+static void stored_note_reaches_the_client_as_text(void **state)
+{
+    (void)state;
+    const char *packed = REASON_CONST(SUCCESS_PATTERN_FOUND);
+    const struct reason_text text = reason_text(packed);
+    struct answer *answer = new_answer(ANNA, 1);
+    struct control_reply reply;
+    struct arena arena = {0};
+    answer_logs_row(answer,
+                    &(struct event_row){.kind = EVENT_ROW_SEGMENT, .is.segment.data = bytes_of_text(packed)});
+    answer_reply_page(&core->answers, answer);
+    const struct effect *effect = support_core_next(core, EFFECT_REPLY);
+    assert_non_null(effect);
+    assert_int_equal(control_reply_decode(effect->is.reply.message, &arena, &reply), 0);
+    assert_true(bytes_equal(reply.is.log.data, bytes_of_text(text.text)));
+    arena_deinit(&arena);
 }
 
 static void slow_reader_gets_backpressure_without_loss(void **state)
@@ -172,6 +191,7 @@ int main(void)
         SUPPORT_CORE_TEST(answer_is_late_after_deadline_or_if_unknown),
         SUPPORT_CORE_TEST(finished_manual_run_wakes_its_waiter),
         SUPPORT_CORE_TEST(log_segments_are_sorted_and_deduplicated),
+        SUPPORT_CORE_TEST(stored_note_reaches_the_client_as_text),
         SUPPORT_CORE_TEST(slow_reader_gets_backpressure_without_loss),
         SUPPORT_CORE_TEST(following_a_log_ends_with_the_run),
     };

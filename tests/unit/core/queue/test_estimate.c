@@ -14,7 +14,7 @@ static void first_sample_sets_mean_and_later_ones_weigh_a_quarter(void **state)
     for (int i = 0; i < 3; i++) {
         estimate_add(&estimate, TOOK_MEAN_SPREAD_MS[i][0], 1 + i);
         assert_int_equal(estimate.mean_ms, TOOK_MEAN_SPREAD_MS[i][1]);
-        assert_int_equal(estimate.spread_ms, TOOK_MEAN_SPREAD_MS[i][2]);
+        assert_int_equal(estimate.deviation_ms, TOOK_MEAN_SPREAD_MS[i][2]);
     }
 }
 
@@ -25,7 +25,7 @@ static void duplicate_and_late_results_are_ignored(void **state)
     estimate_add(&estimate, 1000, 50);
     estimate_add(&estimate, 9000, 50);
     estimate_add(&estimate, 9000, 49);
-    assert_true(estimate.mean_ms == 1000 && estimate.spread_ms == 0 && estimate.ended_ms == 50);
+    assert_true(estimate.mean_ms == 1000 && estimate.deviation_ms == 0 && estimate.ended_ms == 50);
 }
 
 static void huge_sample_saturates_and_decays(void **state)
@@ -37,7 +37,7 @@ static void huge_sample_saturates_and_decays(void **state)
     for (int i = 0; i < 100; i++)
         estimate_add(&estimate, 500, 2 + i);
     assert_in_range(estimate.mean_ms, 500, 502);
-    assert_in_range(estimate.spread_ms, 0, 2);
+    assert_in_range(estimate.deviation_ms, 0, 2);
 }
 
 int main(void)

@@ -89,7 +89,7 @@ static void reply_missing(uint64_t number, size_t count)
     const struct message_offer lack = {.number = number, .ids = records, .count = count};
     struct buffer body = {0};
     message_offer_encode(&lack, &body);
-    assert_true(anti_entropy_on_lack(ledger, &replica, buffer_view(&body)));
+    assert_true(anti_entropy_on_missing(ledger, &replica, buffer_view(&body)));
     buffer_deinit(&body);
 }
 
@@ -213,14 +213,14 @@ static void responder_lists_the_jobs_that_differ(void **state)
 static void record_from_departed_node_unsettles_the_job(void **state)
 {
     (void)state;
-    struct anti_entropy_settled *settled = &ledger->anti_entropy.settled;
-    const struct anti_entropy_settled_replicas each = {.keys = {1}, .is_per_node = true};
-    anti_entropy_settled_add(settled, "main/backup", &each);
+    struct settled_jobs *settled = &ledger->anti_entropy.settled;
+    const struct settled_replicas each = {.keys = {1}, .is_per_node = true};
+    settled_jobs_add(settled, "main/backup", &each);
     anti_entropy_received(ledger, "main/backup", &replica);
-    assert_true(anti_entropy_settled_has(settled, "main/backup", &each));
+    assert_true(settled_jobs_has(settled, "main/backup", &each));
     support_core_lose(core, &replica);
     anti_entropy_received(ledger, "main/backup", &replica);
-    assert_false(anti_entropy_settled_has(settled, "main/backup", &each));
+    assert_false(settled_jobs_has(settled, "main/backup", &each));
 }
 
 static void only_missing_records_of_an_offer_are_requested(void **state)

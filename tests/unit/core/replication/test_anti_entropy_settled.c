@@ -9,79 +9,78 @@
 
 static const struct node_id anna = {{1}}, bert = {{2}}, carl = {{3}}, dora = {{4}};
 
-static struct anti_entropy_settled_replicas replicas(const struct node_id *first,
-                                                     const struct node_id *second, bool is_each)
+static struct settled_replicas replicas(const struct node_id *first, const struct node_id *second,
+                                        bool is_each)
 {
     const struct owner_rank rank = {.nodes = {*first, *second}, .count = 2};
-    return anti_entropy_settled_replicas_of(&rank, is_each);
+    return settled_replicas_of(&rank, is_each);
 }
 
 static void replica_sets_are_compared_ignoring_order(void **state)
 {
     (void)state;
-    struct anti_entropy_settled settled = {0};
-    const struct anti_entropy_settled_replicas one = replicas(&anna, &bert, false),
-                                               swapped = replicas(&bert, &anna, false),
-                                               other = replicas(&anna, &carl, false);
-    anti_entropy_settled_add(&settled, "main/a", &one);
-    assert_true(anti_entropy_settled_has(&settled, "main/a", &swapped));
-    assert_false(anti_entropy_settled_has(&settled, "main/a", &other));
-    assert_false(anti_entropy_settled_has(&settled, "main/b", &one));
-    assert_false(anti_entropy_settled_forget_others(&settled, "main/a", &swapped));
-    assert_true(anti_entropy_settled_forget_others(&settled, "main/a", &other));
+    struct settled_jobs settled = {0};
+    const struct settled_replicas one = replicas(&anna, &bert, false),
+                                  swapped = replicas(&bert, &anna, false),
+                                  other = replicas(&anna, &carl, false);
+    settled_jobs_add(&settled, "main/a", &one);
+    assert_true(settled_jobs_has(&settled, "main/a", &swapped));
+    assert_false(settled_jobs_has(&settled, "main/a", &other));
+    assert_false(settled_jobs_has(&settled, "main/b", &one));
+    assert_false(settled_jobs_drop_moved(&settled, "main/a", &swapped));
+    assert_true(settled_jobs_drop_moved(&settled, "main/a", &other));
     assert_int_equal(settled.count, 0);
-    anti_entropy_settled_deinit(&settled);
+    settled_jobs_deinit(&settled);
 }
 
 static void settling_again_replaces_the_replica_set(void **state)
 {
     (void)state;
-    struct anti_entropy_settled settled = {0};
-    const struct anti_entropy_settled_replicas before = replicas(&anna, &bert, false),
-                                               after = replicas(&carl, &bert, false);
-    anti_entropy_settled_add(&settled, "main/a", &before);
-    anti_entropy_settled_add(&settled, "main/a", &after);
+    struct settled_jobs settled = {0};
+    const struct settled_replicas before = replicas(&anna, &bert, false),
+                                  after = replicas(&carl, &bert, false);
+    settled_jobs_add(&settled, "main/a", &before);
+    settled_jobs_add(&settled, "main/a", &after);
     assert_int_equal(settled.count, 1);
-    assert_false(anti_entropy_settled_has(&settled, "main/a", &before));
-    assert_true(anti_entropy_settled_has(&settled, "main/a", &after));
-    anti_entropy_settled_deinit(&settled);
+    assert_false(settled_jobs_has(&settled, "main/a", &before));
+    assert_true(settled_jobs_has(&settled, "main/a", &after));
+    settled_jobs_deinit(&settled);
 }
 
 static void record_from_non_replica_invalidates_the_job(void **state)
 {
     (void)state;
-    struct anti_entropy_settled settled = {0};
-    const struct anti_entropy_settled_replicas two = replicas(&anna, &bert, false),
-                                               all = replicas(&anna, &bert, true);
-    anti_entropy_settled_add(&settled, "main/a", &two);
-    anti_entropy_settled_add(&settled, "main/each", &all);
-    assert_false(anti_entropy_settled_forget_of_other(&settled, "main/a", &bert));
+    struct settled_jobs settled = {0};
+    const struct settled_replicas two = replicas(&anna, &bert, false), all = replicas(&anna, &bert, true);
+    settled_jobs_add(&settled, "main/a", &two);
+    settled_jobs_add(&settled, "main/each", &all);
+    assert_false(settled_jobs_drop_foreign(&settled, "main/a", &bert));
     // Every node is a replica of a per-node job
-    assert_false(anti_entropy_settled_forget_of_other(&settled, "main/each", &dora));
-    assert_true(anti_entropy_settled_forget_of_other(&settled, "main/a", &dora));
-    assert_false(anti_entropy_settled_forget_of_other(&settled, "main/a", &dora));
-    anti_entropy_settled_deinit(&settled);
+    assert_false(settled_jobs_drop_foreign(&settled, "main/each", &dora));
+    assert_true(settled_jobs_drop_foreign(&settled, "main/a", &dora));
+    assert_false(settled_jobs_drop_foreign(&settled, "main/a", &dora));
+    settled_jobs_deinit(&settled);
 }
 
 static void membership_change_invalidates_the_nodes_jobs(void **state)
 {
     (void)state;
-    struct anti_entropy_settled settled = {0};
-    const struct anti_entropy_settled_replicas of_dora = replicas(&anna, &dora, false),
-                                               of_others = replicas(&anna, &bert, false),
-                                               each_here = replicas(&anna, &bert, true),
-                                               each_there = replicas(&carl, &bert, true);
-    anti_entropy_settled_add(&settled, "main/a", &of_dora);
-    anti_entropy_settled_add(&settled, "main/b", &of_others);
+    struct settled_jobs settled = {0};
+    const struct settled_replicas of_dora = replicas(&anna, &dora, false),
+                                  of_others = replicas(&anna, &bert, false),
+                                  each_here = replicas(&anna, &bert, true),
+                                  each_there = replicas(&carl, &bert, true);
+    settled_jobs_add(&settled, "main/a", &of_dora);
+    settled_jobs_add(&settled, "main/b", &of_others);
     // This node may hold the only copy of dora's records
-    anti_entropy_settled_add(&settled, "main/c", &each_here);
-    anti_entropy_settled_add(&settled, "main/d", &each_there);
-    anti_entropy_settled_forget_node(&settled, &anna, &dora);
-    assert_false(anti_entropy_settled_has(&settled, "main/a", &of_dora));
-    assert_true(anti_entropy_settled_has(&settled, "main/b", &of_others));
-    assert_false(anti_entropy_settled_has(&settled, "main/c", &each_here));
-    assert_true(anti_entropy_settled_has(&settled, "main/d", &each_there));
-    anti_entropy_settled_deinit(&settled);
+    settled_jobs_add(&settled, "main/c", &each_here);
+    settled_jobs_add(&settled, "main/d", &each_there);
+    settled_jobs_drop_node(&settled, &anna, &dora);
+    assert_false(settled_jobs_has(&settled, "main/a", &of_dora));
+    assert_true(settled_jobs_has(&settled, "main/b", &of_others));
+    assert_false(settled_jobs_has(&settled, "main/c", &each_here));
+    assert_true(settled_jobs_has(&settled, "main/d", &each_there));
+    settled_jobs_deinit(&settled);
 }
 
 int main(void)

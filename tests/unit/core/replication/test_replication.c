@@ -79,7 +79,7 @@ static void record_not_durable_here_is_handed_over_despite_acks(void **state)
     (void)any_job();
     write_record(&record);
     acknowledge(&first, &record);
-    replication_hand_over(&core->ledger, &first);
+    replication_send_all(&core->ledger, &first);
     assert_int_equal(count_sent(&first), 2);
 }
 

@@ -76,9 +76,9 @@ static void adjacent_results_merge_in_any_order(void **state)
         assert_int_equal(ledger_result_ended_ms(range, i), due_ms + 12);
     }
     assert_int_equal(result_at(1)->count, 1);
-    assert_int_equal(core->runs.end_count, COUNT_OF(order));
-    for (size_t i = 0; i < core->runs.end_count; i++)
-        assert_true(core->runs.ends[i]->ticket == RUNS_WRITTEN);
+    assert_int_equal(core->runs.finished_count, COUNT_OF(order));
+    for (size_t i = 0; i < core->runs.finished_count; i++)
+        assert_true(core->runs.finished[i]->ticket == RUNS_WRITTEN);
 }
 
 static void buffer_is_flushed_after_ten_seconds(void **state)
@@ -101,10 +101,10 @@ static void full_buffer_is_flushed_at_once(void **state)
 {
     (void)state;
     struct job *job = job_every(SECOND_MS);
-    for (int64_t second = 1; second < COALESCE_END_COUNT_MAX; second++)
+    for (int64_t second = 1; second < COALESCE_RESULTS_MAX; second++)
         assert_true(end_at(job, second));
     assert_int_equal(core->ledger.writer.result_count, 0);
-    assert_true(end_at(job, COALESCE_END_COUNT_MAX));
+    assert_true(end_at(job, COALESCE_RESULTS_MAX));
     assert_int_equal(result_at(0)->count, LIMIT_CLAIM_COUNT_MAX);
     assert_int_equal(core->runs.held.result_count, 0);
 }
@@ -130,7 +130,7 @@ static void only_owners_buffer_and_only_short_periods(void **state)
     (void)state;
     struct job *job = job_every(SECOND_MS);
     const struct ledger_result result = run_at(job, 1);
-    job->ownership.role = OWNER_STATE_NOT_MINE; // another node took over the job during the run
+    job->ownership.role = OWNER_STATE_NONE; // another node took over the job during the run
     assert_false(coalesce_result(&core->runs, job, &result));
     job->ownership.role = OWNER_STATE_OWNER;
     assert_true(end_at(job, 2));

@@ -136,7 +136,7 @@ static void result_is_acknowledged_with_the_write_containing_it(void **state)
     ledger_writer_write_result(&core->ledger, &result);
     ledger_writer_claim(&core->ledger, job, &claim);
     ledger_flush(&core->runs);
-    assert_int_equal(core->runs.ends[0]->ticket, next_write(ENVELOPE_RESULT)->ticket);
+    assert_int_equal(core->runs.finished[0]->ticket, next_write(ENVELOPE_RESULT)->ticket);
 }
 
 // One record can go to only a limited number of replicas. Here 24 nodes store the jobs, with three replicas
@@ -204,12 +204,12 @@ static void consecutive_results_are_batched_while_runs_are_queued(void **state)
     for (int i = 0; i <= 2 * LIMIT_LEDGER_ITEM_COUNT_MAX; i++)
         count += end_run(job, 3 + i);
     assert_int_equal(count, 2);
-    assert_int_equal(ledger_flush_deadline_ms(&core->runs), core->self.now_ms + LEDGER_FLUSH_GATHER_MS);
-    support_core_advance(core, LEDGER_FLUSH_GATHER_MS);
+    assert_int_equal(ledger_flush_deadline_ms(&core->runs), core->self.now_ms + LEDGER_FLUSH_BATCH_MS);
+    support_core_advance(core, LEDGER_FLUSH_BATCH_MS);
     ledger_flush_step(&core->runs);
     assert_non_null(next_write(ENVELOPE_RESULT));
     assert_true(ledger_flush_deadline_ms(&core->runs) == UINT64_MAX);
-    support_core_advance(core, LEDGER_FLUSH_GATHER_MS);
+    support_core_advance(core, LEDGER_FLUSH_BATCH_MS);
     assert_true(end_run(job, 1000)); // no recent result precedes this one, so it is signed at once
 }
 
@@ -222,7 +222,7 @@ static void needed_results_are_not_delayed(void **state)
     coalesce_write_all(&core->runs); // as at agent shutdown
     ledger_flush_step(&core->runs);
     assert_non_null(next_write(ENVELOPE_RESULT));
-    job->ownership.role = OWNER_STATE_NOT_MINE;
+    job->ownership.role = OWNER_STATE_NONE;
     assert_true(end_run(job, 3));
 }
 

@@ -48,7 +48,7 @@ static void recover_at(const struct scenario *scenario, int64_t ms_after_due)
     const struct attempts_key key =
         schedule_key(&core->schedule, scenario->job, &scenario->job->triggers[0], due_ms);
     support_core_advance(core, due_ms + ms_after_due - core->self.wall_ms);
-    assert_true(recovery_known(&core->schedule, scenario->job, &key));
+    assert_true(recovery_if_claimed(&core->schedule, scenario->job, &key));
 }
 
 static void assert_reclaimed(const struct scenario *scenario, uint32_t attempt, enum frame_cause cause)
@@ -176,17 +176,17 @@ static void cancelled_run_stays_cancelled(void **state)
     (void)state;
     const struct scenario scenario = any_scenario();
     struct support_record record = {0};
-    struct run_request order = {.random = {1},
-                                .action = RUN_REQUEST_CANCEL,
-                                .namespace_name = "main",
-                                .name = "backup",
-                                .incarnation = 1,
-                                .run = scenario.claim.run,
-                                .not_before_ms = due_ms,
-                                .not_after_ms = due_ms + MINUTE_MS,
-                                .stamp = stamp_of_wall_ms(due_ms),
-                                .authority_number = 2};
-    record.id = support_sign_order(&core->keys.alice, &order, &record.envelope);
+    struct run_request request = {.random = {1},
+                                  .action = RUN_REQUEST_CANCEL,
+                                  .namespace_name = "main",
+                                  .name = "backup",
+                                  .incarnation = 1,
+                                  .run = scenario.claim.run,
+                                  .not_before_ms = due_ms,
+                                  .not_after_ms = due_ms + MINUTE_MS,
+                                  .stamp = stamp_of_wall_ms(due_ms),
+                                  .authority_number = 2};
+    record.id = support_sign_run_request(&core->keys.alice, &request, &record.envelope);
     support_core_add_record(core, record);
     recover_at(&scenario, 10000);
     assert_closed(LEDGER_CANCELLED, "cancelled before attempt 1 started");
@@ -258,7 +258,7 @@ static void unclaimed_due_time_needs_no_recovery(void **state)
     const struct scenario scenario = any_scenario();
     const struct attempts_key key =
         schedule_key(&core->schedule, scenario.job, &scenario.job->triggers[0], due_ms + 60 * MINUTE_MS);
-    assert_false(recovery_known(&core->schedule, scenario.job, &key));
+    assert_false(recovery_if_claimed(&core->schedule, scenario.job, &key));
 }
 
 int main(void)

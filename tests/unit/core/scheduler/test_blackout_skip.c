@@ -110,7 +110,7 @@ static void former_owner_writes_no_skip_record(void **state)
     (void)state;
     struct job *job = add_job();
     assert_true(is_skipped_at(job, 25));
-    job->ownership.role = OWNER_STATE_NOT_MINE;
+    job->ownership.role = OWNER_STATE_NONE;
     support_core_advance(core, HOUR_MS);
     blackout_skip_tick(&core->schedule, job);
     job->ownership.role = OWNER_STATE_OWNER;

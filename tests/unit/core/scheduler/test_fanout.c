@@ -17,7 +17,7 @@ static struct support_core *const core = &support_core_fixture;
 static struct job *begin(struct spread parts)
 {
     struct definition definition = support_definition("work");
-    definition.parts = parts;
+    definition.fanout = parts;
     struct job *job = support_core_job(core, &definition);
     const struct ledger_claim claim = support_core_claim(core, job, SUPPORT_WALL_MS, &core->self.id);
     const struct attempts_key key = attempts_key_of(&claim.occurrence, SUPPORT_WALL_MS);

@@ -35,7 +35,7 @@ static struct job *misfire_at(const struct definition *definition, int64_t at)
 {
     struct job *job = support_core_job(core, definition);
     support_core_advance(core, at * MINUTE_MS);
-    misfire_slot(&core->schedule, job, &job->triggers[0]);
+    misfire_apply(&core->schedule, job, &job->triggers[0]);
     return job;
 }
 
@@ -103,10 +103,10 @@ static void start_a_few_seconds_late_is_not_missed(void **state)
     const struct definition definition = defined(DEFINITION_CATCH_UP_NONE);
     struct job *job = support_core_job(core, &definition);
     support_core_advance(core, 10 * MINUTE_MS + SCHEDULE_LATE_MS);
-    misfire_slot(&core->schedule, job, &job->triggers[0]);
+    misfire_apply(&core->schedule, job, &job->triggers[0]);
     assert_int_equal(core->ledger.writer.skip_count, 0);
     support_core_advance(core, 1);
-    misfire_slot(&core->schedule, job, &job->triggers[0]);
+    misfire_apply(&core->schedule, job, &job->triggers[0]);
     assert_skip(0, LEDGER_MISSED, 10, 10, 1);
 }
 
@@ -155,7 +155,7 @@ static void a_deadline_is_the_window_of_its_trigger(void **state)
     struct job *job = misfire_at(&definition, 12);
     assert_int_equal(core->ledger.writer.skip_count, 0); // the deadline has not passed yet
     support_core_advance(core, 2 * MINUTE_MS);
-    misfire_slot(&core->schedule, job, &job->triggers[0]);
+    misfire_apply(&core->schedule, job, &job->triggers[0]);
     assert_skip(0, LEDGER_MISSED, 10, 10, 1);
     assert_non_null(strstr(reason_text(core->ledger.writer.skips[0].reason).text, "deadline"));
 }

@@ -119,7 +119,7 @@ static void unanswered_start_of_paused_job_is_not_resent(void **state)
     (void)state;
     (void)start(support_definition("backup"));
     job->suspension = base_alloc(1, sizeof *job->suspension);
-    *job->suspension = (struct jobs_suspension){.status = LEDGER_SKIPPED, .reason = "paused by ann"};
+    *job->suspension = (struct job_suspension){.status = LEDGER_SKIPPED, .reason = "paused by ann"};
     support_core_advance(core, 30000);
     run_events_tick(&core->schedule);
     assert_null(support_core_next_frame(core, FRAME_START));
@@ -132,7 +132,7 @@ static void unanswered_start_is_reported_lost_after_takeover(void **state)
 {
     (void)state;
     (void)start(support_definition("backup"));
-    job->ownership.role = OWNER_STATE_NOT_MINE;
+    job->ownership.role = OWNER_STATE_NONE;
     support_core_advance(core, 30000);
     run_events_tick(&core->schedule);
     assert_int_equal(result()->status, LEDGER_LOST);

@@ -144,9 +144,9 @@ static void node_at_its_process_limit_starts_no_more(void **state)
     (void)state;
     struct definition definition = support_definition("other");
     struct job *busy = support_core_job(core, &definition), *job = job_at(&every_minute);
-    const struct hash order = {{7}};
+    const struct hash request = {{7}};
     queue_set_processes(&core->jobs.queue, 1);
-    schedule_run_request(&core->schedule, busy, &order, 0);
+    schedule_run_request(&core->schedule, busy, &request, 0);
     wake_at(busy, 0);
     wake_at(job, MINUTE_MS);
     assert_int_equal(core->runs.count, 1);
@@ -192,16 +192,16 @@ static void repeated_run_request_starts_once(void **state)
 {
     (void)state;
     struct job *job = job_at(&every_minute);
-    const struct hash order = {{7}};
-    schedule_run_request(&core->schedule, job, &order, 0);
-    schedule_run_request(&core->schedule, job, &order, 0);
+    const struct hash request = {{7}};
+    schedule_run_request(&core->schedule, job, &request, 0);
+    schedule_run_request(&core->schedule, job, &request, 0);
     assert_int_equal(core->ledger.writer.claim_count, 1);
     schedule_run_due(&core->schedule);
     dispatch_run(&core->schedule);
     const struct frame *start = support_core_next_frame(core, FRAME_START);
     assert_int_equal(start->start.cause, FRAME_MANUAL);
-    assert_memory_equal(&start->start.cause_record, &order, sizeof order);
-    schedule_run_request(&core->schedule, job, &order, 0);
+    assert_memory_equal(&start->start.cause_record, &request, sizeof request);
+    schedule_run_request(&core->schedule, job, &request, 0);
     assert_int_equal(core->ledger.writer.claim_count, 1);
 }
 
@@ -209,13 +209,13 @@ static void cancel_spares_runs_that_are_not_due_yet(void **state)
 {
     (void)state;
     struct job *job = job_at(&every_minute);
-    const struct hash order = {{7}};
+    const struct hash request = {{7}};
     wake_at(job, MINUTE_MS - SCHEDULE_AHEAD_MS);
-    schedule_run_request(&core->schedule, job, &order, 0);
+    schedule_run_request(&core->schedule, job, &request, 0);
     schedule_cancel(&core->schedule, job, NULL);
     assert_int_equal(job->pending.count, 1);
     assert_int_equal(core->ledger.writer.skip_count, 1);
-    assert_memory_equal(&core->ledger.writer.skips[0].occurrence.cause, &order, sizeof order);
+    assert_memory_equal(&core->ledger.writer.skips[0].occurrence.cause, &request, sizeof request);
     const struct run_id run = claim_at(0)->run; // a future run is cancelled only if named by its id
     schedule_cancel(&core->schedule, job, &run);
     assert_int_equal(job->pending.count, 0);

@@ -177,7 +177,7 @@ static void only_first_replica_records_skips_of_ownerless_job(void **state)
 {
     (void)state;
     struct job *job = any_job();
-    job->ownership.role = OWNER_STATE_NOT_MINE;
+    job->ownership.role = OWNER_STATE_NONE;
     jobs_set_problem(job, "no node has role=storage");
     suspension_update(&core->schedule, job);
     support_core_advance(core, HOUR_MS);

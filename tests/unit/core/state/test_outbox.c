@@ -68,13 +68,13 @@ static void only_writes_get_tickets(void **state)
     (void)state;
     struct outbox outbox = {0};
     struct effect effect;
-    const struct effect_write line = {.kind = EFFECT_WRITE_EVENT_LOG, .story.what = "started"};
+    const struct effect_write line = {.kind = EFFECT_WRITE_EVENT_LOG, .log_entry.what = "started"};
     assert_int_equal(outbox_write(&outbox, &line), 1);
     outbox_exit(&outbox);
     assert_int_equal(outbox_write(&outbox, &line), 2);
     assert_true(outbox_next(&outbox, &effect));
     assert_int_equal(effect.is.write.ticket, 1);
-    assert_string_equal(effect.is.write.story.what, "started");
+    assert_string_equal(effect.is.write.log_entry.what, "started");
     outbox_deinit(&outbox); // must free the effects that were never consumed
 }
 

@@ -53,7 +53,7 @@ static void unknown_zones_are_advertised_to_peers(void **state)
 {
     (void)state;
     const char *problem;
-    const struct member_zones *known = &core->self.zones.known;
+    const struct member_zones *known = &core->self.zones.announced;
     (void)zones_find(&core->self, "Europe/Berlin", &problem);
     (void)zones_find(&core->self, "Mars/Olympus", &problem);
     answer("Mars/Olympus", (struct bytes){0});

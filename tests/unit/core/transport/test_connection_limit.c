@@ -38,7 +38,7 @@ static struct link *authenticate(const struct node_id *node)
     link->node = *node;
     support_core_advance(core, 1);
     link->used_ms = core->self.now_ms;
-    connection_limit_proved(&core->net, link);
+    connection_limit_authenticated(&core->net, link);
     return link;
 }
 
@@ -46,7 +46,7 @@ static void per_source_limit_evicts_the_oldest(void **state)
 {
     (void)state;
     const uint64_t other = accept_from(ip4(2, 1))->id, first = accept_from(ip4(1, 1))->id;
-    for (int i = 1; i < CONNECTION_LIMIT_UNPROVED_OF_SOURCE; i++)
+    for (int i = 1; i < CONNECTION_LIMIT_UNAUTH_PER_SOURCE; i++)
         (void)accept_from(ip4(1, 1));
     assert_non_null(links_find(&core->net, first));
     const uint64_t newest = accept_from(ip4(1, 1))->id;
@@ -59,11 +59,11 @@ static void per_source_limit_evicts_the_oldest(void **state)
 static void ipv6_network_counts_as_one_source(void **state)
 {
     (void)state;
-    for (int i = 0; i < 2 * CONNECTION_LIMIT_UNPROVED_OF_SOURCE; i++)
+    for (int i = 0; i < 2 * CONNECTION_LIMIT_UNAUTH_PER_SOURCE; i++)
         (void)accept_from(ip6(1, (uint8_t)i));
-    assert_int_equal(core->net.links.count, CONNECTION_LIMIT_UNPROVED_OF_SOURCE);
+    assert_int_equal(core->net.links.count, CONNECTION_LIMIT_UNAUTH_PER_SOURCE);
     (void)accept_from(ip6(2, 1));
-    assert_int_equal(core->net.links.count, CONNECTION_LIMIT_UNPROVED_OF_SOURCE + 1);
+    assert_int_equal(core->net.links.count, CONNECTION_LIMIT_UNAUTH_PER_SOURCE + 1);
 }
 
 static void unknown_addresses_are_evicted_first(void **state)
@@ -72,20 +72,20 @@ static void unknown_addresses_are_evicted_first(void **state)
     (void)support_core_add_peer(core, OTHER, NULL);
     const struct address member = {.ip = {192, 0, 2, OTHER}, .ip_size = 4, .port = 4711};
     const uint64_t first = accept_from(member)->id;
-    for (int i = 0; i < 3 * CONNECTION_LIMIT_UNPROVED; i++)
+    for (int i = 0; i < 3 * CONNECTION_LIMIT_UNAUTH; i++)
         (void)accept_from(ip4((uint8_t)i, 1));
-    assert_int_equal(core->net.links.count, CONNECTION_LIMIT_UNPROVED);
+    assert_int_equal(core->net.links.count, CONNECTION_LIMIT_UNAUTH);
     assert_non_null(links_find(&core->net, first));
 }
 
 static void outgoing_connections_are_not_counted(void **state)
 {
     (void)state;
-    for (uint64_t i = 0; i < 2 * CONNECTION_LIMIT_UNPROVED; i++)
+    for (uint64_t i = 0; i < 2 * CONNECTION_LIMIT_UNAUTH; i++)
         (void)links_add(&core->net, 2 * i + 1, true);
     const uint64_t id = accept_from(ip4(1, 1))->id;
     assert_non_null(links_find(&core->net, id));
-    assert_int_equal(core->net.links.count, 2 * CONNECTION_LIMIT_UNPROVED + 1);
+    assert_int_equal(core->net.links.count, 2 * CONNECTION_LIMIT_UNAUTH + 1);
 }
 
 static void per_node_limit_evicts_least_recently_used(void **state)
@@ -95,7 +95,7 @@ static void per_node_limit_evicts_least_recently_used(void **state)
     const uint64_t of_other = authenticate(&other)->id;
     struct link *first = authenticate(&node);
     const uint64_t second = authenticate(&node)->id;
-    for (int i = 2; i < CONNECTION_LIMIT_OF_NODE; i++)
+    for (int i = 2; i < CONNECTION_LIMIT_PER_NODE; i++)
         (void)authenticate(&node);
     first->used_ms = core->self.now_ms + 1;
     const uint64_t first_id = first->id;
@@ -110,11 +110,11 @@ static void authenticated_limit_evicts_the_idlest(void **state)
     (void)state;
     struct node_id node = {{0}};
     const uint64_t idlest = authenticate(&node)->id;
-    for (uint8_t i = 1; i <= CONNECTION_LIMIT_PROVED; i++) {
+    for (uint8_t i = 1; i <= CONNECTION_LIMIT_AUTH; i++) {
         node.b[0] = i;
         (void)authenticate(&node);
     }
-    assert_int_equal(core->net.links.count, CONNECTION_LIMIT_PROVED);
+    assert_int_equal(core->net.links.count, CONNECTION_LIMIT_AUTH);
     assert_null(links_find(&core->net, idlest));
 }
 

@@ -65,7 +65,7 @@ static void isolation_for_a_minute_is_reported(void **state)
 {
     (void)state;
     const struct node_id other = support_core_add_peer(core, OTHER, NULL);
-    const struct member_alive again = {.incarnation = 5, .slots = 4, .takes_work = true};
+    const struct member_alive again = {.incarnation = 5, .slots = 4, .accepts_work = true};
     uint64_t waited_ms, alone_ms = 0;
     support_core_wait(core, &other);
     discovery_start(&core->net);

@@ -54,7 +54,7 @@ static void send_queue_is_bounded_and_session_requests_are_throttled(void **stat
     (void)state;
     for (int i = 0; i < PEERS_WAITING_COUNT_MAX + 3; i++)
         send();
-    const struct peers_peer *peer = peers_find(&core->net.peers, &other);
+    const struct peer_state *peer = peers_find(&core->net.peers, &other);
     assert_int_equal(peer->waiting_count, PEERS_WAITING_COUNT_MAX);
     assert_int_equal(count_datagrams(), 1); // a single session request
     support_core_advance(core, PEERS_RETRY_MS - 1);
@@ -70,7 +70,7 @@ static void full_queue_drops_the_oldest_datagram(void **state)
     (void)state;
     for (uint8_t i = 0; i <= PEERS_WAITING_COUNT_MAX; i++)
         peers_send(&core->net, &other, &there, bytes_of(&i, 1));
-    const struct peers_peer *peer = peers_find(&core->net.peers, &other);
+    const struct peer_state *peer = peers_find(&core->net.peers, &other);
     assert_int_equal(peer->waiting[0].data[0], 1);
     assert_int_equal(peer->waiting[PEERS_WAITING_COUNT_MAX - 1].data[0], PEERS_WAITING_COUNT_MAX);
 }
@@ -86,7 +86,7 @@ static void starting_node_retries_until_a_peer_answers(void **state)
         peers_advance(&core->net);
         assert_int_equal(count_datagrams(), 1);
     }
-    core->net.peers.is_known = true;
+    core->net.peers.is_introduced = true;
     support_core_advance(core, PEERS_RETRY_MS);
     peers_advance(&core->net);
     assert_int_equal(count_datagrams(), 0);

@@ -121,7 +121,7 @@ static void only_owner_triggers_and_new_owner_catches_up(void **state)
 {
     (void)state;
     struct job *job = job_with(support_definition("report"), &after_backup);
-    job->ownership.role = OWNER_STATE_NOT_MINE;
+    job->ownership.role = OWNER_STATE_NONE;
     add_result("main/backup", 1, 0);
     assert_int_equal(count_due(job), 0);
     job->ownership.role = OWNER_STATE_OWNER;

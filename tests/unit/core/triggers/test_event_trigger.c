@@ -169,7 +169,7 @@ static void only_the_owner_starts_runs_for_events(void **state)
     (void)state;
     const struct definition_trigger trigger = on("main/*");
     struct job *job = job_with(&trigger);
-    job->ownership.role = OWNER_STATE_NOT_MINE;
+    job->ownership.role = OWNER_STATE_NONE;
     (void)emit(&core->keys.alice, "usb", MINUTE_MS);
     assert_int_equal(evaluate(job), 0);
     job->ownership.role = OWNER_STATE_OWNER; // the next owner still finds the event

@@ -40,10 +40,10 @@ static struct run_request request_of(enum run_request_action action)
                                 .authority_number = 2};
 }
 
-static void submit(const struct run_request *order)
+static void submit(const struct run_request *request)
 {
     struct support_record record = {0};
-    record.id = support_sign_order(&core->keys.alice, order, &record.envelope);
+    record.id = support_sign_run_request(&core->keys.alice, request, &record.envelope);
     support_core_add_record(core, record);
     manual_runs_resume(&core->schedule, "main/backup");
 }
@@ -51,8 +51,8 @@ static void submit(const struct run_request *order)
 static void run_request_is_executed_once(void **state)
 {
     (void)state;
-    const struct run_request order = request_of(RUN_REQUEST_RUN);
-    submit(&order);
+    const struct run_request request = request_of(RUN_REQUEST_RUN);
+    submit(&request);
     manual_runs_resume(&core->schedule, "main/backup"); // every new owner does this again
     assert_int_equal(job->pending.count, 1);
     assert_int_equal(job->pending.items[0].cause, FRAME_MANUAL);
@@ -62,13 +62,13 @@ static void run_request_is_executed_once(void **state)
 static void runs_requested_in_one_millisecond_get_different_times(void **state)
 {
     (void)state;
-    struct run_request order = request_of(RUN_REQUEST_RUN);
-    submit(&order);
-    order.random[0] = 2;
-    submit(&order);
+    struct run_request request = request_of(RUN_REQUEST_RUN);
+    submit(&request);
+    request.random[0] = 2;
+    submit(&request);
     assert_int_equal(job->pending.count, 2);
     for (size_t i = 0; i < 2; i++) {
-        const struct attempts_due *due = attempts_find(&job->attempts, &job->pending.items[i].key);
+        const struct attempts_row *due = attempts_find(&job->attempts, &job->pending.items[i].key);
         assert_int_equal(due->attempts[0].claimed_ms, core->self.wall_ms + (int64_t)i);
         assert_int_equal(job->pending.items[i].start_ms, due->attempts[0].claimed_ms);
     }
@@ -78,26 +78,26 @@ static void request_for_other_node_or_incarnation_is_ignored(void **state)
 {
     (void)state;
     const struct node_id other = {{1}};
-    struct run_request for_other = request_of(RUN_REQUEST_RUN), for_life = request_of(RUN_REQUEST_RUN);
+    struct run_request for_other = request_of(RUN_REQUEST_RUN), for_incarnation = request_of(RUN_REQUEST_RUN);
     for_other.targets = &other;
     for_other.target_count = 1;
-    for_life.incarnation = 3;
-    for_life.random[0] = 2;
-    submit(&for_life);
+    for_incarnation.incarnation = 3;
+    for_incarnation.random[0] = 2;
+    submit(&for_incarnation);
     job->spec.is_per_node = true; // otherwise the owner would dispatch the run to the target
     submit(&for_other);
-    job->ownership.role = OWNER_STATE_NOT_MINE;
-    const struct run_request order = request_of(RUN_REQUEST_RUN);
-    submit(&order);
+    job->ownership.role = OWNER_STATE_NONE;
+    const struct run_request request = request_of(RUN_REQUEST_RUN);
+    submit(&request);
     assert_int_equal(job->pending.count, 0);
 }
 
 static void expired_request_is_recorded_as_missed(void **state)
 {
     (void)state;
-    const struct run_request order = request_of(RUN_REQUEST_RUN);
-    job->ownership.role = OWNER_STATE_NOT_MINE;
-    submit(&order);
+    const struct run_request request = request_of(RUN_REQUEST_RUN);
+    job->ownership.role = OWNER_STATE_NONE;
+    submit(&request);
     job->ownership.role = OWNER_STATE_OWNER;
     support_core_advance(core, 10 * MINUTE_MS + 1999);
     manual_runs_tick(&core->schedule);
@@ -114,13 +114,13 @@ static void backfill_runs_the_requested_due_times(void **state)
     (void)state;
     support_core_advance(core, 60 * MINUTE_MS);
     job->triggers[0].cursor.decided_ms = core->self.wall_ms;
-    struct run_request order = request_of(RUN_REQUEST_RUN);
-    order.from_ms = SUPPORT_WALL_MS + 10 * MINUTE_MS;
-    order.until_ms = SUPPORT_WALL_MS + 12 * MINUTE_MS;
-    submit(&order);
+    struct run_request request = request_of(RUN_REQUEST_RUN);
+    request.from_ms = SUPPORT_WALL_MS + 10 * MINUTE_MS;
+    request.until_ms = SUPPORT_WALL_MS + 12 * MINUTE_MS;
+    submit(&request);
     assert_int_equal(job->pending.count, 3); // the range includes both ends
     for (int64_t i = 0; i < 3; i++) {
-        assert_int_equal(job->pending.items[i].key.due_ms, order.from_ms + i * MINUTE_MS);
+        assert_int_equal(job->pending.items[i].key.due_ms, request.from_ms + i * MINUTE_MS);
         assert_true(attempts_is_backfill(&job->pending.items[i].key));
     }
     manual_runs_resume(&core->schedule, "main/backup");
@@ -131,10 +131,10 @@ static void oversized_backfill_is_not_started(void **state)
 {
     (void)state;
     support_core_advance(core, (BACKFILL_COUNT_MAX + 10) * MINUTE_MS);
-    struct run_request order = request_of(RUN_REQUEST_RUN);
-    order.from_ms = SUPPORT_WALL_MS + MINUTE_MS;
-    order.until_ms = SUPPORT_WALL_MS + (BACKFILL_COUNT_MAX + 1) * MINUTE_MS;
-    submit(&order);
+    struct run_request request = request_of(RUN_REQUEST_RUN);
+    request.from_ms = SUPPORT_WALL_MS + MINUTE_MS;
+    request.until_ms = SUPPORT_WALL_MS + (BACKFILL_COUNT_MAX + 1) * MINUTE_MS;
+    submit(&request);
     assert_int_equal(job->pending.count, 0);
 }
 
@@ -151,7 +151,7 @@ static void cancel_ends_active_and_pending_runs(void **state)
     struct run_request cancel = request_of(RUN_REQUEST_CANCEL);
     cancel.random[0] = 2;
     struct support_record record = {0};
-    record.id = support_sign_order(&core->keys.alice, &cancel, &record.envelope);
+    record.id = support_sign_run_request(&core->keys.alice, &cancel, &record.envelope);
     const struct record_id id = record.id;
     support_core_add_record(core, record);
     for (const struct table_run_request *row = NULL; (row = table_next_run_request(&core->self.table, row));)

@@ -70,7 +70,7 @@ static void boot_job_that_cannot_run_waits_an_hour(void **state)
 {
     (void)state;
     struct job *job = job_with(&after_boot, DEFINITION_SPREAD_ALL);
-    job->ownership.role = OWNER_STATE_NOT_MINE;
+    job->ownership.role = OWNER_STATE_NONE;
     core->sources.check.boot[0] = 7;
     triggers_ready(&core->schedule);
     support_core_advance(core, 5 * MINUTE_MS + CAUSE_BOOT_MS - 1);

@@ -269,13 +269,13 @@ static void abandoned_queries_keep_their_slots(void **state)
     struct address address;
     (void)state;
     site.gateway = (struct gateway){.connect = connect_to_mute_agent, .context = &query_count};
-    auth_make_token(site.gate.token);
+    auth_make_token(site.auth.token);
     assert_true(auth_parse_address("0", &address) && router_open(&site, &loop, &address) == 0);
     for (int i = 0; i < 3 * GATEWAY_ACTIVE_COUNT_MAX; i++) {
         int client = connect_to(&site.http);
         dprintf(client,
                 "GET /v1/runs?limit=%d HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer %s\r\n\r\n", i,
-                site.gate.token);
+                site.auth.token);
         for (int turn = 0; turn < 8; turn++) {
             if (turn == 4)
                 shutdown(client, SHUT_RDWR);

@@ -260,23 +260,23 @@ static void manual_run_is_found_by_cause_with_all_items(void **state)
     (void)state;
     struct support_rows rows;
     fill_history();
-    struct ledger_occurrence order = support_due("a", 0);
-    order.cause = (struct hash){.b = {9}};
-    struct ledger_claim claim = support_claim(&order);
-    struct ledger_result result = support_result(&order, LEDGER_OK);
+    struct ledger_occurrence manual = support_due("a", 0);
+    manual.cause = (struct hash){.b = {9}};
+    struct ledger_claim claim = support_claim(&manual);
+    struct ledger_result result = support_result(&manual, LEDGER_OK);
     claim.at_ms = SUPPORT_WALL_MS + 20 * MINUTE_MS;
     result.started_ms = SUPPORT_WALL_MS + 30 * MINUTE_MS;
     result.ended_ms = SUPPORT_WALL_MS + 40 * MINUTE_MS;
     support_store_claim(fixture, &claim);
     support_store_result(fixture, &result);
-    struct effect_query query = {.query = 1, .kind = EFFECT_QUERY_CAUSE, .cause = order.cause};
+    struct effect_query query = {.query = 1, .kind = EFFECT_QUERY_CAUSE, .cause = manual.cause};
     support_store_query(fixture, &query, &rows);
     assert_int_equal(rows.count, 2);
     support_rows_deinit(&rows);
     query = (struct effect_query){.query = 2, .kind = EFFECT_QUERY_RUNS, .job = "main/a", .limit = 1};
     support_store_query(fixture, &query, &rows);
     assert_int_equal(rows.count, 2);
-    assert_true(hash_equal(&rows.rows[0].is.claim.occurrence.cause, &order.cause));
+    assert_true(hash_equal(&rows.rows[0].is.claim.occurrence.cause, &manual.cause));
     support_rows_deinit(&rows);
 }
 
@@ -327,9 +327,9 @@ static void segments_are_returned_in_index_order(void **state)
 
 static void put_log_entry(const char *job, uint64_t second, const char *what)
 {
-    struct effect_write write = {.kind = EFFECT_WRITE_EVENT_LOG, .story = {.what = what}};
-    snprintf(write.story.job, sizeof write.story.job, "%s", job);
-    write.story.stamp = ((uint64_t)SUPPORT_WALL_MS + second * 1000) << 16;
+    struct effect_write write = {.kind = EFFECT_WRITE_EVENT_LOG, .log_entry = {.what = what}};
+    snprintf(write.log_entry.job, sizeof write.log_entry.job, "%s", job);
+    write.log_entry.stamp = ((uint64_t)SUPPORT_WALL_MS + second * 1000) << 16;
     support_store_write(fixture, &write);
 }
 
@@ -604,7 +604,7 @@ static void close_commits_pending_writes(void **state)
     support_store_reload(fixture, &rows);
     assert_int_equal(rows.count, 100);
     support_rows_deinit(&rows);
-    assert_int_equal(store_unsettled_bytes(fixture->store), 0);
+    assert_int_equal(store_pending_bytes(fixture->store), 0);
 }
 
 static void duplicate_record_is_stored_once(void **state)

@@ -42,8 +42,8 @@ static void tasks_of_a_run_count_as_one_due_time(void **state)
     (void)state;
     const struct node_id rolled[] = {{{0}}, {{1}}, {{2}}, {{3}}},
                          shards[] = {{{0}},
-                                     spread_target((struct spread_place){1, 2}),
-                                     spread_target((struct spread_place){2, 2})};
+                                     spread_target((struct spread_task){1, 2}),
+                                     spread_target((struct spread_task){2, 2})};
     put_tasks(1, shards, 3);
     put_tasks(2, rolled, 4);
     put_tasks(3, shards, 3);

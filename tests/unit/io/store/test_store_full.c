@@ -276,14 +276,14 @@ static void mandatory_writes_wait_for_space(void **state)
     support_rows_deinit(&rows);
     assert_true(fixture.settled < fixture.ticket - 1);
     assert_int_equal(fixture.refused, refused);
-    assert_true(store_unsettled_bytes(fixture.store) > 0);
+    assert_true(store_pending_bytes(fixture.store) > 0);
     unlink(filler);
     struct event event;
     while (fixture.refused == refused)
         support_store_wait(&fixture, &event);
     assert_int_equal(fixture.refused, refused + 1);
     assert_int_equal(fixture.settled, fixture.ticket - 1);
-    assert_int_equal(store_unsettled_bytes(fixture.store), 0);
+    assert_int_equal(store_pending_bytes(fixture.store), 0);
 }
 
 static void pruning_works_on_a_full_disk(void **state)

@@ -113,8 +113,8 @@ static bool is_consistent(uint64_t acknowledged)
     return ok;
 }
 
-// Replays a power failure at every point and counts the cases that lose data. With `sync_lies`, stops at the
-// first.
+// Replays a power failure at every point and counts the cases that lose data. With `ignores_sync`, stops at
+// the first.
 static size_t count_losses(void)
 {
     size_t losses = 0;
@@ -124,7 +124,7 @@ static size_t count_losses(void)
             if (is_consistent(acknowledged))
                 continue;
             losses++;
-            if (support_vfs_faults.sync_lies)
+            if (support_vfs_faults.ignores_sync)
                 return losses;
             print_error("power failure after operation %zu, loss mode %d: lost ticket %llu\n", count,
                         (int)loss, (unsigned long long)acknowledged);
@@ -145,9 +145,9 @@ static void replay_detects_ignored_syncs(void **state)
 {
     (void)state;
     record();
-    support_vfs_faults.sync_lies = true;
+    support_vfs_faults.ignores_sync = true;
     assert_true(count_losses() > 0);
-    support_vfs_faults.sync_lies = false;
+    support_vfs_faults.ignores_sync = false;
 }
 
 static void store_opens_after_power_failure(void **state)
@@ -198,7 +198,7 @@ static void after_a_failed_sync_nothing_is_acknowledged(void **state)
     wait_for_writes();
     assert_int_equal(fixture.settled, 1);
     assert_int_equal(fixture.refused, 0);
-    assert_int_equal(store_unsettled_bytes(fixture.store), 0);
+    assert_int_equal(store_pending_bytes(fixture.store), 0);
 }
 
 static void after_a_failed_write_nothing_is_acknowledged(void **state)

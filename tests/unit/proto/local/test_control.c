@@ -133,7 +133,7 @@ static void a_status_reply_round_trips(void **state)
                                       .fleet = {{{7}}},
                                       .version = "0.1.0",
                                       .stamp = UINT64_MAX >> 1,
-                                      .takes_work = true,
+                                      .accepts_work = true,
                                       .confined = MEMBER_CONFINED_PARTLY,
                                       .storage = MEMBER_STORAGE_FULL,
                                       .listen = listen,
@@ -273,8 +273,8 @@ static void the_small_replies_round_trip(void **state)
         .kind = CONTROL_REPLY_WHY,
         .is.why = {
             .job = "main/x", .before_ms = 1, .after_ms = 2, .status = LEDGER_MISSED, .reason = "no node up"}};
-    struct control_reply story = {.kind = CONTROL_REPLY_EVENT_LOG,
-                                  .is.story = {.at_ms = 8, .stamp = 9, .what = "took over"}};
+    struct control_reply log_reply = {.kind = CONTROL_REPLY_EVENT_LOG,
+                                      .is.log_entry = {.at_ms = 8, .stamp = 9, .what = "took over"}};
     struct control_reply put = {
         .kind = CONTROL_REPLY_PUT,
         .is.put = {.record = {{1}}, .outcome = CONTROL_PUT_REFUSED, .text = "disk full"}};
@@ -283,7 +283,7 @@ static void the_small_replies_round_trip(void **state)
         .is.owner = {.job = "main/x", .owner = "nas", .replicas = replicas, .replica_count = 1}};
     struct control_reply record = {.kind = CONTROL_REPLY_RECORD, .is.record = bytes_of_text("envelope")};
     assert_int_equal(reply_again(&why, &arena).is.why.after_ms, 2);
-    assert_string_equal(reply_again(&story, &arena).is.story.what, "took over");
+    assert_string_equal(reply_again(&log_reply, &arena).is.log_entry.what, "took over");
     assert_string_equal(reply_again(&put, &arena).is.put.text, "disk full");
     assert_string_equal(reply_again(&owner, &arena).is.owner.replicas[0], "gw-2");
     assert_true(bytes_equal(reply_again(&record, &arena).is.record, record.is.record));

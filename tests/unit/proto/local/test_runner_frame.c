@@ -164,15 +164,15 @@ static void task_number_round_trips_and_is_range_checked(void **state)
     struct frame frame = full_frame(FRAME_RUNNING), decoded;
     struct buffer out = {0};
     frame.start.targeted = false;
-    frame.start.part = (struct spread_place){3, SPREAD_COUNT_MAX};
+    frame.start.task = (struct spread_task){3, SPREAD_COUNT_MAX};
     frame_encode(&frame, &out);
     assert_int_equal(frame_decode(buffer_view(&out), &decoded), 0);
-    assert_true(decoded.start.part.number == 3 && decoded.start.part.count == SPREAD_COUNT_MAX);
+    assert_true(decoded.start.task.number == 3 && decoded.start.task.count == SPREAD_COUNT_MAX);
     assert_false(decoded.start.targeted);
     buffer_deinit(&out);
-    frame.start.part = (struct spread_place){3, 2};
+    frame.start.task = (struct spread_task){3, 2};
     assert_int_equal(decode_start(&frame.start), FRAME_MALFORMED);
-    frame.start.part = (struct spread_place){3, SPREAD_COUNT_MAX + 1};
+    frame.start.task = (struct spread_task){3, SPREAD_COUNT_MAX + 1};
     assert_int_equal(decode_start(&frame.start), FRAME_MALFORMED);
 }
 

@@ -144,7 +144,7 @@ static void every_truncation_is_reported_as_truncation(void **state)
     assert_int_equal(outcome_of(bytes_of(text.data, 0)), TOKEN_EMPTY);
     assert_int_equal(outcome_of(bytes_of_text(" \n\t ")), TOKEN_EMPTY);
     for (size_t size = 1; size < text.size; size++)
-        assert_int_equal(outcome_of(bytes_of(text.data, size)), TOKEN_CUT_SHORT);
+        assert_int_equal(outcome_of(bytes_of(text.data, size)), TOKEN_TRUNCATED);
     buffer_deinit(&text);
 }
 
@@ -163,7 +163,7 @@ static void a_token_pasted_twice_is_too_long(void **state)
     buffer_deinit(&twice);
 }
 
-static void a_letter_too_many_is_noticed(void **state)
+static void extra_character_is_detected(void **state)
 {
     (void)state;
     for (size_t count = 1; count <= 8; count++) {
@@ -200,7 +200,7 @@ static void expect_every_typo_noticed(const struct token *token)
     buffer_deinit(&text);
 }
 
-static void one_wrong_letter_anywhere_is_noticed_and_nothing_is_returned(void **state)
+static void any_wrong_character_is_detected(void **state)
 {
     (void)state;
     struct token token = sample();
@@ -296,8 +296,8 @@ int main(void)
         cmocka_unit_test(bad_character_position_is_reported),
         cmocka_unit_test(every_truncation_is_reported_as_truncation),
         cmocka_unit_test(a_token_pasted_twice_is_too_long),
-        cmocka_unit_test(a_letter_too_many_is_noticed),
-        cmocka_unit_test(one_wrong_letter_anywhere_is_noticed_and_nothing_is_returned),
+        cmocka_unit_test(extra_character_is_detected),
+        cmocka_unit_test(any_wrong_character_is_detected),
         cmocka_unit_test(invalid_contents_are_distinguished_from_a_typo),
         cmocka_unit_test(a_tag_depends_on_the_fleet_and_the_key),
     };

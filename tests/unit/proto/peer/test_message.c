@@ -46,7 +46,7 @@ static struct buffer full_taken(void)
     static const struct run_id running[1] = {{{7, 8}}};
     struct message_promise_job taken = {.job = "main/a",
                                         .incarnation = 3,
-                                        .asked_number = 9,
+                                        .request_epoch = 9,
                                         .epoch_number = 10,
                                         .epoch_node = {{1}},
                                         .previous_owner = {{2}},
@@ -70,7 +70,7 @@ static void takeover_reply_round_trips(void **state)
     assert_int_equal(message_promise_decode(buffer_view(&body), &arena, &taken), 0);
     assert_int_equal(taken.count, 1);
     assert_string_equal(taken.jobs[0].job, "main/a");
-    assert_int_equal(taken.jobs[0].asked_number, 9);
+    assert_int_equal(taken.jobs[0].request_epoch, 9);
     assert_int_equal(taken.jobs[0].epoch_number, 10);
     assert_int_equal(taken.jobs[0].cursor_count, 2);
     assert_int_equal(taken.jobs[0].cursors[1].trigger, 3);
@@ -189,21 +189,21 @@ static void query_reply_carries_records_event_logs_and_live_runs(void **state)
     (void)state;
     static const struct run_id live[2] = {{{1}}, {{2}}};
     static const int64_t started_ms[2] = {5, 6};
-    struct message_log_entry stories[2] = {{.job = "main/a", .stamp = 99, .what = "took over"},
+    struct message_log_entry entries[2] = {{.job = "main/a", .stamp = 99, .what = "took over"},
                                            {.job = "", .stamp = 100, .what = "slept"}};
     struct bytes records[2] = {bytes_of_text("record"), bytes_of_text("another")};
-    struct message_reply told = {.number = 4,
-                                 .done = true,
-                                 .envelopes = {records, 2},
-                                 .log_entries = stories,
-                                 .log_entry_count = 2,
-                                 .live = live,
-                                 .live_started_ms = started_ms,
-                                 .live_count = 2};
+    struct message_reply reply = {.number = 4,
+                                  .done = true,
+                                  .envelopes = {records, 2},
+                                  .log_entries = entries,
+                                  .log_entry_count = 2,
+                                  .live = live,
+                                  .live_started_ms = started_ms,
+                                  .live_count = 2};
     struct buffer body = {0};
     struct arena arena = {0};
     struct message_reply got;
-    message_reply_encode(&told, &body);
+    message_reply_encode(&reply, &body);
     assert_int_equal(message_reply_decode(buffer_view(&body), &arena, &got), 0);
     assert_true(got.done && got.log_entry_count == 2);
     assert_string_equal(got.log_entries[0].what, "took over");

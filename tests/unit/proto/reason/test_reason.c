@@ -96,6 +96,15 @@ static void a_clock_gets_only_printable_times(void **state)
         "paused until 253402128000000");
 }
 
+static void brief_text_omits_advice(void **state)
+{
+    (void)state;
+    struct reason reason = reason_make(REASON_FINDING_NODE_DISK_FULL, "pi");
+    reason_append(&reason, reason_make(REASON_SEE_RUNS, "main/backup").packed);
+    assert_non_null(strstr(reason_text(reason.packed).text, "`katydid status` there; `katydid runs backup`"));
+    assert_string_equal(reason_text_brief(reason.packed, NULL).text, "node pi is degraded: its disk is full");
+}
+
 static void an_unknown_code_is_rendered_by_name(void **state)
 {
     (void)state;
@@ -132,7 +141,7 @@ static void every_template_is_well_formed(void **state)
     };
     for (size_t i = 0; i < COUNT_OF(PACKED); i++) {
         assert_int_equal(reason_code(PACKED[i]), REASON_UNKNOWN + 1 + i);
-        assert_null(strpbrk(reason_text(PACKED[i]).text, "{}[]"));
+        assert_null(strpbrk(reason_text(PACKED[i]).text, "{}[]|"));
     }
 }
 
@@ -159,6 +168,7 @@ int main(void)
         cmocka_unit_test(long_arguments_are_cut_between_characters),
         cmocka_unit_test(a_long_argument_does_not_displace_the_rest),
         cmocka_unit_test(a_clock_gets_only_printable_times),
+        cmocka_unit_test(brief_text_omits_advice),
         cmocka_unit_test(an_unknown_code_is_rendered_by_name),
         cmocka_unit_test(every_string_of_fragments_is_accepted),
         cmocka_unit_test(every_template_is_well_formed),

@@ -1,6 +1,6 @@
 // test_authority.c - tests that trust records round-trip through their codecs and that out-of-range values
 // are rejected.
-#include "tests/fuzz/round.h"
+#include "tests/fuzz/round_trip.h"
 #include "tests/unit/support/support_records.h"
 
 #include <setjmp.h>
@@ -9,18 +9,18 @@
 
 #include <cmocka.h>
 
-ROUND(genesis, genesis)
-ROUND(authority_entry, authority_entry)
-ROUND(invite, invite)
-ROUND(admission, admission)
-ROUND(node_keys, node_keys)
-ROUND(node_record, node_record)
-ROUND_ACCEPTS(genesis, genesis)
-ROUND_ACCEPTS(authority_entry, authority_entry)
-ROUND_ACCEPTS(invite, invite)
-ROUND_ACCEPTS(admission, admission)
-ROUND_ACCEPTS(node_keys, node_keys)
-ROUND_ACCEPTS(node_record, node_record)
+ROUND_TRIP(genesis, genesis)
+ROUND_TRIP(authority_entry, authority_entry)
+ROUND_TRIP(invite, invite)
+ROUND_TRIP(admission, admission)
+ROUND_TRIP(node_keys, node_keys)
+ROUND_TRIP(node_record, node_record)
+ROUND_TRIP_ACCEPTS(genesis, genesis)
+ROUND_TRIP_ACCEPTS(authority_entry, authority_entry)
+ROUND_TRIP_ACCEPTS(invite, invite)
+ROUND_TRIP_ACCEPTS(admission, admission)
+ROUND_TRIP_ACCEPTS(node_keys, node_keys)
+ROUND_TRIP_ACCEPTS(node_record, node_record)
 
 static const struct public_key keys[] = {{{1}}, {{2}}, {{3}}, {{4}}, {{5}}, {{6}}, {{7}}, {{8}}, {{9}}};
 static const struct label labels[] = {{"role", "gateway"}, {"site", "Köln, Hürth"}, {"empty", ""}};

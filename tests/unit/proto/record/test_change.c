@@ -1,6 +1,6 @@
 // test_change.c - tests that pauses, deletions, run requests and events round-trip, and that invalid values
 // are rejected.
-#include "tests/fuzz/round.h"
+#include "tests/fuzz/round_trip.h"
 #include "tests/unit/support/support_records.h"
 
 #include <setjmp.h>
@@ -9,14 +9,14 @@
 
 #include <cmocka.h>
 
-ROUND(pause, pause)
-ROUND(removal, removal)
-ROUND(run_request, run_request)
-ROUND(event_record, event_record)
-ROUND_ACCEPTS(pause, pause)
-ROUND_ACCEPTS(removal, removal)
-ROUND_ACCEPTS(run_request, run_request)
-ROUND_ACCEPTS(event_record, event_record)
+ROUND_TRIP(pause, pause)
+ROUND_TRIP(removal, removal)
+ROUND_TRIP(run_request, run_request)
+ROUND_TRIP(event_record, event_record)
+ROUND_TRIP_ACCEPTS(pause, pause)
+ROUND_TRIP_ACCEPTS(removal, removal)
+ROUND_TRIP_ACCEPTS(run_request, run_request)
+ROUND_TRIP_ACCEPTS(event_record, event_record)
 
 static const struct hash hashes[LIMIT_LIFTED_PAUSE_COUNT_MAX + 1] = {{{1}}, {{2}}};
 static const struct node_id targets[LIMIT_TARGET_COUNT_MAX + 1] = {{{1}}, {{2}}};
@@ -102,7 +102,7 @@ static void deletions_round_trip_with_even_incarnations(void **state)
     assert_false(accepts_removal(&removal));
 }
 
-static struct run_request good_order(void)
+static struct run_request good_request(void)
 {
     return (struct run_request){.random = {1, [15] = 2},
                                 .action = RUN_REQUEST_CANCEL,
@@ -123,15 +123,15 @@ static void run_requests_round_trip(void **state)
     (void)state;
     struct buffer body = {0};
     struct arena arena = {0};
-    struct run_request order = good_order(), decoded;
-    run_request_encode(&order, &body);
+    struct run_request request = good_request(), decoded;
+    run_request_encode(&request, &body);
     assert_int_equal(run_request_decode(buffer_view(&body), &arena, &decoded), 0);
-    assert_memory_equal(decoded.random, order.random, sizeof order.random);
+    assert_memory_equal(decoded.random, request.random, sizeof request.random);
     assert_int_equal(decoded.action, RUN_REQUEST_CANCEL);
     assert_string_equal(decoded.namespace_name, "ops");
     assert_string_equal(decoded.name, "backup");
     assert_true(decoded.incarnation == 3 && decoded.stamp == 5 && decoded.authority_number == 6);
-    assert_true(run_id_equal(&decoded.run, &order.run));
+    assert_true(run_id_equal(&decoded.run, &request.run));
     assert_int_equal(decoded.target_count, 2);
     assert_memory_equal(decoded.targets, targets, 2 * sizeof *targets);
     assert_int_equal(decoded.not_before_ms, SUPPORT_WALL_MS);
@@ -143,59 +143,59 @@ static void run_requests_round_trip(void **state)
 static void run_requests_are_valid_for_at_most_seven_days(void **state)
 {
     (void)state;
-    struct run_request order = good_order();
-    order.not_after_ms++;
-    assert_false(accepts_run_request(&order));
-    order.not_after_ms = order.not_before_ms;
-    assert_true(accepts_run_request(&order));
-    order.not_after_ms--;
-    assert_false(accepts_run_request(&order));
-    order.not_before_ms = INT64_MIN;
-    order.not_after_ms = INT64_MAX;
-    assert_false(accepts_run_request(&order));
+    struct run_request request = good_request();
+    request.not_after_ms++;
+    assert_false(accepts_run_request(&request));
+    request.not_after_ms = request.not_before_ms;
+    assert_true(accepts_run_request(&request));
+    request.not_after_ms--;
+    assert_false(accepts_run_request(&request));
+    request.not_before_ms = INT64_MIN;
+    request.not_after_ms = INT64_MAX;
+    assert_false(accepts_run_request(&request));
 }
 
 static void due_time_range_needs_both_ends_and_run_action(void **state)
 {
     (void)state;
-    struct run_request order = good_order();
-    order.action = RUN_REQUEST_RUN;
-    order.run = (struct run_id){{0}};
-    order.from_ms = SUPPORT_WALL_MS;
-    assert_false(accepts_run_request(&order));
-    order.until_ms = SUPPORT_WALL_MS - 1;
-    assert_false(accepts_run_request(&order));
-    order.until_ms = SUPPORT_WALL_MS;
-    assert_true(accepts_run_request(&order));
-    order.action = RUN_REQUEST_CANCEL;
-    assert_false(accepts_run_request(&order));
-    order.from_ms = order.until_ms = 0;
-    assert_true(accepts_run_request(&order));
+    struct run_request request = good_request();
+    request.action = RUN_REQUEST_RUN;
+    request.run = (struct run_id){{0}};
+    request.from_ms = SUPPORT_WALL_MS;
+    assert_false(accepts_run_request(&request));
+    request.until_ms = SUPPORT_WALL_MS - 1;
+    assert_false(accepts_run_request(&request));
+    request.until_ms = SUPPORT_WALL_MS;
+    assert_true(accepts_run_request(&request));
+    request.action = RUN_REQUEST_CANCEL;
+    assert_false(accepts_run_request(&request));
+    request.from_ms = request.until_ms = 0;
+    assert_true(accepts_run_request(&request));
 }
 
 static void run_requests_have_bounds(void **state)
 {
     (void)state;
-    struct run_request order = good_order();
-    order.target_count = LIMIT_TARGET_COUNT_MAX;
-    assert_true(accepts_run_request(&order));
-    order.target_count++;
-    assert_false(accepts_run_request(&order));
-    order = good_order();
-    order.action = (enum run_request_action)0;
-    assert_false(accepts_run_request(&order));
-    order.action = RUN_REQUEST_EMIT + 1;
-    assert_false(accepts_run_request(&order));
-    order.action = RUN_REQUEST_RUN; // invalid while the request still names an existing run
-    assert_false(accepts_run_request(&order));
-    order.run = (struct run_id){{0}};
-    assert_true(accepts_run_request(&order));
-    order.incarnation = 2;
-    assert_false(accepts_run_request(&order));
-    order.action = RUN_REQUEST_EMIT;
-    assert_false(accepts_run_request(&order));
-    order.incarnation = 0;
-    assert_true(accepts_run_request(&order));
+    struct run_request request = good_request();
+    request.target_count = LIMIT_TARGET_COUNT_MAX;
+    assert_true(accepts_run_request(&request));
+    request.target_count++;
+    assert_false(accepts_run_request(&request));
+    request = good_request();
+    request.action = (enum run_request_action)0;
+    assert_false(accepts_run_request(&request));
+    request.action = RUN_REQUEST_EMIT + 1;
+    assert_false(accepts_run_request(&request));
+    request.action = RUN_REQUEST_RUN; // invalid while the request still names an existing run
+    assert_false(accepts_run_request(&request));
+    request.run = (struct run_id){{0}};
+    assert_true(accepts_run_request(&request));
+    request.incarnation = 2;
+    assert_false(accepts_run_request(&request));
+    request.action = RUN_REQUEST_EMIT;
+    assert_false(accepts_run_request(&request));
+    request.incarnation = 0;
+    assert_true(accepts_run_request(&request));
 }
 
 static void events_round_trip_with_binary_data(void **state)

@@ -84,7 +84,7 @@ static void signed_record_verifies(void **state)
     struct record_id id;
     assert_int_equal(envelope_parse(buffer_view(&fixture->record), &envelope), 0);
     assert_int_equal(envelope.kind, ENVELOPE_DELETE);
-    assert_int_equal(envelope.whole.size, fixture->record.size);
+    assert_int_equal(envelope.raw.size, fixture->record.size);
     assert_int_equal(envelope.body.size, fixture->record.size - ENVELOPE_HEADER_SIZE);
     assert_int_equal(envelope_verify(&envelope, &fixture->signer.fleet, &fixture->signer.key, &id), 0);
     assert_true(hash_equal(&id.hash, &fixture->id.hash));

@@ -1,6 +1,6 @@
 // test_ledger.c - tests that ledger records survive encoding and decoding, and that out-of-range values are
 // rejected.
-#include "tests/fuzz/round.h"
+#include "tests/fuzz/round_trip.h"
 #include "tests/unit/support/support_records.h"
 
 #include <setjmp.h>
@@ -9,16 +9,16 @@
 
 #include <cmocka.h>
 
-ROUND_LIST(ledger_claim, ledger_claims)
-ROUND_LIST(ledger_result, ledger_results)
-ROUND_LIST(ledger_skip, ledger_skips)
-ROUND_LIST(ledger_cursor, ledger_cursors)
-ROUND_LIST(ledger_segment, ledger_segments)
-ROUND_LIST_ACCEPTS(ledger_claim, ledger_claims)
-ROUND_LIST_ACCEPTS(ledger_result, ledger_results)
-ROUND_LIST_ACCEPTS(ledger_skip, ledger_skips)
-ROUND_LIST_ACCEPTS(ledger_cursor, ledger_cursors)
-ROUND_LIST_ACCEPTS(ledger_segment, ledger_segments)
+ROUND_TRIP_LIST(ledger_claim, ledger_claims)
+ROUND_TRIP_LIST(ledger_result, ledger_results)
+ROUND_TRIP_LIST(ledger_skip, ledger_skips)
+ROUND_TRIP_LIST(ledger_cursor, ledger_cursors)
+ROUND_TRIP_LIST(ledger_segment, ledger_segments)
+ROUND_TRIP_LIST_ACCEPTS(ledger_claim, ledger_claims)
+ROUND_TRIP_LIST_ACCEPTS(ledger_result, ledger_results)
+ROUND_TRIP_LIST_ACCEPTS(ledger_skip, ledger_skips)
+ROUND_TRIP_LIST_ACCEPTS(ledger_cursor, ledger_cursors)
+ROUND_TRIP_LIST_ACCEPTS(ledger_segment, ledger_segments)
 
 static const struct ledger_occurrence full_occurrence = {.job = "ops/backup",
                                                          .incarnation = 3,
@@ -35,7 +35,7 @@ static struct ledger_claim good_claim(void)
                                  .executor_generation = 3,
                                  .attempt = LIMIT_ATTEMPT_MAX,
                                  .epoch = {4, {{5}}},
-                                 .follows = {6, {{7}}},
+                                 .prev_epoch = {6, {{7}}},
                                  .definition = {{8}},
                                  .count = LIMIT_CLAIM_COUNT_MAX,
                                  .step_ms = 1000,
@@ -112,7 +112,7 @@ static void claims_round_trip(void **state)
     struct ledger_claim claims[2] = {good_claim(), good_claim()}, *decoded;
     size_t count;
     claims[1].occurrence = (struct ledger_occurrence){.job = "main/x", .incarnation = 1, .cause = {{9}}};
-    claims[1].follows = (struct ledger_epoch){0};
+    claims[1].prev_epoch = (struct ledger_epoch){0};
     claims[1].count = 1;
     claims[1].step_ms = 0;
     ledger_claims_encode(claims, 2, &body);
@@ -124,7 +124,7 @@ static void claims_round_trip(void **state)
         assert_true(node_id_equal(&decoded[i].executor, &claims[i].executor));
         assert_true(decoded[i].executor_generation == 3 && decoded[i].attempt == LIMIT_ATTEMPT_MAX);
         assert_int_equal(ledger_epoch_compare(&decoded[i].epoch, &claims[i].epoch), 0);
-        assert_int_equal(ledger_epoch_compare(&decoded[i].follows, &claims[i].follows), 0);
+        assert_int_equal(ledger_epoch_compare(&decoded[i].prev_epoch, &claims[i].prev_epoch), 0);
         assert_true(hash_equal(&decoded[i].definition, &claims[i].definition));
         assert_true(decoded[i].count == claims[i].count && decoded[i].step_ms == claims[i].step_ms);
         assert_int_equal(decoded[i].at_ms, SUPPORT_WALL_MS - 9);

@@ -1,6 +1,6 @@
 // test_member.c - tests that membership records survive encoding and decoding, and that out-of-range values
 // are rejected.
-#include "tests/fuzz/round.h"
+#include "tests/fuzz/round_trip.h"
 #include "tests/unit/support/support_records.h"
 
 #include <setjmp.h>
@@ -9,12 +9,12 @@
 
 #include <cmocka.h>
 
-ROUND(member_alive, member_alive)
-ROUND(member_leave, member_leave)
-ROUND(member_suspicion, member_suspicion)
-ROUND_ACCEPTS(member_alive, member_alive)
-ROUND_ACCEPTS(member_leave, member_leave)
-ROUND_ACCEPTS(member_suspicion, member_suspicion)
+ROUND_TRIP(member_alive, member_alive)
+ROUND_TRIP(member_leave, member_leave)
+ROUND_TRIP(member_suspicion, member_suspicion)
+ROUND_TRIP_ACCEPTS(member_alive, member_alive)
+ROUND_TRIP_ACCEPTS(member_leave, member_leave)
+ROUND_TRIP_ACCEPTS(member_suspicion, member_suspicion)
 
 static const struct address addresses[] = {
     {.ip = {192, 0, 2, 1}, .ip_size = 4, .port = 5289},
@@ -30,7 +30,7 @@ static struct member_alive good_alive(void)
                                  .address_count = COUNT_OF(addresses),
                                  .probe_interval_ms = 1000,
                                  .slots = LIMIT_RUNNING_COUNT_MAX,
-                                 .takes_work = true,
+                                 .accepts_work = true,
                                  .clock_trusted = true,
                                  .clock_synced = true,
                                  .authority_number = 5,
@@ -54,19 +54,19 @@ static void alive_records_round_trip(void **state)
     for (size_t i = 0; i < COUNT_OF(addresses); i++)
         assert_true(address_equal(&decoded.addresses[i], &addresses[i]));
     assert_true(decoded.probe_interval_ms == 1000 && decoded.slots == LIMIT_RUNNING_COUNT_MAX);
-    assert_true(decoded.takes_work && decoded.clock_trusted && decoded.clock_synced);
+    assert_true(decoded.accepts_work && decoded.clock_trusted && decoded.clock_synced);
     assert_true(hash_equal(&decoded.authority_head, &alive.authority_head));
     assert_int_equal(decoded.confined, MEMBER_CONFINED_FULL);
     assert_int_equal(decoded.storage, MEMBER_STORAGE_FAILED);
     assert_string_equal(decoded.version, "0.1.0");
     assert_int_equal(decoded.clone.ip_size, 0);
-    alive.takes_work = false;
+    alive.accepts_work = false;
     alive.active_ms = 7;
     alive.clone = addresses[1];
     buffer_clear(&body);
     member_alive_encode(&alive, &body);
     assert_int_equal(member_alive_decode(buffer_view(&body), &arena, &decoded), 0);
-    assert_true(!decoded.takes_work && decoded.clock_trusted);
+    assert_true(!decoded.accepts_work && decoded.clock_trusted);
     assert_int_equal(decoded.active_ms, 7);
     assert_true(address_equal(&decoded.clone, &addresses[1]));
     buffer_deinit(&body);

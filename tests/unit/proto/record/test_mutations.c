@@ -145,7 +145,7 @@ static void a_known_body_with_a_bad_signature_is_refused(void **state)
         struct record_id a = envelope_id(&good, &fleet.id, &fleet.root.key);
         struct record_id b = envelope_id(&bad, &fleet.id, &fleet.root.key);
         assert_true(hash_equal(&a.hash, &b.hash));
-        assert_false(is_accepted(&fleet, bad.whole));
+        assert_false(is_accepted(&fleet, bad.raw));
         free(copy);
         buffer_deinit(&records[i]);
     }

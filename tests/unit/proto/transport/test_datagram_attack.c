@@ -72,8 +72,8 @@ static void replays_are_rejected_after_receiver_restart(void **state)
     expect_all_refused(&two.b, &capture); // in state STRANGER
     party_greet(&two.b, &two.a);
     expect_all_refused(&two.b, &capture); // in state GREETED, with A's session unchanged
-    party_send(&two.b, &two.a, "new life");
-    party_send(&two.a, &two.b, "new life");
+    party_send(&two.b, &two.a, "after restart");
+    party_send(&two.a, &two.b, "after restart");
     expect_all_refused(&two.b, &capture); // in state ESTABLISHED
     expect_all_refused(&two.a, &capture);
     capture_drop(&capture);
@@ -105,7 +105,7 @@ static void replays_are_rejected_after_sender_restart(void **state)
     expect_all_refused(&two.a, &capture);
     expect_all_refused(&two.b, &capture);
     party_greet(&two.a, &two.b);
-    party_send(&two.a, &two.b, "new life");
+    party_send(&two.a, &two.b, "after restart");
     expect_all_refused(&two.a, &capture);
     expect_all_refused(&two.b, &capture);
     capture_drop(&capture);
@@ -182,14 +182,14 @@ static void a_delayed_packet_of_a_dead_session_does_not_bring_it_back(void **sta
     struct two two;
     two_start(&two);
     party_greet(&two.a, &two.b);
-    struct buffer first = party_seal(&two.a, "from the old life");
+    struct buffer first = party_seal(&two.a, "before restart");
     party_send(&two.a, &two.b, "x");
     party_send(&two.b, &two.a, "y");
-    struct buffer sealed = party_seal(&two.a, "from the old life");
+    struct buffer sealed = party_seal(&two.a, "before restart");
     party_stop(&two.a);
     party_start(&two.a, 1, 2, 2);
     party_greet(&two.a, &two.b);
-    party_send(&two.a, &two.b, "new life");
+    party_send(&two.a, &two.b, "after restart");
     assert_int_equal(party_try(&two.b, buffer_view(&first)), DATAGRAM_OLD_SESSION);
     assert_int_equal(party_try(&two.b, buffer_view(&sealed)), DATAGRAM_FORGED);
     buffer_deinit(&first);
@@ -209,7 +209,7 @@ static void a_delayed_answer_of_a_dead_session_does_not_bring_it_back(void **sta
     party_stop(&two.b);
     party_start(&two.b, 2, 2, 1);
     party_greet(&two.b, &two.a);
-    party_send(&two.b, &two.a, "new life");
+    party_send(&two.b, &two.a, "after restart");
     assert_int_equal(party_try(&two.a, buffer_view(&answer)), DATAGRAM_UNSOLICITED);
     buffer_deinit(&question);
     buffer_deinit(&answer);

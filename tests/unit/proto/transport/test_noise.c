@@ -29,7 +29,7 @@ static void start_side(struct noise_handshake *side, bool initiator, struct byte
     assert_true(
         hex_decode(initiator ? VECTOR_INIT_IDENTITY : VECTOR_RESP_IDENTITY, options.identity.b, DH_SIZE));
     assert_true(
-        hex_decode(initiator ? VECTOR_INIT_ONE_TIME : VECTOR_RESP_ONE_TIME, options.one_time.b, DH_SIZE));
+        hex_decode(initiator ? VECTOR_INIT_ONE_TIME : VECTOR_RESP_ONE_TIME, options.ephemeral.b, DH_SIZE));
     assert_true(hex_decode(VECTOR_SHARED, options.shared, sizeof options.shared));
     noise_handshake_init(side, &options);
 }
@@ -212,7 +212,7 @@ static void keys_of_small_order_are_refused(void **state)
     for (size_t i = 0; i < COUNT_OF(points); i++) {
         struct pair pair = start_pair(bytes_of_text("test"));
         struct buffer answer = {0};
-        assert_true(hex_decode(points[i], pair.sides[0].one_time_key.b, PUBLIC_KEY_SIZE));
+        assert_true(hex_decode(points[i], pair.sides[0].ephemeral_key.b, PUBLIC_KEY_SIZE));
         pass_empty(&pair, 0);
         assert_int_equal(noise_handshake_write(&pair.sides[1], bytes_of(NULL, 0), &answer), NOISE_BAD_KEY);
         assert_int_equal(answer.size, 0);

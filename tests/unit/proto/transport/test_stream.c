@@ -24,7 +24,7 @@ static struct stream_options options_of(int side)
     struct stream_options options = {
         .initiator = side == CALLER, .purpose = STREAM_PEER, .fleet = fleet_of(1)};
     memset(options.identity.b, 10 + side, DH_SIZE);
-    memset(options.one_time.b, 20 + side, DH_SIZE);
+    memset(options.ephemeral.b, 20 + side, DH_SIZE);
     return options;
 }
 
@@ -93,13 +93,13 @@ static void pump(struct wire *wire, size_t first, size_t piece)
     }
 }
 
-static const size_t WHOLE = 1 << 20;
+static const size_t UNSPLIT = 1 << 20;
 
 static struct buffer log_of_undisturbed(void)
 {
     struct wire wire;
     wire_start(&wire);
-    pump(&wire, WHOLE, WHOLE);
+    pump(&wire, UNSPLIT, UNSPLIT);
     struct buffer log = wire.log;
     wire.log = (struct buffer){0};
     wire_stop(&wire);
@@ -111,7 +111,7 @@ static void handshake_and_frames_are_exchanged(void **state)
     (void)state;
     struct wire wire;
     wire_start(&wire);
-    pump(&wire, WHOLE, WHOLE);
+    pump(&wire, UNSPLIT, UNSPLIT);
     static const uint8_t wanted[] = {LISTENER,
                                      STREAM_EVENT_CALLED,
                                      CALLER,
@@ -168,7 +168,7 @@ static void every_split_of_the_bytes_gives_the_same_events(void **state)
     for (size_t first = 1; first < 200; first++) {
         struct wire wire;
         wire_start(&wire);
-        pump(&wire, first, WHOLE);
+        pump(&wire, first, UNSPLIT);
         assert_true(bytes_equal(buffer_view(&wire.log), buffer_view(&wanted)));
         wire_stop(&wire);
     }
@@ -228,7 +228,7 @@ static void four_gigabyte_length_allocates_nothing(void **state)
     wire_stop(&wire);
 
     wire_start(&wire);
-    pump(&wire, WHOLE, WHOLE);
+    pump(&wire, UNSPLIT, UNSPLIT);
     stream_receive(&wire.ends[CALLER], bytes_of(claim, sizeof claim));
     assert_true(wire.ends[CALLER].input.capacity <= 4096);
     expect_broken(&wire.ends[CALLER], STREAM_BAD_LENGTH);
@@ -252,7 +252,7 @@ static void lengths_just_outside_their_bounds_are_refused(void **state)
     for (size_t i = 0; i < COUNT_OF(frames); i++) {
         struct buffer claim = {0};
         wire_start(&wire);
-        pump(&wire, WHOLE, WHOLE);
+        pump(&wire, UNSPLIT, UNSPLIT);
         buffer_add_u32(&claim, frames[i]);
         stream_receive(&wire.ends[LISTENER], buffer_view(&claim));
         expect_broken(&wire.ends[LISTENER], STREAM_BAD_LENGTH);
@@ -268,7 +268,7 @@ static void the_largest_frame_arrives_and_its_memory_is_given_back(void **state)
     struct stream_event event;
     struct wire wire;
     wire_start(&wire);
-    pump(&wire, WHOLE, WHOLE);
+    pump(&wire, UNSPLIT, UNSPLIT);
     for (size_t i = 0; i < LIMIT_STREAM_FRAME_SIZE_MAX; i++)
         buffer_add_u8(&large, (uint8_t)(i * 7));
     assert_int_equal(stream_send(&wire.ends[CALLER], 9, buffer_view(&large)), 0);
@@ -299,7 +299,7 @@ static bool survives_flip(int from, size_t position, struct bytes *ret_log, stru
             output->data[position - passed] ^= 1;
         if (side == from)
             passed += output->size;
-        deliver(wire, side, WHOLE, WHOLE);
+        deliver(wire, side, UNSPLIT, UNSPLIT);
     }
     *ret_log = buffer_view(&wire->log);
     return wire->ends[0].state == STREAM_OPEN && wire->ends[1].state == STREAM_OPEN;
@@ -333,7 +333,7 @@ static void frames_cannot_be_repeated_swapped_or_dropped(void **state)
         struct wire wire;
         struct stream_event event;
         wire_start(&wire);
-        pump(&wire, WHOLE, WHOLE);
+        pump(&wire, UNSPLIT, UNSPLIT);
         struct buffer *output = stream_output(&wire.ends[CALLER]);
         assert_int_equal(stream_send(&wire.ends[CALLER], 7, bytes_of_text("aaa")), 0);
         size_t size = output->size;
@@ -352,7 +352,7 @@ static void reflected_frame_is_rejected(void **state)
     (void)state;
     struct wire wire;
     wire_start(&wire);
-    pump(&wire, WHOLE, WHOLE);
+    pump(&wire, UNSPLIT, UNSPLIT);
     assert_int_equal(stream_send(&wire.ends[CALLER], 7, bytes_of_text("mirror")), 0);
     stream_receive(&wire.ends[CALLER], buffer_view(stream_output(&wire.ends[CALLER])));
     expect_broken(&wire.ends[CALLER], STREAM_FORGED);
@@ -413,7 +413,7 @@ static void data_out_of_turn_breaks_the_stream(void **state)
     wire_stop(&wire);
 
     wire_start(&wire);
-    deliver(&wire, CALLER, WHOLE, WHOLE);
+    deliver(&wire, CALLER, UNSPLIT, UNSPLIT);
     struct buffer *answer = stream_output(&wire.ends[LISTENER]);
     buffer_add_u8(answer, 0);
     stream_receive(&wire.ends[CALLER], buffer_view(answer));
@@ -439,11 +439,11 @@ static void nothing_is_sent_before_the_stream_is_open(void **state)
 static void oversized_confirm_payload_can_be_retried(void **state)
 {
     (void)state;
-    static const uint8_t large[STREAM_PAYLOAD_OF_CONFIRM_MAX + 1];
+    static const uint8_t large[STREAM_CONFIRM_PAYLOAD_MAX + 1];
     struct wire wire;
     struct stream_event event;
     wire_start(&wire);
-    deliver(&wire, CALLER, WHOLE, WHOLE);
+    deliver(&wire, CALLER, UNSPLIT, UNSPLIT);
     stream_receive(&wire.ends[CALLER], buffer_view(stream_output(&wire.ends[LISTENER])));
     assert_true(stream_next(&wire.ends[CALLER], &event));
     assert_int_equal(stream_confirm(&wire.ends[CALLER], bytes_of(large, sizeof large)), STREAM_TOO_LARGE);

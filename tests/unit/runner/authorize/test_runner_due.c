@@ -292,19 +292,19 @@ static void unknown_zone_and_unpinned_local_zone_are_denied(void **state)
 
 static struct run_request some_request(const char *name)
 {
-    struct run_request order = {.action = RUN_REQUEST_RUN,
-                                .namespace_name = "main",
-                                .incarnation = 1,
-                                .not_before_ms = clock_wall_ms() - 1000,
-                                .not_after_ms = clock_wall_ms() + 600000,
-                                .stamp = support_attack_stamp(),
-                                .authority_number = 1};
-    snprintf(order.name, sizeof order.name, "%s", name);
-    clock_entropy(order.random, sizeof order.random);
-    return order;
+    struct run_request request = {.action = RUN_REQUEST_RUN,
+                                  .namespace_name = "main",
+                                  .incarnation = 1,
+                                  .not_before_ms = clock_wall_ms() - 1000,
+                                  .not_after_ms = clock_wall_ms() + 600000,
+                                  .stamp = support_attack_stamp(),
+                                  .authority_number = 1};
+    snprintf(request.name, sizeof request.name, "%s", name);
+    clock_entropy(request.random, sizeof request.random);
+    return request;
 }
 
-static struct frame_start request_start(struct support_runner *runner, const struct run_request *order,
+static struct frame_start request_start(struct support_runner *runner, const struct run_request *request,
                                         const struct hash *definition)
 {
     struct buffer envelope = {0};
@@ -313,7 +313,8 @@ static struct frame_start request_start(struct support_runner *runner, const str
                                 .cause = FRAME_MANUAL,
                                 .attempt = 1,
                                 .generation = 1,
-                                .cause_record = support_sign_order(&runner->alice, order, &envelope).hash};
+                                .cause_record =
+                                    support_sign_run_request(&runner->alice, request, &envelope).hash};
     assert_true(support_runner_feed(runner, buffer_view(&envelope)));
     buffer_deinit(&envelope);
     return start;
@@ -325,8 +326,8 @@ static void run_request_is_bound_to_job_nodes_and_window(void **state)
     struct definition definition = support_runner_definition(runner, "job", "true");
     struct hash job = support_attack_define(runner, &definition).definition,
                 other = support_attack_define_plain(runner, "other").definition;
-    struct run_request order = some_request("job");
-    struct frame_start start = request_start(runner, &order, &job);
+    struct run_request request = some_request("job");
+    struct frame_start start = request_start(runner, &request, &job);
     start.due_ms = 1000;
     support_attack_denied(runner, &start, 4, "cannot have a due time");
     start.due_ms = 0;
@@ -341,27 +342,27 @@ static void run_request_is_bound_to_job_nodes_and_window(void **state)
     support_runner_stop(runner, SIGKILL);
     support_runner_start(runner);
     support_attack_define(runner, &definition);
-    start = request_start(runner, &order, &job);
+    start = request_start(runner, &request, &job);
     support_attack_denied(runner, &start, 5, "has already started");
 
     const struct node_id stranger = {{1}};
-    order = some_request("job");
-    order.targets = &stranger;
-    order.target_count = 1;
-    start = request_start(runner, &order, &job);
+    request = some_request("job");
+    request.targets = &stranger;
+    request.target_count = 1;
+    start = request_start(runner, &request, &job);
     support_attack_denied(runner, &start, 3, "other nodes");
-    order = some_request("job");
-    order.not_before_ms += 300000;
-    start = request_start(runner, &order, &job);
+    request = some_request("job");
+    request.not_before_ms += 300000;
+    start = request_start(runner, &request, &job);
     support_attack_denied(runner, &start, 4, "for a later time");
-    order = some_request("job");
-    order.not_before_ms -= 600000;
-    order.not_after_ms = clock_wall_ms() - 1000;
-    start = request_start(runner, &order, &job);
+    request = some_request("job");
+    request.not_before_ms -= 600000;
+    request.not_after_ms = clock_wall_ms() - 1000;
+    start = request_start(runner, &request, &job);
     support_attack_denied(runner, &start, 4, "request has expired");
-    order = some_request("job");
-    order.incarnation = 3;
-    start = request_start(runner, &order, &job);
+    request = some_request("job");
+    request.incarnation = 3;
+    start = request_start(runner, &request, &job);
     support_attack_denied(runner, &start, 4, "another incarnation");
     start.cause_record.b[0] ^= 1; // a run request that was never signed
     assert_int_equal(support_runner_try(runner, &start)->kind, FRAME_NEED);
@@ -375,10 +376,10 @@ static void a_backfill_starts_the_due_times_of_its_range_once(void **state)
     definition.triggers = &minutely;
     struct hash job = support_attack_define(runner, &definition).definition;
     int64_t last_ms = clock_wall_ms() / 60000 * 60000;
-    struct run_request order = some_request("job");
-    order.from_ms = last_ms - 200 * 60000LL; // before the job was created
-    order.until_ms = last_ms - 100 * 60000LL;
-    struct frame_start start = request_start(runner, &order, &job);
+    struct run_request request = some_request("job");
+    request.from_ms = last_ms - 200 * 60000LL; // before the job was created
+    request.until_ms = last_ms - 100 * 60000LL;
+    struct frame_start start = request_start(runner, &request, &job);
     // A backfill request cannot start an ordinary manual run
     support_attack_denied(runner, &start, 4, "for past due times");
     start.trigger = 0;
@@ -387,16 +388,16 @@ static void a_backfill_starts_the_due_times_of_its_range_once(void **state)
     start.cause = FRAME_BACKFILL;
     start.due_ms += 1000;
     support_attack_denied(runner, &start, 4, "no trigger");
-    start.due_ms = order.from_ms - 60000;
+    start.due_ms = request.from_ms - 60000;
     support_attack_denied(runner, &start, 4, "other due times");
-    start.due_ms = order.until_ms + 60000;
+    start.due_ms = request.until_ms + 60000;
     support_attack_denied(runner, &start, 4, "other due times");
-    start.due_ms = order.until_ms;
+    start.due_ms = request.until_ms;
     support_attack_started(runner, &start);
     support_attack_denied(runner, &start, 5, "has already started");
     start.generation = 2;
     support_attack_denied(runner, &start, 5, "has already started");
-    start.due_ms = order.from_ms;
+    start.due_ms = request.from_ms;
     support_attack_started(runner, &start);
     start.targeted = true;
     support_attack_denied(runner, &start, 3, "cannot name one");
@@ -404,16 +405,16 @@ static void a_backfill_starts_the_due_times_of_its_range_once(void **state)
     start.trigger = 1;
     support_attack_denied(runner, &start, 4, "no trigger 2");
 
-    order = some_request("job"); // a plain request without a backfill range
-    start = request_start(runner, &order, &job);
+    request = some_request("job"); // a plain request without a backfill range
+    start = request_start(runner, &request, &job);
     start.trigger = 0;
     start.cause = FRAME_BACKFILL;
     start.due_ms = last_ms - 60000;
     support_attack_denied(runner, &start, 4, "other due times");
-    order = some_request("other");
-    order.from_ms = last_ms - 60000;
-    order.until_ms = last_ms + 600000;
-    start = request_start(runner, &order, &job);
+    request = some_request("other");
+    request.from_ms = last_ms - 60000;
+    request.until_ms = last_ms + 600000;
+    start = request_start(runner, &request, &job);
     start.trigger = 0;
     start.cause = FRAME_BACKFILL;
     start.due_ms = last_ms - 60000;
@@ -473,7 +474,7 @@ static struct frame_start define_parts(struct support_runner *runner, const char
                                        struct spread parts)
 {
     struct definition definition = support_runner_definition(runner, name, text);
-    definition.parts = parts;
+    definition.fanout = parts;
     return support_attack_define(runner, &definition);
 }
 
@@ -481,25 +482,25 @@ static void only_defined_tasks_start_and_each_only_once(void **state)
 {
     struct support_runner *runner = *state;
     struct frame_start start = support_attack_define_plain(runner, "plain");
-    start.part = (struct spread_place){1, 2};
+    start.task = (struct spread_task){1, 2};
     support_attack_denied(runner, &start, 3, "0 numbered tasks");
     start = define_parts(runner, "job", "echo $KATYDID_SHARD/$KATYDID_SHARDS",
                          (struct spread){.kind = SPREAD_SHARDS, .count = 3});
     support_attack_denied(runner, &start, 3, "3 numbered tasks"); // the fan-out run itself cannot be started
-    start.part = (struct spread_place){4, 4};
+    start.task = (struct spread_task){4, 4};
     support_attack_denied(runner, &start, 3, "not 4");
-    start.part = (struct spread_place){3, 3};
+    start.task = (struct spread_task){3, 3};
     support_runner_run(runner, &start);
     struct buffer output = support_runner_output(runner);
     assert_true(bytes_equal(buffer_view(&output), bytes_of_text("2/3\n")));
     buffer_deinit(&output);
-    assert_int_equal(support_runner_wait(runner, 1u << FRAME_ENDED)->start.part.number, 3);
+    assert_int_equal(support_runner_wait(runner, 1u << FRAME_ENDED)->start.task.number, 3);
     support_attack_denied(runner, &start, 5, "has already started");
 
-    struct run_request order = some_request("job");
-    start = request_start(runner, &order, &start.definition);
+    struct run_request request = some_request("job");
+    start = request_start(runner, &request, &start.definition);
     support_attack_denied(runner, &start, 3, "3 numbered tasks");
-    for (start.part = (struct spread_place){1, 3}; start.part.number <= 3; start.part.number++) {
+    for (start.task = (struct spread_task){1, 3}; start.task.number <= 3; start.task.number++) {
         support_attack_started(runner, &start);
         support_attack_denied(runner, &start, 5, "has already started");
     }
@@ -510,13 +511,13 @@ static void shards_run_in_parallel_and_keep_their_number_after_restart(void **st
     struct support_runner *runner = *state;
     struct frame_start start =
         define_parts(runner, "shards", "sleep 60", (struct spread){.kind = SPREAD_SHARDS, .count = 2});
-    for (start.part = (struct spread_place){1, 2}; start.part.number <= 2; start.part.number++)
+    for (start.task = (struct spread_task){1, 2}; start.task.number <= 2; start.task.number++)
         support_runner_run(runner, &start);
-    start.part.number = 1;
+    start.task.number = 1;
     start.due_ms -= 1000;
     support_attack_denied(runner, &start, 5, "busy: 2 of at most 2");
     start = define_parts(runner, "nodes", "sleep 60", (struct spread){.kind = SPREAD_NODES, .count = 2});
-    start.part = (struct spread_place){1, 2};
+    start.task = (struct spread_task){1, 2};
     struct run_id run = support_runner_run(runner, &start);
 
     support_runner_stop(runner, SIGKILL);
@@ -525,7 +526,7 @@ static void shards_run_in_parallel_and_keep_their_number_after_restart(void **st
     do
         lost = support_runner_wait(runner, 1u << FRAME_ENDED);
     while (!run_id_equal(&lost->run, &run));
-    assert_true(lost->start.part.number == 1 && lost->start.part.count == 2);
+    assert_true(lost->start.task.number == 1 && lost->start.task.count == 2);
 }
 
 static void rolling_task_needs_a_target_and_may_be_late_or_repeated(void **state)
@@ -533,10 +534,10 @@ static void rolling_task_needs_a_target_and_may_be_late_or_repeated(void **state
     struct support_runner *runner = *state;
     struct frame_start start = define_parts(runner, "job", "true", (struct spread){.kind = SPREAD_ROLLING});
     support_attack_denied(runner, &start, 3, "rolling");
-    struct run_request order = some_request("job");
-    order.not_before_ms -= CHECK_DAY_MS;
-    order.not_after_ms = clock_wall_ms() - 23 * CHECK_HOUR_MS;
-    start = request_start(runner, &order, &start.definition);
+    struct run_request request = some_request("job");
+    request.not_before_ms -= CHECK_DAY_MS;
+    request.not_after_ms = clock_wall_ms() - 23 * CHECK_HOUR_MS;
+    start = request_start(runner, &request, &start.definition);
     start.targeted = true;
     support_attack_started(runner, &start);
     start.attempt = LIMIT_ATTEMPT_MAX;

@@ -278,13 +278,13 @@ static void the_shards_of_an_event_count_as_one_start(void **state)
     struct support_runner *runner = *state;
     struct definition definition = support_runner_definition(runner, "sharded", "true");
     definition.triggers = &LISTENS;
-    definition.parts = (struct spread){.kind = SPREAD_SHARDS, .count = 100};
+    definition.fanout = (struct spread){.kind = SPREAD_SHARDS, .count = 100};
     struct frame_start start = support_attack_define(runner, &definition);
     struct event_record event = deploy_event("deploy");
     start.due_ms = 0;
     start.cause = FRAME_EVENT;
     start.cause_record = send_event(runner, &runner->alice, &event);
-    for (start.part = (struct spread_place){1, 100}; start.part.number <= 100; start.part.number++)
+    for (start.task = (struct spread_task){1, 100}; start.task.number <= 100; start.task.number++)
         support_attack_started(runner, &start);
 }
 
@@ -315,7 +315,7 @@ static void unmatched_or_forged_membership_event_is_denied(void **state)
 static void invalid_or_repeated_alert_is_denied(void **state)
 {
     struct support_runner *runner = *state;
-    struct definition_trigger trigger = {.kind = DEFINITION_NEWS, .changes = DEFINITION_OF_ALL};
+    struct definition_trigger trigger = {.kind = DEFINITION_ALERT, .changes = DEFINITION_OF_ALL};
     struct frame_start start = define_event(runner, &trigger);
     start.cause_record = (struct hash){{1}};
     support_attack_denied(runner, &start, 4, "not an alert");

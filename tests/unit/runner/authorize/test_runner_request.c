@@ -19,39 +19,39 @@ static const char *const VARIABLES[] = {"MODE=full"};
 
 static struct run_request plain_request(const struct support_runner *runner)
 {
-    struct run_request order = {.action = RUN_REQUEST_RUN,
-                                .namespace_name = "main",
-                                .name = "job",
-                                .incarnation = 1,
-                                .not_before_ms = clock_wall_ms() - 1000,
-                                .not_after_ms = clock_wall_ms() + 600000,
-                                .stamp = support_attack_stamp(),
-                                .authority_number = authority_log_get_head(&runner->trust.log).number};
-    clock_entropy(order.random, sizeof order.random);
-    return order;
+    struct run_request request = {.action = RUN_REQUEST_RUN,
+                                  .namespace_name = "main",
+                                  .name = "job",
+                                  .incarnation = 1,
+                                  .not_before_ms = clock_wall_ms() - 1000,
+                                  .not_after_ms = clock_wall_ms() + 600000,
+                                  .stamp = support_attack_stamp(),
+                                  .authority_number = authority_log_get_head(&runner->trust.log).number};
+    clock_entropy(request.random, sizeof request.random);
+    return request;
 }
 
 static struct run_request override_request(const struct support_runner *runner)
 {
-    struct run_request order = plain_request(runner);
-    memcpy(order.user, runner->user, sizeof order.user);
-    order.has_arguments = true;
-    order.arguments = WORDS;
-    order.argument_count = 1;
-    order.variables = VARIABLES;
-    order.variable_count = 1;
-    return order;
+    struct run_request request = plain_request(runner);
+    memcpy(request.user, runner->user, sizeof request.user);
+    request.has_arguments = true;
+    request.arguments = WORDS;
+    request.argument_count = 1;
+    request.variables = VARIABLES;
+    request.variable_count = 1;
+    return request;
 }
 
 // Signs the request, sends it to the runner and points `start` at it. Returns true if the runner accepts it,
 // and asserts that the record table agrees.
-static bool submit(struct support_runner *runner, uint8_t by, struct run_request order,
+static bool submit(struct support_runner *runner, uint8_t by, struct run_request request,
                    struct frame_start *start)
 {
     const struct envelope_signer signer = support_signer(&runner->trust.fleet, by);
     struct buffer envelope = {0};
     struct table table;
-    struct record_id id = support_sign_order(&signer, &order, &envelope);
+    struct record_id id = support_sign_run_request(&signer, &request, &envelope);
     *start = (struct frame_start){.definition = start->definition,
                                   .trigger = FRAME_TRIGGER_MANUAL,
                                   .cause = FRAME_MANUAL,
@@ -88,11 +88,11 @@ static void trigger_only_key_cannot_override_the_command(void **state)
     grant_carol(runner, &scope);
     assert_true(submit(runner, SUPPORT_CAROL, plain_request(runner), &start));
     support_attack_started(runner, &start);
-    struct run_request order = override_request(runner);
-    assert_false(submit(runner, SUPPORT_CAROL, order, &start));
+    struct run_request request = override_request(runner);
+    assert_false(submit(runner, SUPPORT_CAROL, request, &start));
     assert_int_equal(support_runner_try(runner, &start)->kind, FRAME_NEED);
-    order.user[0] = 0; // disguise the override as a plain request
-    assert_false(submit(runner, SUPPORT_CAROL, order, &start));
+    request.user[0] = 0; // disguise the override as a plain request
+    assert_false(submit(runner, SUPPORT_CAROL, request, &start));
     scope = only_action(define);
     grant_carol(runner, &scope);
     assert_false(submit(runner, SUPPORT_CAROL, override_request(runner), &start));
@@ -113,10 +113,10 @@ static void user_and_node_have_to_be_in_scope(void **state)
     struct scope scope = support_scope_all();
     scope.users = www;
     grant_carol(runner, &scope);
-    struct run_request order = override_request(runner);
-    assert_false(submit(runner, SUPPORT_CAROL, order, &start));
-    snprintf(order.user, sizeof order.user, "www");
-    assert_true(submit(runner, SUPPORT_CAROL, order, &start));
+    struct run_request request = override_request(runner);
+    assert_false(submit(runner, SUPPORT_CAROL, request, &start));
+    snprintf(request.user, sizeof request.user, "www");
+    assert_true(submit(runner, SUPPORT_CAROL, request, &start));
     support_attack_denied(runner, &start, 2, "for user www");
     scope = support_scope_all();
     scope.labels = (struct labels){web, 1};
@@ -135,11 +135,11 @@ static void the_policy_sees_the_command_as_it_will_run(void **state)
     support_runner_stop(runner, SIGKILL);
     support_runner_start(runner);
     struct frame_start start = support_attack_define_plain(runner, "job");
-    struct run_request order = override_request(runner);
-    assert_true(submit(runner, SUPPORT_ALICE, order, &start));
+    struct run_request request = override_request(runner);
+    assert_true(submit(runner, SUPPORT_ALICE, request, &start));
     support_attack_denied(runner, &start, 2, "policy: denied by line 1");
-    order.argument_count = 0;
-    assert_true(submit(runner, SUPPORT_ALICE, order, &start));
+    request.argument_count = 0;
+    assert_true(submit(runner, SUPPORT_ALICE, request, &start));
     support_attack_started(runner, &start);
 }
 
@@ -150,36 +150,36 @@ static void invalid_overrides_are_malformed(void **state)
     static char large[RUN_REQUEST_OVERRIDE_SIZE_MAX];
     struct support_runner *runner = *state;
     struct frame_start start = {0};
-    struct run_request order = override_request(runner);
-    order.variable_count = 2;
+    struct run_request request = override_request(runner);
+    request.variable_count = 2;
     for (size_t i = 0; i < COUNT_OF(bad); i++) {
-        order.variables = bad[i];
-        assert_false(submit(runner, SUPPORT_ALICE, order, &start));
+        request.variables = bad[i];
+        assert_false(submit(runner, SUPPORT_ALICE, request, &start));
     }
     const char *const words[] = {memset(large, 'x', sizeof large - 1)};
-    order = override_request(runner);
-    order.arguments = words;
-    assert_false(submit(runner, SUPPORT_ALICE, order, &start));
-    order.variable_count = 0;
-    assert_true(submit(runner, SUPPORT_ALICE, order, &start));
-    order.from_ms = order.until_ms = 1000;
-    assert_false(submit(runner, SUPPORT_ALICE, order, &start));
+    request = override_request(runner);
+    request.arguments = words;
+    assert_false(submit(runner, SUPPORT_ALICE, request, &start));
+    request.variable_count = 0;
+    assert_true(submit(runner, SUPPORT_ALICE, request, &start));
+    request.from_ms = request.until_ms = 1000;
+    assert_false(submit(runner, SUPPORT_ALICE, request, &start));
 }
 
 // Older builds would skip the override fields, so an override uses an action above RUN_REQUEST_EMIT, which
 // they reject.
 static void override_is_encoded_as_a_separate_action(void **state)
 {
-    struct run_request order = override_request(*state);
+    struct run_request request = override_request(*state);
     struct buffer body = {0};
     struct arena arena = {0};
-    run_request_encode(&order, &body);
+    run_request_encode(&request, &body);
     // Field 2 (the action) follows field 1 (the random bytes)
-    uint8_t *action = body.data + 2 + sizeof order.random;
+    uint8_t *action = body.data + 2 + sizeof request.random;
     assert_int_equal(action[0], 2 << 3);
     assert_true(action[1] > RUN_REQUEST_EMIT);
     action[1] = RUN_REQUEST_RUN;
-    assert_int_equal(run_request_decode(buffer_view(&body), &arena, &order), CHANGE_MALFORMED);
+    assert_int_equal(run_request_decode(buffer_view(&body), &arena, &request), CHANGE_MALFORMED);
     arena_deinit(&arena);
     buffer_deinit(&body);
 }

@@ -123,7 +123,7 @@ static void result_of_a_single_shard_is_rejected(void **state)
     struct support_runner *runner = *state;
     struct frame_start start = define(runner, UP, 1);
     struct ledger_result result = result_of("main/up", support_runner_due(), LEDGER_OK);
-    result.occurrence.target = spread_target((struct spread_place){2, 8});
+    result.occurrence.target = spread_target((struct spread_task){2, 8});
     start.cause_record = occurrence_of(&result);
     assert_false(send_proof(runner, &runner->node, &result, &start.cause_record, 0));
     assert_needed(runner, &start);

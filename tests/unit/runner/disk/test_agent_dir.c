@@ -87,7 +87,7 @@ static void init_over_existing_node_is_refused(void **state)
     struct pin pin = some_pin();
     assert_int_equal(pin_save(world->dir.runner, &pin), 0);
     agent_dir_close(&world->dir);
-    assert_int_equal(agent_dir_create(&world->dir, world->path), AGENT_DIR_TAKEN);
+    assert_int_equal(agent_dir_create(&world->dir, world->path), AGENT_DIR_EXISTS);
 }
 
 static void a_node_that_left_is_remembered_and_init_says_to_erase_it(void **state)
@@ -102,7 +102,7 @@ static void a_node_that_left_is_remembered_and_init_says_to_erase_it(void **stat
     assert_int_equal(agent_dir_open(&again, world->path), 0);
     assert_true(agent_dir_has_left(&again));
     agent_dir_close(&again);
-    assert_int_equal(agent_dir_create(&world->dir, world->path), AGENT_DIR_TAKEN);
+    assert_int_equal(agent_dir_create(&world->dir, world->path), AGENT_DIR_EXISTS);
     assert_non_null(strstr(world->dir.why, "katydid leave --erase"));
 }
 

@@ -123,7 +123,7 @@ static void unfinished_run_is_found_after_restart(void **state)
     assert_int_equal(fixture->left[0].frame.start.attempt, 2);
     assert_int_equal(fixture->left[0].frame.start.generation, 3);
     assert_string_equal((const char *)fixture->left[0].boot, "boot-of-today");
-    assert_int_equal(replay_guard_attempt(&fixture->journal.seen, &key), 2);
+    assert_int_equal(replay_guard_attempt(&fixture->journal.guard, &key), 2);
 }
 
 static void result_is_resent_until_acknowledged(void **state)
@@ -142,7 +142,7 @@ static void result_is_resent_until_acknowledged(void **state)
     assert_int_equal(journal_sync(&fixture->journal, NOW), 0);
     reopen(fixture);
     assert_int_equal(fixture->left_count, 0);
-    assert_int_equal(replay_guard_attempt(&fixture->journal.seen, &key), 1);
+    assert_int_equal(replay_guard_attempt(&fixture->journal.guard, &key), 1);
 }
 
 static void every_key_field_distinguishes_occurrences(void **state)
@@ -154,25 +154,25 @@ static void every_key_field_distinguishes_occurrences(void **state)
                                               key_of("main/a", 0, 1001),
                                               key_of("main/a", OCCURRENCE_RUN_REQUEST, 1000)};
     for (size_t i = 0; i < COUNT_OF(others); i++)
-        assert_int_equal(replay_guard_attempt(&fixture->journal.seen, &others[i]), 0);
-    assert_int_equal(replay_guard_attempt(&fixture->journal.seen, &key), 1);
+        assert_int_equal(replay_guard_attempt(&fixture->journal.guard, &others[i]), 0);
+    assert_int_equal(replay_guard_attempt(&fixture->journal.guard, &key), 1);
 }
 
 static void run_request_is_identified_by_its_cause_only(void **state)
 {
     struct fixture *fixture = *state;
-    struct ledger_occurrence order = {
+    struct ledger_occurrence request = {
         .job = "main/a", .incarnation = 1, .trigger = OCCURRENCE_RUN_REQUEST, .cause = {{7}}};
-    struct replay_guard_key key = replay_guard_key_of(&order);
+    struct replay_guard_key key = replay_guard_key_of(&request);
     assert_int_equal(start(fixture, 1, &key, 1), 0);
-    order.due_ms = 5;
-    order.target.b[0] = 1;
-    order.schedule_version = 9;
-    key = replay_guard_key_of(&order);
-    assert_int_equal(replay_guard_attempt(&fixture->journal.seen, &key), 1);
-    order.cause.b[1] = 1;
-    key = replay_guard_key_of(&order);
-    assert_int_equal(replay_guard_attempt(&fixture->journal.seen, &key), 0);
+    request.due_ms = 5;
+    request.target.b[0] = 1;
+    request.schedule_version = 9;
+    key = replay_guard_key_of(&request);
+    assert_int_equal(replay_guard_attempt(&fixture->journal.guard, &key), 1);
+    request.cause.b[1] = 1;
+    key = replay_guard_key_of(&request);
+    assert_int_equal(replay_guard_attempt(&fixture->journal.guard, &key), 0);
 }
 
 static void torn_start_record_is_discarded(void **state)
@@ -190,8 +190,8 @@ static void torn_start_record_is_discarded(void **state)
         close(fd);
         open_journal(fixture);
         assert_int_equal(fixture->left_count, 1);
-        assert_int_equal(replay_guard_attempt(&fixture->journal.seen, &first), 1);
-        assert_int_equal(replay_guard_attempt(&fixture->journal.seen, &second), 0);
+        assert_int_equal(replay_guard_attempt(&fixture->journal.guard, &first), 1);
+        assert_int_equal(replay_guard_attempt(&fixture->journal.guard, &second), 0);
     }
 }
 
@@ -219,9 +219,9 @@ static void compaction_keeps_live_entries_and_shrinks_the_file(void **state)
     assert_int_equal(fixture->left_count, 2);
     for (uint64_t i = 1; i <= 6000; i++) {
         struct replay_guard_key key = key_of("main/a", 0, (int64_t)i);
-        assert_int_equal(replay_guard_attempt(&fixture->journal.seen, &key), 1);
+        assert_int_equal(replay_guard_attempt(&fixture->journal.guard, &key), 1);
     }
-    assert_int_equal(replay_guard_attempt(&fixture->journal.seen, &open_key), 1);
+    assert_int_equal(replay_guard_attempt(&fixture->journal.guard, &open_key), 1);
 }
 
 static void eviction_hits_the_busy_trigger_and_allows_no_duplicate(void **state)
@@ -268,18 +268,18 @@ static void starts_of_future_due_times_are_forgotten(void **state)
     const int64_t hour_ms = 3600000;
     struct replay_guard seen = {0};
     struct replay_guard_key past = key_of("main/a", 0, NOW - 1), ahead = key_of("main/a", 0, NOW + hour_ms),
-                            order = key_of("main/a", OCCURRENCE_RUN_REQUEST, 1);
+                            request = key_of("main/a", OCCURRENCE_RUN_REQUEST, 1);
     (void)state;
     assert_true(replay_guard_add(&seen, &past, 1, NOW));
     assert_true(replay_guard_add(&seen, &ahead, 1, NOW + hour_ms));
-    assert_true(replay_guard_add(&seen, &order, 1, NOW + hour_ms));
+    assert_true(replay_guard_add(&seen, &request, 1, NOW + hour_ms));
     replay_guard_add_watermark(&seen, ahead.series, NOW + 2 * hour_ms);
     assert_false(replay_guard_was_early(&seen, &ahead, 0));
     assert_true(replay_guard_was_early(&seen, &ahead, -hour_ms)); // started while the clock was an hour ahead
     replay_guard_forget_ahead(&seen, NOW);
     assert_int_equal(replay_guard_attempt(&seen, &past), 1);
     assert_int_equal(replay_guard_attempt(&seen, &ahead), 0);
-    assert_int_equal(replay_guard_attempt(&seen, &order), 1);
+    assert_int_equal(replay_guard_attempt(&seen, &request), 1);
     assert_false(replay_guard_is_forgotten(&seen, &ahead));
     assert_true(replay_guard_is_forgotten(&seen, &past));
     replay_guard_deinit(&seen);

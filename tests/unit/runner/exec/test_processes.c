@@ -50,8 +50,7 @@ static void run_is_frozen_after_spawn_and_its_timeout_pauses(void **state)
                                                                                   .grace_ms = 500});
     run->starting = spawn_pool_add(spawn_pool, &run->id, &request, &pipes);
     processes_signal(&processes, run, FRAME_STOP, PROCESSES_CANCELLED, 50);
-    assert_int_equal(poll(&(struct pollfd){.fd = spawn_pool_ready(spawn_pool), .events = POLLIN}, 1, 60000),
-                     1);
+    assert_int_equal(poll(&(struct pollfd){.fd = spawn_pool_fd(spawn_pool), .events = POLLIN}, 1, 60000), 1);
     assert_true(spawn_pool_pop(spawn_pool, &done));
     processes_started(&processes, run, &done, 100);
     assert_int_equal(waitpid(done.pid, &status, WUNTRACED), done.pid);

@@ -221,7 +221,7 @@ static void hanging_exec_blocks_only_its_own_job(void **state)
     snprintf(expected, sizeof expected, "access to the command hangs: %s", path);
     assert_string_equal(reason_text(ended->reason).text, expected);
 
-    support_runner_disconnect(runner); // the next network process is told about the blocked runs
+    support_runner_disconnect(runner); // the next network process is notified of the blocked runs
     support_runner_connect(runner);
     while (!run_id_equal(&support_runner_wait(runner, BIT(FRAME_RUNNING))->run, &waits))
         continue;

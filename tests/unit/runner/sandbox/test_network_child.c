@@ -191,7 +191,7 @@ static void silent_child_is_killed_unless_runner_was_suspended(void **state)
     struct link_delivery delivery;
     start(world, arguments, 1000);
     receive_report(world, &delivery);
-    child_heard(&world->child, 2000);
+    child_on_frame(&world->child, 2000);
     assert_int_equal(world->child.state, CHILD_UP);
     assert_false(child_tick(&world->child, 2000 + CHILD_SILENCE_MS - 1));
     assert_int_equal(world->child.state, CHILD_UP);
@@ -272,13 +272,13 @@ static void sd_notify_supports_path_and_abstract_socket(void **state)
         socklen_t length = (socklen_t)(offsetof(struct sockaddr_un, sun_path) + size);
         assert_int_equal(bind(fd, (const struct sockaddr *)&address, length), 0);
         setenv("NOTIFY_SOCKET", names[i], 1);
-        process_log_service("READY=1");
+        process_log_notify("READY=1");
         assert_int_equal(recv(fd, text, sizeof text, 0), 7);
         assert_memory_equal(text, "READY=1", 7);
         close(fd);
     }
     unsetenv("NOTIFY_SOCKET");
-    process_log_service("READY=1"); // does nothing without NOTIFY_SOCKET
+    process_log_notify("READY=1"); // does nothing without NOTIFY_SOCKET
 }
 
 int main(int argc, char **argv)

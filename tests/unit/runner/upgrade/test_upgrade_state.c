@@ -33,7 +33,7 @@ enum {
 
 struct world {
     struct agent_dir dir;
-    int control, asker;
+    int control, requester;
     struct processes processes;
     struct watchers watches;
     struct upgrade_state upgrade;
@@ -43,8 +43,8 @@ static struct world *new_world(void)
 {
     struct world *world = base_alloc(1, sizeof *world);
     world->watches.ready = -1;
-    world->upgrade = (struct upgrade_state){&world->dir, &world->control, &world->asker, &world->processes,
-                                            &world->watches};
+    world->upgrade = (struct upgrade_state){&world->dir, &world->control, &world->requester,
+                                            &world->processes, &world->watches};
     return world;
 }
 
@@ -63,7 +63,7 @@ static void fill(struct world *world)
     struct cgroup_tree *tree = &world->processes.shared.tree;
     world->dir = (struct agent_dir){.directory = 3, .runner = 4, .net = 5, .lock = 6, .network_user = 990};
     world->control = 7;
-    world->asker = -1;
+    world->requester = -1;
     *tree = (struct cgroup_tree){.own = "/c", .prefix = "k-", .has_memory = true, .last_number = 12};
     *APPEND(tree->dying, tree->dying_count, tree->dying_capacity) = 11;
     processes_add(&world->processes,

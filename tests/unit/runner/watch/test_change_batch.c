@@ -22,7 +22,7 @@ static int tear_down(void **state)
 
 static void add(uint32_t what, const char *name)
 {
-    struct snapshot_change change = {.what = what};
+    struct snapshot_change change = {.kind = what};
     snprintf(change.name, sizeof change.name, "%s", name);
     batch_add(&batch, &change);
 }

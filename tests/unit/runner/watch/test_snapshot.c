@@ -56,9 +56,9 @@ static const char *changes(const char *pattern, uint32_t wanted)
     size_t used = 0;
     text[0] = '\0';
     for (size_t i = 0; i < all.count; i++) {
-        const char *what = found[i].what == DEFINITION_FILE_CREATE   ? "create"
-                           : found[i].what == DEFINITION_FILE_CHANGE ? "change"
-                           : found[i].what == DEFINITION_FILE_REMOVE ? "remove"
+        const char *what = found[i].kind == DEFINITION_FILE_CREATE   ? "create"
+                           : found[i].kind == DEFINITION_FILE_CHANGE ? "change"
+                           : found[i].kind == DEFINITION_FILE_REMOVE ? "remove"
                                                                      : "move";
         used +=
             (size_t)snprintf(text + used, sizeof text - used, "%s%s %s", i ? ", " : "", what, found[i].name);
@@ -139,7 +139,7 @@ static void a_path_may_be_one_file(void **state)
     snapshot_take(path, NULL, &some);
     struct snapshot_changes found = snapshot_compare(&none, &some, DEFINITION_FILE_ALL);
     assert_int_equal(found.count, 1);
-    assert_int_equal(found.items[0].what, DEFINITION_FILE_CREATE);
+    assert_int_equal(found.items[0].kind, DEFINITION_FILE_CREATE);
     assert_string_equal(found.items[0].name, "");
     free(found.items);
     snapshot_deinit(&some);

@@ -133,7 +133,7 @@ static void make_directory(struct support_runner *runner)
                                      .node_count = 1};
     strcpy(first.pin.node_name, "nas");
     must(agent_dir_create(&dir, runner->directory) == 0, "agent_dir_create");
-    must(verified_create(dir.runner, &first) == 0, "evidence_create");
+    must(verified_create(dir.runner, &first) == 0, "verified_create");
     agent_dir_close(&dir);
     support_envelope_deinit(&node);
 }

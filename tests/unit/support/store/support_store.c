@@ -93,7 +93,7 @@ static void copy_row_text(struct support_rows *rows, const struct event_row *row
     if (row->kind == EVENT_ROW_SEGMENT)
         from = row->is.segment.data;
     else if (row->kind == EVENT_ROW_LOG_ENTRY)
-        from = bytes_of_text(row->is.story.what);
+        from = bytes_of_text(row->is.log_entry.what);
     else if (row->kind == EVENT_ROW_META)
         from = row->is.meta.value;
     memset(text, 0, sizeof *rows->text);

@@ -294,7 +294,7 @@ static bool syncs_directory(size_t index)
 static size_t synced_until(size_t file, size_t count)
 {
     bool directory = false;
-    for (size_t i = count; !support_vfs_faults.sync_lies && i > 0; i--) {
+    for (size_t i = count; !support_vfs_faults.ignores_sync && i > 0; i--) {
         const struct op *op = &tape.ops[i - 1];
         directory = directory || syncs_directory(i - 1);
         if (op->file == file && (op->kind == SYNC || (op->kind == REMOVE && directory)))
@@ -313,10 +313,10 @@ static void apply_unsynced(struct image *image, const struct op *op, enum suppor
     if (loss == SUPPORT_VFS_TORN && is_last)
         size = half;
     if (loss == SUPPORT_VFS_PART) {
-        uint64_t fate = support_random(random) % 4;
-        if (fate == 0)
+        uint64_t choice = support_random(random) % 4;
+        if (choice == 0)
             return;
-        if (fate == 1)
+        if (choice == 1)
             size = half;
     }
     apply(image, op, size);

@@ -23,7 +23,7 @@ enum support_vfs_loss {
 struct support_vfs_faults { // change these only while no write is in progress
     const char *sync_fails; // name of the file whose syncs fail; "" for all files, NULL for none
     bool write_fails;
-    bool sync_lies; // the replay ignores all syncs
+    bool ignores_sync; // the replay ignores all syncs
 };
 
 extern struct support_vfs_faults support_vfs_faults;

@@ -140,8 +140,8 @@ static void upstream_failure_is_logged_for_downstream_job(void **state)
     assert_null(support_core_next(core, EFFECT_STORE)); // a retry is still pending
     add_result("main/backup", 1, 2, LEDGER_FAILED);
     const struct effect *line = support_core_next(core, EFFECT_STORE);
-    assert_string_equal(line->is.write.story.job, "main/report");
-    assert_string_equal(reason_text(line->is.write.story.what).text,
+    assert_string_equal(line->is.write.log_entry.job, "main/report");
+    assert_string_equal(reason_text(line->is.write.log_entry.what).text,
                         "not triggered: the outcome of upstream job backup was failed");
 }
 

@@ -68,7 +68,7 @@ static void death_is_identified_by_the_last_incarnation(void **state)
     (void)state;
     settle();
     const struct node_id other = support_core_add_peer(core, OTHER, NULL);
-    const struct member_alive again = {.incarnation = 7, .slots = 4, .takes_work = true};
+    const struct member_alive again = {.incarnation = 7, .slots = 4, .accepts_work = true};
     (void)support_core_alive(core, OTHER, again);
     member_events_on_change(&core->sources, &other);
     support_core_wait(core, &other);
@@ -81,7 +81,7 @@ static void rejoin_is_identified_by_the_dead_incarnation(void **state)
     (void)state;
     settle();
     const struct node_id other = support_core_add_peer(core, OTHER, NULL);
-    const struct member_alive again = {.incarnation = 2, .slots = 4, .takes_work = true};
+    const struct member_alive again = {.incarnation = 2, .slots = 4, .accepts_work = true};
     member_events_on_change(&core->sources, &other);
     support_core_wait(core, &other);
     member_events_on_change(&core->sources, &other);

@@ -1,7 +1,7 @@
-// parts.jsx - small components shared by all views. Text from the fleet is always rendered as text, never as markup.
+// components.jsx - small components shared by all views. Text from the fleet is always rendered as text, never as markup.
 import { useNow } from "./live.js";
 import { linkTo } from "./route.js";
-import { SIGNS, relative, time, toneOf } from "./words.js";
+import { SIGNS, relative, time, toneOf } from "./format.js";
 
 // Shows an outcome or state as a coloured symbol and word.
 export const State = ({ word, tone = toneOf(word) }) => (

@@ -1,13 +1,13 @@
-// now.jsx - the overview: problems that need attention, then nodes and running, upcoming and recent runs.
+// overview.jsx - the overview: problems that need attention, then nodes and running, upcoming and recent runs.
 import { useLayoutEffect, useState } from "preact/hooks";
 import { ask, itemsOf, queueEntriesOf } from "./api.js";
 import { Findings, useFindings } from "./findings.jsx";
 import { kinds, listen, nowMs, useQuery, useLoad } from "./live.js";
 import { HEALTH_FIELDS, byName, inOrder, isUnhealthy, problemOf } from "./nodes.jsx";
-import { LoadState, JobLink, NodeLink, Relative, Section, State, Table } from "./parts.jsx";
+import { LoadState, JobLink, NodeLink, Relative, Section, State, Table } from "./components.jsx";
 import { linkTo } from "./route.js";
 import { RUN_FIELDS, RunTable, QueueTable, endMsOf, timeOf } from "./rows.jsx";
-import { SIGNS, clock, count, number, toneOf } from "./words.js";
+import { SIGNS, clock, count, number, toneOf } from "./format.js";
 
 const ROW_COUNT = 8, NODE_COUNT = 24, HOUR_MS = 3600000;
 
@@ -121,7 +121,7 @@ export const NoJobs = () => (
         and <code>katydid import crontab</code> imports your existing cron jobs.</p>
 );
 
-export function Now({ status }) {
+export function Overview({ status }) {
     const [node] = itemsOf(status.answer, "status");
     const asked = useQuery("/v1/members", { fields: HEALTH_FIELDS }, { on: kinds("member"), everyMs: 5000 });
     const members = inOrder(itemsOf(asked.answer, "member")).filter(({ state }) => state !== "left");

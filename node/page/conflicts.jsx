@@ -1,12 +1,12 @@
-// settle.jsx - problems that only an operator can resolve: duplicate runs, edit conflicts, cloned nodes and unsent
+// conflicts.jsx - problems that only an operator can resolve: duplicate runs, edit conflicts, cloned nodes and unsent
 // alerts.
 import { ask, itemsOf } from "./api.js";
 import { Findings, findingOf } from "./findings.jsx";
 import { kinds, nowMs, useQuery, useLoad } from "./live.js";
-import { LoadState, JobLink, NodeLink, Section, Sentence, State, Table } from "./parts.jsx";
+import { LoadState, JobLink, NodeLink, Section, Sentence, State, Table } from "./components.jsx";
 import { linkTo, linkToRun } from "./route.js";
 import { RUN_FIELDS, timeOf } from "./rows.jsx";
-import { count, number, outcomeOf, time } from "./words.js";
+import { count, number, outcomeOf, time } from "./format.js";
 
 const ROW_COUNT = 50, RUN_COUNT = 100, DAY_COUNT = 30;
 
@@ -45,7 +45,7 @@ function Duplicates() {
     );
 }
 
-function Conflicts() {
+function EditConflicts() {
     const parameters = { conflicts: true, local: true, limit: ROW_COUNT, fields: "name,when_text,conflict_count,match_count" };
     const asked = useQuery("/v1/jobs", parameters, { on: kinds("job") });
     const total = itemsOf(asked.answer, "tally")[0]?.match_count;
@@ -92,11 +92,11 @@ function UnsentAlerts() {
     );
 }
 
-export const Settle = ({ status }) => (
+export const Conflicts = ({ status }) => (
     <>
         <h1>Conflicts</h1>
         <div class="columns">
-            <div><Conflicts /><Clones findings={itemsOf(status.answer, "status")[0]?.findings ?? []} /><UnsentAlerts /></div>
+            <div><EditConflicts /><Clones findings={itemsOf(status.answer, "status")[0]?.findings ?? []} /><UnsentAlerts /></div>
             <Duplicates />
         </div>
     </>

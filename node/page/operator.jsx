@@ -1,8 +1,8 @@
-// person.jsx - actions that need an operator's key, which only `katydid web` holds (node/cli/commands/history/web_signing.h).
+// operator.jsx - actions that need an operator's key, which only `katydid web` holds (node/cli/commands/history/web_signing.h).
 import { useState } from "preact/hooks";
 import { ask } from "./api.js";
 import { useQuery } from "./live.js";
-import { Sentence } from "./parts.jsx";
+import { Sentence } from "./components.jsx";
 
 // Returns the operator's status, { isServed, canSign, operator, is_sealed, problem }, or undefined while it is loading.
 export function useOperator() {
@@ -10,8 +10,8 @@ export function useOperator() {
     return answer && { ...answer, isServed: !answer.is_agent, canSign: !answer.problem };
 }
 
-export const ReadOnly = ({ person, command }) => person && (
-    <p class="quiet read-only"><Sentence text={`Read-only: ${person.problem}. Or run \`${command}\`.`} /></p>
+export const ReadOnly = ({ session, command }) => session && (
+    <p class="quiet read-only"><Sentence text={`Read-only: ${session.problem}. Or run \`${command}\`.`} /></p>
 );
 
 // Returns the signing state and sign(action, body, successMessage), which resolves to true on success. Only one request

@@ -1,4 +1,4 @@
-// words.js - formats times, sizes, counts and outcomes like the command line does. Times use the browser's time zone.
+// format.js - formats times, sizes, counts and outcomes like the command line does. Times use the browser's time zone.
 
 const UNITS = [["d", 86400000], ["h", 3600000], ["m", 60000], ["s", 1000]];
 const DAY = new Intl.DateTimeFormat("en-GB", { weekday: "short", day: "numeric", month: "short" });

@@ -1,4 +1,4 @@
-// stage.js - mouse, touch and keyboard handling for the timeline canvas: the visible time window and the selection.
+// viewport.js - mouse, touch and keyboard handling for the timeline canvas: the visible time window and the selection.
 //
 // Panning or zooming changes the window and requests an animation frame. The rest of the page is not re-rendered.
 import { TONE_BITS } from "./history.js";
@@ -14,7 +14,7 @@ const clamp = (value, min, max) => Math.min(max, Math.max(min, value));
 const orderOf = (block, i) => [block.start[i] === Infinity ? block.due[i] : block.start[i], `${block.rows[i].job} ${block.rows[i].run}`];
 const compare = (a, b) => a[0] - b[0] || (a[1] < b[1] ? -1 : Number(a[1] > b[1]));
 
-export class Stage {
+export class Viewport {
     spanMs = SPAN_MS_MIN;
     untilMs = 0; // end of the window, or 0 to follow the current time
     chosen = null; // the selection: { block, index } for a run, { takeovers } or { band }
@@ -45,7 +45,7 @@ export class Stage {
         return { fromMs: toMs - this.spanMs, toMs };
     }
 
-    // Sets the data to draw: { history, happenings, nodes, only }.
+    // Sets the data to draw: { history, incidents, nodes, only }.
     show(content) {
         this.content = content;
         this.redraw();
@@ -170,7 +170,7 @@ export class Stage {
     #findAt(x, lane) {
         const { frame, layout } = this, { node, isHead } = layout.lanes[lane], atMs = frame.msOf(x);
         const [fromMs, toMs] = [frame.msOf(x - REACH), frame.msOf(x + REACH)];
-        const takeovers = frame.happenings.takeovers.filter((line) => isHead && line.node === node && line.at_ms >= fromMs && line.at_ms <= toMs);
+        const takeovers = frame.incidents.takeovers.filter((line) => isHead && line.node === node && line.at_ms >= fromMs && line.at_ms <= toMs);
         let best = null;
         frame.history.visit(fromMs, toMs, (block, index) => {
             if (layout.ofPlace[block.place[index]] !== lane || fromMs > frame.now) return;
@@ -178,7 +178,7 @@ export class Stage {
             const score = (distance < REACH ? 2 * (block.mark[index] & TONE_BITS) : 0) - distance;
             if (!best || score > best.score) best = { block, index, score };
         });
-        const band = frame.happenings.bands.find((one) => one.node === node && one.fromMs <= atMs && atMs <= Math.min(one.toMs, frame.now));
+        const band = frame.incidents.bands.find((one) => one.node === node && one.fromMs <= atMs && atMs <= Math.min(one.toMs, frame.now));
         return takeovers.length && !(best?.score > 8) ? { takeovers } : best ?? (band && { band }) ?? null;
     }
 

@@ -1,8 +1,8 @@
-// hurry.c - an LD_PRELOAD library that accelerates a cron daemon's clock and logs each start instead of
+// fast_clock.c - an LD_PRELOAD library that accelerates a cron daemon's clock and logs each start instead of
 // running it.
 //
-// The clock starts at HURRY_FROM and advances only when the daemon sleeps. The daemon exits at HURRY_UNTIL.
-// Both are Unix times in seconds.
+// The clock starts at FAST_CLOCK_FROM and advances only when the daemon sleeps. The daemon exits at
+// FAST_CLOCK_UNTIL. Both are Unix times in seconds.
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -15,7 +15,7 @@ static time_t now_s;
 
 time_t time(time_t *ret_s)
 {
-    now_s = now_s ? now_s : (time_t)atoll(getenv("HURRY_FROM"));
+    now_s = now_s ? now_s : (time_t)atoll(getenv("FAST_CLOCK_FROM"));
     if (ret_s)
         *ret_s = now_s;
     return now_s;
@@ -26,7 +26,7 @@ unsigned sleep(unsigned seconds)
     while (wait(NULL) > 0)
         continue;
     now_s = time(NULL) + (time_t)seconds;
-    if (now_s >= (time_t)atoll(getenv("HURRY_UNTIL")))
+    if (now_s >= (time_t)atoll(getenv("FAST_CLOCK_UNTIL")))
         _exit(0);
     return 0;
 }

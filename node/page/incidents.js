@@ -1,4 +1,4 @@
-// happenings.js - derives takeovers, network partitions and node outages from the nodes' event logs (/v1/story).
+// incidents.js - derives takeovers, network partitions and node outages from the nodes' event logs (/v1/story).
 //
 // A node only logs which peers it lost contact with. If two nodes lost each other at the same time, both were alive and
 // the network was partitioned. A partition can thus be recognized only after it heals; until then the other side
@@ -62,23 +62,23 @@ function mergeBands(bands) {
     return united;
 }
 
-// Returns { self, bands: [{ node, kind: "away" | "left" | "cut", fromMs, toMs }], takeovers }. Partitions ("cut") are
+// Returns { self, bands: [{ node, kind: "offline" | "left" | "cut", fromMs, toMs }], takeovers }. Partitions ("cut") are
 // reported from this node's side.
-export function happeningsOf(story, members, now) {
-    const self = members.find((member) => member.self)?.name, losses = lossesOf(story), bands = [];
+export function incidentsOf(eventLog, members, now) {
+    const self = members.find((member) => member.self)?.name, losses = lossesOf(eventLog), bands = [];
     const gone = new Map(members.filter((member) => ["dead", "left", "unheard"].includes(member.state)).map((member) => [member.name, member]));
     // Start times by node. A node that kept running was not offline, however long a new peer took to find it.
     const startsOf = new Map();
-    for (const { kind, node, at_ms } of story.lines) if (kind === "started") startsOf.set(node, [...(startsOf.get(node) ?? []), at_ms]);
+    for (const { kind, node, at_ms } of eventLog.lines) if (kind === "started") startsOf.set(node, [...(startsOf.get(node) ?? []), at_ms]);
     const isLong = (loss) => loss.toMs - loss.fromMs > OUTAGE_MS_MIN || loss.kind !== "back";
     for (const { observer, node, kind, fromMs, toMs } of [...losses.values()].flat().filter(isLong)) {
         const hadLost = (one) => losses.get(`${one} ${observer}`)?.some((other) => isLong(other) && other.fromMs < toMs && other.toMs > fromMs);
         const isCut = hadLost(node), isFromBeyond = observer !== self && (isCut || hadLost(self));
         const starts = startsOf.get(node), wasSlow = kind === "back" && !isCut && starts?.[0] < fromMs && !starts.some((ms) => ms > fromMs - OUTAGE_MS_MIN && ms <= toMs);
         if (isFromBeyond || wasSlow || (toMs === Infinity && !gone.has(node))) continue;
-        bands.push({ node, kind: isCut ? "cut" : kind === "left" ? "left" : "away", fromMs, toMs });
+        bands.push({ node, kind: isCut ? "cut" : kind === "left" ? "left" : "offline", fromMs, toMs });
     }
     for (const { name, state, silent_ms } of gone.values())
-        if (state !== "left" && silent_ms) bands.push({ node: name, kind: "away", fromMs: now - silent_ms, toMs: Infinity });
-    return { self, bands: mergeBands(bands), takeovers: story.lines.filter((line) => line.kind === "takeover") };
+        if (state !== "left" && silent_ms) bands.push({ node: name, kind: "offline", fromMs: now - silent_ms, toMs: Infinity });
+    return { self, bands: mergeBands(bands), takeovers: eventLog.lines.filter((line) => line.kind === "takeover") };
 }

@@ -1,6 +1,6 @@
 /* Moves constants that an idle agent never reads into a separate section, as idle.txt does for functions. */
 SECTIONS {
-    .rodata.seldom : {
+    .rodata.cold : {
         *libcli.a:*(.rodata .rodata.*)
         *libpage.a:*(.rodata .rodata.*)
         *libyaml.a:*(.rodata .rodata.*)

@@ -1,13 +1,13 @@
-// round.h - macros that generate round-trip checks for codecs: decoding and encoding a second time must give
-// the same bytes, and the arena must stay within its limit.
-#ifndef TESTS_FUZZ_ROUND_H
-#define TESTS_FUZZ_ROUND_H
+// round_trip.h - macros that generate round-trip checks for codecs: decoding and encoding a second time must
+// give the same bytes, and the arena must stay within its limit.
+#ifndef TESTS_FUZZ_ROUND_TRIP_H
+#define TESTS_FUZZ_ROUND_TRIP_H
 
 #include <stdlib.h>
 
 #include "proto/base/arena.h"
 
-#define ROUND_END                                                                                            \
+#define ROUND_TRIP_END                                                                                       \
     assert(arena.used <= arena.ceiling);                                                                     \
     buffer_deinit(&once);                                                                                    \
     buffer_deinit(&twice);                                                                                   \
@@ -16,7 +16,7 @@
 
 // Defines round_NAME(body), which round-trips a struct `type` and returns whether NAME_decode accepted
 // `body`.
-#define ROUND(type, name)                                                                                    \
+#define ROUND_TRIP(type, name)                                                                               \
     static bool round_##name(struct bytes body)                                                              \
     {                                                                                                        \
         struct arena arena = {0};                                                                            \
@@ -30,11 +30,11 @@
             name##_encode(&value, &twice);                                                                   \
             assert(bytes_equal(buffer_view(&once), buffer_view(&twice)));                                    \
         }                                                                                                    \
-        ROUND_END                                                                                            \
+        ROUND_TRIP_END                                                                                       \
     }
 
-// Like ROUND, for lists of struct `type`.
-#define ROUND_LIST(type, name)                                                                               \
+// Like ROUND_TRIP, for lists of struct `type`.
+#define ROUND_TRIP_LIST(type, name)                                                                          \
     static bool round_##name(struct bytes body)                                                              \
     {                                                                                                        \
         struct arena arena = {0};                                                                            \
@@ -49,12 +49,12 @@
             name##_encode(items, count, &twice);                                                             \
             assert(bytes_equal(buffer_view(&once), buffer_view(&twice)));                                    \
         }                                                                                                    \
-        ROUND_END                                                                                            \
+        ROUND_TRIP_END                                                                                       \
     }
 
 // Defines accepts_NAME(value), which encodes `value` and returns whether the decoder accepts it. The decoder
 // gets a copy of the exact size, so that the sanitizer catches reads past the end.
-#define ROUND_ACCEPTS(type, name)                                                                            \
+#define ROUND_TRIP_ACCEPTS(type, name)                                                                       \
     static bool accepts_##name(const struct type *value)                                                     \
     {                                                                                                        \
         struct buffer body = {0};                                                                            \
@@ -66,7 +66,7 @@
         return is_accepted;                                                                                  \
     }
 
-#define ROUND_LIST_ACCEPTS(type, name)                                                                       \
+#define ROUND_TRIP_LIST_ACCEPTS(type, name)                                                                  \
     static bool accepts_##name(const struct type *items, size_t count)                                       \
     {                                                                                                        \
         struct buffer body = {0};                                                                            \

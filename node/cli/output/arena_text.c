@@ -1,4 +1,4 @@
-#include "node/cli/import/import_text.h"
+#include "node/cli/output/arena_text.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -9,7 +9,7 @@
 #include "node/calendar/ascii.h"
 #include "node/os/file.h"
 
-const char *import_text_format(struct arena *arena, const char *format, ...)
+const char *arena_text_format(struct arena *arena, const char *format, ...)
 {
     va_list arguments;
     va_start(arguments, format);
@@ -22,7 +22,7 @@ const char *import_text_format(struct arena *arena, const char *format, ...)
     return text;
 }
 
-const char *import_text_trim(struct arena *arena, const char *text, size_t size)
+const char *arena_text_trim(struct arena *arena, const char *text, size_t size)
 {
     for (; size && ascii_is_space(*text); size--)
         text++;
@@ -31,14 +31,14 @@ const char *import_text_trim(struct arena *arena, const char *text, size_t size)
     return arena_text(arena, bytes_of(text, size));
 }
 
-const char *import_text_from_buffer(struct arena *arena, struct buffer *buffer)
+const char *arena_text_from_buffer(struct arena *arena, struct buffer *buffer)
 {
     const char *text = buffer->size ? arena_text(arena, buffer_view(buffer)) : "";
     buffer_deinit(buffer);
     return text;
 }
 
-const char *import_text_quote(struct arena *arena, const char *word)
+const char *arena_text_quote(struct arena *arena, const char *word)
 {
     struct buffer out = {0};
     const char *c = word;
@@ -50,10 +50,10 @@ const char *import_text_quote(struct arena *arena, const char *word)
     for (c = word; *c; c++)
         buffer_add(&out, *c == '\'' ? "'\\''" : c, *c == '\'' ? 4 : 1);
     buffer_add_text(&out, "'");
-    return import_text_from_buffer(arena, &out);
+    return arena_text_from_buffer(arena, &out);
 }
 
-const char *import_text_name(struct arena *arena, const char *text, bool keeps_dots)
+const char *arena_text_name(struct arena *arena, const char *text, bool keeps_dots)
 {
     char *name = arena_alloc(arena, strlen(text) + 1, 1);
     for (size_t i = 0; text[i]; i++) {
@@ -63,13 +63,13 @@ const char *import_text_name(struct arena *arena, const char *text, bool keeps_d
     return name;
 }
 
-const char *import_text_read_file(struct arena *arena, const char *path, const char **ret_text)
+const char *arena_text_read_file(struct arena *arena, const char *path, const char **ret_text)
 {
     struct buffer text = {0};
     int outcome = strcmp(path, "-") == 0 ? file_read(STDIN_FILENO, LIMIT_JOB_FILE_SIZE_MAX, &text)
                                          : file_load(path, LIMIT_JOB_FILE_SIZE_MAX, &text);
     size_t size = text.size;
-    *ret_text = import_text_from_buffer(arena, &text);
+    *ret_text = arena_text_from_buffer(arena, &text);
     if (outcome < 0)
         return strerror(-outcome);
     return size > LIMIT_JOB_FILE_SIZE_MAX ? "it is larger than 1 MiB"
@@ -77,14 +77,14 @@ const char *import_text_read_file(struct arena *arena, const char *path, const c
                                           : NULL;
 }
 
-char *import_text_load(const char *path, struct buffer *text)
+char *arena_text_load(const char *path, struct buffer *text)
 {
     (void)file_load(path, LIMIT_JOB_FILE_SIZE_MAX, text);
     buffer_add_u8(text, 0);
     return (char *)text->data;
 }
 
-const char *import_text_next_line(struct arena *arena, const char **text)
+const char *arena_text_next_line(struct arena *arena, const char **text)
 {
     const char *line = *text;
     size_t size = strcspn(line, "\n");
@@ -92,20 +92,20 @@ const char *import_text_next_line(struct arena *arena, const char **text)
     return arena_text(arena, bytes_of(line, size - (size && line[size - 1] == '\r')));
 }
 
-bool import_text_ends_with(const char *text, const char *ending)
+bool arena_text_ends_with(const char *text, const char *ending)
 {
     return strlen(text) >= strlen(ending) && strcmp(text + strlen(text) - strlen(ending), ending) == 0;
 }
 
-const char *import_text_next_word(struct arena *arena, const char **text)
+const char *arena_text_next_word(struct arena *arena, const char **text)
 {
     size_t size = strcspn(*text, " \t");
-    const char *word = import_text_trim(arena, *text, size);
+    const char *word = arena_text_trim(arena, *text, size);
     *text += size + strspn(*text + size, " \t");
     return word;
 }
 
-struct bytes import_text_next_raw_line(struct bytes *text)
+struct bytes arena_text_next_raw_line(struct bytes *text)
 {
     const uint8_t *end = memchr(text->data, '\n', text->size);
     struct bytes line = bytes_of(text->data, end ? (size_t)(end - text->data) + 1 : text->size);
@@ -113,7 +113,7 @@ struct bytes import_text_next_raw_line(struct bytes *text)
     return line;
 }
 
-bool import_text_is_among(const char *word, const char *words)
+bool arena_text_is_among(const char *word, const char *words)
 {
     while (*words) {
         size_t size = strcspn(words, " ");
@@ -124,7 +124,7 @@ bool import_text_is_among(const char *word, const char *words)
     return false;
 }
 
-bool import_text_number(const char *text, uint64_t max, uint64_t *ret_number)
+bool arena_text_number(const char *text, uint64_t max, uint64_t *ret_number)
 {
     size_t size = strspn(text, "0123456789");
     if (size == 0 || size > 18 || text[size] || strtoull(text, NULL, 10) > max)
