@@ -24,7 +24,7 @@
 
 #include "node/core/effect.h"
 #include "node/core/job/owner.h"
-#include "node/core/replication/anti_entropy_settled.h"
+#include "node/core/replication/settled_jobs.h"
 #include "proto/base/bytes.h"
 #include "proto/base/ids.h"
 #include "proto/base/name.h"

@@ -3,8 +3,8 @@
 // A job is in sync only for the replicas that it had at the time; if they change, it must be compared again.
 // Names and nodes are stored as short hashes, 24 bytes per job. A collision at worst delays a comparison
 // until the next change.
-#ifndef NODE_CORE_REPLICATION_ANTI_ENTROPY_SETTLED_H
-#define NODE_CORE_REPLICATION_ANTI_ENTROPY_SETTLED_H
+#ifndef NODE_CORE_REPLICATION_SETTLED_JOBS_H
+#define NODE_CORE_REPLICATION_SETTLED_JOBS_H
 
 #include "node/core/job/owner.h"
 

@@ -1,4 +1,4 @@
-#include "node/core/replication/anti_entropy_settled.h"
+#include "node/core/replication/settled_jobs.h"
 
 #include "node/ledger/occurrence.h"
 #include "proto/base/sorted.h"

@@ -1,6 +1,6 @@
-// test_anti_entropy_settled.c - tests the set of jobs whose replicas are known to be in sync, and what
+// test_settled_jobs.c - tests the set of jobs whose replicas are known to be in sync, and what
 // invalidates an entry.
-#include "node/core/replication/anti_entropy_settled.h"
+#include "node/core/replication/settled_jobs.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
