@@ -74,7 +74,8 @@ static bool entry_revokes(const struct authority_log_entry *entry)
     return entry->entry.change == AUTHORITY_REVOKE && !entry->entry.revoke.more;
 }
 
-// Returns the previous part of a multi-entry revocation, or NULL if `entry` is the first part.
+// A long revocation is split over several log entries. Returns the part before `entry`, or NULL if `entry` is
+// the first part.
 static const struct authority_log_entry *revocation_part_before(const struct authority_log_entry *entry)
 {
     const struct authority_log_entry *before = entry->previous;
@@ -138,7 +139,8 @@ static void revocation_apply(struct authority_log *log, const struct authority_l
     revocation->number = MIN_OF(revocation->number, added.number);
 }
 
-// Returns true if `a` wins the fork against its sibling `b`.
+// Returns true if the active chain should follow `a` instead of `b`, where both entries have the same parent
+// (a fork).
 static bool entry_beats(const struct authority_log_entry *a, const struct authority_log_entry *b)
 {
     bool a_revokes = entry_revokes(a), b_revokes = entry_revokes(b);

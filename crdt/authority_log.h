@@ -25,7 +25,7 @@ struct authority_log_entry {
     struct record_id id;
     struct buffer envelope; // owned; the signed bytes as received
     struct authority_entry entry;
-    struct arena arena;                         // backs the pointers in `entry`
+    struct arena arena;                         // memory that the pointers in `entry` point into
     const struct authority_log_entry *previous; // parent entry, or NULL if the parent is genesis
 };
 
@@ -40,9 +40,10 @@ struct authority_log_grant {
 struct authority_log_revocation {
     struct node_id id; // must be the first member
     struct public_key key;
-    uint64_t stamp;             // stamp of the earliest revocation of this key
-    uint64_t number;            // number of the first entry that revokes this key
-    struct record_prefix *kept; // owned; sorted id prefixes of the records that stay valid
+    uint64_t stamp;  // stamp of the earliest revocation of this key
+    uint64_t number; // number of the first entry that revokes this key
+    // Owned; sorted id prefixes of the key's records that stay valid despite the revocation
+    struct record_prefix *kept;
     size_t kept_count;
 };
 
@@ -64,7 +65,7 @@ struct authority_log {
     struct fleet_id fleet;
     struct genesis genesis;
     struct buffer genesis_envelope;       // owned
-    struct arena arena;                   // backs the pointers in `genesis`
+    struct arena arena;                   // memory that the pointers in `genesis` point into
     struct authority_log_entry **entries; // owned; entries of all branches, sorted by number, then record id
     size_t entry_count, entry_capacity;
     struct authority_log_entry **chain; // the active chain: chain[n - 1] is entry number n
@@ -77,14 +78,16 @@ struct authority_log {
 };
 
 enum {
-    AUTHORITY_LOG_KNOWN = 1,   // the entry is already in the log
-    AUTHORITY_LOG_FORK,        // the entry was added and creates a fork
-    AUTHORITY_LOG_GAP,         // the parent entry is missing; *ret_needed is the number to request
-    AUTHORITY_LOG_NOT_ROOT,    // the signer is not a root key, or is revoked on this branch
-    AUTHORITY_LOG_FORGED,      // the signature is invalid
-    AUTHORITY_LOG_MALFORMED,   // the record is not a well-formed authority entry
-    AUTHORITY_LOG_FULL,        // the log already has LIMIT_AUTHORITY_COUNT_MAX entries
-    AUTHORITY_LOG_WRONG_FLEET, // from init only: the genesis record belongs to another fleet
+    AUTHORITY_LOG_KNOWN = 1, // the entry is already in the log
+    AUTHORITY_LOG_FORK,      // the entry was added and creates a fork
+    AUTHORITY_LOG_GAP,       // the parent entry is missing; *ret_needed is the number to request
+    // The signer is not a root key, or was revoked on the branch that the entry extends
+    AUTHORITY_LOG_NOT_ROOT,
+    AUTHORITY_LOG_FORGED,    // the signature is invalid
+    AUTHORITY_LOG_MALFORMED, // the record is not a well-formed authority entry
+    AUTHORITY_LOG_FULL,      // the log already has LIMIT_AUTHORITY_COUNT_MAX entries
+    // The genesis record belongs to another fleet; only authority_log_init() returns this
+    AUTHORITY_LOG_WRONG_FLEET,
 };
 
 // Starts a log from a genesis record, which must match `pinned`, the fleet id saved by init or join. Returns

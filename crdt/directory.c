@@ -193,7 +193,8 @@ static void deactivate(struct directory *directory, struct directory_record *rec
 
 // Collects the records in `inactive` that are now valid, in record id order. Node records come first, because
 // they depend only on the authority log and may expel the signers of other records. No record is applied
-// until all are checked, so that the lower id always wins between two admissions for the same use.
+// until all are checked, so that the lower id always wins when two admissions consume the same use of an
+// invite.
 static size_t collect_ready(const struct directory *directory, const struct authority_log *log,
                             struct directory_record **ready)
 {
@@ -303,8 +304,8 @@ static int add(struct directory *directory, const struct authority_log *log, str
         return outcome;
     }
     if (record->kind == ENVELOPE_ADMISSION && tree_find(&directory->uses, &record->body.admission)) {
-        // This admission has a lower id than the existing one for the same use and replaces it. Records that
-        // depend on the old admission must be revalidated.
+        // Two admissions consume the same use of an invite, and this one wins because its id is lower.
+        // Records that depend on the losing admission must be revalidated.
         deactivate(directory, record);
         directory_recheck(directory, log);
         return 0;

@@ -33,7 +33,7 @@ struct directory {
     struct tree nodes;    // struct directory_node, by node id
     struct tree records;  // valid records (struct directory_record), by record id
     struct tree inactive; // records that are invalid now but may become valid again
-    struct tree uses;     // valid admissions, by invite and use number
+    struct tree uses;     // valid admissions, by invite and by which use of that invite they consumed
     struct fingerprint live;
     uint64_t generation; // incremented on every change
     struct record_queue dropped;
@@ -43,11 +43,11 @@ struct directory {
 
 enum {
     DIRECTORY_KNOWN = 1,
-    DIRECTORY_OUTDATED,          // a record with a higher serial exists; this one is not stored
-    DIRECTORY_SIGNER_UNKNOWN,    // unknown operator: fetch the sender's authority log, then retry
-    DIRECTORY_LOG_BEHIND,        // signed under a newer authority log: fetch the log, then retry
-    DIRECTORY_NODE_UNKNOWN,      // the signing node is not in the directory yet
-    DIRECTORY_INVITE_UNKNOWN,    // the admission's invite is missing or no longer valid
+    DIRECTORY_OUTDATED,       // a newer record (one with a higher serial) exists, so this one is not stored
+    DIRECTORY_SIGNER_UNKNOWN, // unknown operator: fetch the sender's authority log, then retry
+    DIRECTORY_LOG_BEHIND,     // signed under a newer authority log: fetch the log, then retry
+    DIRECTORY_NODE_UNKNOWN,   // the signing node is not in the directory yet
+    DIRECTORY_INVITE_UNKNOWN, // the admission's invite is missing or no longer valid
     DIRECTORY_ADMISSION_UNKNOWN, // the record that admitted the node is missing or no longer valid
     DIRECTORY_OUT_OF_SCOPE,      // the operator may not invite nodes, or not with these labels
     DIRECTORY_VOID,              // the signer of the record or of its invite is revoked
@@ -56,10 +56,11 @@ enum {
     DIRECTORY_WRONG_KIND,
     DIRECTORY_NOT_INVITER,  // the admission is not signed by the node named in the invite
     DIRECTORY_NO_SUCH_USE,  // the use number exceeds the invite's limit
-    DIRECTORY_USE_TAKEN,    // this use of the invite already admitted another node
+    DIRECTORY_USE_TAKEN,    // another node was already admitted with the same invite and use number
     DIRECTORY_TOO_LATE,     // the invite or the operator's key had expired at admission time
     DIRECTORY_NAME_REFUSED, // the invite does not allow this name
-    DIRECTORY_WRONG_NODE,   // the keys record refers to another node's admission
+    // The record that declares a node's keys refers to the admission of a different node
+    DIRECTORY_WRONG_NODE,
     DIRECTORY_FULL,
 };
 
@@ -95,7 +96,9 @@ void directory_prove(const struct directory *directory, const struct node_id *id
 void directory_resolve_names(struct directory *directory);
 
 struct hash directory_fingerprint(const struct directory *directory);
-struct reconcile_view directory_live(struct directory *directory); // valid until the directory changes
+// Returns the valid records, sorted for comparison with a peer. The result may be used until the directory
+// changes.
+struct reconcile_view directory_live(struct directory *directory);
 
 const char *directory_outcome_text(int outcome);
 

@@ -62,7 +62,8 @@ static const struct directory_record *find_admission(const struct directory_node
         node->keys ? directory_node_find_record(node, &node->keys->body.keys.admission) : NULL;
     if (named && named->kind == ENVELOPE_ADMISSION)
         return named;
-    const struct directory_record *record = node->records; // admissions sort first, by id
+    // The list starts with the admission that has the lowest id, if there is any admission.
+    const struct directory_record *record = node->records;
     return record && record->kind == ENVELOPE_ADMISSION ? record : NULL;
 }
 

@@ -15,16 +15,16 @@ struct directory_node {
     uint32_t weight;
     const char *const *roles;
     size_t role_count;
-    uint64_t serial;         // serial of the winning node record, or 0 if an admission applies
-    struct record_id record; // id of the winning admission or node record
+    uint64_t serial;         // serial of the node record in effect, or 0 if an admission is in effect instead
+    struct record_id record; // id of the admission or node record that is in effect
     bool has_keys;           // true if `datagram_key` and `version` are set
     struct public_key datagram_key;
     const char *version; // software version
     bool is_revoked;     // revoked by the root or expelled by an operator; peers refuse the node
     bool is_expelled;
-    bool is_purged;                   // expelled, and its run records are ignored as well
-    int64_t admitted_ms;              // wall time of admission, or 0 if an operator added the node directly
-    bool has_lost_name;               // a newer node has taken over the name and the jobs pinned to it
+    bool is_purged;      // the node was expelled, and the run history that it signed is ignored too
+    int64_t admitted_ms; // wall time of admission, or 0 if an operator added the node directly
+    bool has_lost_name;  // a newer node has taken over the name and the jobs pinned to it
     struct directory_record *records; // valid admissions and node records, sorted by (serial, id)
     struct directory_record *keys;    // current keys record, or NULL
 };

@@ -12,7 +12,7 @@ struct directory_record {
     struct tree_node by_use;               // link in directory.uses; admissions only
     const struct directory_record *invite; // for a valid admission, the invite that supplies its labels
     struct directory_record *next;         // next record about the same node
-    struct arena arena;                    // backs the pointers in `body`
+    struct arena arena;                    // memory that the pointers in `body` point into
     union {
         struct invite invite;
         struct admission admission;

@@ -92,8 +92,8 @@ static void drop_at(struct event_set *set, size_t at)
     item_free(item);
 }
 
-// Returns the index of the item to evict for one more event from `signer`, or SIZE_MAX if no limit is
-// reached.
+// Returns the index of the item to evict to make space for another event from `signer`, or SIZE_MAX if there
+// is still space.
 static size_t find_victim(const struct event_set *set, const struct node_id *signer)
 {
     size_t at;
@@ -166,7 +166,8 @@ static int parse_event(struct arrival *arrival, struct bytes input)
     if (envelope_parse(input, &arrival->envelope) || arrival->envelope.kind != ENVELOPE_EVENT)
         return EVENT_SET_MALFORMED;
     int malformed = event_record_decode(arrival->envelope.body, &arena, &event);
-    arena_deinit(&arena); // the fields used below do not point into the arena
+    // Freeing the arena here is safe, because the fields used below do not point into it.
+    arena_deinit(&arena);
     if (malformed)
         return EVENT_SET_MALFORMED;
     struct event_set_item *item = &arrival->item;
@@ -309,7 +310,8 @@ const char *event_set_outcome_text(int outcome)
     static const char *const TEXTS[] = {
         [EVENT_SET_KNOWN] = "the event is already known",
         [EVENT_SET_SIGNER_UNKNOWN] = "the signer is unknown to this node",
-        [EVENT_SET_LOG_BEHIND] = "the event is signed under a newer authority log",
+        [EVENT_SET_LOG_BEHIND] =
+            "the event is signed under an authority log entry that this node does not have yet",
         [EVENT_SET_OUT_OF_SCOPE] = "the signer may not trigger jobs in that namespace",
         [EVENT_SET_VOID] = "its signer is revoked",
         [EVENT_SET_FORGED] = "invalid signature",

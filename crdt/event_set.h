@@ -46,7 +46,7 @@ struct event_set {
     size_t signer_count, signer_capacity;
     struct fingerprint live;
     uint64_t generation; // incremented on every change
-    int64_t pruned_ms;   // events that expire at or before this time are dropped and rejected
+    int64_t pruned_ms;   // wall time of the last pruning; events that had expired by then are rejected
     struct record_queue dropped;
     struct reconcile_item *listed; // cached result of event_set_live()
     uint64_t listed_generation;
@@ -62,7 +62,7 @@ enum {
     EVENT_SET_MALFORMED,
     EVENT_SET_EXPIRED,
     EVENT_SET_FULL,
-    EVENT_SET_AHEAD, // from event_set_submit only: the stamp is ahead of the local clock
+    EVENT_SET_AHEAD, // the event's timestamp is in the future; only event_set_submit() returns this
 };
 
 void event_set_init(struct event_set *set);
@@ -97,7 +97,8 @@ const struct event_set_item *event_set_find(const struct event_set *set, const s
 bool event_set_pop_dropped(struct event_set *set, struct record_id *ret_id) WARN_UNUSED;
 
 struct hash event_set_fingerprint(const struct event_set *set);
-struct reconcile_view event_set_live(struct event_set *set); // valid until the set changes
+// Returns the set's events, sorted for comparison with a peer. The result is valid until the set changes.
+struct reconcile_view event_set_live(struct event_set *set);
 
 const char *event_set_outcome_text(int outcome);
 

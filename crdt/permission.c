@@ -105,11 +105,11 @@ const char *permission_text(enum permission permission)
         [PERMISSION_GRANTED] = "granted",
         [PERMISSION_REVOKED] = "signer revoked",
         [PERMISSION_EXPIRED] = "the signer's key has expired",
-        [PERMISSION_NARROWED] = "no longer in the signer's scope",
+        [PERMISSION_NARROWED] = "the signer's permissions no longer allow this",
         [PERMISSION_VOID] = "its signer is revoked",
-        [PERMISSION_OUT_OF_SCOPE] = "not in the signer's scope",
+        [PERMISSION_OUT_OF_SCOPE] = "the signer's permissions do not allow this",
         [PERMISSION_UNKNOWN] = "unknown signer",
-        [PERMISSION_BEHIND] = "signed under a newer authority log than ours",
+        [PERMISSION_BEHIND] = "signed under an authority log entry that this node does not have yet",
     };
     return TEXT_AT(TEXTS, permission, "refused");
 }

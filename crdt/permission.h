@@ -14,11 +14,11 @@
 
 enum permission {
     PERMISSION_GRANTED = 0,
-    // The record is accepted but may not start runs:
+    // With the next three values, the record is stored but may not start runs.
     PERMISSION_REVOKED,  // the signer was revoked after signing
-    PERMISSION_EXPIRED,  // the signer's key has expired; from permission_check_at only
+    PERMISSION_EXPIRED,  // the signer's key has expired; only permission_check_at() returns this
     PERMISSION_NARROWED, // the signer's current scope no longer covers the record
-    // The record is rejected:
+    // With the remaining values, the record is rejected.
     PERMISSION_VOID,         // the signer is revoked, and the revocation does not list this record
     PERMISSION_OUT_OF_SCOPE, // the signer's scope did not cover the record when it was signed
     PERMISSION_UNKNOWN,      // the signer is not a known operator; the sender may have a newer log
@@ -60,7 +60,8 @@ enum permission permission_check_at(const struct authority_log *log, const struc
 // The scopes that limit where a signer's jobs may run: the scope at signing time and the current one. Both
 // must cover the node. The pointers are borrowed from the log.
 struct permission_reach {
-    const struct scope *then, *now; // NULL if the jobs may not run on any node
+    // Scope at signing time and current scope; NULL if the jobs may not run on any node
+    const struct scope *then, *now;
 };
 struct permission_reach permission_reach_of(const struct authority_log *log, const struct node_id *signer,
                                             uint64_t authority_number);

@@ -89,8 +89,8 @@ static void write_list(struct answer *answer, const struct slice *slice)
                 count);
 }
 
-// Removes the first 1/`parts` of the slice and writes the fingerprint of that part. The rest must not be
-// empty.
+// Splits off the first of `parts` equal parts of the slice and writes its fingerprint. Some items must remain
+// in the slice afterwards.
 static void write_part(struct answer *answer, struct slice *slice, size_t parts)
 {
     const struct reconcile_item *items = answer->view->items;
@@ -111,8 +111,8 @@ static void write_split(struct answer *answer, struct slice slice)
 
 // --- the first message -------------------------------------------------------
 
-// Splits the set into RECONCILE_FANOUT ranges, then halves the last range repeatedly and lists the newest
-// items, because most differences are recent.
+// Builds the opening message. It splits the set into RECONCILE_FANOUT ranges, then halves the last range
+// repeatedly and lists the newest items, because most differences are among recent records.
 void reconcile_start(const struct reconcile_view *view, uint64_t salt, struct buffer *out)
 {
     struct answer answer = {.view = view, .salt = salt};

@@ -22,7 +22,8 @@ struct reconcile_wire_bound reconcile_wire_between(const struct reconcile_item *
 {
     struct reconcile_wire_bound bound = {0};
     bound.item.stamp = high->stamp;
-    if (low->stamp != high->stamp) { // bits below the highest differing bit are not needed
+    // To separate two stamps, the bound needs only the bits down to the highest one in which they differ.
+    if (low->stamp != high->stamp) {
         int shift = 63 - __builtin_clzll(low->stamp ^ high->stamp);
         bound.item.stamp = high->stamp >> shift << shift;
         return bound;

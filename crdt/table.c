@@ -175,7 +175,9 @@ static int add_to_job(struct table *table, struct table_record *record, const st
     update_job(table, job);
     const struct table_record *kept = table_find_record(table, &id);
     if (kept && kept->kind == TABLE_RECORD_DEFINITION)
-        mark_job(table, job); // even a superseded definition affects past due times
+        // Report the job as changed even if this definition is superseded, because it may apply to past due
+        // times.
+        mark_job(table, job);
     if (!kept || !kept->is_live)
         return TABLE_SUPERSEDED;
     append_listed(table, kept);
@@ -259,7 +261,8 @@ static int arrival_store(struct table *table, struct arrival *arrival)
     return add_to_job(table, record, &key);
 }
 
-// Runs the extra checks for a record from a local client. Merges must skip them, or replicas would diverge.
+// Runs the extra checks for a record from a local client. Records from peers must not get these checks, or
+// the nodes' tables would diverge.
 static int check_submission(const struct table *table, const struct arrival *arrival, int64_t wall_ms)
 {
     const struct table_record_fields *fields = &arrival->fields;
@@ -399,7 +402,8 @@ static void drop_where(struct table *table, struct table_job *job,
     while (record) {
         bool is_dropped = should_drop(table, record);
         if (is_dropped)
-            drop(table, record); // may remove other records too, so the scan restarts
+            // Dropping one record may remove others too, so the scan restarts afterwards.
+            drop(table, record);
         record = is_dropped ? job->records : record->next;
     }
 }
@@ -407,7 +411,8 @@ static void drop_where(struct table *table, struct table_job *job,
 static void prune_job(struct table *table, struct table_job *job)
 {
     const struct table_job_key key = table_job_get_key(job);
-    drop_where(table, job, is_old); // runs first, so that a lifted pause is dropped before its resume
+    // Old records go first, so that a lifted pause is dropped before the resume that lifted it.
+    drop_where(table, job, is_old);
     drop_where(table, job, is_expired);
     if (!job->records && !job->is_changed) {
         tree_remove(&table->jobs, &key);

@@ -31,10 +31,12 @@ struct table {
     struct tree jobs;     // struct table_job, by name
     struct tree requests; // struct table_run_request, by record id
     struct fingerprint live;
-    uint64_t generation;            // incremented when live records or their permissions change
-    int64_t pruned_ms;              // records that expire at or before this time are dropped and rejected
-    struct table_job *pruning;      // next job to prune, or NULL if the pass is complete
-    struct envelope_group verified; // last verified signature group; its records usually arrive together
+    uint64_t generation;       // incremented when the records in effect, or their permissions, change
+    int64_t pruned_ms;         // wall time of the last pruning; records that had expired by then are rejected
+    struct table_job *pruning; // next job for table_prune() to examine, or NULL once it has examined all jobs
+    // The batch of records whose shared signature was verified last. It is cached because such records
+    // usually arrive together.
+    struct envelope_group verified;
     struct table_job *changed_first, *changed_last;
     struct record_queue changed_run_requests;
     struct reconcile_item *dropped; // owned
@@ -42,8 +44,9 @@ struct table {
     struct table_job_cache *decoded; // owned; cache of decoded definitions, filled on lookup
     struct reconcile_item *listed;   // cached result of table_live()
     size_t listed_count, listed_capacity;
-    size_t sorted_count;           // length of the sorted prefix of `listed`; the rest was appended since
-    struct fingerprint listed_sum; // fingerprint of `listed`; the cache is stale if this differs from `live`
+    size_t sorted_count; // length of the sorted prefix of `listed`; the rest was appended since
+    // Fingerprint of the records in `listed`; that cache is stale if this differs from the field `live`
+    struct fingerprint listed_sum;
 };
 
 enum {
@@ -62,7 +65,7 @@ enum {
     TABLE_AHEAD,           // the stamp is more than LIMIT_STAMP_AHEAD_MS ahead of the local clock
     TABLE_NO_JOB,          // the job to pause or delete does not exist
     TABLE_STALE,           // the job has changed since the client read it
-    TABLE_TOO_MANY_PAUSES, // the job already has LIMIT_OPEN_PAUSE_COUNT_MAX open pauses
+    TABLE_TOO_MANY_PAUSES, // the job already has LIMIT_OPEN_PAUSE_COUNT_MAX pauses that were not lifted
 };
 
 void table_init(struct table *table);
@@ -94,10 +97,11 @@ const struct definition *table_definition(const struct table *table, struct tabl
 // Returns the job with this name, or NULL if the name is unknown. The job may be deleted: it exists only if
 // its incarnation is odd.
 struct table_job *table_find_job(const struct table *table, const char *namespace_name, const char *name);
-// Iterates over jobs in name order, skipping those without live records. Pass NULL to get the first.
+// Iterates over jobs in name order, skipping those that have no record in effect. Pass NULL to get the first.
 struct table_job *table_next_job(const struct table *table, const struct table_job *last);
 const struct table_record *table_find_record(const struct table *table, const struct record_id *id);
-// Iterates over live run requests, including denied ones, in record id order. Pass NULL to get the first.
+// Iterates over the run requests that are in effect, in record id order, including those whose signer has
+// lost permission. Pass NULL to get the first.
 const struct table_run_request *table_next_run_request(const struct table *table,
                                                        const struct table_run_request *last);
 const struct table_run_request *table_find_run_request(const struct table *table, const struct record_id *id);
@@ -113,11 +117,14 @@ bool table_pop_dropped(struct table *table, struct reconcile_item *ret_record) W
 
 // --- replication ---
 
-// Returns a hash of the set of live records. Pings carry its first 16 bytes.
+// Returns a hash of the records that are currently in effect. Gossip pings carry its first 16 bytes, so that
+// peers can compare their tables.
 struct hash table_fingerprint(const struct table *table);
-// Returns all live records sorted by (stamp, id), for crdt/reconcile.h. Valid until the table changes.
+// Returns all records currently in effect, sorted by (stamp, id) for comparison with a peer
+// (crdt/reconcile.h). The result is valid until the table changes.
 struct reconcile_view table_live(struct table *table);
-// Returns a hash of the full derived state: live records, permissions, incarnations and active definitions.
+// Returns a hash of the full derived state: the records in effect, their permissions, and each job's
+// incarnation and active definition.
 struct hash table_digest(const struct table *table);
 
 const char *table_outcome_text(int outcome);

@@ -179,7 +179,7 @@ static bool is_lifted(const struct derived *derived, const struct table_record *
 }
 
 // Returns true if the author of `active` had seen `record`. A definition that lists no predecessors is
-// assumed to have seen all.
+// assumed to be based on all earlier ones.
 static bool was_seen(const struct table_record *active, const struct table_record *record)
 {
     for (size_t i = 0; i < active->lift_count; i++)

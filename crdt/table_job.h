@@ -33,7 +33,7 @@ struct table_job_cache { // a zeroed struct is an empty cache
 struct table_job {
     struct tree_node by_name;          // must be the first member
     struct table_record *records;      // owned; list sorted by table_record_compare
-    const struct table_record *active; // winning definition, or NULL if the job is deleted or has none
+    const struct table_record *active; // the definition in effect, or NULL if the job is deleted or has none
     struct table_job_decoded *decoded; // owned; cache entry for `active`, or NULL
     struct table_job *next_changed;    // link in the table's list of changed jobs
     uint64_t incarnation;
@@ -56,14 +56,16 @@ struct table_job_key table_job_get_key(const struct table_job *job);
 int table_job_compare(const struct tree_node *node, const void *key); // orders by namespace, then name
 
 void table_job_add(struct table_job *job, struct table_record *record);
-void table_job_remove(struct table_job *job, struct table_record *record); // the caller frees the record
+// Unlinks the record from the job. The caller frees the record.
+void table_job_remove(struct table_job *job, struct table_record *record);
 // Recomputes the job's state from its records and updates `live`, the table's fingerprint. Returns true if
 // anything changed.
 bool table_job_update(struct table_job *job, struct fingerprint *live);
-// Returns the oldest superseded definition if the job has more of them than the limit, else NULL.
+// Returns the job's oldest superseded definition if it has more than TABLE_JOB_OLD_DEFINITION_COUNT_MAX of
+// them, else NULL.
 struct table_record *table_job_find_surplus(const struct table_job *job);
 
-// Returns true if the job has an open pause that has not expired at `wall_ms`.
+// Returns true if the job has a pause that was not lifted and has not expired at `wall_ms`.
 bool table_job_is_paused(const struct table_job *job, int64_t wall_ms);
 // Returns the wall time at which the given incarnation was deleted, or INT64_MAX if no deletion is on record.
 int64_t table_job_deleted_ms(const struct table_job *job, uint64_t incarnation);
@@ -76,11 +78,12 @@ enum permission table_job_permission(const struct table_job *job);
 // definition changes or after TABLE_JOB_DECODED_COUNT_MAX other lookups.
 const struct definition *table_job_definition(struct table_job *job, struct table_job_cache *cache);
 
-// These iterate over open pauses and conflicts. Pass NULL first, then the previous result.
+// These iterate over the pauses that were not lifted, and over the definitions that lost to a concurrent
+// edit. Pass NULL first, then the previous result.
 const struct table_record *table_job_next_pause(const struct table_job *job, const struct table_record *last);
 const struct table_record *table_job_next_conflict(const struct table_job *job,
                                                    const struct table_record *last);
-// Iterates over all of the job's records, live or not, highest version first.
+// Iterates over all of the job's records, including superseded ones, highest version first.
 const struct table_record *table_job_next_record(const struct table_job *job,
                                                  const struct table_record *last);
 

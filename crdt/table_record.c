@@ -6,8 +6,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define DAY_MS             (24LL * 3600 * 1000)
-#define RESUME_REMEMBER_MS (400 * DAY_MS) // a lifted pause may reappear after this, which is safe
+#define DAY_MS (24LL * 3600 * 1000)
+// How long a resume is kept. After that, a pause that it lifted could reappear, which at worst pauses the job
+// again.
+#define RESUME_REMEMBER_MS (400 * DAY_MS)
 
 // Collects the versions that a definition's author had seen: the edited version and the conflicts it
 // resolves.

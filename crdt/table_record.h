@@ -30,12 +30,14 @@ struct table_record {
     int64_t expires_ms; // wall time at which table_prune drops the record, or 0 for never
     struct table_job *job;
     struct table_record *next; // next record of the same job
-    struct hash *lifts;        // owned; pauses lifted by a resume, or versions that a definition's author saw
+    // Owned; in a resume, ids of the pauses that it lifts; in a definition, ids of the versions that its
+    // author had seen
+    struct hash *lifts;
     uint32_t lift_count;
     uint32_t size;      // size of `envelope` in bytes
     uint8_t kind;       // enum table_record_kind
     uint8_t permission; // enum permission, as of the last check against the authority log
-    bool is_live;       // contributes to the current state, the fingerprint and anti-entropy
+    bool is_live;       // the record is in effect, so it is fingerprinted and synchronized with peers
     uint8_t envelope[]; // the signed bytes as received
 };
 
@@ -79,7 +81,8 @@ void table_record_pause(const struct table_record *record, struct arena *arena, 
 void table_record_run_request(const struct table_record *record, struct arena *arena,
                               struct run_request *ret);
 
-// Sets the record's live flag and updates `live`, the table's fingerprint. Returns true if the flag changed.
+// Sets whether the record is in effect and updates `live`, the fingerprint of all such records. Returns true
+// if the flag changed.
 bool table_record_set_live(struct table_record *record, bool is_live, struct fingerprint *live);
 // Returns true if the record is accepted and so takes part in merging.
 bool table_record_counts(const struct table_record *record);

@@ -152,17 +152,17 @@ const char *table_outcome_text(int outcome)
         [TABLE_KNOWN] = "already known",
         [TABLE_SUPERSEDED] = "stored, but superseded by a newer record",
         [TABLE_SIGNER_UNKNOWN] = "unknown signer",
-        [TABLE_LOG_BEHIND] = "signed under a newer authority log than ours",
-        [TABLE_OUT_OF_SCOPE] = "not in the signer's scope",
+        [TABLE_LOG_BEHIND] = "signed under an authority log entry that this node does not have yet",
+        [TABLE_OUT_OF_SCOPE] = "the signer's permissions do not allow this",
         [TABLE_VOID] = "its signer is revoked",
         [TABLE_FORGED] = "invalid signature",
         [TABLE_WRONG_KIND] = "not a job table record",
         [TABLE_EXPIRED] = "the record has expired",
-        [TABLE_FULL] = "the table is full",
+        [TABLE_FULL] = "the job table is full",
         [TABLE_AHEAD] = "the timestamp is more than a minute ahead of this node's clock",
         [TABLE_NO_JOB] = "there is no such job",
         [TABLE_STALE] = "the job was changed in the meantime",
-        [TABLE_TOO_MANY_PAUSES] = "too many pauses are open",
+        [TABLE_TOO_MANY_PAUSES] = "the job already has too many active pauses",
     };
     return TEXT_AT(TEXTS, outcome, "malformed record");
 }

@@ -96,8 +96,8 @@ static struct tree_node *rebalance(struct tree_node *node)
     return node;
 }
 
-// Rebalances the ancestors of the last link, bottom up. Stops at the first subtree whose height is unchanged,
-// to avoid needless cache misses.
+// Rebalances the nodes along `path`, bottom up. Stops at the first subtree whose height is unchanged, to
+// avoid needless cache misses.
 static void balance_path(struct path *path)
 {
     for (size_t at = path->count - 1; at-- > 0;) {

@@ -19,14 +19,15 @@ static bool is_mass_start(const struct gossip *gossip)
     return gossip->start_count * BOOTSTRAP_MASS_ONE_IN >= fleet_count(gossip);
 }
 
-// Returns the estimated end of the mass start.
+// Returns the time by which the nodes that started together with this one should all be up.
 static uint64_t startup_end_ms(const struct gossip *gossip)
 {
     uint64_t grace_ms = scaled_ms(gossip, BOOTSTRAP_GRACE_MS);
     // If no member list has arrived, the introducers are still starting or are down.
     uint64_t since_ms =
         gossip->listed_ms ? gossip->listed_ms : MIN_OF(gossip->now_ms, gossip->started_ms + 2 * grace_ms);
-    since_ms = MAX_OF(since_ms, gossip->resumed_ms); // after a suspension all members must be confirmed again
+    // If this process was suspended, the wait restarts, because it must hear from all members again.
+    since_ms = MAX_OF(since_ms, gossip->resumed_ms);
     uint64_t quiet_ms = is_mass_start(gossip) ? gossip->last_start_ms + BOOTSTRAP_QUIET_MS : 0;
     return MIN_OF(MAX_OF(since_ms, quiet_ms) + grace_ms, gossip->started_ms + BOOTSTRAP_STARTUP_MS);
 }
@@ -45,7 +46,7 @@ uint64_t bootstrap_left_ms(const struct gossip *gossip)
     return has_met_all || !bootstrap_is_startup(gossip) ? 0 : MAX_OF(end_ms, gossip->now_ms) - gossip->now_ms;
 }
 
-// Returns the live member at index `place` in id order, or this node if there is none.
+// Returns the alive or suspect member at index `place` in id order, or this node if there is none.
 static struct members_node *find_live(const struct gossip *gossip, size_t place)
 {
     for (size_t i = 0; i < gossip->members.count; i++) {
@@ -78,8 +79,8 @@ struct members_node *bootstrap_introducer(const struct gossip *gossip, size_t nu
     size_t place = own < count ? own + 1 : (size_t)id[1] << 8 | id[2];
     struct members_node *inviter = members_find(&gossip->members, &gossip->inviter);
     struct members_node *nearest = find_live(gossip, place % count);
-    // New nodes cannot identify the introducers yet. They all contact their inviter, so it has the best
-    // member list.
+    // A node that has just joined knows too little to pick its introducers. It asks the node that invited it
+    // instead, which hears from all new nodes and so has the best member list.
     bool is_early =
         2 * gossip->members.count < gossip->admitted_count || !gossip_was_equal(gossip, GOSSIP_TABLE);
     bool keeps_inviter = own < count

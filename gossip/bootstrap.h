@@ -18,27 +18,36 @@
 struct gossip;
 
 enum {
-    BOOTSTRAP_COUNT = 3,          // introducers per node
-    BOOTSTRAP_CLIENT_COUNT = 32,  // members per introducer
-    BOOTSTRAP_INVITER_MAX = 120,  // up to this fleet size an inviter can keep a stream to every node
-    BOOTSTRAP_FLEET_MIN = 16,     // smaller fleets do not use introducers
-    BOOTSTRAP_MASS_ONE_IN = 10,   // a mass start is assumed once 1 in this many members has started
-    BOOTSTRAP_QUIET_MS = 1500,    // a mass start is over when no member has started for this long
+    BOOTSTRAP_COUNT = 3,         // introducers per node
+    BOOTSTRAP_CLIENT_COUNT = 32, // members per introducer
+    // Largest fleet in which an inviting node can stay connected to every other node
+    BOOTSTRAP_INVITER_MAX = 120,
+    // Smaller fleets start without introducers (the few nodes that all others contact first).
+    BOOTSTRAP_FLEET_MIN = 16,
+    // The fleet is assumed to be starting all together once 1 in this many members has started.
+    BOOTSTRAP_MASS_ONE_IN = 10,
+    // A fleet-wide start is considered over when no member has started for this long.
+    BOOTSTRAP_QUIET_MS = 1500,
     BOOTSTRAP_STARTUP_MS = 20000, // maximum length of the bootstrap period
     // The times below apply to fleets of this size or more, and are scaled down for smaller ones.
     BOOTSTRAP_MEMBER_MAX = 200,
-    BOOTSTRAP_GRACE_MS = 2000, // extra wait after the first member list or the end of a mass start
-    BOOTSTRAP_RETRY_MS = 400,  // interval between requests to an introducer for its member list
-    BOOTSTRAP_LAG_MS = 200,    // event loop lag (gossip/probe.h) assumed while all nodes verify records
+    // Extra wait after the first member list arrives, or after a fleet-wide start ends
+    BOOTSTRAP_GRACE_MS = 2000,
+    BOOTSTRAP_RETRY_MS = 400, // interval between requests to an introducer for its member list
+    // Event loop delay that probe timeouts allow for at startup, when all nodes are busy verifying records
+    // (gossip/probe.h).
+    BOOTSTRAP_LAG_MS = 200,
 };
 
-// Returns true during a node's first BOOTSTRAP_STARTUP_MS in a large fleet. In this period, members accept
-// older second-hand acks as proof of life.
+// Returns true during a node's first BOOTSTRAP_STARTUP_MS in a large fleet. In this period, an ack that
+// another member reports may be older than usual and still prove that its sender is alive.
 bool bootstrap_is_startup(const struct gossip *gossip);
-// Returns how much longer this node contacts only its introducers, or 0 if bootstrap is over.
+// Returns how much longer this starting node contacts only its introducers (the few nodes that hand out
+// member lists), or 0 if it may contact everyone.
 uint64_t bootstrap_left_ms(const struct gossip *gossip);
-// Returns this node's introducer `number` (below BOOTSTRAP_COUNT). They are neighbours in the ring of all
-// introducers, starting at a position derived from the node id. The result may repeat or be this node.
+// Returns one of the nodes that this node asks for a member list at startup (its introducers). `number` is
+// below BOOTSTRAP_COUNT. They are neighbours in the ring of all introducers, starting at a position derived
+// from the node id. Different numbers may give the same node, or this node itself.
 struct members_node *bootstrap_introducer(const struct gossip *gossip, size_t number);
 bool bootstrap_is_introducer(const struct gossip *gossip, const struct members_node *node);
 // Records that a peer sent its member list.

@@ -5,7 +5,7 @@
 #include "proto/base/sorted.h"
 
 enum {
-    SET_MS = 50,         // a larger gap between elapsed wall and monotonic time means the clock was set
+    SET_MS = 50, // If elapsed wall time and monotonic time differ by more than this, the wall clock was set.
     DRIFT_ONE_IN = 5000, // 200 ppm
 };
 

@@ -13,7 +13,8 @@ static bool is_different(enum gossip_what what, const struct packet_summary *our
         return !packet_fingerprint_equal(&ours->members, &theirs->members);
     case GOSSIP_TABLE:
         return !packet_fingerprint_equal(&ours->table, &theirs->table);
-    case GOSSIP_AUTHORITY: // a peer that is behind starts the sync itself
+    // A shorter log on the peer does not count as a difference, because that peer starts the sync itself.
+    case GOSSIP_AUTHORITY:
         return theirs->authority_number > ours->authority_number ||
                (theirs->authority_number == ours->authority_number &&
                 !packet_fingerprint_equal(&ours->authority_head, &theirs->authority_head));
@@ -28,7 +29,8 @@ static void mismatch_equal(struct gossip *gossip, const struct node_id *peer, en
     struct mismatch *mismatch = &gossip->mismatch;
     mismatch->kinds[what].was_equal = true;
     mismatch->kinds[what].backoff_ms = 0;
-    // An ack only proves equality as of when the ping was sent, so ignore it right after a change.
+    // Remember that this peer has our job table, unless the table has just changed: the peer may have
+    // compared the previous version.
     if (what == GOSSIP_TABLE && gossip->now_ms >= mismatch->changed_ms + GOSSIP_ROUND_MS &&
         !gossip_is_shared(gossip))
         mismatch->holder = *peer;
@@ -37,10 +39,9 @@ static void mismatch_equal(struct gossip *gossip, const struct node_id *peer, en
 static void mismatch_report(struct gossip *gossip, const struct node_id *peer, enum gossip_what what)
 {
     struct mismatch *mismatch = &gossip->mismatch;
-    bool is_too_early =
-        bootstrap_left_ms(gossip) &&
-        !bootstrap_is_introducer(gossip,
-                                 members_find(&gossip->members, peer)); // a non-introducer is still starting
+    bool is_too_early = bootstrap_left_ms(gossip) &&
+                        // While the fleet boots, sync only with the nodes that hand out member lists
+                        !bootstrap_is_introducer(gossip, members_find(&gossip->members, peer));
     if (gossip->now_ms < mismatch->kinds[what].next_ms || is_too_early)
         return;
     // There is no backoff at startup, when each sync makes progress.
@@ -104,7 +105,9 @@ void mismatch_tick(struct gossip *gossip)
         return;
     }
     mismatch->recheck_ms = gossip->now_ms + MISMATCH_RECHECK_MS;
-    node->is_mtu_test = !node->small_mtu_ms; // the peer may have missed rumors because of a small MTU
+    // Test the path MTU with the next ping, because the peer may differ from us only because large packets
+    // are lost.
+    node->is_mtu_test = !node->small_mtu_ms;
     detector_check(gossip, node, NULL);
 }
 

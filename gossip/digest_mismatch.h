@@ -11,17 +11,18 @@
 #include "gossip/gossip.h"
 
 enum {
-    MISMATCH_RECHECK_MS = 1500, // delay before the second check
-    MISMATCH_RECENT_MS = 3000,  // a mismatch this soon after a report is reported immediately
+    MISMATCH_RECHECK_MS = 1500, // delay before a peer whose digest differed is checked again
+    // A mismatch seen this soon after the previous sync started needs no second check.
+    MISMATCH_RECENT_MS = 3000,
     MISMATCH_BACKOFF_MS_MIN = 500,
     MISMATCH_BACKOFF_MS_MAX = 60000,
 };
 
 struct mismatch {
     struct {
-        bool was_equal;       // some peer has matched since the start or the last suspension
-        uint64_t next_ms;     // earliest time for the next report
-        uint64_t reported_ms; // time of the last report, or 0 if none
+        bool was_equal;       // a peer's digest has equalled ours since this process started or resumed
+        uint64_t next_ms;     // earliest time at which a mismatch may start another sync
+        uint64_t reported_ms; // time at which a mismatch last started a sync, or 0 if never
         uint64_t backoff_ms;  // current backoff, or 0 if none
     } kinds[GOSSIP_WHAT_COUNT];
     struct node_id holder; // a peer known to have our current job table, or zero
@@ -32,8 +33,8 @@ struct mismatch {
     uint64_t recheck_ms; // time of the next check
 };
 
-// Compares a peer's digests with ours and reports lasting mismatches. `theirs` is NULL if the peer found them
-// equal.
+// Compares a peer's digests with ours and requests a sync if they keep differing. `theirs` is NULL if the
+// peer has already found them equal.
 void mismatch_compare(struct gossip *gossip, const struct node_id *peer, const struct packet_summary *theirs);
 // Probes the mismatched peer again when its second check is due.
 void mismatch_tick(struct gossip *gossip);

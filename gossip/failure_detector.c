@@ -3,8 +3,9 @@
 #include "gossip/bootstrap.h"
 #include "gossip/state.h"
 
-// Returns the period over which checks are spread. This keeps the fleet from probing a new member all at
-// once, and most checks become unnecessary when another node vouches first.
+// Returns the period over which unscheduled probes are spread. Spreading keeps all nodes from probing a new
+// member simultaneously, and most of these probes become unnecessary when another node reports the member
+// alive first.
 static uint64_t spread_ms(const struct gossip *gossip)
 {
     return MIN_OF((uint64_t)DETECTOR_CHECK_SPREAD_MS * members_live_count(&gossip->members),
@@ -45,7 +46,7 @@ void detector_start(struct gossip *gossip)
 static uint64_t suspicion_end_ms(const struct gossip *gossip, const struct members_node *node)
 {
     uint64_t minimum_ms = suspicion_minimum_ms(members_live_count(&gossip->members));
-    // A member with a long probe interval needs more time to refute.
+    // A member with a long probe interval needs more time to refute a suspicion.
     minimum_ms = MAX_OF(minimum_ms, 2 * members_interval_ms(node));
     return node->state_ms +
            suspicion_timeout_ms(minimum_ms, MAX_OF(node->accusation_count, (size_t)1), gossip->needed);
@@ -157,7 +158,9 @@ void detector_vouched(struct gossip *gossip, struct members_node *node, const st
         return;
     uint64_t at_ms = gossip->now_ms - age_ms;
     if (node->state == MEMBERS_DEAD && (node->accusation_count || at_ms <= node->state_ms))
-        return; // the member must refute the suspicion, or the ack predates its death
+        // Only the member itself can refute a suspicion, and an ack from before it was marked dead proves
+        // nothing.
+        return;
     members_confirm(&gossip->members, node, at_ms, false, gossip->now_ms);
     detector_reset_timer(gossip, node);
 }
@@ -165,7 +168,9 @@ void detector_vouched(struct gossip *gossip, struct members_node *node, const st
 void detector_on_packet(struct gossip *gossip, struct members_node *node)
 {
     if ((node->confirmed && !bootstrap_is_startup(gossip)) || node->state != MEMBERS_ALIVE)
-        return; // during bootstrap the contact time is refreshed, because peers receive it
+        // A member that is known to be alive needs no update, except during bootstrap, when its contact time
+        // is passed on to peers.
+        return;
     if (gossip->resumed_ms && gossip->now_ms < gossip->resumed_ms + DETECTOR_UNREAD_MS) {
         detector_check(gossip, node, NULL);
         return;
@@ -181,7 +186,8 @@ void detector_sign_suspicion(struct gossip *gossip, const struct members_node *n
                 &(struct gossip_output){.kind = GOSSIP_SIGN_SUSPICION, .node = node->id, .suspicion = body});
 }
 
-// Applies the suspicions signed by the helpers of a failed probe, then requests our own.
+// Handles a failed probe: applies the suspicions signed by the members that pinged the target for us, then
+// asks for our own suspicion to be signed.
 static void accuse(struct gossip *gossip, struct members_node *node, const struct probe_action *action)
 {
     for (size_t i = 0; i < action->suspicion_count; i++)
@@ -211,7 +217,8 @@ static void count_no_reply(struct gossip *gossip, struct members_node *node)
     set_timer(gossip, node, gossip->now_ms + half_ms + random_below(&gossip->random, half_ms));
 }
 
-// Schedules an early probe of every alive member, instead of one per interval.
+// Schedules a probe of every alive member soon, instead of waiting for the regular cycle of one probe per
+// interval.
 static void check_all(struct gossip *gossip)
 {
     for (size_t i = 0; i < gossip->members.count; i++) {
@@ -225,7 +232,8 @@ void detector_failed(struct gossip *gossip, struct probe_action *action)
 {
     struct members_node *node = members_find(&gossip->members, &action->target);
     if (action->probe != PROBE_CONTACT && ++gossip->failures == DETECTOR_ISOLATED_COUNT)
-        check_all(gossip); // detect a partition quickly so that this side can continue
+        // The network may be partitioned. Probe everyone, so that the reachable nodes can carry on sooner.
+        check_all(gossip);
     if (node && members_is_live(node)) {
         if (node->answered)
             accuse(gossip, node, action);
@@ -255,7 +263,9 @@ static uint64_t renewal_ms(const struct gossip *gossip)
     uint64_t pause_ms = DETECTOR_REFUTE_MS, count = members_live_count(&gossip->members);
     if (!gossip->signed_ms || (!gossip->is_outdated && !gossip->is_inexact))
         return UINT64_MAX;
-    if (!gossip->is_outdated) // jittered by node id so that nodes do not sign together
+    // Only a minor field changed, so wait long. The delay depends on the node id, so that nodes do not all
+    // sign simultaneously.
+    if (!gossip->is_outdated)
         return gossip->signed_ms + GOSSIP_STARTING_MS +
                GOSSIP_LATER_MEMBER_MS * count * (256 + gossip->members.self.b[0]) / 256;
     if (gossip->signed_ms - gossip->started_ms < GOSSIP_STARTING_MS)
@@ -268,7 +278,7 @@ static void sign_alive(struct gossip *gossip)
     const struct members_node *self = members_find(&gossip->members, &gossip->members.self);
     gossip->sign_ms = UINT64_MAX;
     gossip->is_outdated = gossip->is_inexact = false;
-    if (self->state == MEMBERS_LEFT) // a new alive claim would cancel the leave
+    if (self->state == MEMBERS_LEFT) // This node has left the fleet, and a new alive record would undo that.
         return;
     gossip->is_signing = true;
     gossip->signed_ms = gossip->now_ms;
@@ -288,7 +298,7 @@ static void node_due(struct gossip *gossip, struct members_node *node)
         detector_check(gossip, node, NULL);
         if (members_is_counted(node) && !node->unanswered)
             timers_remove(&gossip->members.timers, &node->timer);
-        else // fallback in case the probe did not start; its result resets the timer
+        else // Try again later in case the probe did not start. If it did, its result resets this timer.
             set_timer(gossip, node, gossip->now_ms + 2 * gossip->interval_ms);
         return;
     case MEMBERS_SUSPECT:
@@ -334,7 +344,7 @@ static bool is_reached(const struct gossip *gossip, const struct address *addres
     return false;
 }
 
-// Occasionally contacts a seed, even when all is well, to detect an unnoticed partition.
+// Occasionally contacts a seed address, even when no probe has failed, to detect an unnoticed partition.
 static void contact_seed(struct gossip *gossip)
 {
     bool is_alone = members_live_count(&gossip->members) == 1;
@@ -345,8 +355,9 @@ static void contact_seed(struct gossip *gossip)
         outputs_add(&gossip->outbox, &(struct gossip_output){.kind = GOSSIP_CONTACT, .address = *seed});
 }
 
-// Returns true if admitted nodes are missing from the member list of a newly joined node; they may already
-// own jobs. Matching the inviter's list proves nothing while that list is empty.
+// Returns true if this node has just joined and its member list still lacks some admitted nodes, which may
+// already own jobs. While the list holds only this node, a digest that matches a peer's is not taken as proof
+// that the list is complete.
 static bool awaits_members(const struct gossip *gossip)
 {
     size_t count = gossip->members.count;
@@ -356,7 +367,8 @@ static bool awaits_members(const struct gossip *gossip)
 
 static void check_settled(struct gossip *gossip)
 {
-    if (bootstrap_left_ms(gossip)) // members skipped during bootstrap still need probing
+    // Extend the deadline for hearing from all members, because most are not probed until bootstrap ends.
+    if (bootstrap_left_ms(gossip))
         gossip->settle_ms = MAX_OF(gossip->settle_ms, gossip->now_ms + bootstrap_left_ms(gossip) +
                                                           spread_ms(gossip) + gossip->interval_ms);
     bool is_over = gossip->now_ms >= gossip->settle_ms;
@@ -377,7 +389,8 @@ static void check_settled(struct gossip *gossip)
     outputs_add(&gossip->outbox, &(struct gossip_output){.kind = GOSSIP_SETTLED});
 }
 
-// Recomputes how many accusers are needed. In a small partition the number falls as members become suspect.
+// Recomputes how many members must suspect a node for the shortest suspicion timeout to apply. In a small
+// partition that number falls as more members become suspect.
 static void recount_accusers(struct gossip *gossip)
 {
     size_t trusted = 0;
@@ -461,7 +474,9 @@ void detector_gap(struct gossip *gossip)
         node->accusing = false;
         timers_remove(&gossip->members.timers, &node->timer);
         if (node->state == MEMBERS_SUSPECT)
-            node->state_ms = gossip->now_ms; // restart the timer; a refutation may have been missed
+            // Restart the suspicion timeout, because this process may have missed a refutation while it was
+            // suspended.
+            node->state_ms = gossip->now_ms;
         detector_reset_timer(gossip, node);
     }
 }

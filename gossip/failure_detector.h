@@ -14,19 +14,25 @@
 struct gossip;
 
 enum {
-    DETECTOR_SILENCES_MAX = 3,     // failed probes before a member that never answered is marked dead
-    DETECTOR_ISOLATED_COUNT = 3,   // after this many failed probes in a row, this node may be cut off
-    DETECTOR_CHECK_SPREAD_MS = 20, // time per member over which checks of all members are spread
+    DETECTOR_SILENCES_MAX = 3, // failed probes before a member that never answered is marked dead
+    // After this many failed probes in a row, this node assumes that it may be cut off
+    DETECTOR_ISOLATED_COUNT = 3,
+    // When all members must be probed, the probes are spread over this much time per member.
+    DETECTOR_CHECK_SPREAD_MS = 20,
     DETECTOR_CHECK_SPREAD_MS_MAX = 10000,
     DETECTOR_FRESH = 3, // maximum age, in probe intervals, of an ack that is reported to other members
-    DETECTOR_FRESH_STARTUP = 10,   // replaces DETECTOR_FRESH during bootstrap, when everything is slower
-    DETECTOR_REFUTE_MS = 200,      // minimum interval between refutations
-    DETECTOR_UNREAD_MS = 250,      // packets read this soon after a suspension may be stale
+    DETECTOR_FRESH_STARTUP = 10, // replaces DETECTOR_FRESH during bootstrap, when everything is slower
+    DETECTOR_REFUTE_MS = 200,    // minimum interval between this node's replies to suspicions against it
+    // Packets read this soon after this process resumes may have waited in the socket, so they do not prove
+    // that the sender is alive.
+    DETECTOR_UNREAD_MS = 250,
     DETECTOR_LARGE_LOSSES_MAX = 3, // lost large pings before the path is assumed to have a small MTU
 };
 
-#define DETECTOR_SMALL_MTU_MS (UINT64_C(600) * 1000)  // how long to send only small packets before retrying
-#define DETECTOR_LONG_DEAD_MS (UINT64_C(3600) * 1000) // members dead for longer are probed a tenth as often
+// How long to send only small packets before large ones are tried again
+#define DETECTOR_SMALL_MTU_MS (UINT64_C(600) * 1000)
+// Members that have been dead for longer than this are probed a tenth as often
+#define DETECTOR_LONG_DEAD_MS (UINT64_C(3600) * 1000)
 
 struct detector_ack { // an ack received for one of our pings
     struct probe_success ping;
@@ -45,12 +51,13 @@ void detector_acked(struct gossip *gossip, struct members_node *node, const stru
 // Handles an ack over a stream for a ping sent at sent_ms. It proves liveness but gives no UDP address or
 // round-trip time.
 void detector_stream_acked(struct gossip *gossip, struct members_node *node, uint64_t sent_ms);
-// Counts a packet from a member as proof of life, since it required a session with this process. This halves
-// the number of pings when the whole fleet starts at once.
+// Treats any packet from a member as proof that it is alive, since the packet could only be sent after a
+// handshake with this process. This halves the number of pings when the whole fleet starts at once.
 void detector_on_packet(struct gossip *gossip, struct members_node *node);
 // Returns the maximum age of an ack that one member may report to another as proof of life (vouch for).
 uint64_t detector_fresh_ms(const struct gossip *gossip);
-// Handles a report by `from` that `node` sent an ack `age_ms` ago. Ignored unless `from` is trusted.
+// Handles a report by `from` that `node` sent an ack `age_ms` ago. The report is ignored unless `from` is
+// itself known to be alive.
 void detector_vouched(struct gossip *gossip, struct members_node *node, const struct node_id *from,
                       uint64_t age_ms);
 // Emits a request to sign a suspicion of `node`.
@@ -66,7 +73,8 @@ uint64_t detector_deadline_ms(const struct gossip *gossip);
 void detector_late(struct gossip *gossip);
 // Schedules a probe of every member after this node's address changed.
 void detector_moved(struct gossip *gossip);
-// Marks all members as unconfirmed after this process was suspended.
+// Forgets which members are known to be alive, so that each must be heard from again. Called after this
+// process was suspended.
 void detector_gap(struct gossip *gossip);
 
 #endif

@@ -98,8 +98,8 @@ static void spread_record(struct gossip *gossip, uint8_t class, const struct gos
     rumor_add(&gossip->rumors, &input, gossip->now_ms);
 }
 
-// Handles a claim signed with our key that is not our current one: either outdated (`order` < 0) or from a
-// clone.
+// Handles an alive record that is signed with our key but is not our current one. It is either outdated
+// (`order` < 0) or comes from another machine with the same key.
 static int answer_own_claim(struct gossip *gossip, const struct gossip_record *record, int order)
 {
     if (order < 0) {
@@ -132,7 +132,8 @@ static void own_alive_signed(struct gossip *gossip, const struct gossip_record *
     gossip->accuser_count = 0;
 }
 
-// What is new about an accepted claim: only the version, the process (a restart) or the member itself.
+// What an accepted alive record reveals: only a newer version, a restart of the member's process, or a
+// previously unknown member.
 enum novelty { NOVELTY_VERSION, NOVELTY_PROCESS, NOVELTY_MEMBER };
 
 static enum novelty novelty_of(const struct members_node *node, const struct member_alive *alive)
@@ -145,14 +146,15 @@ static enum novelty novelty_of(const struct members_node *node, const struct mem
 static void on_alive_accepted(struct gossip *gossip, const struct gossip_record *record, enum novelty novelty)
 {
     struct members_node *node = members_find(&gossip->members, &record->signer);
-    // Count members that joined or restarted, to detect a mass start. Stored records have no sender.
+    // Count the members that joined or restarted, to detect that the whole fleet is starting. Records loaded
+    // from disk have no sender and do not count.
     if (novelty != NOVELTY_VERSION && !node_id_is_zero(&record->from)) {
         gossip->start_count++;
         gossip->last_start_ms = gossip->now_ms;
     }
     rumor_remove_suspicions(&gossip->rumors, &node->id);
     bool is_direct = node_id_equal(&record->from, &record->signer);
-    bool is_listed = // other nodes probably have this claim already
+    bool is_listed = // a record from a peer's member list is probably known to other nodes already
         record->is_repair && !is_direct && (novelty == NOVELTY_MEMBER || bootstrap_is_startup(gossip));
     if (!is_listed && !bootstrap_left_ms(gossip))
         spread_record(gossip, RUMOR_ALIVE, record, rumor_key(&node->id, NULL));
@@ -163,7 +165,8 @@ static void on_alive_accepted(struct gossip *gossip, const struct gossip_record 
     if (novelty == NOVELTY_MEMBER)
         probe_insert(&gossip->probe, &node->id);
     if (novelty == NOVELTY_PROCESS)
-        probe_cancel(&gossip->probe, &node->id); // a pending probe is addressed to the previous process
+        // The member has restarted, so cancel any probe that was sent to its previous process.
+        probe_cancel(&gossip->probe, &node->id);
     detector_reset_timer(gossip, node);
     if (is_direct)
         detector_on_packet(gossip, node);
@@ -171,8 +174,8 @@ static void on_alive_accepted(struct gossip *gossip, const struct gossip_record 
         detector_check(gossip, node, NULL);
 }
 
-// Returns the address of the process that this claim replaces, or an empty address if there is no other. That
-// process may be a clone that is still running there.
+// If the alive record comes from a new process of the member, returns the address of the previous process,
+// which may be a clone that is still running there. Returns an empty address if there is none to warn.
 static struct address former_address(const struct members_node *node, const struct member_alive *alive)
 {
     if (!node || alive->generation == node->generation)
@@ -184,7 +187,8 @@ static struct address former_address(const struct members_node *node, const stru
     return node->addresses[0];
 }
 
-// Applies the sender's liveness report that accompanies a stored claim.
+// Applies what the sender of an alive record reports about the member, such as how recently it answered a
+// ping.
 static void apply_sender_info(struct gossip *gossip, struct members_node *node,
                               const struct gossip_record *record)
 {
@@ -193,7 +197,8 @@ static void apply_sender_info(struct gossip *gossip, struct members_node *node,
         bootstrap_listed(gossip, &record->from);
     if (record->vouched_ms != GOSSIP_NOT_VOUCHED)
         detector_vouched(gossip, node, &record->from, record->vouched_ms);
-    if (is_listed && node->state == MEMBERS_DEAD) // the sender considers it alive, so probe it now
+    // We consider the member dead, but the sender lists it as alive, so probe it now.
+    if (is_listed && node->state == MEMBERS_DEAD)
         detector_check(gossip, node, NULL);
 }
 
@@ -214,10 +219,12 @@ int gossip_add_alive(struct gossip *gossip, const struct gossip_record *record,
     if (outcome == 0)
         on_alive_accepted(gossip, record, novelty);
     else if (outcome == CLAIMS_STALE && (!record->is_repair || node_id_equal(&record->from, &record->signer)))
-        // Stale claims from a full member list are corrected by the sync instead.
+        // Send our newer record to the sender. This is skipped if the outdated one came in a full member
+        // list, because that sync corrects it anyway.
         packet_builder_correct(gossip, &record->from, node);
     if (outcome == CLAIMS_KNOWN && record->is_repair)
-        packet_builder_accuse(gossip, &record->from, node); // the sender missed the suspicions of this member
+        // The sender lists this member as alive, so send it any suspicions that it has missed.
+        packet_builder_accuse(gossip, &record->from, node);
     if (node && (outcome == 0 || outcome == CLAIMS_KNOWN))
         apply_sender_info(gossip, node, record);
     return outcome;
@@ -232,7 +239,8 @@ bool gossip_has_record(struct gossip *gossip, const struct gossip_record *record
     return true;
 }
 
-// Handles a leave record signed with our key by an earlier process or a clone. This node must override it.
+// Handles a leave record that an earlier process or a clone signed with our key. This node is still running,
+// so it must override the record with a new alive record.
 static int handle_own_leave(struct gossip *gossip, const struct gossip_record *record,
                             const struct member_leave *leave)
 {
@@ -264,8 +272,8 @@ int gossip_add_leave(struct gossip *gossip, const struct gossip_record *record,
     return 0;
 }
 
-// Sends our newly signed suspicion in any pending NACKs. If our own probe failed, also gossips it and sends
-// it to the suspect.
+// Passes our newly signed suspicion to the nodes that asked us to ping the suspect and await our NACK. If our
+// own probe failed too, also gossips the suspicion and sends it to the suspect.
 static void own_suspicion_signed(struct gossip *gossip, const struct gossip_record *record,
                                  const struct member_suspicion *suspicion)
 {
@@ -323,7 +331,8 @@ void gossip_add_contact(struct gossip *gossip, const struct node_id *id, const s
     struct members_node *node = members_add(&gossip->members, id, gossip->now_ms);
     if (!node || members_is_self(&gossip->members, node))
         return;
-    if (members_is_counted(node)) { // the member may have moved, so probes elsewhere are pointless
+    // The member may have moved to `address`, so probe it there and cancel any probe of an old address.
+    if (members_is_counted(node)) {
         if (!address_equal(&node->reached, address))
             probe_cancel_elsewhere(&gossip->probe, id, address);
         detector_check(gossip, node, address);

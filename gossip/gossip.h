@@ -34,12 +34,14 @@ enum {
     // Changes are therefore batched, with increasing delays.
     GOSSIP_STARTING_MS = 10000,
     GOSSIP_FIRST_SIGN_MS = 50,
-    GOSSIP_UNREADY_MS = 1000, // how long the first alive record waits for gossip_renew
+    GOSSIP_UNREADY_MS = 1000, // maximum time to wait for gossip_renew() before signing the first alive record
     GOSSIP_RENEW_MS = 1000,
-    GOSSIP_RENEW_MEMBER_MS = 50,   // extra delay per member
-    GOSSIP_LATER_MEMBER_MS = 250,  // delay per member for low-priority changes, jittered up to 2x
-    GOSSIP_GAP_MS = 1000,          // after a longer suspension all members must be confirmed again
-    GOSSIP_LATE_MS = 250,          // if the event loop is later than this, pending probes are extended
+    GOSSIP_RENEW_MEMBER_MS = 50, // added to GOSSIP_RENEW_MS for each member of the fleet
+    // Delay before a minor change to the alive record is signed, per member of the fleet. Jitter may double
+    // it.
+    GOSSIP_LATER_MEMBER_MS = 250,
+    GOSSIP_GAP_MS = 1000, // If this process is suspended for longer, it must hear from every member again.
+    GOSSIP_LATE_MS = 250, // if the event loop is delayed by more than this, probe timeouts are extended
     GOSSIP_FIRST_CONTACT_MS = 100, // maximum delay before the first seed is contacted
     GOSSIP_SEED_COUNT_MAX = 64,
 };
@@ -76,11 +78,12 @@ struct gossip_record {
     struct bytes envelope;
     struct node_id from; // member that sent the record, or zero if it was stored or signed locally
     bool is_repair;      // came from anti-entropy or storage, not from a fresh rumor
-    uint64_t vouched_ms; // age of the last ack that `from` knows of, or GOSSIP_NOT_VOUCHED
+    // Age of the member's last ack as reported by `from`, or GOSSIP_NOT_VOUCHED if none was reported
+    uint64_t vouched_ms;
 };
 
-// Returns true if this exact record is already stored for an unsuspected member, so the caller can skip
-// verifying it. In that case the sender's liveness report is applied.
+// Returns true if this exact record is already stored and its member is not suspected, so the caller can skip
+// verifying it. In that case, also applies the sender's report of when the member last answered.
 bool gossip_has_record(struct gossip *gossip, const struct gossip_record *record);
 // These apply a verified record. Each returns 0 if the record was new, else a CLAIMS_* outcome.
 int gossip_add_alive(struct gossip *gossip, const struct gossip_record *record,
@@ -99,18 +102,20 @@ void gossip_set_admitted(struct gossip *gossip, size_t count);
 void gossip_add_seed(struct gossip *gossip, const struct address *address);
 // Marks an expelled node as having left the fleet.
 void gossip_expel(struct gossip *gossip, const struct node_id *id);
-// Schedules a new alive record because its contents changed.
+// Schedules the signing of a new alive record for this node, because the information in it has changed.
 void gossip_renew(struct gossip *gossip);
 // Like gossip_renew(), but with a long delay, so that minor changes do not slow down a starting fleet.
 void gossip_renew_later(struct gossip *gossip);
-// Like gossip_renew(), but immediate. Used when the current record is wrong or a clone has signed one.
+// Like gossip_renew(), but without delay. Used when this node's current alive record is wrong, or when
+// another machine with the same key has signed one.
 void gossip_refute(struct gossip *gossip);
 // Like gossip_refute(), for an address change. Also pings every member soon to announce the new addresses.
 void gossip_moved(struct gossip *gossip);
 
 // Sets how many more runs this node could start now. The value is piggybacked on pings and acks.
 void gossip_set_free_slots(struct gossip *gossip, size_t count);
-// Records a member's free slots as learned outside gossip. Its next ping overwrites the value.
+// Records how many more runs a member can start, as learned outside gossip. The member's next ping overwrites
+// the value.
 void gossip_set_peer_slots(struct gossip *gossip, const struct node_id *id, uint8_t count);
 
 // These set the local digests that are compared with those of peers.
@@ -131,8 +136,8 @@ enum gossip_output_kind {
     GOSSIP_DELIVER,        // `node` sent rumor `data` of `class`; verify and add membership records
     GOSSIP_CHANGED,        // member `node` has changed or was removed
     GOSSIP_DIFFERS,        // `node` persistently has a different digest: run anti-entropy for `what`
-    GOSSIP_CLONE,          // `data` is a current alive record signed with our key by a clone
-    GOSSIP_SETTLED,        // every member has answered or timed out since the start or last suspension
+    GOSSIP_CLONE,          // `data` is a current alive record that another machine signed with our key
+    GOSSIP_SETTLED,        // every member has answered or timed out since this process started or resumed
 };
 
 enum gossip_what { GOSSIP_MEMBERS, GOSSIP_TABLE, GOSSIP_AUTHORITY, GOSSIP_WHAT_COUNT };
@@ -142,7 +147,8 @@ struct gossip_output {
     struct node_id node;
     struct address address;
     bool over_stream;
-    bool is_elsewhere; // `address` may belong to a clone of `node`: handshake with it first
+    // `address` may belong to another machine with the key of `node`, so do a handshake first
+    bool is_elsewhere;
     struct bytes data; // valid until the next call of gossip_next_output
     uint8_t class;
     uint64_t vouched_ms;
@@ -159,7 +165,7 @@ const struct members_node *gossip_find(const struct gossip *gossip, const struct
 // Returns the age of the last known ack from `node`, or GOSSIP_NOT_VOUCHED if there is no recent one.
 uint64_t gossip_vouch_ms(const struct gossip *gossip, const struct members_node *node);
 bool gossip_is_settled(const struct gossip *gossip);
-// Returns true if some peer has had the same digest of `what` since the start or the last suspension.
+// Returns true if some peer's digest of `what` has equalled ours since this process started or resumed.
 bool gossip_was_equal(const struct gossip *gossip, enum gossip_what what);
 // Returns true if a member that has not left is known to have our current job table.
 bool gossip_is_shared(const struct gossip *gossip);
@@ -169,19 +175,20 @@ void gossip_share(struct gossip *gossip);
 bool gossip_is_awaited(const struct gossip *gossip, const struct members_node *node);
 // Returns true if several probes in a row have failed, which suggests that this node is cut off.
 bool gossip_is_isolated(const struct gossip *gossip);
-// Returns true if there are other members, but none is both confirmed alive and aware of this node's address.
+// Returns true if the fleet has other members, but none of them is both known to be alive and aware of this
+// node's address.
 bool gossip_is_alone(const struct gossip *gossip);
 
 struct gossip_clock {
     int64_t offset_ms; // median of the peers' wall clocks minus ours
     uint64_t uncertainty_ms;
     size_t peer_count;       // number of peers in the median, excluding this node; 0 if there is no estimate
-    size_t unmeasured_count; // confirmed peers with trusted clocks that have not been measured yet
+    size_t unmeasured_count; // reachable peers that trust their clocks, but whose offset is not measured yet
 };
 
-// Returns the median clock offset of the confirmed peers that trust their clocks. If any of them has a time
-// source, only those count. This node is included with offset zero, unless `is_outsider` is set or only the
-// peers have a time source. For an even count, the middle value closer to `near_ms` is used.
+// Returns the median clock offset of the peers that are known to be alive and trust their clocks. If any of
+// them has a time source, only those count. This node is included with offset zero, unless `is_outsider` is
+// set or only the peers have a time source. For an even count, the middle value closer to `near_ms` is used.
 struct gossip_clock gossip_clock(const struct gossip *gossip, bool is_outsider, int64_t near_ms);
 // Discards all clock offset measurements. Call after the local wall clock was set.
 void gossip_forget_clocks(struct gossip *gossip);

@@ -36,8 +36,8 @@ static void deliver(struct gossip *gossip, const struct node_id *from, const str
                                                          .vouched_ms = vouched_ms});
 }
 
-// Handles an alive claim, which is prefixed with the age of the sender's last contact. A claim that is
-// already stored is not verified again.
+// Handles an alive record, which is prefixed with how long ago the sender last heard from that member. A
+// record that is already stored is not verified again.
 static void handle_alive(struct gossip *gossip, const struct node_id *from, const struct packet_item *item)
 {
     struct envelope envelope;
@@ -98,7 +98,8 @@ static void handle_ack(struct gossip *gossip, const struct packet_builder_target
         return; // the ack matches no pending ping
     struct members_node *node = members_find(&gossip->members, &peer->node);
     if (node && node->state == MEMBERS_DEAD)
-        mismatch_restart(&gossip->mismatch); // a partition has healed, so sync without delay
+        // A member that was considered dead has answered. A partition may have healed, so sync without delay.
+        mismatch_restart(&gossip->mismatch);
     if (node)
         detector_acked(gossip, node, &info);
     mismatch_compare(gossip, &peer->node, ack->is_full ? &ack->summary : NULL);
@@ -178,7 +179,7 @@ void gossip_receive(struct gossip *gossip, const struct node_id *from, const str
         break;
     case PACKET_NACK:
         handle_nack(gossip, &peer, &packet);
-        return; // the suspicion in a NACK is applied only if the probe fails
+        return; // A suspicion carried in a NACK is not applied here, but only if the whole probe fails.
     case PACKET_RUMORS:
         break;
     }

@@ -12,8 +12,8 @@ int claims_compare(uint64_t generation, uint64_t incarnation, const struct membe
     return (incarnation > node->incarnation) - (incarnation < node->incarnation);
 }
 
-// Returns true if the version is too far ahead. Unknown members and the incarnations of a new generation
-// count from zero.
+// Returns true if (generation, incarnation) is implausibly far ahead of the member's known version. For an
+// unknown member, and for the incarnation of a new generation, the jump is measured from zero.
 static bool is_leap(uint64_t generation, uint64_t incarnation, const struct members_node *node)
 {
     uint64_t known_generation = node ? node->generation : 0;

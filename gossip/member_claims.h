@@ -15,7 +15,7 @@ enum {
     CLAIMS_KNOWN = 1, // the claim adds no information
     CLAIMS_STALE,     // we hold a newer claim, which the sender should be given
     CLAIMS_LEAP,      // the version is implausibly far ahead of the one we hold
-    CLAIMS_CLONE,     // the claim is about this node but was signed by a clone
+    CLAIMS_CLONE,     // the claim is about this node but was signed by another machine with the same key
     CLAIMS_UNKNOWN,   // the claim refers to an unknown member or version
     CLAIMS_FULL,      // the member list is full
 };
@@ -29,10 +29,12 @@ struct claims_claim {
     struct bytes envelope; // copied if the claim is accepted
 };
 
-// Applies an alive claim. Returns 0 if the member is now alive with this version, else a CLAIMS_* outcome.
+// Applies a member's signed statement that it is alive. Returns 0 if the member is now alive with this
+// version, else a CLAIMS_* outcome.
 int claims_add_alive(struct members *members, const struct claims_claim *claim,
                      const struct member_alive *alive, uint64_t now_ms) WARN_UNUSED;
-// Applies a leave claim. Returns 0 if the member is now marked as left, else a CLAIMS_* outcome.
+// Applies a member's signed statement that it is leaving. Returns 0 if the member is now marked as left, else
+// a CLAIMS_* outcome.
 int claims_add_leave(struct members *members, const struct claims_claim *claim,
                      const struct member_leave *leave, uint64_t now_ms) WARN_UNUSED;
 // Applies a suspicion. Returns 0 if the target became suspect or gained an accuser, else a CLAIMS_* outcome.

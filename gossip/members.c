@@ -188,7 +188,8 @@ static uint64_t node_digest(const struct members_node *node)
 void members_touch(struct members *members, struct members_node *node)
 {
     uint64_t digest = node_digest(node);
-    members->digest += digest - node->digest; // a sum, so the order of updates does not matter
+    // The list's digest is the sum of the members' digests, so the order of updates does not matter.
+    members->digest += digest - node->digest;
     node->digest = digest;
     members->change_count++;
     if (node->changed)

@@ -42,16 +42,17 @@ struct members_node {
     enum members_state state;
     uint64_t state_ms; // time of the last state change
     bool answered;
-    bool is_behind; // no ack since our address changed, so each ping carries our alive record
+    // The member has not sent an ack since our address changed, so each ping to it carries our alive record
+    bool is_behind;
     bool confirmed;
-    uint64_t contact_ms;     // time of the last direct or vouched ack, or 0 if none
-    uint64_t confirmed_ms;   // time at which `confirmed` last became true
+    uint64_t contact_ms;   // time of the member's last ack, to us or as reported by another member; 0 if none
+    uint64_t confirmed_ms; // time at which `confirmed` last became true
     uint64_t unconfirmed_ms; // start of the current period in which `confirmed` is false
     uint32_t unanswered;     // consecutive unanswered probes
 
-    // Fields from the member's newest signed claim.
-    struct buffer record;    // owned; alive or leave envelope, empty if only the id is known
-    struct signature former; // signature of the previous claim, which peers may still hold
+    // The following fields come from the newest alive or leave record that the member signed.
+    struct buffer record;    // owned; the signed alive or leave record, or empty if only the id is known
+    struct signature former; // signature of the member's previous record, which peers may still hold
     uint64_t generation, incarnation;
     uint8_t instance[16];
     bool has_instance;
@@ -70,19 +71,19 @@ struct members_node {
     char version[NAME_SIZE];
     char zone_data[MEMBER_ZONE_DATA_SIZE]; // version of the time zone database, or "" if unknown
     struct member_zones zones;
-    struct address clone; // address of a passive clone of the member; ip_size is 0 if none
+    struct address clone; // address of a second, passive machine with the member's key; ip_size is 0 if none
 
-    // Suspicions of the current version, one per accuser.
+    // Signed suspicions that the member is dead, one per accuser. They refer to its current alive record.
     struct members_accusation accusations[SUSPICION_ACCUSER_COUNT_MAX];
     size_t accusation_count;
 
     // Fields learned from direct contact.
     struct address reached; // address that last acknowledged a ping; ip_size is 0 if none
     struct address source;  // source of the member's last datagram, used as a fallback address
-    unsigned large_losses;  // consecutive large pings lost while the small retry was answered
+    unsigned large_losses;  // consecutive large pings that were lost although a small retry was answered
     uint64_t small_mtu_ms;  // time until which only small packets are sent, or 0 if the MTU is fine
     bool is_mtu_test;       // the next ping is padded to test the path MTU
-    unsigned stream_acks;   // consecutive acks received only over a stream; for display
+    unsigned stream_acks;   // consecutive acks that arrived over a stream instead of UDP; for display only
     struct roundtrip roundtrip;
     struct clock_offset clock;
     uint64_t clock_since_ms; // pings sent before this time are not used as clock samples
@@ -92,12 +93,13 @@ struct members_node {
 
     // Fields private to gossip/.
     struct timers_entry timer;
-    enum members_state timer_state; // state in which the timer was set
-    uint64_t corrected_ms;          // time at which the member was last sent a correction
-    uint32_t attempts;              // pings since the last ack, used to rotate through the addresses
-    bool accusing;                  // our suspicion of the member is waiting to be signed
-    bool changed;                   // the member is in the `changes` list
-    uint64_t digest;                // the member's contribution to the list's fingerprint
+    enum members_state timer_state; // the member's state when `timer` was set
+    // Time at which we last answered an outdated record from the member with a newer one
+    uint64_t corrected_ms;
+    uint32_t attempts; // pings since the last ack, used to rotate through the addresses
+    bool accusing;     // our suspicion of the member is waiting to be signed
+    bool changed;      // the member is in the `changes` list
+    uint64_t digest;   // the member's contribution to the list's fingerprint
 };
 
 struct members {
@@ -128,9 +130,11 @@ bool members_is_self(const struct members *members, const struct members_node *n
 // Returns the number of alive or suspect members, including this node.
 size_t members_live_count(const struct members *members);
 bool members_is_live(const struct members_node *node);
-// Returns true if the member can be an owner or replica: it is confirmed, and alive or suspect.
+// Returns true if the member can own jobs or store their history: it has been heard from, directly or through
+// a peer, and is alive or suspect.
 bool members_is_counted(const struct members_node *node);
-// Returns true if the member is confirmed and alive, so its reports about others are accepted.
+// Returns true if the member has been heard from and is alive, so its reports about other members are
+// accepted.
 bool members_is_trusted(const struct members_node *node);
 
 // Returns the suspicion by `accuser` of the member's current version, or NULL.
@@ -138,7 +142,8 @@ const struct members_accusation *members_find_accusation(const struct members_no
                                                          const struct node_id *accuser);
 void members_drop_accusations(struct members_node *node);
 
-// Changes a member's state, following the diagram above. Does nothing if the state is the same.
+// Changes a member's state, following the diagram at the top of this file. Does nothing if the state is the
+// same.
 void members_move(struct members *members, struct members_node *node, enum members_state state,
                   uint64_t now_ms);
 // Records that the member sent an ack at `at_ms`, either to this node (`direct`) or to a trusted member.
@@ -152,8 +157,9 @@ void members_touch(struct members *members, struct members_node *node);
 
 // Pops the id of a changed member. Returns false if there is none.
 bool members_next_change(struct members *members, struct node_id *ret_id);
-// Returns a digest of the live members' ids, generations, addresses and ownership-related fields. The
-// incarnation is left out, so that a missed refutation does not trigger anti-entropy.
+// Returns a digest of the alive and suspect members: their ids, generations, addresses and the fields that
+// decide job ownership. The incarnation is left out, so that a missed refutation does not trigger
+// anti-entropy.
 struct packet_fingerprint members_fingerprint(const struct members *members);
 
 // Returns the member's advertised probe interval, capped at MEMBERS_INTERVAL_MS_MAX.

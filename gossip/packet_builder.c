@@ -7,8 +7,8 @@
 #include <string.h>
 
 enum {
-    CORRECTION_MS = 200, // minimum interval between corrections sent to one member
-    WARNER_COUNT = 8,    // approximate number of nodes in the fleet that send a clone warning
+    CORRECTION_MS = 200, // minimum interval between replies that give one member a newer record than it sent
+    WARNER_COUNT = 8,    // approximate number of nodes that warn a possible clone at a member's old address
 };
 
 struct draft {
@@ -127,15 +127,15 @@ static void draft_send(struct draft *draft)
 }
 
 // Returns true if rumors may be sent to the member: it has acknowledged a ping at its address, or a trusted
-// member vouches for it. An unverified address only gets pings.
+// member reports that it is alive. An unverified address only gets pings.
 static bool accepts_rumors(const struct members *members, const struct members_node *node)
 {
     return members_is_live(node) && !members_is_self(members, node) &&
            (node->reached.ip_size || (node->confirmed && !node->answered));
 }
 
-// Piggybacks rumors, plus any suspicion of the receiver so that it can refute it. A peer authenticated over a
-// stream needs no verified address.
+// Adds rumors to the packet, and any suspicion against the receiver so that the receiver can refute it. A
+// peer authenticated over a stream needs no verified address.
 static void draft_piggyback(struct draft *draft, const struct members_node *node)
 {
     if (node->accusation_count)
@@ -158,7 +158,8 @@ void packet_builder_ping(struct gossip *gossip, const struct packet_builder_targ
     if (is_mtu_probe)
         draft.size_max = PACKET_SIZE_MAX;
     draft_add_load(&draft);
-    if (draft.packet.is_full && self->record.size) // the peer may not know this node or its address
+    // Include our alive record, because the peer may not know this node or its address.
+    if (draft.packet.is_full && self->record.size)
         draft_add_alive(&draft, &self->id, buffer_view(&self->record));
     if (node)
         draft_piggyback(&draft, node);
@@ -186,8 +187,8 @@ void packet_builder_ack(struct gossip *gossip, const struct packet_builder_targe
     draft.packet.wall_ms = (uint64_t)MAX_OF(gossip->wall_ms, 0) & UINT64_C(0x7fffffffffff);
     draft.packet.is_doubted = !members_find(&gossip->members, &gossip->members.self)->clock_trusted;
     draft_add_load(&draft);
-    // The sender may be a clone, which rumors do not reach. Sending it the node's newest claim lets it detect
-    // that.
+    // The ping may come from a clone (a second machine with the same key), which gossip does not reach.
+    // Include the newest record signed with that key, so that a clone can detect the other machine.
     bool sends_claim = node && node->record.size && draft.packet.is_full;
     if (sends_claim && target->over_stream)
         draft_add_alive(&draft, &node->id, buffer_view(&node->record));
@@ -231,8 +232,8 @@ void packet_builder_send_item(struct gossip *gossip, struct members_node *node, 
         send_item(gossip, &target, class, envelope);
 }
 
-// A peer with an outdated claim about itself may be a clone, so the correction goes to the packet's source
-// address.
+// Sends the newest record of member `about` to peer `to`. A peer that holds an outdated record about itself
+// may be a clone, so in that case the record goes to the address that its packet came from.
 void packet_builder_correct(struct gossip *gossip, const struct node_id *to, const struct members_node *about)
 {
     struct members_node *node = members_find(&gossip->members, to);

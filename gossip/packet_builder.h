@@ -7,14 +7,17 @@
 struct gossip;
 
 enum {
-    PACKET_BUILDER_PUSH_MS = 5,          // minimum interval between pushes of urgent rumors
-    PACKET_BUILDER_PACKET_COUNT_MAX = 4, // packets sent to one member per push or gossip round
+    PACKET_BUILDER_PUSH_MS = 5, // minimum interval between sends of urgent rumors outside the regular rounds
+    PACKET_BUILDER_PACKET_COUNT_MAX = 4, // maximum number of packets sent to one member in a row
     PACKET_BUILDER_FLOOD_ROUNDS =
         4, // extra sync rounds after a bulk update, to reach members that were missed
-    PACKET_BUILDER_FLOOD_COUNT = 16, // this many new records in one round prolong the bulk sync
+    // The rounds of syncing start again if this many new records arrive within one round.
+    PACKET_BUILDER_FLOOD_COUNT = 16,
     PACKET_BUILDER_VOUCH_UNIT_MS = 100,
     PACKET_BUILDER_NOT_VOUCHED =
-        255, // value of the age byte before an alive claim if the sender has had no contact
+        // In a packet, a byte before each alive record says how long ago the sender heard from that member.
+        // This value means that it has no contact to report.
+    255,
 };
 
 struct packet_builder_target { // destination of a packet
@@ -39,8 +42,8 @@ void packet_builder_send_item(struct gossip *gossip, struct members_node *node, 
 // Sends the newest claim of member `about` to the peer `to`, which has shown that it holds an older one.
 void packet_builder_correct(struct gossip *gossip, const struct node_id *to,
                             const struct members_node *about);
-// Sends a member's newest claim to its previous address, so that a clone still running there detects the
-// duplicate.
+// Sends a member's newest alive record to its previous address, so that a clone still running there learns
+// that another machine uses the same key.
 void packet_builder_warn(struct gossip *gossip, const struct members_node *node,
                          const struct address *before);
 // Sends all suspicions of a member that we consider dead to a peer that considers it alive.

@@ -92,8 +92,8 @@ void probe_cancel_elsewhere(struct probe *probe, const struct node_id *target, c
         pending_drop(probe, pending);
 }
 
-// Returns the longer of our probe interval and the member's, since a member that sleeps between probes
-// answers late. Both phases must fit into it.
+// Returns the time allowed for a whole probe (direct and indirect pings). This is the longer of our probe
+// interval and the member's, since a member that sleeps between probes answers late.
 static uint64_t interval_ms(const struct probe *probe, const struct members_node *node)
 {
     return MAX_OF(probe->interval_ms, members_interval_ms(node));
@@ -126,8 +126,8 @@ static uint64_t indirect_ms(const struct probe *probe, const struct members_node
     return MIN_OF(wait_ms, interval_ms(probe, node) / 2) + PROBE_LAG_FACTOR * probe->lag_ms;
 }
 
-// Returns true if a probe of `target` is pending. An unanswered contact is dropped so that it does not block
-// a new probe.
+// Returns true if a probe of `target` is pending. An unanswered ping to a dead member (PROBE_CONTACT) is
+// dropped after a short time, so that it does not block a new probe.
 static bool is_busy(struct probe *probe, const struct node_id *target, uint64_t now_ms)
 {
     struct probe_pending *pending = find_target(probe, target);
@@ -160,7 +160,7 @@ void probe_start(struct probe *probe, struct members_node *node, enum probe_kind
     action_add(probe, pending, PROBE_PING)->address = address;
 }
 
-// Picks up to three random trusted members, other than the target, as helpers.
+// Picks up to three random members that are known to be alive, to ping the target on our behalf.
 static void choose_helpers(struct probe *probe, struct probe_pending *pending)
 {
     size_t seen = 0;
@@ -240,7 +240,7 @@ static void fail_probe(struct probe *probe, struct probe_pending *pending)
     action->probe = pending->kind;
     memcpy(action->suspicions, pending->suspicions, sizeof action->suspicions);
     action->suspicion_count = pending->suspicion_count;
-    pending->suspicion_count = 0; // ownership has moved to the action
+    pending->suspicion_count = 0; // the action now owns the suspicion buffers
     pending_drop(probe, pending);
 }
 
@@ -296,7 +296,8 @@ static void probe_one(struct probe *probe, struct probe_time time)
             continue;
         }
         struct members_node *node = members_find(probe->members, &probe->order[probe->order_next++]);
-        // Unconfirmed members are probed on a separate schedule (gossip/failure_detector.h).
+        // Members that have not been heard from yet are skipped here. They are probed on a separate schedule
+        // (gossip/failure_detector.h).
         if (node && members_is_counted(node) && !members_is_self(probe->members, node) &&
             !probe_is_pending(probe, &node->id)) {
             probe_start(probe, node, PROBE_ROUND, time, NULL);
@@ -312,7 +313,8 @@ void probe_tick(struct probe *probe, struct probe_time time)
         return;
     probe_one(probe, time);
     probe->next_ms += probe->interval_ms;
-    if (probe->next_ms <= time.now_ms) // skip the probes missed during a suspension
+    // If this process was suspended, do not make up the probes that it missed.
+    if (probe->next_ms <= time.now_ms)
         probe->next_ms = time.now_ms + probe->interval_ms;
 }
 

@@ -24,10 +24,11 @@ enum {
     PROBE_TIMEOUT_MS_MIN = 100, // lower bound of the direct ping timeout
     PROBE_INDIRECT_MS_MIN = 300,
     PROBE_PENDING_COUNT_MAX = 4096,
-    PROBE_LATE_COUNT_MAX = 16, // stream pings remembered after their probe failed
-    PROBE_LAG_FACTOR = 8,      // timeouts are extended by this multiple of the local event loop lag
-    PROBE_LAG_HALF_MS = 1000,  // half-life of a recorded lag
-    PROBE_EXTEND_MS = 10000,   // older probes are not extended, so a lagging node still detects failures
+    // Number of pings over a stream whose acks are still accepted after the probe has failed
+    PROBE_LATE_COUNT_MAX = 16,
+    PROBE_LAG_FACTOR = 8,     // timeouts are extended by this multiple of the local event loop lag
+    PROBE_LAG_HALF_MS = 1000, // the recorded event loop lag is halved after this time
+    PROBE_EXTEND_MS = 10000,  // older probes are not extended, so a lagging node still detects failures
 };
 
 enum probe_kind { PROBE_ROUND, PROBE_CHECK, PROBE_CONTACT };
@@ -37,15 +38,16 @@ struct probe_pending {
     enum probe_kind kind;
     uint32_t sequence, small_sequence; // sequence numbers of the first ping and of the retry
     bool is_large;                     // the first ping exceeded PACKET_SMALL_SIZE_MAX
-    bool is_indirect;                  // the probe is in its indirect phase
-    uint64_t streamed_ms;              // time of the ping over a stream, or 0 if none was sent
+    bool is_indirect;     // the direct ping has timed out, and other members were asked to ping the target
+    uint64_t streamed_ms; // time of the ping over a stream, or 0 if none was sent
     uint64_t sent_ms;
     int64_t sent_wall_ms;
     uint64_t deadline_ms; // end of the current phase (direct or indirect)
     struct address pinged[2];
     struct node_id helpers[PROBE_HELPER_COUNT];
     size_t helper_count;
-    struct buffer suspicions[PROBE_HELPER_COUNT]; // owned; signed suspicions from the helpers' NACKs
+    // Owned; signed suspicions from the members that pinged the target for us without success
+    struct buffer suspicions[PROBE_HELPER_COUNT];
     size_t suspicion_count;
 };
 
@@ -54,12 +56,12 @@ enum probe_action_kind { PROBE_PING, PROBE_PING_REQ, PROBE_STREAM, PROBE_FAILED 
 struct probe_action {
     enum probe_action_kind kind;
     struct node_id target;
-    struct node_id helper;                        // for PROBE_PING_REQ
-    uint32_t sequence;                            // for PROBE_PING, PROBE_PING_REQ and PROBE_STREAM
-    uint16_t wait_ms;                             // for PROBE_PING_REQ: how long we wait for the helper
-    struct address address;                       // for PROBE_PING
-    bool is_retry;                                // for PROBE_PING: this is the retry and must be small
-    enum probe_kind probe;                        // for PROBE_FAILED: kind of the failed probe
+    struct node_id helper;  // for PROBE_PING_REQ
+    uint32_t sequence;      // for PROBE_PING, PROBE_PING_REQ and PROBE_STREAM
+    uint16_t wait_ms;       // for PROBE_PING_REQ: how long we wait for the member that pings on our behalf
+    struct address address; // for PROBE_PING
+    bool is_retry;          // for PROBE_PING: this is the retry and must be small
+    enum probe_kind probe;  // for PROBE_FAILED: kind of the failed probe
     struct buffer suspicions[PROBE_HELPER_COUNT]; // for PROBE_FAILED; the caller must free them
     size_t suspicion_count;
 };
@@ -148,10 +150,12 @@ bool probe_acked(struct probe *probe, const struct node_id *from, uint32_t seque
 // ping.
 bool probe_stream_acked(struct probe *probe, const struct node_id *from, uint32_t sequence,
                         uint64_t *ret_sent_ms);
-// Handles a helper's report of an ack. Returns true and sets *ret_target if we had asked that helper.
+// Handles a report that the target answered a ping that `from` sent on our behalf. Returns true and sets
+// *ret_target if we had asked `from` to do so.
 bool probe_relayed(struct probe *probe, const struct node_id *from, uint32_t sequence,
                    struct node_id *ret_target);
-// Handles a helper's NACK. `suspicion` is the signed suspicion that it carried, or empty.
+// Handles a NACK, which says that the target did not answer a ping that `from` sent on our behalf.
+// `suspicion` is the signed suspicion that it carried, or empty.
 void probe_nacked(struct probe *probe, const struct node_id *from, uint32_t sequence, struct bytes suspicion);
 
 // Pops the next action. Returns false if there is none.

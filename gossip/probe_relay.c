@@ -7,7 +7,8 @@
 
 #include <stdlib.h>
 
-enum { SIGNATURE_MS = 1000 }; // how long a NACK waits for a suspicion to be signed
+// How long a failure reply (NACK) is held back while our suspicion is being signed
+enum { SIGNATURE_MS = 1000 };
 
 void relay_deinit(struct relays *relays)
 {
@@ -23,8 +24,8 @@ static void relay_report(struct gossip *gossip, const struct relay *relay, enum 
     packet_builder_send(gossip, &to, &report, suspicion);
 }
 
-// Returns the timeout of an indirect ping. It is never below the target's normal timeout, so a requester
-// cannot obtain suspicions by asking for a short one.
+// Returns the timeout of a ping sent on behalf of another node. It is never below the target's normal
+// timeout, so that node cannot make us suspect a healthy member by asking for a short one.
 static uint64_t timeout_ms(const struct gossip *gossip, const struct members_node *node, uint64_t wait_ms)
 {
     wait_ms = MIN_OF(MAX_OF(wait_ms, (uint64_t)PROBE_INDIRECT_MS_MIN), gossip->interval_ms) * 4 / 5;

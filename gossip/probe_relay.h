@@ -19,7 +19,7 @@ struct relay {
     uint32_t reply_sequence;
     struct node_id target;
     uint32_t sequence;         // sequence number of our ping to the target
-    struct probe_success ping; // time and destination of that ping
+    struct probe_success ping; // time and destination of our ping to the target
     uint64_t deadline_ms;
     bool is_signing; // the NACK is waiting for our suspicion to be signed
 };
@@ -36,11 +36,12 @@ void relay_begin(struct gossip *gossip, const struct node_id *requester, const s
 // Handles an ack. If it answers an indirect ping, notifies the requester, sets *ret_ping and returns true.
 bool relay_acked(struct gossip *gossip, const struct node_id *from, uint32_t sequence,
                  struct probe_success *ret_ping);
-// Sends the NACKs that were waiting for our signed suspicion of `target`.
+// Sends the failure replies (NACKs) that were held back until our suspicion of `target` was signed.
 void relay_signed(struct gossip *gossip, const struct node_id *target, struct bytes envelope);
 void relay_tick(struct gossip *gossip);
 uint64_t relay_deadline_ms(const struct relays *relays);
-// Cancels all indirect probes, whose timeouts mean nothing after a local delay.
+// Cancels all pings sent on behalf of other nodes. After this process was delayed, a timeout would not show
+// that the target is down.
 void relay_cancel_all(struct relays *relays);
 
 #endif

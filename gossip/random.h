@@ -21,8 +21,8 @@ uint64_t random_u64(struct random *random);
 void random_fill(struct random *random, void *out, size_t size);
 // Returns a uniform value in [0, bound), or 0 if bound is 0.
 uint64_t random_below(struct random *random, uint64_t bound);
-// Reservoir sampling: returns the slot for a candidate that has `seen` predecessors. A result of `slots` or
-// more means that it is not selected.
+// Does one step of reservoir sampling: returns the slot in which to store a candidate, given that `seen`
+// candidates came before it. A result of `slots` or more means that it is not selected.
 uint64_t random_slot(struct random *random, uint64_t seen, size_t slots);
 
 #endif

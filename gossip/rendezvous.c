@@ -7,7 +7,7 @@ static uint64_t negative_log2(uint64_t value)
 {
     int top = 63 - __builtin_clzll(value);
     uint64_t integer = (uint64_t)(63 - top) << 32; // leading zeros
-    uint64_t mantissa = value << (63 - top);       // 1.63 fixed point in [1, 2)
+    uint64_t mantissa = value << (63 - top);       // fixed-point number in [1, 2), with 63 fractional bits
     uint64_t fraction = 0;
     for (int bit = 31; bit >= 0; bit--) {
         uint64_t high = mantissa >> 32, low = mantissa & UINT32_MAX;

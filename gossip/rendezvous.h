@@ -17,7 +17,7 @@
 struct rendezvous_node {
     struct node_id id;
     uint8_t salt[16];
-    uint32_t weight; // 1..10000, normally 100; a node with weight 0 never wins
+    uint32_t weight; // 1 to 10000, normally 100; a node with weight 0 never ranks first
 };
 
 struct rendezvous_place {
@@ -29,8 +29,8 @@ struct rendezvous_place {
 struct rendezvous_place rendezvous_draw(const struct hash *job, const struct rendezvous_node *node);
 // Returns the weighted score. Higher scores rank first.
 uint64_t rendezvous_score(const struct rendezvous_place *place);
-// Returns <0 if `left` ranks first (the owner precedes its replicas). Ties go to the higher draw, then the
-// lower node id.
+// Compares two nodes for one job. Returns <0 if `left` ranks first. Equal scores are decided by the higher
+// hash value, then by the lower node id.
 int rendezvous_compare(const struct rendezvous_place *left, const struct rendezvous_place *right);
 
 #endif

@@ -15,7 +15,8 @@ struct roundtrip {
 };
 
 void roundtrip_add(struct roundtrip *roundtrip, uint64_t sample_ms);
-// Returns mean + 4 deviations, clamped to [min_ms, max_ms], or max_ms if there are no samples.
+// Returns the mean round-trip time plus four deviations, clamped to [min_ms, max_ms], or max_ms if there are
+// no samples.
 uint64_t roundtrip_timeout_ms(const struct roundtrip *roundtrip, uint64_t min_ms, uint64_t max_ms);
 
 #endif

@@ -116,7 +116,8 @@ void rumor_remove(struct rumors *rumors, uint8_t class, const struct hash *key)
 
 void rumor_remove_suspicions(struct rumors *rumors, const struct node_id *target)
 {
-    struct hash key = rumor_key(target, NULL); // sorts before all suspicions of the target
+    // This key sorts before the keys of all suspicions of the target.
+    struct hash key = rumor_key(target, NULL);
     for (;;) {
         size_t place = rumor_place(rumors, RUMOR_SUSPICION, &key);
         if (place == rumors->count || rumors->index[place]->class != RUMOR_SUSPICION ||
@@ -253,7 +254,8 @@ static void pick_one(struct pick *pick, struct rumor *rumor)
 // Selects rumors from one group, leaving `reserve_bytes` of the packet free.
 static void pick_group(struct pick *pick, enum rumor_group group, size_t reserve_bytes)
 {
-    unsigned misfits = 0; // rumors that did not fit; limited so that a long queue stays cheap
+    // Number of rumors that did not fit; the scan stops after too many, to stay fast on a long queue
+    unsigned misfits = 0;
     for (unsigned sends = 0; sends < pick->plan->sends_needed; sends++) {
         struct rumor *older = NULL;
         for (struct rumor *rumor = pick->rumors->lists[group][sends].newest; rumor; rumor = older) {
@@ -287,7 +289,8 @@ size_t rumor_pick(struct rumors *rumors, const struct rumor_plan *plan, rumor_pu
     pick_group(&pick, RUMOR_GROUP_URGENT, reserve_bytes);
     pick_group(&pick, RUMOR_GROUP_ALIVE, reserve_bytes);
     if (has_app) {
-        pick_group(&pick, RUMOR_GROUP_APP, 0); // membership rumors then fill any space that is left
+        // Add the application rumors, then fill any remaining space with more membership rumors.
+        pick_group(&pick, RUMOR_GROUP_APP, 0);
         pick_group(&pick, RUMOR_GROUP_URGENT, 0);
         pick_group(&pick, RUMOR_GROUP_ALIVE, 0);
     }

@@ -20,9 +20,12 @@ enum {
 };
 
 enum {
-    RUMOR_SIZE_MAX = PACKET_ITEM_SIZE_MAX - 1, // leaves space for the byte that prefixes an alive claim
-    RUMOR_FLOOD_COUNT = 256, // with more application rumors queued, use anti-entropy (packet_builder_flood)
-    RUMOR_COUNT_MAX = 8192,  // when the queue is full, the most-sent rumor is evicted
+    // One byte is reserved for the age that precedes an alive record in a packet
+    RUMOR_SIZE_MAX = PACKET_ITEM_SIZE_MAX - 1,
+    // With more application rumors than this queued, updates spread by anti-entropy instead
+    // (packet_builder_flood).
+    RUMOR_FLOOD_COUNT = 256,
+    RUMOR_COUNT_MAX = 8192, // when the queue is full, the most-sent rumor is evicted
     RUMOR_SENDS_MAX = 32,
     RUMOR_AGE_MS_MAX = 10000, // older rumors are dropped whatever their send count
 };
@@ -42,7 +45,7 @@ struct rumor {
 
 enum rumor_group { RUMOR_GROUP_URGENT, RUMOR_GROUP_ALIVE, RUMOR_GROUP_APP, RUMOR_GROUP_COUNT };
 
-struct rumor_list { // the rumors of one group that have the same send count
+struct rumor_list { // list of the rumors that have the same priority group and the same send count
     struct rumor *newest, *oldest;
     struct rumor *last; // most recently linked rumor, used as an insertion hint; may be NULL
 };
@@ -64,8 +67,8 @@ struct rumor_input {
     struct hash key;
     struct bytes data;   // copied; at most RUMOR_SIZE_MAX
     struct node_id from; // peer that sent us the rumor, or zero if it originated here
-    bool urgent;         // push immediately instead of waiting for the next round
-    bool is_vital;       // send even during a bulk sync, because anti-entropy does not cover it
+    bool urgent;         // send the rumor immediately instead of waiting for the next gossip round
+    bool is_vital; // gossip the rumor even during a bulk sync, because anti-entropy would not deliver it
 };
 
 void rumor_deinit(struct rumors *rumors);
@@ -77,7 +80,7 @@ void rumor_remove(struct rumors *rumors, uint8_t class, const struct hash *key);
 void rumor_remove_suspicions(struct rumors *rumors, const struct node_id *target);
 // Counts the receipt of a queued rumor as one send, since it shows that the rumor is already spreading.
 void rumor_received(struct rumors *rumors, uint8_t class, const struct hash *key);
-void rumor_drop_app(struct rumors *rumors); // drops all application rumors except vital ones
+void rumor_drop_app(struct rumors *rumors); // Drops all application rumors except those marked `is_vital`.
 void rumor_expire(struct rumors *rumors, uint64_t now_ms);
 struct rumor *rumor_find(const struct rumors *rumors, uint8_t class, const struct hash *key);
 // Builds the key of a membership rumor: the member's id, followed by the accuser's id for a suspicion.
@@ -88,7 +91,7 @@ struct hash rumor_key(const struct node_id *about, const struct node_id *by);
 unsigned rumor_sends_needed(size_t live_count);
 
 struct rumor_plan {
-    struct node_id to;  // the recipient; its own claims and rumors that it sent us are skipped
+    struct node_id to;  // the recipient; rumors about it and rumors that came from it are skipped
     size_t space_bytes; // space available for items, including their overhead
     unsigned sends_needed;
     bool is_continued; // this is a further packet to the same recipient, so skip rumors already selected

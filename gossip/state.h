@@ -30,32 +30,34 @@ struct gossip {
     struct state_seen seen[STATE_SEEN_COUNT];
     struct outputs outbox;
 
-    uint8_t load; // free slots in the encoding of proto/peer/gossip_packet.h, or 0 to send none
+    // How many more runs this node can start, encoded as in proto/peer/gossip_packet.h; 0 if not sent
+    uint8_t load;
     struct packet_summary summary; // local digests, except the member digest, which is read on demand
     uint64_t round_ms;             // time of the next gossip round
-    uint64_t pushed_ms;            // time of the last push of urgent rumors
-    uint64_t pushed_serial;        // rumors.urgent_serial as of the last push
+    uint64_t pushed_ms;            // time at which urgent rumors were last sent outside a regular round
+    uint64_t pushed_serial;        // value of rumors.urgent_serial when urgent rumors were last sent
     unsigned flood_rounds;         // remaining rounds in which anti-entropy replaces rumors
-    size_t unsent_count;           // rumors left to anti-entropy since the last round
-    bool has_more;                 // the last push could not send all urgent rumors
-    uint64_t contact_ms;           // next time to contact a dead member and a seed
+    // Updates since the last round that were not gossiped, because anti-entropy spreads them
+    size_t unsent_count;
+    bool has_more;       // some urgent rumors did not fit into the last packets
+    uint64_t contact_ms; // next time to contact a dead member and a seed
     struct address seeds[GOSSIP_SEED_COUNT_MAX];
     size_t seed_count;
     size_t seed_next;
 
-    uint64_t introducer_ms; // next time to query the introducers
+    uint64_t introducer_ms; // next time to ask for a member list during startup (gossip/bootstrap.h)
     struct node_id inviter; // first peer to send a member list while we knew few members, or zero
     size_t admitted_count;  // number of admitted nodes, including those never seen
     size_t start_count;     // members that joined or restarted since this process started
     uint64_t last_start_ms; // time at which we last learned that a member joined or restarted
     uint64_t listed_ms;     // time at which the first member list arrived, or 0 if none has
 
-    uint64_t resumed_ms; // end of the last suspension, or 0 if there was none
+    uint64_t resumed_ms; // time at which this process last resumed after being suspended, or 0 if never
     bool is_settled;
     uint64_t settle_ms;       // deadline for GOSSIP_SETTLED
     unsigned failures;        // consecutive failed probes; reset by any ack
-    size_t needed;            // accusers needed for the minimum suspicion timeout
-    size_t unconfirmed_count; // live members that are not confirmed yet
+    size_t needed;            // number of members that must suspect a node for the shortest timeout to apply
+    size_t unconfirmed_count; // alive or suspect members that have not been heard from yet
     uint64_t seen_changes;    // members.change_count when `needed` and `unconfirmed_count` were computed
 
     bool is_outdated;   // our alive record is out of date
@@ -63,7 +65,7 @@ struct gossip {
     bool is_signing;    // an alive record is being signed
     uint64_t sign_ms;   // time to sign the next alive record, or UINT64_MAX if none is needed
     uint64_t signed_ms; // time at which signing was last requested
-    // Peers that reported a suspicion of us and get the refutation directly
+    // Peers that told us that we are suspected. They are sent our refutation directly.
     struct node_id accusers[STATE_ACCUSER_COUNT_MAX];
     size_t accuser_count;
 };

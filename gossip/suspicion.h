@@ -12,7 +12,7 @@
 
 enum {
     SUSPICION_ACCUSER_COUNT_MAX = 3, // further accusers do not shorten the timeout
-    SUSPICION_MAX_FACTOR = 6,        // maximum = 6 * minimum
+    SUSPICION_MAX_FACTOR = 6,        // ratio of the longest suspicion timeout to the shortest
 };
 
 // Returns the minimum timeout: 2 s for up to 8 live members, 4.4 s for 100, 6.5 s for 1,000 and 8.5 s for

@@ -9,9 +9,9 @@ enum {
     MINUTE_S = 60,
 };
 
-// Search state for an expression in a zone. Caches the last match: no local time in [from_s, found_s)
-// matches. The search visits one zone period after another, and most would otherwise find the same match
-// again.
+// State of a search for an expression's due times in a time zone. It caches the last match: no local time in
+// [from_s, found_s) matches. The search visits the periods between UTC offset changes one by one, and most of
+// them would otherwise find the same match again.
 struct walk {
     const struct cron *cron;
     const struct zone *zone;
@@ -259,7 +259,9 @@ uint64_t cron_count(const struct cron *cron, const struct zone *zone, struct tri
         int64_t stop_s = MIN_OF(end_s, period.end_s);
         int64_t local_s = first_local(&walk, &period, at_s);
         if (at_s == period.start_s && gap_fires(&walk, &period)) {
-            count++; // the instant of the jump counts once, even if it also matches
+            // Count the run at the DST jump once, even if the time right after the jump also matches the
+            // expression.
+            count++;
             local_s++;
         }
         count += count_local(cron, local_s, stop_s + period.utc_offset_s);

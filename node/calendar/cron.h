@@ -21,7 +21,8 @@
 #include "node/calendar/trigger_error.h"
 #include "node/calendar/zone.h"
 
-// A job's policy for daylight saving time (DST) changes. A zeroed struct gives the defaults above.
+// A job's policy for daylight saving time (DST) changes. With a zeroed struct, a skipped time fires right
+// after the jump and a repeated time fires once.
 struct trigger_rules {
     bool skip_in_gap;      // skip nonexistent local times instead of running after the jump
     bool twice_in_overlap; // fire at both occurrences of a repeated local time
@@ -34,8 +35,8 @@ struct cron {
     uint32_t hours;
     struct cron_days days;
     bool is_real_time; // the hour field is a wildcard, so the DST rules do not apply
-    bool is_hashed;    // contains an H, so the times depend on the job name
-    bool has_tilde;    // the H was written as ~
+    bool is_hashed;    // contains an H, which stands for a value hashed from the job name
+    bool has_tilde;    // a hashed value was written as ~ (OpenBSD syntax) instead of H
 };
 
 // Parses a cron expression. `job_name` ("namespace/name") is hashed to choose the values of H. Returns false

@@ -50,7 +50,7 @@ static uint32_t by_weekday(const struct cron_days *days, int32_t length, int32_t
     uint32_t found = week << 1 | week << 8 | week << 15 | week << 22 | week << 29;
     for (int32_t i = 0; i < CRON_DAYS_NTH_MAX; i++)
         found |= rotate(days->nth_weekdays[i], first_weekday) << (1 + WEEK * i);
-    int32_t last_week = length - WEEK + 1; // first of the last seven days
+    int32_t last_week = length - WEEK + 1; // day of the month on which its last seven days begin
     return found | rotate(days->last_weekdays, (first_weekday + last_week - 1) % WEEK) << last_week;
 }
 
@@ -75,8 +75,8 @@ static bool can_match_in(const struct cron_days *days, int32_t length)
     return false;
 }
 
-// In the 400-year cycle every month starts on every weekday, in both leap and common years, so all cases
-// occur.
+// Tries every month length with every first weekday. All of these combinations really occur in the 400-year
+// Gregorian cycle.
 bool cron_days_can_match(const struct cron_days *days)
 {
     const int32_t common_year = 2023;

@@ -24,15 +24,17 @@ enum {
 };
 
 struct cron_days {
-    uint32_t days;              // bits 1-31
-    uint32_t from_end;          // bit n: the day that is n days before the last day of the month
-    uint32_t workdays;          // bits 1-31: the workday nearest to that day
-    uint32_t workdays_from_end; // bit n: the workday nearest to n days before the last
-    uint16_t months;            // bits 1-12
-    uint8_t weekdays;           // bits 0 (Sunday) to 6
+    uint32_t days;     // bits 1-31
+    uint32_t from_end; // bit n: the day that is n days before the last day of the month
+    uint32_t workdays; // bit n is set for "nW", the workday nearest to day n of the month
+    // Bit n is set for "L-nW", the workday nearest to n days before the month's last day
+    uint32_t workdays_from_end;
+    uint16_t months;  // bits 1-12
+    uint8_t weekdays; // bits 0 (Sunday) to 6
     uint8_t last_weekdays;
-    uint8_t nth_weekdays[CRON_DAYS_NTH_MAX]; // element n: weekdays written with #(n + 1)
-    bool days_star;                          // the day-of-month field contains * or ?
+    // Element n is the set of weekdays that match on their (n + 1)th occurrence in the month, as in MON#2
+    uint8_t nth_weekdays[CRON_DAYS_NTH_MAX];
+    bool days_star; // the day-of-month field contains * or ?
     bool weekdays_star;
     bool needs_both; // the day-of-week field starts with +
 };

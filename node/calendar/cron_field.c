@@ -115,7 +115,8 @@ static bool read_name(struct parser *parser, int32_t *ret)
     if (end - start < NAME_LENGTH)
         return fail_next(parser);
     bool has_l = parser->kind == CRON_FIELD_WEEKDAY && end - start > NAME_LENGTH &&
-                 ascii_upper(parser->text[end - 1]) == 'L'; // as in FRIL, the last Friday
+                 // A name may be followed by L, as in FRIL (the last Friday)
+                 ascii_upper(parser->text[end - 1]) == 'L';
     size_t size = end - start - has_l;
     int32_t name = find_name(parser, size);
     if (name < 0)
@@ -158,7 +159,8 @@ static bool read_extra(struct parser *parser, const char *what, int32_t max, int
     return true;
 }
 
-// Reads a step. Overlong steps are rejected, because "*/90" minutes would silently mean once an hour.
+// Reads the step that follows a slash. A step larger than `max` is rejected, because "*/90" minutes would
+// silently mean once an hour.
 static bool read_step(struct parser *parser, int32_t max, int32_t *ret)
 {
     return read_extra(parser, "a step", max, ret);
@@ -206,8 +208,8 @@ static bool read_brackets(struct parser *parser, int32_t *first, int32_t *last)
            trigger_error_set(parser->error, parser->at + 1, "%s: missing ')'", parser->rules->name);
 }
 
-// Picks the hashed value within first-last and applies an optional step. `has_range` is true if the range was
-// explicit.
+// Evaluates an H: picks a value from `first` to `last` by hashing the job name, and applies an optional step.
+// `has_range` is true if the user wrote the range.
 static bool choose(struct parser *parser, int32_t first, int32_t last, bool has_range,
                    struct cron_field *field)
 {

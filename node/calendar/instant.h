@@ -12,8 +12,9 @@
 #include "proto/base/time_text.h"
 
 struct instant {
-    int64_t ms;       // Unix time; for a DST gap the end of the gap, for an overlap the first occurrence
-    int64_t other_ms; // the second occurrence in a DST overlap; otherwise equal to `ms`
+    // Unix time; if DST skips the local time, the end of the jump; if DST repeats it, the first occurrence
+    int64_t ms;
+    int64_t other_ms;          // the second occurrence in a DST overlap; otherwise equal to `ms`
     enum zone_local_kind kind; // always ZONE_UNIQUE for a text with an offset
     int64_t local_s;           // the local time as written, in seconds since 1970-01-01T00:00:00
 };

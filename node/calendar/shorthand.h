@@ -10,7 +10,7 @@
 enum shorthand_outcome {
     SHORTHAND_EVERY = 1,
     SHORTHAND_BOOT,
-    SHORTHAND_REFUSED, // a shorthand with invalid arguments; the error has details
+    SHORTHAND_REFUSED, // the text is @every or @reboot with invalid arguments; the error has details
 };
 
 // Returns an enum shorthand_outcome, or 0 if `text` is not a shorthand. On SHORTHAND_EVERY, *ret_period_ms is

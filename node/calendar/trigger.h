@@ -25,11 +25,12 @@ enum trigger_outcome {
 // The input of trigger_compile. Its pointers are needed only during that call.
 struct trigger_source {
     enum trigger_kind kind;
-    const char *expression;     // for cron: the expression, to which error columns refer
-    const char *job_name;       // for cron: "namespace/name", hashed for H; may be NULL
-    uint64_t period_ms;         // for every: the interval
-    int64_t anchor_ms;          // for every: any one due time, which sets the phase
-    const int64_t *instants_ms; // for at: the list of instants
+    const char *expression; // for cron triggers: the expression; column numbers in errors refer to it
+    // For cron triggers: "namespace/name", which is hashed to choose the values of H; may be NULL
+    const char *job_name;
+    uint64_t period_ms; // for `every` triggers: the interval
+    int64_t anchor_ms;  // for `every` triggers: any one due time; the others are whole intervals away from it
+    const int64_t *instants_ms; // for `at` triggers: the list of instants
     size_t instant_count;
 };
 

@@ -12,8 +12,10 @@ enum {
     HEADER_SIZE = 44,
     TYPE_COUNT_MAX = 256, // a transition's type index is one byte
     TYPE_SIZE = 6,
-    FORWARD_STEPS = 3,        // transitions to try before a binary search; about 18 months in most zones
-    UNROLLED_YEAR_MIN = 1968, // first year expanded for a zone that has only a rule
+    // Transitions to scan linearly before using a binary search; about 18 months in most zones
+    FORWARD_STEPS = 3,
+    // First year for which transitions are generated if a zone has a rule but no table
+    UNROLLED_YEAR_MIN = 1968,
     UNROLLED_YEAR_MAX = 2500,
     UNROLLED_COUNT_MAX = 2 * (UNROLLED_YEAR_MAX - UNROLLED_YEAR_MIN + 2),
 };
@@ -68,7 +70,7 @@ static int block_read(struct reader *reader, size_t time_size, uint8_t *ret_vers
     for (size_t i = 0; i < COUNT_OF(counts); i++) {
         counts[i] = (uint32_t)big_endian(head.data + 20 + 4 * i, 4);
         if (counts[i] > LIMIT_ZONE_FILE_SIZE_MAX)
-            return ZONE_TRUNCATED; // a file within the size limit cannot hold this many
+            return ZONE_TRUNCATED; // The count is larger than any file within the size limit could hold.
     }
     struct block block = {.time_count = counts[3], .type_count = counts[4], .time_size = time_size};
     block.times = reader_bytes(reader, counts[3] * time_size);
@@ -280,7 +282,8 @@ struct bytes zone_utc_file(void)
     return bytes_of(file, sizeof file);
 }
 
-// Version 2 and later files contain the table twice, followed by the rule.
+// Builds a zone file from a POSIX TZ rule. The format requires the transition table twice, followed by the
+// rule.
 bool zone_add_rule_file(const char *rule, struct buffer *out)
 {
     const struct bytes table = zone_utc_file();

@@ -55,14 +55,14 @@ enum zone_local_kind {
     ZONE_OVERLAP, // the local time occurs twice because the clock was set back
 };
 
-// The instants for a local time. `first_s` uses the offset before the transition and `second_s` the offset
-// after it. In an overlap they are the two occurrences, in order. In a gap, first_s is after the jump and
-// second_s before it. Otherwise they are equal.
+// The Unix times that correspond to a local time. `first_s` uses the UTC offset before the transition and
+// `second_s` the offset after it. If the local time occurs twice, they are the two occurrences, in order. If
+// it is skipped, first_s is after the jump and second_s before it. Otherwise they are equal.
 struct zone_local {
     enum zone_local_kind kind;
     int64_t first_s;
     int64_t second_s;
-    int64_t jump_s; // the instant of the jump for a gap; otherwise first_s
+    int64_t jump_s; // if DST skips the local time, the instant of the jump; otherwise equal to first_s
 };
 
 // Decodes a TZif file, without keeping its bytes. Returns 0 or an enum zone_outcome. Free with zone_free.

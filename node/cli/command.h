@@ -46,14 +46,15 @@ struct command {
     const char *example; // example command line without the leading "katydid "
     const struct command_option *options;
     size_t option_count;
-    // Optional. Returns the further option at `index`, or NULL past the last.
+    // Optional callback that supplies additional options: returns the one at `index`, or NULL past the last.
     const struct command_option *(*more_options)(size_t index);
     int (*run)(const struct command_line *line);
     const char *details; // optional paragraph for `katydid help NAME`
 };
 
 struct command_table {
-    const struct command_group *const *groups; // see command_group.h; in the order of `katydid help`
+    // Groups of commands (command_group.h), in the order in which `katydid help` lists them
+    const struct command_group *const *groups;
     size_t group_count;
 };
 

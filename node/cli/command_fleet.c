@@ -45,7 +45,8 @@ static const struct command_option AGENT[] = {
      .help = "a resource that this node offers, like gpu=1; cpu=2 or memory=1G override the detected "
              "amount",
      .is_repeatable = true},
-    {"queue", "DISCIPLINE", .help = "the queue discipline of this node; see `katydid help queues`",
+    {"queue", "DISCIPLINE",
+     .help = "the order in which this node starts waiting runs; see `katydid help queues`",
      .default_text = "the fleet's"},
 };
 
@@ -70,11 +71,13 @@ static const struct command_option JOIN[] = {
 
 static const struct command_option DRAIN[] = {
     {"undo", NULL, .help = "accept work again"},
-    {"now", NULL, .help = "return at once instead of waiting until the node owns and runs nothing"},
+    {"now", NULL,
+     .help = "return immediately instead of waiting until the node has handed over its jobs and finished its "
+             "runs"},
 };
 
 static const struct command_option CLOCK[] = {
-    {"undo", NULL, .help = "with trust: stop trusting the clock"},
+    {"undo", NULL, .help = "with `clock trust`: stop trusting the clock"},
 };
 
 static const struct command_option LEAVE[] = {

@@ -8,7 +8,8 @@
 #include "node/cli/command.h"
 #include "proto/base/base.h"
 
-// One row of the table. `min` and `max` bound the number of arguments; further members follow by name.
+// Defines one command of the table. `min` and `max` bound the number of arguments. Other members of struct
+// command may follow as designated initializers.
 #define COMMAND(word, handler, usage, min, max, summary, ...)                                                \
     {                                                                                                        \
         .name = word, .run = handler, .arguments = {usage, min, max}, .help = summary, __VA_ARGS__           \

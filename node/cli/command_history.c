@@ -3,7 +3,7 @@
 #include "node/cli/commands.h"
 
 static const struct command_option RUNS[] = {
-    {"zone", "ZONE", .help = "show and read times in this time zone",
+    {"zone", "ZONE", .help = "the time zone for the times that you enter and that are shown",
      .default_text = "the job's zone, otherwise this machine's", .alias = "timezone"},
     {"since", "TIME", .help = "show only runs that were due since this time, like 2h or yesterday 12:00"},
     {"limit", "N", .help = "maximum number of rows", .default_text = "20"},
@@ -38,8 +38,8 @@ static const struct command_option LOGS[] = {
 };
 
 static const struct command_option WHY[] = {
-    {"zone", "ZONE", .help = "show and read times in this time zone", .default_text = "the job's zone",
-     .alias = "timezone"},
+    {"zone", "ZONE", .help = "the time zone for the times that you enter and that are shown",
+     .default_text = "the job's zone", .alias = "timezone"},
     {"all", NULL, .help = "also show internal events: ownership, claims and replication"},
 };
 
@@ -63,7 +63,7 @@ static const struct command_option NOTIFY[] = {
      .is_repeatable = true},
     {"after", "DUR", .help = "how long a node must be offline, or a job blocked, before an alert is sent",
      .default_text = "10m"},
-    {"every", "DUR", .help = "how often a heartbeat: destination is called", .default_text = "5m"},
+    {"every", "DUR", .help = "how often to call the URL of a heartbeat channel", .default_text = "5m"},
     {"where", "K=V", .help = "send only from nodes that have this label", .default_text = "any node",
      .is_repeatable = true},
     {"node", "NAME", .help = "send only from this node"},
@@ -93,7 +93,7 @@ static const struct command COMMANDS[] = {
             .example = "logs backup --follow", COMMAND_OPTIONS(LOGS)),
     COMMAND("why", commands_why, "JOB [TIME]", 1, 2, "explain what happened to a due time of a job",
             .example = "why backup \"sun 02:30\"", COMMAND_OPTIONS(WHY),
-            .details = "Without TIME, explains the most recent one."),
+            .details = "Without TIME, explains the most recent due time."),
     COMMAND("notify", commands_notify, "[add NAME TO|test NAME|rm NAME]", 0, 3,
             "list, add, test or remove alert channels",
             .example = "notify add phone https://ntfy.sh/my-alerts-x7", COMMAND_OPTIONS(NOTIFY),
@@ -101,8 +101,7 @@ static const struct command COMMANDS[] = {
                        "`katydid help alerts`."),
     COMMAND("next", commands_next, "EXPR|JOB", 1, 1, "show the next due times of a cron expression or a job",
             .example = "next \"30 2 * * sun\" --zone Europe/Berlin --count 3", COMMAND_OPTIONS(NEXT)),
-    COMMAND("owner", commands_owner, "JOB", 1, 1,
-            "show which node schedules a job and which store its history",
+    COMMAND("owner", commands_owner, "JOB", 1, 1, "show which nodes schedule a job and store its history",
             .example = "owner backup --without nas", COMMAND_OPTIONS(OWNER)),
 };
 

@@ -16,8 +16,8 @@ static const struct command_option APPLY[] = {
     {"yes", NULL, .help = "with --prune: delete without asking"},
     {"user", "NAME", .help = "the user for jobs that do not name one"},
     {"replaces", "RECORDS",
-     .help = "apply a single job only if its current record and conflicts have these comma-separated ids "
-             "(see `show --json`); none means that the job must not exist"},
+     .help = "apply a single job only if it is unchanged: give the comma-separated ids of its current record "
+             "and conflicts (see `show --json`), or `none` if the job must not exist yet"},
     PRINT_RECORDS,
 };
 
@@ -37,8 +37,8 @@ static const struct command_option IMPORT[] = {
     {"dialect", CRONTAB_DIALECT_WORDS, .help = "the cron implementation whose rules apply",
      .default_text = "the one installed here"},
     {"direct", NULL,
-     .help = "systemd: run the commands directly instead of through systemctl, even if that loses a "
-             "sandbox"},
+     .help = "systemd: run the commands directly instead of through systemctl, even if they then run without "
+             "the unit's sandbox"},
     {"diff", NULL, .help = "print how each line was converted instead of a job file"},
     {"disable-old", NULL, .help = "after `apply`: comment out the crontab lines that now run as jobs"},
     {"enable-old", NULL, .help = "undo --disable-old, so that cron runs those lines again"},
@@ -55,7 +55,7 @@ static const struct command_option RESUME[] = {PRINT_RECORDS};
 
 static const struct command_option RUN[] = {
     {"wait", NULL, .help = "wait for the run to finish; exit with 0 only if it succeeded"},
-    {"on", "NODE", .help = "run only on this node, which must match the job's placement"},
+    {"on", "NODE", .help = "run only on this node, which must be one that the job is allowed to run on"},
     {"env", "NAME=VALUE",
      .help = "set an environment variable for this run; requires permission to define the job",
      .is_repeatable = true},
@@ -107,7 +107,7 @@ static const struct command COMMANDS[] = {
                 "Prints the job file for `katydid apply`. Exits with 5 if something could not be converted; "
                 "--diff shows what and why."),
     COMMAND("set", commands_set, "JOB OPTION... [-- COMMAND ARG...]", 1, 1,
-            "change a job, using the options of add",
+            "change a job; takes the same options as `add`",
             .example = "set backup --daily 04:00 --time-limit 3h --unset node", .takes_rest = true,
             COMMAND_OPTIONS(SET), .more_options = job_keys_option,
             .details =

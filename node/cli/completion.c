@@ -18,7 +18,8 @@ enum { TIMEOUT_MS = 2000 }; // short, because the user is waiting after pressing
 
 static const struct shell {
     const char *name;
-    char separator; // separates a candidate from its help, or 0 if the shell shows no help
+    // Character between a completion and its description, or 0 if the shell shows no descriptions
+    char separator;
     const char *script;
 } SHELLS[] = {
     {"bash", 0,
@@ -155,7 +156,7 @@ static void offer_names(const struct completion *completion, enum control_reques
     }
 }
 
-// Offers candidates for the first word of each alternative in a usage string, like `[add NAME|rm NAME]` or
+// Prints completions taken from a usage string: the first word of each alternative in `[add NAME|rm NAME]` or
 // `RUN|JOB`.
 static void offer_usage(const struct completion *completion, const char *usage)
 {

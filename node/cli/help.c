@@ -11,7 +11,7 @@
 #include "node/cli/output/wrap.h"
 
 enum {
-    TERM_WIDTH = 22, // a longer term gets a line of its own
+    TERM_WIDTH = 22, // width of the column of option names; a longer name gets a line of its own
     NAME_COUNT_MAX = 64,
     PAGE_WIDTH = 80,
 };
@@ -30,7 +30,8 @@ static void print_heading(const char *text)
     printf("\n%s%s%s\n", terminal_start(colour), text, terminal_reset(colour));
 }
 
-// Prints an option, or with an empty `prefix` any other term, and its description.
+// Prints one entry of a help list: `prefix` and the name of an option or other term, followed by its
+// description.
 static void print_term(const char *prefix, const struct command_option *term)
 {
     const struct print_text label = print_format("%s%s%s%s", prefix, term->name, term->argument ? " " : "",
@@ -109,7 +110,8 @@ static void print_command(const struct command *command)
     print_example(command->example);
 }
 
-// Lists the keys of a job. Keys with an option refer to it; `help add` has the description.
+// Prints the list of job-file keys. A key that has a command-line option only refers to that option, which
+// `katydid help add` describes.
 static void print_job_keys(void)
 {
     for (const struct job_key *row = job_keys; row->name; row++) {

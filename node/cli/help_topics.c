@@ -32,7 +32,9 @@ static const struct command_option DISCIPLINES[] = {
     {"srtf", .help = "shortest remaining time first; preempts unless a job has --preemptible no"},
     {"round-robin",
      .help = "runs take turns in slices of 1s; round-robin:2s changes the slice. Preempts like srtf"},
-    {"weighted", .help = "smallest share of the node's resources, divided by priority, first"},
+    {"weighted",
+     .help =
+         "the run with the smallest ratio of its share of the node's resources to its priority goes first"},
     {0},
 };
 
@@ -55,7 +57,7 @@ static const struct command_option DESTINATIONS[] = {
 static const struct command_option VARIABLES[] = {
     {"PATH", .help = "/usr/local/sbin, /usr/local/bin, /usr/sbin, /usr/bin, /sbin, /bin",
      .heading = "Set for every run"},
-    {"HOME, USER, LOGNAME", .help = "those of the job's user"},
+    {"HOME, USER, LOGNAME", .help = "the home directory and name of the job's user"},
     {"SHELL, LANG", .help = "/bin/sh and C.UTF-8"},
     {"KATYDID_JOB", .help = "the job, as NAMESPACE/NAME"},
     {"KATYDID_RUN", .help = "the run id"},
@@ -81,9 +83,9 @@ static const struct command_option VARIABLES[] = {
     {"KATYDID_MEMBER_CHANGE", .help = "join, leave or dead"},
     {"KATYDID_BOOT", .help = "with a boot trigger: the kernel's boot id"},
     {"KATYDID_UPSTREAM_JOB", .help = "the upstream jobs that triggered the run, separated by spaces"},
-    {"KATYDID_UPSTREAM_OUTCOME", .help = "their outcomes, in the same order"},
-    {"KATYDID_UPSTREAM_RUNS", .help = "their run ids, or - where there is none"},
-    {"KATYDID_UPSTREAM_DUE", .help = "their due times, or - where there is none"},
+    {"KATYDID_UPSTREAM_OUTCOME", .help = "the outcomes of the upstream jobs, in the same order"},
+    {"KATYDID_UPSTREAM_RUNS", .help = "the run ids of the upstream jobs, or - where there is none"},
+    {"KATYDID_UPSTREAM_DUE", .help = "the due times of the upstream jobs, or - where there is none"},
     {"KATYDID_NEWS, KATYDID_PROGRAM, KATYDID_DIR",
      .help = "for alert channels: the alert, the katydid binary and the data directory"},
     {"KATYDID_DIR", .help = "the default for --dir", .heading = "Read by the katydid command"},

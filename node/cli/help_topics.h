@@ -5,7 +5,7 @@
 #include "node/cli/command.h"
 
 struct help_topic {
-    const char *name; // NULL in the entry that ends the table
+    const char *name; // name of the topic; NULL marks the end of the table
     const char *summary;
     // Newline-terminated lines. Each line is a whole paragraph, or preformatted text if it starts with a
     // space.

@@ -44,7 +44,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { CORE_EARLY_MAX = 2 * LIMIT_OPEN_COUNT_MAX }; // one RUNNING and one ENDED frame per run
+// Maximum runner messages buffered during startup: one RUNNING and one ENDED per run
+enum { CORE_EARLY_MAX = 2 * LIMIT_OPEN_COUNT_MAX };
 
 static void boot(struct core *core, const struct event_boot *boot)
 {
@@ -83,7 +84,7 @@ static void load_row(struct core *core, const struct event_row *row)
         if (outcome == INGEST_REFUSED)
             outbox_notice(&core->self.outbox, EFFECT_WARNING, "ignoring a stored record: %s", result.text);
         if (outcome == INGEST_SIGNER_UNKNOWN)
-            // The record that authorizes the signer may be loaded later.
+            // Keep the record for later, because the record that authorizes its signer may not be loaded yet.
             sync_wait(&core->net, &no_node, row->envelope);
         return;
     }
@@ -149,8 +150,9 @@ static void warn_if_rejected(struct core *core, const struct frame *frame)
                   reason_text(frame->reason).text);
 }
 
-// Applies the clock correction to a timestamp from the runner, but only if that brings it closer to now: the
-// timestamp may predate the clock error.
+// Converts a timestamp from the runner, which reads the system clock, to this node's corrected time. The
+// correction is applied only if it brings the timestamp closer to now, because the timestamp may date from
+// before the system clock went wrong.
 static int64_t corrected_ms(const struct core *core, int64_t reported_ms)
 {
     int64_t corrected_ms = reported_ms + (clock_is_trusted(&core->self) ? 0 : core->self.clock.correction_ms);
@@ -189,7 +191,8 @@ static void runner_frame(struct core *core, const struct frame *frame)
         core->runs.needs_resume = true;
         return;
     case FRAME_HEARTBEAT:
-        core->self.is_runner_ready = true; // HELLO and all RUNNING frames precede the first heartbeat
+        // The runner reports all running processes before its first heartbeat
+        core->self.is_runner_ready = true;
         become_ready(core);
         return;
     case FRAME_ZONE:
@@ -296,7 +299,7 @@ static void handle_event(struct core *core, const struct event *event)
         read_result(core, event);
         return;
     case EVENT_DEADLINE:
-        return; // timers are checked after every event anyway
+        return; // nothing to do here, because timers are checked after every event
     case EVENT_STORED:
         handle_stored(core, event->is.stored.ticket);
         return;
@@ -356,8 +359,10 @@ static void handle_event(struct core *core, const struct event *event)
 }
 
 enum {
-    CORE_GAP_MS = 1500,      // after a longer pause or suspend, all jobs must be taken over again
-    CORE_SUSPEND_MS = 10000, // after a longer pause, peers consider this node dead and sessions are stale
+    // If this process was frozen for longer than this, it must reacquire ownership of its jobs
+    CORE_GAP_MS = 1500,
+    // If this process was frozen for longer than this, peers consider it dead and its sessions are stale
+    CORE_SUSPEND_MS = 10000,
 };
 
 static void handle_resume(struct core *core, uint64_t gap_ms)
@@ -381,7 +386,8 @@ static void tick(struct core *core)
         discovery_tick(&core->net);
     if (!core->self.is_ready)
         return;
-    if (core->self.now_ms >= core->housekeeping_ms) // check the clock before scheduling by it
+    // Check that the clock can be trusted before scheduling any jobs
+    if (core->self.now_ms >= core->housekeeping_ms)
         clock_evaluate(&core->ingest);
     clock_tick(&core->ingest);
     clock_handle_jump(&core->ingest);
@@ -446,7 +452,7 @@ void core_deadline(const struct core *core, uint64_t *ret_now_ms, int64_t *ret_w
     if (core->self.clock.is_restarting)
         return;
     *ret_now_ms = MIN_OF(fleet_deadline_ms(core), discovery_deadline_ms(&core->net));
-    if (!core->self.is_ready) // the timers below are not active yet
+    if (!core->self.is_ready) // the remaining timers do not run until startup is complete
         return;
     if (has_backlog(core) || completions_has_pending(&core->sources))
         *ret_now_ms = MIN_OF(*ret_now_ms, core->self.now_ms);

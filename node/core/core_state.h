@@ -33,12 +33,13 @@ struct core {
     struct ingest ingest;
     struct api api;
 
-    struct frame *early; // owned; run frames that arrived before the database was loaded
+    // Owned; the runner's messages about runs that arrived before the database was loaded
+    struct frame *early;
     size_t early_count, early_capacity;
-    bool has_jobs_due;        // more jobs were due than the last step could wake
+    bool has_jobs_due;        // true if the last step hit its work limit before handling all due jobs
     uint64_t housekeeping_ms; // monotonic time of the next maintenance round
     struct core_round {
-        size_t left_count; // jobs not yet processed in this round
+        size_t left_count; // number of jobs that the current maintenance round has yet to process
         size_t due_count;  // due times in memory, summed over the jobs processed so far
     } round;
 };

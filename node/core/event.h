@@ -17,7 +17,7 @@ enum event_kind {
     EVENT_ROW,             // a stored row, from the initial load (query 0) or an EFFECT_QUERY
     EVENT_ROWS_DONE,       // the query has no more rows; for query 0, loading is complete
     EVENT_DEADLINE,        // the time requested by core_deadline has come; may be spurious
-    EVENT_STORED,          // all writes up to this ticket are complete
+    EVENT_STORED,          // all disk writes up to the given sequence number (ticket) are complete
     EVENT_STORAGE,         // the state of the disk changed
     EVENT_FRAME,           // a frame from the runner
     EVENT_OUTPUT,          // output from a run
@@ -37,7 +37,7 @@ enum event_kind {
 
 // Kinds of stored rows. `envelope` holds the complete signed record.
 enum event_row_kind {
-    EVENT_ROW_RECORD, // an envelope of kinds 01-23
+    EVENT_ROW_RECORD, // a signed record about the fleet or a job (kinds 0x01-0x23)
     EVENT_ROW_CLAIM,
     EVENT_ROW_RESULT,
     EVENT_ROW_SKIP,
@@ -58,7 +58,7 @@ struct event_log_entry {
 
 struct event_row {
     enum event_row_kind kind;
-    struct bytes envelope; // set for the kinds RECORD to SEGMENT
+    struct bytes envelope; // the complete signed record; not set for log entries, metadata and lists
     struct hash record;    // id of the envelope
     uint32_t index;        // index of the item within the record
     struct node_id signer;
@@ -73,8 +73,9 @@ struct event_row {
             const char *key;
             struct bytes value;
         } meta;
-        // NUL-terminated names, or ids of HASH_SIZE bytes. Ids are in a canonical order in which claims
-        // follow the records that settle them and cursors follow the records they cover.
+        // NUL-terminated job names, or record ids of HASH_SIZE bytes each. Ids are in a canonical order: a
+        // claim comes after the record that gives its outcome, and a cursor comes after the records of the
+        // due times up to it.
         struct bytes list;
     } is;
 };
@@ -134,7 +135,8 @@ struct event {
         } rows_done;
         struct {
             uint64_t ticket;
-            bool refused; // this MAY write was dropped because the disk is full
+            // True if this optional write (EFFECT_WRITE_MAY) was dropped because the disk is full
+            bool refused;
         } stored;
         enum event_storage storage;
         struct event_clock clock;

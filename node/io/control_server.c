@@ -21,7 +21,8 @@ struct control_client {
     struct buffer input; // unparsed input; at most one frame plus one read
     uv_write_t write;
     struct buffer writing; // frames passed to uv_write
-    struct buffer output;  // frames queued during that write, batched into the next one
+    // Frames queued while a write is in progress; they are sent together in the next write
+    struct buffer output;
     bool is_guest, is_watching;
     bool is_busy;          // the core is processing a request from this client
     bool has_request;      // the core has received at least one request from this client
@@ -216,7 +217,9 @@ static void on_connection(uv_stream_t *listener, int status)
     struct control_server *server = listener->data;
     if (status < 0)
         return;
-    server->is_waiting = !server->is_started; // libuv stops polling until uv_accept is called
+    // Before the server is started, leave the connection unaccepted. libuv reports no further ones until
+    // uv_accept is called.
+    server->is_waiting = !server->is_started;
     if (server->is_waiting)
         return;
     struct control_client *client = client_new(server);

@@ -19,8 +19,9 @@
 
 enum {
     CONTROL_SERVER_PIECE_SIZE = 64 * 1024,
-    CONTROL_SERVER_QUEUE_SIZE_MAX =
-        256 * 1024 * 1024, // fits the largest job table; a client that queues more is dropped
+    // Limit on unsent bytes per client, large enough for a listing of the largest job table; above it the
+    // client is disconnected
+    CONTROL_SERVER_QUEUE_SIZE_MAX = 256 * 1024 * 1024,
 };
 
 struct control_server {
@@ -29,7 +30,7 @@ struct control_server {
     uv_pipe_t listener;
     bool is_open;
     bool is_started;
-    bool is_waiting;       // a client connected before control_server_start
+    bool is_waiting;       // a connection arrived before control_server_start and has not been accepted yet
     uid_t owner;           // user that owns DIR
     bool has_guests;       // other users may connect as guests; false by default
     size_t queue_size_max; // limit on unsent bytes per client; CONTROL_SERVER_QUEUE_SIZE_MAX by default

@@ -32,9 +32,10 @@ enum {
     STORE_BATCH_COUNT = 64,              // store replies processed per loop iteration
     PENDING_BYTES_MAX = 8 * 1024 * 1024, // uncommitted store bytes above which reading of job output pauses
     PENDING_BYTES_LOW = 4 * 1024 * 1024,
-    GAP_REPORT_MS = 200, // a loop stall this long is reported to the core even without another event
-    CPU_SAMPLE_MS = 5,   // minimum interval between CPU time samples, which cost a system call
-    DRAIN_POLL_MS = 20,  // poll interval while waiting for the last replies at shutdown
+    // If the event loop was stalled this long, the core is told even when there is no other event
+    GAP_REPORT_MS = 200,
+    CPU_SAMPLE_MS = 5,  // minimum interval between CPU time samples, which cost a system call
+    DRAIN_POLL_MS = 20, // poll interval while waiting for the last replies at shutdown
     DRAIN_POLL_COUNT = 50,
     CLOCK_BEATS = 16, // heartbeats between checks of the kernel's clock synchronisation status
 };
@@ -400,8 +401,8 @@ static void boot(struct daemon *daemon, uint64_t generation)
     sodium_memzero(&event, sizeof event);
 }
 
-// Opens the store. Returns 0 or an exit status. Only a full disk is worth a restart; other errors need an
-// operator.
+// Opens the database. Returns 0 or an exit status. The status asks for a restart only if the disk is full,
+// because other errors need an operator.
 static int open_store(struct daemon *daemon, uint64_t *ret_generation)
 {
     uint32_t random_bits;
@@ -445,7 +446,8 @@ static void run(struct daemon *daemon, uint64_t generation)
 {
     listen_log(&daemon->listen);
     listen_save_ports(CHILD_NET_FD, &daemon->options.listen, &daemon->listen);
-    if (daemon->options.http.ip_size) // jobs still run if the HTTP server fails to start
+    // A failure to start the HTTP server is not fatal, so that jobs still run
+    if (daemon->options.http.ip_size)
         daemon->http_thread =
             http_thread_open(&daemon->control, &daemon->options.http, &daemon->options.auth, CHILD_NET_FD);
     uv_signal_start(&daemon->terminate, on_terminate, SIGTERM);

@@ -94,8 +94,8 @@ static void add_advertised(struct listen_result *result, const struct address *a
         result->advertised[result->advertised_count++] = *address;
 }
 
-// Advertises the interface addresses of the wildcard's family: the local ones if `local` is set, otherwise
-// the non-local ones.
+// Advertises the machine's interface addresses of the same IP version as the wildcard address. Adds only
+// loopback and link-local addresses if `local` is set, and only the others otherwise.
 static void add_interfaces(struct listen_result *result, const struct address *wildcard, bool local)
 {
     uv_interface_address_t *interfaces;
@@ -129,7 +129,7 @@ static void find_advertised(const struct listen_config *config, struct listen_re
             add_interfaces(result, &result->bound[i], false);
         else
             add_advertised(result, &result->bound[i]);
-    if (!result->advertised_count) // without a network, fall back to local addresses
+    if (!result->advertised_count) // without a network, advertise loopback and link-local addresses instead
         add_interfaces(result, &result->bound[0], true);
 }
 

@@ -151,7 +151,7 @@ static void open_pipe(struct output_run *run, size_t index, int fd, uint64_t con
         .run = run, .fd = fd, .stream = (uint8_t)(index + 1), .consumed = consumed, .seen = consumed};
     if (epoll_ctl(run->output->set, EPOLL_CTL_ADD, fd, &event) == 0)
         return;
-    close(fd); // not a pipe, so there is nothing to read
+    close(fd); // epoll rejected the descriptor, so it is not a pipe and there is nothing to read
     pipe->fd = -1;
 }
 

@@ -2,7 +2,8 @@
 
 #include <unistd.h>
 
-enum { BATCH_FRAME_COUNT = 256 }; // frames per loop iteration, so that the runner cannot starve other I/O
+// Maximum frames read per loop iteration, so that the runner cannot starve other I/O
+enum { BATCH_FRAME_COUNT = 256 };
 
 static void update_poll(struct runner_peer *peer);
 

@@ -170,7 +170,9 @@ static void accepted(uv_stream_t *handle, int status)
     int size = sizeof peer;
     if (status < 0)
         return;
-    listener->is_waiting = !tcp->is_started; // libuv stops polling until uv_accept is called
+    // Before tcp_start, leave the connection unaccepted. libuv reports no further ones until uv_accept is
+    // called.
+    listener->is_waiting = !tcp->is_started;
     if (listener->is_waiting)
         return;
     struct tcp_stream *stream = add_stream(tcp, tcp->last_accepted += 2);
@@ -205,11 +207,11 @@ int tcp_bind(struct tcp *tcp, const struct address *address, struct address *ret
     if (result)
         return result;
     listener->handle.data = listener;
-    tcp->listener_count++; // the handle must now be closed, even on error
+    tcp->listener_count++; // count the listener now, so that its handle is closed later even if binding fails
     socket_from_address(address, &system);
     result = uv_tcp_bind(&listener->handle, (const struct sockaddr *)&system,
                          address->ip_size == 16 ? UV_TCP_IPV6ONLY : 0);
-    if (!result) // the MSS is announced to the peer, so it limits both directions
+    if (!result) // limit the segment size; it is announced to the peer, so it applies in both directions
         set_option(&listener->handle, TCP_MAXSEG, TCP_SEGMENT_SIZE_MAX);
     if (!result)
         result = uv_listen((uv_stream_t *)&listener->handle, BACKLOG, accepted);
@@ -342,7 +344,8 @@ void tcp_tick(struct tcp *tcp, uint64_t now_ms)
 {
     for (struct tcp_stream *stream = tcp->streams; stream; stream = stream->next)
         if (stream->deadline_ms && now_ms >= stream->deadline_ms)
-            // Fail the stream later, because notifying the core now could modify the list.
+            // Report the failure later, because notifying the core now could modify the list of streams
+            // during this loop.
             uv_idle_start(&stream->idle, fail_later);
 }
 

@@ -12,14 +12,15 @@
 #include "node/io/event_feed.h"
 
 enum {
-    // Counts closed listeners too, as slots are not reused
+    // Maximum number of listeners. Closed ones count too, because their array entries are not reused.
     TCP_LISTENER_COUNT_MAX = 4 * LIMIT_ADDRESS_COUNT_MAX,
     TCP_QUEUE_SIZE_MAX = 4 * 1024 * 1024, // a stream with more unsent data is closed
     TCP_KEEP_ALIVE_S = 30,
     TCP_UNANSWERED_MS = 10000, // TCP_USER_TIMEOUT: data unacknowledged this long breaks the stream
     TCP_CONNECT_MS = 10000,
-    TCP_SEGMENT_SIZE_MAX = 536, // MSS that fits every link; some links silently drop larger segments
-    TCP_CLOSE_MS = 10000,       // time allowed to flush a closing stream
+    // TCP segment size that fits every network path; some paths silently drop larger segments
+    TCP_SEGMENT_SIZE_MAX = 536,
+    TCP_CLOSE_MS = 10000, // time allowed to flush a closing stream
 };
 
 struct tcp_listener {

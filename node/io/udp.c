@@ -34,7 +34,8 @@ void udp_open(struct udp *udp, uv_loop_t *loop, struct feed *feed)
         abort();
 }
 
-// Records a send failure. The report is deferred, because the feed must not be called during an effect.
+// Records a send failure. It is reported later from the event loop, because the core must not receive events
+// while one of its requests is being performed.
 static void fail(struct udp *udp, const struct address *to)
 {
     udp->lost++;
@@ -63,7 +64,7 @@ int udp_bind(struct udp *udp, const struct address *address)
     if (result)
         return result;
     socket->handle.data = socket;
-    udp->count++; // the handle must now be closed, even on error
+    udp->count++; // count the socket now, so that its handle stays valid until closed even if binding fails
     socket_from_address(address, &system);
     result = uv_udp_bind(&socket->handle, (const struct sockaddr *)&system,
                          address->ip_size == 16 ? UV_UDP_IPV6ONLY : 0);

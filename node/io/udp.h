@@ -10,7 +10,8 @@
 #include "node/io/event_feed.h"
 
 enum {
-    UDP_SOCKET_COUNT_MAX = 4 * LIMIT_ADDRESS_COUNT_MAX, // counts closed sockets too, as slots are not reused
+    // Maximum number of sockets; closed ones count too, because their array entries are not reused
+    UDP_SOCKET_COUNT_MAX = 4 * LIMIT_ADDRESS_COUNT_MAX,
     UDP_UNSENT_COUNT_MAX = 16,
     UDP_QUEUE_SIZE_MAX = 1024 * 1024, // send queue limit; further datagrams are dropped
 };

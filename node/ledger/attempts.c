@@ -125,14 +125,15 @@ static void raise_status(struct attempts_row *due, enum ledger_status status, in
 {
     assert(status != LEDGER_OPEN);
     due->status = MAX_OF(due->status, status);
-    // Never settle before the due time: a timestamp from a clock that is years behind would cause immediate
-    // eviction.
+    // The finish time is never earlier than the due time. Otherwise a record from a clock that is years
+    // behind would get the occurrence evicted immediately.
     due->settled_ms = MAX_OF(due->settled_ms, MAX_OF(at_ms, due->key.due_ms));
 }
 
 void attempts_claim(struct attempt_table *table, const struct ledger_claim *claim)
 {
-    assert(claim->count <= 1 || claim->step_ms > 0); // otherwise one due time would have several runs
+    // A claim for several runs must give each a different due time
+    assert(claim->count <= 1 || claim->step_ms > 0);
     const struct event_row row = {.kind = EVENT_ROW_CLAIM, .is.claim = *claim};
     struct row_run run;
     for (uint32_t i = 0; row_run(&row, i, &run); i++) {
@@ -141,7 +142,7 @@ void attempts_claim(struct attempt_table *table, const struct ledger_claim *clai
         if (!attempt)
             attempt = attempt_add(table, due, &run);
         else if (ledger_epoch_compare(&claim->epoch, &attempt->epoch) <= 0)
-            continue; // only a new epoch, or a claim arriving after its result, updates the attempt
+            continue; // the attempt already has a claim of this epoch or a newer one
         attempt->epoch = claim->epoch;
         attempt->claimed_ms = claim->at_ms;
     }
@@ -337,7 +338,8 @@ const struct attempt *attempts_last_ended(const struct attempts_row *due)
 }
 
 // Returns true if the occurrence is finished, even if an abandoned attempt has no result. It is not finished
-// while a retry may still start, or while we schedule its tasks: evicting it then would restart them.
+// while a retry may still start, or while this node schedules its tasks, which would start again if it were
+// evicted.
 static bool is_settled(const struct attempts_row *due, int64_t before_ms)
 {
     const struct attempt *ended = attempts_last_ended(due);
@@ -349,8 +351,8 @@ static bool is_settled(const struct attempts_row *due, int64_t before_ms)
 
 enum { CAUSE_COUNT_MAX = 2048 };
 
-// Returns true if the occurrence can be evicted. One with a cause is kept longer, so its event cannot fire
-// twice.
+// Returns true if the occurrence can be evicted from memory. Manual and event-triggered ones are kept longer,
+// so that the same request or event cannot start a second run.
 static bool is_old(const struct attempts_row *due, int64_t before_ms, size_t causes)
 {
     bool is_kept = !hash_is_zero(&due->key.cause) && causes <= CAUSE_COUNT_MAX;
@@ -372,9 +374,9 @@ const struct attempt *attempts_find_assigned(const struct attempts_row *due)
     return NULL;
 }
 
-// Evicts the tasks of settled fan-out runs. A run sorts before its tasks, so it is already in `kept`. A task
-// that was dispatched to us stays longer: it may be queued here, and its owner may not consider the run
-// settled.
+// Evicts the tasks of fan-out runs that have finished. A run sorts before its tasks, so it is already in
+// `kept` when they are examined. A task that another node sent here is kept longer, because it may still be
+// queued and its owner may not consider the run finished.
 static void evict_tasks(struct attempt_table *table, int64_t before_ms)
 {
     struct attempt_table kept = {.items = table->items};

@@ -26,9 +26,9 @@ struct attempt {
     struct ledger_epoch epoch;
     int64_t claimed_ms;
     int64_t ended_ms; // wall time of the result, or 0 if there is none
-    // The epoch of our ownership during which this attempt is known to be running without a process on this
-    // node, or zero. Set when its executor reports it during a takeover, when we dispatch it, or when we
-    // start its tasks.
+    // Nonzero if the attempt is known to be running without a process on this node; the value is the
+    // ownership epoch in which we learned that. Set when the executor reports the attempt during a takeover,
+    // when we send it to another node, or when we start its tasks.
     struct ledger_epoch running;
     uint32_t takeover; // value of the table's takeover counter when this attempt was added
     bool has_started;  // the result shows that the command was started
@@ -49,7 +49,8 @@ struct attempts_row { // one occurrence and its attempts
     enum ledger_status status; // highest status of any result or skip record, or LEDGER_OPEN
     enum ledger_status skip;   // highest status of any skip record; if set, no attempt follows
     int64_t settled_ms;        // wall time of the latest result or skip record
-    int64_t queued_ms; // wall time at which it entered our run queue, preserved across a repeated takeover
+    // Wall time at which the occurrence entered our run queue; kept if the takeover is repeated
+    int64_t queued_ms;
     struct attempt *attempts; // owned, sorted by attempt number, then run id
     size_t attempt_count, attempt_capacity;
 };
@@ -64,7 +65,7 @@ struct attempts_key attempts_key_of(const struct ledger_occurrence *occurrence, 
 struct ledger_occurrence attempts_occurrence(const char *job, uint64_t incarnation,
                                              const struct attempts_key *key);
 int attempts_key_compare(const struct attempts_key *a,
-                         const struct attempts_key *b); // sorts by due time first
+                         const struct attempts_key *b); // Compares two keys for sorting, by due time first.
 // Compares keys by series: schedule version, trigger and target. Returns 0 for the same series.
 int attempts_key_compare_series(const struct attempts_key *a, const struct attempts_key *b);
 int attempts_series_compare(const struct ledger_occurrence *a,
@@ -87,8 +88,8 @@ void attempts_claim(struct attempt_table *table, const struct ledger_claim *clai
 // Applies a result to each due time that it covers. `signer` is the executor.
 void attempts_result(struct attempt_table *table, const struct ledger_result *result,
                      const struct node_id *signer);
-// Applies a skip record to the occurrences in the table. Adds a new entry only for an occurrence with a
-// cause.
+// Applies a skip record to the matching occurrences in the table. An unknown occurrence is added only if it
+// is a manual, backfill or event-triggered one.
 void attempts_skip(struct attempt_table *table, const struct ledger_skip *skip);
 
 // Clamps claim and end times to `now_ms`. Future times come from a wrong clock and would delay retries and
@@ -96,7 +97,7 @@ void attempts_skip(struct attempt_table *table, const struct ledger_skip *skip);
 void attempts_clamp_times(struct attempt_table *table, int64_t now_ms);
 // Removes an occurrence that became due only because of a wrong clock.
 void attempts_remove(struct attempt_table *table, const struct attempts_key *key);
-// Evicts occurrences that were settled before `before_ms`, but keeps at least `keep` settled ones.
+// Removes occurrences that finished before `before_ms` from memory, but keeps at least `keep` finished ones.
 void attempts_evict(struct attempt_table *table, int64_t before_ms, size_t keep);
 
 struct attempts_key attempts_parent_of(const struct attempts_key *key); // the key of a task's fan-out run
@@ -119,14 +120,15 @@ const struct attempt *attempts_last_ended(const struct attempts_row *due);
 // Returns the unfinished attempt that was dispatched to this node, or NULL if there is none.
 const struct attempt *attempts_find_assigned(const struct attempts_row *due);
 uint32_t attempts_last_attempt(const struct attempts_row *due); // highest attempt number, or 0 if none
-// Counts the attempts that `node` claimed, plus those it executed for which no claim is known.
+// Counts the attempts that `node` claimed, plus those that it executed and whose claim is unknown.
 size_t attempts_count_of(const struct attempt_table *table, const struct node_id *node);
 
 // Records that the run's executor reported it as running during the takeover with this epoch.
 void attempts_mark_running(struct attempt_table *table, const struct run_id *run,
                            const struct ledger_epoch *epoch);
 void attempts_begin_takeover(struct attempt_table *table); // see attempts_is_unqueried()
-void attempts_clear_running(struct attempt_table *table);  // call when this node stops being the owner
+// Clears the `running` mark of all attempts. Call when this node stops being the job's owner.
+void attempts_clear_running(struct attempt_table *table);
 // Returns the attempt of a fan-out run whose tasks this node is scheduling, or NULL. Any node may have
 // claimed it.
 struct attempt *attempts_find_fanout(const struct attempts_row *due);

@@ -57,7 +57,8 @@ void breaker_correct(struct breaker *breaker, int64_t until_ms)
         breaker->count--;
     if (breaker->recorded_ms > until_ms)
         breaker->recorded_ms = 0;
-    if (breaker->cleared_ms > until_ms) { // the failures that this success cleared must not count again
+    // The last success is dated in the future. Forget it, and also the failures, which it may have cleared.
+    if (breaker->cleared_ms > until_ms) {
         breaker->cleared_ms = 0;
         breaker->count = 0;
     }

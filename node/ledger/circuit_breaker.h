@@ -38,7 +38,8 @@ struct breaker {                      // all zero if nothing has failed
 void breaker_free(struct breaker *breaker); // accepts NULL
 void breaker_result(struct breaker *breaker, const struct ledger_result *result);
 void breaker_skip(struct breaker *breaker, const struct ledger_skip *skip);
-// Discards timestamps after `until_ms`. They come from a wrong clock, and no resume could override them.
+// Discards the recorded times that are after `until_ms`. They come from a wrong clock, and a failure dated in
+// the future would keep the job paused even after an operator resumes it.
 void breaker_correct(struct breaker *breaker, int64_t until_ms);
 
 // Returns the start time of the failure that tripped the breaker, or 0 if the job is not paused. The attempt

@@ -25,7 +25,7 @@ static struct history_item *due_of(struct history *history, const struct ledger_
                                    int64_t due_ms, uint64_t count)
 {
     struct attempts_key key = attempts_key_of(occurrence, due_ms);
-    assert(count > 0); // a count of 0 marks a row for removal (history_range.c)
+    assert(count > 0); // a count of 0 is reserved for marking rows to be removed (history_range.c)
     for (size_t i = history->count; i-- > 0;) {
         struct history_item *due = &history->items[i];
         if (due->count == count && due->incarnation == occurrence->incarnation &&
@@ -52,7 +52,8 @@ static struct history_run *run_of(struct history_item *due, const struct row_run
     return added;
 }
 
-// Returns the source's bit in the holder masks, or 0 if there are too many sources.
+// Returns the bit that represents node `source` in the masks of which nodes store a record, or 0 if all bits
+// are in use.
 static uint64_t bit_of(struct history *history, const struct node_id *source)
 {
     size_t at = 0;
@@ -177,7 +178,8 @@ static void group_tasks(struct history *history)
     }
 }
 
-// Returns the sort key within a fan-out run. Rolling tasks sort by claim time; shards tie and sort by target.
+// Returns the key for sorting the tasks of one fan-out run. The tasks of a rollout sort by claim time. Shards
+// all get the same key, so they sort by target.
 static int64_t task_rank(const struct history_item *due)
 {
     if (!due->is_task || spread_task_of(&due->key.target).number)
@@ -228,8 +230,9 @@ bool history_has_open_attempt(const struct history_item *due)
     return due->run_count > 0;
 }
 
-// Returns true if `run` decides the outcome instead of `earlier`. A retry replaces an earlier attempt unless
-// its status is lower. For a task the latest attempt counts, because the fan-out run waits for that one.
+// Returns true if `run`, rather than `earlier`, determines the outcome of the due time. A retry replaces an
+// earlier attempt unless its status is lower. For a task the latest attempt always counts, because that is
+// the one that its fan-out run waits for.
 static bool decides_over(const struct history_item *due, const struct history_run *run,
                          const struct history_run *earlier)
 {

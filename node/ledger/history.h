@@ -47,8 +47,8 @@ struct history_item {
     uint64_t skip_holders; // bit i is set if history.sources[i] stores the skip record
     // Set by history_sort().
     size_t task_count; // for a fan-out run: number of task rows that directly follow it
-    bool is_task;      // a task whose fan-out run is also in the history
-    int64_t parent_ms; // for such a task: the time of its fan-out run
+    bool is_task;      // this row is a task, and the fan-out run that it belongs to is also in the history
+    int64_t parent_ms; // if `is_task` is set, the time of the task's fan-out run
 };
 
 enum { HISTORY_SOURCE_MAX = 64 };
@@ -63,12 +63,13 @@ struct history {
 void history_deinit(struct history *history);
 // Adds a claim, result or skip record that is stored on node `source`. Other kinds of rows are ignored.
 void history_row(struct history *history, const struct event_row *row, const struct node_id *source);
-void history_sort(struct history *history); // newest first; tasks follow their fan-out run
+// Sorts the rows newest first, with the tasks of a fan-out run directly after that run.
+void history_sort(struct history *history);
 
 // --- ranges: several due times covered by one skip record (history_range.c) ---
 
-// Callback that returns the calendar behind a range, or NULL if its due times are to be taken as evenly
-// spaced.
+// Callback that returns the schedule that produced a range of due times, or NULL if they are to be taken as
+// evenly spaced.
 typedef const struct due *history_find_trigger(const void *context, const struct history_item *range);
 
 // Splits overlapping ranges so that each due time appears once. Overlaps arise when several nodes wrote skip
@@ -88,17 +89,20 @@ void history_merge(struct history *history, history_find_trigger *find_trigger, 
 
 // --- one due time ---
 
-int64_t history_time_ms(const struct history_item *due); // the due time, or else the claim time
+// Returns the row's due time or, if it has none, the time at which it was claimed.
+int64_t history_time_ms(const struct history_item *due);
 // Returns true if the last attempt is claimed but has no result.
 bool history_has_open_attempt(const struct history_item *due);
 // Returns the attempt that decides the outcome, or NULL if there is only a skip record.
 const struct history_run *history_deciding_run(const struct history_item *due);
-// Returns the higher status of the deciding attempt and the skip record, or LEDGER_OPEN if neither has one.
+// Returns the row's outcome: the status of history_deciding_run() or of the skip record, whichever is higher.
+// Returns LEDGER_OPEN if neither has one.
 enum ledger_status history_status(const struct history_item *due);
 // Returns the number of duplicate executions: finished or running attempts beyond the first, excluding
 // retries.
 size_t history_duplicate_count(const struct history_item *due);
-// Returns a bit mask over history.sources of the nodes that store the deciding record.
+// Returns a bit mask over history.sources of the nodes that store the record that determines the row's
+// outcome.
 uint64_t history_holders(const struct history_item *due);
 uint32_t history_copy_count(const struct history_item *due); // number of bits set in history_holders()
 

@@ -75,8 +75,9 @@ bool history_page_is_crowded(const struct history_page *page)
     return page->end_count == page->limit && page->ends[0].at_ms == history_page_cutoff_ms(page);
 }
 
-// An occurrence without a due time is dated by its first record. That record is kept however old it is;
-// otherwise the later records would look like a newer run and appear on two pages.
+// Adds a record to the page. A manual or event-triggered run is dated by its first record, so that record is
+// kept however old it is. Otherwise the later records would look like a newer run, which would appear on two
+// pages.
 void history_page_row(struct history_page *page, const struct event_row *row, const struct node_id *source)
 {
     const struct ledger_occurrence *of = row_occurrence(row);

@@ -16,7 +16,7 @@ enum { HISTORY_PAGE_BUCKETS = 64 };
 
 struct history_page_end { // the last due time of a record
     int64_t at_ms;
-    uint64_t series; // hash used to deduplicate copies from several nodes, and claims and results
+    uint64_t series; // hash under which a claim, its result and their copies from other nodes count only once
 };
 
 struct history_page_bucket {
@@ -40,7 +40,9 @@ void history_page_free(struct history_page *page); // accepts NULL
 void history_page_row(struct history_page *page, const struct event_row *row, const struct node_id *source);
 // Returns the time after which the page is complete. If it is below since_ms, the entire window is complete.
 int64_t history_page_cutoff_ms(const struct history_page *page);
-bool history_page_is_crowded(const struct history_page *page); // true if `limit` is too low for any page
+// Returns true if so many records share one millisecond that the query must be repeated with a higher
+// `limit`.
+bool history_page_is_crowded(const struct history_page *page);
 // Returns the next row from the sorted buckets, newest first, or NULL at the end. Its task rows follow it in
 // memory.
 const struct history_item *history_page_next(struct history_page *page);

@@ -25,7 +25,7 @@ static const char *reason_of(const struct history_item *due)
 
 // Enumerates the due times of a range, from its trigger if known, otherwise with even spacing.
 struct series {
-    const struct due *trigger; // NULL means evenly spaced
+    const struct due *trigger; // the schedule that produced the due times, or NULL if they are evenly spaced
     int64_t first_ms, step_ms;
 };
 
@@ -99,8 +99,8 @@ struct span {
     int64_t first_ms, last_ms; // first_ms must come first, for sorted_by_int64()
 };
 
-// Returns the spans within the range that rows of higher precedence cover, sorted by start. Single due times
-// among those rows inherit the range's skip status.
+// Returns the parts of a range of skipped due times that rows of higher precedence also cover, sorted by
+// start. Any of those rows that is a single due time inherits the range's skip status.
 static struct span *find_covered(struct history *history, size_t original_count,
                                  const struct history_item *range, size_t *ret_count)
 {
@@ -173,7 +173,8 @@ static bool is_contained(const struct history *history, const struct history_ite
     return false;
 }
 
-// Removes rows that longer ones contain. Containment is transitive, so marking rows during the scan is safe.
+// Removes each skip row that lies entirely within a longer one. Rows can be marked during the scan, because
+// whatever a removed row contains is also within the longer row.
 static void remove_contained(struct history *history)
 {
     for (size_t i = 0; i < history->count; i++)
@@ -283,7 +284,9 @@ static bool are_adjacent(const struct history_item *a, const struct history_item
                          const struct due *trigger)
 {
     int64_t last_ms = a->count > 1 ? a->last_due_ms : a->key.due_ms;
-    if (trigger) // also check last_ms: a slow clock can produce due times from before the schedule
+    // Also check that last_ms is a due time of this schedule: a slow clock can produce due times from before
+    // the schedule began.
+    if (trigger)
         return is_next(trigger, last_ms - 1, last_ms) && is_next(trigger, last_ms, b->key.due_ms);
     int64_t step = step_ms(a) ? step_ms(a) : step_ms(b);
     return step > 0 && b->key.due_ms - last_ms == step;
@@ -306,7 +309,7 @@ void history_merge(struct history *history, history_find_trigger *find_trigger, 
     size_t kept = 0;
     if (!history->count)
         return;
-    history_sort(history); // marks fan-out runs and tasks, which must not be merged
+    history_sort(history); // sorting also marks the fan-out runs and their tasks, which must not be merged
     qsort(history->items, history->count, sizeof *history->items, by_series);
     for (size_t i = 1; i < history->count; i++) {
         struct history_item *range = &history->items[kept], *due = &history->items[i];

@@ -119,8 +119,9 @@ int64_t retry_wait_ms(const struct definition *definition, const struct attempts
     return MIN_OF(wait_ms, DAY_MS);
 }
 
-// Finds a claimed retry whose preceding attempt was already evicted from memory. The claim time stands in for
-// that attempt's end. It cannot have been lost, because a lost attempt stays open and is not evicted.
+// Finds a retry that is already claimed but whose preceding attempt was evicted from memory. The claim time
+// is used as the end time of the preceding attempt. That attempt cannot have been lost, because lost attempts
+// are not evicted.
 static bool find_orphan_retry(const struct definition *definition, const struct attempts_row *due,
                               struct retry *ret)
 {
@@ -150,9 +151,10 @@ bool retry_find(const struct definition *definition, const struct attempts_row *
     if (!ended)
         return find_orphan_retry(definition, due, ret);
     const struct attempt *open = attempts_open_above(due, ended->number);
-    bool is_fanout =
-        definition->fanout.kind && node_id_is_zero(&due->key.target); // only its tasks are retried
-    int64_t ended_ms = open ? INT64_MAX : ended->ended_ms;            // a claimed retry ignores retry_since
+    // A fan-out run is never retried as a whole; only its tasks are
+    bool is_fanout = definition->fanout.kind && node_id_is_zero(&due->key.target);
+    // A retry that is already claimed stands, even if the failure is older than definition->retry_since
+    int64_t ended_ms = open ? INT64_MAX : ended->ended_ms;
     bool is_wanted = !is_fanout && retry_is_wanted(definition, ended->number, ended->status, ended_ms);
     if (!is_wanted && !(open && definition->fanout.kind == SPREAD_ROLLING))
         return false;

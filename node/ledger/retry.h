@@ -35,23 +35,25 @@ int64_t retry_delay_ms(const struct definition *definition, uint32_t attempt, en
 // simultaneous failures are retried at different times and every node computes the same value.
 int64_t retry_wait_ms(const struct definition *definition, const struct attempts_key *key, uint32_t attempt,
                       enum ledger_status status);
-// Finds the occurrence's next retry. Returns false if there is none; a first attempt is not a retry. In a
-// stopped or resumed rollout (rollout.h) a claimed attempt counts even if the policy wants no retry.
+// Finds the occurrence's next retry. Returns false if there is none; a first attempt is not a retry. For a
+// rollout that was stopped or resumed (rollout.h), an attempt that is already claimed is returned even if the
+// retry policy allows none.
 bool retry_find(const struct definition *definition, const struct attempts_row *due, struct retry *ret);
 
 struct retry_crashes {
-    // Optional callback that returns true if the attempt's executor did not really die. Any node can write a
-    // record that says it did.
+    // Optional callback that returns true if the attempt's executor is known not to have died. It is needed
+    // because any node can write a record that falsely reports a death.
     bool (*is_refuted)(const void *context, const struct attempt *attempt);
     const void *context;
     struct node_id ids[2]; // output: the two nodes that died
 };
 
-// Poison-job guard: returns true if two nodes died while running this occurrence, so that no third should
-// try. `lost` is an open attempt that should be treated as lost, or NULL.
+// Returns true if two nodes died while running this occurrence, in which case the job may be crashing them
+// and no third node should try. `lost` is an unfinished attempt that should be treated as lost, or NULL.
 bool retry_is_poison(const struct attempts_row *due, const struct attempt *lost,
                      struct retry_crashes *crashes);
-// Like retry_is_poison(), across all occurrences settled since `since_ms` and after the last success.
+// Like retry_is_poison(), but considers all occurrences that finished since `since_ms` and after the last
+// success.
 bool retry_is_poison_job(const struct attempt_table *table, int64_t since_ms, struct retry_crashes *crashes);
 
 #endif

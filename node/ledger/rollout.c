@@ -22,7 +22,8 @@ static int64_t last_claimed_ms(const struct attempts_row *task)
     return claimed_ms;
 }
 
-// Returns true if the task was last claimed before the last stop. Both times come from owners' clocks.
+// Returns true if the task's latest claim was made before the rollout was last stopped. Both times come from
+// the clocks of the job's owners.
 static bool is_before_stop(const struct attempts_row *parent, const struct attempts_row *task)
 {
     const struct attempt *stop = attempts_last_ended(parent);

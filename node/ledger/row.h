@@ -39,12 +39,15 @@ int row_list_decode(const struct envelope *envelope, struct arena *arena, struct
 // Copies item `index` into `row`, leaving the fields that describe the record unchanged.
 void row_list_get(const struct row_list *list, size_t index, struct event_row *row);
 
-const char *row_job(const struct event_row *row); // must not be called for an output segment
-const struct ledger_occurrence *row_occurrence(const struct event_row *row); // NULL for a cursor
+// Returns the row's job name. Must not be called for an output segment.
+const char *row_job(const struct event_row *row);
+// Returns the row's occurrence, or NULL if the row is a cursor.
+const struct ledger_occurrence *row_occurrence(const struct event_row *row);
 int64_t row_last_due_ms(const struct event_row *row); // the last due time that the row covers
 // Returns the wall time at which the row was written, by its writer's clock. Also works for output segments.
 int64_t row_written_ms(const struct event_row *row);
-enum ledger_status row_status(const struct event_row *row); // LEDGER_OPEN unless a result or skip record
+// Returns the status of a result or skip record, and LEDGER_OPEN for other rows.
+enum ledger_status row_status(const struct event_row *row);
 
 // Gets the run for due time number `index` of a claim or result. Only the first run id is stored; the others
 // are derived. Returns false if `index` is out of range or the row is of another kind.

@@ -13,9 +13,10 @@ int file_load(const char *path, size_t size_max, struct buffer *out); // opens `
 // added to those of openat. Returns `out`, which is "" if the file cannot be read.
 char *file_read_text(int directory, const char *path, int flags, char *out, size_t size);
 int file_write(int file, struct bytes content) WARN_UNUSED; // writes all bytes, retrying short writes
-bool file_exists(int directory, const char *name);          // does not follow symbolic links
-void file_close_fd(int *fd);                                // closes `*fd` unless it is -1, and sets it to -1
-void file_close_from(int first);                            // closes every descriptor from `first` upwards
+// Returns true if `name` exists in `directory`. Does not follow symbolic links.
+bool file_exists(int directory, const char *name);
+void file_close_fd(int *fd);     // closes `*fd` unless it is -1, and sets it to -1
+void file_close_from(int first); // closes every descriptor from `first` upwards
 
 // Creates a memfd with `content`, positioned at offset 0. Returns its descriptor, or -1 with errno set.
 int file_open_memfd(struct bytes content, bool survives_exec) WARN_UNUSED;

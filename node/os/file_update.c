@@ -29,7 +29,8 @@ int file_update_begin(struct file_update *update)
     }
     buffer_add_u8(&name, 0);
     update->temporary = (char *)name.data;
-    unlinkat(update->directory, update->temporary, 0); // removes a crash leftover or an attacker's symlink
+    // Remove a temporary file left by a crash, or a symlink planted by an attacker
+    unlinkat(update->directory, update->temporary, 0);
     update->fd = openat(update->directory, update->temporary,
                         O_RDWR | O_CREAT | O_EXCL | O_NOFOLLOW | O_CLOEXEC, 0600);
     return update->fd < 0 ? -errno : 0;
@@ -39,9 +40,10 @@ static int sync_directory(struct file_update *update)
 {
     if (update->directory != AT_FDCWD)
         return fsync(update->directory) == 0 ? 0 : -errno;
-    strcpy(update->temporary + parent_size(update->path), "."); // the temporary name is no longer needed
+    // Reuse the buffer of the temporary name, which is no longer needed, for the directory's path
+    strcpy(update->temporary + parent_size(update->path), ".");
     int parent = open(update->temporary, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if (parent < 0) // the directory may be writable but not readable
+    if (parent < 0) // the directory may be writable but not readable, so sync the whole file system instead
         return syncfs(update->fd) == 0 ? 0 : -errno;
     int error = fsync(parent) == 0 ? 0 : -errno;
     close(parent);

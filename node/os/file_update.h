@@ -14,8 +14,9 @@ struct file_update {
     // The caller sets the next four fields and zeroes the rest.
     int directory;    // borrowed; or AT_FDCWD
     const char *path; // borrowed; may contain slashes only with AT_FDCWD
-    // No other process writes this file, so the temporary file is PATH.new and crashes leave at most one.
-    // Otherwise its name is random and starts with a dot, which cron and similar daemons ignore.
+    // Set if no other process writes this file. The temporary file is then PATH.new, so crashes leave at most
+    // one behind. Otherwise its name is random and starts with a dot, so that cron and similar daemons ignore
+    // it.
     bool is_sole_writer;
     bool must_be_new; // fail with -EEXIST instead of replacing a file
 

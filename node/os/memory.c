@@ -10,7 +10,7 @@
 enum {
     MMAP_THRESHOLD_SIZE = 64 * 1024, // blocks of this size or larger use mmap
     HEAP_KEPT_SIZE = 64 * 1024,      // free space retained at the top of the heap
-    FIRST_RELEASE_S = 20,            // seconds until the first release, when startup is over
+    FIRST_RELEASE_S = 20,            // seconds until code pages are first released; startup is over by then
     RELEASE_PERIOD_S = 60,
     STACK_KEPT_SIZE = 4 * 1024, // stack retained for the madvise call itself
     STACK_RELEASE_SIZE = 64 * 1024,
@@ -18,7 +18,7 @@ enum {
 
 void memory_prepare(void)
 {
-#ifdef __GLIBC__ // other C libraries release memory by default
+#ifdef __GLIBC__ // only glibc needs tuning; other C libraries release memory by default
     mallopt(M_ARENA_MAX, 1);
     mallopt(M_MMAP_THRESHOLD, MMAP_THRESHOLD_SIZE);
     mallopt(M_TRIM_THRESHOLD, HEAP_KEPT_SIZE);
@@ -32,9 +32,9 @@ void memory_trim(void)
 #endif
 }
 
-// Releases the read-only pages of the executable, the first object listed. Skips anonymous memory (an
-// executable unpacked into RAM, as on routers), which could not be reloaded. MADV_WIPEONFORK detects it,
-// because that call fails on file mappings.
+// Releases the read-only pages of the executable, which is the first object that dl_iterate_phdr lists.
+// Anonymous memory (an executable unpacked into RAM, as on routers) is skipped, because it could not be
+// reloaded. It is detected with MADV_WIPEONFORK, which fails on file mappings.
 static int release_code(struct dl_phdr_info *program, size_t size, void *context)
 {
     (void)size, (void)context;

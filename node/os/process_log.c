@@ -72,7 +72,9 @@ void process_log_prepare(void)
         return;
     int fd = open("/proc/self/fd/2", O_WRONLY | O_NONBLOCK | O_NOCTTY | O_CLOEXEC);
     if (fd < 0)
-        return; // probably another user's pipe; write_line polls before writing anyway
+        // The pipe probably belongs to another user. Keep the blocking descriptor; write_line polls before
+        // writing anyway.
+        return;
     dup2(fd, STDERR_FILENO);
     close(fd);
 }

@@ -11,8 +11,8 @@ void gap_sleep(struct gap *gap, uint64_t wake_ns)
     gap->is_set = true;
 }
 
-// Also measures the time between two events of one loop iteration, because the process can be stopped there
-// too.
+// Returns how many ms late the event loop is. The time between two events of one loop iteration counts too,
+// because the process can also be stopped there.
 uint64_t gap_wake(struct gap *gap, uint64_t boottime_ns)
 {
     uint64_t late_ns = gap->is_set && boottime_ns > gap->wake_ns ? boottime_ns - gap->wake_ns : 0;

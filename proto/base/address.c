@@ -117,8 +117,8 @@ static bool address_read_group(const char **text, uint8_t out[2])
     return count > 0;
 }
 
-// Parses colon-separated groups. The last four bytes of the address may be in IPv4 notation; before a "::"
-// that is allowed only if no groups are omitted.
+// Parses the colon-separated groups on one side of the "::" in an IPv6 address. IPv4 notation is accepted
+// only for the last four bytes of the whole address.
 static bool address_read_groups(const char **text, bool is_tail, uint8_t out[16], size_t *ret_size)
 {
     const char *c = *text;

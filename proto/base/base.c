@@ -3,8 +3,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-// Uses malloc and memset for small sizes, because calloc in glibc before 2.41 bypasses the thread cache and
-// takes a lock. `volatile` stops the compiler from turning them back into calloc.
+// Allocates zeroed memory. Small sizes use malloc and memset, because calloc in glibc before 2.41 bypasses
+// the thread cache and takes a lock. `volatile` stops the compiler from turning them back into calloc.
 void *base_alloc(size_t count, size_t size)
 {
     const size_t cached_size = 1024;

@@ -38,7 +38,8 @@
         va_end(arguments_);                                                                                  \
     } while (0)
 
-// These abort if memory runs out. base_alloc returns zeroed memory. Free with free().
+// Memory allocators that abort if memory runs out. base_alloc returns zeroed memory. Release the result with
+// free().
 void *base_alloc(size_t count, size_t size) WARN_UNUSED;
 void *base_resize(void *memory, size_t count, size_t size) WARN_UNUSED;
 char *base_copy_text(const char *text) WARN_UNUSED;
@@ -62,7 +63,7 @@ void base_free_at(void *address_of_pointer);
              : NULL)
 struct base_column {
     const void *array;
-    const void *first; // the member in the first element
+    const void *first; // address of the searched member in the array's first element
     size_t stride;     // size of one element, in bytes
 };
 void *base_find(const struct base_column *column, size_t count, const void *key, size_t key_size);

@@ -16,15 +16,17 @@ enum {
     LIMIT_DEFINITION_SIZE_MAX = 32 * 1024,
     LIMIT_AUTHORITY_SIZE_MAX = 8 * 1024,
     LIMIT_AUTHORITY_COUNT_MAX = 4096,
-    LIMIT_KEEP_COUNT_MAX = 400,        // records that one revocation entry can keep valid
-    LIMIT_RUMOR_RECORD_SIZE_MAX = 900, // larger records are announced, then fetched over a stream
+    LIMIT_KEEP_COUNT_MAX = 400, // records of a revoked key that one revocation entry can list as still valid
+    // Largest record sent in gossip; larger ones are announced, then fetched over a stream
+    LIMIT_RUMOR_RECORD_SIZE_MAX = 900,
     LIMIT_ARENA_BASE_SIZE = 64 * 1024, // extra memory that decoding may use, besides 8 bytes per input byte
 
     // Lists inside records.
     LIMIT_ROOT_COUNT_MAX = 8,
     LIMIT_SCOPE_COUNT_MAX = 64,
     LIMIT_ROLE_COUNT_MAX = 16,
-    LIMIT_KEPT_COUNT_MAX = 3500, // admissions by an expelled node that can stay valid
+    // When a node is expelled, the maximum number of nodes that it admitted which may stay in the fleet
+    LIMIT_KEPT_COUNT_MAX = 3500,
     LIMIT_LABEL_COUNT_MAX = 32,
     LIMIT_ADDRESS_COUNT_MAX = 16,
     LIMIT_TRIGGER_COUNT_MAX = 16,
@@ -57,8 +59,10 @@ enum {
     LIMIT_RUNNER_FRAME_SIZE_MAX = 80 * 1024,
     LIMIT_CONTROL_CLIENT_COUNT_MAX = 64,
     LIMIT_STREAM_COUNT_MAX = 256,
-    LIMIT_ACCEPTED_STREAM_COUNT_MAX = 208, // the remaining streams are reserved for outgoing links
-    LIMIT_STREAM_BURST_SIZE = 256 * 1024,  // reply bytes queued on one stream before the peer must read
+    // Incoming streams; the rest of LIMIT_STREAM_COUNT_MAX is reserved for outgoing ones
+    LIMIT_ACCEPTED_STREAM_COUNT_MAX = 208,
+    // Once this many bytes are queued on a stream, further replies wait until the peer has read them
+    LIMIT_STREAM_BURST_SIZE = 256 * 1024,
     LIMIT_HANDSHAKE_MS = 5000,
 
     // Files.
@@ -76,11 +80,13 @@ enum {
     LIMIT_GROUP_COUNT_MAX = 10000,                      // largest concurrency limit of a group
     LIMIT_PERMIT_COUNT_MAX = 256, // permits of one group that one node holds or requests
     LIMIT_ATTEMPT_MAX = 64,
-    LIMIT_RETRY_COUNT_MAX = LIMIT_ATTEMPT_MAX - 3, // leaves room for the first attempt and two reruns
+    // Retries per due time; three attempts are set aside for the first attempt and two reruns
+    LIMIT_RETRY_COUNT_MAX = LIMIT_ATTEMPT_MAX - 3,
 
     // The fleet.
     LIMIT_MEMBER_COUNT_MAX = 16384,
-    LIMIT_WEIGHT_MAX = 10000, // a node's ownership weight; 100 is typical, 0 never owns jobs
+    // Largest weight of a node when job owners are chosen; 100 is typical, and a node with 0 owns no jobs
+    LIMIT_WEIGHT_MAX = 10000,
     LIMIT_JOB_COUNT_MAX = 200000,
 };
 
@@ -92,6 +98,6 @@ enum {
 #define LIMIT_PROBE_INTERVAL_MS_MAX (10 * 60 * 1000)
 #define LIMIT_RUN_REQUEST_MS_MAX    (7LL * 24 * 3600 * 1000) // longest validity of a run request
 #define LIMIT_EVENT_MS_MAX          (24LL * 3600 * 1000)     // longest lifetime of an event
-#define LIMIT_STAMP_AHEAD_MS        60000LL // a new record may be this far ahead of our clock
+#define LIMIT_STAMP_AHEAD_MS        60000LL // how far the timestamp of a new record may be ahead of our clock
 
 #endif

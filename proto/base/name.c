@@ -106,7 +106,8 @@ bool name_matches(const char *pattern, const char *name)
     return strcmp(pattern, "*") == 0 || strcmp(pattern, name) == 0;
 }
 
-// Backtracks only to the last `*`, so the time is bounded by the product of the two lengths.
+// Matches a glob pattern. It backtracks only to the last `*`, so the time is bounded by the product of the
+// pattern and text lengths.
 bool name_glob(const char *pattern, const char *text)
 {
     const char *star = NULL, *retry_at = NULL;

@@ -34,7 +34,7 @@ void name_join_job(const char *namespace_name, const char *name, char ret_job[NA
 // Returns the job's name for display, without a leading "main/". The result points into `job`.
 const char *name_short_job(const char *job);
 
-// Returns true if `pattern`, a selector value or scope entry, is "*" or equals `name`.
+// Returns true if `pattern` is "*" or equals `name`. Used for node selectors and operator scopes.
 bool name_matches(const char *pattern, const char *name);
 // Matches `text` against a case-sensitive glob pattern, in which `*` matches any characters and `?` matches
 // one.

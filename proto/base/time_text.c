@@ -20,7 +20,8 @@ int64_t instant_printable_ms(int64_t ms)
     return MAX_OF(MIN_OF(ms, MAX_MS), 0);
 }
 
-// Uses civil_from_days from Hinnant, "chrono-Compatible Low-Level Date Algorithms". Years start in March.
+// Formats a date and time, using civil_from_days from Hinnant, "chrono-Compatible Low-Level Date Algorithms".
+// That algorithm counts years from March.
 size_t instant_print_wall(int64_t wall_ms, char *out)
 {
     int64_t ms = wall_ms + 719468LL * DAY_MS; // since 0000-03-01

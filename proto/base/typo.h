@@ -12,8 +12,8 @@ enum {
     TYPO_HINT_SIZE = 96,
 };
 
-struct typo {                           // set `typed` and zero the other fields
-    const char *typed;                  // borrowed
+struct typo {          // A search for the closest word. To start one, set `typed` and zero the other fields.
+    const char *typed; // borrowed
     char meant[TYPO_WORD_SIZE_MAX + 1]; // best candidate so far, or "" if none is close enough
     size_t distance;                    // edit distance of `meant`
 };
@@ -24,8 +24,8 @@ struct typo_hint {
 
 // Returns the edit distance between two words, or SIZE_MAX if one is too long.
 size_t typo_distance(const char *a, const char *b);
-// Considers a candidate. It must be within a third of the typed word's length (at least 1); on a tie the
-// first one wins.
+// Keeps `word` as the suggestion if it is the closest so far; on a tie the earlier word stays. Its edit
+// distance may be at most a third of the typed word's length, or 1 for short words.
 void typo_offer(struct typo *typo, const char *word);
 // Returns a hint such as "did you mean backup?", or `otherwise` if no candidate is close.
 struct typo_hint typo_hint(const struct typo *typo, const char *otherwise);

@@ -12,7 +12,7 @@ static void *codec_allocate(void *arena, size_t size)
 
 static void codec_free_nothing(void *arena, void *memory)
 {
-    (void)arena; // the memory is freed with the arena
+    (void)arena; // Nothing to do: the memory is freed together with the arena.
     (void)memory;
 }
 
@@ -256,8 +256,8 @@ static void codec_read_list(struct codec *codec, const struct codec_field *field
     memcpy(out + field->count_offset, &count, sizeof count);
 }
 
-// Returns the descriptor of a field number. Tries the field following `after` first, because rows are usually
-// in field order.
+// Returns the descriptor of the field with a given number. It first tries the field that follows `after`,
+// because codec tables usually list fields in order.
 static const ProtobufCFieldDescriptor *codec_find(const ProtobufCMessageDescriptor *descriptor,
                                                   uint16_t number, const ProtobufCFieldDescriptor *after)
 {
@@ -268,7 +268,8 @@ static const ProtobufCFieldDescriptor *codec_find(const ProtobufCMessageDescript
     return wire;
 }
 
-// The recursion is bounded because no message type contains itself.
+// Decodes each field of a message into the struct, recursing into nested messages. The recursion is bounded
+// because no message type contains itself.
 void codec_read(struct codec *codec, const struct codec_record *record, const void *message, void *out)
 {
     const ProtobufCMessageDescriptor *descriptor = ((const ProtobufCMessage *)message)->descriptor;
@@ -313,7 +314,8 @@ int codec_decode(const struct codec_record *record, struct bytes body, struct ar
 
 static void *codec_alloc(struct arena *scratch, size_t count, size_t size)
 {
-    scratch->ceiling = SIZE_MAX; // no limit is needed: this is our own data, not a peer's
+    // Lift the arena's size limit, because we are encoding our own data rather than a peer's.
+    scratch->ceiling = SIZE_MAX;
     void *memory = arena_alloc(scratch, count, size);
     assert(memory);
     return memory;

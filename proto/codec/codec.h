@@ -43,10 +43,10 @@ enum codec_rule {
 struct codec_field {
     uint16_t number; // field number in the .proto file
     enum codec_rule rule;
-    bool is_optional;      // the field may be absent, giving zeroes or a NULL text
+    bool is_optional;      // the field may be absent; the member is then zero, or NULL for a text
     uint16_t offset, size; // position and size of the member; for a list, the size of one item
     uint16_t count_offset; // offset of a list's size_t count
-    uint16_t key_size;     // list items must differ in this many leading bytes; 0 allows duplicates
+    uint16_t key_size;     // list items must be unique in their first `key_size` bytes; 0 allows duplicates
     uint32_t count_max;
     uint64_t lower,
         upper; // valid range of a number (both 0 for any value), or the maximum size of a text
@@ -88,9 +88,9 @@ struct codec_record {
     {                                                                                                        \
         CODEC_ROW(field, CODEC_IS_COUNT, type, member)                                                       \
     }
-#define CODEC_COUNTER(field, type, member)                                                                   \
-    CODEC_NUMBER(field, type, member, 0, INT64_MAX) // the range that SQLite can store
-#define CODEC_SPAN(field, type, member) CODEC_NUMBER(field, type, member, 0, LIMIT_PERIOD_MS_MAX)
+// Row for a number from 0 to INT64_MAX, the largest integer that SQLite can store.
+#define CODEC_COUNTER(field, type, member) CODEC_NUMBER(field, type, member, 0, INT64_MAX)
+#define CODEC_SPAN(field, type, member)    CODEC_NUMBER(field, type, member, 0, LIMIT_PERIOD_MS_MAX)
 #define CODEC_STAMP(field, type, member)                                                                     \
     CODEC_NUMBER(field, type, member, 0, (uint64_t)LIMIT_WALL_MS_MAX << 16)
 #define CODEC_INSTANT(field, type, member)                                                                   \
@@ -188,7 +188,8 @@ extern const struct codec_record
 // ---- whole records ----
 
 enum {
-    CODEC_MALFORMED = 1, // every module's X_MALFORMED has this value
+    // Returned for invalid input; each record module's *_MALFORMED constant has the same value
+    CODEC_MALFORMED = 1,
 };
 
 // Defines the functions NAME_decode and NAME_encode for `type`.

@@ -167,7 +167,8 @@ static const struct codec_field RUN_FIELDS[] = {
     CODEC_ANY(70, struct control_run, duplicate_count),
 };
 
-// Sets `has_run` and `is_duplicate`, which are encoded only by the presence of the ids.
+// Sets `has_run` and `is_duplicate` after decoding. They are not sent, but follow from whether the
+// corresponding ids are present.
 static void read_run(struct codec *codec, void *out)
 {
     const Katydid__Control__Run *in = codec->message;
@@ -259,8 +260,7 @@ static const struct codec_field WATCH_FIELDS[] = {
     CODEC_ANY(2, struct control_watch, dropped_count),
 };
 
-// Queues and their entries also arrive from other nodes (node/core/api/api_queue.c), so their values are
-// bounded.
+// Queue replies can come from other nodes, which are not trusted, so each field's range is checked.
 static const struct codec_field QUEUE_FIELDS[] = {
     CODEC_TEXT(1, struct control_queue, node, LIMIT_NAME_SIZE_MAX),
     CODEC_TEXT(2, struct control_queue, discipline, LIMIT_NAME_SIZE_MAX),
@@ -297,7 +297,8 @@ static const struct codec_field QUEUE_ENTRY_FIELDS[] = {
     CODEC_NAME_OR_EMPTY(33, struct control_queue_entry, group_awaited),
 };
 
-// Metrics also arrive from other nodes; this limit allows for later versions with more counters.
+// Limit on the counters in metrics received from another node. It leaves space for later versions to add
+// more.
 enum { METRICS_ROW_COUNT_MAX = 64 };
 
 static const struct codec_field OUTCOME_FIELDS[] = {

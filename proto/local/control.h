@@ -15,7 +15,8 @@
 
 enum {
     CONTROL_MALFORMED = 1,
-    CONTROL_RECORD_COUNT_MAX = 512, // records per put; verifying them blocks the agent
+    // Maximum records in one CONTROL_PUT; limited because the agent does nothing else while it verifies them
+    CONTROL_RECORD_COUNT_MAX = 512,
     CONTROL_NAME_COUNT_MAX = 512,
     CONTROL_NEXT_TIME_COUNT = 5,
 };
@@ -25,39 +26,53 @@ enum control_request_kind {
     CONTROL_MEMBERS,
     CONTROL_AUTHORITY, // returns genesis, authority entries from from_number on, and node records
     // Stores signed records and sends one reply.put for each. With `follow` set, the agent replies before
-    // they are on disk; the reply to a later put without `follow` means that all are durable.
+    // they are on disk. The reply to a later CONTROL_PUT without `follow` confirms that all earlier records
+    // are on disk too.
     CONTROL_PUT,
-    // Lists jobs by name as reply.job, filtered by `search`, `failed`, `paused`, `conflicts`, `node` and
-    // `after`. With at_ms, lists those due by then, soonest first. With `limit`, ends with reply.tally. With
-    // `names`, returns only the signed records of those jobs, in that order.
+    // Lists jobs in name order, one reply.job each, filtered by `search`, `failed`, `paused`, `conflicts`,
+    // `node` and `after`. With at_ms, lists the jobs due by then, soonest first. With `limit`, ends with the
+    // job counts (reply.tally). With `names`, returns only the signed records of those jobs, in that order.
     CONTROL_JOBS,
-    CONTROL_JOB, // one job; for a deleted job, only its incarnation
-    // Lists runs as reply.run, newest first. With until_ms, returns one page of that window: all due times
-    // after the final reply's next_ms, which is the until_ms of the next page. Ranges are cut to fit the
-    // page, and `limit` is only its approximate size.
+    CONTROL_JOB, // returns one job; for a deleted job, returns only its incarnation number
+    // Lists runs, newest first, one reply.run each. With until_ms, returns one page of runs that ends at that
+    // time. The page covers all due times after the final reply's next_ms; pass that as until_ms to get the
+    // next page. A row that covers several due times is cut at the page boundary, and `limit` is only an
+    // approximate page size.
     CONTROL_RUNS,
-    CONTROL_LOGS, // output of `run`, or of the last run of `job`; for a fan-out run, reply.run per task
-    CONTROL_WHY,  // explains a due time: reply.why, then its tasks and event-log entries
-    // Returns reply.owner for `job`, assuming that the nodes in `names` are dead. Without a job, does so for
-    // each job that those nodes own (paged by `limit` and `after`; with `failed`, only jobs that no node
-    // could take over), then sends reply.tally.
+    // Returns the output of `run`, or of the last run of `job`. For a run with several tasks, returns one
+    // reply.run per task.
+    CONTROL_LOGS,
+    // Explains what happened at a due time. Sends reply.why, then the run's tasks and event-log entries.
+    CONTROL_WHY,
+    // Returns the node that would own `job` (reply.owner) if the nodes in `names` were dead. Without a job,
+    // does so for each job that those nodes own, and ends with the job counts (reply.tally). That list is
+    // paged by `limit` and `after`; with `failed`, it has only the jobs that no node could take over.
     CONTROL_OWNER,
     CONTROL_DRAIN,
     CONTROL_LEAVE,
-    CONTROL_WAIT, // waits for the run of request `run` (a record id) to end, then returns it and its tasks
+    // Waits for a manual run to end, then returns the run and its tasks. `run` is the record id of the run
+    // request.
+    CONTROL_WAIT,
     CONTROL_CLOCK_TRUST, // marks this node's clock as trusted; `undo` reverts that
-    CONTROL_EMIT, // emits the event named `job`, signed by this node, with expiry at_ms and data records[0]
-    // Returns a reply.record (id, then envelope) for each record in effect that the key with id `run` signed.
+    // Emits an event signed by this node. `job` holds the event's name, at_ms its expiry time, and records[0]
+    // its data.
+    CONTROL_EMIT,
+    // Lists the records that one key signed and that are still in effect; `run` holds the key's id. Each
+    // reply.record contains a record id followed by the envelope.
     CONTROL_SIGNED,
     CONTROL_INVITES, // reply.record for each invite that is still usable
     CONTROL_REJOIN,  // contacts the fleet at the addresses in `names`
-    // Lists the run queue of every node, or of those in `names`: reply.queue, then reply.queue_entry for the
-    // first `limit` runs (of `job`, if set). Running ones come first, and the rest in queue order.
+    // Lists the run queue of every node, or of the nodes in `names`. For each node, sends reply.queue and
+    // then a reply.queue_entry for each of its first `limit` runs (only those of `job`, if set). Running
+    // entries come first, and the rest follow in queue order.
     CONTROL_QUEUE,
-    // Exports data as reply.record: the table without run requests; with `job`, `limit` due times of its
-    // history; with `run` as well, `limit` output segments starting at from_number.
+    // Exports records for a backup, one reply.record each. By default, exports the job table without run
+    // requests. With `job`, exports that job's history for `limit` due times. With `job` and `run`, exports
+    // `limit` segments of the run's output, starting at from_number.
     CONTROL_BACKUP,
-    CONTROL_PREFLIGHT, // preflight check of `job` on its other nodes; one reply.log_entry per problem
+    // Asks the other nodes that may run `job` whether it could start there. Sends one reply.log_entry per
+    // problem.
+    CONTROL_PREFLIGHT,
     // Lists up to `limit` event-log entries from since_ms to until_ms as reply.log_entry, oldest first. The
     // final reply's next_ms is the since_ms of the next page.
     CONTROL_EVENT_LOG,
@@ -104,7 +119,7 @@ enum control_topic { // the subject of a health finding
 struct control_problem {
     enum control_topic topic;
     const char *subject;
-    const char *text; // a packed reason: REASON_FINDING_*
+    const char *text; // the problem, as an encoded REASON_FINDING_* reason (proto/reason/reason.h)
 };
 
 struct control_status {
@@ -122,7 +137,7 @@ struct control_status {
     bool accepts_work, drained, clock_trusted;
     bool isolated;            // no other node responds to this one
     bool is_clone;            // this node is a clone of one that runs elsewhere
-    const char *clock_reason; // packed reason why the clock is not trusted
+    const char *clock_reason; // why the clock is not trusted, as an encoded reason (proto/reason/reason.h)
     uint32_t clock_error_ms;  // estimated clock error, or 0 if unknown
     uint32_t clock_peers;     // number of peer clocks compared with ours
     int64_t clock_offset_ms;  // offset from the median of the peer clocks
@@ -132,12 +147,14 @@ struct control_status {
     uint64_t up_ms;
     const char *const *listen; // addresses
     size_t listen_count;
-    const char *const *problems; // packed reasons for everything that needs attention
+    // Everything that needs attention, as encoded reasons (proto/reason/reason.h)
+    const char *const *problems;
     size_t problem_count;
-    const struct control_problem *findings; // the same problems, each with its subject
+    // The same entries as `problems`, each with the topic that it concerns
+    const struct control_problem *findings;
     size_t finding_count;
     struct hash table_digest;
-    uint64_t repair_bytes; // table bytes sent by repair since start
+    uint64_t repair_bytes; // bytes of the job table sent by anti-entropy since the agent started
     uint64_t rejected;     // records and packets rejected since start
     uint32_t records;
 };
@@ -149,7 +166,7 @@ struct control_member {
     const char *address;
     struct labels labels;
     bool self, accepts_work, clock_trusted, clock_known;
-    bool isolated;    // set only for the local node
+    bool isolated;    // no other node responds to this node; set only for the local node
     bool is_tcp_only; // the node answers pings over TCP but no longer over UDP
     bool lacks_zones; // the node lacks all zone data, or a zone that a job uses
     int64_t clock_offset_ms;
@@ -158,7 +175,7 @@ struct control_member {
     uint64_t generation;
     uint64_t silent_ms;        // time since the node was last heard from
     struct resources capacity; // empty if the node has not announced any
-    const char *clone_address; // address of a passive clone of the node, or ""
+    const char *clone_address; // address of a second machine that has this node's key and runs no jobs, or ""
 };
 
 struct control_job {
@@ -176,10 +193,12 @@ struct control_job {
     size_t conflict_count;
     const struct bytes *pauses; // envelopes
     size_t pause_count;
-    const char *problem;          // why the job cannot run, or ""
-    const char *when, *where;     // schedule and placement as text; empty for a query by `names`
-    uint32_t conflict_total;      // number of conflicts, even if `conflicts` is omitted
-    const int64_t *next_times_ms; // set only for CONTROL_JOB
+    const char *problem; // why the job cannot run, or ""
+    // When and on which nodes the job runs, as text; empty if the request listed jobs in `names`
+    const char *when, *where;
+    // Number of conflicting edits of the job; set even if the `conflicts` list is omitted
+    uint32_t conflict_total;
+    const int64_t *next_times_ms; // the job's next due times; set only in a reply to CONTROL_JOB
     size_t next_time_count;
     bool needs_attention; // the last run failed, or the job has a problem other than a blackout
 };
@@ -190,8 +209,8 @@ struct control_run { // one row per run, due time or range of due times
     bool has_run;
     int64_t due_ms;
     uint64_t jitter_ms;  // planned delay after the due time, or 0 if none or unknown
-    int64_t last_due_ms; // last due time of a range
-    uint64_t count;      // number of due times in the range
+    int64_t last_due_ms; // last due time, if this row covers several
+    uint64_t count;      // number of due times that this row covers
     uint64_t step_ms;
     uint32_t attempt;
     const char *owner;
@@ -205,13 +224,14 @@ struct control_run { // one row per run, due time or range of due times
     bool is_duplicate;
     struct run_id duplicate_of;
     uint64_t output_bytes;
-    uint16_t trigger;         // index in the definition, or 0xffff for a manual run
-    const char *trigger_text; // the trigger as text, or "" for a manual run or retired schedule
+    uint16_t trigger; // index of the trigger in the job's definition, or 0xffff for a manual run
+    // The trigger as text; "" for a manual run, or if the job's schedule has since been replaced
+    const char *trigger_text;
     struct hash cause;
     struct ledger_usage usage;
     // For fan-out runs (proto/record/spread.h):
     uint32_t task_count;   // number of known tasks of a fan-out run, or 0 for other runs
-    bool is_task;          // this is a task of the preceding fan-out run
+    bool is_task;          // this row is one task of the fan-out run listed before it
     uint32_t task_number;  // task number from 1, or 0 if not numbered
     const char *task_text; // label of a task, such as "shard 3/8", or "" if not a task
 };
@@ -240,13 +260,14 @@ struct control_log_entry {
     const char *what; // a packed reason
     const char *job;
     enum control_event_log_kind kind;
-    const char *about; // the other node involved
+    const char *about; // name of the other node that the entry is about
     bool is_internal;  // the entry is routine, so `why` shows it only with --all
 };
 
 struct control_why {
     const char *job;
-    bool is_due; // false if due_ms is not a due time; before_ms and after_ms are then the nearest ones
+    // False if the job was not due at due_ms; before_ms and after_ms are then the nearest due times
+    bool is_due;
     int64_t due_ms, before_ms, after_ms;
     enum ledger_status status;
     const char *reason;
@@ -254,14 +275,14 @@ struct control_why {
     const char *node;
     struct run_id run;
     bool has_run;
-    uint16_t trigger; // as in struct control_run
+    uint16_t trigger; // index of the trigger in the job's definition, or 0xffff for a manual run
     const char *trigger_text;
 };
 
 enum control_put_outcome {
     CONTROL_PUT_ADDED = 1,
     CONTROL_PUT_KNOWN,
-    CONTROL_PUT_REFUSED, // `text` gives the cause and the next step
+    CONTROL_PUT_REFUSED, // the record was refused; `text` says why and what to do next
 };
 
 struct control_put {
@@ -281,7 +302,7 @@ struct control_owner {
 struct control_tally {
     uint32_t job_count;    // total number of jobs
     uint32_t match_count;  // jobs that match the filters, ignoring `limit` and `after`
-    uint32_t orphan_count; // for CONTROL_OWNER, jobs that no other node may run
+    uint32_t orphan_count; // CONTROL_OWNER only: number of jobs that no other node could take over
 };
 
 struct control_watch {
@@ -292,7 +313,7 @@ struct control_watch {
 struct control_queue { // the run queue of one node
     const char *node;
     const char *discipline; // queue discipline as text, such as "round-robin:1s"
-    bool is_own;            // the discipline was set on this node, not fleet-wide
+    bool is_own;            // the queue discipline was set for this node rather than for the whole fleet
     struct resources capacity, used;
     uint32_t running, frozen, waiting;
     uint32_t jobs_owned;
@@ -308,16 +329,21 @@ struct control_queue_entry { // one entry in a node's run queue
     enum control_queue_state state;
     uint32_t priority;
     int64_t due_ms;
-    uint64_t waited_ms, ran_ms, frozen_ms; // times accumulated so far
+    uint64_t waited_ms, ran_ms, frozen_ms; // time that the run has spent waiting, running and frozen so far
     uint64_t length_ms, spread_ms;         // expected duration and its uncertainty
     enum control_length length_from;
-    int64_t start_ms, end_ms; // predicted times (actual start once running), or 0 if too far ahead
-    bool is_guess;            // the prediction depends on an unknown duration
-    const char *behind;       // job whose run must end first, or "" if none or too far ahead
+    // Predicted start and end, or 0 if too far ahead to predict; once the run has started, start_ms is the
+    // actual time
+    int64_t start_ms, end_ms;
+    bool is_guess; // the predicted times are a guess, because the duration of some run is unknown
+    // Job whose run must end before this one can start; "" if there is none or it cannot be predicted
+    const char *behind;
     uint32_t behind_priority;
-    char group[NAME_SIZE]; // concurrency group whose permit the run waits for (`behind` holds one), or ""
+    // Concurrency group in which the run waits for a permit, or ""; `behind` then names a job that holds one
+    char group[NAME_SIZE];
     uint32_t group_limit, group_held;
-    char group_awaited[NAME_SIZE]; // node that must reply before any permit is granted, or ""
+    // Node that the group's owner must hear from before it grants any permit, or ""
+    char group_awaited[NAME_SIZE];
 };
 
 struct control_count { // see proto/local/metrics.h
@@ -331,9 +357,10 @@ struct control_traffic {
     uint64_t sent_bytes, received_bytes;
 };
 
-struct control_metrics { // metrics of one node; counters start with its network process
+// Metrics of one node. Its counters restart from zero when its network process restarts.
+struct control_metrics {
     const char *node;
-    enum control_state state; // as seen by the queried node
+    enum control_state state; // the node's state, as seen by the node that received the request
     const char *version;
     bool answered; // false if the node is offline, slow or does not support the query
     bool accepts_work, clock_trusted;
@@ -342,7 +369,8 @@ struct control_metrics { // metrics of one node; counters start with its network
     uint32_t members_alive, members_suspect, members_dead;
     uint32_t jobs_owned, running, waiting;
     enum member_storage storage;
-    uint64_t storage_bytes, storage_max_bytes, disk_free_bytes; // all 0 if not yet measured
+    // Storage used, its limit, and free disk space; all 0 if not yet measured
+    uint64_t storage_bytes, storage_max_bytes, disk_free_bytes;
     uint64_t takeovers, rejected;
     const struct control_count *outcomes; // counts of the outcomes that have occurred
     size_t outcome_count;
@@ -353,18 +381,24 @@ struct control_metrics { // metrics of one node; counters start with its network
     size_t traffic_count;
 };
 
-struct control_job_health { // health of one job; times as in node/core/alerts/job_health.h
+// Health of one job: whether it is failing, and when it last succeeded and failed.
+struct control_job_health {
     const char *job;
     bool paused;
-    bool is_reported;        // a replica of the job has reported the fields below
-    uint32_t failing;        // 0 or 1; for a per-node job, the number of failing nodes
-    int64_t last_success_ms; // for a per-node job, the oldest among its nodes
+    // The fields below are valid, because a node that stores the job's history has reported them
+    bool is_reported;
+    // 1 if the job is failing, else 0; for a job that runs on every node, the number of nodes where it is
+    // failing
+    uint32_t failing;
+    // Time of the last success; for a job that runs on every node, that of the node whose last success is
+    // oldest
+    int64_t last_success_ms;
     int64_t last_failure_ms;
     enum ledger_status last_failure;
 };
 
 enum control_reply_kind {
-    CONTROL_REPLY_END = 1, // has only `last`, `exit_status` and `text`
+    CONTROL_REPLY_END = 1, // a reply without a payload; only `last`, `exit_status` and `text` are set
     CONTROL_REPLY_STATUS,
     CONTROL_REPLY_MEMBER,
     CONTROL_REPLY_RECORD,

@@ -10,13 +10,15 @@
 
 enum {
     METRICS_REASON_COUNT = 21,
-    METRICS_BUCKET_COUNT = 12, // must not change, because other versions use the same buckets
+    // Number of histogram buckets; must not change, because nodes of other versions use the same buckets
+    METRICS_BUCKET_COUNT = 12,
 };
 
 struct metrics_reason {
     enum ledger_status outcome;
-    const char *name; // label value, or "" if the outcome has only one reason
-    uint8_t class;    // enum reason_class
+    // Value of the Prometheus label for this reason, or "" if the outcome has only one reason
+    const char *name;
+    uint8_t class; // enum reason_class
 };
 extern const struct metrics_reason metrics_reasons[METRICS_REASON_COUNT];
 // Upper bounds of the start delay buckets; the last bucket is unbounded
@@ -42,7 +44,8 @@ struct metrics {
     uint64_t sent_bytes[METRICS_CLASS_COUNT], received_bytes[METRICS_CLASS_COUNT];
 };
 
-// Returns the counter for an outcome (not LEDGER_OPEN) and its packed reason.
+// Returns the counter for runs with this outcome and encoded reason. The outcome must be final (not
+// LEDGER_OPEN).
 uint64_t *metrics_outcome(struct metrics *metrics, enum ledger_status outcome, const char *packed);
 // Returns the counter index for an outcome and reason name. Unknown names, as from a later version, count as
 // the outcome's default reason.

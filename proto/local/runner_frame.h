@@ -38,8 +38,9 @@ enum frame_kind {
     FRAME_ENDED,        // repeated until ENDED_ACK
     FRAME_FILE_CHANGED, // a watched file changed; `start` names the definition, trigger and token
     FRAME_WATCH,        // status of the file watcher for the trigger in `start`; `reason` is "" if it works
-    FRAME_RUNNING,      // sent for each live run after the network process restarts; carries the pipes
-    FRAME_DRAINED,      // reply to FRAME_SAVED
+    // Sent to a restarted network process for each run in progress; carries the run's output pipes
+    FRAME_RUNNING,
+    FRAME_DRAINED, // reply to FRAME_SAVED
     // network process -> runner
     FRAME_RECORD,
     FRAME_PROOF, // an upstream result that justifies a dependency-triggered start
@@ -48,11 +49,13 @@ enum frame_kind {
     FRAME_ENDED_ACK, // acknowledges up to FRAME_ACK_COUNT_MAX results
     FRAME_SAVED,     // output up to these offsets is on disk and can be drained from the pipes
     FRAME_ZONE_REQUEST,
-    FRAME_RESUME, // jobs were taken over again after a suspension, so starts may resume
+    // The network process has retaken ownership of its jobs after the machine was suspended, so the runner
+    // may start runs again
+    FRAME_RESUME,
     // Sent in both directions every second; the runner also sends one whenever accepts_starts changes.
     FRAME_HEARTBEAT,
-    // A preflight check, in both directions. The reply repeats `preflight`; its `reason` is empty if the job
-    // could start.
+    // From the network process, asks whether a job could start on this node. The runner's reply repeats
+    // `preflight`, and its `reason` is empty if the job could start.
     FRAME_PREFLIGHT,
     FRAME_KIND_COUNT,
 };
@@ -83,9 +86,10 @@ enum {
     FRAME_TRIGGER_MANUAL = 0xffff, // trigger index of a manual run; equals OCCURRENCE_RUN_REQUEST
 };
 
-// Runner rules 9 to 11, which deny a start because of the job's conditions (proto/record/conditions.h).
+// Numbers of the runner rules (docs/protocol.md) that deny a start because of the job's conditions
+// (proto/record/conditions.h).
 enum {
-    FRAME_RULE_NOT_NOW = 9, // a condition is not met; the reason includes the reading
+    FRAME_RULE_NOT_NOW = 9, // a condition is not met; the reason includes the measured value
     FRAME_RULE_NO_SENSOR,   // this machine lacks a required sensor
     FRAME_RULE_PENDING,     // a condition is still being evaluated; resend START soon
 };
@@ -95,14 +99,16 @@ enum {
 
 struct frame_start {
     struct hash definition;  // record id
-    uint16_t trigger;        // index in the definition, or FRAME_TRIGGER_MANUAL
+    uint16_t trigger;        // index of the trigger in the job's definition, or FRAME_TRIGGER_MANUAL
     bool targeted;           // the occurrence targets this specific node
     struct spread_task task; // shard to run; its number is 0 if the job has no shards
     int64_t due_ms;          // nominal due time, or 0 for a manual run
     enum frame_cause cause;
-    struct hash cause_record;   // id of the run request or event, hash of another cause, or zero
-    struct frame_member member; // for a membership trigger, the change that cause_record hashes
-    uint16_t attempt;           // 1, 2, ...
+    // What triggered the run: the id of a run request or event, a hash of any other cause, or zero if none
+    struct hash cause_record;
+    // For a membership trigger, the change that fired it; `cause_record` is its hash
+    struct frame_member member;
+    uint16_t attempt; // 1, 2, ...
     uint64_t generation;
     uint64_t sent_boottime_ns; // clock_boottime_ns() when sent
     // Encoded only in START: the network process's estimate of this machine's clock error.
@@ -119,7 +125,9 @@ struct frame_preflight {
 enum frame_signal {
     FRAME_TERM = 1, // SIGTERM, then SIGKILL after the job's grace period
     FRAME_KILL,
-    FRAME_STOP, // freezes the run and its time limit; undone by TERM or if the network process exits
+    // Freezes the run and pauses its time limit; the run is thawed by FRAME_TERM or when the network process
+    // exits
+    FRAME_STOP,
     FRAME_CONTINUE,
 };
 
@@ -134,40 +142,49 @@ struct frame {
     // Run id, in STARTED, DENIED, ENDED, RUNNING, DRAINED, SIGNAL and SAVED. It is zero in a DENIED if the
     // definition is unknown.
     struct run_id run;
-    struct frame_start start;         // set in START and echoed in STARTED, DENIED, ENDED and RUNNING
+    // What to start; set in a START frame and echoed in STARTED, DENIED, ENDED and RUNNING
+    struct frame_start start;
     struct frame_preflight preflight; // PREFLIGHT: the requested check
-    struct hash record;               // RECORD_ACK NEED: record id
-    struct hash cause;                // PROOF: the cause that the upstream result belongs to
-    uint8_t upstream_index;           // PROOF: index of the upstream job in the trigger
-    uint16_t index;                   // PROOF: index of the item in the record
-    bool ok;                          // RECORD_ACK: the record was accepted
-    bool accepts_starts;              // HEARTBEAT of the runner
-    uint8_t rule;                     // DENIED: number of the runner rule; 0 if stale or shutting down
-    char reason[FRAME_REASON_SIZE];   // RECORD_ACK DENIED ENDED WATCH PREFLIGHT: packed reason, or ""
-    int32_t pid;                      // STARTED, RUNNING: process id of the command
-    int64_t started_ms;               // STARTED RUNNING ENDED: wall time of the start
-    uint64_t consumed[2];             // RUNNING DRAINED SAVED: bytes consumed from stdout and stderr so far
-    int64_t ended_ms;                 // ENDED: wall time of the end
-    enum ledger_status status;        // ENDED: ok, failed, timeout, cancelled or lost
-    int32_t exit_code;                // ENDED: exit code, or -1 if none
-    int32_t signal;                   // ENDED: signal that ended the command, or 0
+    struct hash record; // in RECORD_ACK and NEED frames: id of the record acknowledged or requested
+    // In a PROOF frame: hash that identifies the set of upstream results to which this one belongs
+    struct hash cause;
+    uint8_t upstream_index; // PROOF: index of the upstream job in the trigger
+    uint16_t index; // in a PROOF frame: position of the upstream result among the items of the signed record
+    bool ok;        // RECORD_ACK: the record was accepted
+    bool accepts_starts; // in the runner's HEARTBEAT: false while it refuses all starts
+    // In a DENIED frame: number of the runner rule that denied the start; 0 if the START is stale or the
+    // runner is stopping
+    uint8_t rule;
+    // In RECORD_ACK, DENIED, ENDED, WATCH and PREFLIGHT frames: an encoded reason (proto/reason/reason.h), or
+    // ""
+    char reason[FRAME_REASON_SIZE];
+    int32_t pid;        // STARTED, RUNNING: process id of the command
+    int64_t started_ms; // in STARTED, RUNNING and ENDED frames: wall time of the start
+    // In RUNNING, DRAINED and SAVED frames: bytes consumed from stdout and stderr so far
+    uint64_t consumed[2];
+    int64_t ended_ms;                          // ENDED: wall time of the end
+    enum ledger_status status;                 // ENDED: ok, failed, timeout, cancelled or lost
+    int32_t exit_code;                         // ENDED: exit code, or -1 if none
+    int32_t signal;                            // ENDED: signal that ended the command, or 0
     uint64_t user_ms, system_ms, memory_bytes; // ENDED: CPU times and peak memory use
     uint64_t written_bytes, frozen_ms;         // ENDED: bytes written and time spent frozen
     enum frame_signal action;                  // SIGNAL: what to do to the run
-    union {                                    // one text; the kind selects the member
-        char zone[FRAME_NAME_SIZE];            // ZONE ZONE_REQUEST: name of the time zone
-        char build[FRAME_NAME_SIZE];           // HELLO: version of the runner
-        char file_change[FRAME_NAME_SIZE];     // FILE_CHANGED: description of the change, for the event log
+    union {                          // a frame carries at most one of these texts, depending on its kind
+        char zone[FRAME_NAME_SIZE];  // in ZONE and ZONE_REQUEST frames: name of the time zone
+        char build[FRAME_NAME_SIZE]; // HELLO: version of the runner
+        char file_change[FRAME_NAME_SIZE]; // FILE_CHANGED: description of the change, for the event log
     };
     uint8_t boot[16];     // HELLO: the kernel's boot id
     uint64_t boottime_ns; // RESUME: clock_boottime_ns() when sent
     enum member_confined
-        // HELLO: the best sandbox level possible; partial if both processes share a uid
+        // in a HELLO frame: the best sandbox level that the network process can reach; partial if it has the
+        // runner's uid
         confined;
     bool is_root;   // HELLO: the runner can switch users
     uint16_t slots; // HELLO: maximum concurrent runs, or 0 if the journal cannot be written
-    // The payload, a view into the frame. RECORD PROOF: an envelope; ZONE: the zone file, empty if there is
-    // none; ENDED_ACK: run ids (see frame_acknowledged).
+    // The payload, which points into the encoded frame. For RECORD and PROOF it is a signed record. For ZONE
+    // it is the zone file, or empty if there is none. For ENDED_ACK it is a list of run ids (see
+    // frame_acknowledged).
     struct bytes data;
 };
 

@@ -32,10 +32,11 @@ enum {
 enum {
     PACKET_FINGERPRINT_SIZE = 8,
     PACKET_ITEM_OVERHEAD_SIZE = 3,
-    // Encryption adds at most 72 bytes to a datagram (see first packets in proto/transport/datagram.h).
+    // Largest plaintext packet. Encryption adds at most 72 bytes (proto/transport/datagram.h).
     PACKET_SIZE_MAX = LIMIT_DATAGRAM_SIZE_MAX - 72,
     PACKET_HEADER_SIZE_MAX = 1 + 4 + 6 + 3 * PACKET_FINGERPRINT_SIZE + 8,
-    // Every IPv4 path delivers 576 bytes, of which the IP header may take 60 and the UDP header 8.
+    // Size of a packet that fits on any network path. IPv4 guarantees 576 bytes, of which the IP header may
+    // take 60, the UDP header 8 and encryption 72.
     PACKET_SMALL_SIZE_MAX = 576 - 60 - 8 - 72,
     PACKET_PADDING = 0,
     PACKET_ITEM_SIZE_MAX = PACKET_SIZE_MAX - PACKET_HEADER_SIZE_MAX - PACKET_ITEM_OVERHEAD_SIZE,
@@ -65,7 +66,7 @@ struct packet {
     enum packet_type type;
     uint32_t sequence;
     bool is_full; // PING, ACK: the packet carries the full `summary` instead of `digest`
-    // PING: hash of the sender's summary; an ACK without a summary confirms it
+    // in a PING: hash of the sender's summary; an ACK without a summary means that the receiver's is the same
     struct packet_fingerprint digest;
     struct packet_summary summary;
     uint64_t wall_ms;      // ACK: the sender's wall clock, 47 bits

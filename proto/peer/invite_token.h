@@ -50,8 +50,8 @@ int token_decode(struct bytes text, struct token *ret_token, size_t *ret_positio
 // Returns an error message for the user, without a full stop.
 const char *token_outcome_text(int outcome);
 
-// Computes the tag that a joining node sends so that the inviter can find the invite. It reveals nothing to
-// others.
+// Computes the tag that a joining node sends so that the inviting node can find the matching invite. The tag
+// reveals nothing to anyone else.
 void token_tag(const struct fleet_id *fleet, const struct public_key *token_key,
                uint8_t ret_tag[TOKEN_TAG_SIZE]);
 

@@ -30,7 +30,7 @@ enum join_type {
 struct join_request {
     struct public_key node_key;
     char name[NAME_SIZE];
-    bool is_chosen; // the user gave the name explicitly, so it may reuse a dead node's name
+    bool is_chosen; // the user chose the node's name explicitly, so it may be the name of a dead node
     struct signature by_token;
     struct signature by_node;
 };

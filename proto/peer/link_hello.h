@@ -20,7 +20,7 @@ enum {
 struct link_hello {
     struct node_id id;
     struct signature signature;
-    struct bytes records; // a view into the payload
+    struct bytes records; // the records that prove the node's identity; points into the payload
 };
 
 void link_hello_encode(const struct link_hello *hello, struct buffer *out);

@@ -55,7 +55,7 @@ struct list {
     size_t *count;
     size_t item_size, wire_size, max_count;
     item_layout *layout;
-    bool is_counted; // an earlier list supplies the count, so none is encoded here
+    bool is_counted; // the list has as many items as an earlier list, so its count is not encoded
 };
 
 static void *alloc_list(struct wire *wire, struct arena *arena, const struct list *list, uint32_t count)

@@ -20,34 +20,47 @@
 #include "proto/record/ledger.h"
 
 enum message_type {
-    MESSAGE_RECORDS = 1, // envelopes of kinds 02-23, pushed or requested
-    MESSAGE_WANT,        // requests records by id
-    MESSAGE_AUTHORITY,   // requests the authority log from an entry number on
-    MESSAGE_RECONCILE,   // one step of range reconciliation: topic, bytes
-    MESSAGE_STORE,       // ledger envelopes (kinds 40-45) for the receiver to store
-    MESSAGE_STORED,      // ids of the ledger records that are now durable
-    MESSAGE_OFFER,       // ids of ledger records that the receiver should have; answered by MESSAGE_MISSING
-    MESSAGE_MISSING,     // the offered ids that the sender is missing, possibly none
-    MESSAGE_TAKEOVER,    // announces that the sender takes over jobs under new epochs
-    MESSAGE_TAKEOVER_REPLY, // reply with the sender's state of those jobs, or a higher epoch
-    MESSAGE_UNSUPPORTED,    // reply to a message of an unknown type; never answered itself
-    MESSAGE_REPLY,          // reply to any MESSAGE_QUERY_*
-    MESSAGE_PROBE,          // a gossip packet, sent over the link because UDP failed
-    MESSAGE_PROVISIONAL,    // ledger envelopes to hold until a combined record replaces them
-    MESSAGE_COMPARE,        // ledger digests of jobs that the receiver replicates
-    MESSAGE_COMPARED,       // the jobs whose digests differ
-    MESSAGE_DETOUR,         // data of a link that is relayed through a third node
-    MESSAGE_CLONE,     // between clones with one key: u8 (1 query, 0 reply) | the sender's alive envelope
-    MESSAGE_MEMBERS,   // member list, each: u16 size | u16 ms since last contact, or 0xffff | alive envelope
+    // Signed records of the authority log, node directory or job table, sent unasked or in reply to a request
+    MESSAGE_RECORDS = 1,
+    MESSAGE_WANT,      // requests records by id
+    MESSAGE_AUTHORITY, // requests the authority log from an entry number on
+    // One step of finding the differences between two nodes' record sets: a topic byte, then the step's data
+    MESSAGE_RECONCILE,
+    MESSAGE_STORE,    // ledger envelopes (kinds 40-45) for the receiver to store
+    MESSAGE_STORED,   // ids of the ledger records that are now durable
+    MESSAGE_OFFER,    // ids of ledger records that the receiver should have; answered by MESSAGE_MISSING
+    MESSAGE_MISSING,  // reply to MESSAGE_OFFER: the offered ids that the replying node lacks, possibly none
+    MESSAGE_TAKEOVER, // announces that the sender takes over jobs under new epochs
+    // Reply to MESSAGE_TAKEOVER: what the sender knows about each job, or a refusal that names a higher epoch
+    MESSAGE_TAKEOVER_REPLY,
+    MESSAGE_UNSUPPORTED, // reply to a message of an unknown type; never answered itself
+    MESSAGE_REPLY,       // reply to any MESSAGE_QUERY_*
+    MESSAGE_PROBE,       // a gossip packet, sent over the link because UDP failed
+    // Individual results, which a replica keeps in memory until a record that combines several of them
+    // arrives
+    MESSAGE_PROVISIONAL,
+    MESSAGE_COMPARE,  // ledger digests of jobs that the receiver replicates
+    MESSAGE_COMPARED, // reply to MESSAGE_COMPARE: the jobs whose run history differs between the two nodes
+    MESSAGE_DETOUR,   // data of a link that is relayed through a third node
+    // Exchanged by two machines that have the same node key: u8 (1 query, 0 reply) | the sender's alive
+    // record
+    MESSAGE_CLONE,
+    // List of members; each entry is: u16 record size | u16 ms since last contact, or 0xffff if never | alive
+    // record
+    MESSAGE_MEMBERS,
     MESSAGE_DISPATCH,  // remote dispatch of one attempt, between a job's owner and its executor
     MESSAGE_PERMITS,   // all permits of a group that the sender holds or wants (proto/peer/permit_list.h)
     MESSAGE_PERMITTED, // the group owner's reply to MESSAGE_PERMITS
     MESSAGE_HEALTH,    // health of the sender's jobs, for the receiver's alert channels
-    MESSAGE_HEALTH_WANT,  // requests MESSAGE_HEALTH for the named jobs; same layout
+    // Requests MESSAGE_HEALTH for the jobs that it lists; has the same layout as MESSAGE_HEALTH
+    MESSAGE_HEALTH_WANT,
     MESSAGE_WATCH,        // starts, renews or ends a subscription to the receiver's runs
     MESSAGE_WATCH_EVENTS, // list of encoded control replies (proto/local/control.h) for a subscriber
-    MESSAGE_MEMBERS_WANT, // requests MESSAGE_MEMBERS: u8 is_return_request | u16 count | u64 claims to omit
-    // Queries (struct message_query). The first six read the database: see enum effect_query_kind.
+    // Requests MESSAGE_MEMBERS. Body: u8 (1 if sent in response to the peer's own request) | u16 count | u64
+    // fingerprint of each member record that the sender already has.
+    MESSAGE_MEMBERS_WANT,
+    // Queries (struct message_query) start here. The first six are answered from the database (enum
+    // effect_query_kind).
     MESSAGE_QUERY_RUNS,
     MESSAGE_QUERY_RUN,
     MESSAGE_QUERY_DUE,
@@ -57,7 +70,7 @@ enum message_type {
     MESSAGE_QUERY_STATUS,    // last outcome of the jobs that the receiver owns
     MESSAGE_QUERY_QUEUE,     // running and waiting runs on the receiver
     MESSAGE_QUERY_PREFLIGHT, // what would prevent a definition from starting on the receiver
-    MESSAGE_QUERY_METRICS,   // one page of metrics
+    MESSAGE_QUERY_METRICS,   // requests one page of the receiver's metrics
     MESSAGE_TYPE_COUNT,
 };
 
@@ -76,12 +89,13 @@ struct message_list { // ids or envelopes
     size_t count;
 };
 
-// The body of MESSAGE_RECORDS, MESSAGE_STORE, MESSAGE_PROVISIONAL and MESSAGE_WATCH_EVENTS.
+// Decodes a list of byte strings, the body of MESSAGE_RECORDS, MESSAGE_STORE, MESSAGE_PROVISIONAL and
+// MESSAGE_WATCH_EVENTS.
 int message_list_decode(struct bytes body, struct arena *arena, struct message_list *ret) WARN_UNUSED;
 // Encodes as many items as fit in one message, at least one, and returns their number.
 size_t message_list_encode(const struct bytes *items, size_t count, struct buffer *out);
-// The body of MESSAGE_WANT and MESSAGE_STORED: at most MESSAGE_LIST_MAX record ids. *ret_ids points into the
-// body.
+// Decodes a list of at most MESSAGE_LIST_MAX record ids, the body of MESSAGE_WANT and MESSAGE_STORED.
+// *ret_ids points into the body.
 int message_ids_decode(struct bytes body, const struct hash **ret_ids, size_t *ret_count) WARN_UNUSED;
 void message_ids_encode(const struct hash *ids, size_t count, struct buffer *out);
 
@@ -94,14 +108,18 @@ struct message_unsupported {
 int message_unsupported_decode(struct bytes body, struct message_unsupported *ret) WARN_UNUSED;
 void message_unsupported_encode(uint8_t type, struct bytes rejected_body, struct buffer *out);
 
-// The body of MESSAGE_WATCH: how long the subscription lasts. 0 ends it.
+// Decodes the body of MESSAGE_WATCH, which says how long the subscription lasts. A duration of 0 ends the
+// subscription.
 int message_watch_decode(struct bytes body, uint32_t *ret_lease_ms) WARN_UNUSED;
 void message_watch_encode(uint32_t lease_ms, struct buffer *out);
 
 enum {
-    MESSAGE_DIGEST_SIZE = 8, // 8 bytes suffice: a forged collision lasts only until the windows move
+    // A short digest is enough. Records are hashed in groups by age, so a forged collision lasts only until
+    // they move to another group.
+    MESSAGE_DIGEST_SIZE = 8,
     MESSAGE_WINDOW_COUNT = 8,
-    // Age limit of the first window. Each later window is four times larger, and the last is unbounded.
+    // Ledger records are compared in windows by age. This is the age limit of the first window; each later
+    // one is four times larger, and the last is unbounded.
     MESSAGE_WINDOW_MS = 16 * 1024,
 };
 
@@ -119,13 +137,15 @@ void message_digest(struct bytes ids, uint8_t out[MESSAGE_DIGEST_SIZE]);
 struct message_compare_job {
     char job[NAME_JOB_SIZE];
     int64_t from_ms;
-    uint8_t digest[MESSAGE_DIGEST_SIZE]; // combined digest of all windows
+    uint8_t digest[MESSAGE_DIGEST_SIZE]; // one digest over the job's ledger records of all ages
     uint16_t index;                      // the requester's index for this job
 };
 
 struct message_compare {
-    uint64_t number;                  // request number, chosen by the requester
-    int64_t moment_ms;                // reference time for the windows, independent of the receiver's clock
+    uint64_t number; // request number, chosen by the requester
+    // Time from which the ages of records are measured, so that both nodes group them alike even if their
+    // clocks differ
+    int64_t moment_ms;
     struct message_compare_job *jobs; // in the arena; at most LIMIT_COMPARED_JOB_COUNT_MAX
     size_t count;
 };
@@ -134,7 +154,8 @@ void message_compare_encode(const struct message_compare *compare, struct buffer
 
 struct message_compared_job {
     uint16_t index;
-    // The sender's digests; from_ms is later than requested if it has pruned older records
+    // The replying node's digests. Their from_ms is later than requested if that node has pruned older
+    // records.
     struct message_windows windows;
 };
 
@@ -172,8 +193,9 @@ struct message_range { // an inclusive range of due times
 struct message_takeover_job {
     char job[NAME_JOB_SIZE];
     uint64_t incarnation;
-    uint64_t epoch_number; // the new epoch; its node is the sender
-    int64_t decided_ms;    // the sender knows the outcome of all due times up to here, except `open`
+    uint64_t epoch_number; // number of the new ownership epoch, in which the sender is the owner
+    // The sender knows the outcome of every due time up to this one, except those in the `open` ranges
+    int64_t decided_ms;
     size_t open_count;
     struct message_range open[MESSAGE_RANGE_MAX]; // due times whose outcome the sender does not know
 };
@@ -197,10 +219,13 @@ struct message_promise_job {
     char job[NAME_JOB_SIZE];
     uint64_t incarnation;
     uint64_t request_epoch; // epoch number of the request being answered
-    uint64_t epoch_number;  // highest epoch that the sender has promised; above request_epoch means refused
+    // Highest ownership epoch that the sender has accepted; if it is above request_epoch, the takeover is
+    // refused
+    uint64_t epoch_number;
     struct node_id epoch_node;
-    struct node_id previous_owner;  // owner of the highest earlier epoch seen, or zero if none
-    struct message_cursor *cursors; // in the arena; cursors beyond the requester's decided_ms
+    struct node_id previous_owner; // owner of the highest earlier epoch seen, or zero if none
+    // In the arena; how far each trigger has been processed, if that is further than the requester knows
+    struct message_cursor *cursors;
     size_t cursor_count;
     const struct run_id *running; // in the arena; attempts that the sender is running now
     size_t running_count;
@@ -219,26 +244,30 @@ enum message_dispatch_kind {
     MESSAGE_DISPATCH_FULL,
     // The owner has claimed the run for the receiver and replicated the claim. Repeated until the run ends.
     MESSAGE_DISPATCH_START,
-    MESSAGE_DISPATCH_CANCEL,  // like the start message, but the executor must cancel the run
-    MESSAGE_DISPATCH_REFUSED, // executor rejects an outdated epoch or generation
+    MESSAGE_DISPATCH_CANCEL, // like MESSAGE_DISPATCH_START, but tells the executing node to cancel the run
+    // The executing node refuses, because the sender no longer owns the job or this node has restarted since
+    // the claim
+    MESSAGE_DISPATCH_REFUSED,
 };
 
 struct message_dispatch {
     enum message_dispatch_kind kind;
-    bool is_overdue;           // sent several times already, so stop waiting for missing records
+    // The owner has sent this several times, so the receiver must stop waiting for records that it lacks
+    bool is_overdue;
     int64_t since_ms;          // wall time since which the run has been ready to start
     struct ledger_claim claim; // the claim, which covers a single due time
 };
 int message_dispatch_decode(struct bytes body, struct message_dispatch *ret) WARN_UNUSED;
 void message_dispatch_encode(const struct message_dispatch *dispatch, struct buffer *out);
 
-// A query. Each type encodes only the fields marked with its name; "history" means the six database queries.
+// A query to another node. Each field's comment starts with the query types that use it; "history" means the
+// six queries that are answered from the database.
 struct message_query {
     enum message_type type;  // MESSAGE_QUERY_*; sent as the frame's type, not in the body
     uint64_t number;         // chosen by the requester and repeated in each reply
-    char job[NAME_JOB_SIZE]; // all but METRICS: the job, or "" for any
-    uint32_t limit;          // history, QUEUE: maximum number of rows
-    bool failed;             // history, STATUS: failures only
+    char job[NAME_JOB_SIZE]; // all queries except METRICS: the job to report on, or "" for all jobs
+    uint32_t limit;          // history and QUEUE queries: maximum number of rows to return
+    bool failed;             // history and STATUS queries: return only failures
     // The fields of history queries, with the same meanings as in struct effect_query.
     char run_prefix[2 * RUN_ID_SIZE + 1];
     struct run_id run;
@@ -268,7 +297,7 @@ struct message_latest { // the last outcome of a job
     const char *problem; // in the arena; a problem that only the owner can see, or ""
 };
 
-struct message_health { // health of one job; times as in node/core/alerts/job_health.h
+struct message_health { // Health of one job, as reported for alerts (node/core/alerts/job_health.h).
     char job[NAME_JOB_SIZE];
     uint64_t incarnation;
     int64_t bad_ms, good_ms;
@@ -297,14 +326,15 @@ struct message_reply {
     struct message_list envelopes;         // signed ledger records
     struct message_log_entry *log_entries; // in the arena
     size_t log_entry_count;
-    const struct run_id *live; // runs that are active on the sender; set with `done`
+    const struct run_id *live; // runs in progress on the replying node; set only in the last reply
     const int64_t *live_started_ms;
     size_t live_count;
     struct message_latest *latest; // in the arena
     size_t latest_count;
-    const struct node_id *offline; // unreachable nodes that may hold more records; set with `done`
+    const struct node_id *offline; // unreachable nodes that may hold more records; set only in the last reply
     size_t offline_count;
-    struct message_list queue;      // QUEUE: encoded control replies, the node first and then its entries
+    // For a QUEUE query: encoded control replies, one for the node's queue and then one per entry
+    struct message_list queue;
     const char *preflight_problem;  // PREFLIGHT: why the job could not start, or ""; in the arena
     struct message_metrics metrics; // METRICS: the requested page
 };

@@ -17,20 +17,26 @@ struct permit_list_item {
     uint64_t id;    // permit id, unique within the node's process
     uint64_t scope; // permits with the same scope share one limit
     int64_t due_ms;
-    uint16_t limit;      // 1 to LIMIT_GROUP_COUNT_MAX
-    uint16_t held_count; // set by the owner for a waiting permit: permits held in its scope
+    uint16_t limit; // 1 to LIMIT_GROUP_COUNT_MAX
+    // In the group owner's reply, for a permit not yet granted: how many permits under the same limit are in
+    // use
+    uint16_t held_count;
     uint8_t priority;
-    bool is_held;            // the permit is held or, from the owner, granted
-    char job[NAME_JOB_SIZE]; // the job; from the owner with a held_count, a job that holds a permit
+    bool is_held; // the node holds the permit; in the group owner's reply, the permit is granted
+    // The job that the permit is for; in the group owner's reply with a non-zero held_count, a job that is
+    // using a permit
+    char job[NAME_JOB_SIZE];
 };
 
 struct permit_list {
     char group[NAME_JOB_SIZE]; // "namespace/name"
-    // The node's generation and the list's increasing serial number. The owner echoes those of the last list
-    // that it accepted.
+    // These order a node's lists: `generation` increases when the node restarts, and `serial` with each list.
+    // The group's owner echoes the values of the last list that it accepted.
     uint64_t generation, serial;
-    uint64_t challenge;             // nonce with which the owner requests a fresh list that echoes it, or 0
-    struct node_id awaited;         // from the owner: node that must reply before any grant, or zero
+    // If not 0, a nonce with which the group's owner asks for a fresh list; the node echoes it in that list
+    uint64_t challenge;
+    // In the group owner's reply: a node that the owner must hear from before it grants any permit, or zero
+    struct node_id awaited;
     struct permit_list_item *items; // owned
     size_t count;                   // at most LIMIT_PERMIT_COUNT_MAX
 };

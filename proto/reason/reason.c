@@ -10,8 +10,10 @@ enum {
     CLAUSE_START = 0x02,
     CLAUSE_END = 0x03,
     ARGUMENT_START = 0x1f,
-    NESTING_MAX = 6,         // deeper reasons, which only a malicious peer sends, are rendered as ""
-    SHORTENED_SIZE_MIN = 24, // minimum size of a shortened argument; every number is shorter
+    // Maximum depth of nested reasons. Deeper ones, which only a malicious peer sends, are rendered as "".
+    NESTING_MAX = 6,
+    // Arguments are never shortened below this size, which is more than any number needs
+    SHORTENED_SIZE_MIN = 24,
 };
 
 // ---- the table ----
@@ -51,7 +53,8 @@ static const char *template_of(enum reason_code code)
 
 // ---- templates ----
 
-enum type { TEXT, JOB, NESTED, NUMBER, DURATION, TIME }; // NUMBER and later ones are numbers
+// Types of template arguments. NUMBER, DURATION and TIME are numeric, and must come last.
+enum type { TEXT, JOB, NESTED, NUMBER, DURATION, TIME };
 
 struct parameter {
     struct bytes name;
@@ -307,8 +310,8 @@ static void render_argument(struct rendering *rendering, struct argument argumen
     buffer_add_text(&rendering->out, argument.type == JOB ? name_short_job(value.text) : value.text);
 }
 
-// Renders one clause from its template. Zero is packed as an empty argument, so one test omits optional
-// sections for both "" and 0.
+// Renders one clause of a reason from its message template. The number 0 is encoded as an empty argument, so
+// a single test omits the template's optional parts for both "" and 0.
 static void render_clause(struct rendering *rendering, const char *clause)
 {
     const char *at = template_of(reason_code(clause));

@@ -34,7 +34,7 @@ enum {
 
 enum reason_code {
     REASON_NONE,    // the empty reason
-    REASON_UNKNOWN, // not in this version's table
+    REASON_UNKNOWN, // a code that this version does not know
 #define REASON_ROW(name, class, template) REASON_##name,
     REASON_TABLE(REASON_ROW)
 #undef REASON_ROW
@@ -54,29 +54,33 @@ struct reason_text {
 // Returns a struct reason: reason_make(REASON_WAIT_LIMIT_GROUP, limit_ms, group). Takes up to 8 arguments,
 // each an integer or a string (NULL counts as ""). Their number and types must match the template.
 #define reason_make(...) REASON_PICK_(__VA_ARGS__, 8, 7, 6, 5, 4, 3, 2, 1, 0, 0)(__VA_ARGS__)
-// The packed form of a code without arguments, as a string constant: REASON_CONST(DRAINED).
+// Expands to the encoded form of a reason without arguments, as a string constant. Example:
+// REASON_CONST(DRAINED).
 #define REASON_CONST(name) (&("\2" #name "\3")[0 * REASON_##name])
 
 // Appends the clauses of `packed` to `reason`.
 void reason_append(struct reason *reason, const char *packed);
-// Copies into an array of `size` bytes, shortening long text arguments with "..." if it does not fit, so that
-// the codes and numbers survive. If that is not enough, the end is cut off between characters.
+// Copies an encoded reason into an array of `size` bytes. If it does not fit, long text arguments are
+// shortened with "...", so that the codes and numbers survive. If that is not enough, the end is cut off at a
+// character boundary.
 void reason_copy(char *out, size_t size, const char *packed);
 
-// ---- inspecting; NULL counts as "" ----
+// ---- inspecting an encoded reason; NULL is treated as "" ----
 
-enum reason_code reason_code(const char *packed);   // returns the code of the first clause
-enum reason_class reason_class(const char *packed); // returns the class of the first clause
+// Returns the code of the main (first) clause of an encoded reason.
+enum reason_code reason_code(const char *packed);
+// Returns the class of the main (first) clause of an encoded reason.
+enum reason_class reason_class(const char *packed);
 // Returns the first clause with this code, nested ones included, or NULL. The result points into `packed`.
 const char *reason_find(const char *packed, enum reason_code code);
-// Return an argument of the first clause by its name in the template; 0 or "" if there is none. A nested
-// reason is returned packed.
+// These functions return an argument of a reason's first clause, given its name in the message template, or 0
+// or "" if there is none. A nested reason is returned in encoded form.
 int64_t reason_number(const char *packed, const char *name);
 struct reason_text reason_string(const char *packed, const char *name);
 
 // ---- output ----
 
-struct reason_clock { // appends a time to `out` in the reader's format
+struct reason_clock { // A callback that appends a time to `out` in the format that the user should see.
     void (*print)(const void *context, int64_t wall_ms, struct buffer *out);
     const void *context;
 };
@@ -92,7 +96,8 @@ struct reason_text reason_name(const char *packed);
 void reason_add_json(const char *packed, struct buffer *out);
 
 #ifdef KATYDID_TESTING
-// Makes the renderer garble every letter and digit, so that tests can show that nothing depends on wording.
+// Turns garbling of all letters and digits in rendered reasons on or off. Tests use it to show that no code
+// depends on the wording.
 void reason_scramble(bool is_on);
 #endif
 

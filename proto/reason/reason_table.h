@@ -12,7 +12,7 @@
 // Groups codes that programs treat alike.
 enum reason_class {
     REASON_CLASS_OTHER,
-    REASON_CLASS_PATTERN, // an output pattern decided the outcome
+    REASON_CLASS_PATTERN, // the run's outcome was determined by matching a pattern against its output
     REASON_CLASS_MEMORY_LIMIT,
     REASON_CLASS_SIGNAL,
     REASON_CLASS_TOTAL_LIMIT,
@@ -23,7 +23,7 @@ enum reason_class {
     REASON_CLASS_WAIT_LIMIT,
     REASON_CLASS_DRAINED,
     REASON_CLASS_NO_NODE, // no node was online, or none was eligible
-    REASON_CLASS_DENIED,  // a job problem for which due times are recorded as denied
+    REASON_CLASS_DENIED,  // a problem with the job that causes its due times to be recorded as denied
 };
 
 #define REASON_TABLE(ROW) REASON_TABLE_JOB(ROW) REASON_TABLE_RUNNER(ROW) REASON_TABLE_LOG(ROW)

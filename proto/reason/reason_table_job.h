@@ -8,7 +8,7 @@
     ROW(PAUSED, PAUSED, \
         "paused[ by {user}][ until {until:time}][: {note}][ (the first of {count:number} pauses)]") \
     ROW(SELF_PAUSED, SELF_PAUSED, \
-        "paused itself after the run of {run:time}, failure {count:number} in a row|; `katydid resume " \
+        "paused itself after the run of {run:time} failed ({count:number} in a row)|; run `katydid resume " \
         "{job:job}`") \
     ROW(DRAINED, DRAINED, "the node is drained") \
     ROW(BLACKOUT_UNTIL, BLACKOUT, "blackout until {until:time}") \
@@ -21,13 +21,14 @@
     ROW(ZONE_LOADING, OTHER, "waiting for time zone data") \
     ROW(SIGNER_REVOKED, OTHER, "signer revoked; `katydid key revoke {signer} --adopt` takes over its jobs") \
     ROW(SIGNER_INVALID, OTHER, "the key that signed it is no longer valid") \
-    ROW(SIGNER_EXPIRED, OTHER, "the signer's key has expired; `katydid key grant {signer} --expires TIME`") \
+    ROW(SIGNER_EXPIRED, OTHER, \
+        "the signer's key has expired; renew it with `katydid key grant {signer} --expires TIME`") \
     ROW(SIGNER_POSTDATED, OTHER, \
-        "the signer's key is dated far in the future; `katydid key grant {signer} --expires TIME`") \
+        "the signer's key is dated far in the future; run `katydid key grant {signer} --expires TIME`") \
     ROW(FEATURE_UNSUPPORTED, OTHER, "this version does not support {feature}") \
-    ROW(COUNT_WITHOUT_SCHEDULE, OTHER, "`count` counts due times, and the job has none") \
+    ROW(COUNT_WITHOUT_SCHEDULE, OTHER, "`count` limits scheduled runs, but the job has no schedule") \
     ROW(OWNER_TOO_OLD, OTHER, \
-        "the job needs {feature}, and {node} is too old; upgrade it, then `katydid restart`") \
+        "the job needs {feature}, but {node} is too old; upgrade it, then run `katydid restart`") \
     ROW(TRIGGER_INVALID, OTHER, "trigger {trigger:number}: {error}") \
     ROW(ZONE_UNKNOWN, OTHER, "time zone {zone} is unknown on this machine: install or update tzdata") \
     ROW(ZONE_INVALID, OTHER, "time zone {zone} is unknown on this machine: {error}") \
@@ -43,7 +44,7 @@
         "rate limit reached: more than {limit:number} {event:job} events an hour; further events wait or " \
         "expire") \
     ROW(EVENT_THROTTLED, OTHER, "throttled: at most one event in {period:duration}") \
-    ROW(EVENT_RATE_LIMIT, OTHER, "expired: more than {limit:number} events an hour") \
+    ROW(EVENT_RATE_LIMIT, OTHER, "expired: the limit of {limit:number} events an hour was exceeded") \
     /* Why no node is eligible */ \
     ROW(NO_ELIGIBLE_NODE, NO_NODE, "no eligible node[: {causes:reason}]") \
     ROW(NO_NODE_KNOWS_ZONE, OTHER, "no node knows the time zone {zone}; install or update tzdata") \
@@ -62,7 +63,7 @@
     ROW(NODE_NOT_ALLOWED, OTHER, "{node} may not run the job") \
     ROW(NODE_CLOCK_UNTRUSTED, OTHER, "{node} has a clock that is not trusted") \
     ROW(NODE_CLOCK_ERROR_UNKNOWN, OTHER, \
-        "{node} has a clock of unknown error, and the job allows {limit:duration}") \
+        "the clock error of {node} is unknown, and the job allows at most {limit:duration}") \
     ROW(NODE_CLOCK_FAR_OFF, OTHER, \
         "{node} has a clock that may be wrong by more than a minute; the job allows {limit:duration}") \
     ROW(NODE_CLOCK_IMPRECISE, OTHER, \
@@ -81,7 +82,7 @@
     ROW(NO_NODE_FOR_REQUEST, NO_NODE, "no node could start it before the run request expired") \
     ROW(SUSPENDED_TOO_LONG, OTHER, "the job could not run until it was too late") \
     ROW(MACHINE_SUSPENDED, OTHER, "the machine was suspended until it was too late") \
-    ROW(TOTAL_LIMIT_BEFORE_START, TOTAL_LIMIT, "its total limit passed before it could start") \
+    ROW(TOTAL_LIMIT_BEFORE_START, TOTAL_LIMIT, "its total time limit passed before it could start") \
     ROW(DEADLINE_PASSED, OTHER, "its deadline passed before it could start") \
     ROW(CAUSE_EXPIRED, OTHER, "the event that triggered it has expired") \
     ROW(SCHEDULE_CHANGED_AFTER_CLAIM, OTHER, "the schedule was changed after the run was claimed") \
@@ -100,7 +101,8 @@
     ROW(CLAIM_ABANDONED, OTHER, "{node} claimed the run but did not start it") \
     ROW(RETRY_CANCELLED, OTHER, "cancelled before attempt {attempt:number} started") \
     ROW(RETRY_QUARANTINED, OTHER, "{node} and {other} went down while the job ran: not retried elsewhere") \
-    ROW(RETRY_AFTER_TOTAL_LIMIT, TOTAL_LIMIT, "attempt {attempt:number} would begin after its total limit") \
+    ROW(RETRY_AFTER_TOTAL_LIMIT, TOTAL_LIMIT, \
+        "attempt {attempt:number} would begin after the total time limit") \
     ROW(RETRY_SCHEDULE_CHANGED, OTHER, "the schedule was changed before attempt {attempt:number}") \
     ROW(RETRY_NO_NODE, NO_NODE, "no node was available to start attempt {attempt:number} in time") \
     /* Waiting */ \
@@ -122,7 +124,7 @@
     ROW(RUNNING, OTHER, "running") \
     ROW(FINISHING, OTHER, "finished, saving the result") \
     ROW(IN_PROGRESS, OTHER, "in progress") \
-    ROW(TOTAL_LIMIT, TOTAL_LIMIT, "still running when its total limit passed") \
+    ROW(TOTAL_LIMIT, TOTAL_LIMIT, "still running when its total time limit passed") \
     ROW(FAILURE_PATTERN_FOUND, PATTERN, "the output matches the failure pattern") \
     ROW(SUCCESS_PATTERN_FOUND, PATTERN, "the output matches the success pattern") \
     ROW(SUCCESS_PATTERN_MISSING, PATTERN, "the output does not match the success pattern") \
@@ -137,7 +139,7 @@
     ROW(FANOUT_SCHEDULE_CHANGED, OTHER, "the schedule was changed") \
     ROW(FANOUT_SUPERSEDED, OTHER, "superseded by a later due time") \
     ROW(FANOUT_TOO_MANY_NODES, OTHER, "too many nodes match") \
-    ROW(FANOUT_TOTAL_LIMIT, TOTAL_LIMIT, "its total limit has passed") \
+    ROW(FANOUT_TOTAL_LIMIT, TOTAL_LIMIT, "its total time limit has passed") \
     ROW(FANOUT_TOO_LONG, OTHER, "not finished within 23h") \
     ROW(FANOUT_CANCELLED, OTHER, "cancelled") \
     /* What triggered a run */ \

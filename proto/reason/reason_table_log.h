@@ -7,7 +7,8 @@
     REASON_TABLE_LOG_NODE(ROW) REASON_TABLE_LOG_JOB(ROW) REASON_TABLE_WHY(ROW) REASON_TABLE_CLOCK(ROW) \
     REASON_TABLE_FINDING(ROW)
 
-// Entries about a node. They are shown next to the name of the node that wrote them, which is their subject.
+// Event-log entries about a node. Their texts have no subject, because they are shown after the name of the
+// node that wrote them.
 #define REASON_TABLE_LOG_NODE(ROW) \
     ROW(LOG_AGENT_STARTED, OTHER, "agent started (generation {generation:number})") \
     ROW(LOG_SLEPT, OTHER, "was stopped or asleep for {gap:duration}; reacquiring its jobs") \
@@ -34,7 +35,7 @@
     ROW(LOG_CLOCK_JUMP_UNDONE, OTHER, \
         "the clock was {ahead:duration} ahead; records with future timestamps were discarded") \
     ROW(LOG_CLOCK_VOUCHED, OTHER, "an operator marked the clock as trusted") \
-    ROW(LOG_CLOCK_UNVOUCHED, OTHER, "an operator removed the manual trust in the clock")
+    ROW(LOG_CLOCK_UNVOUCHED, OTHER, "an operator stopped marking the clock as trusted")
 
 // Entries about a job or one of its occurrences.
 #define REASON_TABLE_LOG_JOB(ROW) \
@@ -62,7 +63,7 @@
     ROW(LOG_ADOPTED, OTHER, "adopted the run, which was still in progress") \
     ROW(LOG_EXECUTOR_DIED, OTHER, "{node} died after claiming attempt {attempt:number}") \
     ROW(LOG_RETRY, OTHER, "retrying as attempt {attempt:number} (attempt {previous:number}: {outcome})") \
-    ROW(LOG_WRONG_CLOCK_RUN_ENDED, OTHER, "a run that was started under a wrong clock ended: {outcome}")
+    ROW(LOG_WRONG_CLOCK_RUN_ENDED, OTHER, "a run that started while the clock was wrong has ended: {outcome}")
 
 // Entries that `why` derives from the ledger, and its explanations for a time without any record.
 #define REASON_TABLE_WHY(ROW) \
@@ -150,10 +151,10 @@
         "copy of it") \
     ROW(FINDING_LONG_WAIT, OTHER, \
         "job {job:job} has been queued on this node for more than an hour; `katydid queue` shows what is " \
-        "ahead of it, `agent --slots` adds capacity") \
-    ROW(FINDING_JOB_FAILED, OTHER, "job {job:job}: {outcome}; `katydid why {job}`") \
+        "ahead of it, and `agent --slots` adds capacity") \
+    ROW(FINDING_JOB_FAILED, OTHER, "job {job:job}: {outcome}; see `katydid why {job}`") \
     ROW(FINDING_CHANNEL_FAILED, OTHER, \
-        "channel {channel} cannot send: {outcome}; `katydid notify test {channel}`") \
+        "channel {channel} cannot send: {outcome}; try `katydid notify test {channel}`") \
     ROW(FINDING_JOB_PROBLEM, OTHER, "job {job:job}: {problem:reason}") \
     ROW(FINDING_REPORTED, OTHER, "another node reports: {problem:reason}") \
     ROW(FINDING_EDIT_JOB, OTHER, "`katydid edit {job:job}`") \

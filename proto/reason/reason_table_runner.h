@@ -25,13 +25,13 @@
     ROW(WRONG_NODE, OTHER, "the job is for node {wanted}, but this is {node}") \
     ROW(NODE_EXCLUDED, OTHER, "the job must not run on {node}") \
     ROW(SHARD_COUNT_MISMATCH, OTHER, "the job has {expected:number} numbered tasks, not {count:number}") \
-    ROW(ROLLOUT_TARGET_MISSING, OTHER, "a rolling run must name a node") \
+    ROW(ROLLOUT_TARGET_MISSING, OTHER, "the start request for a rolling run must name a target node") \
     /* Denials: limits */ \
     ROW(ATTEMPT_LIMIT, OTHER, "attempt {attempt:number} exceeds the limit of {limit:number}") \
     ROW(ATTEMPT_REPEATED, OTHER, "attempt {attempt:number} has already started on this node") \
     ROW(OLDER_THAN_JOURNAL, OTHER, "the run is older than the journal's entries for this trigger") \
     ROW(CONCURRENCY_LIMIT, OTHER, \
-        "busy: {count:number} of at most {limit:number} runs of the job are active on this node") \
+        "busy: this node already has {count:number} active runs of the job (limit {limit:number})") \
     ROW(TRIGGER_RATE_LIMIT, OTHER, "more than {limit:number} starts of this trigger within an hour") \
     ROW(RUN_COUNT_LIMIT, OTHER, "{limit:number} runs are already active on this node") \
     ROW(RESULT_BACKLOG, OTHER, "too many results are waiting to be stored") \
@@ -41,9 +41,9 @@
     ROW(CLOCK_WRONG_TOO_OFTEN, OTHER, "while the clock is wrong, the job may start only once per period") \
     ROW(DUE_BEFORE_SCHEDULE, OTHER, "the due time is before this schedule began") \
     ROW(NOT_YET_DUE, OTHER, "the run is due in {early_ms:number} ms by this node's clock") \
-    ROW(NOT_A_DUE_TIME, OTHER, "no trigger of the definition is due then") \
+    ROW(NOT_A_DUE_TIME, OTHER, "the job has no trigger that is due at that time") \
     ROW(DUE_IN_BLACKOUT, OTHER, "the due time is in a blackout") \
-    ROW(LATE_BEYOND_TOTAL_LIMIT, OTHER, "the run is {late_s:number} s late, beyond its total limit") \
+    ROW(LATE_BEYOND_TOTAL_LIMIT, OTHER, "the run is {late_s:number} s late, beyond its total time limit") \
     ROW(LATE_BEYOND_WINDOW, OTHER, "the run is {late_s:number} s late, beyond its catch-up window") \
     ROW(ZONE_NOT_LOADED, OTHER, "time zone {zone} is unknown on this node") \
     ROW(LOCAL_ZONE_NEEDS_NODE, OTHER, \
@@ -52,8 +52,8 @@
     ROW(TRIGGER_NOT_COMPUTABLE, OTHER, "the trigger is invalid: {error}") \
     ROW(BLACKOUT_NOT_COMPUTABLE, OTHER, "a blackout is invalid: {error}") \
     ROW(TRIGGER_MISSING, OTHER, "the definition has no trigger {trigger:number}") \
-    ROW(CALENDAR_WITH_CAUSE, OTHER, "a scheduled run cannot have another cause") \
-    ROW(INTERVAL_WITH_CAUSE, OTHER, "an interval run cannot have another cause") \
+    ROW(CALENDAR_WITH_CAUSE, OTHER, "a scheduled run cannot also have a trigger event") \
+    ROW(INTERVAL_WITH_CAUSE, OTHER, "an interval run cannot also have a trigger event") \
     ROW(INTERVAL_INACTIVE, OTHER, "the interval has not begun at that time, or is over") \
     ROW(INTERVAL_TOO_SOON, OTHER, \
         "the job started {passed_ms:number} ms ago, and its period is {period_ms:number} ms") \
@@ -91,15 +91,16 @@
     ROW(UPSTREAM_BEFORE_SCHEDULE, OTHER, "the upstream run ended before this schedule began") \
     ROW(UPSTREAM_TOO_OLD, OTHER, "the upstream run ended too long ago") \
     ROW(UPSTREAM_SIGNER_GONE, OTHER, "the node that signed the upstream result is no longer in the fleet") \
-    ROW(UPSTREAM_MISMATCH, OTHER, "the results presented do not satisfy the job's dependencies") \
-    ROW(UPSTREAM_OTHER_CAUSE, OTHER, "the results presented belong to another occurrence") \
+    ROW(UPSTREAM_MISMATCH, OTHER, "the upstream results do not satisfy the job's dependencies") \
+    ROW(UPSTREAM_OTHER_CAUSE, OTHER, "the upstream results belong to a different run") \
     ROW(EVENT_AT_EXCLUDED_TIME, OTHER, "the trigger event came at an excluded time: {cause:reason}") \
     ROW(EVENT_WITH_DUE_TIME, OTHER, "an event-triggered run cannot have a due time") \
     ROW(CAUSE_MISSING, OTHER, "the start request names no trigger event") \
     ROW(UPSTREAM_RATE_LIMIT, OTHER, \
         "the job was already triggered[ by {job:job}] {limit:number} times within an hour") \
-    ROW(TARGET_MISSING, OTHER, "the job runs on every node, so a run must name one") \
-    ROW(TARGET_UNEXPECTED, OTHER, "the job runs on one node, so a run cannot name one") \
+    ROW(TARGET_MISSING, OTHER, "the job runs on every node, so the start request must name a target node") \
+    ROW(TARGET_UNEXPECTED, OTHER, \
+        "the job runs on one node, so the start request cannot name a target node") \
     /* Denials: the runner's own state and policy */ \
     ROW(POLICY_SYNTAX, OTHER, "policy: line {line:number} of {path} is invalid, so no job starts") \
     ROW(POLICY_UNREADABLE, OTHER, "policy: {path}: {error}, so no job starts") \
@@ -111,19 +112,20 @@
     ROW(RECORD_NOT_WRITTEN, OTHER, "cannot write the record: {error}") \
     ROW(RECORD_REFUSED, OTHER, "{error}") \
     ROW(STATE_FILE_ERROR, OTHER, "runner/{file}: {error}") \
-    ROW(AUTHORITY_OTHER_FLEET, OTHER, "runner/authority does not begin with the genesis of this fleet") \
+    ROW(AUTHORITY_OTHER_FLEET, OTHER, \
+        "runner/authority does not begin with this fleet's first (genesis) record") \
     ROW(NODE_NOT_SET_UP, OTHER, \
         "runner/pin is missing, so no node is set up here: run `katydid init` to create a fleet or " \
         "`katydid join` to join one") \
     ROW(JOURNAL_FULL, OTHER, "journal: too many run requests are recorded") \
     ROW(JOURNAL_ERROR, OTHER, "journal: {error}") \
     /* Conditions */ \
-    ROW(ON_BATTERY, OTHER, "on battery, needs mains") \
+    ROW(ON_BATTERY, OTHER, "on battery, but the job needs mains power") \
     ROW(LINK_MISSING, OTHER, "there is no link {link}") \
     ROW(LINK_DOWN, OTHER, "link {link} is down") \
     ROW(NO_DEFAULT_ROUTE, OTHER, "there is no default route") \
     ROW(LINK_METERED, OTHER, "link {link} is metered") \
-    ROW(SENSOR_TOO_HIGH, OTHER, "{sensor} at {value}{unit}, needs below {limit}{unit}") \
+    ROW(SENSOR_TOO_HIGH, OTHER, "{sensor} at {value}{unit}, but must be below {limit}{unit}") \
     ROW(SENSOR_TOO_LOW, OTHER, "{sensor} at {value}{unit}, needs {limit}{unit}") \
     ROW(SENSOR_MISSING, OTHER, \
         "when {condition}: this machine has no {sensor}; drop the condition, or run the job elsewhere") \
@@ -131,7 +133,7 @@
     ROW(CONDITION_TIMEOUT, OTHER, "the condition command did not finish within {limit:duration}") \
     ROW(CONDITION_NOT_STARTED, OTHER, "the condition command did not start: {cause:reason}") \
     ROW(CONDITION_SIGNAL, OTHER, "the condition command was killed by signal {signal:number}") \
-    ROW(CONDITION_EXIT, OTHER, "the condition command exited with {exit_code:number}") \
+    ROW(CONDITION_EXIT, OTHER, "the condition command exited with status {exit_code:number}") \
     /* Failures to start the command */ \
     ROW(USER_UNKNOWN, OTHER, "unknown user {user}") \
     ROW(USER_LOOKUP_TIMEOUT, OTHER, "the name service does not answer for user {user}") \
@@ -165,7 +167,8 @@
     ROW(PROGRAM_CRLF, OTHER, \
         "{path} on {node} has Windows line endings (CRLF); fix it with sed -i 's/\\r$//'") \
     ROW(PROGRAM_INTERPRETER_MISSING, OTHER, "{path} is written for {interpreter}, which is not on {node}") \
-    ROW(PROGRAM_READ_BY_SHELL, OTHER, "{path} on {node} has no first line like #!/bin/sh, so sh reads it") \
+    ROW(PROGRAM_READ_BY_SHELL, OTHER, \
+        "{path} on {node} has no first line like #!/bin/sh, so it will run as a shell script") \
     ROW(PROGRAM_NO_SHEBANG, OTHER, "{path} on {node} has no first line like #!/bin/sh, so it cannot start") \
     ROW(PREFLIGHT_DENIED, OTHER, "{node} will deny the job: {cause:reason}") \
     ROW(PREFLIGHT_USER_UNKNOWN, OTHER, "there is no user {user} on {node}") \

@@ -67,10 +67,12 @@ struct authority_entry {  // envelope kind 02, signed by a root key
     } operator_;
     struct { // AUTHORITY_REVOKE
         struct public_key key;
-        uint64_t stamp;                   // time of the revocation, for display only
-        const struct record_prefix *keep; // records of this key that stay valid; all others become void
-        size_t keep_count;                // <= LIMIT_KEEP_COUNT_MAX
-        bool more;                        // the list continues in the next entry; only the last entry revokes
+        uint64_t stamp; // time of the revocation, for display only
+        // Records signed by the revoked key that stay valid; all its other records become invalid
+        const struct record_prefix *keep;
+        size_t keep_count; // <= LIMIT_KEEP_COUNT_MAX
+        // The `keep` list continues in the next entry, and the revocation takes effect only with the last one
+        bool more;
     } revoke;
     struct { // AUTHORITY_VOTERS
         char group[NAME_SIZE];
@@ -88,12 +90,13 @@ struct invite { // envelope kind 10, signed by an operator
     struct public_key token_key;
     struct node_id inviter;
     struct labels labels;
-    uint32_t uses; // at most LIMIT_MEMBER_COUNT_MAX; 0 revokes the other invites for this token key
+    // How many nodes may join, at most LIMIT_MEMBER_COUNT_MAX; 0 revokes the other invites for the same token
+    uint32_t uses;
     int64_t expires_ms;
     int64_t made_ms;          // signer's wall time at creation, or 0 if not recorded
     const char *name_pattern; // allowed node name: a name, a prefix followed by "*", or "*" for any
     uint64_t authority_number;
-    struct bytes expels; // node record (kind 13) that takes effect when this invite admits a node, or empty
+    struct bytes expels; // a signed node record that expels another node when this invite is used, or empty
 };
 
 struct admission { // envelope kind 11, signed by the inviting node
@@ -125,9 +128,11 @@ struct node_record { // envelope kind 13, signed by an operator
     size_t role_count;
     uint64_t serial; // >= 1
     uint64_t authority_number;
-    bool is_expelled;  // permanent; no later record can undo it
-    bool is_purged;    // expelled, and all its ledger records are discarded
-    struct bytes kept; // admissions by this node that stay valid, AUTHORITY_KEPT_SIZE bytes each
+    bool is_expelled; // the node is expelled from the fleet; no later record can undo this
+    bool is_purged;   // the node is expelled, and the run history that it signed is discarded
+    // Ids of the admissions that this node signed and that stay valid after it is expelled,
+    // AUTHORITY_KEPT_SIZE bytes each
+    struct bytes kept;
 };
 
 int genesis_decode(struct bytes body, struct arena *arena, struct genesis *ret) WARN_UNUSED;

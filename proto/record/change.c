@@ -49,8 +49,8 @@ static const struct codec_record REMOVAL = {CODEC_ROWS(REMOVAL_FIELDS, struct re
 
 CODEC_FUNCTIONS(removal, struct removal, REMOVAL);
 
-// A run with overrides has its own action number. Older versions skip unknown fields but reject unknown
-// actions, so they cannot run the request without its overrides.
+// Action number for a run that overrides arguments or variables. Older versions skip unknown fields but
+// reject unknown actions, so a separate number stops them from running the request without its overrides.
 enum { WIRE_RUN_CHANGED = RUN_REQUEST_EMIT + 1 };
 
 bool run_request_changes_command(const struct run_request *request)

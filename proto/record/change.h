@@ -10,12 +10,13 @@ enum {
     CHANGE_MALFORMED = 1,
 };
 
-struct pause { // kind 21: a pause, or a resume if `lifts` is not empty
+struct pause { // Record kind 21. It pauses a job or, if `lifts` lists earlier pauses, ends those pauses.
     char namespace_name[NAME_SIZE];
     char name[NAME_SIZE];
-    uint64_t incarnation; // the job's incarnation; always odd
+    // The job's incarnation, which is odd while a job exists and even once it is deleted
+    uint64_t incarnation;
     uint64_t stamp;
-    int64_t until_ms; // end of the pause, or 0 for until resumed
+    int64_t until_ms; // when the pause ends, or 0 if it lasts until the job is resumed
     const struct hash *lifts;
     size_t lift_count;
     uint64_t authority_number;
@@ -25,7 +26,7 @@ struct pause { // kind 21: a pause, or a resume if `lifts` is not empty
 struct removal { // kind 22: deletes a job
     char namespace_name[NAME_SIZE];
     char name[NAME_SIZE];
-    uint64_t incarnation; // the deleted incarnation plus 1; always even
+    uint64_t incarnation; // the job's incarnation plus 1; an even number marks the job as deleted
     uint64_t stamp;
     uint64_t authority_number;
 };
@@ -39,7 +40,8 @@ enum run_request_action {
 enum {
     RUN_REQUEST_ARGUMENT_COUNT_MAX = 64,
     RUN_REQUEST_VARIABLE_COUNT_MAX = 32,
-    RUN_REQUEST_OVERRIDE_SIZE_MAX = 4096, // total size of arguments and variables
+    // Maximum total size of the arguments and environment variables in a run request
+    RUN_REQUEST_OVERRIDE_SIZE_MAX = 4096,
 };
 
 struct run_request { // kind 23: a request to run or cancel a job, or to emit an event
@@ -53,13 +55,15 @@ struct run_request { // kind 23: a request to run or cancel a job, or to emit an
     size_t target_count;
     int64_t not_before_ms;
     int64_t not_after_ms; // at most not_before_ms + LIMIT_RUN_REQUEST_MS_MAX
-    int64_t from_ms;      // backfill the due times in [from_ms, until_ms]; both 0 to run once now
+    // For a backfill, the due times in [from_ms, until_ms] are run; if both are 0, the job runs once now
+    int64_t from_ms;
     int64_t until_ms;
     uint64_t stamp;
     uint64_t authority_number;
     // A manual run may override the arguments and environment. The signer then controls what runs, and so
     // must name the user that it runs as.
-    char user[NAME_SIZE];         // "" if nothing is overridden; the fields below are then unset
+    // User that the command runs as; "" if the request overrides nothing, and the fields below are then unset
+    char user[NAME_SIZE];
     bool has_arguments;           // `arguments`, even if empty, replace the job's arguments
     const char *const *arguments; // for a shell job these become $1, $2, ...
     size_t argument_count;

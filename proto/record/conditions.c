@@ -25,7 +25,8 @@ static const struct {
     [CONDITIONS_COMMAND] = {0, "", "must be a shell command of 1 to 1024 bytes"},
 };
 
-// The check is strict because the name becomes part of a path under /sys.
+// Returns true for a valid network interface name. The check is strict because the name becomes part of a
+// path under /sys.
 bool conditions_is_link(const char *name)
 {
     size_t size = strlen(name);

@@ -13,7 +13,7 @@
 enum conditions_kind {
     CONDITIONS_MAINS = 1,
     CONDITIONS_BATTERY, // on mains power, or charged to at least `limit` percent
-    CONDITIONS_LOAD,    // this and the next three must be below `limit`
+    CONDITIONS_LOAD,    // load, like temperature and the two pressures that follow, must be below `limit`
     CONDITIONS_TEMPERATURE,
     CONDITIONS_MEMORY_PRESSURE,
     CONDITIONS_IO_PRESSURE,
@@ -23,15 +23,16 @@ enum conditions_kind {
 };
 
 enum {
-    CONDITIONS_COUNT_MAX = CONDITIONS_COMMAND, // one of each kind
+    CONDITIONS_COUNT_MAX = CONDITIONS_COMMAND, // a job may have one condition of each kind
     CONDITIONS_LINK_SIZE = 16,                 // the kernel's IFNAMSIZ
     CONDITIONS_NUMBER_SIZE = 24,
 };
 
 struct conditions_item {
-    enum conditions_kind kind; // must be first: it is the list's unique key
-    uint32_t limit_centi;      // threshold in hundredths, or 0 if the kind has none
-    const char *text;          // interface name or command, or NULL if the kind has none
+    // Must be the first member, because the decoder compares the leading bytes of items to reject duplicates
+    enum conditions_kind kind;
+    uint32_t limit_centi; // threshold in hundredths, or 0 if the kind has none
+    const char *text;     // interface name or command, or NULL if the kind has none
 };
 
 struct conditions { // all must hold

@@ -62,37 +62,50 @@ const char *definition_file_change_text(enum definition_file_change change);
 #define DEFINITION_CHANNELS "notify" // namespace of the alert channel jobs that `katydid notify` creates
 
 #define DEFINITION_TIME_LIMIT_MS_DEFAULT (24LL * 3600 * 1000)
-#define DEFINITION_TIME_LIMIT_MS_NONE    LIMIT_PERIOD_MS_MAX // ten years: `time_limit: none`
-#define DEFINITION_GRACE_MS_DEFAULT      10000LL
-#define DEFINITION_KEEP_MS_DEFAULT       (30LL * 24 * 3600 * 1000)
-#define DEFINITION_KEEP_RUNS_DEFAULT     100
-#define DEFINITION_PRIORITY_DEFAULT      50
+// Value that stands for `time_limit: none`; it is ten years
+#define DEFINITION_TIME_LIMIT_MS_NONE LIMIT_PERIOD_MS_MAX
+#define DEFINITION_GRACE_MS_DEFAULT   10000LL
+#define DEFINITION_KEEP_MS_DEFAULT    (30LL * 24 * 3600 * 1000)
+#define DEFINITION_KEEP_RUNS_DEFAULT  100
+#define DEFINITION_PRIORITY_DEFAULT   50
 // Longest wait limit. It is below one day because the runner denies a start that has waited that long.
 #define DEFINITION_WAIT_LIMIT_MS_MAX (23LL * 3600 * 1000)
 
 struct definition_trigger {
     enum definition_trigger_kind kind;
-    const char *expression; // cron: the expression; otherwise NULL
+    const char *expression; // the expression of a cron trigger; NULL for other triggers
     uint64_t period_ms;     // every: the interval
     int64_t anchor_ms;
-    bool from_end;              // every: measure from the end of the previous run instead of the anchor
-    const int64_t *instants_ms; // at: the times, strictly ascending
+    // For `every` triggers: measure the interval from the end of the previous run instead of from anchor_ms
+    bool from_end;
+    const int64_t *instants_ms; // for `at` triggers: the times at which to run, strictly ascending
     size_t instant_count;
     uint64_t expires_ms;
-    const char *name; // event: "namespace/pattern"; file: file name pattern, or NULL for `path` itself
-    enum definition_from from; // event: accepted emitters; a node must also match `where` and `node`
-    struct labels where;       // event, member: only nodes with these labels
-    char node[NAME_SIZE];      // event, member: only the node with this name, or "" for any
-    uint64_t quiet_ms;         // event, file: debounce; fire after this long without further events
-    uint64_t throttle_ms;      // event, file: minimum interval between runs
-    const char *path;          // file: absolute path to watch
-    uint32_t changes;          // file, member, alert: non-empty bit set of what to react to
-    const char *const *jobs;   // after, alert: distinct "namespace/name" patterns
+    // For event triggers, "namespace/pattern"; for file triggers, a file name pattern, or NULL to watch
+    // `path` itself
+    const char *name;
+    // For event triggers: who may emit the event; an emitting node must also match `where` and `node`
+    enum definition_from from;
+    struct labels where; // for event and membership triggers: react only to nodes with these labels
+    // For event and membership triggers: react only to the node with this name, or "" for any
+    char node[NAME_SIZE];
+    // For event and file triggers: fire only after this long without further events (debouncing)
+    uint64_t quiet_ms;
+    uint64_t throttle_ms; // for event and file triggers: minimum interval between runs
+    const char *path;     // for file triggers: absolute path to watch
+    // For file, membership and alert triggers: bit set of the changes to react to; never empty
+    uint32_t changes;
+    // For `after` and alert triggers: the jobs to react to, as distinct "namespace/name" patterns
+    const char *const *jobs;
     size_t job_count;
-    bool all;    // after: fire when all upstream jobs have ended, instead of on each
-    bool latest; // after, with `all`: use each job's latest result, not those of one due time
-    enum definition_outcome outcome; // after: the required upstream outcome
-    uint64_t delay_ms; // boot: delay after boot; alert: how long a problem must last before alerting
+    bool all; // for `after` triggers: fire once all upstream jobs have ended, instead of when each one ends
+    // For `after` triggers with `all`: use each job's latest result, instead of results with the same due
+    // time
+    bool latest;
+    enum definition_outcome outcome; // for `after` triggers: the outcome that the upstream job must have
+    // For boot triggers, the delay after boot; for alert triggers, how long a problem must last before
+    // alerting
+    uint64_t delay_ms;
 };
 
 struct definition_pair {
@@ -101,7 +114,8 @@ struct definition_pair {
 };
 
 struct definition_blackout {
-    const char *expression; // cron expression in the job's zone for the start times, or NULL to use from_ms
+    // Cron expression, in the job's time zone, for when the blackout starts; NULL if it starts at from_ms
+    const char *expression;
     int64_t from_ms;
     uint64_t length_ms;
 };
@@ -110,7 +124,8 @@ struct definition_group { // a concurrency limit shared by jobs of one namespace
                           // (node/core/groups/concurrency_groups.h)
     char name[NAME_SIZE]; // "" if the job is in no group; the other fields are then unset
     uint32_t limit;       // concurrent runs, 1 to LIMIT_GROUP_COUNT_MAX
-    char per[NAME_SIZE];  // label key to apply the limit per value, or "" for fleet-wide
+    // Key of a node label; the limit applies separately to each of its values, or to the whole fleet if ""
+    char per[NAME_SIZE];
 };
 
 #define DEFINITION_SPAN_MEMBER(member)               uint64_t member;
@@ -129,29 +144,31 @@ struct definition_group { // a concurrency limit shared by jobs of one namespace
 struct definition {
     char namespace_name[NAME_SIZE];
     char name[NAME_SIZE];
-    uint64_t incarnation; // the job's incarnation; always odd
+    uint64_t incarnation; // distinguishes the job from earlier, deleted jobs of the same name; always odd
     uint64_t version;
     uint64_t stamp;
     struct hash edited_from;    // record id of the previous version, or zero for the first
     const struct hash *settles; // record ids of conflicting versions that this one deliberately overrides
     size_t settle_count;
     uint64_t schedule_version; // starts at 1 in each incarnation and increases with each schedule change
-    uint64_t since;            // stamp after which this schedule version produces due times
-    uint64_t retry_since;      // stamp; attempts that ended before it are not retried
+    uint64_t since;            // timestamp from which this version of the schedule applies
+    uint64_t retry_since;      // attempts that ended before this timestamp are not retried
     uint64_t authority_number;
     const char *const *needs;
     size_t need_count;
 
     const struct definition_trigger *triggers;
     size_t trigger_count;
-    // "UTC", "Europe/Berlin", "local" or "TZ=JST-9"; never empty or outside the zone directory
+    // time zone, such as "UTC", "Europe/Berlin", "local" or "TZ=JST-9"; never empty, and never a path that
+    // leaves the zone directory
     const char *zone;
     enum definition_catch_up catch_up;
     uint64_t catch_up_within_ms;
-    uint64_t catch_up_spread_ms; // spread catch-up runs over this period, by a hash of job and node
-    int64_t not_before_ms;       // earliest due time, or 0 for no limit
-    int64_t not_after_ms;        // latest due time, or 0 for no limit
-    uint64_t due_count;          // maximum number of due times per calendar trigger, or 0 for no limit
+    // Runs that catch up on missed due times are delayed by up to this long, by a hash of job and node
+    uint64_t catch_up_spread_ms;
+    int64_t not_before_ms; // earliest due time, or 0 for no limit
+    int64_t not_after_ms;  // latest due time, or 0 for no limit
+    uint64_t due_count;    // maximum number of due times per calendar trigger, or 0 for no limit
     const struct definition_blackout *blackouts;
     size_t blackout_count;
 
@@ -162,7 +179,7 @@ struct definition {
     const struct definition_pair *environment;
     size_t environment_count;
     const char *standard_input; // text for stdin, or NULL for /dev/null
-    bool event_input;           // pass the triggering event's data on stdin; excludes standard_input
+    bool event_input; // pass the triggering event's data on stdin; cannot be combined with standard_input
 
     struct conditions when;
     struct labels where;
@@ -176,7 +193,8 @@ struct definition {
     uint32_t retry_times; // <= LIMIT_RETRY_COUNT_MAX
     uint64_t retry_delay_ms;
     uint32_t retry_growth_milli;
-    bool retry_is_linear;     // wait k * retry_delay_ms after attempt k; excludes retry_growth_milli
+    // Linear backoff: wait k * retry_delay_ms after attempt k; cannot be combined with retry_growth_milli
+    bool retry_is_linear;
     uint64_t retry_jitter_ms; // maximum jitter added to each retry delay
     uint64_t keep_ms;
     uint32_t keep_runs;

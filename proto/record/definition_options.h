@@ -17,7 +17,9 @@ enum definition_gap { DEFINITION_GAP_RUN_AFTER, DEFINITION_GAP_SKIP };
 enum definition_overlap { DEFINITION_OVERLAP_ONCE, DEFINITION_OVERLAP_TWICE };
 enum definition_spread { DEFINITION_SPREAD_ONE, DEFINITION_SPREAD_ALL };
 enum definition_busy {
-    DEFINITION_BUSY_DEFAULT, // skip scheduled runs, since they recur; queue event-triggered runs
+    // If the job is still running, skip a scheduled run (another will follow) but queue an event-triggered
+    // one
+    DEFINITION_BUSY_DEFAULT,
     DEFINITION_BUSY_QUEUE,
     DEFINITION_BUSY_REPLACE,
     DEFINITION_BUSY_ALLOW,
@@ -29,7 +31,7 @@ enum definition_ionice { DEFINITION_IONICE_NORMAL, DEFINITION_IONICE_LOW, DEFINI
 enum definition_background { DEFINITION_BACKGROUND_KILL, DEFINITION_BACKGROUND_KEEP };
 enum definition_privileges { DEFINITION_PRIVILEGES_FIXED, DEFINITION_PRIVILEGES_GAIN };
 enum definition_preemptible {
-    DEFINITION_PREEMPTIBLE_DEFAULT, // the queue discipline decides
+    DEFINITION_PREEMPTIBLE_DEFAULT, // the node's queue discipline decides whether the run can be preempted
     DEFINITION_PREEMPTIBLE_YES,
     DEFINITION_PREEMPTIBLE_NO,
 };

@@ -20,7 +20,7 @@ static size_t envelope_body_max(uint8_t kind)
         return LIMIT_AUTHORITY_SIZE_MAX;
     case ENVELOPE_DEFINITION:
         return LIMIT_DEFINITION_SIZE_MAX;
-    case ENVELOPE_ALIVE: // membership records must always fit in a rumor
+    case ENVELOPE_ALIVE: // Membership records are kept small enough to fit in a gossip packet.
     case ENVELOPE_LEAVE:
     case ENVELOPE_SUSPICION:
         return LIMIT_RUMOR_RECORD_SIZE_MAX - ENVELOPE_HEADER_SIZE;
@@ -42,7 +42,8 @@ int envelope_parse(struct bytes input, struct envelope *ret_envelope)
     bool is_grouped = envelope.version == ENVELOPE_VERSION_GROUP && envelope.kind >= ENVELOPE_DEFINITION &&
                       envelope.kind <= ENVELOPE_RUN_REQUEST;
     if (envelope.version != ENVELOPE_VERSION && !is_grouped)
-        return ENVELOPE_VERSION_NEW; // the rest may have a different layout
+        // Stop here, because the rest of the envelope may have a different layout in an unknown version.
+        return ENVELOPE_VERSION_NEW;
     reader_copy(&reader, envelope.signer.b, sizeof envelope.signer.b);
     reader_copy(&reader, envelope.signature.b, sizeof envelope.signature.b);
     uint32_t body_size = reader_u32(&reader);

@@ -62,7 +62,9 @@ struct envelope {
     struct bytes raw;   // the complete envelope
 };
 
-struct envelope_group { // cache of the last verified group signature; zeroed if none
+// The last verified signature that covers a group of records, cached so that the group's other records need
+// no signature check. Zeroed if none.
+struct envelope_group {
     struct public_key key;
     struct signature signature;
     struct hash root;
@@ -83,7 +85,8 @@ int envelope_parse(struct bytes input, struct envelope *ret_envelope) WARN_UNUSE
 // success sets *ret_id, unless ret_id is NULL.
 int envelope_verify(const struct envelope *envelope, const struct fleet_id *fleet,
                     const struct public_key *key, struct record_id *ret_id) WARN_UNUSED;
-// Like envelope_verify(), but skips the signature check if the record belongs to the group cached in `last`.
+// Like envelope_verify(), but skips the signature check if the record shares its signature with the group of
+// records cached in `last`.
 int envelope_verify_next(const struct envelope *envelope, const struct fleet_id *fleet,
                          const struct public_key *key, struct envelope_group *last,
                          struct record_id *ret_id) WARN_UNUSED;
@@ -108,7 +111,7 @@ struct envelope_draft {
     struct record_id id;     // output
 };
 
-// Signs all drafts, in groups of eight while enough remain and then individually.
+// Signs all drafts. Each group of eight shares one signature, and any left over are signed individually.
 void envelope_sign_all(const struct envelope_signer *signer, struct envelope_draft *drafts, size_t count);
 
 // Derives a signing key pair from a random 32-byte seed.

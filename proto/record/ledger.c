@@ -150,7 +150,8 @@ static const struct codec_field OCCURRENCE_FIELDS[] = {
 static const struct codec_record OCCURRENCE = {CODEC_ROWS(OCCURRENCE_FIELDS, struct ledger_occurrence),
                                                .read = ledger_check_occurrence};
 
-// Validates an item that covers several due times: it needs a step, and must have no cause.
+// Validates a claim or result that covers several due times. It must give the interval between them, and must
+// not stem from an event or run request.
 static void ledger_check_range(struct codec *codec, const struct ledger_occurrence *first, uint32_t count,
                                uint64_t step_ms)
 {
@@ -196,7 +197,8 @@ static const struct codec_record CLAIM = {CODEC_ROWS(CLAIM_FIELDS, struct ledger
 
 LEDGER_LIST(claim, CLAIM);
 
-// Checks that a range result holds only plain successes. Any other run needs an item of its own.
+// Checks that a result which covers several runs describes only plain successes. Any other run needs a result
+// of its own.
 static void ledger_check_uneventful(struct codec *codec, const struct ledger_result *result)
 {
     codec_check(codec, result->status == LEDGER_OK && result->exit_code == 0 && result->signal == 0);
@@ -213,8 +215,8 @@ static const uint32_t *ledger_read_times(struct codec *codec, const uint32_t *in
     return times;
 }
 
-// Decodes the timing of a range result. The first run has absolute times; the others have a start delay and a
-// duration.
+// Decodes the timing of a result that covers several runs. The first run has absolute times; each of the
+// others has a start delay and a duration.
 static void ledger_read_result(struct codec *codec, void *out)
 {
     const Katydid__Ledger__Result *in = codec->message;

@@ -34,7 +34,7 @@ enum ledger_trait {
     LEDGER_IS_FAILURE = 2,       // a command failure, or the run was lost
     LEDGER_IS_NOT_RUN = 4,       // the occurrence ended without a run
     LEDGER_IS_PROBLEM = 8,       // needs an operator's attention
-    LEDGER_IS_UNSUCCESSFUL = 16, // final and not ok
+    LEDGER_IS_UNSUCCESSFUL = 16, // the occurrence has ended with any outcome other than ok
 };
 bool ledger_status_is(enum ledger_status status, enum ledger_trait trait);
 
@@ -46,18 +46,21 @@ int ledger_epoch_compare(const struct ledger_epoch *a, const struct ledger_epoch
 
 struct ledger_occurrence {
     char job[NAME_JOB_SIZE]; // "namespace/name"
-    uint64_t incarnation;    // the job's incarnation; always odd
-    // 0 for a manual run, which is independent of schedule changes.
+    uint64_t incarnation;    // distinguishes the job from earlier, deleted jobs of the same name; always odd
+    // version of the job's schedule, or 0 for a manual run, which does not depend on the schedule
     uint64_t schedule_version;
-    uint16_t trigger;      // index in the definition, or OCCURRENCE_RUN_REQUEST for a manual run
+    // Index of the trigger in the job's definition, or OCCURRENCE_RUN_REQUEST for a manual run
+    uint16_t trigger;
     struct node_id target; // target node, or zero for any
-    int64_t due_ms; // due time before jitter, or 0 if `cause` identifies the occurrence; a backfill has both
+    // Due time before jitter, or 0 if `cause` alone identifies the occurrence; a backfill has both a due time
+    // and a cause
+    int64_t due_ms;
     struct hash cause; // id of the run request, hash of the trigger event, or zero
 };
 
 struct ledger_claim { // kind 40: assigns an attempt of an occurrence to a node
     struct ledger_occurrence occurrence;
-    struct run_id run; // run id for the first due time
+    struct run_id run; // id of the run for the first due time that this claim covers
     struct node_id executor;
     uint64_t executor_generation;
     uint32_t attempt; // 1..LIMIT_ATTEMPT_MAX
@@ -75,7 +78,7 @@ struct ledger_usage {      // timing and resource usage of a run; 0 means none o
     uint64_t cpu_ms;       // CPU time of all the run's processes
     uint64_t memory_bytes; // peak memory use
     uint64_t written_bytes;
-    int64_t predicted_start_ms, predicted_end_ms; // the first prediction made for the run
+    int64_t predicted_start_ms, predicted_end_ms; // start and end times as first predicted for the run
 };
 // Codec table for struct ledger_usage, shared by several .proto files (proto/codec/codec.h).
 extern const struct codec_record ledger_usage_record;
@@ -92,13 +95,17 @@ struct ledger_result { // kind 42: the result of a run, signed by its executor
     int32_t signal;    // signal that ended the command, or 0
     uint64_t output_bytes;
     struct hash log; // hash of the last log segment, or zero if there was no output
-    uint32_t count;  // number of due times; above 1 for a range of `ok` runs with exit 0 and no output
+    // Number of consecutive runs that this result covers; above 1 only if all exited with 0 and had no output
+    uint32_t count;
     uint64_t step_ms;
-    const uint32_t *late_ms; // start delays of a range's runs after the first (count - 1 items), or NULL
-    const uint32_t *took_ms; // durations of the same runs, or NULL
+    // If the result covers several runs, the start delay of each after the first (count - 1 items); otherwise
+    // NULL
+    const uint32_t *late_ms;
+    // If the result covers several runs, the duration of each after the first; otherwise NULL
+    const uint32_t *took_ms;
     uint64_t generation;
     struct hash definition;
-    struct ledger_usage usage; // for a range, the usage of its first run
+    struct ledger_usage usage; // resource usage of the run, or of the first run if the result covers several
 };
 // Returns the claim's index-th due time.
 int64_t ledger_claim_due_ms(const struct ledger_claim *claim, uint32_t index);
@@ -108,11 +115,12 @@ int64_t ledger_result_started_ms(const struct ledger_result *result, uint32_t in
 int64_t ledger_result_ended_ms(const struct ledger_result *result, uint32_t index);
 
 struct ledger_skip {                     // kind 43: a skip record, the outcome of due times that had no run
-    struct ledger_occurrence occurrence; // due_ms is the first due time of the range
+    struct ledger_occurrence occurrence; // the first occurrence that this record covers
     int64_t last_due_ms;
-    uint64_t count;            // number of due times; 1 if and only if last_due_ms equals due_ms
-    enum ledger_status status; // LEDGER_DENIED..LEDGER_CANCELLED; other statuses need a run
-    const char *reason;        // packed (proto/reason/reason.h)
+    uint64_t count; // number of due times; 1 if and only if last_due_ms equals due_ms
+    // One of LEDGER_DENIED..LEDGER_CANCELLED; the other statuses apply only to runs that started
+    enum ledger_status status;
+    const char *reason; // packed (proto/reason/reason.h)
     int64_t at_ms;
 };
 
@@ -132,7 +140,8 @@ struct ledger_segment { // kind 45: a hash-chained chunk of a run's output
     struct hash previous;
     struct hash hash; // hash of previous, run, index, offset, stream, time and data; checked by the decoder
     uint64_t offset;  // position in the run's output, counting dropped bytes
-    uint8_t stream;   // 1 stdout, 2 stderr, 0 a note from the agent, as a packed reason
+    // 1 for stdout, 2 for stderr, or 0 for a note from the agent, whose data is an encoded reason
+    uint8_t stream;
     int64_t at_ms;
     struct bytes data;
 };

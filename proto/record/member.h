@@ -29,8 +29,11 @@ struct member_zones {
 };
 
 struct member_alive {
-    uint64_t generation;  // persisted boot counter; see member_next_generation
-    uint8_t instance[16]; // random per start; another value under our key reveals a clone
+    // Stored counter that increases each time the agent starts; see member_next_generation
+    uint64_t generation;
+    // Chosen at random on each start; a different value signed with our own key means that this node has been
+    // cloned
+    uint8_t instance[16];
     uint64_t incarnation;
     const struct address *addresses;
     size_t address_count;       // 1..LIMIT_ADDRESS_COUNT_MAX, each unicast with a port
@@ -48,8 +51,10 @@ struct member_alive {
     char version[NAME_SIZE];
     char zone_data[MEMBER_ZONE_DATA_SIZE]; // version of the time zone data, such as "2026a", or "" if unknown
     struct member_zones zones;
-    uint64_t active_ms;   // how long this process has been active as the node
-    struct address clone; // address of a passive clone of the node; ip_size is 0 if none
+    // How long this process has been the active copy of the node; relevant only if the node was cloned
+    uint64_t active_ms;
+    // Address of a second machine that has this node's key and runs no jobs; ip_size is 0 if none
+    struct address clone;
 };
 
 struct member_leave {

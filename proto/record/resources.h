@@ -8,21 +8,23 @@
 #include "proto/base/base.h"
 
 #define RESOURCES_SLOTS  "slots"
-#define RESOURCES_CPU    "cpu"    // in thousandths of a core
+#define RESOURCES_CPU    "cpu"    // name of the CPU resource, whose amounts are in thousandths of a core
 #define RESOURCES_MEMORY "memory" // in bytes
 
 #define RESOURCES_MEMORY_BYTES_MAX (UINT64_C(1) << 46)
 
 enum {
-    RESOURCES_COUNT_MAX = 10, // keeps an alive record within one datagram
+    // Small enough that the record in which a node announces its resources fits in one datagram
+    RESOURCES_COUNT_MAX = 10,
     RESOURCES_NAME_SIZE = 16,
     RESOURCES_AMOUNT_MAX = 10000000, // limit for all resources except memory and slots
     RESOURCES_TEXT_SIZE = 48,
 };
 
 struct resources_item {
-    char name[RESOURCES_NAME_SIZE]; // must be first: it is the list's unique key
-    uint64_t amount;                // at least 1
+    // Must be the first member, because the decoder compares the leading bytes of items to reject duplicates
+    char name[RESOURCES_NAME_SIZE];
+    uint64_t amount; // at least 1
 };
 
 struct resources {

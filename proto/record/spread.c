@@ -11,8 +11,8 @@ bool spread_is_valid(const struct spread *spread)
     return !has_rolling && (spread->kind == SPREAD_NONE ? !spread->count : spread->count >= 2);
 }
 
-// A task's target id is zeroes, the count, then the number. No real node id has this form, and targets sort
-// by task number.
+// Offsets within the pseudo node id of a task, which consists of zeroes, the task count and the task number.
+// No real node id has this form, and these ids sort by task number.
 enum { COUNT_AT = NODE_ID_SIZE - 4, NUMBER_AT = NODE_ID_SIZE - 2 };
 
 struct node_id spread_target(struct spread_task task)

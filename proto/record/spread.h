@@ -12,8 +12,8 @@
 
 enum spread_kind {
     SPREAD_NONE,
-    SPREAD_NODES,   // `spread: N`: each task on a different node
-    SPREAD_SHARDS,  // `spread: shards K`: each task on the best node, which may get several
+    SPREAD_NODES,  // `spread: N`: each task on a different node
+    SPREAD_SHARDS, // `spread: shards K`: K tasks, each on whichever node suits best; one node may get several
     SPREAD_ROLLING, // `spread: all` with `rolling`: one task per matching node, in batches
 };
 
@@ -36,7 +36,8 @@ struct spread_task {
 };
 
 bool spread_is_valid(const struct spread *spread);
-struct node_id spread_target(struct spread_task task); // encodes a task number as a target; zero for number 0
+// Encodes a task's number as a pseudo node id, for use as an occurrence's target. Returns zero for number 0.
+struct node_id spread_target(struct spread_task task);
 // Decodes the task number from a target. The number is 0 if the target is zero or a real node id.
 struct spread_task spread_task_of(const struct node_id *target);
 

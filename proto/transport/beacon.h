@@ -19,7 +19,7 @@ enum {
 
 struct beacon {
     struct node_id sender;
-    bool is_isolated; // the sender has no peers at all, as opposed to missing some
+    bool is_isolated; // the sender can reach no other node at all, rather than only some of them
 };
 
 void beacon_key(const struct fleet_id *fleet, uint8_t ret_key[BEACON_KEY_SIZE]);

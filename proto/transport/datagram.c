@@ -6,7 +6,8 @@
 enum {
     SEALED_HEADER_SIZE = 1 + 4 + 8,
     FIRST_HEADER_SIZE = 1 + NODE_ID_SIZE + DATAGRAM_SESSION_SIZE + 8,
-    FIRST_PREFIX_SIZE = 8 + 4, // encrypted fields that precede the payload
+    // Size of the encrypted fields that precede the payload in a session-opening packet
+    FIRST_PREFIX_SIZE = 8 + 4,
     QUESTION_HEADER_SIZE = 1 + NODE_ID_SIZE + DATAGRAM_NONCE_SIZE,
     QUESTION_PADDING_SIZE = 12,
     QUESTION_PLAIN_SIZE = 1 + DATAGRAM_QUESTION_SIZE + 4 + QUESTION_PADDING_SIZE,
@@ -45,7 +46,8 @@ static bool open_numbered(struct bytes header, struct bytes sealed, const uint8_
                                                      header.size, nonce, key) == 0;
 }
 
-// Like seal_numbered(), for handshake packets. The nonce is the last field of the header.
+// Encrypts a handshake packet and appends it to `out`. The header is the associated data, and its last field
+// is the nonce.
 static void seal_hello(const struct datagram_local *local, struct datagram_peer *peer, struct bytes plain,
                        struct buffer *out, size_t start)
 {
@@ -149,7 +151,7 @@ void datagram_ask(struct datagram_local *local, struct datagram_peer *peer,
     seal_hello(local, peer, buffer_view(&plain), out, start);
 }
 
-// Appends the answer to a decrypted question.
+// Appends the reply to a decrypted handshake request.
 static int answer(struct datagram_local *local, struct datagram_peer *peer, struct reader *question,
                   const struct datagram_nonce *nonce, struct buffer *out)
 {
@@ -204,7 +206,8 @@ struct first {
     uint32_t index;
 };
 
-// Accepts a decrypted first packet, establishing its session if new. Rejects replays and earlier sessions.
+// Accepts a decrypted session-opening ("first") packet, and establishes its session if that is new. Rejects
+// replays and packets of earlier sessions.
 static int accept_first(struct datagram_local *local, struct datagram_peer *peer, const struct first *first)
 {
     bool is_current = datagram_local_is_current(peer, &first->session);

@@ -59,7 +59,8 @@ enum {
 
     DATAGRAM_OVERHEAD_SIZE = 1 + 4 + 8 + DATAGRAM_TAG_SIZE,
     DATAGRAM_FIRST_OVERHEAD_SIZE = 1 + NODE_ID_SIZE + DATAGRAM_SESSION_SIZE + 8 + 8 + 4 + DATAGRAM_TAG_SIZE,
-    // Largest payload that fits in every peer state.
+    // Largest payload that always fits in a datagram, even with the longer header used at the start of a
+    // session.
     DATAGRAM_PAYLOAD_SIZE_MAX = LIMIT_DATAGRAM_SIZE_MAX - DATAGRAM_FIRST_OVERHEAD_SIZE,
 };
 
@@ -75,10 +76,12 @@ enum {
     DATAGRAM_MALFORMED = 1, // unknown packet kind or wrong size
     DATAGRAM_UNKNOWN_PEER,  // unknown peer index or sender id
     DATAGRAM_NO_SESSION,    // the peer's session is unknown; call datagram_ask first
-    DATAGRAM_FORGED,        // decryption failed: modified, reflected, or of another session or fleet
+    // Decryption failed: the packet was modified, is our own sent back to us, or belongs to another session
+    // or fleet
+    DATAGRAM_FORGED,
     DATAGRAM_REPLAYED,      // a duplicate, or older than the replay window
-    DATAGRAM_OLD_SESSION,   // a first packet of an earlier session
-    DATAGRAM_UNSOLICITED,   // an answer that matches no pending question
+    DATAGRAM_OLD_SESSION,   // the packet tries to open a session that is older than the current one
+    DATAGRAM_UNSOLICITED,   // a handshake reply that matches no pending handshake request
     DATAGRAM_OTHER_SUITE,   // the handshake uses an unsupported cipher suite
     DATAGRAM_TOO_LARGE,     // local error: the payload does not fit in a datagram
     DATAGRAM_EXHAUSTED,     // local error: the 64-bit packet counter is exhausted
@@ -98,8 +101,8 @@ size_t datagram_payload_max(const struct datagram_peer *peer);
 int datagram_seal(struct datagram_local *local, struct datagram_peer *peer, struct bytes payload,
                   struct buffer *out) WARN_UNUSED;
 
-// Appends a handshake question to `out`. If one is already pending, it is repeated instead of `question`, so
-// that a late answer is still accepted.
+// Appends a handshake request (a question) to `out`. If an earlier question is still unanswered, that one is
+// repeated and `question` is ignored, so that a late answer is still accepted.
 void datagram_ask(struct datagram_local *local, struct datagram_peer *peer,
                   const struct datagram_question *question, const struct datagram_nonce *nonce,
                   struct buffer *out);
@@ -109,9 +112,9 @@ struct datagram_received {
     struct datagram_peer *peer;
 };
 
-// Processes one packet. On success, SEALED and FIRST append the payload to `out`. QUESTION appends the answer
-// (using `nonce`), to be sent to the source address. ANSWER appends nothing and makes the peer ready for
-// datagram_seal.
+// Processes one received packet. A data packet (SEALED or FIRST) appends its payload to `out`. A handshake
+// request (QUESTION) appends the reply, encrypted with `nonce`, which the caller must send to the source
+// address. A handshake reply (ANSWER) appends nothing and makes the peer ready for datagram_seal.
 int datagram_receive(struct datagram_local *local, struct bytes packet, const struct datagram_nonce *nonce,
                      struct buffer *out, struct datagram_received *ret_received) WARN_UNUSED;
 

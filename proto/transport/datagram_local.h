@@ -19,7 +19,7 @@ struct datagram_session { // random id of a process, renewed on restart or resum
     uint8_t b[DATAGRAM_SESSION_SIZE];
 };
 
-struct datagram_question { // random challenge that an answer must echo
+struct datagram_question { // A handshake request: a random challenge that the reply must echo.
     uint8_t b[DATAGRAM_QUESTION_SIZE];
 };
 
@@ -33,13 +33,15 @@ struct datagram_peer {
     enum datagram_state state;
     bool has_secret;
     uint8_t secret[DATAGRAM_KEY_SIZE]; // pairwise secret, computed on first use
-    uint64_t settled;                  // our answers numbered up to this can no longer start a new session
-    bool is_pending;                   // `question` is waiting for an answer
+    // Replay protection: our handshake replies numbered up to this can no longer be used to open a session
+    uint64_t settled;
+    bool is_pending; // we sent the handshake request in `question` and have had no reply yet
     struct datagram_question question;
     // Valid in the GREETED and ESTABLISHED states:
     struct datagram_session session; // the peer's session
-    uint32_t remote_index;           // the peer's index for us
-    uint64_t answer_number;          // number of the peer's answer, echoed in our first packets
+    uint32_t remote_index;           // the index under which the peer knows us, which our packets to it carry
+    // Number of the peer's handshake reply, which we echo in our session-opening packets
+    uint64_t answer_number;
     uint8_t send_key[DATAGRAM_KEY_SIZE];
     uint8_t receive_key[DATAGRAM_KEY_SIZE];
     struct replay_window window;
@@ -51,7 +53,7 @@ struct datagram_local {
     struct dh_secret secret;
     struct public_key key;
     struct datagram_session session;
-    uint64_t sequence; // last sequence number used, shared by packets and answers
+    uint64_t sequence; // last sequence number used; data packets and handshake replies share this counter
     uint32_t index_base;
     struct datagram_peer **by_index; // owned array of borrowed peers; NULL in free slots
     size_t index_count, index_capacity;
@@ -63,8 +65,9 @@ struct datagram_local_options {
     struct fleet_id fleet;
     struct node_id id;
     struct dh_secret secret;
-    struct datagram_session session; // random, and never reused by another process
-    uint32_t index_base;             // random, so that a stale index rarely matches a peer
+    struct datagram_session session; // our session id; must be random, and never used by another process
+    // First peer index; random, so that an index from before a restart rarely matches a peer
+    uint32_t index_base;
 };
 
 void datagram_local_init(struct datagram_local *local, const struct datagram_local_options *options);

@@ -269,7 +269,8 @@ static int read_message(struct noise_handshake *handshake, struct bytes message,
     if (reader.rest.size < NOISE_TAG_SIZE)
         return NOISE_MALFORMED;
     size_t start = out->size, size = reader.rest.size - NOISE_TAG_SIZE;
-    buffer_add(out, reader.rest.data, size); // reserves space that the plaintext overwrites
+    // Append the ciphertext only to reserve space; decryption overwrites it with the plaintext.
+    buffer_add(out, reader.rest.data, size);
     return open_and_mix(handshake, reader.rest, size ? out->data + start : NULL);
 }
 

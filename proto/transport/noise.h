@@ -63,7 +63,9 @@ struct noise_handshake {
     uint8_t shared[NOISE_KEY_SIZE];
     struct public_key identity_key;
     struct public_key ephemeral_key;
-    struct public_key remote_identity; // set by message 2 for the initiator, message 3 for the responder
+    // The peer's static public key; the initiator learns it from handshake message 2, the responder from
+    // message 3
+    struct public_key remote_identity;
     struct public_key remote_ephemeral;
     uint8_t chain[NOISE_HASH_SIZE];
     uint8_t hash[NOISE_HASH_SIZE]; // transcript hash; identifies the connection once the handshake is done

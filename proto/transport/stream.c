@@ -6,7 +6,7 @@
 enum {
     LENGTH_SIZE = 4,
     VERSION_SIZE = 1,
-    REQUEST_SIZE = 47, // size of the payload of message 1
+    REQUEST_SIZE = 47, // size of the payload of the first handshake message
     CALL_SIZE = VERSION_SIZE + DH_SIZE + REQUEST_SIZE + NOISE_TAG_SIZE,
     ANSWER_SIZE = DH_SIZE + DH_SIZE + NOISE_TAG_SIZE + NOISE_TAG_SIZE,
     CONFIRM_SIZE_MIN = DH_SIZE + NOISE_TAG_SIZE + NOISE_TAG_SIZE,
@@ -109,7 +109,7 @@ static void write_call(struct stream *stream)
     memcpy(request + 1, stream->options.tag, STREAM_TAG_SIZE);
     start_handshake(stream);
     int outcome = write_message(stream, bytes_of(&version, VERSION_SIZE), bytes_of(request, sizeof request));
-    assert(outcome == 0); // message 1 involves no key agreement, so it cannot fail
+    assert(outcome == 0); // The first handshake message involves no key agreement, so writing it cannot fail.
 }
 
 // Reads message 1, which carries the initiator's purpose and tag.
@@ -182,7 +182,8 @@ static int read_frame(struct stream *stream, struct bytes message, struct stream
 
 // --- input ---
 
-// The message that each state expects. In the other states it is our turn, and any input is an error.
+// The message that the peer must send next in each state. In the states not listed it is our turn to send, so
+// any input is an error.
 static const struct {
     size_t size_min, size_max;
     int (*read)(struct stream *stream, struct bytes message, struct stream_event *ret_event);
@@ -279,7 +280,8 @@ bool stream_next(struct stream *stream, struct stream_event *ret_event)
 
 int stream_accept(struct stream *stream)
 {
-    if (stream->state == STREAM_BROKEN) // bad input may have arrived since STREAM_EVENT_CALLED
+    // Invalid input may have broken the stream since STREAM_EVENT_CALLED was returned.
+    if (stream->state == STREAM_BROKEN)
         return stream->outcome;
     assert(stream->state == STREAM_CALLED);
     int outcome = write_message(stream, bytes_of(NULL, 0), bytes_of(NULL, 0));
@@ -339,7 +341,7 @@ const char *stream_outcome_text(int outcome)
         [STREAM_BAD_LENGTH] = "invalid message length",
         [STREAM_OTHER_VERSION] = "the peer uses an unsupported protocol version",
         [STREAM_UNKNOWN_PURPOSE] = "the peer requested an unknown connection type",
-        [STREAM_FORGED] = "cannot decrypt a message: another fleet, or modified in transit",
+        [STREAM_FORGED] = "cannot decrypt a message: it is from another fleet or was modified in transit",
         [STREAM_OUT_OF_TURN] = "unexpected message during the handshake",
         [STREAM_EXHAUSTED] = "too many frames on one connection",
         [STREAM_NOT_OPEN] = "the connection is not open",

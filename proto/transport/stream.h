@@ -90,11 +90,16 @@ struct stream {
 };
 
 enum stream_event_kind {
-    STREAM_EVENT_CALLED,   // responder: check `purpose` and `tag`, then stream_accept or stream_deinit
-    STREAM_EVENT_ANSWERED, // initiator: check `remote`, then stream_confirm or stream_deinit
-    STREAM_EVENT_OPEN,     // responder: check `remote`; `payload` is from message 3
-    STREAM_EVENT_FRAME,    // a frame arrived; see `type` and `payload`
-    STREAM_EVENT_BROKEN,   // the stream failed with `outcome`; no events follow
+    // A peer wants to connect; check `purpose` and `tag`, then call stream_accept or stream_deinit
+    STREAM_EVENT_CALLED,
+    // The peer answered our connection request; check its key in `remote`, then call stream_confirm or
+    // stream_deinit
+    STREAM_EVENT_ANSWERED,
+    // An incoming stream has completed its handshake; check the peer's key in `remote`; `payload` is from the
+    // last handshake message
+    STREAM_EVENT_OPEN,
+    STREAM_EVENT_FRAME,  // a frame arrived; see `type` and `payload`
+    STREAM_EVENT_BROKEN, // the stream failed with `outcome`; no events follow
 };
 
 struct stream_event {
@@ -107,7 +112,7 @@ struct stream_event {
     int outcome;
 };
 
-// Initializes a stream. For an initiator, this also puts message 1 in the output.
+// Initializes a stream. On the connecting side, this also puts the first handshake message in the output.
 void stream_init(struct stream *stream, const struct stream_options *options);
 void stream_deinit(struct stream *stream); // erases the keys; safe on a zeroed struct
 
@@ -115,22 +120,22 @@ void stream_deinit(struct stream *stream); // erases the keys; safe on a zeroed 
 void stream_receive(struct stream *stream, struct bytes bytes);
 bool stream_next(struct stream *stream, struct stream_event *ret_event);
 
-// Sends message 2, after STREAM_EVENT_CALLED on the responder. May be called later. Returns 0 or the error
-// that broke the stream.
+// Accepts an incoming stream by sending the second handshake message. Call it at any time after
+// STREAM_EVENT_CALLED. Returns 0 or the error that broke the stream.
 int stream_accept(struct stream *stream) WARN_UNUSED;
-// Sends message 3 with our identity and `payload`, after STREAM_EVENT_ANSWERED on the initiator. Returns 0
-// (the stream is open), STREAM_TOO_LARGE or the error that broke the stream.
+// Completes an outgoing stream's handshake by sending our identity and `payload`. Call it after
+// STREAM_EVENT_ANSWERED. Returns 0 (the stream is open), STREAM_TOO_LARGE or the error that broke the stream.
 int stream_confirm(struct stream *stream, struct bytes payload) WARN_UNUSED;
 
 // Appends a frame to the output. Returns 0, STREAM_NOT_OPEN, STREAM_TOO_LARGE or STREAM_EXHAUSTED.
 int stream_send(struct stream *stream, uint8_t type, struct bytes payload) WARN_UNUSED;
 
-// Returns the buffer of bytes to write. The caller drops written bytes from its front, or takes it and leaves
-// a zeroed one.
+// Returns the buffer of bytes to write to the socket. The caller either removes the written bytes from its
+// front, or takes over the whole buffer and leaves a zeroed one in its place.
 struct buffer *stream_output(struct stream *stream);
 
-// Returns the handshake hash as of message 2 (zeros before), which identifies this connection on both sides.
-// Sign it for channel binding.
+// Returns a hash that identifies this connection and is the same on both sides; all zeros until the second
+// handshake message. Sign it to bind a signature to this connection.
 struct bytes stream_hash(const struct stream *stream);
 
 const char *stream_outcome_text(int outcome);

@@ -39,7 +39,8 @@ struct dst_note {
 struct dst_note dst_note_of_local(const struct zone *zone, int64_t local_s);
 // Returns the note for an instant: DST_NOTE_NONE, _FIRST or _SECOND.
 struct dst_note dst_note_of_instant(const struct zone *zone, int64_t unix_s);
-// Returns the note for a due time that was moved from `local_s` to the jump at `unix_s`.
+// Returns the note for a due time whose local time `local_s` was skipped by a DST jump, so that it moved to
+// `unix_s`, the instant of the jump.
 struct dst_note dst_note_of_moved(const struct zone *zone, int64_t unix_s, int64_t local_s);
 
 // Finds the first change of UTC offset after `after_s`. Returns false if there is none.

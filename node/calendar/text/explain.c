@@ -169,7 +169,8 @@ static void add_some_hours(struct phrase *phrase, const struct times *times)
     }
 }
 
-// Describes the times of day. Returns the text to append if every day matches.
+// Describes the times of day. Returns the suffix (" every day" or "") that the caller should append if the
+// expression matches every day.
 static const char *add_times(struct phrase *phrase, const struct times *times)
 {
     int32_t count = count_of(times->hours) * count_of(times->minutes) * count_of(times->seconds);
@@ -351,8 +352,8 @@ static void add_day_fields(const struct cron_days *days, const char *all, struct
         write_weekdays(phrase, days, false);
         write_months(phrase, days, false);
         phrase_add(phrase, " (%s)",
-                   is_either ? "both day fields set: either may match"
-                             : "a * in a day field: both must match");
+                   is_either ? "both day fields are set: either may match"
+                             : "a day field has a *, so both must match");
     }
 }
 

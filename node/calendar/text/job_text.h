@@ -16,7 +16,8 @@ struct job_text_viewer {
 // "at Sun 02:30" or "after backup-nas ok; event usb/*".
 void job_text_when(const struct definition *definition, const struct job_text_viewer *reader,
                    struct buffer *out);
-// Appends a NUL-terminated summary of the placement, such as "nas", "role=gateway, all" or "any".
+// Appends a NUL-terminated summary of the nodes on which the job runs, such as "nas", "role=gateway, all" or
+// "any".
 void job_text_where(const struct definition *definition, struct buffer *out);
 
 struct job_text_word {

@@ -80,5 +80,6 @@ void trigger_text_print(const struct definition_trigger *trigger, char *out)
         phrase_add(&phrase, "news");
         break;
     }
-    name_trim(out); // the label is sent as a text field and must be valid after truncation
+    // Truncation may have left invalid text at the end, and the label must be valid to be sent in a message.
+    name_trim(out);
 }

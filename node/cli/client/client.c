@@ -163,7 +163,7 @@ static bool wait_for_bytes(struct client *client)
         is_notified = is_notified || waited_ms >= CLIENT_NOTICE_MS;
         if (waited_ms >= CLIENT_TIMEOUT_MS)
             return fail_request(
-                client, "the agent does not respond; check that it is not suspended, and see its log");
+                client, "the agent is not responding; check that it is not suspended, and see its log");
     }
 }
 

@@ -19,7 +19,7 @@ typedef bool client_wait(void *context, int socket);
 struct client {
     char *directory; // owned; the node's state directory (DIR)
     int socket;
-    bool no_timeout;     // disables the reply timeout, for commands that follow or wait
+    bool no_timeout;     // disables the reply timeout, for commands that stream output or wait for a run
     const char *awaited; // text for the "waiting for ..." notice, or NULL to name the agent
     client_wait *wait;   // optional replacement for the built-in wait and its notices
     void *wait_context;

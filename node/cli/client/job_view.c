@@ -88,8 +88,8 @@ struct walk { // state of an iteration over a batch of names, or over all jobs
     void *context;
 };
 
-// Visits the requested names that precede `job` as nonexistent jobs. If `job` is NULL, visits all remaining
-// names.
+// Calls the visitor with an empty view for each requested name before `job`, because the agent returned no
+// job for those names. If `job` is NULL, does so for all remaining names.
 static int skip_to(struct walk *walk, const char *job)
 {
     for (; walk->next < walk->end; walk->next++) {

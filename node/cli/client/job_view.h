@@ -12,7 +12,8 @@ struct job_view {
     const struct control_job *row;   // the agent's unverified data, or NULL if there is no such job
     struct control_reply reply;      // the reply that `row` points into; valid until the next request
     struct trust_definition signed_; // the verified definition, as signed by an operator
-    uint64_t dead_incarnation;       // incarnation of the deleted job (even), or 0 if the name is unused
+    // If the job was deleted, its last incarnation number (always even); 0 if it never existed
+    uint64_t dead_incarnation;
 };
 
 // Expands a job name typed by the user to "namespace/name". If it is invalid, prints an error and returns

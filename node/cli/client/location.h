@@ -5,8 +5,9 @@
 #include "node/cli/command_line.h"
 #include "proto/base/ids.h"
 
-#define LOCATION_SYSTEM_DIR  "/var/lib/katydid"
-#define LOCATION_OPENWRT_DIR "/etc/katydid/node" // on OpenWrt, /var is in memory
+#define LOCATION_SYSTEM_DIR "/var/lib/katydid"
+// Data directory on OpenWrt, where /var does not survive a reboot
+#define LOCATION_OPENWRT_DIR "/etc/katydid/node"
 
 // Returns the node's data directory: --dir, else $KATYDID_DIR, else the system directory for root, else
 // ~/.local/share/katydid. The caller frees it.
@@ -20,8 +21,8 @@ char *location_keys(const struct command_line *line, const struct fleet_id *flee
 // Returns the login name of the effective user, or the numeric uid if the user has no passwd entry.
 const char *location_login(void);
 
-// Returns the default user for new jobs: the caller's login, or under sudo the user who ran sudo. Returns
-// NULL for root, who must be named explicitly.
+// Returns the default Unix user for new jobs: the caller's login, or under sudo the user who ran sudo.
+// Returns NULL if that is root, because a job runs as root only if this is requested explicitly.
 const char *location_user(void);
 
 #endif

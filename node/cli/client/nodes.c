@@ -9,7 +9,8 @@
 #include "proto/base/typo.h"
 #include "proto/record/record_batch.h"
 
-enum { PASS_COUNT_MAX = 64 }; // limit for add_all(); well-ordered records need one or two passes
+// How often add_all() goes through the records at most; once or twice is normally enough
+enum { PASS_COUNT_MAX = 64 };
 
 static bool is_node_record(struct bytes record)
 {
@@ -159,8 +160,9 @@ int nodes_check_scope(const struct session *session, const struct labels *labels
         .action = SCOPE_INVITE, .labels = labels, .authority_number = signer->authority_number};
     RETURN_IF_ERROR(sign_check(signer, SCOPE_INVITE, NULL, NULL));
     if (permission_check(&session->trust.log, &operator_, &request) != PERMISSION_GRANTED)
-        return print_failure("operator %s may only invite and change nodes with the labels of its scope",
-                             signer->operator_->name);
+        return print_failure(
+            "operator %s may invite or change only nodes that have the labels listed in its grant",
+            signer->operator_->name);
     return COMMAND_DONE;
 }
 

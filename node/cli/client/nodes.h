@@ -11,8 +11,8 @@
 // `log`. The records may be in any order. Returns false if one is forged or malformed.
 bool nodes_fill(struct bytes batch, const struct authority_log *log, struct directory *directory) WARN_UNUSED;
 
-// Returns true if `record` is a ledger record with a valid signature from a known node that has not been
-// purged.
+// Returns true if `record` is a run history record with a valid signature from a known node. Records of a
+// node that was expelled together with its history (purged) are rejected.
 bool nodes_verify(const struct directory *directory, const struct fleet_id *fleet, struct bytes record,
                   struct envelope *ret_envelope, struct record_id *ret_id) WARN_UNUSED;
 
@@ -32,7 +32,8 @@ struct node_record nodes_record(const struct session *session, const struct dire
 // Fails if `text` also matches a node other than `node`, including a former node that had the same name.
 int nodes_check_unique(const struct directory *directory, const char *text,
                        const struct directory_node *node) WARN_UNUSED;
-// Signs a record that expels the node and appends it to `out`. Nodes that it admitted stay in the fleet.
+// Signs a record that expels the node and appends it to `out`. Other nodes that joined through the expelled
+// node stay in the fleet.
 int nodes_expel(const struct session *session, const struct directory_node *node, bool is_purged,
                 struct buffer *out) WARN_UNUSED;
 struct record_id nodes_sign(const struct session *session, const struct node_record *record,

@@ -13,13 +13,14 @@ struct recent {
     int64_t complete_since_ms;
 };
 
-// Fills the zeroed `recent` with the runs that ended since `since_ms`. Fan-out runs appear only as their
-// tasks. Returns false if not even a partial result arrived; client->end then holds the reason.
+// Fills the zeroed `recent` with the runs that ended since `since_ms`. A run that consists of several tasks
+// appears only as those tasks. Returns false if not even a partial result arrived; client->end then holds the
+// reason.
 bool recent_fetch(struct client *client, int64_t since_ms, uint32_t limit, struct recent *recent);
 void recent_deinit(struct recent *recent);
 
-// Adds the finished runs and the queue entries to the timeline and finishes it. The timeline borrows from
-// `recent` and `queues`.
+// Adds the completed runs and the queue entries to the timeline and makes it ready to draw. The timeline
+// borrows from `recent` and `queues`.
 void recent_fill(const struct recent *recent, const struct queues *queues, struct timeline *timeline);
 
 #endif

@@ -28,7 +28,8 @@ int run_ref_resolve(struct client *client, const char *typed, struct run_ref *re
     *ret_ref = (struct run_ref){0};
     bool is_run = is_run_id(typed, ret_ref->run);
     if (!is_job)
-        return job_view_name(typed, ret_ref->job); // prints the invalid-name error
+        // The argument is invalid. This call fails and prints why it is not a valid job name.
+        return job_view_name(typed, ret_ref->job);
     name_join_job(namespace_name, name, ret_ref->job);
     if (!is_run) {
         ret_ref->run[0] = '\0';
@@ -65,8 +66,8 @@ int run_ref_find(struct client *client, const struct run_ref *ref, struct contro
     if (count > 1)
         return print_failure("%zu runs have an id that begins with %s; give more digits", count, ref->run);
     if (count == 0)
-        return print_status(COMMAND_NOT_FOUND,
-                            "there is no job and no run %s; `katydid jobs` and `katydid runs` list them",
-                            ref->run);
+        return print_status(
+            COMMAND_NOT_FOUND,
+            "there is no job and no run called %s; `katydid jobs` and `katydid runs` list them", ref->run);
     return COMMAND_DONE;
 }

@@ -41,7 +41,7 @@ static int check_key(const struct trust *trust, const struct keystore_key *key)
     if (key->role != KEYSTORE_OPERATOR)
         return print_failure("that is a root key; jobs are signed with an operator key");
     if (!hash_equal(&key->fleet.hash, &trust->log.fleet.hash))
-        return print_failure("the key of %s belongs to another fleet than this agent; choose another key "
+        return print_failure("the key of %s belongs to a different fleet than this agent; choose another key "
                              "with --operator or --keys",
                              key->name);
     return COMMAND_DONE;
@@ -70,9 +70,9 @@ static int sync_clock(struct client *client, struct signer *signer)
     RETURN_IF_ERROR(client_query_self(client, &reply));
     int64_t ahead_ms = reply.is.status.wall_ms - own_ms;
     if (llabs(ahead_ms) > LIMIT_STAMP_AHEAD_MS)
-        return print_failure(
-            "the agent's clock is %s %s this command's; nothing was signed: set the clock first",
-            print_duration(llabs(ahead_ms)).text, ahead_ms > 0 ? "ahead of" : "behind");
+        return print_failure("the agent's clock is %s %s the clock that this command sees, so nothing was "
+                             "signed; correct the clock first",
+                             print_duration(llabs(ahead_ms)).text, ahead_ms > 0 ? "ahead of" : "behind");
     stamp_seen(&signer->stamps, reply.is.status.stamp);
     return COMMAND_DONE;
 }
@@ -81,7 +81,9 @@ int sign_open_with(const struct keystore_key *key, const struct trust *trust, st
 {
     int status = check_key(trust, key);
     *ret_signer = (struct signer){.trust = trust, .key = keystore_signer(key), .is_sealed = key->is_sealed};
-    ret_signer->key.key = key->public_key; // a dry run has no seed to derive the key from
+    // Copy the public key explicitly, because a dry run does not load the secret key that it is normally
+    // derived from.
+    ret_signer->key.key = key->public_key;
     return status == COMMAND_DONE ? check_operator(ret_signer) : status;
 }
 

@@ -24,8 +24,8 @@ struct signer {
 // to stderr. With --dry-run, no passphrase is requested and the signer must not be used to sign.
 int sign_open(const struct command_line *line, struct client *client, const struct trust *trust,
               struct signer *ret_signer) WARN_UNUSED;
-// Creates a signer from `key` without an agent, so it must not sign records that carry a stamp. Call
-// sign_close() even after a failure.
+// Creates a signer from `key` without contacting an agent. Its clock is not synchronized with the fleet's, so
+// it must not sign records that carry a timestamp. Call sign_close() even after a failure.
 int sign_open_with(const struct keystore_key *key, const struct trust *trust,
                    struct signer *ret_signer) WARN_UNUSED;
 void sign_close(struct signer *signer);
@@ -37,8 +37,8 @@ int sign_check(const struct signer *signer, const char *action, const char *name
 
 uint64_t sign_stamp(struct signer *signer);
 
-// Each function fills in the authority number, signs the record and appends the envelope to `out`. The caller
-// sets the stamp and the names.
+// Each function fills in the record's position in the authority log, signs the record and appends the
+// envelope to `out`. The caller sets the timestamp and the names.
 struct record_id sign_definition(const struct signer *signer, struct definition *definition,
                                  struct buffer *out);
 struct record_id sign_pause(const struct signer *signer, struct pause *pause, struct buffer *out);
@@ -47,7 +47,8 @@ struct record_id sign_run_request(const struct signer *signer, struct run_reques
                                   struct buffer *out);
 struct record_id sign_event(const struct signer *signer, struct event_record *event, struct buffer *out);
 
-// Signs many records at once. Each draft's body must already contain the signer's authority number.
+// Signs many records in one batch. The caller must already have set `authority_number` in each draft's body
+// to the signer's value.
 void sign_all(const struct signer *signer, struct envelope_draft *drafts, size_t count);
 
 // Submits the records to the agent and waits until they are durable. Prints one line to stderr for each

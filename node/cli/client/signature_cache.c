@@ -10,7 +10,8 @@
 
 enum {
     SLOT_COUNT_MIN = 64,
-    FILE_COUNT_MAX = 4 * LIMIT_JOB_COUNT_MAX, // a larger file is emptied, as most entries are obsolete
+    // A cache file with more entries is emptied, because most of them must be obsolete
+    FILE_COUNT_MAX = 4 * LIMIT_JOB_COUNT_MAX,
 };
 
 static struct record_prefix prefix_of(const struct record_id *id)

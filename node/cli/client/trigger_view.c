@@ -72,7 +72,7 @@ static void explain_alert(const struct definition_trigger *trigger, struct phras
         phrase_add(phrase, "jobs");
         for (size_t i = 0; i < trigger->job_count; i++)
             phrase_add(phrase, "%s%s", i ? ", " : " ", name_short_job(trigger->jobs[i]));
-        phrase_add(phrase, " that fail, miss or are blocked");
+        phrase_add(phrase, " that fail, are missed or are blocked");
     }
     if (trigger->changes & DEFINITION_OF_MACHINES) {
         phrase_add(phrase, "%snodes offline", trigger->changes & DEFINITION_OF_JOBS ? "; " : "");

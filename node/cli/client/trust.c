@@ -25,7 +25,8 @@ int trust_read_pin(const char *directory, struct pin *ret_pin)
 {
     AUTO_FREE char *path = keystore_path(directory, "runner");
     int error = read_pin_in(path, ret_pin);
-    // Users who cannot read runner/ use the copy of the pin file in DIR.
+    // A user who cannot read the runner/ subdirectory uses the copy of the file at the top of the data
+    // directory.
     return error == -EACCES && read_pin_in(directory, ret_pin) == 0 ? 0 : error;
 }
 
@@ -50,7 +51,7 @@ static int add_record(struct trust *trust, const struct pin *pin, struct bytes r
         outcome = authority_log_init(&trust->log, record, &pin->fleet);
         if (outcome)
             return print_failure(
-                "the agent belongs to another fleet than the one in DIR/runner/pin (%s); do not trust it",
+                "the agent belongs to a different fleet than the one in DIR/runner/pin (%s); do not trust it",
                 authority_log_outcome_text(outcome));
     } else if (envelope.kind == ENVELOPE_AUTHORITY && trust->log.genesis_envelope.size) {
         outcome = authority_log_add(&trust->log, record, &needed);
@@ -72,12 +73,13 @@ static int fetch_log(struct client *client, const struct pin *pin, struct trust 
             status = add_record(trust, pin, reply.is.record);
     int end = client_end(client);
     if (status == COMMAND_DONE && end == COMMAND_DONE && !trust->log.genesis_envelope.size)
-        return print_failure("the agent did not send its genesis record; do not trust it");
+        return print_failure(
+            "the agent did not send the first entry of the fleet's authority log; do not trust it");
     return status != COMMAND_DONE ? status : end;
 }
 
-// Rollback protection: checks that the log contains the newest entry seen before, and then saves the new
-// head.
+// Checks that the authority log contains the newest entry that this user has seen before, so that an agent
+// cannot roll it back. Then saves the log's last entry for the next check.
 static int compare_seen(const struct trust *trust)
 {
     struct keystore_seen seen;
@@ -109,7 +111,8 @@ int trust_open(const struct command_line *line, struct client *client, struct tr
     ret_trust->cache = signature_cache_open(ret_trust->keys);
     RETURN_IF_ERROR(fetch_log(client, &pin, ret_trust));
     if (ret_trust->log.has_fork)
-        print_notice("the root key signed two different entries with the same number: it may be compromised");
+        print_notice("the root key signed two different authority log entries with the same number; the key "
+                     "may be compromised");
     return compare_seen(ret_trust);
 }
 

@@ -17,7 +17,7 @@
 
 struct trust {
     struct authority_log log;
-    struct node_id node;           // id of the node in DIR, from its pin file
+    struct node_id node;           // id of the node in the data directory, as recorded by `init` or `join`
     char *keys;                    // owned; path of the user's key directory, which may not exist
     struct signature_cache *cache; // owned; records whose signatures are already verified
 };
@@ -38,7 +38,7 @@ struct trust_definition {
     struct record_id id;
     struct node_id signer_id;
     const char *signer;         // the operator's name
-    enum permission permission; // the signer's permission: granted, or since revoked or narrowed
+    enum permission permission; // whether the signer is still authorized, or was since revoked or restricted
 };
 
 // Verifies and decodes a definition that the agent returned for `job` ("namespace/name").

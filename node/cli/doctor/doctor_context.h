@@ -12,9 +12,10 @@
 #include "node/core/api/problems.h"
 
 enum {
-    DOCTOR_BUDGET_MS = 20000,  // no further job is examined after this time
-    DOCTOR_TIMEOUT_MS = 10000, // reply timeout; the agent itself waits 2 s for other nodes
-    DOCTOR_NAMED_MAX = 3,      // nodes named per kind of problem; the rest are only counted
+    DOCTOR_BUDGET_MS = 20000, // total time for `doctor`; after it, no more jobs are examined
+    // How long to wait for the agent's reply; the agent itself waits 2 s for other nodes
+    DOCTOR_TIMEOUT_MS = 10000,
+    DOCTOR_NAMED_MAX = 3, // at most this many nodes are listed by name for each kind of problem
 };
 
 struct doctor_context {
@@ -27,9 +28,10 @@ struct doctor_context {
     bool timed_out;     // true once the agent has failed to reply within DOCTOR_TIMEOUT_MS
     struct arena arena; // holds strings until doctor_close()
     const char *fleet;  // name of the fleet
-    struct control_problem problems[PROBLEMS_COUNT_MAX]; // the findings of `status`
+    struct control_problem problems[PROBLEMS_COUNT_MAX]; // the problems that `katydid status` reports
     size_t problem_count;
-    struct control_member *members; // owned; the only valid pointers in each are name, address and version
+    // Owned array of the fleet's nodes; of their strings, only name, address and version are valid
+    struct control_member *members;
     size_t member_count, member_capacity;
     const char **unreachable; // owned; names of the nodes that did not reply
     size_t unreachable_count, unreachable_capacity;
@@ -53,7 +55,7 @@ bool doctor_is_offline(const struct doctor_context *doctor, const char *node);
 void doctor_add_unreachable(struct doctor_context *doctor);
 
 const char *doctor_copy(struct doctor_context *doctor, const char *text);
-// Formats a packed reason, with times in the local zone.
+// Converts an encoded reason code (proto/reason/reason.h) to English text, with times in the local zone.
 struct reason_text doctor_text(const struct doctor_context *doctor, const char *reason);
 // Formats a local time, like "Sun 02:30".
 struct print_text doctor_time(const struct doctor_context *doctor, int64_t at_ms);

@@ -16,15 +16,15 @@ struct failures {
     uint64_t count;                  // number of failed due times in the examined period
 };
 
-// Returns true if the row is a failed command. A fan-out run has no command of its own, so only its tasks
-// count.
+// Returns true if the history row is a command that ran and failed. The summary row of a run with several
+// tasks never counts, because only the tasks execute commands.
 static bool is_failure(const struct control_run *row)
 {
     return ledger_status_is(row->status, LEDGER_IS_FAILURE) && !row->task_count;
 }
 
-// Returns the newest failure to report, or NULL. For a fan-out run this is its first failed task, or the run
-// itself if no task ran and failed.
+// Returns the job's newest failed run that should be reported, or NULL. If that run consists of several tasks
+// and one of them failed, returns the first failed task instead.
 static const struct control_run *find_newest(const struct doctor_context *doctor,
                                              const struct job_facts *facts)
 {
@@ -75,8 +75,8 @@ static struct print_text describe_where(const struct job_facts *facts, const str
             continue;
         if (!other_node && is_failure(row) && row->due_ms >= failures->first->due_ms)
             other_node = row->node;
-        // A success on another node is only comparable if it came during the failures, or directly before
-        // them with the same job version.
+        // Mention a success on another node only if it is a fair comparison: it happened after the failures
+        // began, or it was the last success before them and the job has not been edited since.
         if (!ok_node && row->status == LEDGER_OK &&
             (row->due_ms >= failures->first->due_ms ||
              (row == failures->good && row->started_ms >= facts->changed_ms)))

@@ -38,7 +38,8 @@ static const struct manager *find_service(const struct doctor_context *doctor)
 static bool is_port_in_use(int type)
 {
     const struct sockaddr_in any = {.sin_family = AF_INET, .sin_port = htons(SOCKET_PORT_DEFAULT)};
-    const int reuse = type == SOCK_STREAM; // ignore connections in TIME_WAIT
+    // For TCP, set SO_REUSEADDR so that connections in TIME_WAIT do not count as use
+    const int reuse = type == SOCK_STREAM;
     int probe = socket(AF_INET, type | SOCK_CLOEXEC, 0);
     if (probe < 0)
         return false;
@@ -84,8 +85,8 @@ static const char *read_proc(struct doctor_context *doctor, long pid, const char
     return doctor_copy(doctor, arena_text_load(print_format("/proc/%ld/%s", pid, file).text, &text));
 }
 
-// Returns true if the process is stopped and has the runner's command name. The name check excludes the
-// runner's job processes, which may be frozen on purpose.
+// Returns true if process `pid` is stopped by a signal and has the agent's process name, `name`. Checking the
+// name excludes the processes of jobs, which may be frozen on purpose.
 static bool is_stopped_agent(struct doctor_context *doctor, long pid, const char *name)
 {
     const char *state = strrchr(read_proc(doctor, pid, "stat"), ')');

@@ -133,8 +133,8 @@ static enum urgency urgency_of(const struct job_facts *facts)
     return facts->is_suspect || facts->queued || facts->has_conflict ? HAD_PROBLEM : HEALTHY;
 }
 
-// Reports a failed last run that the fetched history does not show. The job's owner may have newer
-// information than the replicas.
+// Reports that the job's last run did not succeed. Used when the job's owner says so but the fetched history
+// does not show that run yet.
 static void add_last_failure(struct doctor_context *doctor, const struct job_facts *facts)
 {
     const char *kind = ledger_status_is(facts->last_status, LEDGER_IS_FAILURE) ? "failed" : "not_fired";
@@ -186,8 +186,8 @@ static bool examine_job(struct survey *survey, struct job_facts *facts)
     return doctor->report.count > before;
 }
 
-// Merges other jobs with the same problem into this job's finding. One offline node may block thousands of
-// jobs, which would otherwise crowd out all other findings.
+// Finds other jobs with the same problem as `facts` and marks them to be reported together with it. One
+// offline node may block thousands of jobs, and separate findings for them would crowd out everything else.
 static void group_alike(const struct survey *survey, struct job_facts *facts)
 {
     for (struct job_facts *other = facts + 1;
@@ -200,7 +200,7 @@ static void group_alike(const struct survey *survey, struct job_facts *facts)
     }
 }
 
-struct rest { // jobs with problems that were not examined
+struct rest { // summary of the jobs that have problems but were not examined in detail
     size_t count, urgent_count;
     const struct job_facts *first;
 };

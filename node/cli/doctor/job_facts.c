@@ -7,7 +7,8 @@
 #include "node/calendar/instant.h"
 #include "node/cli/client/last_run.h"
 
-// Returns the job's problem as this node sees it, or else the one that its owner reported to `status`.
+// Returns the reason why the job cannot run, or "" if there is none. Prefers what the local agent knows, and
+// otherwise uses what the node that owns the job has reported.
 static const char *problem_of(struct doctor_context *doctor, const struct job_view *view)
 {
     for (size_t i = 0; !view->row->problem[0] && i < doctor->problem_count; i++) {
@@ -107,8 +108,8 @@ bool facts_is_of_interest(const struct job_facts *facts, const struct doctor_con
            (facts->has_failed && row->last_due_ms >= facts->last_due_ms);
 }
 
-// Lateness does not apply to a task (it may have to wait for other tasks), to a backfill (late by design), or
-// to a failed retry (reported as a failure instead).
+// Returns how late the run started, in ms. Returns 0 for a task of a larger run (it may have to wait for
+// other tasks), a backfill (late by design) and a failed retry (reported as a failure instead).
 int64_t facts_late_ms(const struct control_run *row, int64_t now_ms)
 {
     const int64_t start_ms = row->started_ms ? row->started_ms : row->status == LEDGER_OPEN ? now_ms : 0;

@@ -14,10 +14,10 @@ enum {
 
 struct job_facts {
     const char *job, *name; // "namespace/name", and the short form that users type
-    const char *problem;    // why the job cannot run, as a packed reason, or "" if it can
+    const char *problem;    // encoded reason (proto/reason/reason.h) why the job cannot run, or "" if it can
     const char *when;       // description of the job's schedule
     bool is_paused;
-    bool has_failed;   // true if the last due time failed, by the rule of `status`
+    bool has_failed;   // true if the job's last run failed and the job is not paused
     bool is_each;      // true if every node schedules and runs the job itself
     bool is_spread;    // true if each due time runs on several nodes
     bool has_shards;   // true if the job is sharded, so that its tasks do different work
@@ -26,7 +26,7 @@ struct job_facts {
     enum ledger_status last_status;
     int64_t last_due_ms, next_ms;
     uint64_t version, output_limit_bytes;
-    int64_t changed_ms; // when the current version was signed
+    int64_t changed_ms; // when the job's current definition was signed
     uint32_t keep_runs;
     const char **upstreams; // owned; jobs that must all succeed before this job becomes due
     size_t upstream_count, upstream_capacity;
@@ -37,7 +37,7 @@ struct job_facts {
     const struct control_queue_entry *queued; // queue entry of a waiting run of this job, or NULL
     size_t alike_count;       // number of other jobs with the same problem, reported with this one
     bool is_reported;         // true if the problem is reported together with another job's
-    bool is_suspect;          // true if the fleet's history has a run of this job to examine
+    bool is_suspect;          // true if the job's recent runs show a possible problem, such as a failure
     struct control_run *rows; // owned; history, newest first; may go back beyond --since
     size_t row_count, row_capacity;
 };

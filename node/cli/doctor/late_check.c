@@ -5,17 +5,20 @@
 #include "node/cli/output/queue_row.h"
 
 enum {
-    EVENT_WINDOW_MS = 100 * 1000, // a `why` query covers at least this much around the requested time
-    DETECTION_MS = 60 * 1000,     // maximum time to detect a dead node
-    SLACK_MS = 1000,              // allowed gap between the event that unblocked a run and its start
+    // `katydid why` returns the event-log entries at least this far around the requested time
+    EVENT_WINDOW_MS = 100 * 1000,
+    DETECTION_MS = 60 * 1000, // maximum time to detect a dead node
+    SLACK_MS = 1000,          // tolerance when matching a late start with the event that caused it
 };
 
-// The event-log entries that explain a late start, root causes first.
+// The kinds of event-log entry that can explain a late start. Root causes are listed before their
+// consequences.
 static const struct {
     enum reason_code code;
-    bool is_of_its_node; // counts only if the node that ran the job wrote the entry
-    const char *before,
-        *after; // text around the writing node's name; if `after` is NULL, the condition follows `before`
+    bool is_of_its_node; // true if the entry is a cause only when it was logged by the node that ran the job
+    // The explanation is `before`, the name of the node that logged the entry, and `after`. If `after` is
+    // NULL, it is `before` and the condition that the job waited for.
+    const char *before, *after;
 } CAUSES[] = {
     {REASON_LOG_CONDITION_WAIT, false, "it waited for a condition: ", NULL},
     {REASON_LOG_CLOCK_SET_FORWARD, true, "the clock of ", " was set forward"},
@@ -72,8 +75,9 @@ static bool waited_for_previous(const struct job_facts *facts, const struct cont
     return false;
 }
 
-// Returns the name of a node that went offline around the due time, or NULL if there is none or the run was
-// claimed on time. This covers the last remaining node, which logs no takeover.
+// Returns the name of a node whose going offline may have delayed the run, or NULL if there is none or the
+// run was assigned to a node on time. This is needed when only one node is left, because that node logs no
+// takeover that would explain the delay.
 static const char *find_dead_node(const struct doctor_context *doctor, const struct control_run *row)
 {
     for (size_t i = 0; row->claimed_ms > row->due_ms && i < doctor->member_count; i++) {
@@ -105,7 +109,7 @@ static struct print_text find_cause(struct doctor_context *doctor, const struct 
     return print_format("no cause was recorded; the machine may have been overloaded");
 }
 
-// Reports a run that was late because it was queued. The last clauses of its reason say what it waited for.
+// Reports a run that started late because it waited in a node's queue, and says what it waited for.
 static void add_queued(struct doctor_context *doctor, const struct job_facts *facts,
                        const struct control_run *row, const char *head)
 {

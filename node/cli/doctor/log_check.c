@@ -5,9 +5,10 @@
 
 enum {
     MEBIBYTE = 1024 * 1024,
-    READ_BYTES_MAX = 8 * MEBIBYTE, // larger logs are only compared with the output limit
-    LIMIT_MEBIBYTES_MAX = 256,     // the largest output limit that a job may set
-    REPLICATED_MS = 10000,         // time after which a finished run should be on all replicas
+    // A larger log is not downloaded; its size is only compared with the job's output limit
+    READ_BYTES_MAX = 8 * MEBIBYTE,
+    LIMIT_MEBIBYTES_MAX = 256, // the largest output limit that a job may set
+    REPLICATED_MS = 10000,     // time after which a finished run should be on all replicas
 };
 
 static const struct control_run *choose_run(const struct doctor_context *doctor,
@@ -26,7 +27,8 @@ static const struct control_run *choose_run(const struct doctor_context *doctor,
 
 struct log_size {
     uint64_t kept_bytes;
-    char unreachable[NAME_SIZE]; // an unreachable node, preferably the run's own, or "" if none
+    // Name of a node that did not reply, preferably the one that ran the job, or ""
+    char unreachable[NAME_SIZE];
 };
 
 static struct log_size read_log(struct doctor_context *doctor, const struct control_run *row)

@@ -184,7 +184,8 @@ static int compare_offset(const void *left, const void *right)
 
 struct clocks {
     size_t count;
-    int64_t median_ms; // median offset; of two middle values, the one closer to our clock
+    // Median of the nodes' clock offsets; for an even count, the middle value closer to our clock
+    int64_t median_ms;
     int64_t spread_ms;
 };
 
@@ -224,8 +225,8 @@ static void add_clock(struct doctor_context *doctor, const struct control_member
     report_command(&doctor->report, "katydid clock");
 }
 
-// Reports nodes whose clock is untrusted or far from the median. If this node distrusts its own clock, the
-// `status` findings already cover that.
+// Reports nodes whose clock is untrusted or far from the fleet's median. An untrusted clock on this node is
+// left out, because `doctor` already reports it among the problems from `katydid status`.
 static void check_clocks(struct doctor_context *doctor)
 {
     const struct clocks clocks = compare_clocks(doctor);
@@ -310,7 +311,8 @@ static bool is_degraded(const struct doctor_context *doctor, const struct contro
     return false;
 }
 
-// Reports other nodes that accept no work. The `status` findings already cover this node and degraded nodes.
+// Reports other nodes that accept no work. This node and degraded nodes are left out, because `doctor`
+// already reports them among the problems from `katydid status`.
 static void check_drained(struct doctor_context *doctor)
 {
     struct report_finding finding = {.kind = "node"};
@@ -328,7 +330,8 @@ static void check_drained(struct doctor_context *doctor)
     add_remainder(doctor, finding, count, "nodes accept no work");
 }
 
-// Reports other nodes whose network process is not sandboxed. The `status` findings already cover this node.
+// Reports other nodes whose network process is not sandboxed. This node is left out, because `doctor` already
+// reports it among the problems from `katydid status`.
 static void check_confinement(struct doctor_context *doctor)
 {
     struct report_finding finding = {.kind = "confinement", .needs_action = true};
@@ -341,10 +344,10 @@ static void check_confinement(struct doctor_context *doctor)
             count++ >= DOCTOR_NAMED_MAX)
             continue;
         finding.on = member->name;
-        report_add(&doctor->report, &finding, "the network process on %s is not confined", member->name);
+        report_add(&doctor->report, &finding, "the network process on %s is not sandboxed", member->name);
         report_command(&doctor->report, "katydid doctor");
     }
-    add_remainder(doctor, finding, count, "nodes are not confined");
+    add_remainder(doctor, finding, count, "nodes are not sandboxed");
     if (!report_has_kind(&doctor->report, finding.kind))
         report_ok(&doctor->report, "confinement%s",
                   partly ? print_format(" (partial on %s)", print_count(partly, "node").text).text : "");

@@ -15,7 +15,8 @@ bool not_run_check_is_stuck(const struct job_facts *facts)
            (facts->problem[0] && reason_class(facts->problem) != REASON_CLASS_BLACKOUT);
 }
 
-// Returns true if the problem is a rate limit. Such a job still runs for the triggers below the limit.
+// Returns true if `problem` only says that the job is triggered more often than its rate limit allows. Such a
+// job still runs, up to that limit.
 static bool is_rate_limited(const char *problem)
 {
     return reason_find(problem, REASON_EVENTS_QUEUED) || reason_find(problem, REASON_UPSTREAM_TOO_FREQUENT);
@@ -142,7 +143,7 @@ static enum obstacle obstacle_of(const struct control_run *row)
     return class == REASON_CLASS_BUSY ? BUSY : class == REASON_CLASS_BLACKOUT ? BLACKOUT : SKIPPED;
 }
 
-struct tally { // the due times that did not run because of one kind of obstacle
+struct tally { // number of due times that did not run for one kind of reason, and the newest of them
     const struct control_run *newest;
     uint64_t count;
 };
@@ -203,8 +204,8 @@ static void add_tally(struct doctor_context *doctor, const struct job_facts *fac
         facts_advise_why(facts, doctor, row);
 }
 
-// Returns true if the finding about the job's current state already covers this obstacle, so that it need not
-// be repeated for past due times.
+// Returns true if `obstacle` (a pause, a blackout, ...) still keeps the job from running. It has then been
+// reported as a current problem and need not be reported again for past due times.
 static bool is_covered(const struct job_facts *facts, enum obstacle obstacle)
 {
     if (obstacle == PAUSED)

@@ -11,7 +11,7 @@
 #include "proto/base/text.h"
 
 enum {
-    WIDTH = 80, // maximum line width, even in a pipe, because reports get pasted into mail
+    WIDTH = 80, // lines are wrapped at this width even in a pipe, because reports get pasted into mail
     TEXT_SIZE = 1024,
 };
 

@@ -16,7 +16,8 @@
 #include "proto/base/name.h"
 #include "proto/base/text.h"
 
-#define ANCHOR_MS 1672531200000LL // 2023-01-01; fixed, so that imports are reproducible
+// 2023-01-01, the base time for interval triggers; fixed so that imports are reproducible
+#define ANCHOR_MS 1672531200000LL
 
 enum { NOTE_SIZE = 1024, NAME_ATTEMPT_COUNT_MAX = 100 };
 
@@ -223,7 +224,8 @@ void import_result_append(struct import_result *imported, const struct definitio
            NAME_SIZE);
 }
 
-// Fills in derived fields: interval triggers get an anchor, and an unpinned boot job runs on all nodes.
+// Fills in the fields that the importer left open. Interval triggers get the time from which they count, and
+// a boot job that names no node is set to run on all nodes.
 static void complete(struct import_result_job *job)
 {
     static const struct node_id everywhere;
@@ -249,7 +251,7 @@ static const char *validate_job(const struct import_result_job *job)
     CLEANUP(job_set_deinit) struct job_set set = {0};
     CLEANUP(buffer_deinit) struct buffer file = {0};
     if (!job_yaml_can_print(&job->definition))
-        return "not a valid job: too long, not UTF-8, or has an invalid name, time zone or path";
+        return "not a valid job: it is too long, is not UTF-8, or has an invalid name, time zone or path";
     buffer_add_text(&file, "katydid: 1\njobs:\n");
     job_yaml_print(&job->definition, job->definition.name, &file);
     bool is_valid = job_set_add(&set, buffer_view(&file), &context, &error);
@@ -271,7 +273,8 @@ bool import_result_end(struct import_result *imported, struct import_result_job 
         report_line(imported, "    -> ", arena_text_format(job->arena, "not carried over: %s", why));
     else
         buffer_add_format(&imported->report, "    -> job %s\n", job->definition.name);
-    // A rejected job gets its notes only if it has no trigger, because they then explain why.
+    // Add the job's notes to the report. For a rejected job, add them only if it was left without a trigger,
+    // because the notes then explain the rejection.
     for (size_t i = 0; (!why || !job->definition.trigger_count) && i < job->note_count; i++)
         report_line(imported, "       ", job->notes[i]);
     imported->skipped_count += why != NULL;

@@ -19,12 +19,12 @@ struct import_result_machine {
     const char *name; // prefix of the job names
     const char *node; // node that the jobs are pinned to, or NULL for any node
     const char *zone;
-    bool is_local; // the target is the local machine, so its users and files can be checked
+    bool is_local; // true if the jobs are for this machine, so that their users and files can be checked
 };
 
 struct import_result {
     struct import_result_machine machine; // borrowed
-    struct arena arena;                   // owns all texts; no ceiling
+    struct arena arena;                   // holds all strings of the import; has no size limit
     struct buffer yaml;                   // YAML of the jobs, without the file header
     struct buffer report;                 // conversion report: each source and its outcome
     struct buffer advice;                 // warnings and next steps for the user, one per line
@@ -53,9 +53,9 @@ void import_result_advise(struct import_result *imported, const char *format, ..
 // Appends a comment line to the job file.
 void import_result_comment(struct import_result *imported, const char *text);
 
-// Names a job "MACHINE.hint". A name that is taken or too long gets four hex digits, derived from `command`
-// and, if that is not enough, from `schedule` too. So a name is stable when other jobs come and go. Returns
-// false if 100 jobs have the same hint, command and schedule.
+// Names a job "MACHINE.hint". If that name is in use or too long, appends four hex digits hashed from
+// `command` and, if necessary, `schedule`. Unlike a counter, this suffix stays the same when other jobs are
+// added or removed. Returns false if 100 jobs have the same hint, command and schedule.
 bool import_result_name(struct import_result *imported, const char *hint, const char *command,
                         const char *schedule, char ret_name[NAME_SIZE]);
 // Appends a named job to the job file.
@@ -73,15 +73,16 @@ bool import_result_end(struct import_result *imported, struct import_result_job 
 void import_result_note_dropped(struct import_result_job *job, const char *format, ...) PRINTF_LIKE(2, 3);
 void import_result_note(struct import_result_job *job, const char *format, ...) PRINTF_LIKE(2, 3);
 
-// These two functions return NULL on success, or an error message. An interval trigger without an anchor
-// later gets one derived from the job's name.
+// These two functions add a trigger to the job and set its user. They return NULL on success, or an error
+// message. An interval trigger without an anchor (the time from which intervals are counted) later gets one
+// derived from the job's name.
 const char *import_result_add_trigger(struct import_result_job *job, struct definition_trigger trigger);
 const char *import_result_set_user(struct import_result_job *job, const char *user);
-// Runs `command` with `shell -c`.
+// Sets the job's command to `shell -c command`.
 void import_result_set_shell(struct import_result_job *job, const char *shell, const char *command);
 void import_result_set_condition(struct import_result_job *job, enum conditions_kind kind, const char *text);
-bool import_result_set_variable(struct import_result_job *job, const char *name,
-                                const char *value); // false if jobs cannot set this variable
+// Returns false if a job is not allowed to set this variable
+bool import_result_set_variable(struct import_result_job *job, const char *name, const char *value);
 const char *import_result_find_variable(const struct import_result_job *job, const char *name);
 
 // Parses a size such as "512" or "64M", where K, M, G and T are powers of `base`. Returns false if it is

@@ -29,7 +29,7 @@ static const char *resolve_time(const struct time_of_option *of, const char *tex
     char why[ZONE_FILE_WHY_SIZE], note[TYPED_TIME_NOTE_SIZE], written[INSTANT_TEXT_SIZE];
     *ret_ms = 0;
     if (!zone_file_open_typed(command_line_find(of->line, "zone"), &zone, why))
-        return text; // the error is reported when --zone is parsed
+        return text; // an invalid --zone is reported later, when that option is parsed
     struct typed_time_context context = {zone.zone, now_ms, TYPED_TIME_FUTURE};
     if (!typed_time_parse(text, &context, &time, &error))
         return text;
@@ -69,7 +69,7 @@ static const char *resolve_blackout(const struct command_line *line, const char 
     return arena_text_format(arena, "%s until %s", from, to);
 }
 
-// Converts one value of a row's option into the text that a job file would have.
+// Converts a command-line value of the option that `row` describes into the text that a job file would have.
 static const char *text_of(const struct command_line *line, const struct job_key *row, const char *text,
                            struct arena *arena)
 {
@@ -84,7 +84,8 @@ static const char *text_of(const struct command_line *line, const struct job_key
     return row->option.argument ? text : "true";
 }
 
-// Returns the value of a row's option, as a list if it is repeatable; NULL if it was not given.
+// Returns the command-line value of the option that `row` describes, as a list if the option can be repeated.
+// Returns NULL if the option was not given.
 static struct job_file_node *value_of(const struct command_line *line, const struct job_key *row,
                                       struct arena *arena)
 {
@@ -112,8 +113,9 @@ int add_options_pairs(const struct command_line *line, const char *option, struc
     return COMMAND_DONE;
 }
 
-// Returns true if the options for the nested keys of `key` apply: its main option is given, the job that is
-// being changed has the key, or the key needs no main value.
+// Returns true if options that refine `key`, as --retry-delay refines `retry`, may be used. They may if the
+// key's main option is given, if the existing job `before` already has the key, or if the key needs no main
+// value.
 static bool is_enabled(const struct command_line *line, const struct job_file_node *before,
                        const struct job_key *key)
 {
@@ -121,7 +123,8 @@ static bool is_enabled(const struct command_line *line, const struct job_file_no
            (key->option.name && command_line_has(line, key->option.name));
 }
 
-// Refuses an option like --retry-delay without its main option. Some options belong to two keys.
+// Prints a usage error if `option` only refines another option that is missing, such as --retry-delay without
+// the number of retries. If `option` can refine two options, either one is enough.
 static int check_main_option(const struct command_line *line, const struct job_file_node *before,
                              const char *option)
 {
@@ -151,7 +154,7 @@ static int add_key(const struct command_line *line, const struct job_key *key, s
             node = node ? job_keys_expand(key, node, arena) : job_file_map(arena);
             job_file_set(arena, node, row->subkey, value);
         } else if (value) {
-            node = value; // a second option for the same key
+            node = value; // this option is an alternative way to set the whole key
         }
     }
     if (node)
@@ -180,7 +183,7 @@ int add_options_read(const struct command_line *line, const struct job_file_node
                      struct job_file_node *map)
 {
     const char *conflicting = command_line_has(line, "spread") ? "spread" : "rolling";
-    arena->ceiling = SIZE_MAX; // already bounded by the size of argv
+    arena->ceiling = SIZE_MAX; // no limit is needed, because the input comes from argv
     for (size_t i = 0; i < line->value_count; i++)
         RETURN_IF_ERROR(check_main_option(line, before, line->values[i].option->name));
     if (command_line_has(line, "shards") && command_line_has(line, conflicting))
@@ -206,7 +209,8 @@ static const char *option_of(const char *name, size_t size)
     return key ? key->option.name : NULL;
 }
 
-// A plain word in backticks at the start of the text usually quotes the user's input, so it is not replaced.
+// Replaces job-file keys in an error message with option names. A single word in backticks at the very start
+// is left alone, because it usually quotes the user's input.
 void add_options_reword(const char *text, char ret_text[ADD_OPTIONS_TEXT_SIZE])
 {
     size_t used = 0;

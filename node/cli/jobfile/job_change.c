@@ -26,7 +26,8 @@ bool job_change_is_signed(const struct definition *definition, const struct defi
     CLEANUP(buffer_deinit) struct buffer encoded = {0};
     definition_set_version(&same, base);
     definition_encode(&same, &encoded);
-    // Another version of katydid may encode the same content differently.
+    // If the bytes differ, compare the content too, because another version of katydid may encode it
+    // differently.
     return bytes_equal(buffer_view(&encoded), body) || job_change_is_none(definition, base);
 }
 

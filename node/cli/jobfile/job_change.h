@@ -8,12 +8,13 @@
 
 #include "node/cli/jobfile/job_schema.h"
 
-// Copies anchors from `base` to `every` triggers that have no explicit anchor, so that they keep their phase.
-// `base` may be NULL.
+// Copies the anchor (the time from which intervals are counted) from the previous version `base` to each
+// `every` trigger that specifies none, so that an edit does not shift the due times. `base` may be NULL.
 void job_change_keep_anchors(struct job_schema_job *job, const struct definition *base);
 // Returns true if `definition` has the same content as `base`.
 bool job_change_is_none(const struct definition *definition, const struct definition *base);
-// Like job_change_is_none, but at half the cost if nothing changed. `body` is the encoded form of `base`.
+// Returns true if `definition` has the same content as `base`, whose signed encoding is `body`. Comparing
+// with `body` first makes this twice as fast as job_change_is_none() for an unchanged job.
 bool job_change_is_signed(const struct definition *definition, const struct definition *base,
                           struct bytes body);
 

@@ -11,9 +11,11 @@
 
 enum { MILLI_MIN = 10 };
 
-static const char NO_LIMIT[] = "none"; // a duration whose choices include this word accepts it for `max`
+// Some duration keys accept this word, which stands for their maximum value
+static const char NO_LIMIT[] = "none";
 
-// Numeric members are a uint64_t or int64_t, a uint32_t or enum, or a bool.
+// Returns the value of a numeric struct member, which may be a 64-bit integer, a 32-bit integer or enum, or a
+// bool.
 static uint64_t load(const struct job_field *field, const void *member)
 {
     if (field->size == sizeof(uint64_t))
@@ -40,7 +42,8 @@ static struct print_text word_at(const char *choices, uint64_t index)
     return print_format("%.*s", (int)strcspn(choices, "|["), choices);
 }
 
-// Returns the value of the first word: 1 if the enum reserves 0 for a default that has no word, otherwise 0.
+// Returns the enum value of the first word in `choices`. This is normally 0, but 1 if the enum reserves 0 for
+// a default that users cannot write.
 static uint64_t first_word_value(const struct job_field *field, const char *choices)
 {
     return !word_at(choices, field->max).text[0];
@@ -336,7 +339,8 @@ static void print_condition(struct buffer *out, const struct conditions *when, e
 
 static void print_list(struct buffer *out, const struct job_field *field, const void *record)
 {
-    const struct definition *definition = record; // the field kind decides which pointer is valid
+    // `record` is a definition or a trigger, depending on field->kind
+    const struct definition *definition = record;
     const struct definition_trigger *trigger = record;
     if (field->kind == JOB_FIELD_PATTERNS)
         yaml_writer_values(out, trigger->jobs, trigger->job_count);
@@ -349,7 +353,8 @@ static void print_list(struct buffer *out, const struct job_field *field, const 
     else if (field->kind == JOB_FIELD_CONDITION)
         print_condition(out, &definition->when, (enum conditions_kind)field->max);
     for (size_t i = 0; field->kind == JOB_FIELD_INSTANTS && i < trigger->instant_count; i++) {
-        buffer_add_text(out, i ? ", " : ""); // without brackets: the times of all `at` triggers form one list
+        // No brackets are printed here, because the times of all `at` triggers are joined into one list.
+        buffer_add_text(out, i ? ", " : "");
         yaml_writer_instant(out, trigger->instants_ms[i]);
     }
 }

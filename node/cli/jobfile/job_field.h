@@ -6,7 +6,8 @@
 
 enum job_field_kind {
     JOB_FIELD_MAP, // has no value of its own, only nested keys
-    // Stored in one member. The first eleven are the kinds of proto/record/definition_options.h.
+    // Value types that are stored in a single struct member. The first eleven are also the types of the wire
+    // format (proto/record/definition_options.h).
     JOB_FIELD_SPAN,
     JOB_FIELD_SIZE,
     JOB_FIELD_NAME,
@@ -21,7 +22,7 @@ enum job_field_kind {
     JOB_FIELD_NUMBER,  // an integer from 0 to `max`
     JOB_FIELD_PERCENT, // a percentage like "10%"
     JOB_FIELD_INSTANT,
-    JOB_FIELD_WORDS,   // one or more choices; bit i is set for the i-th
+    JOB_FIELD_WORDS,   // one or more words from a fixed list, stored as a bit mask
     JOB_FIELD_PATTERN, // a job or event name with wildcards
     JOB_FIELD_LABELS,
     JOB_FIELD_RESOURCES,
@@ -31,7 +32,7 @@ enum job_field_kind {
     JOB_FIELD_ARGUMENTS,   // the definition's argv
     JOB_FIELD_ENVIRONMENT, // the definition's environment
     JOB_FIELD_NODES,       // the definition's not_nodes
-    JOB_FIELD_CONDITION,   // one item of `when`; `max` is its enum conditions_kind
+    JOB_FIELD_CONDITION,   // one condition under `when:`; the field's `max` holds its enum conditions_kind
 };
 
 // Where a value is stored in its record, which is a struct definition or a struct definition_trigger.
@@ -41,12 +42,13 @@ struct job_field {
     size_t offset, size; // position of the member in the record
 };
 
-// Parses `node` into the record that is being read. `choices` lists the words of a WORD or WORDS field in the
-// order of their values, like "once|twice". Returns false with the error of `reading` filled in.
+// Parses the job-file value `node` and stores it in the definition or trigger being read. For an enumerated
+// field, `choices` lists the allowed words in the order of their values, like "once|twice". On failure,
+// stores the error in `reading` and returns false.
 bool job_field_read(struct job_reading *reading, const struct job_field *field, const char *choices,
                     const struct job_file_node *node) WARN_UNUSED;
-// Appends the value as YAML. Appends nothing if it is unset, unless `prints_zero` asks for a zero number or
-// word.
+// Appends the field's value in `record` to `out` as YAML. An unset value is omitted, except that a number or
+// enum of zero is printed if `prints_zero` is true.
 void job_field_print(struct buffer *out, const struct job_field *field, const char *choices,
                      const void *record, bool prints_zero);
 

@@ -33,7 +33,8 @@ bool job_file_fail(struct job_file_error *ret_error, struct job_file_position pl
 
 static void *allocate(struct arena *arena, size_t count, size_t size)
 {
-    arena->ceiling = SIZE_MAX; // the file size and node count are already limited
+    // No limit is needed, because the file size and the number of values are limited
+    arena->ceiling = SIZE_MAX;
     void *memory = arena_alloc(arena, count, size);
     assert(memory);
     return memory;
@@ -221,7 +222,7 @@ static int compare_entries(const void *a, const void *b)
 {
     const struct job_file_entry *const *left = a, *const *right = b;
     int order = strcmp((*left)->key, (*right)->key);
-    return order ? order : (*left > *right) - (*left < *right); // ties keep file order
+    return order ? order : (*left > *right) - (*left < *right); // equal keys stay in file order
 }
 
 static bool close_map(struct parse *parse, const struct job_file_node *map)

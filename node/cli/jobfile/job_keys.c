@@ -75,7 +75,8 @@ static void print_growth(struct buffer *out, const void *record)
 // ---- the table ----
 
 #define MEMBER(type, member) offsetof(struct type, member), sizeof(((struct type *)0)->member)
-// The single-value members of a definition get their kind and limit from the wire format.
+// Defines a struct job_field for a single-value member of struct definition. The type and the limit come from
+// the wire format's table, DEFINITION_OPTIONS.
 #define PLAIN_FIELD(number, kind, member, max)                                                               \
     static const struct job_field FIELD_##member = {JOB_FIELD_##kind, max, MEMBER(definition, member)};
 DEFINITION_OPTIONS(PLAIN_FIELD)
@@ -142,12 +143,13 @@ const struct job_key job_keys[] = {
      OPTION("event", "NAME", "run when this event is emitted, like deploy or usb/*",
             .heading = "Event and file triggers"), JOB_KEY_REPEATS | JOB_KEY_REQUIRED, DEFINITION_EVENT},
     {"event", "from", TRIGGER(WORD, from, DEFINITION_FROM_ANY),
-     OPTION("event-from", JOB_TRIGGER_SOURCES, "which senders may trigger the job; in a job file, a map of "
-            "labels selects nodes", .default_text = "operators"),
+     OPTION("event-from", JOB_TRIGGER_SOURCES,
+            "which senders may trigger the job; in a job file, a map of labels selects the sending nodes",
+            .default_text = "operators"),
      .read = job_trigger_read_source, .print = job_trigger_print_source},
 #define RATE_LIMITS(key) \
     {key, "quiet_for", TRIGGER(SPAN, quiet_ms, ANY_SPAN), \
-     OPTION("quiet-for", "DUR", "debounce events or file changes: run once none has arrived for this long", \
+     OPTION("quiet-for", "DUR", "debounce events or file changes: run after this long without a new one", \
             .default_text = "none for events, 1s for files")}, \
     {key, "throttle", TRIGGER(SPAN, throttle_ms, ANY_SPAN), \
      OPTION("throttle", "DUR", "start at most one run in this period for events or file changes")}
@@ -175,9 +177,9 @@ const struct job_key job_keys[] = {
      OPTION("wait", "any|all", "with several upstream jobs: run after each one, or once all have finished",
             .default_text = "all"), .print = job_trigger_print_wait},
     {"after", "match", TRIGGER(WORD, latest, true),
-     OPTION("match", "due|latest", "when waiting for all upstream jobs: due requires runs that were "
-            "scheduled "
-            "for the same instant, latest uses the most recent run of each", .default_text = "due")},
+     OPTION("match", "due|latest",
+            "which upstream runs count when waiting for all: `due` requires runs that were scheduled for "
+            "the same time, `latest` uses the most recent run of each job", .default_text = "due")},
 
     {"boot", NULL, TYPE(TEXT, 0),
      OPTION("boot", NULL, "run when the machine has booted", .heading = "Node triggers"),
@@ -220,8 +222,8 @@ const struct job_key job_keys[] = {
      NO_OPTION("the catch-up window: older due times are not run but recorded as missed",
                .default_text = "the interval of the schedule, at most 1h"), .separator = ":"},
     {"catch_up", "spread", JOB(SPAN, catch_up_spread_ms, ANY_SPAN),
-     OPTION("catch-up-spread", "DUR", "delay catch-up runs by up to this long, so they do not start "
-            "at once")},
+     OPTION("catch-up-spread", "DUR",
+            "delay catch-up runs by up to this long, so that they do not all start at the same time")},
     {"not_before", NULL, JOB(INSTANT, not_before_ms, 0),
      OPTION("not-before", "TIME", "do not run before this time")},
     {"not_after", NULL, JOB(INSTANT, not_after_ms, 0), OPTION("not-after", "TIME",
@@ -252,7 +254,8 @@ const struct job_key job_keys[] = {
             "after `--`"),
      JOB_KEY_PER_JOB},
     {"user", NULL, PLAIN(user),
-     OPTION("user", "NAME", "the user to run the command as", .default_text = "you; root must name a user")},
+     OPTION("user", "NAME", "the user to run the command as",
+            .default_text = "your own user; root must name a user")},
     {"directory", NULL, PLAIN(directory),
      OPTION("directory", "PATH", "the working directory", .default_text = "the user's home directory")},
     {"env", NULL, TYPE(ENVIRONMENT, LIMIT_ENVIRONMENT_COUNT_MAX),
@@ -313,7 +316,9 @@ const struct job_key job_keys[] = {
      OPTION("background", "kill|keep", "what to do with processes, such as daemons, that remain when the "
             "command exits", .default_text = "kill")},
     {"privileges", NULL, PLAIN(privileges),
-     OPTION("privileges", "fixed|gain", "gain lets setuid programs such as sudo, mail and ping work",
+     OPTION("privileges", "fixed|gain",
+            "whether the command may gain privileges; setuid programs such as sudo, mail and ping need "
+            "`gain`",
             .default_text = "fixed")},
     {"memory_limit", NULL, PLAIN(memory_limit_bytes),
      OPTION("memory-limit", "SIZE", "maximum memory for a run, like 512M")},
@@ -322,7 +327,7 @@ const struct job_key job_keys[] = {
     {"process_limit", NULL, PLAIN(process_limit),
      OPTION("process-limit", "N", "maximum number of processes and threads in a run")},
     {"nice", NULL, PLAIN(nice), OPTION("nice", "1-19",
-            "CPU niceness; a higher value gives way to others more")},
+            "CPU niceness; a higher value means a lower priority")},
     {"ionice", NULL, PLAIN(ionice),
      OPTION("ionice", "normal|low|idle", "disk I/O priority", .default_text = "normal")},
     {"cpus", NULL, PLAIN(cpus), OPTION("cpus", "LIST", "run only on these CPUs, like 0-1,3")},
@@ -354,7 +359,7 @@ const struct job_key job_keys[] = {
      OPTION("demand", "K=V", "resources to reserve on the node, like gpu=1, cpu=0.5, memory=64M or slots=2",
             REPEATABLE, .default_text = "one slot")},
     {"wait_limit", NULL, PLAIN(wait_limit_ms),
-     OPTION("wait-limit", "DUR", "give up on a run that could not start for this long",
+     OPTION("wait-limit", "DUR", "give up on a run that has waited this long to start",
             .default_text = "23h")},
 
     {"retry", "times", JOB(NUMBER, retry_times, LIMIT_RETRY_COUNT_MAX),
@@ -363,22 +368,23 @@ const struct job_key job_keys[] = {
     {"retry", "delay", JOB(SPAN, retry_delay_ms, ANY_SPAN),
      OPTION("retry-delay", "DUR", "wait this long before a retry; no wait exceeds 24h")},
     {"retry", "growth", TYPE(TEXT, 0),
-     OPTION("retry-growth", "linear|FACTOR", "backoff: add one delay with each retry, or multiply "
-            "the wait by "
-            "a factor from 1 to 100", .default_text = "1"), .read = read_growth, .print = print_growth},
+     OPTION("retry-growth", "linear|FACTOR",
+            "backoff: increase the wait by the retry delay each time, or multiply it by a factor from 1 "
+            "to 100", .default_text = "1"), .read = read_growth, .print = print_growth},
     {"retry", "jitter", JOB(SPAN, retry_jitter_ms, ANY_SPAN),
      OPTION("retry-jitter", "DUR", "add up to this much jitter to each wait")},
     {"retry_on", NULL, PLAIN(retry_on),
-     OPTION("retry-on", "any|other", "other retries on a node where the run has not failed yet, if there is "
-            "one", .default_text = "any")},
+     OPTION("retry-on", "any|other",
+            "where to retry; `other` prefers a node on which the run has not failed yet",
+            .default_text = "any")},
     {"on_lost", NULL, PLAIN(on_lost),
      OPTION("on-lost", "rerun|report", "if a node dies during a run: run it again, or only record it as lost",
             .default_text = "rerun")},
     {"total_limit", NULL, PLAIN(total_limit_ms),
      OPTION("total-limit", "DUR", "deadline counted from the due time, including all waiting and retries")},
     {"pause_after", NULL, PLAIN(pause_after),
-     OPTION("pause-after", "N", "pause the job after N consecutive failed due times, until `katydid "
-            "resume`")},
+     OPTION("pause-after", "N",
+            "pause the job after it fails N scheduled runs in a row, until `katydid resume`")},
     {"success_codes", NULL, PLAIN(success_codes),
      OPTION("success-codes", "LIST", "exit codes that count as success, like 0,3", .default_text = "0")},
     {"success_pattern", NULL, PLAIN(success_pattern),
@@ -405,7 +411,7 @@ const struct job_key job_keys[] = {
 const struct command_option job_keys_top_level[] = {
     {"katydid", .help = "the format version; required, and must be 1", .heading = "Top-level keys"},
     {"namespace", .help = "the namespace of jobs not named NAMESPACE/NAME", .default_text = "main"},
-    {"defaults", .help = "keys for every job in the file that does not set them itself"},
+    {"defaults", .help = "default settings for the jobs in the file; a job can override them"},
     {"jobs", .help = "a map from job names to jobs; required"},
 };
 

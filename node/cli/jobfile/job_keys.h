@@ -14,29 +14,32 @@ enum job_key_flag {
     // Flags for the first row of a key:
     JOB_KEY_PER_JOB = 1,  // not allowed under `defaults:`; implied for triggers
     JOB_KEY_REPEATS = 2,  // accepts a list of values
-    JOB_KEY_SHORT = 4,    // printed as a plain value if only the main subkey is set
-    JOB_KEY_REPLACES = 8, // in `set`, its main option alone replaces the whole map
+    JOB_KEY_SHORT = 4,    // print `key: value` instead of a map if only the key's main subkey is set
+    JOB_KEY_REPLACES = 8, // giving the key's main option to `katydid set` discards the key's other subkeys
     // Flags for any row:
     JOB_KEY_REQUIRED = 16,       // the map must have this subkey
     JOB_KEY_STORES_DEFAULT = 32, // if the subkey is missing, option.default_text is read in its place
     JOB_KEY_PRINTS_DEFAULT = 64, // printed even if it has the default value
-    JOB_KEY_INPUT_ONLY = 128,    // never printed; another row prints the value
-    JOB_KEY_CHECK_READS = 256,   // read by the key's `check` function, not on its own
+    JOB_KEY_INPUT_ONLY = 128,    // the value is accepted but not printed, because another table row prints it
+    JOB_KEY_CHECK_READS = 256, // the value is parsed by the key's `check` function, not by the generic reader
 };
 
 struct job_key {
-    const char *name;   // NULL ends the table
-    const char *subkey; // NULL: the row describes the key itself
+    const char *name;   // name of the job-file key; NULL marks the end of the table
+    const char *subkey; // name of the nested key, or NULL if this row describes the key itself
     const struct job_field *field;
-    struct command_option option; // without a name if only job files have the key
+    struct command_option option; // the equivalent command-line option; its name is NULL if there is none
     unsigned flags;
-    enum definition_trigger_kind trigger; // first row: each value adds a trigger of this kind; 0: none
-    const char *separator; // a plain value "A<separator>B" sets the previous row to A and this row to B
+    // Kind of trigger that each value of this key adds, or 0; set in the key's first row only
+    enum definition_trigger_kind trigger;
+    // If set, the shorthand "A<separator>B" is accepted: A is the previous row's value and B is this row's.
+    const char *separator;
     // Optional replacements for job_field_read and job_field_print. `record` is the trigger or the
     // definition.
     job_reading_key *read;
     void (*print)(struct buffer *out, const void *record);
-    job_reading_key *check; // first row, optional: validates the whole value after its rows were read
+    // Validates the key after all its subkeys are read; optional, and set in the key's first row only
+    job_reading_key *check;
 };
 
 extern const struct job_key job_keys[];
@@ -45,13 +48,15 @@ enum { JOB_KEYS_TOP_LEVEL_COUNT = 4 };
 // The keys at the top of a job file, followed by an entry without a name.
 extern const struct command_option job_keys_top_level[JOB_KEYS_TOP_LEVEL_COUNT + 1];
 
-// Returns the first row of the key after `key`. The rows in between are those of `key`.
+// Skips the table rows of `key` and its subkeys, and returns the first row of the next key.
 const struct job_key *job_keys_next(const struct job_key *key);
 // Returns the first row of the key with this name, or NULL.
 const struct job_key *job_keys_find(const char *name);
-// Returns the options of all rows by index, each once; NULL past the last.
+// Returns the command-line option number `index` of the key table, or NULL past the last. An option that
+// several rows share is counted once.
 const struct command_option *job_keys_option(size_t index);
-// Expands a plain value into the map that it is short for. Returns a copy of any other node, in `arena`.
+// Expands a shorthand value into its full map, such as `retry: 3` into `retry: {times: 3}`. Any other node is
+// returned as a copy in `arena`.
 struct job_file_node *job_keys_expand(const struct job_key *key, const struct job_file_node *node,
                                       struct arena *arena);
 

@@ -35,8 +35,8 @@ bool job_reading_instant(struct job_reading *reading, const struct job_file_node
     const char *clock = strpbrk(text, "Tt ");
     bool has_offset = clock && strpbrk(clock, "Zz+-");
     if (strcmp(reading->definition->zone, "local") == 0 && !has_offset)
-        return job_reading_fail(reading, node, "`%.40s`: with zone local a time needs an offset, like %.40sZ",
-                                text, text);
+        return job_reading_fail(
+            reading, node, "`%.40s`: with `zone: local`, a time needs a UTC offset, like %.40sZ", text, text);
     note_dst_change(reading, node->place, &instant);
     *ret_ms = instant.ms;
     return true;

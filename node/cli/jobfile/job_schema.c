@@ -38,7 +38,8 @@ static bool read_nested(struct job_reading *reading, const struct job_key *key,
         if (!node && row->flags & JOB_KEY_STORES_DEFAULT)
             node = job_file_scalar(reading->value.arena, row->option.default_text);
         if (!node && row->field->kind == JOB_FIELD_WORDS)
-            reading->trigger->changes = (uint32_t)row->field->max; // default to all choices
+            // If no kinds of change are listed, the trigger fires on all
+            reading->trigger->changes = (uint32_t)row->field->max;
         if (node && !read_row(reading, row, node))
             return false;
     }
@@ -83,7 +84,8 @@ static bool read_key(struct job_reading *reading, const struct job_key *key, con
 
 static bool read_keys(struct job_reading *reading, const struct job_file_node *map)
 {
-    const struct job_key *zone = job_keys_find("zone"); // read first, because times depend on it
+    // The time zone is read before the other keys, because their times depend on it
+    const struct job_key *zone = job_keys_find("zone");
     if (!read_key(reading, zone, map))
         return false;
     for (const struct job_key *key = job_keys; key->name; key = job_keys_next(key))
@@ -163,9 +165,11 @@ static const char *find_conflict(const struct definition *definition)
     if ((due_count_kind(definition, DEFINITION_BOOT) || due_count_kind(definition, DEFINITION_FILE)) &&
         is_anywhere)
         return "a boot or file trigger needs `spread: all` or `node`, because it is local to a node";
-    // `count` needs a calendar trigger, because events have no fleet-wide order.
+    // `count` limits the number of runs, which requires a time-based trigger: nodes do not agree on the order
+    // of events, so they could not count those.
     if (definition->due_count && !due_count_calendars(definition))
-        return "`count` counts due times, so it requires cron, at, or every from an anchor";
+        return "`count` counts due times, so it requires a `cron` or `at` trigger, or `every` without `from: "
+               "end`";
     return NULL;
 }
 
@@ -178,7 +182,8 @@ static bool check_job(struct job_reading *reading, const struct job_file_node *m
         return job_reading_fail(reading, map, "%s", problem);
     if (size_bound(map) + size_bound(reading->context->defaults) > LIMIT_DEFINITION_SIZE_MAX / 2)
         definition_encode(definition, &encoded);
-    if (encoded.size > LIMIT_DEFINITION_SIZE_MAX - 1024) // reserve for ids, stamps, signature
+    // Leave 1024 bytes for the ids, timestamps and signature added later
+    if (encoded.size > LIMIT_DEFINITION_SIZE_MAX - 1024)
         return job_reading_fail(reading, map, "the job takes %zu bytes; the maximum is %d", encoded.size,
                                 LIMIT_DEFINITION_SIZE_MAX - 1024);
     return true;
@@ -209,7 +214,8 @@ static void set_default_zone(struct job_reading *reading)
 bool job_schema_read(const struct job_file_node *map, const struct job_schema_context *context,
                      struct arena *arena, struct job_schema_job *job, struct job_file_error *ret_error)
 {
-    struct definition_trigger triggers[LIMIT_TRIGGER_COUNT_MAX]; // temporary, until the count is known
+    // Scratch space; copied to the arena once the number of triggers is known
+    struct definition_trigger triggers[LIMIT_TRIGGER_COUNT_MAX];
     struct job_reading reading = {.value = {arena, ret_error},
                                   .context = context,
                                   .job = job,
@@ -222,7 +228,8 @@ bool job_schema_read(const struct job_file_node *map, const struct job_schema_co
     set_default_zone(&reading);
     bool is_read = check_keys(&reading.value, map, false) && read_keys(&reading, map) &&
                    fill_user(&reading, map) && check_triggers(&reading, map);
-    if (!job->has_zone && !job->needs_zone) // store UTC, so that the job is the same on any machine
+    // The zone does not matter to this job, so store UTC to get the same definition on any machine.
+    if (!job->has_zone && !job->needs_zone)
         job->definition.zone = "UTC";
     is_read = is_read && check_job(&reading, map);
     job->triggers = arena_alloc(arena, job->definition.trigger_count, sizeof *triggers);

@@ -11,16 +11,17 @@
 #include "proto/record/definition.h"
 
 struct job_schema_job {
-    struct definition definition;        // points into the arena of the tree
+    struct definition definition; // the parsed job; its pointers refer to the arena of the job-file tree
     struct definition_trigger *triggers; // mutable alias of definition.triggers
     struct job_file_position place;      // position of the job's name
-    bool has_zone;                       // the zone is explicit, not the context's or UTC
-    bool needs_zone;                     // a trigger depends on local time
+    bool has_zone;   // true if the job sets its time zone explicitly instead of using a default
+    bool needs_zone; // a trigger depends on local time
     // Note about the first time in the job that a daylight saving change skips or repeats, and how it was
     // resolved. Empty if there is no such time.
     char dst_note[TYPED_TIME_NOTE_SIZE];
     struct job_file_position dst_place;
-    uint32_t anchored; // bit i is set if trigger i has an explicit anchor
+    // Bit i is set if the user gave trigger i an anchor, the time from which intervals count
+    uint32_t anchored;
 };
 
 struct job_schema_context {
@@ -28,7 +29,7 @@ struct job_schema_context {
     const char *zone;                     // default time zone, or NULL for UTC
     const char *user;                     // default user, or NULL if the job must name one
     const char *user_hint;                // error message for a missing user
-    int64_t now_ms;                       // current time; the default anchor of `every`
+    int64_t now_ms;                       // current time; by default, `every` intervals are counted from it
 };
 
 // Builds `job` from the keys in `map`. Checks everything that does not need the fleet: triggers compile, user

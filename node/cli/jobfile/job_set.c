@@ -33,7 +33,8 @@ static bool add_name(struct job_set *set, const char *name)
         return false;
     size_t size = strlen(name) + 1;
     struct named *named =
-        arena_alloc(&set->arena, 1, sizeof *named + size); // parsing lifted the arena's limit
+        // Cannot fail, because the parser removed the arena's size limit
+        arena_alloc(&set->arena, 1, sizeof *named + size);
     assert(named);
     memcpy(named->name, name, size);
     set->names.compare = compare_named;
@@ -204,7 +205,8 @@ static bool warn_of_pair(const struct definition *a, const struct definition *b)
             "group %s: %s and %s differ in `per`, so they are counted separately; use the same value",
             a->group.name, a->name, b->name);
     else if (a->group.limit != b->group.limit)
-        print_notice("group %s: %s allows %u at a time and %s %u; the lower limit applies while its job runs",
+        print_notice("group %s: %s allows %u at a time but %s allows %u; the lower limit applies while the "
+                     "job that sets it is running",
                      a->group.name, a->name, (unsigned)a->group.limit, b->name, (unsigned)b->group.limit);
     else
         return false;

@@ -102,11 +102,11 @@ const char *job_spread_find_conflict(const struct definition *definition)
         return "the job runs on several nodes, but `node` names one node; select them with `where`";
     if (kind && (due_count_kind(definition, DEFINITION_BOOT) || due_count_kind(definition, DEFINITION_FILE) ||
                  due_count_kind(definition, DEFINITION_MEMBER)))
-        return "a boot, file or member trigger cannot start shards, N nodes or `rolling`; move the trigger "
-               "to another job and depend on that";
+        return "a boot, file or member trigger cannot start a sharded, multi-node or rolling run; move the "
+               "trigger to another job and depend on that job";
     if (kind && strcmp(definition->zone, "local") == 0)
-        return "zone local gives each node its own due times, but shards, N nodes and `rolling` need shared "
-               "ones; name a zone";
+        return "zone local gives each node its own due times, but a sharded, multi-node or rolling run needs "
+               "the same times on all nodes; name a zone";
     return definition->retry_on ? check_retry_on(definition) : NULL;
 }
 
@@ -157,7 +157,7 @@ void job_spread_explain(const struct spread *spread, char ret_text[JOB_SPREAD_TE
     if (spread->kind == SPREAD_ROLLING)
         explain_rolling(spread, &phrase);
     else if (spread->kind)
-        phrase_add(&phrase, "%s %u %s, with KATYDID_SHARD 0 to %u; ok when all are",
+        phrase_add(&phrase, "%s %u %s, with KATYDID_SHARD 0 to %u; succeeds if all do",
                    spread->kind == SPREAD_SHARDS ? "in" : "on", count,
                    spread->kind == SPREAD_SHARDS ? "shards" : "nodes", count - 1);
 }

@@ -12,7 +12,8 @@
 #include "node/cli/jobfile/job_reading.h"
 #include "node/cli/output/print.h"
 
-// Callbacks for the rows of job_keys.h. `record` is a struct definition.
+// Functions that the table of job-file keys (job_keys.h) calls to read, check and print `spread` and
+// `rolling`. Their `record` argument is a struct definition.
 job_reading_key job_spread_read, job_spread_read_batch, job_spread_check_rolling;
 void job_spread_print(struct buffer *out, const void *record);
 void job_spread_print_batch(struct buffer *out, const void *record);

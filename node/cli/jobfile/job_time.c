@@ -46,11 +46,11 @@ int job_time_open_zone(const struct command_line *line, const struct definition 
 
 enum fit { // how a cron trigger treats a local time at a DST change
     FIT_NONE,
-    FIT_MOVED,   // skipped time: due right after the change instead
-    FIT_DROPPED, // skipped time: matches, but has no replacement
-    FIT_FIRST,   // repeated time: due the first time
-    FIT_SECOND,  // repeated time: due the second time
-    FIT_BOTH,    // repeated time: due both times
+    FIT_MOVED,   // the clock skips this time; the job is due right after the change instead
+    FIT_DROPPED, // the clock skips this time, and the job does not run for it
+    FIT_FIRST,   // this time occurs twice; the job is due the first time
+    FIT_SECOND,  // this time occurs twice; the job is due the second time
+    FIT_BOTH,    // this time occurs twice; the job is due both times
 };
 
 static enum fit fit_of_gap(const struct trigger *trigger, const struct trigger *on_wall,
@@ -98,7 +98,7 @@ static const char *describe(const struct definition *definition, const struct zo
     case FIT_MOVED:
         return "it is due right after the jump (gap: run-after)";
     case FIT_DROPPED:
-        return definition->gap == DEFINITION_GAP_SKIP ? "nothing is due instead (gap: skip)"
+        return definition->gap == DEFINITION_GAP_SKIP ? "that run is skipped (gap: skip)"
                                                       : "it is due every elapsed hour, so no run is skipped";
     case FIT_FIRST:
         return "it is due the first time only (overlap: once)";
@@ -109,7 +109,8 @@ static const char *describe(const struct definition *definition, const struct zo
     case FIT_NONE:
         break;
     }
-    return time->kind == ZONE_GAP ? "it would not be due at that time of day" : "it is due neither time";
+    return time->kind == ZONE_GAP ? "it would not be due at that time of day"
+                                  : "it is not due at either time";
 }
 
 void job_time_note(const struct definition *definition, const struct zone_file *zone,

@@ -18,7 +18,8 @@
 enum {
     SIGNING_MS = 30 * 1000, // the longest expected time between reading a job and signing it
     PHASE_SPAN_MS = 60 * 1000,
-    // Phases are rounded to this step so that jobs share timer wake-ups, each a fifth of a run's cost.
+    // The start offsets of interval jobs are rounded to this step so that jobs can share timer wake-ups. One
+    // wake-up costs about a fifth as much as a run.
     PHASE_STEP_MS = 10,
     TIME_OF_DAY_SIZE_MAX = 80,
 };
@@ -36,14 +37,15 @@ bool job_trigger_fail(struct job_reading *reading, struct job_file_position plac
 
 static int64_t phase_ms(const struct definition *definition, uint64_t period_ms)
 {
-    static const struct node_id everywhere; // the phase is the same on all nodes
+    static const struct node_id everywhere; // a zero node id, so that the offset is the same on all nodes
     char job[NAME_JOB_SIZE];
     name_join_job(definition->namespace_name, definition->name, job);
     return due_offset_ms(MIN_OF(period_ms, PHASE_SPAN_MS), job, &everywhere) / PHASE_STEP_MS * PHASE_STEP_MS;
 }
 
-// Sets the default anchor: now, minus an offset derived from the job's name. The jobs of one file then start
-// at different instants, and none waits longer than its period for the first run.
+// Chooses the time from which an `every` trigger counts its intervals: now, minus an offset derived from the
+// job's name. The jobs of one file then start at different instants, and none waits longer than its period
+// for the first run.
 static void choose_anchor(struct job_reading *reading)
 {
     reading->trigger->anchor_ms =
@@ -110,7 +112,7 @@ bool job_trigger_read_cron(struct job_reading *reading, const struct job_file_no
     }
 }
 
-// `daily` and `weekly` are only other spellings of a cron expression.
+// Stores a `daily` or `weekly` trigger as the equivalent cron expression.
 static bool set_time_of_day(struct job_reading *reading, int64_t second, const char *days)
 {
     struct arena *arena = reading->value.arena;
@@ -146,7 +148,8 @@ bool job_trigger_read_weekly(struct job_reading *reading, const struct job_file_
     return set_time_of_day(reading, second, days);
 }
 
-// `expires` is read directly after `at`, so it belongs to the last trigger.
+// Parses the `expires` key. It applies to the trigger added last, because the key table lists `expires`
+// directly after `at`.
 bool job_trigger_read_expires(struct job_reading *reading, const struct job_file_node *node)
 {
     size_t count = reading->definition->trigger_count;
@@ -216,8 +219,10 @@ bool job_trigger_check_after(struct job_reading *reading, const struct job_file_
         trigger->all = trigger->job_count > 1;
     for (size_t i = 0; trigger->all && i < trigger->job_count; i++)
         if (strpbrk(trigger->jobs[i], "*?"))
-            return job_reading_fail(reading, node, "to wait for all, name each job; `%s` is a pattern",
-                                    trigger->jobs[i]);
+            return job_reading_fail(
+                reading, node,
+                "waiting for all upstream jobs requires exact job names, but `%s` is a pattern",
+                trigger->jobs[i]);
     return true;
 }
 

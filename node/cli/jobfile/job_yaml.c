@@ -13,10 +13,12 @@ static void print_row(struct buffer *out, const struct job_key *row, const void 
         job_field_print(out, row->field, row->option.argument, record, prints_zero);
 }
 
-// Appends one value of `key`: a plain value, a flow map, or nothing if all its rows are unset.
+// Appends the value of `key` in `record` as YAML: a scalar, a map like {a: 1, b: 2}, or nothing if the key is
+// unset.
 static void print_record(struct buffer *out, const struct job_key *key, const void *record)
 {
-    CLEANUP(buffer_deinit) struct buffer nested = {0}, value = {0}; // `nested` is ", a: 1, b: 2"
+    // `nested` collects the subkeys, like ", a: 1, b: 2"
+    CLEANUP(buffer_deinit) struct buffer nested = {0}, value = {0};
     bool is_map = key->subkey && !(key->flags & JOB_KEY_SHORT);
     for (const struct job_key *row = key + 1, *end = job_keys_next(key); row < end; row++) {
         value.size = 0;
@@ -88,7 +90,8 @@ void job_yaml_print_brief(const struct definition *definition, const char *name,
     brief.triggers = triggers;
     for (size_t i = 0; i < definition->trigger_count; i++) {
         triggers[i] = definition->triggers[i];
-        // A job with `count` keeps its anchor, because the anchor determines which due times are counted.
+        // Never omit the anchor of a job that has `count` (a limit on its runs), because the anchor
+        // determines which due times are counted.
         if (triggers[i].kind == DEFINITION_EVERY && !definition->due_count &&
             job_trigger_has_chosen_anchor(definition, &triggers[i]))
             triggers[i].anchor_ms = JOB_TRIGGER_NO_ANCHOR;

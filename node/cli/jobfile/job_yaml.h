@@ -8,8 +8,8 @@
 bool job_yaml_can_print(const struct definition *definition);
 // Appends "name:" and the job's keys, indented by two spaces. `name` is used as the YAML key.
 void job_yaml_print(const struct definition *definition, const char *name, struct buffer *out);
-// Like job_yaml_print for a signed job, but omits automatically chosen `every` anchors. Applying the output
-// keeps the anchors of an existing job; a new job gets new ones.
+// Like job_yaml_print(), but omits the start time (anchor) of an `every` trigger if katydid chose it
+// automatically. If the output is applied, an existing job keeps its anchors and a new job gets new ones.
 void job_yaml_print_brief(const struct definition *definition, const char *name, struct buffer *out);
 
 #endif

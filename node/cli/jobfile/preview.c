@@ -25,7 +25,7 @@ int preview_open_cron(const char *expression, const char *zone, struct preview *
     switch (shorthand_read(expression, &trigger.period_ms, &ret_error->error)) {
     case SHORTHAND_EVERY:
         trigger.kind = DEFINITION_EVERY;
-        trigger.anchor_ms = clock_wall_ms() / 1000 * 1000; // as if the job were defined now
+        trigger.anchor_ms = clock_wall_ms() / 1000 * 1000; // count intervals from now, as a new job would
         break;
     case SHORTHAND_BOOT:
         (void)trigger_error_set(&ret_error->error, 0,
@@ -46,7 +46,8 @@ int preview_open_definition(const struct definition *definition, const char *zon
     char why[ZONE_FILE_WHY_SIZE];
     *ret = (struct preview){0};
     *ret_error = (struct preview_error){0};
-    if (copy.due_count && !copy.since) // not signed yet, so count due times from now
+    // A job with a run limit that is not saved yet counts its runs from now
+    if (copy.due_count && !copy.since)
         copy.since = stamp_of_wall_ms(clock_wall_ms());
     if (!zone_file_open_typed(zone ? zone : definition->zone, &ret->zone, why)) {
         (void)trigger_error_set(&ret_error->error, 0, "%s", why);
@@ -94,7 +95,7 @@ static int64_t blackout_end_ms(const struct preview *preview, int64_t at_ms, siz
 {
     int64_t end_ms = 0;
     size_t steps = 0;
-    if (preview->due_count) // all triggers share the job's blackouts
+    if (preview->due_count) // checking the first trigger is enough, because all have the same blackouts
         while (steps++ < max && due_is_blacked_out(preview->dues[0], end_ms ? end_ms : at_ms, &end_ms))
             ;
     *ret_steps = steps;
@@ -135,7 +136,8 @@ const char *preview_why_never(const struct preview *preview, const struct defini
     int64_t due_ms, until_ms;
     if (definition->not_after_ms && definition->not_after_ms <= now_ms)
         return "the time of `not_after` has passed";
-    if (preview->due_count < definition->trigger_count) // an event may still trigger the job
+    // The job also has triggers without a schedule, such as events, so it may still run
+    if (preview->due_count < definition->trigger_count)
         return NULL;
     if (!preview_next(preview, now_ms, &due_ms))
         return definition->not_after_ms ? "there is no due time before `not_after`"

@@ -18,13 +18,13 @@ struct preview {
 };
 
 enum {
-    PREVIEW_BAD_TRIGGER = 1, // preview_error has the trigger's index and the reason
+    PREVIEW_BAD_TRIGGER = 1, // a trigger is invalid; struct preview_error says which one and why
     PREVIEW_BAD_ZONE,
 };
 
 struct preview_error {
     size_t index;               // index of the invalid trigger
-    struct trigger_error error; // its column is 0 for a time zone error
+    struct trigger_error error; // what is wrong; its column is 0 if the time zone is at fault
 };
 
 // Opens a preview of `expression` in `zone`, or in the local zone if that is NULL. Returns 0,

@@ -59,7 +59,7 @@ static int unset(const struct command_line *line, const char *typed, struct job_
     if (strcmp(of.key, "daily") == 0 || strcmp(of.key, "weekly") == 0)
         of.key = "cron";
     if (strcmp(of.key, "event") == 0 && of.subkey && !find_entry(job, "event"))
-        of.key = "file"; // event and file triggers share options
+        of.key = "file"; // the job has no event trigger, so this shared option refers to its file trigger
     const char *subkey = dot ? dot + 1 : of.subkey;
     struct job_file_entry *entry = find_entry(job, of.key);
     if (!entry || (subkey && !remove_key(entry->value, subkey)))
@@ -99,7 +99,8 @@ static int merge_key(struct arena *arena, const struct job_file_entry *change, s
         return COMMAND_DONE;
     }
     if (strcmp(change->key, "every") == 0)
-        remove_key(old->value, "anchor"); // restored later if the period is unchanged
+        // Drop the interval's start time; it is restored later if the period is unchanged
+        remove_key(old->value, "anchor");
     for (size_t i = 0; i < change->value->count; i++)
         put_key(arena, old->value, &change->value->entries[i]);
     return COMMAND_DONE;
@@ -146,7 +147,7 @@ static int read_before(const struct definition *before, struct arena *arena, str
     struct job_file_error error;
     job_yaml_print(before, "job", &yaml);
     if (!job_file_parse(buffer_view(&yaml), arena, &root, &error))
-        return print_failure("the job cannot be read back: %s", error.text);
+        return print_failure("cannot parse the job's current definition: %s", error.text);
     *ret_job = root->entries[0].value;
     if (!job_time_has_zone(before))
         remove_key(*ret_job, "zone");
@@ -157,7 +158,7 @@ int set_options_read(const struct command_line *line, const struct definition *b
                      struct job_schema_job *ret_job)
 {
     const struct zone_file zone = zone_file_local();
-    arena->ceiling = SIZE_MAX; // already bounded by the definition and argv
+    arena->ceiling = SIZE_MAX; // no limit is needed, because the input is one definition and argv
     const struct job_schema_context context = {.zone = arena_text(arena, bytes_of_text(zone.name)),
                                                .user_hint = "a job needs a user: set one with --user NAME",
                                                .now_ms = clock_wall_ms()};

@@ -9,7 +9,7 @@
 #include "node/calendar/trigger_error.h"
 #include "node/cli/output/terminal.h"
 
-#define NESTED_LINE "\n      " // starts a line below a key of a job
+#define NESTED_LINE "\n      " // newline and indentation for a value nested under a job's key
 
 // Returns true for a duration such as "90s" or "2h30m", which no YAML parser mistakes for a number.
 static bool is_duration(const char *text)

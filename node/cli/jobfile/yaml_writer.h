@@ -8,10 +8,12 @@
 
 // Appends a string, quoted if YAML or a reader could mistake it for something else.
 void yaml_writer_value(struct buffer *out, const char *text);
-void yaml_writer_text(struct buffer *out, const char *text); // appends nothing for NULL or ""
+// Like yaml_writer_value(), but appends nothing for NULL or ""
+void yaml_writer_text(struct buffer *out, const char *text);
 // Like yaml_writer_text, but several lines become a literal block, indented for a key of a job.
 void yaml_writer_lines(struct buffer *out, const char *text);
-void yaml_writer_comment(struct buffer *out, const char *text); // replaces unsafe characters with ?
+// Appends comment text, with unsafe characters replaced by ?
+void yaml_writer_comment(struct buffer *out, const char *text);
 void yaml_writer_duration(struct buffer *out, uint64_t ms);
 void yaml_writer_instant(struct buffer *out, int64_t at_ms);
 void yaml_writer_values(struct buffer *out, const char *const *texts, size_t count); // appends "[a, b]"

@@ -18,7 +18,7 @@
 enum archive_kind {
     ARCHIVE_HEAD = 1, // fleet id, id of the node that was backed up, creation time (u64)
     ARCHIVE_KEY,      // an unmodified copy of an operator's key file
-    ARCHIVE_RECORD,   // a signed record; in order: authority log, nodes, job table, history
+    ARCHIVE_RECORD,   // a signed record; those of the authority log come first, then nodes, jobs and history
     ARCHIVE_MEMBER,   // the id of a node that had not left the fleet at backup time
 };
 

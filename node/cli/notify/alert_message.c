@@ -15,7 +15,9 @@
 enum {
     TAIL_SIZE = 16 * 1024,
     ROW_COUNT = 100, // number of history rows to fetch
-    CLAIM_MS = 2000, // time tolerance for matching event-triggered runs, which are listed by claim time
+    // Tolerance for finding the run that an alert refers to. The history lists an event-triggered run under
+    // the time when it was assigned to a node, which may be slightly later than the alert's time.
+    CLAIM_MS = 2000,
 };
 
 void alert_message_deinit(struct alert_message *message)

@@ -17,11 +17,12 @@ enum {
 };
 
 struct alert_message {
-    char title[ALERT_MESSAGE_TITLE_SIZE]; // "" if the job or node no longer exists and nothing should be sent
-    struct buffer text;                   // owned; the body as newline-terminated lines of valid UTF-8
-    char subject[NAME_JOB_SIZE];          // name of the job or node that the alert is about
-    const char *kind;                     // "bad", "reminder", "well", "passed" or "test"
-    char node[NAME_SIZE];                 // name of the sending node
+    // Title of the message, or "" if the job or node no longer exists and nothing should be sent
+    char title[ALERT_MESSAGE_TITLE_SIZE];
+    struct buffer text;          // owned; the body as newline-terminated lines of valid UTF-8
+    char subject[NAME_JOB_SIZE]; // name of the job or node that the alert is about
+    const char *kind;            // "bad", "reminder", "well", "passed" or "test"
+    char node[NAME_SIZE];        // name of the sending node
 };
 
 // Composes the message for an alert with details from the agent, or a test message if `alert` is NULL.

@@ -69,7 +69,7 @@ static int set_alert(const struct command_line *line, struct arena *arena, struc
         return print_usage("--every applies only to heartbeat:URL; alerts are sent when they occur");
     if (about && strcmp(about, "jobs") != 0 &&
         (strcmp(about, "machines") != 0 || command_line_has(line, "job")))
-        return print_usage("--about %s: expected jobs, or machines without --job", about);
+        return print_usage("--about %s: expected `jobs` or `machines`; --job works only with `jobs`", about);
     set_text(arena, alert, "on", about);
     set_list(line, "job", "jobs", arena, alert);
     set_text(arena, alert, "after", command_line_find(line, "after"));
@@ -90,7 +90,8 @@ static void set_command(const struct destination *destination, const char *to, s
         destination->kind != DESTINATION_FILE)
         return;
     set_text(arena, map, "privileges", "gain"); // sendmail is setuid
-    set_text(arena, map, "background", "keep"); // sendmail may deliver in the background after it exits
+    // Do not kill background processes, because sendmail may deliver after it exits
+    set_text(arena, map, "background", "keep");
 }
 
 // Returns the user that the channel runs as: the owner of the data directory, who can query the agent even

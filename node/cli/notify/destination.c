@@ -69,7 +69,8 @@ static const char *read_smtp(const char *text, struct destination *destination)
     const char *error = read_mailbox(to + 1, (size_t)(rest - to - 1), destination->to);
     if (error || !*rest)
         return error;
-    return from ? read_mailbox(from, strlen(from), destination->from) : "only ?from=ADDRESS may follow";
+    return from ? read_mailbox(from, strlen(from), destination->from)
+                : "only ?from=ADDRESS may follow the recipient";
 }
 
 static const char *read_sendmail(const char *text, struct destination *destination)

@@ -38,7 +38,7 @@ static int check_changes(const struct command_line *line, const struct run_reque
 {
     if (command_line_has(line, "from"))
         return print_usage(
-            "--from: past due times run as the job is defined; omit --env and replacement arguments");
+            "--from: a backfill always runs the job as it is defined; omit --env and replacement arguments");
     if (request->argument_count > RUN_REQUEST_ARGUMENT_COUNT_MAX)
         return print_usage("%zu arguments given, but a manual run accepts at most %d; pass them in a file",
                            request->argument_count, RUN_REQUEST_ARGUMENT_COUNT_MAX);
@@ -93,8 +93,8 @@ static int check_node(const struct session *session, const struct directory_node
     return COMMAND_DONE;
 }
 
-// Fails if the target node is offline. A job that is pinned or runs on all nodes is exempt, because the
-// target owns the job and finds the request when it comes back.
+// Fails if the node named by --on is offline. The check is skipped for a job that is pinned to a node or runs
+// on all nodes: the offline node schedules such a job itself, and handles the request when it is back online.
 static int check_alive(struct session *session, const struct directory_node *node)
 {
     const struct definition *definition = &session->view.signed_.definition;
@@ -112,8 +112,8 @@ static int check_alive(struct session *session, const struct directory_node *nod
     return COMMAND_DONE;
 }
 
-// Resolves --on and sets the request's target node. A pinned job gets no target, which lets other nodes
-// record that its node was offline.
+// Looks up the node named by --on and makes it the request's target. If the job is pinned to that node
+// anyway, the target stays unset, so that other nodes can record a missed run while the node is offline.
 static int read_target(const char *text, struct session *session, struct run_options *storage,
                        struct run_request *request)
 {

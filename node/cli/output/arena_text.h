@@ -31,7 +31,8 @@ const char *arena_text_next_word(struct arena *arena, const char **text);
 struct bytes arena_text_next_raw_line(struct bytes *text);
 
 bool arena_text_ends_with(const char *text, const char *ending);
-bool arena_text_is_among(const char *word, const char *words); // `words` is a space-separated list
+// True if `word` is in the space-separated list `words`
+bool arena_text_is_among(const char *word, const char *words);
 // Parses a string of digits only. Returns false if it is invalid or exceeds `max`.
 bool arena_text_number(const char *text, uint64_t max, uint64_t *ret_number) WARN_UNUSED;
 

@@ -8,7 +8,8 @@
 enum {
     GAP_WIDTH = 2,
     CUT_WIDTH_MIN = 14,
-    BESIDE_WIDTH_MIN = 32, // if the last column is narrower, long text goes below its row
+    // If less width than this is left for the last column, long text goes below its row
+    BESIDE_WIDTH_MIN = 32,
     BELOW_INDENT = 2,
 };
 
@@ -156,7 +157,8 @@ static void print_row(const struct grid *grid, const struct layout *layout, cons
     size_t last = grid->column_count - 1, column = 0, start = 0;
     for (size_t i = 0; i < last; i++) {
         size_t width = layout->widths[i];
-        if (i == 0 && cells[i].width > width) { // never truncate a name: users need to type it
+        // The first column is never truncated, because it holds names that users need to type
+        if (i == 0 && cells[i].width > width) {
             print_cell(layout, &cells[i], cells[i].width);
             putc('\n', layout->out);
         } else if (width && cells[i].text[0]) {

@@ -17,7 +17,7 @@ struct print_text local_time_long(const struct zone *zone, int64_t at_ms);
 struct print_text local_time_of_day(const struct zone *zone, int64_t at_ms);
 // Renders a packed reason (proto/reason/reason.h) as text, with its times in the short local format.
 struct reason_text local_time_reason(const struct zone *zone, const char *packed, int64_t now_ms);
-// Like local_time_reason(), but omits advice; see reason_text_brief().
+// Like local_time_reason(), but leaves out the advice on what to do next; see reason_text_brief().
 struct reason_text local_time_reason_brief(const struct zone *zone, const char *packed, int64_t now_ms);
 // Returns true if both times fall on the same calendar day in `zone`.
 bool local_time_same_day(const struct zone *zone, int64_t a_ms, int64_t b_ms);

@@ -34,9 +34,9 @@ static struct print_text describe_future(const struct control_queue_entry *run, 
     if (is_waiting && !run->start_ms)
         return print_format("; its start is too far ahead to predict");
     if (is_waiting)
-        return print_format("; to start %s%s%s", start.text, run->end_ms ? ", end " : "",
+        return print_format("; expected to start %s%s%s", start.text, run->end_ms ? ", end " : "",
                             run->end_ms ? end.text : "");
-    return run->end_ms ? print_format("; to end %s", end.text) : (struct print_text){""};
+    return run->end_ms ? print_format("; expected to end %s", end.text) : (struct print_text){""};
 }
 
 static struct queue_row_sentence describe_group(const struct control_queue_entry *run)

@@ -16,7 +16,8 @@ struct queue_row_sentence {
 const char *queue_row_state(const struct control_queue_entry *run);
 enum terminal_colour queue_row_colour(const struct control_queue_entry *run);
 
-// Describes a queue entry, like "waiting for 41s behind backup, priority 80; to start in 12s, end in 20s".
+// Describes a queue entry, like "waiting for 41s behind backup, priority 80; expected to start in 12s,
+// end in 20s".
 struct queue_row_sentence queue_row_sentence(const struct control_queue_entry *run, int64_t now_ms);
 
 // These functions format table cells, with "-" for an absent value.

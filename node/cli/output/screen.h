@@ -23,7 +23,7 @@ struct screen {
 };
 
 enum screen_event {
-    SCREEN_NOTHING,  // timeout, or a key without a function
+    SCREEN_NOTHING,  // the wait timed out, or the user pressed a key that does nothing
     SCREEN_READABLE, // the descriptor is readable
     SCREEN_CHANGED,  // the screen must be redrawn
     SCREEN_QUIT,     // q, Ctrl-C, SIGTERM, or the terminal was closed

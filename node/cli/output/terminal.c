@@ -142,7 +142,7 @@ size_t terminal_fitting_size(const char *text, size_t width)
 
 size_t terminal_columns(FILE *stream)
 {
-    const size_t min_width = 40; // no layout fits into fewer columns
+    const size_t min_width = 40; // narrower terminals are treated as this wide, because no table would fit
     const char *chosen = getenv("COLUMNS");
     long columns = chosen ? strtol(chosen, NULL, 10) : 0;
     struct winsize size;

@@ -2,7 +2,7 @@
 
 enum {
     GAP_WIDTH = 2,
-    COLUMN_WIDTH_MIN = 7, // wide enough for state names such as "running"
+    COLUMN_WIDTH_MIN = 7, // columns are never narrowed below this, so that words like "running" fit
 };
 
 void page_deinit(struct page *page)

@@ -54,7 +54,7 @@ static void add_wait(struct timeline *timeline, struct timeline_span span, uint6
 void timeline_add_run(struct timeline *timeline, const struct control_run *run)
 {
     const struct ledger_usage *usage = &run->usage;
-    // Skipped without ever being queued
+    // A run that was skipped without ever waiting in a queue took no time, so there is nothing to draw.
     bool is_left_out = run->status == LEDGER_SKIPPED && !usage->waited_ms;
     if (!run->has_run || run->status == LEDGER_OPEN || is_left_out)
         return;

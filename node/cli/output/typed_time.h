@@ -28,8 +28,9 @@ struct typed_time_context {
 
 struct typed_time {
     int64_t ms;
-    enum zone_local_kind kind; // for ZONE_GAP or ZONE_OVERLAP, show the user typed_time_note()
-    int64_t local_s;           // the local time as typed, for ZONE_GAP and ZONE_OVERLAP
+    // Whether daylight saving skips or repeats this time; if so, show typed_time_note()
+    enum zone_local_kind kind;
+    int64_t local_s; // the local time as typed, for ZONE_GAP and ZONE_OVERLAP
 };
 
 bool typed_time_parse(const char *text, const struct typed_time_context *context, struct typed_time *ret,

@@ -16,18 +16,19 @@
 
 enum {
     JOIN_CLIENT_ADMITTED = 1,
-    JOIN_CLIENT_REFUSED,   // `refusal` holds the inviting node's reason
+    JOIN_CLIENT_REFUSED,   // the inviting node refused the join; `refusal` holds its reason
     JOIN_CLIENT_IMPOSTOR,  // the peer's key is not the one in the token
     JOIN_CLIENT_BROKEN,    // the encrypted stream failed; see `stream_outcome`
     JOIN_CLIENT_MALFORMED, // malformed reply, or more than JOIN_CLIENT_BYTES_MAX of records
 };
 
-enum { JOIN_CLIENT_BYTES_MAX = 48 * 1024 * 1024 }; // fits a full authority log and some node records
+// Limit on received records; enough for a full authority log and some node records
+enum { JOIN_CLIENT_BYTES_MAX = 48 * 1024 * 1024 };
 
 struct join_client_options {
     const struct token *token;     // borrowed
     const struct agent_keys *keys; // borrowed
-    const char *name;              // borrowed; a valid node name
+    const char *name;              // name of the joining node, already validated; borrowed
     bool is_chosen;                // true if the user chose the name explicitly
     struct dh_secret one_time;     // random ephemeral key for this connection
 };

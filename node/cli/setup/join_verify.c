@@ -126,7 +126,7 @@ const char *join_verify_outcome_text(int outcome)
     static const char *const TEXTS[] = {
         [0] = "all records are valid",
         [JOIN_VERIFY_MALFORMED] = "its records cannot be read by this version",
-        [JOIN_VERIFY_OTHER_FLEET] = "it belongs to another fleet than the token",
+        [JOIN_VERIFY_OTHER_FLEET] = "it is not in the fleet that issued the token",
         [JOIN_VERIFY_BAD_LOG] = "its authority log is not signed by the fleet's root key",
         [JOIN_VERIFY_OLD_LOG] = "its authority log lacks the entry that the token names",
         [JOIN_VERIFY_FORGED] = "it sent records with invalid signatures",

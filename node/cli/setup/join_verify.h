@@ -37,7 +37,8 @@ struct join_verify {
     struct authority_log log;
     struct directory directory;
     const struct directory_node *self; // this node's entry in `directory`
-    struct bytes *members; // owned array; the other nodes' alive records, which point into the batch
+    // Owned array of the records in which other nodes announce themselves; they point into the received data
+    struct bytes *members;
     size_t member_count;
 };
 

@@ -53,7 +53,8 @@ struct effect_write *node_setup_add_record(struct node_setup_records *records, c
     return &records->writes[records->count - 1];
 }
 
-// The meta key "member/ID" must match the key under which the core stores alive records.
+// Adds another node's signed announcement (its alive record) to the initial database. It is stored under the
+// key "member/ID", where the agent expects it.
 void node_setup_add_member(struct node_setup_records *records, struct bytes envelope)
 {
     const struct node_id signer = parse(envelope).signer;

@@ -7,7 +7,8 @@
 #include "node/runner/disk/agent_keys.h"
 #include "node/runner/trust/verified_records.h"
 
-enum { NODE_SETUP_WEIGHT = 100 }; // placement weight of a node that an operator adds directly
+// A new node's relative share of job ownership, if an operator adds it directly
+enum { NODE_SETUP_WEIGHT = 100 };
 
 // Signs the node's keys record (ENVELOPE_KEYS), which refers to the node's admission record, and appends it
 // to `out`. Returns the id of the new record.
@@ -33,11 +34,12 @@ struct node_setup {
     const struct agent_keys *keys; // the node's keys, with the fleet id set
     const struct node_setup_records *records;
     struct bytes seeds;             // addresses of other nodes as text, one per line
-    struct verified_initial runner; // the runner's initial verified records
+    struct verified_initial runner; // the records that the runner starts with, already verified
 };
 
-// Writes net/keys, the store, net/seeds and the runner's files. The pin file is written last because it marks
-// the directory as set up. On error, prints a message and returns COMMAND_FAILED.
+// Writes a new node's files: its keys, database, seed addresses and the runner's state. The file that pins
+// the fleet's identity is written last, because it marks the directory as set up. On error, prints a message
+// and returns COMMAND_FAILED.
 int node_setup_save(const struct agent_dir *dir, const struct node_setup *setup) WARN_UNUSED;
 
 struct node_setup_fleet { // verified state of an existing fleet

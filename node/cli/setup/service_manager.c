@@ -14,9 +14,9 @@ enum { FILE_SIZE_MAX = 64 * 1024 };
 #define READ_OPTIONS "[ -r " MANAGER_OPTIONS_FILE " ] && . " MANAGER_OPTIONS_FILE
 #define RELOAD       "@PROGRAM@ restart --dir @DIR@ -- $KATYDID_OPTIONS"
 
-// A systemd restart cannot keep jobs running. systemd waits for the main process, which is the jobs' parent,
-// to exit, and version 252 accepts no new MAINPID during that time. It also cannot start a process in a
-// cgroup that delegates controllers to its children.
+// Template of the systemd unit. Running jobs cannot survive `systemctl restart`: systemd waits for the main
+// process, which is the jobs' parent, to exit, and version 252 accepts no new MAINPID during that time.
+// systemd also cannot start a process in a cgroup that delegates controllers to its children.
 static const char SYSTEMD[] =
     HEAD "[Unit]\n"
          "Description=katydid, one schedule on many machines\n"
@@ -172,8 +172,8 @@ static const struct manager MANAGERS[] = {
         .reload = "true",
         .boot_link = "/etc/rc.d/S95katydid",
         .log = "logread -e katydid",
-        // sysupgrade could preserve the node's files, but it would drop directory permissions, hold the files
-        // in memory and copy them while they are in use.
+        // We do not ask OpenWrt's sysupgrade to preserve the node's files, because it would drop directory
+        // permissions, hold the files in memory and copy them while they are in use.
         .warning = "sysupgrade erases this node, the program and ~/.config/katydid: keep a copy of the keys "
                    "elsewhere, and rejoin with `katydid invite --replace`",
     },

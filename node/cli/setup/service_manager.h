@@ -30,7 +30,8 @@ struct manager {
 const struct manager *manager_find(const char *name);
 const struct manager *manager_find_running(void);
 
-// Returns true if a distribution package installed a service file, which serves root's default node.
+// Returns true if a distribution package has installed a katydid service file. That service runs the node in
+// root's default data directory.
 bool manager_has_package(const struct manager *manager);
 bool manager_has_foreign_file(const struct manager *manager);
 // Returns true if the installed service, ours or a package's, runs the node in `directory`.

@@ -10,7 +10,8 @@
 enum {
     TCP_CLIENT_CONNECT_MS = 4000,
     TCP_CLIENT_SEND_MS = 10000,
-    TCP_CLIENT_TRY_COUNT_MAX = 512, // half of the usual limit of 1024 open files
+    // Maximum parallel connection tests; half of the usual limit of 1024 open files
+    TCP_CLIENT_TRY_COUNT_MAX = 512,
     TCP_CLIENT_SIZE = 16 * 1024,
 };
 

@@ -10,7 +10,7 @@
 #include "node/core/triggers/sources/upstream_match.h"
 #include "proto/base/typo.h"
 
-enum { GUESS_COUNT_MAX = 256 }; // limits the cost of typo suggestions in large job tables
+enum { GUESS_COUNT_MAX = 256 }; // at most this many job names are compared to suggest a fix for a typo
 
 static int compare(const struct tree_node *node, const void *name)
 {
@@ -131,7 +131,8 @@ static bool visit_pattern(struct walk *walk, struct cycle_job *job, const char *
     return false;
 }
 
-// Uses breadth-first search along the dependencies, so the reported cycle is a shortest one.
+// Finds a dependency cycle through `job`. The search is breadth-first, so the reported cycle is a shortest
+// one.
 bool cycle_find(struct cycle *cycle, const char *job, char ret_text[CYCLE_TEXT_SIZE])
 {
     struct cycle_job *start = find(cycle, job);

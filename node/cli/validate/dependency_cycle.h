@@ -18,8 +18,8 @@ struct cycle_job {
     struct buffer patterns; // owned; the job's upstream patterns as consecutive C strings
     bool is_hook;
     uint64_t search;          // number of the last search that visited this job
-    struct cycle_job *back;   // the job from which that search reached this one
-    struct cycle_job *queued; // next job in that search's queue
+    struct cycle_job *back;   // the job from which the last cycle search reached this one
+    struct cycle_job *queued; // next job in the queue of the breadth-first cycle search
 };
 
 struct cycle {        // a zeroed struct is an empty graph

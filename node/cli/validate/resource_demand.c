@@ -84,9 +84,10 @@ static void describe_missing(const struct control_member *member, const struct r
 }
 
 struct survey {
-    const struct control_member *nearest; // node that comes closest, or NULL if none reported a capacity
-    const struct control_member *silent;  // a node that has not reported its capacity, or NULL
-    bool is_narrowed;                     // true if the job is restricted to some of the nodes
+    // Node whose capacity is closest to the job's needs, or NULL if none reported one
+    const struct control_member *nearest;
+    const struct control_member *silent; // a node that has not reported its capacity, or NULL
+    bool is_narrowed;                    // true if the job is restricted to some of the nodes
 };
 
 static int refuse(const struct definition *definition, const struct survey *survey)
@@ -204,7 +205,8 @@ int demand_check_among(struct session *session, const struct definition *definit
 int demand_check(struct session *session, const struct definition *definition)
 {
     CLEANUP(demand_nodes_deinit) struct demand_nodes nodes = {0};
-    // The agent itself warns about an unknown pinned node when a single job is saved.
+    // Suppress our warning if the job is pinned to an unknown node, because the agent gives the same warning
+    // when a single job is saved.
     memcpy(nodes.last_unknown, definition->node, sizeof nodes.last_unknown);
     return demand_check_among(session, definition, &nodes);
 }

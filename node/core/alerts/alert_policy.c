@@ -16,7 +16,8 @@ enum { // byte offsets within an encoded alert
     AT_BAD = AT_CREATED + TIME_SIZE,
     MARK = 'N',
     TRIES_MAX = 16,
-    UNDAMPED_COUNT = 2, // alerts per job and day before flap damping applies
+    // Alerts per job and day before a job that keeps failing and recovering is rate-limited
+    UNDAMPED_COUNT = 2,
 };
 _Static_assert((int)AT_BAD + (int)TIME_SIZE == (int)HASH_SIZE,
                "an encoded alert must fill a cause hash exactly");
@@ -85,8 +86,9 @@ void alert_add(struct alert_history *history, const struct alert *alert, enum al
     history->delivered_count += delivery == ALERT_DELIVERED;
 }
 
-// Returns the alert that users currently regard as an open failure, or NULL. Delivered alerts are forgotten
-// after a day, but a later undelivered reminder or recovery implies that there was one.
+// Returns the alert for a failure that users were told about and still believe to be unresolved, or NULL if
+// there is none. The history forgets delivered alerts after a day. After that, an undelivered reminder or
+// recovery notice is returned instead, because it implies that a failure was reported.
 static const struct alert *find_open_alert(const struct alert_history *history)
 {
     if (history->delivered.kind)
@@ -97,8 +99,8 @@ static const struct alert *find_open_alert(const struct alert_history *history)
                                                                                          : NULL;
 }
 
-// Returns true for an offline node or a blocked job. These are reported only while they last, because the
-// observer may itself have been partitioned.
+// Returns true if `status` stands for an offline node or a blocked job. No alert is sent about these once
+// they are over, because this node may have been the one that was cut off from the network.
 static bool is_absence(enum ledger_status status)
 {
     return status == LEDGER_OPEN || status == LEDGER_BLOCKED;
@@ -149,13 +151,14 @@ static enum alert_kind next_when_ok(const struct alert_history *history, const s
 static enum alert_kind next_when_failing(const struct alert_history *history, const struct alert *open_alert,
                                          const struct alert_state *state, int64_t wall_ms)
 {
-    if (!state->is_bad && state->good_ms < open_alert->bad_ms) // the reporter has not seen the failure yet
+    // The reported success is older than the failure, so it is no recovery
+    if (!state->is_bad && state->good_ms < open_alert->bad_ms)
         return 0;
     if (!state->is_bad && !is_flapping(history, state, UNDAMPED_COUNT + 1, wall_ms))
         return ALERT_RECOVERED;
     if (open_alert->status <= LEDGER_MISSED && state->status >= LEDGER_TIMEOUT &&
         state->bad_ms >= open_alert->bad_ms)
-        return ALERT_FAILING; // the job did not start before; now it starts but fails
+        return ALERT_FAILING; // alert again: the job used to miss its starts, and now it starts but fails
     return wall_ms - history->delivered.at_ms >= ALERT_REMINDER_MS ? ALERT_REMINDER : 0;
 }
 
@@ -174,8 +177,8 @@ bool alert_next(const struct alert_history *history, const struct alert_state *s
                                        : 0,
                           .at_ms = MAX_OF(rules->wall_ms, history->last.at_ms + 1),
                           .bad_ms = state->bad_ms};
-    // Keep the failure time of the open alert for an offline node, or if the current state is older than that
-    // alert.
+    // Reuse the status and failure time of the unresolved earlier alert if the subject is a node, or if our
+    // information about the job is older than that alert.
     if (open_alert && (!state->status || state->bad_ms < open_alert->bad_ms)) {
         alert.status = open_alert->status;
         alert.bad_ms = open_alert->bad_ms;

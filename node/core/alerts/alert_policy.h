@@ -22,20 +22,24 @@
 #include "proto/record/ledger.h"
 
 enum {
-    ALERT_GRACE_MS_DEFAULT = 600 * 1000, // grace period for an offline node or blocked job; covers a reboot
-    // Must be less than the time for which ledger/attempts.h keeps due times
+    // How long a node must be offline, or a job blocked, before an alert; longer than a reboot
+    ALERT_GRACE_MS_DEFAULT = 600 * 1000,
+    // Interval between reminders about a lasting failure. It must be shorter than the time for which
+    // ledger/attempts.h keeps past runs in memory, because those runs show which alerts were sent.
     ALERT_REMINDER_MS = 24 * 3600 * 1000,
-    ALERT_FRESH_MS = 12 * 3600 * 1000, // an older failure that has since recovered is not reported
+    // A failure older than this is not reported if the job has recovered since
+    ALERT_FRESH_MS = 12 * 3600 * 1000,
     ALERT_STABLE_MS = 3600 * 1000,
     ALERT_RETRY_MS = 60 * 1000, // delay before retrying an undelivered alert; doubles each time
     ALERT_RETRY_MS_MAX = 3600 * 1000,
-    ALERT_STARTS_PER_HOUR = 600, // the runner's limit per channel; denied alerts are retried
+    // Maximum alerts that one channel may send per hour; the rest are retried later
+    ALERT_STARTS_PER_HOUR = 600,
 };
 
 enum alert_kind { ALERT_FAILING = 1, ALERT_REMINDER, ALERT_RECOVERED, ALERT_TRANSIENT };
 
 struct alert {
-    struct node_id subject; // a node id, or alert_subject() of a job
+    struct node_id subject; // what the alert is about: a node id, or the id that alert_subject() gives a job
     enum alert_kind kind;
     enum ledger_status status; // status of the job's failure, or LEDGER_OPEN for an alert about a node
     uint8_t tries;             // number of earlier failed delivery attempts
@@ -66,7 +70,7 @@ bool alert_is_pending(const struct alert_history *history);
 struct alert_state { // the current health of a job or node
     struct node_id subject;
     bool is_bad;
-    enum ledger_status status; // as in struct alert
+    enum ledger_status status; // status of the job's failure, or LEDGER_OPEN if the subject is a node
     int64_t bad_ms;            // wall time of the latest failure, or 0 if none is known
     int64_t good_ms;           // failures up to this wall time are resolved
 };

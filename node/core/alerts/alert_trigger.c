@@ -50,7 +50,8 @@ static struct subject *get_subject(struct scan *scan, const struct node_id *id)
     return &scan->subjects[at];
 }
 
-// Fetches the trigger each time, because starting a run may evict the definition from the cache.
+// Returns the alert channel's trigger. The pointer is looked up on each use, because starting a run may evict
+// the job's definition from the cache.
 static const struct definition_trigger *trigger_of(const struct scan *scan)
 {
     return &jobs_definition(scan->schedule->jobs, scan->job)->triggers[scan->trigger];
@@ -69,8 +70,8 @@ static enum alert_delivery delivery_of(const struct scan *scan, const struct att
                : ALERT_UNDELIVERED;
 }
 
-// Collects the channel's recent alerts from all schedule versions, so that editing the channel repeats no
-// alert.
+// Collects the alerts that the channel sent recently. This includes those sent before the channel was last
+// edited, so that an edit does not cause them to be sent again.
 static void add_sent_alerts(struct scan *scan)
 {
     int64_t wall_ms = scan->schedule->self->wall_ms;
@@ -166,8 +167,8 @@ static bool lacks_report(const struct subject *subject)
            alert_is_pending(&subject->history);
 }
 
-// Requests reports for jobs with an open alert but no report. Their current owner may not know of the failure
-// and so would never report the recovery.
+// Requests a health report for each job that we alerted about as failing but have no report on. The job's
+// current owner may not know of the failure, and would then never report the recovery by itself.
 static void request_reports(const struct scan *scan)
 {
     const struct jobs *jobs = scan->schedule->jobs;
@@ -184,8 +185,8 @@ static void request_reports(const struct scan *scan)
 
 // --- sending alerts ---
 
-// Starts the alerts that are due, either first tries or repeats. First tries go first, so that an
-// undeliverable alert blocks no others.
+// Starts sending the alerts that are due: new ones if `is_first_try`, otherwise those whose delivery failed
+// before. The caller sends new alerts first, so that an undeliverable alert blocks no others.
 static void send_alerts(struct scan *scan, bool is_first_try)
 {
     const struct alert_rules rules = {.wall_ms = scan->schedule->self->wall_ms,

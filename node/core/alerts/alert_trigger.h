@@ -16,7 +16,8 @@
 struct job;
 struct schedule;
 
-enum { ALERT_TRIGGER_IN_FLIGHT_MAX = 32 }; // alerts in flight per channel; further ones wait
+// Maximum alerts that one channel sends concurrently; further ones wait
+enum { ALERT_TRIGGER_IN_FLIGHT_MAX = 32 };
 
 // Starts the alerts that are due on the channel `job`. Called once per second.
 void alert_trigger_scan(struct schedule *schedule, struct job *job, uint16_t trigger);

@@ -21,8 +21,9 @@
 #include <stdio.h>
 
 enum {
-    READ_COUNT = 16,           // due times read per job
-    RECALL_COUNT = 4,          // failures read per job; the latest may still be retried
+    READ_COUNT = 16, // number of recent due times read from disk to determine a job's health
+    // Number of failures read per job; more than one, because the latest may still be retried
+    RECALL_COUNT = 4,
     READ_CHANNEL_COUNT = 2048, // due times read per alert channel
     READ_CHANNEL_MS = ALERT_REMINDER_MS + 3600 * 1000,
 };
@@ -130,8 +131,9 @@ static void add_recipient(struct schedule *schedule, const struct node_id *id, s
     hasher_add_u64(hasher, is_self(schedule, id) ? 0 : fleet_generation(schedule->fleet, id));
 }
 
-// Lists the owners of all channels and returns a digest of the list. A first-ranked node is included even
-// before its takeover, and keeps the reports until then.
+// Collects the nodes that receive health reports, which are the owners of alert channels, and returns a hash
+// of that list. A node that is about to become a channel's owner is included too, and stores the reports
+// until it takes over.
 static struct hash find_recipients(struct schedule *schedule)
 {
     struct health *health = &schedule->sources->health;
@@ -150,7 +152,8 @@ static struct hash find_recipients(struct schedule *schedule)
     return hasher_finish(&hasher);
 }
 
-enum { SOON_MS = 5000 }; // delay of the first repeat, as a new channel owner may not be listening yet
+// Reports to a new recipient are repeated after this delay, as it may not have been listening yet
+enum { SOON_MS = 5000 };
 
 void health_report_tick(struct schedule *schedule)
 {
@@ -167,8 +170,8 @@ void health_report_tick(struct schedule *schedule)
         health->repeat_ms = schedule->self->now_ms + (is_change ? SOON_MS : HEALTH_REPEAT_MS);
 }
 
-// Marks a blocked job as failing at once. Its skip record is written only after the catch-up window, up to a
-// day later.
+// Marks a job as failing as soon as it is blocked from running. Waiting for the history to record the skipped
+// run would delay the alert until the catch-up window ends, up to a day later.
 static void mark_if_blocked(const struct schedule *schedule, struct job *job)
 {
     int64_t due_ms;
@@ -207,7 +210,8 @@ void health_report_tick_job(struct schedule *schedule, struct job *job)
     if (own->wait_s)
         own->wait_s--;
     if (!is_responsible(job))
-        own->is_unreported = own->bad_ms != 0; // the failure is reported if this node becomes responsible
+        // If this node takes the job over later, it must report the failure
+        own->is_unreported = own->bad_ms != 0;
     if (!health->channel_count || !is_responsible(job))
         return;
     read_disk(schedule, job);

@@ -16,14 +16,15 @@ struct event_row;
 struct job;
 struct schedule;
 
-// Called once per second in this order: the first updates the recipients, the second queues a job's report if
-// needed, and the third sends the queued reports after each batch of jobs.
+// These three functions are called once per second, in this order. health_report_tick() updates the list of
+// nodes that receive health reports. health_report_tick_job() queues a report about one job if needed.
+// health_report_send() sends the queued reports, after each batch of jobs.
 void health_report_tick(struct schedule *schedule);
 void health_report_tick_job(struct schedule *schedule, struct job *job);
 void health_report_send(struct schedule *schedule);
 
-// Returns true if job->health holds the last success and failure on disk, however old. Otherwise starts
-// reading them.
+// Returns true if the job's last success and last failure, however old, have been loaded from disk into
+// job->health. Otherwise starts loading them and returns false.
 bool health_report_load(struct schedule *schedule, struct job *job);
 
 void health_report_request(struct schedule *schedule,
@@ -32,7 +33,8 @@ void health_report_request(struct schedule *schedule,
 bool health_report_received(struct schedule *schedule, const struct node_id *from, enum message_type type,
                             struct bytes body);
 
-// Handle a row, and the end, of a disk query for a job's history.
+// These functions handle a disk query for a job's history: the first gets each row, and the second the end of
+// the query.
 void health_report_row(struct schedule *schedule, uint64_t query, const struct event_row *row);
 void health_report_rows_done(struct schedule *schedule, uint64_t query);
 

@@ -16,7 +16,8 @@
 enum {
     AHEAD_MS = 60 * 1000, // maximum skew between trusted clocks
     MISSED_WAIT_S = 10,   // delay before reporting a missed run, so that a catch-up run can clear it first
-    OLD_MS = 60 * 1000,   // a record older than this came from history sync, so more may follow
+    // A record older than this was fetched to fill a gap in the history, so more may follow
+    OLD_MS = 60 * 1000,
     OLD_WAIT_S = 30,
 };
 
@@ -36,7 +37,7 @@ void health_set_channel(struct trigger_sources *sources, struct job *job, bool i
     if (job->health.is_channel == is_channel)
         return;
     job->health.is_channel = is_channel;
-    // A channel needs more history, so query the disk again
+    // Read the job's history from disk again, because an alert channel needs more of it than an ordinary job.
     job->health.is_queried = job->health.is_read = false;
     for (size_t i = health->channel_count; i-- > 0;)
         if (health->channels[i] == job)

@@ -23,15 +23,17 @@ enum {
 };
 
 struct health_report {
-    struct node_id subject; // from alert_subject(); must be the first field
-    struct node_id from; // the reporting node for a per-node job; otherwise zero, and the latest report wins
+    struct node_id subject; // id of the job, from alert_subject(); must be the first field
+    // The sender, if the job runs on every node and so has one report per node. Otherwise zero, so that a new
+    // report replaces the last one, whichever node sent it.
+    struct node_id from;
     struct message_health message;
     uint64_t received_ms; // monotonic time of receipt
 };
 
 struct health_query { // a disk query in progress
     uint64_t query;
-    bool is_recall; // the query is for the last success and failure, however old
+    bool is_recall; // true if the query looks for the job's last success and failure, however old
     char job[NAME_JOB_SIZE];
 };
 
@@ -46,7 +48,7 @@ struct health {
     size_t query_count, query_capacity;
     struct node_id *recipients; // owned; the nodes that own alert channels
     size_t recipient_count, recipient_capacity;
-    struct hash recipients_digest; // hash of the recipients' ids and generations
+    struct hash recipients_digest; // hash of the recipients; changes when one is added, removed or restarted
     struct message_health *unsent; // owned
     size_t unsent_count, unsent_capacity;
     uint64_t repeat_ms; // monotonic time at which all reports are sent again
@@ -55,12 +57,13 @@ struct health {
 
 void health_deinit(struct health *health);
 void health_set_channel(struct trigger_sources *sources, struct job *job,
-                        bool is_channel); // updates the channel list
-// Forgets the job's past failures and successes. Called for a new incarnation.
+                        bool is_channel); // adds the job to the list of alert channels, or removes it
+// Forgets the job's past failures and successes. Called when a job is deleted and created again under the
+// same name.
 void health_reset_job(struct job *job);
 
-void health_apply(struct trigger_sources *sources,
-                  const struct event_row *row); // applies a result or skip record
+// Updates a job's health from the record of a finished or skipped run
+void health_apply(struct trigger_sources *sources, const struct event_row *row);
 // Records a failure with `status` at `due_ms`. The ledger need not contain a record of it yet.
 void health_set_failed(struct job *job, enum ledger_status status, int64_t due_ms);
 struct message_health health_of(const struct job *job);

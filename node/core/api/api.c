@@ -194,7 +194,8 @@ void api_settled(struct api *api)
     }
 }
 
-// Fails the answers that wait for a write. Their records are already in effect and may have reached peers.
+// Sends an error to every client that is waiting for its change to reach the disk. The message warns that the
+// change may still take effect, because it is already applied in memory and may have reached peers.
 void api_disk_failed(struct api *api)
 {
     for (size_t i = api->answers->count; i-- > 0;) {

@@ -44,9 +44,10 @@ void api_reply_record(struct api *api, uint64_t client, struct bytes envelope);
 
 void api_request(struct api *api, uint64_t client, const struct control_request *request);
 void api_drained(struct api *api, uint64_t client); // called when the client has read all pending replies
-void api_tick(struct api *api);                     // resumes polling answers; called after every event
-void api_settled(struct api *api);                  // called when more writes have become durable
-void api_disk_failed(struct api *api);              // called when the disk has failed for good
+// Continues the requests whose poll timer has expired; called after every event
+void api_tick(struct api *api);
+void api_settled(struct api *api);     // called when more writes have become durable
+void api_disk_failed(struct api *api); // called when the disk has failed for good
 
 // Handle one result of `query` from the local disk or from a peer. Results are ignored if the query is no
 // longer pending. `source` is the node that stored the row.
@@ -70,7 +71,8 @@ void api_status_done(struct api *api, struct answer *answer);
 void api_members(struct api *api, uint64_t client, const struct control_request *request);
 void api_member_reply(struct api *api, uint64_t client, const struct directory_node *node);
 void api_clock_trust(struct api *api, uint64_t client, const struct control_request *request);
-void api_clock_trusted(struct api *api, struct answer *answer); // called once the change is durable
+// Replies to `clock trust` once the change is on disk
+void api_clock_trusted(struct api *api, struct answer *answer);
 
 // api_backup.c
 void api_backup(struct api *api, uint64_t client, const struct control_request *request);
@@ -89,7 +91,8 @@ struct api_job_state api_job_state(const struct api *api, const struct job *job)
 int64_t api_job_next_ms(const struct api *api, const struct job *job); // next due time, or 0 if unknown
 // Each of these functions sends one row of a job listing to the client.
 void api_job_reply(struct api *api, uint64_t client, const struct job *job);
-void api_job_changed_reply(struct api *api, uint64_t client, const char *name); // omits the owner and status
+// This row omits the job's owner and status
+void api_job_changed_reply(struct api *api, uint64_t client, const char *name);
 void api_owner_reply(struct api *api, uint64_t client, const struct job *job, const struct owner_rank *rank);
 
 // api_list.c: filtered job listings.
@@ -121,7 +124,7 @@ void api_split_history(const struct api *api, struct answer *answer);
 // Like api_split_history, but also drops entries whose due time is outside (`after_ms`, `until_ms`].
 void api_clip_history(const struct api *api, struct history *history, int64_t after_ms, int64_t until_ms);
 void api_sort_history(struct api *api, const struct answer *answer,
-                      struct history *history); // also marks runs in progress
+                      struct history *history); // sorts the history and marks the runs that are in progress
 // Sends the rows for one due time of the sorted history. Returns false if the client's filter excludes it.
 bool api_reply_if_match(struct api *api, const struct answer *answer, const struct history_item *due);
 
@@ -153,9 +156,11 @@ void api_watch(struct api *api, uint64_t client, const struct control_request *r
 bool api_watch_subscribe(struct api *api, const struct node_id *from, struct bytes body);
 bool api_watch_receive(struct api *api, const struct node_id *from, struct bytes body);
 void api_watch_forward(struct api *api, const struct message_list *updates, const struct node_id *from);
-void api_watch_record(struct api *api, struct bytes record); // reports a record submitted by a local client
-void api_watch_tick(struct api *api);                        // called at the end of every step
-uint64_t api_watch_deadline_ms(const struct api *api);       // UINT64_MAX if no notification is pending
+// Notifies watchers of a record that a local client submitted
+void api_watch_record(struct api *api, struct bytes record);
+void api_watch_tick(struct api *api); // sends pending notifications to watchers; called after every event
+// Returns when the next notification is due, or UINT64_MAX
+uint64_t api_watch_deadline_ms(const struct api *api);
 
 // api_metrics.c
 void api_metrics(struct api *api, uint64_t client, const struct control_request *request);
@@ -167,7 +172,8 @@ void api_metrics_list(struct api *api, struct answer *answer);
 
 // api_why.c
 void api_why(struct api *api, uint64_t client, const struct control_request *request);
-void api_why_row(struct answer *answer, const struct event_row *row); // adds an event-log entry
+// Adds an event-log entry to the reply for `katydid why`
+void api_why_row(struct answer *answer, const struct event_row *row);
 void api_why_done(struct api *api, struct answer *answer);
 
 // api_put.c: records and events submitted by clients. The reply is sent once they are durable.

@@ -10,7 +10,8 @@
 #include "node/core/query/pending_answer.h"
 #include "node/core/state/self.h"
 
-// Sends all live records of the job table except run requests, which would run again after a restore.
+// Sends the client all records of the job table that are still in effect. Run requests are left out, because
+// they would run again after a restore.
 static void reply_table(struct api *api, uint64_t client)
 {
     for (struct table_job *job = NULL; (job = table_next_job(&api->self->table, job));)

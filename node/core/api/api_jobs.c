@@ -34,8 +34,9 @@ static bool next_trigger_due(const struct trigger_state *trigger, int64_t after_
     return false;
 }
 
-// Returns the job's earliest due time after `after_ms`, or 0. A fixed-delay trigger has only one known due
-// time, which `is_first` accepts even if overdue.
+// Returns the job's earliest due time after `after_ms`, or 0 if there is none. A trigger that counts from the
+// end of the previous run has only one known due time. If `is_first` is true, that time is used even if it is
+// not after `after_ms`.
 static int64_t due_after_ms(const struct api *api, const struct job *job, int64_t after_ms, bool is_first)
 {
     int64_t next_ms = 0;
@@ -79,8 +80,8 @@ struct signed_records { // a job's signed records other than its definition
     struct bytes conflicts[ANSWER_LIST_MAX], pauses[ANSWER_LIST_MAX];
 };
 
-// Builds a reply with the job's signed definition. Conflicts and pauses are included if `storage` is not
-// NULL.
+// Builds a reply with the job's signed definition. If `storage` is not NULL, the reply also lists the job's
+// pauses and conflicting versions, which are kept there.
 static struct control_reply build_signed_reply(const struct job *job, struct signed_records *storage)
 {
     struct control_reply reply = {.kind = CONTROL_REPLY_JOB};
@@ -199,8 +200,8 @@ static struct job *find_or_refuse(struct api *api, uint64_t client, const char *
     return NULL;
 }
 
-// Sends the incarnation number of a deleted job (always even). The client needs it to recreate the job with a
-// higher number.
+// Tells the client that the job was deleted, and sends the incarnation number of the deletion (always even).
+// A new job of the same name must use a higher number.
 static void reply_deleted(struct api *api, uint64_t client, const char *name)
 {
     const struct table_job *row = jobs_row(api->jobs, name);
@@ -223,8 +224,8 @@ void api_job_changed_reply(struct api *api, uint64_t client, const char *name)
     answer_reply(api->answers, client, &reply);
 }
 
-// Sends only the signed records of the named jobs. A client that is about to change them needs no owner or
-// results.
+// Sends the signed records of the jobs that the request lists by name. Their owners and results are left out,
+// because a client that is about to edit the jobs does not need them.
 static void reply_named(struct api *api, uint64_t client, const struct control_request *request)
 {
     struct signed_records storage;

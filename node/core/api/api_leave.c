@@ -130,8 +130,8 @@ void api_leave_replicate(struct api *api, struct answer *answer)
 
 void api_leave_more(struct api *api, struct answer *answer)
 {
-    // Warn if the peers may lack data. A clone or an expelled node gets no warning, as peers do not wait for
-    // it.
+    // Warn the user if this node leaves with data that its peers may not have received. There is no warning
+    // if this node is a clone or was expelled, because it no longer takes part in the fleet.
     bool is_lost = !fleet_is_out(api->fleet) && has_others(api) &&
                    (!gossip_is_shared(api->fleet->gossip) || replication_is_pending(api->ledger));
     if (is_lost)

@@ -14,7 +14,8 @@
 #include <stdio.h>
 #include <string.h>
 
-enum {                      // work costs, in the score units of job/owner.h
+// Estimated CPU costs, used to limit the work per step. The unit is one rendezvous hash score (job/owner.h).
+enum {
     LIST_NEXT_SCORES = 8,   // cost of computing a due time
     LIST_REPLY_SCORES = 24, // cost of decoding, describing and encoding a job
 };
@@ -23,7 +24,7 @@ struct step {
     struct api *api;
     struct answer *answer;
     struct answer_list *list;
-    // The requested nodes that are in the current owner view
+    // The nodes that the client filters by owner, reduced to those that can currently own jobs.
     const struct owner_view_node *owners[CONTROL_NAME_COUNT_MAX];
     size_t owner_count;
 };
@@ -39,7 +40,8 @@ static struct answer *list_new(struct api *api, uint64_t client, const struct co
                              .paused = request->paused,
                              .owners = owner_count ? base_copy(owners, owner_count * sizeof *owners) : NULL,
                              .owner_count = owner_count};
-    // Peers must report all jobs, or a job that has recovered would still appear failed here.
+    // Do not pass the client's "failed only" filter on to peers. They would omit a job that has recovered,
+    // and it would still appear failed here.
     answer->failed = false;
     snprintf(list->after, sizeof list->after, "%s", request->after ? request->after : "");
     for (size_t i = 0; request->search && request->search[i] && i + 1 < sizeof list->search; i++)
@@ -65,8 +67,8 @@ void api_list_successors(struct api *api, uint64_t client, const struct control_
         api_list_more(api, list_new(api, client, request, dead, request->name_count));
 }
 
-// Searches the job's displayed name. The full name would make "main" match every job in the default
-// namespace.
+// Returns true if the job's displayed name contains `search`. The full name is not used, because "main" would
+// then match every job in the default namespace.
 static bool matches_search(const struct job *job, const char *search)
 {
     const char *name = strchr(search, '/') ? job->name : name_short_job(job->name);

@@ -39,7 +39,8 @@ void api_logs(struct api *api, uint64_t client, const struct control_request *re
     struct answer *answer = answer_new(api->answers, client, request);
     struct effect_query query = {.kind = request->run[0] ? EFFECT_QUERY_RUN : EFFECT_QUERY_RUNS,
                                  .job = request->run[0] ? "" : answer->job,
-                                 .until_ms = api->self->wall_ms, // runs claimed in advance have no output yet
+                                 // Exclude runs that are scheduled but not due yet: they have no output
+                                 .until_ms = api->self->wall_ms,
                                  .limit = 5};
     snprintf(query.run_prefix, sizeof query.run_prefix, "%s", request->run);
     peer_query_fleet(api->ingest, answer, &query);
@@ -54,7 +55,8 @@ static bool may_have_output(const struct api *api, const struct answer *answer,
            answer_is_live(answer, &run->run) || fleet_is_offline(api->fleet, &run->executor);
 }
 
-// Returns the newest due time whose run has started, or NULL. For a task, returns its fan-out run.
+// Returns the history entry of the newest run that has started, or NULL. If that run is one task of a larger
+// run, returns the entry of the larger run.
 static const struct history_item *choose_due(const struct api *api, const struct answer *answer)
 {
     for (size_t i = 0; i < answer->history.count; i++) {

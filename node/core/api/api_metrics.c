@@ -18,7 +18,7 @@
 #include <string.h>
 
 enum {
-    STEP_QUERY_COUNT = 4,    // queries per step; each may open a link
+    STEP_QUERY_COUNT = 4,    // nodes queried per event-loop step; each query may open a connection
     STEP_REPLY_COUNT = 128,  // rows per step when listing jobs and unresponsive nodes
     RETRY_MS = 10,           // retry delay for a node that is waiting for its disk
     TIMEOUT_MS = 8000,       // overall timeout; Prometheus gives up after 10 s
@@ -59,7 +59,7 @@ void api_metrics(struct api *api, uint64_t client, const struct control_request 
     }
     answer->stage = ANSWER_METRICS_QUERY;
     answer->query = query_id_new(api->self, QUERY_API);
-    answer->waiting = 1; // api_metrics_more decides when the query is complete, so this count never reaches 0
+    answer->waiting = 1; // one extra awaited reply keeps the request open until api_metrics_more() ends it
     answer->poll_ms = api->self->now_ms;
 }
 
@@ -91,8 +91,8 @@ static struct answer_job_status *find_status(struct api *api, struct answer_metr
     return entry;
 }
 
-// Merges one node's report on a job. The latest due time wins, except for per-node jobs, where failing nodes
-// are counted.
+// Merges one node's report on a job into the job's metrics. Normally the report with the latest due time is
+// kept. For a job that runs on every node, the nodes on which it fails are counted instead.
 static void merge_report(struct api *api, struct answer_metrics *metrics, const struct message_health *report)
 {
     const struct job *job = jobs_find(api->jobs, report->job);
@@ -179,8 +179,8 @@ void api_metrics_received(struct api *api, struct answer *answer, const struct m
 
 // --- queries ---
 
-// Requests a node's next page. Near the timeout only node metrics are requested, since other replicas may
-// have reported its jobs.
+// Requests the next page of metrics from one node. Shortly before the timeout, asks only for the node's own
+// metrics and not for job status, which other nodes may already have supplied.
 static void query_node(struct api *api, struct answer *answer, struct answer_source *source)
 {
     bool is_late = api->self->now_ms + QUERY_TIMEOUT_MS >= answer->metrics.end_ms;

@@ -11,10 +11,11 @@
 #include "node/core/state/query_id.h"
 #include "node/core/state/self.h"
 
-enum { CHECK_NODES_MAX = 8 }; // a sample is enough, as nodes tend to be alike
+// At most this many nodes check a job; a sample is enough, as nodes tend to be alike
+enum { CHECK_NODES_MAX = 8 };
 
-// Selects live target nodes other than this one. Suspect nodes are skipped, because a user is waiting and the
-// check is only advisory.
+// Selects the other nodes that are asked to check the job: those that may run it and are online. Nodes
+// suspected of being down are skipped, because a user is waiting and the check is only advisory.
 static size_t choose_nodes(const struct api *api, const struct job *job, struct node_id out[CHECK_NODES_MAX])
 {
     const struct jobs_reach reach = jobs_reach_of(api->jobs, job);

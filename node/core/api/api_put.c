@@ -49,8 +49,9 @@ static void ingest_one(struct api *api, struct answer *answer, struct bytes reco
         fleet_spread(api->fleet, &result.id, record, NULL);
         api_watch_record(api, record);
     }
-    // Unlike a peer's record, a client's record with an unknown signer is rejected rather than held back. An
-    // already known record may not be on disk yet, so the reply waits for pending writes.
+    // A client's record with an unknown signer counts as rejected, whereas a peer's would be kept until the
+    // signer is known. If the record is a duplicate, the first copy may not be on disk yet, so the reply
+    // waits for pending writes.
     api->self->rejected += outcome == INGEST_SIGNER_UNKNOWN;
     if (outcome == INGEST_KNOWN)
         result.ticket = api->self->outbox.ticket;

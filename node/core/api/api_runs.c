@@ -23,9 +23,10 @@
 enum {
     ANSWER_RUNS_LIMIT_DEFAULT = 20,
     ANSWER_RUNS_LIMIT_MAX = 10000,
-    // Minimum due times searched for duplicates, which no single node can detect
+    // A search for duplicate runs fetches at least this many due times. Nodes cannot filter for duplicates
+    // themselves, because each may know of only one of the runs.
     DUPLICATE_SEARCH_MIN = 2000,
-    ANSWER_SETTLED_MS = 60000, // time the next owner has to resolve an expelled node's claims
+    ANSWER_SETTLED_MS = 60000, // an expelled node's unfinished run counts as abandoned after this long
 };
 
 // Adds the state of runs in progress, here or on peers, which is not on disk yet.
@@ -103,8 +104,8 @@ static uint64_t jitter_ms(const struct api *api, const struct history_item *due)
                : 0;
 }
 
-// Returns true if an open run can never finish because its executor was expelled. An owner that knew of the
-// claim would have retried by now; later owners ignore the claim.
+// Returns true if an unfinished run will never get a result, because the node that ran it was expelled from
+// the fleet. If the job's owner had known of the run, it would have started a retry within ANSWER_SETTLED_MS.
 static bool is_abandoned(const struct api *api, const struct history_item *due, const struct history_run *run)
 {
     return !run->is_live && fleet_is_expelled(api->fleet, &run->executor) &&
@@ -118,8 +119,8 @@ static bool is_total_limit(const char *reason)
            reason_code(reason) == REASON_LATE_BEYOND_TOTAL_LIMIT;
 }
 
-// Returns the reason if the total time limit ended the retries, otherwise "". The row shows the earlier
-// failed attempt, so the limit would not be visible without this.
+// Returns the reason to display if the job's total time limit stopped further retries, otherwise "". The
+// history row describes the last failed attempt, so it would not mention the limit otherwise.
 static const char *limit_reason(const struct history_item *due)
 {
     for (size_t i = 0; i < due->run_count; i++)
@@ -274,7 +275,7 @@ static void reply_duplicates(struct api *api, const struct answer *answer, const
         struct control_run row = api_run_row(api, &single, trigger);
         name_task(api, due, task);
         row.task_text = task;
-        row.is_task = false; // the fan-out run's own row is not sent
+        row.is_task = false; // list the task as a run of its own, because its parent run is not sent
         row.is_duplicate = first != NULL;
         if (first)
             row.duplicate_of = first->run;
@@ -301,7 +302,7 @@ void api_runs(struct api *api, uint64_t client, const struct control_request *re
     struct effect_query query = {.kind = request->run[0] ? EFFECT_QUERY_RUN : EFFECT_QUERY_RUNS,
                                  .job = answer->job,
                                  .since_ms = request->since_ms,
-                                 // Claims for future due times are not history yet
+                                 // exclude runs that are scheduled but not due yet
                                  .until_ms = api->self->wall_ms,
                                  .limit = MIN_OF(answer->limit, (uint32_t)ANSWER_RUNS_LIMIT_MAX),
                                  .failed = request->failed};
@@ -311,8 +312,9 @@ void api_runs(struct api *api, uint64_t client, const struct control_request *re
     peer_query_fleet(api->ingest, answer, &query);
 }
 
-// Returns false if the entry's target contradicts the job's schedule (per-node or any node). Only a malicious
-// node writes such claims; they stay open (ingest/ledger_apply.c) and would be shown as a fan-out run.
+// Returns false if a history entry contradicts its job: it is for one specific node although the job runs
+// once per fleet, or the reverse. Only a malicious node writes such entries. They never get a result
+// (ingest/ledger_apply.c), and would be displayed as a run with several tasks.
 static bool is_plausible(const void *api, const struct history_item *due)
 {
     const struct job *job = due->key.trigger != OCCURRENCE_RUN_REQUEST ? find_job(api, due) : NULL;
@@ -340,8 +342,8 @@ void api_sort_history(struct api *api, const struct answer *answer, struct histo
     history_sort(history);
 }
 
-// Returns true if the entry passes the client's filters. A fan-out run executes no command, so only its tasks
-// can be duplicates.
+// Returns true if the history entry passes the client's filters. For a run with several tasks, the duplicates
+// filter looks at the tasks, because only they execute commands.
 static bool passes_filter(struct api *api, const struct answer *answer, const struct history_item *due)
 {
     char trigger[TRIGGER_TEXT_SIZE];
@@ -422,8 +424,9 @@ static bool is_retry_expected(const struct api *api, const struct definition *de
            llabs(api->self->wall_ms - last->ended_ms) < ANSWER_WAIT_CLAIM_MS;
 }
 
-// Returns true if the outcome is final, with no retry to come. A stopped rollout counts as final, since it
-// needs an operator. A task whose fan-out run has not been received yet is not final.
+// Returns true if the due time has its final outcome, with no retry to come. A stopped rollout counts as
+// final, because only an operator can resume it. A task is not final until the record of the run that it
+// belongs to has arrived.
 static bool is_settled(struct api *api, const struct history_item *due)
 {
     const struct job *job = jobs_find(api->jobs, due->job);
@@ -438,7 +441,8 @@ static bool is_settled(struct api *api, const struct history_item *due)
            !(history_has_open_attempt(due) || is_retry_expected(api, definition, due));
 }
 
-// Returns true if a target node of the run request has yet to record a claim or skip for it.
+// Returns true if one of the nodes that the run request targets has not yet recorded that it will run or skip
+// it.
 static bool awaits_node(const struct api *api, const struct answer *answer, const struct job *job)
 {
     const struct table_run_request *row =

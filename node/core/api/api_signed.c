@@ -26,7 +26,8 @@ static void reply_with_id(struct api *api, uint64_t client, const struct record_
     api_reply_record(api, client, buffer_view(&record));
 }
 
-// Sends the live job records signed by `signer`. Run requests are left out, since they expire quickly.
+// Sends the client the job records that `signer` signed and that are still in effect. Run requests are left
+// out, since they expire quickly.
 static void reply_jobs(struct api *api, uint64_t client, const struct node_id *signer)
 {
     for (struct table_job *job = NULL; (job = table_next_job(&api->self->table, job));)

@@ -83,7 +83,9 @@ void api_status_done(struct api *api, struct answer *answer)
         .repair_bytes = api->net->sync.repair_bytes,
         .records = (uint32_t)api->self->table.records.count,
     };
-    if (!answer->local) // the digest reads the whole table; skip it for the status check before signing
+    // Hashing the job table is slow, so skip it for the quick local status query that commands make before
+    // signing.
+    if (!answer->local)
         reply.is.status.table_digest = table_digest(&api->self->table);
     fleet_count_members(api->fleet, &reply.is.status);
     count_jobs(api, &reply.is.status);
@@ -129,10 +131,10 @@ void api_clock_trusted(struct api *api, struct answer *answer)
         answer_close(api->answers, answer, 1, "the clock of %s is still not trusted: %s", name,
                      reason_text(api->self->clock.reason).text);
     else if (api->self->clock.vouched_ms)
-        answer_close(
-            api->answers, answer, 0,
-            "the clock of %s is now trusted; only disagreement with other nodes' clocks can change that",
-            name);
+        answer_close(api->answers, answer, 0,
+                     "the clock of %s is now trusted, and will stay trusted unless it disagrees with other "
+                     "nodes' clocks",
+                     name);
     else
         answer_close(api->answers, answer, 0, "the clock of %s is subject to all the usual checks again",
                      name);

@@ -96,7 +96,8 @@ static uint64_t count_changes(const struct api *api)
     return gossip_members(api->fleet->gossip)->change_count + api->self->directory.generation;
 }
 
-// Reports changed members to the clients and renews their leases, since a restarted peer has lost its lease.
+// Sends the watching clients a row for each node whose state has changed. Also renews our subscription to
+// that node's runs, because the node loses the subscription if it restarts.
 static void report_members(struct api *api, bool is_first)
 {
     api->answers->watch.member_changes = count_changes(api);
@@ -203,7 +204,8 @@ static void flush_updates(struct api *api)
     subscriptions_clear(watch);
 }
 
-// Pushes a client's record directly to subscribed peers, which is faster than gossip. Rate-limited.
+// Sends a record that a local client submitted directly to the peers that are watching this node, which is
+// faster than gossip. The number of records per second is limited.
 void api_watch_record(struct api *api, struct bytes record)
 {
     struct subscriptions *watch = &api->answers->watch;
@@ -271,7 +273,8 @@ static void begin_second(struct api *api)
     watch->second_ms = api->self->now_ms;
     watch->queued_count = watch->received_count = watch->record_count = 0;
     if (watch->is_watched)
-        report_members(api, false); // changes to this node's own state do not increase the change count
+        // Check every second, because the change counter misses changes to this node itself
+        report_members(api, false);
     if (watch->is_watched && api->self->now_ms >= watch->renew_ms)
         send_leases(api, SUBSCRIPTIONS_LEASE_MS);
 }

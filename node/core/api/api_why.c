@@ -43,7 +43,7 @@ void api_why_row(struct answer *answer, const struct event_row *row)
 {
     const struct event_log_entry *entry = &row->is.log_entry;
     if (!hash_is_zero(&entry->occurrence) && !hash_equal(&entry->occurrence, &answer->cause))
-        return; // the entry concerns another occurrence
+        return; // skip log entries about a different firing of the job
     const struct answer_line fields = {.at_ms = stamp_wall_ms(entry->stamp),
                                        .stamp = entry->stamp,
                                        .node = entry->node,
@@ -123,7 +123,8 @@ void api_why(struct api *api, uint64_t client, const struct control_request *req
     peer_query_fleet(api->ingest, answer, &query);
 }
 
-// Adds the entries for a fan-out run. It executes no command, so it has a claim and an end but no start.
+// Adds the lines that `katydid why` shows for a run with several tasks: when it was claimed and when it
+// ended. There is no start line, because only its tasks execute commands.
 static void add_fanout_lines(struct answer *answer, const struct history_run *run)
 {
     const uint64_t stamp = UINT64_MAX - 1;
@@ -156,8 +157,8 @@ static void add_run_lines(struct api *api, struct answer *answer, const struct h
     char id[2 * RUN_ID_SIZE + 1];
     hex_encode(run->run.b, RUN_ID_SIZE, id);
     id[8] = 0;
-    // The high stamp sorts these entries after others of the same millisecond, such as the reason for the
-    // claim.
+    // Entries of the same millisecond are sorted by stamp. A very high stamp puts this run's entries after
+    // the others, such as the entry that explains why the run was claimed.
     const uint64_t stamp = UINT64_MAX - 1;
     const struct answer_line claimed = {.at_ms = run->claimed_ms, .stamp = stamp, .node = run->owner};
     const struct answer_line started = {.at_ms = run->started_ms, .stamp = stamp, .node = run->executor};
@@ -257,7 +258,8 @@ static struct reason suspension_of(const struct job *job)
     return copy_of(job->suspension ? job->suspension->reason : "");
 }
 
-// Explains a time for which the ledger has no record.
+// Returns the explanation that `katydid why` gives when the job's history has no record for the requested
+// time.
 static struct reason explain_absence(const struct api *api, const struct job *job,
                                      const struct control_why *why)
 {
@@ -317,7 +319,7 @@ static bool is_involved(struct api *api, const struct answer *answer, const stru
     struct owner_rank rank;
     for (size_t i = 0; i < answer->line_count; i++)
         if (!answer->lines[i].is_node_wide && node_id_equal(&answer->lines[i].node, node))
-            return true; // this includes claims, runs and skip records
+            return true; // the node wrote one of the entries, which include claims, runs and skips
     if (due && node_id_equal(&due->key.target, node))
         return true;
     if (!job || !job->row)
@@ -339,8 +341,8 @@ static bool is_repeated(const struct answer *answer, size_t index)
     return false;
 }
 
-// Returns true for an entry that clients hide by default. For a missed or lost run, restarts and takeovers
-// are the explanation, so they are shown.
+// Returns true if `katydid why` should hide this event-log entry by default. Restarts and changes of owner
+// are normally hidden, but are shown for a missed or lost run because they explain it.
 static bool is_internal(const char *entry, enum ledger_status status)
 {
     const bool is_routine = status != LEDGER_MISSED && status != LEDGER_LOST;
@@ -420,7 +422,8 @@ static const struct history_item *choose_due(const struct api *api, const struct
     }
     if (range || !closest)
         return range;
-    // An approximate match does not apply if the current schedule has exactly this due time.
+    // If the job was due at exactly the requested time but has no record of it, return NULL rather than the
+    // record of a nearby time.
     return nearest_due(jobs_find(api->jobs, answer->job), answer->at_ms).is_due ? NULL : closest;
 }
 

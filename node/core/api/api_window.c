@@ -16,7 +16,8 @@
 
 enum {
     WINDOW_RECORD_COUNT_MAX = 200, // records requested from each node per page
-    WINDOW_RAISED_LIMIT = 10000,   // raised limit if one millisecond has more records than fit on a page
+    // Record limit used if a single millisecond has more records than a normal page
+    WINDOW_RAISED_LIMIT = 10000,
     WINDOW_GROWTH = 8,
     WINDOW_STEP_COUNT = 128, // due times sorted or sent in one step
     WINDOW_LINE_COUNT_MAX = 500,

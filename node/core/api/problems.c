@@ -59,11 +59,12 @@ static void add_line(struct problems *problems, struct control_problem finding, 
 
 static void add_problem(struct found *found, struct control_problem finding, struct reason reason)
 {
-    static const uint8_t key[16]; // the key is zero: a forced collision only lowers the count in "and N more"
+    // The hash key need not be secret: a forced collision only lowers the N in "and N more"
+    static const uint8_t key[16];
     struct problems *problems = found->problems;
     for (size_t i = 0; i < problems->count; i++)
         if (strcmp(problems->list[i], reason.packed) == 0)
-            return; // several jobs may have the same problem
+            return; // already listed, for example because several jobs have the same problem
     if (problems->count < PROBLEMS_COUNT_MAX - 1) {
         add_line(problems, finding, &reason);
         return;
@@ -112,7 +113,8 @@ static int compare_name(const void *left, const void *right)
     return strcmp((*a)->name, (*b)->name);
 }
 
-// Reports live nodes that share a name, which makes placement by name ambiguous.
+// Reports online nodes that have the same name. A job that selects a node by that name could run on either
+// one.
 static void compare_names(const struct api *api, struct found *found)
 {
     const struct directory_node **nodes = NULL;
@@ -164,8 +166,9 @@ static void find_expiring(const struct api *api, const struct authority_log_oper
                     reason_make(REASON_FINDING_KEY_EXPIRING, operator_->name, left_ms / 60000 * 60000, jobs));
 }
 
-// Reports expired, postdated and expiring operator keys. Nodes cannot tell a backdated record from a delayed
-// one, so an expired key is reported until a revocation lists its valid records.
+// Reports operator keys that have expired, are about to expire or are not valid yet. An expired key is
+// reported until it is revoked, because until then its holder could sign backdated records, which nodes
+// cannot tell from delayed ones.
 static void find_key_problems(const struct api *api, struct found *found)
 {
     const struct authority_log *log = &api->self->authority;
@@ -183,8 +186,8 @@ static void find_key_problems(const struct api *api, struct found *found)
     }
 }
 
-// Reports that this node is expelled or a passive clone. Returns true in that case, as no other problem
-// matters then.
+// Reports a problem and returns true if this node was expelled from the fleet, or is inactive because it is a
+// clone of another node. No other problem matters in that case.
 static bool find_excluded(const struct api *api, struct found *found)
 {
     char address[ADDRESS_TEXT_SIZE];
@@ -237,8 +240,8 @@ static void find_degraded(const struct api *api, struct found *found)
     }
 }
 
-// Reports live nodes that ignore a takeover request. There is no timeout: the jobs wait until the node
-// answers or is declared dead.
+// Reports nodes that are online but do not answer our request to take over a job. The request has no timeout,
+// so the job waits until the node answers or is declared dead.
 static void find_silent(const struct api *api, struct found *found)
 {
     for (size_t i = 0; i < api->jobs->count; i++) {
@@ -272,7 +275,8 @@ static void find_failures(const struct api *api, uint64_t since_ms, struct found
     }
 }
 
-// Returns true if the problem names its own remedy. All other problems are fixed by editing the job.
+// Returns true if the text of `problem` already tells the user what to do. For any other problem, the fix is
+// to edit the job.
 static bool has_next_step(const char *problem)
 {
     static const enum reason_code CODES[] = {REASON_SELF_PAUSED,    REASON_SIGNER_REVOKED,

@@ -11,14 +11,15 @@
 struct api;
 
 enum {
-    PROBLEMS_COUNT_MAX = 16,        // if there are more, the last entry gives their number
+    PROBLEMS_COUNT_MAX = 16, // maximum problems listed; if there are more, the last entry says how many
     PROBLEMS_WAIT_MS = 3600 * 1000, // a run queued for this long is reported as a problem
 };
 
 struct problems {
     struct reason reasons[PROBLEMS_COUNT_MAX]; // packed reasons with REASON_FINDING_* codes
     const char *list[PROBLEMS_COUNT_MAX];      // points into `reasons`
-    // Texts point into `reasons`; subjects are valid until the step ends
+    // The problems as sent to the client. Their texts point into `reasons`, and their subjects are valid only
+    // while the current event is being handled.
     struct control_problem findings[PROBLEMS_COUNT_MAX];
     size_t count;
 };

@@ -38,8 +38,8 @@ static uint32_t measure_error_ms(const struct ingest *ingest)
     return STEPS_MS[i];
 }
 
-// Updates the published clock error. Improvements are delayed, because measurements fluctuate and every node
-// must verify each change.
+// Updates the clock error estimate that this node announces to its peers. A lower estimate is adopted only
+// after CLOCK_BETTER_MS, because measurements fluctuate and every peer must verify each new announcement.
 static void update_error(struct ingest *ingest)
 {
     struct clock *clock = &ingest->self->clock;
@@ -56,8 +56,9 @@ static void update_error(struct ingest *ingest)
 
 // --- evidence ---
 
-// Returns true if the clock was set or is synchronized, in which case it overrides the stored times. If the
-// clock is behind the stored time, it must also have run for CLOCK_SURE_MS without a step.
+// Returns true if the system clock should be believed over the times stored on disk, because it is
+// synchronized or was set while this process ran. If it is behind the stored time, it must also have run for
+// CLOCK_SURE_MS without jumping.
 static bool is_confirmed(const struct ingest *ingest)
 {
     const struct clock *clock = &ingest->self->clock;
@@ -70,7 +71,8 @@ static bool is_too_early(const struct ingest *ingest, char *reason, size_t size)
 {
     const struct clock *clock = &ingest->self->clock;
     bool is_before_build = clock->system_ms < clock->built_ms;
-    // A clock that was behind stays distrusted even after it ticks past the stored time.
+    // A clock that was far behind the last time stored on disk is still wrong when it later reaches that
+    // time, so keep distrusting it.
     bool is_still_behind =
         clock->is_distrusted && !clock->follows_peers && clock->correction_ms > CLOCK_FAR_MS;
     bool is_before_stored = is_still_behind || clock->system_ms < MAX_OF(clock->stored_ms, clock->certain_ms);
@@ -154,8 +156,9 @@ static void set_correction(struct ingest *ingest, int64_t correction_ms)
     fleet_dirty(ingest->fleet); // due-time timers must be recomputed
 }
 
-// Returns the peers' median clock offset. If this clock is distrusted and far off, a tie between two middle
-// values is broken by the corrected time, which starts from the latest stored time.
+// Returns the median offset of the peers' clocks from ours. With an even number of peers there are two middle
+// values. If our clock is distrusted and far off, the one closer to our corrected time is chosen, because
+// that time continues from the last time stored on disk.
 static struct gossip_clock peer_clocks(const struct ingest *ingest)
 {
     const struct clock *clock = &ingest->self->clock;
@@ -196,7 +199,8 @@ static void end_peer_wait(struct ingest *ingest)
         schedule_job(ingest->schedule, ingest->jobs->items[i]);
 }
 
-// Returns the correction to use without peers: the last one, or else enough to reach the latest stored time.
+// Returns the offset to add to a distrusted clock when no peer is reachable. Keeps the current offset if
+// there is one, and otherwise moves the clock forward to the latest time stored on disk.
 static int64_t correction_alone_ms(const struct ingest *ingest)
 {
     const struct clock *clock = &ingest->self->clock;
@@ -209,7 +213,8 @@ static void evaluate(struct ingest *ingest, const struct gossip_clock *others)
 {
     struct clock *clock = &ingest->self->clock;
     char reason[sizeof clock->reason] = "";
-    // If the peers agree with this clock, any later stored time was wrong.
+    // If the peers agree with our clock, trust it even if the disk has later timestamps: those must have been
+    // wrong.
     bool is_agreed = others->peer_count && llabs(others->offset_ms) <= CLOCK_FAR_MS;
     bool is_now_alone = !others->peer_count && clock->is_distrusted && clock->follows_peers &&
                         llabs(clock->correction_ms) > CLOCK_FAR_MS;
@@ -261,13 +266,13 @@ void clock_evaluate(struct ingest *ingest)
     if (clock->query_until_ms && has_enough_peers(ingest, &others))
         end_peer_wait(ingest);
     if (clock->query_until_ms &&
-        clock->was_checked) // keep the previous assessment until the peers have replied
+        clock->was_checked) // while the peers' clocks are being queried, keep the previous decision on trust
         return;
     clock->offset_ms = others.offset_ms;
     clock->apart_ms = gossip_clock(ingest->fleet->gossip, true, 0).offset_ms;
     clock->peer_count = others.peer_count;
     evaluate(ingest, &others);
-    if (clock->was_checked) // no job is scheduled before the first clock check
+    if (clock->was_checked) // track the highest time used; before the first clock check, no job has used it
         clock->reached_ms = MAX_OF(clock->reached_ms, ingest->self->wall_ms);
     advance_age(ingest);
     undo_future(ingest);
@@ -292,7 +297,8 @@ void clock_tick(struct ingest *ingest)
 void clock_begin(struct ingest *ingest)
 {
     struct clock *clock = &ingest->self->clock;
-    clock->written_ms = clock->aging_stored_ms; // lower bound, in case there are no jobs and thus no cursors
+    // Start from the last stored time, in case there are no jobs to give a later one
+    clock->written_ms = clock->aging_stored_ms;
     clock->certain_ms = MAX_OF(clock->aging_stored_ms - CLOCK_BACK_MS, 0);
     for (size_t i = 0; i < ingest->jobs->count; i++) {
         struct job *job = ingest->jobs->items[i];
@@ -307,9 +313,10 @@ void clock_begin(struct ingest *ingest)
     clock->set_ms = clock->aged_ms = ingest->self->now_ms;
 }
 
-// Returns true if the job has claims that are due after `back_ms`; a replaced schedule may have left such
-// claims without a cursor. Attempts running here are ignored, because the runner reports them again after
-// their records are deleted (scheduler/run_events.c).
+// Returns true if the job has runs assigned for due times after `back_ms`. Checking the triggers' positions
+// is not enough, because an earlier version of the schedule may have left such runs. Runs in progress on this
+// node are ignored, because the runner reports them again after their records are deleted
+// (scheduler/run_events.c).
 static bool has_claims_ahead(const struct ingest *ingest, const struct attempt_table *table, int64_t back_ms)
 {
     for (size_t i = table->count; i > 0 && table->items[i - 1].key.due_ms > back_ms; i--)
@@ -340,7 +347,7 @@ void clock_handle_jump(struct ingest *ingest)
     struct clock *clock = &ingest->self->clock;
     if (has_jumped(ingest) && !clock->query_until_ms)
         clock_evaluate(ingest);
-    // Wait until a pending `clock trust` command has been answered.
+    // Handling the jump may restart this process, so first let a pending `clock trust` command get its reply.
     bool is_answered = clock->vouched_ticket <= ingest->self->settled_ticket;
     if (!clock_is_known(ingest->self) || !is_answered || !has_jumped(ingest))
         return;
@@ -353,9 +360,10 @@ void clock_handle_jump(struct ingest *ingest)
         jobs_on_time_jump(ingest);
 }
 
-// Returns the position that the trigger's cursor had before the clock jump. If that is unknown, returns a
-// time early enough for the next process to rebuild the cursor from disk. That time also precedes the first
-// skip record caused by the jump, because the current time may be wrong too.
+// Returns the time up to which the trigger had been processed before the clock jump. If that is unknown,
+// returns a time early enough for the restarted process to work it out from the history on disk. That time is
+// also before the first due time that the jump caused to be skipped, because the current time may be wrong
+// too.
 static int64_t certain_ms(const struct ingest *ingest, const struct trigger_state *state)
 {
     int64_t reload_ms = ingest->self->wall_ms - CLOCK_LOADED_MS;
@@ -364,7 +372,8 @@ static int64_t certain_ms(const struct ingest *ingest, const struct trigger_stat
     return state->cursor.first_skip_ms ? MIN_OF(state->cursor.first_skip_ms - 1, reload_ms) : reload_ms;
 }
 
-// Writes the job's cursors at their positions from before the jump, replacing the deleted future ones.
+// Stores how far each of the job's triggers had been processed before the clock jump. These cursor records
+// replace the future-dated ones that were deleted.
 static void write_cursors(struct ingest *ingest, const struct job *job)
 {
     for (size_t i = 0; i < job->trigger_count; i++) {
@@ -404,8 +413,8 @@ void clock_end(struct ingest *ingest)
 
 // --- clock events ---
 
-// Handles a step of the system clock. The correction cancels the step until the peers' clocks have been
-// queried.
+// Handles a sudden change of the system clock by `step_ms`. Until the peers' clocks have been queried, an
+// opposite offset is applied, so that scheduling does not see the change.
 static void handle_step(struct ingest *ingest, int64_t step_ms)
 {
     struct clock *clock = &ingest->self->clock;

@@ -11,16 +11,21 @@
 struct event_clock;
 struct ingest;
 
-void clock_begin(struct ingest *ingest); // after loading, finds the latest time that the disk mentions
+// At startup, finds the latest time in the stored records, to check the clock against
+void clock_begin(struct ingest *ingest);
 // Sets the wall time for the next event from the system clock reading `system_ms`, and detects clock steps.
 void clock_advance(struct ingest *ingest, int64_t system_ms);
 void clock_kernel(struct ingest *ingest, const struct event_clock *kernel);
-void clock_evaluate(struct ingest *ingest); // re-evaluates trust; called each second and on new evidence
-void clock_tick(struct ingest *ingest);     // ends the wait for peers' clocks; called after every event
+// Decides whether the clock can be trusted; called each second and on new evidence
+void clock_evaluate(struct ingest *ingest);
+// Stops waiting for peers' clock readings when it is time; called after every event
+void clock_tick(struct ingest *ingest);
 // Reacts to a time jump before any run starts: reschedules the jobs, or marks this process for a restart.
 void clock_handle_jump(struct ingest *ingest);
-void clock_end(struct ingest *ingest); // if a restart is needed, deletes future records and restarts
-// Records that an operator confirmed the clock (`clock trust`) or withdrew that. Returns the write ticket.
+// After a large backward jump, deletes future-dated records and restarts this process
+void clock_end(struct ingest *ingest);
+// Records that an operator confirmed the clock with `katydid clock trust`, or withdrew the confirmation.
+// Returns the sequence number (ticket) of the disk write, so that the caller can wait for it.
 uint64_t clock_vouch(struct ingest *ingest, bool is_right);
 
 #endif

@@ -59,7 +59,8 @@ int64_t clock_horizon_ms(const struct self *self)
     int64_t wall_ms = self->wall_ms;
     if (!self->is_ready && clock->system_ms < clock->built_ms)
         return INT64_MAX;
-    if (!self->is_ready) // during startup our own clock may be the one that is behind
+    // Our clock is unchecked during startup and may be behind, so also consider the last stored time
+    if (!self->is_ready)
         wall_ms = MAX_OF(wall_ms, clock->stored_ms + CLOCK_STORE_MS);
     return wall_ms + CLOCK_HORIZON_MS;
 }

@@ -49,23 +49,29 @@ enum {
     CLOCK_FAR_MS = 60000,
     CLOCK_STEP_MS = 1000,         // a difference this large between wall and elapsed time is a clock step
     CLOCK_STORE_MS = 1800 * 1000, // interval for persisting the current time
-    // An unsynchronized clock is persisted only after running this long without a step.
+    // The time of an unsynchronized clock is saved to disk only after the clock has run this long without
+    // jumping.
     CLOCK_PROVEN_MS = 1800 * 1000,
     CLOCK_SURE_MS = 600 * 1000,
     CLOCK_LOADED_MS = 5400 * 1000, // minimum span of recent history that a new process loads
     CLOCK_BACK_MS = 1800 * 1000,
-    CLOCK_AHEAD_MS = 120 * 1000, // upper bound on how far ahead claims are made, including clock skew
-    CLOCK_AGING_SPEED = 24,      // without time sync, the aging clock runs at most this many times real time
-    CLOCK_AGING_MS = 6 * 3600 * 1000, // interval for persisting the aging clock
+    // Runs are assigned at most this far ahead of their due time, including clock skew
+    CLOCK_AHEAD_MS = 120 * 1000,
+    // Without time sync, clock_aging_ms(), the time used for expiry, advances at most this many times faster
+    // than real time
+    CLOCK_AGING_SPEED = 24,
+    CLOCK_AGING_MS = 6 * 3600 * 1000, // interval for saving clock_aging_ms(), the time used for expiry
     CLOCK_QUERY_MS = 6000,
-    CLOCK_TABLE_MS = 2000,   // part of CLOCK_QUERY_MS that startup waits for the peers' job table
-    CLOCK_REPLY_COUNT = 3,   // number of peer replies that is sufficient
-    CLOCK_CORRECT_MS = 1000, // the correction is recomputed when it is off by more than this
+    CLOCK_TABLE_MS = 2000, // at startup, wait at most this long for our job table to match a peer's
+    CLOCK_REPLY_COUNT = 3, // a query of the peers' clocks may end after this many replies
+    // The offset applied to a wrong clock is updated when it is off by more than this
+    CLOCK_CORRECT_MS = 1000,
     CLOCK_BETTER_MS = 10000, // a lower error estimate is adopted after holding for this long
     CLOCK_ERROR_UNKNOWN = 0,
 };
 
-#define CLOCK_STORED_KEY  "clock/stored" // keys in the meta table
+// Keys under which the clock state is stored in the database's meta table
+#define CLOCK_STORED_KEY  "clock/stored"
 #define CLOCK_VOUCHED_KEY "clock/vouched"
 #define CLOCK_AGING_KEY   "clock/old"
 
@@ -75,7 +81,7 @@ struct clock {
     int64_t written_ms;      // latest time mentioned in local records at startup
     int64_t certain_ms;      // lower bound for a correct clock: written_ms minus a safety margin
     int64_t vouched_ms;      // clock reading when an operator ran `clock trust`, or 0 if never
-    uint64_t vouched_ticket; // ticket of the write that stores vouched_ms
+    uint64_t vouched_ticket; // sequence number of the disk write that stores vouched_ms
     bool is_synchronised;    // the kernel reports that the clock is synchronized
     uint32_t kernel_error_ms;
     uint32_t error_ms;  // see clock_error_ms
@@ -83,19 +89,20 @@ struct clock {
     bool is_distrusted;
     char reason[160];      // packed reason (proto/reason/reason.h) why the clock is not trusted, or ""
     int64_t offset_ms;     // fleet median minus our clock
-    int64_t apart_ms;      // like offset_ms, but with this node left out of the median
+    int64_t apart_ms;      // median of the other nodes' clocks minus our clock
     size_t peer_count;     // number of peers in the median, or 0 if none was measured
     bool has_future;       // the disk may contain records for future times
     int64_t system_ms;     // the uncorrected system clock
     int64_t correction_ms; // added to the system clock to get self.wall_ms
-    bool follows_peers;    // the correction follows the peers rather than the last stored time
-    bool was_set;          // the clock was stepped while this process ran
-    uint64_t set_ms;       // monotonic time of the last step, or of the process start
-    int64_t reached_ms;    // highest wall time that this process has used
-    int64_t aging_ms,
-        aging_stored_ms;     // the aging clock (see clock_aging_ms()) and its stored value; 0 if unknown
-    uint64_t aged_ms;        // monotonic time at which aging_ms was last updated
-    int64_t followed_ms;     // self.wall_ms minus self.now_ms when jobs were last scheduled, or 0
+    bool follows_peers; // true if correction_ms comes from the peers' clocks, not from the last stored time
+    bool was_set;       // the clock was stepped while this process ran
+    uint64_t set_ms;    // monotonic time of the last step, or of the process start
+    int64_t reached_ms; // highest wall time that this process has used
+    // The time used for expiry (see clock_aging_ms()) and its value on disk; 0 if unknown
+    int64_t aging_ms, aging_stored_ms;
+    uint64_t aged_ms; // monotonic time at which aging_ms was last updated
+    // Wall time minus monotonic time when jobs were last scheduled, or 0; used to detect jumps
+    int64_t followed_ms;
     bool must_restart;       // time has gone back permanently, so this process must restart
     bool is_restarting;      // the restart has been requested
     uint64_t query_until_ms; // monotonic deadline for querying the peers' clocks, or 0 if not querying
@@ -105,10 +112,13 @@ struct clock {
     int64_t step_ms; // size of a clock step that has not been logged yet
 };
 
-enum { CLOCK_HORIZON_MS = 62000 }; // how far a peer's timestamp may be ahead: claim lead plus 1 min of skew
+// How far in the future a peer's timestamp may be: runs are claimed 2 s early, and clocks may differ by 1
+// min.
+enum { CLOCK_HORIZON_MS = 62000 };
 
 void clock_load(struct self *self, const char *key, struct bytes value); // restores a "clock/..." meta row
-// Writes a "clock/..." row to the meta table and returns the write ticket.
+// Stores a time under `key` ("clock/...") in the database's meta table. Returns the sequence number (ticket)
+// of the write.
 uint64_t clock_store(struct self *self, const char *key, int64_t value_ms);
 
 bool clock_is_trusted(const struct self *self);
@@ -117,7 +127,7 @@ bool clock_is_known(const struct self *self); // true if our clock is trusted, o
 bool clock_is_in_doubt(const struct self *self);
 // Returns true if the clock is trusted but far from all peers, so that it is unclear which side is right.
 bool clock_is_disputed(const struct self *self);
-bool clock_is_sure(const struct self *self); // true if clock_is_known() and not clock_is_disputed()
+bool clock_is_sure(const struct self *self); // true if we know the time and our peers do not contradict it
 // Returns the maximum clock error in ms, rounded up so that it rarely changes, or CLOCK_ERROR_UNKNOWN.
 uint32_t clock_error_ms(const struct self *self);
 

@@ -20,7 +20,7 @@
 
 enum kind { // first byte of MESSAGE_CLONE, followed by an alive record; part of the wire format
     KIND_ANSWER,
-    KIND_QUESTION, // questions are sent only by a passive clone
+    KIND_QUESTION, // sent by an inactive clone to check that the original is still running
     KIND_CLAIM,    // sent by a process that considers itself the active node
 };
 
@@ -103,7 +103,8 @@ static void become_passive(struct core *core, const struct member_alive *other)
     clone->is_passive = true;
     clone->address = other->addresses[0];
     clone->seen_ms = core->self.now_ms;
-    clone->probe_ms = core->self.now_ms; // contact the active node at once, to report this clone and its runs
+    // Contact the original node immediately, to report this clone and its runs
+    clone->probe_ms = core->self.now_ms;
     address_print(&clone->address, address);
     // Persist the passive state, or a restarted clone would run due jobs before it hears from the original.
     outbox_write_meta(&core->self.outbox, CLONE_META, bytes_of_text(address));
@@ -113,7 +114,8 @@ static void become_passive(struct core *core, const struct member_alive *other)
     event_log_add(&core->self, NULL, NULL, REASON_LOG_CLONE_PASSIVE, address);
     takeover_drop_all(&core->takeovers);
     links_drop_all(core);
-    anti_entropy_forget(&core->ledger); // the original may lack records that only this disk has
+    // Compare histories afresh, because the original may lack records that only this disk has
+    anti_entropy_forget(&core->ledger);
     fleet_dirty(&core->fleet);
 }
 
@@ -140,7 +142,8 @@ static void record_clone(struct core *core, const struct member_alive *copy)
     if (!is_new)
         return;
     fleet_renew(&core->fleet);
-    takeover_repeat_all(&core->takeovers); // the clone may have let other nodes take over our jobs
+    // Reassert ownership of our jobs, because the clone may have let other nodes take them over
+    takeover_repeat_all(&core->takeovers);
 }
 
 static void handle_rival(struct core *core, const struct member_alive *other)
@@ -148,7 +151,7 @@ static void handle_rival(struct core *core, const struct member_alive *other)
     struct clone *clone = &core->fleet.clone;
     bool is_same = clone->round_count && memcmp(clone->other, other->instance, sizeof clone->other) == 0;
     if (other->generation < core->self.announced)
-        return; // this record has already been refuted
+        return; // we have already announced a newer record that overrides this one
     clone->round_count = is_same ? clone->round_count + 1 : 1;
     memcpy(clone->other, other->instance, sizeof clone->other);
     if (is_same && !is_older(core, other)) {
@@ -173,16 +176,18 @@ void clone_on_record(struct core *core, struct bytes bytes)
     else if (envelope_parse(bytes, &envelope) == 0 && envelope.kind == ENVELOPE_LEAVE &&
              member_leave_decode(envelope.body, &arena, &leave) == 0 &&
              leave.generation >= core->self.announced)
-        refute(core, leave.generation); // the process that signed the leave record is gone
+        // Override the leave record: its signer has stopped, but this process is running
+        refute(core, leave.generation);
 }
 
-// Handles a question or answer. If both processes are passive, the one with the higher instance id becomes
-// active. Returns false to close the link.
+// Handles the periodic check that an inactive clone sends to the original node, or the reply to it. If both
+// processes turn out to be inactive, the one with the higher instance id becomes active. Returns false if the
+// connection should be closed.
 static bool handle_poll(struct core *core, const struct member_alive *other, bool is_question)
 {
     int order = memcmp(core->self.instance, other->instance, sizeof other->instance);
     if (order == 0)
-        return false; // the address leads back to this process
+        return false; // same instance id: this process has connected to itself
     if (core->fleet.clone.is_passive && is_question) {
         if (order > 0)
             become_active(core, MAX_OF(core->self.announced, other->generation));
@@ -190,7 +195,8 @@ static bool handle_poll(struct core *core, const struct member_alive *other, boo
     }
     if (core->fleet.clone.is_passive) {
         core->fleet.clone.seen_ms = core->self.now_ms;
-        // The reply shows that the records sent before our question have arrived, so they can be dropped.
+        // The reply proves that the original node received the records that we sent before asking, so stop
+        // trying to replicate them.
         replication_deinit(&core->ledger.replication);
     } else if (is_question) {
         record_clone(core, other);
@@ -200,8 +206,9 @@ static bool handle_poll(struct core *core, const struct member_alive *other, boo
     return is_question;
 }
 
-// Handles KIND_CLAIM. If the sender's record is stale, replies with our newer one, which the sender can then
-// refute. A passive clone only updates its address for the active node.
+// Handles a message from another process that claims to be this node. If the sender's alive record is older
+// than ours, replies with ours so that the sender can contest it. If we are the inactive clone, only updates
+// the stored address of the active node.
 static bool handle_claim(struct core *core, const struct member_alive *other, struct bytes envelope)
 {
     struct clone *clone = &core->fleet.clone;
@@ -256,6 +263,6 @@ void clone_tick(struct core *core)
         if (clone->is_passive)
             poll_original(core, silent_ms);
         else
-            send_to_clone(core, KIND_CLAIM); // this node's address may have changed
+            send_to_clone(core, KIND_CLAIM); // tell the inactive clone our address, which may have changed
     }
 }

@@ -30,16 +30,19 @@
 struct address;
 struct core;
 
-void clone_load(struct core *core, struct bytes value); // loads the stored CLONE_META value
-void clone_tick(struct core *core);                     // called once per second
+// Restores the state of an inactive clone from the stored CLONE_META value
+void clone_load(struct core *core, struct bytes value);
+void clone_tick(struct core *core); // called once per second
 
-// Called with each alive record that this process signs. A refutation is also sent to a few members over
-// links, because two processes with one key invalidate each other's datagram sessions.
+// Called with each alive record (the node's announcement of itself) that this process signs. If the record
+// overrides a clone's, it is also sent to a few peers over TCP, because two processes with the same key break
+// each other's UDP sessions.
 void clone_on_signed(struct core *core, struct bytes envelope);
 // Handles a record with this node's key that this process did not sign: an alive record at least as new as
 // its own, or a leave record.
 void clone_on_record(struct core *core, struct bytes envelope);
-// Handles a beacon with this node's key from a foreign address. It may come from a clone or be an echo.
+// Handles a discovery broadcast that has this node's key but comes from another address. It may be from a
+// clone, or be an echo of our own broadcast.
 void clone_on_beacon(struct core *core, const struct address *from);
 // Handles MESSAGE_CLONE from a peer that has this node's key. Returns false if the link should be closed.
 bool clone_received(struct core *core, struct bytes body);

@@ -12,18 +12,22 @@ enum {
     CLONE_PROBE_MS = 10 * 1000,
     CLONE_EXPIRY_MS = 3 * CLONE_PROBE_MS, // a clone that is silent for this long is forgotten
     CLONE_OFFLINE_MS = 10 * 60 * 1000,    // a clone takes over after the original is silent for this long
-    CLONE_TIE_MS = 5000,                  // smaller differences in age count as a tie
-    CLONE_ROUNDS_MAX = 4,                 // rounds of negotiation before instance ids break the tie
-    CLONE_NOTIFY_COUNT = 3,               // number of peers that are notified directly
+    // If the uptimes of two clones differ by less than this, their instance ids decide which stays active
+    CLONE_TIE_MS = 5000,
+    // After this many rounds of two clones overriding each other, their instance ids decide
+    CLONE_ROUNDS_MAX = 4,
+    // Number of peers that are told directly when this node overrides a clone's announcement
+    CLONE_NOTIFY_COUNT = 3,
 };
 
 #define CLONE_META "aside" // meta key for the original's address; absent unless this is a passive clone
 
 struct clone {
-    uint64_t active_ms;  // time since which this process has acted as the node
-    uint64_t refuted_ms; // time at which this process last overrode the other's alive record
-    bool is_unsent;      // the overriding record has not been sent yet
-    uint8_t other[16];   // instance id of the other process last heard from
+    uint64_t active_ms; // time since which this process has acted as the node
+    // Time at which this process last overrode the announcement of another process with its key
+    uint64_t refuted_ms;
+    bool is_unsent;    // true if our announcement that overrides a clone's has not been sent yet
+    uint8_t other[16]; // instance id of the other process last heard from
     unsigned round_count;
     bool is_passive;
     struct address address; // address of the other process: the original or the passive clone

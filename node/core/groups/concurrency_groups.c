@@ -86,8 +86,8 @@ static bool is_same_array(const void *a, size_t a_count, const void *b, size_t b
     return a_count == b_count && (!a_count || memcmp(a, b, a_count * size) == 0);
 }
 
-// Applies a membership change. A permit table is closed as soon as another node ranks first, which guarantees
-// that it is closed before we reply to that node.
+// Updates the permit tables after a membership change. If another node is now the owner of a group, our table
+// for it is closed here, so that it is always closed before we reply to the new owner.
 static void view_changed(struct groups *groups)
 {
     for (size_t i = groups->count; i-- > 0;) {
@@ -140,7 +140,8 @@ static void send_list(struct groups *groups, const struct node_id *to, enum mess
 {
     CLEANUP(buffer_deinit) struct buffer body = {0};
     permit_list_encode(list, &body);
-    (void)links_send(groups->net, to, type, buffer_view(&body)); // lost lists are sent again later
+    // A send failure is ignored, because the permit list is sent again later
+    (void)links_send(groups->net, to, type, buffer_view(&body));
 }
 
 static int compare_table(const void *element, const void *group)
@@ -227,7 +228,8 @@ static void on_owner_list(struct groups *groups, const struct node_id *from, con
         send_to_owner(groups, from, list->group, list->challenge);
 }
 
-// Messages are ignored until this node is ready, because it does not yet know which runs hold permits.
+// Handles a permit message from a peer. Messages are ignored until this node has finished starting, because
+// until then it does not know which of its runs hold permits.
 bool groups_received(struct groups *groups, const struct node_id *from, enum message_type type,
                      struct bytes body)
 {
@@ -253,14 +255,15 @@ static void send_to_member(struct groups *groups, const struct permit_table *tab
         on_owner_list(groups, &row->node, &list);
     } else {
         row->opened_link |= row->query && !links_find_node(groups->net, &row->node);
-        if (row->query && row->tries >= LINKS_DETOUR_TRIES) // the direct route may be broken
+        // The node has not answered several queries, so try to reach it through a third node
+        if (row->query && row->tries >= LINKS_DETOUR_TRIES)
             links_try_detour(groups->net, &row->node);
         send_list(groups, &row->node, MESSAGE_PERMITTED, &list);
     }
 }
 
-// Runs permit_table_decide() and sends the changed rows. Our own row goes last, because its reply modifies
-// the table.
+// Grants the permits that are available, and sends each affected node its row of the table. This node's own
+// row is handled last, because handling it modifies the table.
 static void process_table(struct groups *groups, struct permit_table *table)
 {
     struct permit_table_row *own = permit_table_find(table, &groups->net->self->id);
@@ -304,7 +307,8 @@ static void send_to_owners(struct groups *groups, uint64_t now_ms)
             group->silent_ms = 0;
         group->owner = owner;
         if (permits_is_unanswered(group, now_ms) &&
-            !is_self(groups, &owner)) // the direct route may be broken
+            // The group's owner does not answer, so try to reach it through a third node
+            !is_self(groups, &owner))
             links_try_detour(groups->net, &owner);
         send_to_owner(groups, &owner, group->name, 0);
     }

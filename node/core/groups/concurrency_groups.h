@@ -20,9 +20,10 @@
 #include "proto/peer/message.h"
 
 enum {
-    GROUPS_VIEW_MS = 1000,  // maximum age of the cached view, which also depends on elapsed time
-    GROUPS_OPEN_MAX = 16,   // outstanding queries per permit table; each may need a link
-    GROUPS_LINK_COUNT = 32, // above this many links, one opened for a query is closed after the reply
+    GROUPS_VIEW_MS = 1000, // maximum age of the cached list of member nodes, which can change with time alone
+    GROUPS_OPEN_MAX = 16,  // maximum unanswered queries per permit table; each may need its own connection
+    // If this node has more links than this, a link opened only for a query is closed after the reply
+    GROUPS_LINK_COUNT = 32,
     GROUPS_IDLE_MS = 25 * 3600 * 1000, // lifetime of an empty permit table; long enough for daily jobs
 };
 
@@ -31,7 +32,8 @@ struct groups_view {
     size_t member_count, member_capacity;
     struct rendezvous_node *owners; // owned; the members that are eligible to own a group
     size_t owner_count, owner_capacity;
-    uint64_t change_count, directory_generation, until_ms; // valid until a counter changes or until_ms passes
+    // The cached view is valid until one of the two counters changes or the time until_ms passes
+    uint64_t change_count, directory_generation, until_ms;
 };
 
 struct groups {
@@ -53,7 +55,8 @@ const struct node_id *groups_find_owner(struct groups *groups, const char *group
 // Handles a permit message from a peer. Returns false if the message is malformed.
 bool groups_received(struct groups *groups, const struct node_id *from, enum message_type type,
                      struct bytes body);
-void groups_tick(struct groups *groups); // call before dispatching the run queue
+// Processes the permit tables and sends the permit lists that are due; call before starting queued runs
+void groups_tick(struct groups *groups);
 uint64_t groups_deadline_ms(const struct groups *groups);
 
 #endif

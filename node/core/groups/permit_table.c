@@ -60,8 +60,9 @@ static void replace_entries(struct permit_table_row *row, const struct permit_li
     row->serial = list->serial;
 }
 
-// Only a reply to our query can change the row's generation. Generation numbers alone do not show which
-// process is newer, because a disk may have been restored from a backup.
+// Stores a permit list that a node sent. A list from another process (generation) of that node is accepted
+// only as the reply to our query. Generation numbers alone do not show which process is newer, because a disk
+// may have been restored from a backup.
 void permit_table_receive(struct permit_table_row *row, const struct permit_list *list, uint64_t now_ms)
 {
     bool is_answer = row->query && list->challenge == row->query;
@@ -95,7 +96,8 @@ static bool has_waiting(const struct permit_table *table)
 {
     for (size_t i = 0; i < table->count; i++) {
         if (table->rows[i].is_suspect)
-            return true; // the node's unknown list may contain a waiting request
+            // We do not have this node's current list, so assume that it contains a waiting request
+            return true;
         for (size_t k = 0; k < table->rows[i].count; k++)
             if (!table->rows[i].entries[k].item.is_held)
                 return true;
@@ -113,7 +115,8 @@ static uint64_t query_time_ms(const struct permit_table_row *row, enum permit_ta
         return row->queried_ms + PERMIT_TABLE_RETRY_MS;
     if (row->stage != PERMIT_TABLE_SYNCED || row->is_suspect)
         return 0;
-    // A silent node with entries is queried again, because the list that released them may have been lost.
+    // A node that has entries in the table is queried again after a period of silence, because the message in
+    // which it released those entries may have been lost.
     return row->count ? row->received_ms + PERMIT_TABLE_SILENT_MS : UINT64_MAX;
 }
 

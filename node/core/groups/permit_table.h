@@ -32,25 +32,30 @@ struct permit_table_entry {
     struct permit_list_item item; // item.is_held is also set once the permit is granted
     uint64_t since_ms;            // time at which the entry was added to this table
     uint16_t held_count;          // for a waiting entry: number of permits held in its scope
-    // An entry that holds a permit in the same scope. Valid from permit_table_decide() until the next change.
+    // For a waiting entry: another entry that holds one of the permits that it waits for. The pointer is
+    // valid from permit_table_decide() until the table next changes.
     const struct permit_table_entry *holder;
 };
 
 struct permit_table_row {
     struct node_id node; // must be the first member, for sorted_by_node()
     enum permit_table_stage stage;
-    bool is_suspect;             // a list arrived from a different generation of this node
-    bool must_send;              // the row must be sent to the node
-    bool opened_link;            // set by the caller: a link was opened only to query this node
-    uint8_t tries;               // number of times the current query was repeated
-    uint64_t generation, serial; // identify the node's latest list; 0 if none was received
-    uint64_t query;              // id of the outstanding query, or 0 if none
+    // A permit list arrived from another process (generation) of this node, so the node must be queried again
+    bool is_suspect;
+    bool must_send;   // the row must be sent to the node
+    bool opened_link; // set by the caller: a link was opened only to query this node
+    uint8_t tries;    // number of times the current query was repeated
+    // The sender's process generation and the serial number of its latest permit list; 0 if none was received
+    uint64_t generation, serial;
+    uint64_t query; // id of the outstanding query, or 0 if none
     uint64_t queried_ms, received_ms;
     struct permit_table_entry *entries; // owned
     size_t count;
 };
 
-struct permit_table { // to initialize: zero it, then set the group name and a random query id
+// The permits of one concurrency group, with a row for each node. To initialize it, zero the struct, then set
+// the group name and a random query id.
+struct permit_table {
     char group[NAME_JOB_SIZE];
     uint64_t query; // last query id; starts at a random value so that replies to other tables do not match
     struct permit_table_row *rows; // owned, sorted by node
@@ -69,7 +74,8 @@ void permit_table_receive(struct permit_table_row *row, const struct permit_list
 // Starts the queries that are due, up to `open_max` outstanding, and grants permits where possible. Marks the
 // rows that must be sent. Returns the time of the next call, unless a list arrives earlier.
 uint64_t permit_table_decide(struct permit_table *table, size_t open_max, uint64_t now_ms);
-// Returns the row of a node that has yet to answer both queries, or NULL if there is none.
+// Returns the row of a node that the table must still hear from before it grants any permit, or NULL if there
+// is none.
 const struct permit_table_row *permit_table_find_awaited(const struct permit_table *table);
 // Builds the list to send to a node. Call right after permit_table_decide(); free with permit_list_deinit().
 struct permit_list permit_table_reply(const struct permit_table *table, const struct permit_table_row *row);

@@ -73,8 +73,8 @@ static struct permits_group *get_group(struct permits *permits, const struct def
     return group;
 }
 
-// Returns this node's scope: a hash of its value for the label `per`. Nodes without the label share one
-// scope.
+// Returns a hash of this node's value for the label `per`. A group's limit applies separately to each such
+// value, called a scope. All nodes without the label share one scope.
 static uint64_t scope_of(const struct self *self, const char *per)
 {
     const struct directory_node *node = directory_find(&self->directory, &self->id);
@@ -193,8 +193,9 @@ static void apply_item(struct permits *permits, struct permit *permit, const str
     queue_open_gate(&permits->jobs->queue, permit->gate.entry, now_ms);
 }
 
-// Collects the waiting permits that were in the last list sent. Any that newer requests have pushed past the
-// size limit are left for the reply to the next list.
+// Fills `out` with the permits that are not granted yet and were in the last list sent to the owner, and
+// returns their number. Only the first LIMIT_PERMIT_COUNT_MAX permits are examined; any others wait for a
+// later reply.
 static size_t collect_listed(const struct permits_group *group, struct permit *out[LIMIT_PERMIT_COUNT_MAX])
 {
     struct permit *permit = tree_find_first(&group->permits);

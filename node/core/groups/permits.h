@@ -19,8 +19,9 @@
 struct job;
 
 enum {
-    PERMITS_RETRY_MS = 1000,  // resend interval for an unconfirmed list with waiting requests
-    PERMITS_REPEAT_MS = 5000, // resend interval otherwise, in case the owner lost its permit table
+    PERMITS_RETRY_MS = 1000, // resend interval for an unconfirmed list with waiting requests
+    // Resend interval for all other permit lists, in case the group's owner lost its permit table
+    PERMITS_REPEAT_MS = 5000,
     PERMITS_SILENT_MS = 3000,
 };
 
@@ -30,10 +31,12 @@ struct permit {
     struct permits_group *group;
     uint64_t id, scope;
     int64_t due_ms;
-    uint64_t first_serial, last_serial; // range of consecutive lists that included this permit, or 0 if none
-    uint64_t waited_ms;                 // time spent waiting for the grant
-    char *holder;                       // owned; name of the job last reported as a holder, or NULL
-    uint16_t limit, held_count;         // the group's limit; the number of holders last reported
+    // Serial numbers of the first and last consecutive lists sent to the owner with this permit, or 0 if none
+    uint64_t first_serial, last_serial;
+    uint64_t waited_ms; // time spent waiting for the grant
+    char *holder;       // owned; name of the job last reported as a holder, or NULL
+    // The group's concurrency limit, and the number of permit holders that its owner last reported
+    uint16_t limit, held_count;
     uint8_t priority;
     bool is_held;
     char job[];
@@ -61,9 +64,11 @@ struct permits {
 void permits_deinit(struct permits *permits);
 // Requests a permit for a queue entry. Does nothing if the job is not in a group.
 void permits_add(struct permits *permits, const struct job *job, struct queue_entry *entry, int64_t due_ms);
-const struct permit *permits_of(const struct queue_entry *entry); // NULL if the entry needs no permit
-const char *permits_group_name(const struct permit *permit);      // without the namespace
-bool permits_is_unanswered(const struct permits_group *group, uint64_t now_ms); // true if the owner is silent
+// Returns the queue entry's permit, or NULL if the entry needs none
+const struct permit *permits_of(const struct queue_entry *entry);
+const char *permits_group_name(const struct permit *permit); // without the namespace
+// True if the group's owner has not replied for PERMITS_SILENT_MS
+bool permits_is_unanswered(const struct permits_group *group, uint64_t now_ms);
 void permits_sweep(struct permits *permits); // releases the permits whose queue entries were removed
 
 // Builds the group's next list, as the reply to `query` or unsolicited if that is 0. Removes the group if

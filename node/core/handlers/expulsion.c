@@ -15,7 +15,8 @@
 enum { EXPELLED_PROOF_BYTES_MAX = 48 * 1024 };
 
 struct proof {
-    struct bytes items[MESSAGE_LIST_MAX]; // filled from the end
+    // The records of the proof; this array is filled backwards, starting at its last element
+    struct bytes items[MESSAGE_LIST_MAX];
     size_t count, bytes;
 };
 

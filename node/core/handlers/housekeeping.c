@@ -25,10 +25,11 @@
 
 enum {
     INTERVAL_MS = 1000,
-    STEP_JOB_COUNT = 1024,         // jobs processed in one step; this takes about 1 ms
-    SETTLED_KEEP_MS = 600 * 1000,  // settled occurrences stay in memory this long
-    SETTLED_KEEP_COUNT = 64,       // number of newest occurrences per job that stay regardless of age
-    CURSOR_WRITE_MS = 1800 * 1000, // a cursor is written to disk once it has moved this far
+    STEP_JOB_COUNT = 1024,        // jobs processed in one step; this takes about 1 ms
+    SETTLED_KEEP_MS = 600 * 1000, // how long an occurrence stays in memory once it has its final outcome
+    SETTLED_KEEP_COUNT = 64,      // number of newest occurrences per job that stay regardless of age
+    // A trigger's schedule cursor is written to disk once it has advanced by this much
+    CURSOR_WRITE_MS = 1800 * 1000,
 };
 
 static void write_cursors(struct core *core, struct job *job)
@@ -85,7 +86,8 @@ static void prune(struct core *core)
 static void start_round(struct core *core)
 {
     core->housekeeping_ms = core->self.now_ms + INTERVAL_MS;
-    takeover_answer_waiting(&core->takeovers, true); // deferred requests may have expired
+    // Recheck all postponed takeover requests from peers, as some may have expired
+    takeover_answer_waiting(&core->takeovers, true);
     links_tick(&core->net);
     replication_tick(&core->ledger);
     anti_entropy_tick(&core->ledger);

@@ -11,6 +11,6 @@ void links_closed(struct core *core, uint64_t id); // handles the closing of a l
 // Closes all links to or through `node`. Called when the node has died, moved or restarted, which makes those
 // links useless.
 void links_drop(struct core *core, const struct node_id *node);
-void links_drop_all(struct core *core); // used when this node's address or role changes
+void links_drop_all(struct core *core); // closes all links; called when this node's address or role changes
 
 #endif

@@ -71,8 +71,8 @@ static void update_digests(struct core *core)
 void fleet_advance(struct core *core, uint64_t gap_ms)
 {
     struct fleet *fleet = &core->fleet;
-    // An expelled node or passive clone does not gossip. If it becomes active again, it behaves as if it had
-    // been offline.
+    // A node that was expelled, or is the inactive copy of a cloned node, does not gossip. If it becomes
+    // active again, it behaves as if it had been offline.
     if (fleet->gossip && !fleet_is_out(&core->fleet))
         gossip_advance(fleet->gossip, core->self.now_ms, core->self.clock.system_ms, gap_ms);
     peers_advance(&core->net);
@@ -152,7 +152,8 @@ static void persist_member(struct core *core, struct peer_state *peer, const str
         (peer->stored_generation == member->generation && peer->stored_left == has_left &&
          address_equal(&peer->stored_address, &first)))
         return;
-    // A first record or a departure must be stored even on a full disk, or a restart would lose it.
+    // A member's first record, and the record of its leaving, must be stored even on a full disk. Otherwise
+    // this node would not know of them after a restart.
     bool is_required = has_left || !peer->stored_generation;
     peer->stored_generation = member->generation;
     peer->stored_address = first;
@@ -161,8 +162,8 @@ static void persist_member(struct core *core, struct peer_state *peer, const str
                        buffer_view(&member->record));
 }
 
-// Handles a change in a member's state. A node that returns may hold newer promises, so all owned jobs are
-// taken over again (rule 6).
+// Handles a change in a member's state. A node that comes back online may have acknowledged a newer owner for
+// some job, so this node repeats the takeover of all jobs that it owns (rule 6).
 static void member_changed(struct core *core, const struct node_id *id)
 {
     const struct members_node *member = gossip_find(core->fleet.gossip, id);
@@ -181,7 +182,7 @@ static void member_changed(struct core *core, const struct node_id *id)
         anti_entropy_changed(&core->ledger, id);
     }
     bool has_restarted = peer && is_counted && peer->seen_generation != member->generation;
-    if (has_restarted) { // a restart counts even if the member was never seen dead
+    if (has_restarted) { // sync with a member that restarted, even if it was never declared dead
         peer->seen_generation = member->generation;
         anti_entropy_changed(&core->ledger, id);
     }
@@ -189,7 +190,8 @@ static void member_changed(struct core *core, const struct node_id *id)
         return;
     peer->was_counted = is_counted;
     if (core->self.storage == EVENT_STORAGE_FULL)
-        fleet_renew(&core->fleet); // with a full disk, eligibility for work depends on which peers are online
+        // A node with a full disk accepts work only if it is alone, so announce our state again
+        fleet_renew(&core->fleet);
     anti_entropy_changed(&core->ledger, id);
     if (is_counted) {
         takeover_repeat_all(&core->takeovers);

@@ -110,7 +110,7 @@ static bool handle_detour(struct core *core, const struct node_id *from, struct 
         return false;
     if (node_id_equal(&detour.to, &core->self.id)) {
         if (node_id_equal(&detour.from, from) || node_id_equal(&detour.from, &core->self.id))
-            return false; // an endpoint cannot be its own relay
+            return false; // reject a relayed link whose relay is also its source or destination
         detour_arrived(core, from, &detour);
     } else if (node_id_equal(&detour.from, from) && fleet_is_counted(&core->fleet, &detour.to)) {
         (void)links_send_direct(&core->net, &detour.to, MESSAGE_DETOUR, body);
@@ -359,7 +359,8 @@ static bool receive_message(struct core *core, struct link *link, uint8_t type, 
         return link->requests.size <= PEER_INPUT_WAITING_SIZE_MAX;
     }
     if (type == MESSAGE_DETOUR && links_is_detour(link))
-        return false; // nested relaying could re-enter a link that is being processed
+        // A relayed link must not carry another one, as that could re-enter a link that is being processed
+        return false;
     return route_message(core, &link->node, type, body);
 }
 

@@ -32,8 +32,9 @@ static bool concerns_runner(uint8_t kind)
            kind == ENVELOPE_PAUSE || kind == ENVELOPE_DELETE || kind == ENVELOPE_RUN_REQUEST;
 }
 
-// Returns true if the runner can fetch the record on demand. A job's first definition supersedes nothing that
-// an attacker could roll back to, and thousands may arrive at once.
+// Returns true if the record need not be sent to the runner now, because the runner can request it later.
+// This applies to a job's first definition: thousands may arrive together, and there is no older version that
+// an attacker could substitute.
 static bool is_fetched_on_demand(const struct ingest *ingest, const struct envelope *envelope,
                                  const struct record_id *id)
 {
@@ -42,9 +43,10 @@ static bool is_fetched_on_demand(const struct ingest *ingest, const struct envel
     return record && record->incarnation == 1 && record->version == 1;
 }
 
-// Stores the record and returns the write ticket. On a full disk, a peer's definitions, requests and events
-// may be dropped, since the peer has them. A client's record is already in effect, so it uses the reserved
-// space; later ones are refused (api/api_put.c).
+// Queues the record for writing to disk, and returns the ticket that identifies the write. On a full disk,
+// definitions, run requests and events from a peer may be dropped, since that peer still has them. A record
+// from a local client is already in effect, so it is written to the reserved disk space; api/api_put.c
+// refuses any further client records.
 static uint64_t store_record(struct ingest *ingest, const struct envelope *envelope,
                              enum ingest_origin origin, const struct ingest_result *result)
 {
@@ -98,7 +100,8 @@ static int add_authority(struct ingest *ingest, const struct envelope *envelope,
     table_recheck(&ingest->self->table, &ingest->self->authority);
     custom_events_recheck(ingest->sources);
     takeover_recheck(ingest->takeovers);
-    fleet_dirty(ingest->fleet); // operator scopes may now cover different nodes
+    // The set of nodes on which each operator may run jobs may have changed, so recompute the job owners
+    fleet_dirty(ingest->fleet);
     return 0;
 }
 
@@ -109,7 +112,8 @@ static void apply_purge(struct ingest *ingest, const struct record_id *id)
     const struct directory_record *record = directory_find_record(&ingest->self->directory, id);
     if (!record || record->kind != ENVELOPE_NODE)
         return;
-    // Check the node, not the record: a label change can bring an earlier purge into its signer's scope.
+    // Check the node's current state rather than this record. After a label change, the signer of an earlier
+    // purge record may have gained authority over the node.
     const struct directory_node *node = directory_find(&ingest->self->directory, &record->subject);
     if (!node || !node->is_purged)
         return;
@@ -174,8 +178,8 @@ static int add_to_table(struct ingest *ingest, const struct envelope *envelope, 
 static int add_record(struct ingest *ingest, const struct envelope *envelope, enum ingest_origin origin,
                       struct ingest_result *result)
 {
-    // Reject a client's record from an expired key whatever its date. Peers may still deliver records that
-    // were signed in time.
+    // Reject a local client's record if its key has expired, whatever date the record carries. Records from
+    // peers are not rejected here, as they may have been signed before the key expired.
     if (origin == INGEST_CLIENT &&
         permission_has_expired(&ingest->self->authority, &envelope->signer, ingest->self->wall_ms))
         return refuse(result, permission_text(PERMISSION_EXPIRED));
@@ -221,7 +225,8 @@ int ingest_record(struct ingest *ingest, struct bytes bytes, enum ingest_origin 
     if (concerns_runner(envelope.kind) && !is_fetched_on_demand(ingest, &envelope, &ret_result->id))
         runner_feed_bytes(ingest->self, bytes);
     if (envelope.kind == ENVELOPE_AUTHORITY)
-        // A revocation may have voided the records that superseded pauses and deletions, so resend those.
+        // Send the runner the jobs' pause and deletion records again. Revoking a key may have invalidated the
+        // records that had overridden them.
         runner_feed_stops(ingest->self);
     return 0;
 }
@@ -259,7 +264,8 @@ static int retry(struct ingest *ingest, const struct sync_waiting *waiting)
     return outcome;
 }
 
-// Repeats the pass over the waiting records until one makes no progress.
+// Retries the records that arrived before their signer was known. One accepted record can unblock others, so
+// the list is scanned repeatedly until no more are accepted.
 void ingest_retry(struct ingest *ingest)
 {
     struct sync *sync = &ingest->net->sync;
@@ -309,8 +315,9 @@ void ingest_peer_record(struct ingest *ingest, const struct node_id *from, struc
         apply_and_retry(ingest);
 }
 
-// Returns true if an unknown peer may submit this record as proof of membership. Admissions by an expired
-// operator key are rejected whatever their date; timely ones arrive through existing members.
+// Returns true if an unknown peer may submit this record as proof of membership. An admission signed by an
+// expired operator key is rejected whatever its date. If it really was signed in time, it will reach this
+// node through an existing member.
 static bool is_introduction(const struct ingest *ingest, struct bytes record)
 {
     struct envelope envelope;
@@ -336,8 +343,9 @@ void ingest_peer_introduction(struct ingest *ingest, struct bytes payload)
         }
 }
 
-// Gossips the records onward only if this node's table has matched a peer's at least once. Otherwise 100
-// nodes starting together would resend the whole directory a dozen times.
+// Ingests a list of records from a peer. New records are gossiped onward only once this node's table has been
+// in sync with a peer's. Otherwise 100 nodes starting together would resend the whole directory a dozen
+// times.
 bool ingest_peer_list(struct ingest *ingest, const struct node_id *from, struct bytes body)
 {
     bool should_gossip = gossip_was_equal(ingest->fleet->gossip, GOSSIP_TABLE), has_new = false;

@@ -40,7 +40,8 @@ void ingest_apply_changes(struct ingest *ingest);
 // ingest_apply_changes.
 void ingest_retry(struct ingest *ingest);
 
-// Ingests one authority, node or job record from a peer, and gossips it if it is new.
+// Ingests one record from a peer, for the authority log, the node directory or the job table, and gossips it
+// if it is new.
 void ingest_peer_record(struct ingest *ingest, const struct node_id *from, struct bytes envelope);
 // Ingests a list of records from a peer, such as a reply or a repair. Returns false if it is malformed.
 bool ingest_peer_list(struct ingest *ingest, const struct node_id *from, struct bytes body);

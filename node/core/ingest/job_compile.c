@@ -43,7 +43,8 @@
 
 #include <string.h>
 
-// Returns the trigger's period if it is short enough for due times to be claimed in blocks, otherwise 0.
+// Returns the trigger's period if it is so short that one claim covers a block of consecutive due times,
+// otherwise 0.
 static uint32_t block_step_ms(const struct definition_trigger *trigger)
 {
     bool is_dense = trigger->kind == DEFINITION_EVERY && trigger->period_ms < COALESCE_PERIOD_MS;
@@ -66,8 +67,8 @@ static void compile_trigger(struct job *job, const struct definition *definition
         jobs_set_problem(job, reason_make(REASON_TRIGGER_INVALID, state->trigger + 1u, error.text).packed);
 }
 
-// Compiles all triggers of the job. While the time zone is loading, the job's problem says so. If the zone is
-// unknown here, nothing is compiled and another node will own the job.
+// Compiles all triggers of the job. While the job's time zone is still loading, that is reported in
+// job->problem. If this node does not have the zone, nothing is compiled and another node will own the job.
 static void compile_all(struct ingest *ingest, struct job *job)
 {
     const struct definition *definition = jobs_definition(ingest->jobs, job);
@@ -94,16 +95,18 @@ static bool is_ahead(const struct ingest *ingest, uint64_t since)
     return stamp_wall_ms(since) > ingest->self->wall_ms + CLOCK_AHEAD_MS;
 }
 
-// Returns the schedule's start stamp. If this clock is confirmed, a stamp far in the future came from a wrong
-// clock and is replaced by now.
+// Returns the timestamp at which the schedule starts. That is `signed_since`, unless it lies far in the
+// future and the local clock is known to be right. In that case the signer's clock was wrong, and the current
+// time is returned.
 static uint64_t effective_since(const struct ingest *ingest, uint64_t signed_since)
 {
     bool is_sure = ingest->self->is_ready && ingest->self->clock.followed_ms;
     return is_sure && is_ahead(ingest, signed_since) ? stamp_of_wall_ms(ingest->self->wall_ms) : signed_since;
 }
 
-// Returns this node's join time for a per-node job, which has no earlier due times here; otherwise 0. A
-// future join time came from a wrong clock and is ignored.
+// For a job that runs on every node, returns the time at which this node joined the fleet, since nothing was
+// due here before then. Returns 0 for other jobs. A join time in the future came from a wrong clock and is
+// ignored.
 static int64_t own_join_ms(const struct ingest *ingest, const struct job *job)
 {
     const struct directory_node *self = directory_find(&ingest->self->directory, &ingest->self->id);
@@ -111,8 +114,9 @@ static int64_t own_join_ms(const struct ingest *ingest, const struct job *job)
     return joined_ms > ingest->self->wall_ms + CLOCK_AHEAD_MS ? 0 : MIN_OF(joined_ms, ingest->self->wall_ms);
 }
 
-// Recreates the trigger states for a new schedule version, with cursors at its `since`. During loading a
-// future `since` cannot be verified, so the stored cursors decide.
+// Recreates the job's trigger states for a new schedule, with each cursor at the schedule's start time. While
+// the database is loading, a start time in the future cannot be verified, so the cursors start at 0 and the
+// stored cursors advance them.
 static void reset_triggers(const struct ingest *ingest, struct job *job, const struct definition *definition)
 {
     int64_t decided_ms =
@@ -128,8 +132,8 @@ static void reset_triggers(const struct ingest *ingest, struct job *job, const s
     }
 }
 
-// Returns true if `count` is set without a calendar trigger. Events have no fleet-wide order, so they cannot
-// be counted.
+// Returns true if the definition limits its number of runs (`count`) but has no calendar trigger. Events have
+// no fleet-wide order, so the nodes could not agree on the count.
 static bool cannot_be_counted(const struct definition *definition)
 {
     return definition->due_count && !due_count_calendars(definition);
@@ -257,7 +261,8 @@ static void apply_definition(struct ingest *ingest, struct job *job, struct tabl
         job->spec.since = effective_since(ingest, definition->since);
         reset_triggers(ingest, job, definition);
     }
-    if (is_new || job->spec.is_denied) // the cause of a denial may no longer apply
+    // A denied job is compiled again, because the reason for denying it may no longer apply
+    if (is_new || job->spec.is_denied)
         compile_all(ingest, job);
     check_runnable(ingest, job);
     if (is_new_incarnation || (is_new && !(was_anywhere && job->spec.runs_anywhere)))

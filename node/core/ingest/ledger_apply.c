@@ -83,12 +83,14 @@ bool ledger_apply_is_from_future(const struct ingest *ingest, const struct event
 {
     const struct ledger_occurrence *subject = row_occurrence(row);
     bool has_cause = subject && !hash_is_zero(&subject->cause);
-    // Unless this clock is confirmed, it may be the one that is wrong.
+    // A row counts as dated in the future only if the local clock is known to be right. Otherwise our clock,
+    // not the writer's, may be wrong.
     return clock_is_sure(ingest->self) && !has_cause &&
            row_last_due_ms(row) > ingest->self->wall_ms + CLOCK_BACK_MS;
 }
 
-// Clamps `due_ms` to now, except during loading, when this clock may itself be wrong.
+// Returns `due_ms`, or the current time if that is earlier. While the database is loading, returns `due_ms`
+// unchanged, because the local clock may be wrong.
 static int64_t clamp_to_now(const struct ingest *ingest, int64_t due_ms)
 {
     return ingest->self->is_ready ? MIN_OF(due_ms, ingest->self->wall_ms) : due_ms;
@@ -108,8 +110,9 @@ static bool is_due(const struct job *job, const struct ledger_claim *claim)
            due_next(state->compiled, subject->due_ms - 1, &due_ms) && due_ms == subject->due_ms;
 }
 
-// Returns true if the claim was made no earlier than an owner would make it. Otherwise a node could claim far
-// ahead and have that accepted after becoming owner.
+// Returns true if the claim was not written further ahead of its due time than an owner would write it.
+// Without this check a node could claim due times far in advance, and have those claims accepted once it
+// became the owner.
 static bool is_in_time(const struct ledger_claim *claim)
 {
     int64_t due_ms = claim->occurrence.due_ms, more_ms = (int64_t)((claim->count - 1) * claim->step_ms);
@@ -146,7 +149,8 @@ static bool reserve_quota(struct ingest *ingest, const struct job *job, const st
     quota += job->spec.fanout_kind ? 2 * SPREAD_COUNT_MAX : 0;
     if (!is_self(ingest, signer) && attempts_count_of(&job->attempts, signer) + count > quota)
         return false;
-    ingest->jobs->attempt_rows += count; // the total is recounted once per second
+    // The total is only increased here; it is recomputed exactly once per second
+    ingest->jobs->attempt_rows += count;
     return true;
 }
 
@@ -154,16 +158,17 @@ static bool reserve_quota(struct ingest *ingest, const struct job *job, const st
 static int64_t ahead_ms(const struct ingest *ingest, const struct node_id *id)
 {
     const struct members_node *node = members_find(gossip_members(ingest->fleet->gossip), id);
-    // The node has just restarted; assume that its previous offset still holds
+    // The node's clock has not been measured, for example because it just restarted. Assume that any previous
+    // offset still holds, and add a margin.
     if (!node || !node->clock.known)
         return LEDGER_APPLY_UNMEASURED_MS + (node ? MAX_OF(node->clock_before_ms, 0) : 0);
     return MAX_OF(node->clock.offset_ms, 0) +
            (int64_t)clock_offset_uncertainty_ms(&node->clock, ingest->self->now_ms);
 }
 
-// Returns the latest due time for which `signer` can report an outcome. Clock skew is allowed only for the
-// owner and for nodes queried in a takeover, not for this node's own records, which peers may return from a
-// clock jump.
+// Returns the latest due time for which `signer` may report an outcome. That is the current time, plus an
+// allowance for clock skew if the signer is the owner or is being queried in a takeover. This node's own
+// records get no allowance, because peers may send back records that it wrote while its clock was wrong.
 static int64_t outcome_limit_ms(const struct ingest *ingest, const struct job *job,
                                 const struct node_id *signer)
 {
@@ -193,13 +198,15 @@ static uint32_t claimed_count(const struct ingest *ingest, const struct job *job
 static bool follows_cursor(const struct job *job, const struct trigger_state *state, int64_t first_ms)
 {
     int64_t next_ms;
-    if (!state->compiled) // without the time zone, due times in between cannot be ruled out
+    // The trigger has no compiled calendar; if its time zone is missing, it may have due times in between
+    if (!state->compiled)
         return state->end_period_ms || !job->spec.zone_tag;
     return !due_next(state->compiled, state->cursor.decided_ms, &next_ms) || next_ms >= first_ms;
 }
 
-// Returns true if the signer's record also settles all earlier due times. That holds for the owner's records
-// of the past, and for this node's own while loading. Any other record must directly follow the cursor.
+// Returns true if the signer's record implies that all earlier due times have been claimed or skipped too.
+// That holds for the owner's records of past due times, and for this node's own records during loading. Any
+// other record moves the cursor only if it is for the very next due time.
 static bool covers_earlier(const struct ingest *ingest, const struct job *job, const struct node_id *signer,
                            int64_t decided_ms)
 {
@@ -210,8 +217,8 @@ static bool covers_earlier(const struct ingest *ingest, const struct job *job, c
 }
 
 // Returns true if the row was written over 30 min after its last due time. The writer's clock may have been
-// ahead, so the row cannot vouch for earlier due times. The local clock is not used, as it may be wrong
-// during loading.
+// ahead, so such a row does not prove that earlier due times were handled. The check does not use the local
+// clock, which may be wrong during loading.
 static bool is_long_after(const struct event_row *row)
 {
     return row_written_ms(row) - CLOCK_BACK_MS > row_last_due_ms(row);
@@ -226,8 +233,8 @@ static struct trigger_state *trigger_of(struct job *job, const struct ledger_occ
                : NULL;
 }
 
-// Advances the trigger's cursor if the record directly follows it, or if the record also settles all earlier
-// due times (`covers_all`). On the owner, records never move the cursor.
+// Advances the trigger's cursor if the record is for the next due time after it, or if the record implies
+// that all earlier due times were handled (`covers_all`). On the job's owner, records never move the cursor.
 static void raise_cursor(const struct ingest *ingest, struct job *job,
                          const struct ledger_occurrence *subject, int64_t decided_ms, bool covers_all)
 {
@@ -257,8 +264,9 @@ static void apply_claim(struct ingest *ingest, struct job *job, const struct eve
         return;
     if (ingest->self->is_ready && job->ownership.role == OWNER_STATE_OWNER)
         owner_recheck_later(ingest->jobs, job);
-    // This is evaluated before the claim's epoch is recorded, because a claim does not make its signer the
-    // owner. The epoch must match too, as the claim may predate the signer's ownership.
+    // Decide whether the claim implies that all earlier due times were handled. Do so before recording its
+    // epoch, because a claim does not make its signer the owner. The epoch must match the owner's too, as the
+    // claim may date from before the signer became the owner.
     bool covers_all = !is_long_after(row) && is_in_time(&claim) &&
                       covers_earlier(ingest, job, &row->signer, row_last_due_ms(row)) &&
                       (is_own || ledger_epoch_compare(&claim.epoch, &job->ownership.promised) == 0);
@@ -281,16 +289,16 @@ static void apply_result(struct ingest *ingest, struct job *job, const struct ev
         return;
     bool is_owned =
         ingest->self->is_ready && job->ownership.role == OWNER_STATE_OWNER && !is_self(ingest, &row->signer);
-    // A run that was in progress on another node at takeover gets its end time from that node's clock, which
-    // may be ahead.
+    // Accept the result of a run that was in progress on another node when we took the job over, even if it
+    // is dated in the future. That node's clock may be ahead of ours.
     bool is_awaited = is_owned && attempts_was_running(&job->attempts, &result->run, &job->ownership.epoch);
     if ((row_last_due_ms(row) > outcome_limit_ms(ingest, job, &row->signer) && !is_awaited) ||
         !reserve_quota(ingest, job, &row->signer, MAX_OF(result->count, 1u)))
         return;
     ledger_writer_apply_result(job, result, &row->signer);
     correct_times(ingest, job, ledger_result_ended_ms(result, 0));
-    // A result never vouches for earlier due times: after a disk failure, a runner may report a run whose
-    // neighbouring claims were lost.
+    // A result never implies that earlier due times were handled. After a disk failure, a runner may report a
+    // run although the claims before it were lost.
     raise_cursor(ingest, job, &result->occurrence, clamp_to_now(ingest, row_last_due_ms(row)), false);
     if (is_owned)
         schedule_run_ended(ingest->schedule, job, &key);
@@ -320,9 +328,9 @@ static bool is_from_owner(const struct ingest *ingest, const struct job *job, co
             row->is.cursor.decided_ms < ingest->self->wall_ms - LEDGER_APPLY_OLD_CURSOR_MS);
 }
 
-// Applies a cursor. A cursor covers due times without naming them, so only this node's stored cursors and the
-// owner's count. The owner's is moved back by CLOCK_HORIZON_MS, leaving recent due times to individual
-// records.
+// Applies a cursor record. A cursor marks due times as handled without listing them, so it is trusted only if
+// it comes from this node's disk or from the job's owner. The owner's cursor is moved back by
+// CLOCK_HORIZON_MS, so that recent due times need records of their own.
 static void apply_cursor(struct ingest *ingest, const struct event_row *row)
 {
     const struct ledger_cursor *cursor = &row->is.cursor;

@@ -21,13 +21,15 @@ struct event_row;
 struct ingest;
 
 enum {
-    LEDGER_APPLY_UNMEASURED_MS = 2000, // assumed maximum lead of a peer clock that has not been measured yet
+    // How far a peer's clock is assumed to be ahead of ours until the offset has been measured
+    LEDGER_APPLY_UNMEASURED_MS = 2000,
     LEDGER_APPLY_OLD_CURSOR_MS = 3600 * 1000, // the epoch of a cursor older than this is not checked
     LEDGER_APPLY_PER_SIGNER_MAX =
-        2048, // attempts per job and signer: a full queue plus 10 min at one per second
-    // The limit that replaces it once there are LEDGER_APPLY_MANY_COUNT attempts
+        2048, // limit on one signer's attempts of a job in memory: a full queue plus 10 min at one per second
+    // lower limit per job and signer, used once all jobs together have LEDGER_APPLY_MANY_COUNT attempts
     LEDGER_APPLY_PER_SIGNER_LOW = 64,
-    LEDGER_APPLY_MANY_COUNT = 64 * 1024, // total attempts of all jobs above which the lower limit applies
+    // Number of attempts, over all jobs, above which LEDGER_APPLY_PER_SIGNER_LOW applies
+    LEDGER_APPLY_MANY_COUNT = 64 * 1024,
 };
 
 // Applies a claim, result, skip record or cursor whose signature has been verified. Other rows are ignored.

@@ -119,7 +119,8 @@ static uint64_t store_record(struct ingest *ingest, const struct batch *batch, s
     return outbox_write(&ingest->self->outbox, &write);
 }
 
-// Backpressure: returns false if the peer has too many unacknowledged records. It will offer the rest again.
+// Returns false if too many of the peer's records are still waiting to be written to our disk and
+// acknowledged. The peer will offer the refused records again.
 static bool has_capacity(const struct ingest *ingest, const struct node_id *from)
 {
     const struct replication *sync = &ingest->ledger->replication;
@@ -158,14 +159,15 @@ bool ledger_receive(struct ingest *ingest, const struct node_id *from, struct by
                                          : ingest->self->settled_ticket};
         *APPEND(sync->receipts, sync->receipt_count, sync->receipt_capacity) = receipt;
     }
-    // Records from a passive clone reach only this node, so anti-entropy must start again with all peers.
+    // These records came from an inactive clone of this node, which sends them to no other node. Sync with
+    // all peers again to pass them on.
     if (is_well_formed && list.count && node_id_equal(from, &ingest->self->id))
         anti_entropy_forget(ingest->ledger);
     return is_well_formed;
 }
 
-// Applies a provisional record. It must come from its signer and cover a single due time; ranges are stored
-// directly.
+// Applies a result or skip record that its signer has not written to disk yet. It must come directly from the
+// signer and cover a single due time; ranges are never sent this way.
 static void receive_item(void *context, const struct event_row *row)
 {
     const struct batch *batch = context;

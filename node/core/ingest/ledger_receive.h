@@ -21,8 +21,8 @@ bool ledger_receive_read(struct self *self, struct bytes envelope,
 
 // Handles MESSAGE_STORE. Returns false if it is malformed.
 bool ledger_receive(struct ingest *ingest, const struct node_id *from, struct bytes body);
-// Handles provisional results (replication/provisional_results.h), which are applied but not stored yet.
-// Returns false if malformed.
+// Handles results that their executor has not written to disk yet (replication/provisional_results.h). They
+// are applied in memory but not stored. Returns false if the message is malformed.
 bool ledger_receive_provisional(struct ingest *ingest, const struct node_id *from, struct bytes body);
 
 #endif

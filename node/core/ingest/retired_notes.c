@@ -68,8 +68,8 @@ static int64_t later_incarnation_ms(const struct table_job *row, uint64_t incarn
     return later_ms;
 }
 
-// Returns when the incarnation's last schedule ended, or INT64_MAX if it continues or other nodes will settle
-// it.
+// Returns when the last schedule of this incarnation of the job ended. Returns INT64_MAX if the schedule is
+// still in force, or if recording its missed due times is left to other nodes.
 static int64_t last_end_ms(const struct table_job *row, uint64_t incarnation, bool is_per_node,
                            bool *ret_is_unknown)
 {
@@ -78,7 +78,8 @@ static int64_t last_end_ms(const struct table_job *row, uint64_t incarnation, bo
     return *ret_is_unknown ? later_incarnation_ms(row, incarnation) : end_ms;
 }
 
-// Advances the item's cursor. A value far past the schedule's end comes from a clock jump and is ignored.
+// Advances the time up to which a trigger of the retired schedule is known to be handled. A time far past the
+// schedule's end comes from a clock jump and is ignored.
 static void raise_decided(struct retired_item *item, size_t trigger, int64_t decided_ms)
 {
     if (decided_ms - CLOCK_BACK_MS <= item->until_ms)
@@ -142,11 +143,13 @@ static bool has_gap(struct ingest *ingest, struct table_job *row, const struct j
         return false;
     if (version > 1)
         return !has_definition(row, row->incarnation, version - 1);
-    uint64_t back = row->incarnation % 2 ? 2 : 1; // live incarnations have odd numbers
+    // An incarnation number is odd while the job exists and even while it is deleted
+    uint64_t back = row->incarnation % 2 ? 2 : 1;
     return row->incarnation > back && !has_definition(row, row->incarnation - back, ANY_VERSION);
 }
 
-// Adds an item for the job's unknown schedules, unless this node joined after the job's last change.
+// Adds one item that stands for all earlier schedules of the job that this node never saw. Does nothing if
+// this node joined after the job's last change.
 static void add_unknown(struct ingest *ingest, const struct table_job *row, const char *name)
 {
     const struct directory_node *self = directory_find(&ingest->self->directory, &ingest->self->id);
@@ -159,8 +162,9 @@ static void add_unknown(struct ingest *ingest, const struct table_job *row, cons
         add_item(ingest, &item, NULL);
 }
 
-// Visits the definitions newest first. The first one found for each schedule version describes that schedule,
-// and the previously visited one gives its end time.
+// Records the job's schedules that were replaced or deleted. The definitions are visited newest first. The
+// first one found for a schedule version describes that schedule, and the definition visited just before
+// gives its end time.
 void retired_update(struct ingest *ingest, struct table_job *row, const struct job *job)
 {
     struct table_job_key key = table_job_get_key(row);
@@ -202,22 +206,24 @@ void retired_update(struct ingest *ingest, struct table_job *row, const struct j
     }
 }
 
-// --- tracking their progress ---
+// --- tracking how far each retired schedule has been handled ---
 
 bool retired_concerns(const struct ingest *ingest, const struct node_id *target)
 {
     return node_id_is_zero(target) || node_id_equal(target, &ingest->self->id);
 }
 
-// The kinds must match because a claim for any node does not settle a per-node due time, and vice versa.
+// Returns true if a record's `target` fits the retired schedule: this node for a per-node schedule, otherwise
+// zero (any node). A claim of one kind says nothing about due times of the other kind.
 bool retired_matches_target(const struct ingest *ingest, const struct retired_item *item,
                             const struct node_id *target)
 {
     return retired_concerns(ingest, target) && node_id_is_zero(target) != item->is_per_node;
 }
 
-// Accepts all of this node's own cursors, but a peer's only if it marks the end of the schedule. Records of
-// individual due times are ignored, as they prove nothing about earlier ones.
+// Applies a cursor record to a retired schedule. This node's own cursors are always accepted, but a peer's
+// only if it marks the end of the schedule. Records of individual due times are ignored, as they prove
+// nothing about earlier ones.
 void retired_apply_cursor(struct ingest *ingest, const struct event_row *row)
 {
     const struct ledger_cursor *cursor = &row->is.cursor;

@@ -95,8 +95,9 @@ static void rank_candidates(struct ingest *ingest, const struct item_view *view,
     owner_rank(ingest->jobs, &view->job, late, count, ret_rank);
 }
 
-// Returns true if this node should settle the schedule now. Lower ranks step in after a delay, as the first
-// may lack the old definition. A node that has seen an open claim always proceeds.
+// Returns true if this node should now record the missing outcomes of the retired schedule. The top-ranked
+// node goes first. The others follow after a delay, because that node may lack the old definition. A node
+// that has seen a claim without an outcome always proceeds.
 static bool is_responsible(struct ingest *ingest, const struct item_view *view)
 {
     struct owner_rank rank;
@@ -126,8 +127,8 @@ static bool is_done(const struct item_view *view)
         is_closed &= view->item->is_closed[i];
         is_undecided_here |= is_undecided(view, i);
     }
-    // If the job still exists, its owner closes open claims (scheduler/attempt_recovery.h), except those that
-    // it never accepted.
+    // If the job still exists, its owner records the outcome of unfinished claims
+    // (scheduler/attempt_recovery.h). Only the claims that the owner never accepted are left to this module.
     return !view->item->has_claims && (is_closed || (!view->item->is_deleted && !is_undecided_here));
 }
 
@@ -145,8 +146,8 @@ static void send_query(struct ingest *ingest, struct answer *answer, const struc
     peer_query_fleet(ingest, answer, &query);
 }
 
-// Starts a query, on the local disk first, which nearly always suffices. Unknown schedules are queried on all
-// nodes at once.
+// Queries the history of a retired schedule. The local disk is tried first and nearly always suffices. If
+// this node never saw the schedule, all nodes are queried right away.
 static void start_query(struct ingest *ingest, const struct retired_item *item)
 {
     const struct control_request request = {
@@ -195,8 +196,9 @@ static bool belongs_to(const struct retired_item *item, const struct history_ite
            hash_is_zero(&due->key.cause);
 }
 
-// Returns true for a range that extends into a clock jump and will be undone entirely. This clock may be the
-// wrong one, but recording a miss twice is harmless.
+// Returns true for a range of due times that reaches so far ahead that its writer's clock must have jumped.
+// The writer will withdraw the whole range. If our own clock is the wrong one, a missed due time is merely
+// recorded twice.
 static bool may_be_undone(const struct ingest *ingest, const struct retired_item *item,
                           const struct history_item *due)
 {
@@ -240,7 +242,8 @@ static int64_t gap_end_ms(const struct ingest *ingest, const struct item_view *v
     return view->item->until_ms;
 }
 
-// Returns true for a claim that was rejected on arrival (ledger_apply.h), which no owner will close.
+// Returns true for a claim that was rejected on arrival (ledger_apply.h), so that no owner will ever record
+// its outcome.
 static bool is_unowned(const struct ingest *ingest, const struct retired_item *item,
                        const struct history_item *due)
 {
@@ -249,8 +252,8 @@ static bool is_unowned(const struct ingest *ingest, const struct retired_item *i
            job->incarnation == item->incarnation && !attempts_find(&job->attempts, &due->key);
 }
 
-// Returns true if this item must close the claim. Deleting a job ends all claims of the incarnation,
-// including those of earlier schedules.
+// Returns true if the claim's outcome must be recorded as part of this retired schedule. If the job was
+// deleted, that covers all claims of the incarnation, including those of its earlier schedules.
 static bool must_close(const struct ingest *ingest, const struct retired_item *item,
                        const struct history_item *due)
 {
@@ -329,8 +332,8 @@ static void close_claim(struct ingest *ingest, const struct item_view *view, con
     write_skip(ingest, view, &skip);
 }
 
-// Closes this node's own open claims under schedules that it no longer knows. Past ones are marked lost,
-// since they may have run.
+// Records an outcome for this node's own unfinished claims under schedules that it no longer knows. Claims
+// for past due times are marked lost, since they may have run.
 static void close_unknown(struct ingest *ingest, const struct answer *answer)
 {
     const struct job *job = jobs_find(ingest->jobs, answer->job);
@@ -347,7 +350,7 @@ static void close_unknown(struct ingest *ingest, const struct answer *answer)
     }
 }
 
-// Closes abandoned and lost claims. Returns false if a run is still in progress.
+// Records an outcome for each abandoned or lost claim. Returns false if a run is still in progress.
 static bool close_claims(struct ingest *ingest, const struct item_view *view, const struct answer *answer)
 {
     bool is_finished = true;
@@ -372,8 +375,8 @@ static bool has_open_claims(const struct ingest *ingest, const struct retired_it
     return false;
 }
 
-// Writes one skip record for the next range of undecided due times that share a reason. Returns false if none
-// remain.
+// Writes one skip record for the next range of due times that were neither claimed nor skipped and share a
+// reason. Returns false if none remain.
 static bool settle_range(struct ingest *ingest, const struct item_view *view, const struct answer *answer,
                          size_t trigger)
 {

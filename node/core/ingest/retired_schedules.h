@@ -29,13 +29,16 @@ struct attempts_key;
 struct table_job;
 
 enum {
-    RETIRED_DAYS = 35,          // schedules that ended more days ago are ignored
-    RETIRED_FIRST_MS = 10000,   // initial delay, so that a live owner can settle the schedule itself
+    RETIRED_DAYS = 35, // a schedule that ended more than this many days ago is ignored
+    // Delay before the first check, so that a live owner can record the schedule's last due times itself
+    RETIRED_FIRST_MS = 10000,
     RETIRED_RECHECK_MS = 15000, // recheck interval while another node is responsible or a run is in progress
-    RETIRED_NEXT_MS = 60000,    // delay per rank before the next node steps in
-    RETIRED_CHECK_COUNT = 20,   // schedules checked per second
-    RETIRED_OPEN_MS = 7200000,  // how far before the schedule's end to search for open claims
-    RETIRED_GRACE_MS = 180000, // a live node's claim that is neither running nor waiting by then is abandoned
+    // Each node waits this much longer than the node ranked before it until it does the work itself
+    RETIRED_NEXT_MS = 60000,
+    RETIRED_CHECK_COUNT = 20,  // schedules checked per second
+    RETIRED_OPEN_MS = 7200000, // how far before the schedule's end to search for claims that have no outcome
+    // After this long, a live node's claim whose run is neither running nor waiting counts as abandoned
+    RETIRED_GRACE_MS = 180000,
     RETIRED_UNKNOWN = 0, // special incarnation that stands for all schedules of the job unknown to this node
 };
 
@@ -47,11 +50,12 @@ struct retired_item { // one schedule version of one incarnation of a job
     bool is_deleted;             // the schedule ended because the job was deleted
     bool is_end_unknown;         // until_ms is only an upper bound; the real end is unknown here
     bool is_per_node;            // the schedule was per-node
-    bool has_claims;             // open claims remain to be closed
+    bool has_claims;             // some of the schedule's claims still have no outcome
     size_t trigger_count;
     int64_t decided_ms[LIMIT_TRIGGER_COUNT_MAX];
-    bool is_closed[LIMIT_TRIGGER_COUNT_MAX]; // per trigger: a final cursor has been seen
-    uint64_t added_ms, check_ms;             // monotonic times: when the item was added, and its next check
+    // Per trigger: true once a cursor at the very end of the schedule has been seen
+    bool is_closed[LIMIT_TRIGGER_COUNT_MAX];
+    uint64_t added_ms, check_ms; // monotonic times: when the item was added, and its next check
 };
 
 struct retired_schedules {
@@ -70,7 +74,7 @@ void retired_update(struct ingest *ingest, struct table_job *row, const struct j
 // Applies a cursor row to the retired schedule that it belongs to. Other rows are ignored.
 void retired_apply_cursor(struct ingest *ingest, const struct event_row *row);
 void retired_tick(struct ingest *ingest); // called once per second
-// Continues after all queried nodes have replied.
+// Continues the check of a retired schedule once all queried nodes have replied.
 void retired_on_reply(struct ingest *ingest, struct answer *answer);
 
 // --- shared between retired_schedules.c and retired_notes.c ---

@@ -18,10 +18,11 @@ struct zone;
 
 struct blackout {       // blackout state of one non-calendar trigger
     struct due *limits; // owned
-    // The current range of events skipped for the same reason, maintained by scheduler/blackout_skip.c.
+    // Why the current range of consecutive events is being skipped. Maintained by scheduler/blackout_skip.c.
     const char *reason;
     int64_t first_ms, last_ms, write_ms;
-    uint64_t count, written; // number of events in the range, and of those already in the ledger
+    // Number of skipped events in the current range, and how many of them are already in the ledger
+    uint64_t count, written;
 };
 
 // Compiles the job's blackouts and bounds. Returns 0, DUE_REFUSED with `ret_error` set, or DUE_NO_CALENDAR if

@@ -9,7 +9,7 @@
 #include <stdint.h>
 
 struct cursor {
-    int64_t decided_ms;    // occurrences up to and including this time are decided
+    int64_t decided_ms;    // every occurrence up to and including this time has been claimed or skipped
     int64_t written_ms;    // the position last written to disk
     int64_t loaded_ms;     // the position read from disk at startup, or 0 if none
     int64_t first_skip_ms; // start of the earliest skip record read at startup, or 0 if none
@@ -19,8 +19,8 @@ struct cursor {
 void cursor_advance(struct cursor *cursor, int64_t to_ms);
 // Moves the cursor to the later of its position and `to_ms`. Accepts any value, so use it for peer input.
 void cursor_merge(struct cursor *cursor, int64_t to_ms);
-// Moves the cursor in either direction. Only for a new schedule version, after a clock jump, or to replace a
-// skip record with a longer one that has the same start.
+// Moves the cursor forwards or backwards. Use it only for a new schedule version, after a clock jump, or to
+// replace a skip record with a longer one that has the same start.
 void cursor_reset(struct cursor *cursor, int64_t to_ms);
 
 void cursor_mark_written(struct cursor *cursor); // call after queueing a write of the current position

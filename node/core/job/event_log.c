@@ -31,8 +31,9 @@ void event_log_write(struct self *self, const struct job *job, const struct atte
     outbox_write(&self->outbox, &write);
 }
 
-// The node's id is stored in place of the occurrence, so `why` filters the entry out. Hundreds of nodes log
-// the same change at once and would crowd out the entries about the run.
+// Logs a change in another node's membership. That node's id is stored in the occurrence field, so that
+// `katydid why` leaves the entry out. Otherwise hundreds of nodes logging the same change would crowd out the
+// entries about the run.
 void event_log_add_member(struct self *self, enum reason_code code, const struct node_id *node,
                           const char *name)
 {

@@ -357,8 +357,9 @@ jobs_find_shortage(const struct fleet *fleet, const struct definition *definitio
     return capacity ? resources_find_shortage(capacity, &definition->demand) : NULL;
 }
 
-// A job whose signer is revoked keeps its placement: it is denied on every node, but an owner must still
-// report that. A deleted job that still has a run in progress has no row and matches no node.
+// Computes the constraints on which nodes may run the job. A job whose signer is revoked still matches nodes:
+// it may not run, but it needs an owner to report that. A deleted job that still has a run in progress
+// matches no node.
 struct jobs_reach jobs_reach_of(const struct jobs *jobs, const struct job *job)
 {
     struct jobs_reach reach = {.is_nowhere = !job->former && !(job->row && job->row->active),

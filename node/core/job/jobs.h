@@ -30,14 +30,16 @@ struct directory_node;
 struct trigger_drops {
     uint64_t reported_ms; // monotonic time of the last report of drops, or 0 if none; limits the report rate
     int64_t first_ms; // wall time of the first event in the current dropped range (sources/custom_events.h)
-    int64_t last_ms;  // wall time of its last event; if after the cursor, the skip record is not written yet
-    uint64_t count;   // events in the range
+    // Wall time of the last dropped event; if it is after the trigger's cursor, no skip record covers it yet
+    int64_t last_ms;
+    uint64_t count; // number of dropped events in the current range
 };
 
 // Run-time state of one trigger of a job.
 struct trigger_state {
-    uint16_t trigger;          // index in the definition
-    uint32_t block_step_ms;    // spacing of due times that are claimed in blocks, or 0 if claimed singly
+    uint16_t trigger; // index in the definition
+    // Interval between due times if one claim covers several of them, or 0 if each is claimed on its own
+    uint32_t block_step_ms;
     int64_t end_period_ms;     // delay from a run's end to the next due time (fixed_delay.h), or 0 if unused
     struct due *compiled;      // owned; the compiled calendar, or NULL if there is none or it is invalid
     struct blackout *blackout; // owned; blackouts of a non-calendar trigger, or NULL
@@ -50,10 +52,12 @@ struct trigger_state {
 struct jobs_pending {
     struct attempts_key key;
     uint32_t attempt;
-    uint8_t cause;             // enum frame_cause
-    bool is_held;              // waiting for a start condition (scheduler/condition.h)
-    bool is_placed;            // assigned to this node when it was claimed (scheduler/remote_dispatch.h)
-    int64_t ready_ms;          // if held: earliest wall time at which the attempt could have started
+    uint8_t cause; // enum frame_cause
+    bool is_held;  // waiting for a start condition (scheduler/condition.h)
+    // This node was already chosen as the executor when the attempt was claimed (scheduler/remote_dispatch.h)
+    bool is_placed;
+    // If waiting for a start condition: earliest wall time at which the attempt could have started
+    int64_t ready_ms;
     int64_t start_ms;          // wall time to start at: the due time, or later for a retry
     uint64_t step_ms;          // interval to the next due time if the job runs every few seconds, otherwise 0
     struct queue_entry *entry; // entry in jobs.queue, or NULL if the attempt is not queued yet
@@ -65,7 +69,8 @@ struct job_suspension {        // state of a suspended job (scheduler/suspension
     int64_t from_ms;  // wall time at which an operator stopped the job, or 0 for other suspensions
     int64_t since_ms; // wall time at which this node noticed the suspension
     int64_t write_ms; // wall time at which the next skip record is written
-    int64_t range_ms[LIMIT_TRIGGER_COUNT_MAX]; // per trigger: start of the written skip record, or 0
+    // Per trigger: first due time of the skip record written for this suspension, or 0 if none
+    int64_t range_ms[LIMIT_TRIGGER_COUNT_MAX];
     uint64_t counted[LIMIT_TRIGGER_COUNT_MAX]; // per trigger: skipped due times already counted in metrics
 };
 
@@ -75,17 +80,19 @@ struct job_takeover_peer { // a node that is queried during a takeover
     struct node_id id;
     bool sent;
     bool answered;
-    uint8_t tries;    // requests that got no answer
-    uint64_t step;    // intermediate epoch in the last request, or 0 for the takeover's own epoch
+    uint8_t tries; // requests that got no answer
+    // Lower epoch requested from a peer that is too far behind to accept the takeover's epoch at once, else 0
+    uint64_t step;
     bool is_executor; // queried only because it executes a run; does not count towards JOBS_QUERIED_MAX
 };
 
 enum { JOBS_EARLY_MAX = 8 };
 
-struct job_early_takeover { // a node that took the job over out of turn (ownership/takeover.h)
+// A node that took the job over although another node ranked first (ownership/takeover.h)
+struct job_early_takeover {
     struct node_id id;
-    uint64_t since_ms; // monotonic time of the first such takeover
-    uint8_t count;     // number of such takeovers since then
+    uint64_t since_ms; // monotonic time of the node's first takeover while it did not rank first
+    uint8_t count;     // number of its takeovers since since_ms
 };
 
 enum {
@@ -117,9 +124,10 @@ struct job_spec {
     bool has_circuit_breaker;    // pauses itself after consecutive failures (scheduler/self_pause.h)
     bool has_event_trigger;      // at least one trigger is not a calendar trigger
     bool has_dependencies;       // at least one trigger depends on other jobs (sources/job_completions.h)
-    bool is_hook;                // a trigger depends on all jobs (sources/upstream_match.h)
-    bool is_denied;              // must not run: the signer lacks permission, or a feature is unsupported
-    bool is_signer_expired;      // the signer's key is outside its validity period
+    // A trigger fires on the results of any job, not of specific ones (sources/upstream_match.h)
+    bool is_hook;
+    bool is_denied;         // must not run: the signer lacks permission, or a feature is unsupported
+    bool is_signer_expired; // the signer's key is outside its validity period
 };
 
 // Claimed attempts that have not started. Written by jobs.c and the scheduler.
@@ -133,8 +141,8 @@ struct job_pending_list {
 struct job_ranking {
     uint64_t recheck_ms; // monotonic time at which to check if a new owner has given the job up, or 0
     bool is_queued;      // waiting in jobs.owners to be ranked again
-    // This node writes the job's skip records even if it is not the owner: it is the first replica of a job
-    // that no node may own, or it matches a per-node job
+    // True if this node writes the job's skip records even without being its owner. That is the case on the
+    // first replica of a job that no node may own, and on each node that matches a per-node job.
     bool records_skips;
 };
 
@@ -144,10 +152,11 @@ struct job_takeover {
     size_t peer_count, peer_capacity;
     struct job_early_takeover *early; // owned array of JOBS_EARLY_MAX entries, or NULL
     uint64_t retry_ms;                // monotonic time at which to retry a refused takeover, or 0
-    uint8_t round;                    // extra rounds of requests, needed when replies reveal unknown claims
-    uint8_t repeat_reason;            // enum takeover_repeat: why the owner repeats its takeover
-    bool has_unsent;                  // some peer's request has not been sent yet
-    bool was_owned_elsewhere;         // another node has owned the job since this node last did
+    // Number of times the takeover requests were repeated because replies revealed unknown claims
+    uint8_t round;
+    uint8_t repeat_reason;    // enum takeover_repeat: why the owner repeats its takeover
+    bool has_unsent;          // some peer's request has not been sent yet
+    bool was_owned_elsewhere; // another node has owned the job since this node last did
 };
 
 // Progress of the triggers that are not calendar triggers. Written by the trigger modules.
@@ -172,13 +181,15 @@ struct job_reported {
 
 // Input for alerts and metrics. Written by alerts/job_health.c and alerts/health_report.c.
 struct job_health {
-    int64_t bad_ms, good_ms;  // due times of the latest failure and success, or 0 if unknown
-    uint8_t status;           // enum ledger_status of the latest failure
-    uint8_t wait_s;           // seconds to delay the report, because more records may arrive
-    bool is_channel;          // the job is an alert channel (alerts/alert_trigger.h)
-    bool is_unreported;       // changed since it was last reported to the alert channels
-    bool is_queried, is_read; // whether the disk query for recent runs was sent, and has completed
-    // Whether the disk query for the latest results, which the metrics need, was sent, and has completed.
+    int64_t bad_ms, good_ms; // due times of the latest failure and success, or 0 if unknown
+    uint8_t status;          // enum ledger_status of the latest failure
+    uint8_t wait_s;          // seconds to delay the report, because more records may arrive
+    bool is_channel;         // the job is an alert channel (alerts/alert_trigger.h)
+    bool is_unreported;      // changed since it was last reported to the alert channels
+    // Whether the disk query for the job's recent runs has been sent, and whether it has completed
+    bool is_queried, is_read;
+    // Whether the disk query for the job's latest results has been sent, and whether it has completed. The
+    // metrics need these results.
     bool metrics_queried, metrics_read;
 };
 
@@ -230,24 +241,28 @@ struct jobs {
 struct jobs_retention { // a job's retention policy: keep the newest keep_runs due times since since_ms
     int64_t since_ms;
     uint32_t keep_runs; // 0 means unlimited, which is used for deleted jobs
-    uint32_t drop_runs; // pruning threshold; above keep_runs so that replicas with gaps can still compare
+    // History is pruned beyond this many due times; above keep_runs so that replicas with gaps can still
+    // compare
+    uint32_t drop_runs;
 };
 
-// Precomputed placement constraints, for testing one job against many nodes. Points into the job table and
-// the authority log, so it is valid only until they change.
+// A job's precomputed constraints on where it may run, for testing many nodes quickly. The struct points into
+// the job table and the authority log, so it is valid only until they change.
 struct jobs_reach {
     bool is_nowhere;
-    const struct node_id *excluded;      // this node's id if it is out of the fleet, otherwise NULL
-    bool is_beyond_scope;                // the signer is revoked, so its scope is ignored
+    // This node's id if it is expelled or an inactive clone and so may run nothing, otherwise NULL
+    const struct node_id *excluded;
+    bool is_beyond_scope;                // the key that signed the job is revoked, so `scope` is not checked
     struct permission_reach scope;       // the nodes on which the signer may run jobs
     const struct definition *definition; // NULL unless the job has a node selector or resource demand
     const struct fleet *fleet;
 };
 
 void jobs_deinit(struct jobs *jobs);
-struct job *jobs_find(const struct jobs *jobs, const char *name);   // NULL if not found
-struct job *jobs_get(struct jobs *jobs, const char *name);          // creates an empty job if not found
-size_t jobs_count_up_to(const struct jobs *jobs, const char *name); // counts jobs sorted at or before `name`
+struct job *jobs_find(const struct jobs *jobs, const char *name); // NULL if not found
+struct job *jobs_get(struct jobs *jobs, const char *name);        // creates an empty job if not found
+// Returns the number of jobs whose name sorts at or before `name`
+size_t jobs_count_up_to(const struct jobs *jobs, const char *name);
 // Frees the job if it is deleted and has no local runs. The caller must not use `job` afterwards.
 void jobs_free_if_deleted(struct jobs *jobs, struct job *job);
 
@@ -258,15 +273,18 @@ const struct definition *jobs_definition(const struct jobs *jobs, const struct j
 // Returns the job's retention policy. A deleted job keeps all history for the default retention period.
 struct jobs_retention jobs_retention(const struct jobs *jobs, const char *name);
 
-// Returns the target of the job's local occurrences: this node's id for a per-node job, otherwise zero.
+// Returns the `target` field for the job's occurrences on this node: this node's id if the job runs on every
+// node, otherwise zero, meaning any node.
 struct node_id jobs_target(const struct jobs *jobs, const struct job *job);
 // Returns true if `target` denotes a task of a fan-out run (proto/record/spread.h). `job` may be NULL.
 bool jobs_is_task(const struct job *job, const struct node_id *target);
-bool jobs_is_fanout(const struct job *job, const struct node_id *target); // true for a fan-out run itself
+// True if `target` denotes a fan-out run as a whole, not one of its tasks
+bool jobs_is_fanout(const struct job *job, const struct node_id *target);
 // Returns the ledger occurrence that an attempt table key refers to.
 struct ledger_occurrence jobs_occurrence(const struct job *job, const struct attempts_key *key);
 struct occurrence_id jobs_occurrence_id(const struct job *job, const struct attempts_key *key);
-// Builds the ledger's cursor record for a trigger that is decided up to `decided_ms`.
+// Builds the ledger's cursor record, which says that the trigger's due times up to `decided_ms` are claimed
+// or skipped.
 struct ledger_cursor jobs_cursor(const struct jobs *jobs, const struct job *job, uint16_t trigger,
                                  int64_t decided_ms);
 
@@ -289,7 +307,9 @@ void jobs_set_problem(struct job *job, const char *reason);
 void jobs_clear_problem(struct job *job);
 // Sets the trigger's warning, or clears it if `text` is empty. Returns true if the warning changed.
 bool jobs_set_warning(struct trigger_state *state, const char *text);
-const char *jobs_warning(const struct job *job); // circuit breaker or trigger warning; NULL if none or paused
+// Returns the warning from the job's circuit breaker or a trigger, or NULL if there is none or the job is
+// paused
+const char *jobs_warning(const struct job *job);
 // Returns why this node cannot use the job's time zone, or NULL if it can. The text is the same for all jobs
 // in that zone.
 const char *jobs_zone_problem(const struct jobs *jobs, const struct job *job);
@@ -303,19 +323,21 @@ void jobs_update_last(struct job_last *last, enum ledger_status status, int64_t 
 // Returns true if the outcome is a failure that needs attention. Runs stopped by an operator do not count.
 bool jobs_is_failure(const struct job_last *last);
 
-void jobs_add_pending(struct job *job, const struct jobs_pending *pending); // keeps the list sorted
+// Adds a claimed attempt to job->pending, keeping the list sorted
+void jobs_add_pending(struct job *job, const struct jobs_pending *pending);
 // Removes a pending attempt, from the run queue as well, and returns it.
 struct jobs_pending jobs_remove_pending(struct jobs *jobs, struct job *job, size_t index);
 // Attaches a new run queue entry to a pending attempt that has none. The job then owns the entry.
 void jobs_enter_queue(struct job *job, struct jobs_pending *pending, struct queue_entry *entry);
-// Returns the start cause to send to the runner, which allows for a late start after queueing.
+// Returns the start cause to send to the runner. For an attempt that waited in the run queue this is
+// FRAME_QUEUED, so that the runner accepts the late start.
 uint8_t jobs_pending_cause(const struct jobs *jobs, const struct jobs_pending *pending);
 // Removes a pending attempt from the run queue. Must be called before the attempt is removed from `pending`;
 // an attempt that stays pending may be queued again.
 void jobs_leave_queue(struct jobs *jobs, struct job *job, struct jobs_pending *pending);
 void jobs_leave_queue_all(struct jobs *jobs, struct job *job);
-void jobs_clear_pending(struct jobs *jobs,
-                        struct job *job); // drops all; queue times go to attempts_row.queued_ms
+// Removes all pending attempts, saving when each was queued in attempts_row.queued_ms
+void jobs_clear_pending(struct jobs *jobs, struct job *job);
 // Frees the trigger's compiled calendar and blackouts. The cursor is kept.
 void jobs_clear_trigger(struct trigger_state *state);
 void jobs_free_triggers(struct job *job);

@@ -24,9 +24,9 @@ bool owner_knows_zone(const struct jobs *jobs, const struct job *job, const stru
     return !job->spec.zone_tag || fleet_knows_zone(jobs->fleet, id, job->spec.zone_tag);
 }
 
-// Eligibility classes, best first. A node with an untrusted clock owns a job only as a last resort, and never
-// a calendar job. A node that lacks the job's time zone cannot even record missed due times. A node with a
-// failed disk stores nothing.
+// How suitable a node is to own a job, best class first. A node with an untrusted clock owns a job only as a
+// last resort, and never a job with a calendar schedule. A node that lacks the job's time zone cannot even
+// record missed due times. A node with a failed disk stores nothing.
 enum owner_class {
     CLASS_OWNER,
     CLASS_RETURNING,
@@ -126,8 +126,9 @@ void owner_rank(struct jobs *jobs, const struct job *job, const struct node_id *
         ret_rank->nodes[i] = *first.items[i].place.id;
 }
 
-// Returns true if at least `count` nodes of class `worst` or better rank ahead of `node`. Stops early: a node
-// of rank k among n finds a better one after n / k scores, or ln n on average.
+// Returns true if at least `count` nodes of class `worst` or better rank ahead of `node`. The search stops as
+// soon as the answer is known. For the node ranked k-th of n, finding a better node takes about n / k score
+// computations, or ln n on average.
 static bool is_outranked(struct jobs *jobs, const struct job *job, const struct owner_view_node *node,
                          size_t count, enum owner_class worst)
 {
@@ -181,7 +182,8 @@ bool owner_may_store(const struct jobs *jobs, const struct job *job, const struc
         memcpy(rank.salt, node->salt, sizeof rank.salt);
         struct candidate candidate = {.is_preferred = jobs_prefers(&reach, node),
                                       .place = rendezvous_draw(&key, &rank)};
-        candidate.place.id = &node->id; // `rank` goes out of scope after this iteration
+        // Point to the node's own id, because the copy in `rank` goes out of scope after this iteration
+        candidate.place.id = &node->id;
         add_candidate(&first, &candidate);
     }
     for (size_t i = 0; i < first.count; i++)

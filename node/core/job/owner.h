@@ -16,18 +16,23 @@ struct jobs;
 struct jobs_reach;
 
 enum {
-    OWNER_REPLICA_COUNT = 3,   // replication factor R: the owner and the next two nodes store the records
-    OWNER_SETTLE_MS = 5000,    // nodes seen this soon after our own start do not count as returning
-    OWNER_STEP_SCORES = 4096,  // (job, node) scores computed per step; a few ms on a small machine
-    OWNER_JOB_SCORES = 4,      // fixed cost of ranking one job, in scores
-    OWNER_SCORES_PER_MS = 250, // ranking budget; about a tenth of a machine's speed
-    OWNER_HASH_SCORES = 100,   // cost per node of hashing the membership view, in scores
+    OWNER_REPLICA_COUNT = 3, // replication factor R: the owner and the next two nodes store the records
+    // A node first seen this soon after our own start is not treated as having just come back online
+    OWNER_SETTLE_MS = 5000,
+    // Maximum (job, node) rendezvous scores computed per event loop step; a few ms on a small machine
+    OWNER_STEP_SCORES = 4096,
+    // Fixed cost of ranking one job, expressed as a number of rendezvous score computations
+    OWNER_JOB_SCORES = 4,
+    // Rendezvous scores that may be computed per ms; about a tenth of a machine's speed
+    OWNER_SCORES_PER_MS = 250,
+    // Cost per node of hashing the membership view, expressed as a number of score computations
+    OWNER_HASH_SCORES = 100,
     OWNER_DELAY_MS_MAX = 1000,
     OWNER_RECHECK_MS = 3000, // delay, plus up to 1 s of jitter, before re-ranking a job that was taken over
 };
 
 struct owner_rank {
-    struct node_id nodes[OWNER_REPLICA_COUNT]; // the first is the owner
+    struct node_id nodes[OWNER_REPLICA_COUNT]; // the job's replicas in rank order; the first is the owner
     size_t count;
     bool none_eligible; // there are replicas, but none of them may run the job
 };
@@ -48,7 +53,8 @@ void owner_rank(struct jobs *jobs, const struct job *job, const struct node_id *
                 struct owner_rank *ret_rank);
 // Returns true if an eligible node ranks ahead of this one. Much cheaper than owner_rank().
 bool owner_is_another(struct jobs *jobs, const struct job *job);
-bool owner_is_replica(struct jobs *jobs, const struct job *job); // true if this node is a replica
+// True if this node is one of the replicas that store the job's records
+bool owner_is_replica(struct jobs *jobs, const struct job *job);
 // Returns true if `node` should own the job. Much cheaper than owner_rank().
 bool owner_is(struct jobs *jobs, const struct job *job, const struct owner_view_node *node);
 // Returns true if `node` is currently eligible to run the job.

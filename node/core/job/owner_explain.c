@@ -125,7 +125,8 @@ static void add_guess(struct explainer *state, const struct typo *typo)
         reason_append(&state->reasons, reason_make(REASON_DID_YOU_MEAN, typo->meant).packed);
 }
 
-// Explains an unknown node name. Suggests a similar name only if no node has ever had this one.
+// Explains that the job names a node that is not in the fleet. Suggests a similar name only if no node has
+// ever had the given one.
 static void explain_name(struct explainer *state)
 {
     const struct jobs *jobs = state->jobs;
@@ -164,7 +165,8 @@ static bool explain_label(struct explainer *state, const struct label *wanted)
     return true;
 }
 
-// Nodes whose labels match the job are listed first, because they matter most to the user.
+// Returns why no node may run the job. Nodes whose labels match the job are listed first, because they matter
+// most to the user.
 struct reason owner_explain(const struct jobs *jobs, const struct job *job)
 {
     const struct definition *definition = jobs_definition(jobs, job);

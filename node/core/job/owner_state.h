@@ -39,7 +39,8 @@ void owner_state_own_local(struct owner_state *state, const struct node_id *self
 void owner_state_end(struct owner_state *state);
 void owner_state_dispatched(struct owner_state *state);      // call when the owner dispatches an attempt here
 bool owner_state_may_start(const struct owner_state *state); // true for the owner or a remote executor
-// Acknowledges another node's takeover. This node must not be the owner or be taking the job over.
+// Records this node's promise to accept another node's takeover and to refuse lower epochs. This node must
+// not be the owner or be taking the job over.
 void owner_state_promise(struct owner_state *state, const struct ledger_epoch *epoch);
 // Raises the promised epoch to one that a peer reported. A lower epoch is ignored.
 void owner_state_observe(struct owner_state *state, const struct ledger_epoch *epoch);

@@ -14,9 +14,10 @@
 
 #include <string.h>
 
-// Returns when a node that came back online may own jobs again, or 0 if it may now. Nodes seen right after
-// our own start are not delayed. Neither is this node: if its jobs moved while it was offline, its takeover
-// is refused and it waits then (ownership/takeover.c).
+// Returns the time from which a node that came back online may own jobs again, or 0 if it may now. Nodes
+// first seen right after our own start are not delayed. This node itself is not delayed here either. If its
+// jobs moved while it was offline, peers refuse its takeover, and it waits at that point
+// (ownership/takeover.c).
 static uint64_t returning_until_ms(const struct jobs *jobs, const struct members_node *member)
 {
     if (!member || member->confirmed_ms <= jobs->fleet->returned_ms + OWNER_SETTLE_MS)
@@ -53,7 +54,8 @@ static void hash_member(const struct jobs *jobs, const struct members_node *memb
                                (uint64_t)member->clock_trusted << 3 | (uint64_t)member->accepts_work << 2 |
                                (uint64_t)is_counted << 1 |
                                (uint64_t)(!is_counted && fleet_is_offline(jobs->fleet, &member->id)));
-    hasher_add_u64(hasher, member->confirmed_ms); // changes even after a very short absence
+    // This time changes whenever the member comes back, so even a very short absence changes the hash
+    hasher_add_u64(hasher, member->confirmed_ms);
     hasher_add_u64(hasher, member->zones.knows_none);
     hasher_add(hasher, (const uint8_t *)member->zones.unknown, sizeof member->zones.unknown);
     for (size_t i = 0; i < member->capacity.count; i++) {

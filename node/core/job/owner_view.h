@@ -10,7 +10,8 @@
 
 struct jobs;
 
-struct owner_view_node { // a counted node: seen, not dead, and with a valid key
+// A node that takes part in the ranking: it has been heard from, is not dead, and has a valid key
+struct owner_view_node {
     const struct directory_node *entry;
     struct rendezvous_node rank;
     const struct member_zones *zones; // the time zones that the node lacks
@@ -24,7 +25,8 @@ struct owner_view_node { // a counted node: seen, not dead, and with a valid key
 struct owner_view {
     struct owner_view_node *nodes; // owned, sorted by id; the pointers inside are borrowed
     size_t count, capacity;
-    const struct owner_view_node *own; // this node's entry, or NULL if this node is not counted
+    // This node's entry, or NULL if this node does not take part in the ranking
+    const struct owner_view_node *own;
     // Cache key: the view is rebuilt when any of these inputs changes.
     struct owner_view_key {
         uint64_t now_ms, members, directory, returned_ms, clock_error_ms;

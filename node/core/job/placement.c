@@ -30,8 +30,8 @@ static bool is_pinned(const struct attempts_key *key)
     return !node_id_is_zero(&key->target) && !spread_task_of(&key->target).number;
 }
 
-// Returns false for a membership event: each node observes these itself, so a remote runner could not verify
-// one.
+// Returns true if the attempt may be sent to another node to run. An attempt triggered by a membership event
+// may not: each node observes those events for itself, so another node's runner could not verify the event.
 static bool can_dispatch(const struct definition *definition, const struct attempts_key *key)
 {
     return !attempts_is_event(key) || (key->trigger < definition->trigger_count &&
@@ -76,10 +76,11 @@ struct choice { // inputs shared by all candidates
     const struct job *job;
     const struct jobs_reach *reach;
     const struct placement_request *request;
-    const struct attempts_row *due; // the occurrence if failed nodes are to be avoided, otherwise NULL
+    // The occurrence's earlier attempts if a retry should avoid the nodes where they failed, otherwise NULL
+    const struct attempts_row *due;
     bool can_dispatch;
     struct hash key;
-    struct node_id *executors; // owned; the executor of each other task
+    struct node_id *executors; // owned; the nodes that execute the other tasks of the same fan-out run
     size_t executor_count, executor_capacity;
 };
 

@@ -18,10 +18,12 @@ struct placement_request {
     const struct attempts_key *key;
     const struct node_id *declined; // nodes that just declined the attempt; ranked last
     size_t declined_count;
-    bool is_offload; // the owner is busy and wants to offload; only another node with a free slot qualifies
+    // The owner is busy and wants another node to run the attempt; only nodes with a free slot qualify
+    bool is_offload;
 };
 
-// Returns true if the attempt needs a placement decision instead of simply running on the owner.
+// Returns true if a node must be chosen to execute the attempt, or false if the attempt simply runs on the
+// owner.
 bool placement_is_needed(const struct jobs *jobs, const struct job *job, const struct attempts_key *key,
                          uint32_t attempt);
 // Chooses the best node for the attempt. Returns false if no node qualifies.

@@ -33,8 +33,8 @@ int64_t start_time_first_ms(const struct jobs *jobs, const struct job *job, cons
 // Returns the wall time after which the occurrence may no longer start, or INT64_MAX if there is no deadline.
 int64_t start_time_deadline_ms(const struct jobs *jobs, const struct job *job,
                                const struct attempts_key *key);
-// Returns true if it is too late to start: past the deadline for a first attempt, or the total limit for a
-// retry.
+// Returns true if it is too late to start the attempt. A first attempt must start by the trigger's deadline,
+// and a retry within the job's total time limit.
 bool start_time_is_expired(const struct jobs *jobs, const struct job *job, const struct attempts_key *key);
 // Returns true if the occurrence was claimed so late that it counts as a catch-up run.
 bool start_time_is_caught_up(const struct attempts_key *key, int64_t claimed_ms);

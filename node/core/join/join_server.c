@@ -31,7 +31,8 @@ enum {
     NEW_NODE_WEIGHT = 100,
     SENT_MEMBERS_MAX = 16,
     BATCH_BYTES = 48 * 1024,
-    DIRECTORY_BYTES = 256 * 1024, // about 600 nodes; the new agent fetches the rest
+    // Directory bytes sent to a joining node, enough for about 600 nodes; its agent fetches the rest later
+    DIRECTORY_BYTES = 256 * 1024,
 };
 
 static const struct directory_record *find_invite(const struct ingest *ingest,
@@ -184,7 +185,8 @@ static bool handle_request(struct ingest *ingest, struct link *link, struct byte
             return refuse(ingest, link, "this node was not admitted: %s", result.text);
         session.admission = result.id;
     }
-    session.ticket = ingest->self->outbox.ticket; // a recent admission may not be durable yet
+    // Delay the reply until all writes so far are on disk, as they may include the admission
+    session.ticket = ingest->self->outbox.ticket;
     join_sessions_add(ingest->net, &session);
     join_server_settled(ingest);
     return true;
@@ -256,8 +258,8 @@ static void add_member(struct ingest *ingest, struct batch *batch, const struct 
     batch_add(batch, buffer_view(&member->record));
 }
 
-// Adds the directory. Otherwise, nodes that join one by one and then start together would all fetch it at
-// once.
+// Adds the node directory to the records sent to a joining node. Without it, nodes that join one by one and
+// then start together would all fetch the directory at the same time.
 static void add_directory(struct ingest *ingest, struct batch *batch)
 {
     const struct reconcile_view live = directory_live(&ingest->self->directory);

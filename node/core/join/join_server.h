@@ -14,10 +14,11 @@
 struct ingest;
 struct link;
 
-// These handle the handshake, which carries an invite's tag, and each later frame. Both return false if the
-// link must be closed.
+// join_server_accept() handles the handshake, which identifies an invite. The function after it handles each
+// later frame. Both return false if the link must be closed.
 bool join_server_accept(struct ingest *ingest, struct link *link, const uint8_t tag[STREAM_TAG_SIZE]);
 bool join_server_frame(struct ingest *ingest, struct link *link, uint8_t type, struct bytes body);
-void join_server_settled(struct ingest *ingest); // answers joins whose admission has become durable
+// Replies to the joining nodes whose admission record is now safely on disk
+void join_server_settled(struct ingest *ingest);
 
 #endif

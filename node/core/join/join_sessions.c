@@ -25,7 +25,8 @@ join_sessions_next_record(const struct net *net, const struct directory_record *
     return last;
 }
 
-// An invite with zero uses revokes all invites with the same token.
+// Returns the record that revokes the invite, or NULL. A revocation is stored as an invite with the same
+// token and zero uses.
 const struct directory_record *join_sessions_find_revocation(const struct net *net,
                                                              const struct invite *invite)
 {

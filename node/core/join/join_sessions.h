@@ -11,7 +11,8 @@
 struct invite;
 struct net;
 
-struct join_session { // an admitted node, waiting for our disk write and then for its keys record
+// A node that is joining: it waits for its admission to reach our disk, then sends its keys record
+struct join_session {
     uint64_t link;
     uint64_t ticket;
     struct record_id admission;
@@ -25,7 +26,7 @@ struct join_server {
 };
 
 struct invite_uses {                     // how far an invite has been used
-    uint32_t next;                       // the next free use number
+    uint32_t next;                       // the number to give to the next use of the invite
     const struct directory_record *own;  // an existing admission of the given key, or NULL
     const struct directory_record *last; // the admission with the highest use number, or NULL
 };
@@ -39,7 +40,8 @@ void join_sessions_remove(struct net *net, uint64_t link);               // remo
 const struct directory_record *join_sessions_next_record(const struct net *net,
                                                          const struct directory_record *last,
                                                          enum envelope_kind kind);
-// Iterates likewise over all nodes' invites that have uses left and are neither expired nor revoked.
+// Iterates over all nodes' invites that have uses left and are neither expired nor revoked. Pass NULL to
+// start; returns NULL at the end.
 const struct directory_record *join_sessions_next_open(const struct net *net,
                                                        const struct directory_record *last);
 // Returns the record that revokes the invite's token, or NULL if there is none.

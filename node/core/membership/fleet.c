@@ -145,8 +145,8 @@ static void add_member(struct fleet *fleet, const struct envelope *envelope,
         fleet->self->rejected++;
 }
 
-// Returns true if the alive record is older than ours. It needs no verification: we only send back the newer
-// one.
+// Returns true if a member's alive record is older than the one we hold. Its signature need not be verified,
+// because our only reaction is to send back the newer record.
 static bool is_stale(const struct members_node *member, const struct envelope *envelope)
 {
     CLEANUP(arena_deinit) struct arena arena = {0};
@@ -166,8 +166,9 @@ static bool is_verified(const struct gossip_record *record, const struct members
             (bytes_equal(buffer_view(&member->record), envelope->raw) || is_stale(member, envelope)));
 }
 
-// Returns true for a record in a synced member list that we have already replaced. It can be ignored unless
-// it comes from its own signer, which must be sent the newer one.
+// Returns true if a record received while syncing member lists is one that we have already replaced, and so
+// can be ignored. Returns false if the sender is the record's own signer, because that node must be sent the
+// newer record.
 static bool is_former(const struct gossip_record *record, const struct members_node *member,
                       const struct envelope *envelope)
 {

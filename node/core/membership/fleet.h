@@ -23,7 +23,8 @@ struct gossip_record;
 enum {
     FLEET_CLASS_RECORD = RUMOR_APP, // rumor that carries a complete signed record
     FLEET_CLASS_ID = RUMOR_APP + 1, // rumor that carries the id of a larger record to fetch
-    FLEET_HOUR_MS = 3600 * 1000,    // a node that returned within this time may know newer epochs
+    // A node that came back online within this time may know of takeovers that we missed
+    FLEET_HOUR_MS = 3600 * 1000,
 };
 
 struct fleet {
@@ -34,13 +35,14 @@ struct fleet {
     size_t stored_count, stored_capacity;
     struct address seeds[LIMIT_ADDRESS_COUNT_MAX];
     size_t seed_count;
-    // Generations of the data that was last passed to gossip.
+    // Change counters of the job table, the directory and the events when they were last passed to gossip.
     uint64_t table_generation, directory_generation, event_generation;
     uint64_t returned_ms; // monotonic time at which this node started or woke from a suspension
-    uint64_t recheck_ms;  // monotonic time at which a returning node may own jobs again, or UINT64_MAX
-    uint8_t free_slots;   // free run slots on this node
-    bool is_dirty;        // ownership must be recomputed
-    bool has_changed;     // a member changed, so ownership may need recomputing
+    // Monotonic time at which a node that just came back online may own jobs again, or UINT64_MAX
+    uint64_t recheck_ms;
+    uint8_t free_slots; // free run slots on this node
+    bool is_dirty;      // the owners of all jobs must be recomputed
+    bool has_changed;   // a member changed, so ownership may need recomputing
 };
 
 enum fleet_state {
@@ -53,39 +55,41 @@ enum fleet_state {
 
 // --- this node ---
 
-bool fleet_is_out(const struct fleet *fleet); // true if this node is expelled or a passive clone
+// True if this node is expelled or is the inactive copy of a cloned node
+bool fleet_is_out(const struct fleet *fleet);
 // Returns true if this node accepts jobs. It does not if it is drained, has no slots, or its disk is full or
 // failed.
 bool fleet_takes_work(const struct fleet *fleet);
-bool fleet_is_alone(const struct fleet *fleet);    // true if no other node is counted
+bool fleet_is_alone(const struct fleet *fleet);    // true if this node knows of no other live member
 bool fleet_is_isolated(const struct fleet *fleet); // true if no peer answers this node
 // Returns true once every node has replied or timed out since this node started or woke up.
 bool fleet_is_settled(const struct fleet *fleet);
 // Returns true while this node is bootstrapping into a large fleet and learns of many nodes at once.
 bool fleet_is_starting(const struct fleet *fleet);
-// Returns how long a returning node acts only as a replica before it may own jobs: twice the minimum
-// suspicion time.
+// Returns how long a node that has just come back online must wait before it may own jobs: twice the failure
+// detector's minimum suspicion time. Meanwhile the node acts only as a replica.
 uint64_t fleet_returning_ms(const struct fleet *fleet);
 
 // --- this node's view of any node ---
 
 enum fleet_state fleet_state_of(const struct fleet *fleet, const struct node_id *id);
 bool fleet_is_expelled(const struct fleet *fleet, const struct node_id *id);
-// Returns true if the node has been heard from, is alive or suspect, and has a valid key. Such a node may be
-// a replica.
+// Returns true if the node counts as a live member: it has been heard from, is alive or suspect, and has a
+// valid key. Only such a node may be a replica.
 bool fleet_is_counted(const struct fleet *fleet, const struct node_id *id);
-// Returns true if the node is counted and accepts work. The delay for returning nodes is applied in
-// job/owner_view.h.
+// Returns true if the node is a live member that accepts work. The extra wait for a node that has just come
+// back online is applied separately, in job/owner_view.h.
 bool fleet_may_own(const struct fleet *fleet, const struct node_id *id);
-// Returns true if the node is counted and its disk is not known to have failed.
+// Returns true if the node is a live member and its disk is not known to have failed.
 bool fleet_can_store(const struct fleet *fleet, const struct node_id *id);
-// Returns true if the node need not be waited for: it is dead, has left, or has not replied in time since the
-// fleet settled. A node that just restarted is still waited for, because it may know of runs that no other
-// node does.
+// Returns true if there is no need to wait for the node: it is dead, has left, or did not reply in time after
+// this node started or woke up. A node that just restarted is still waited for, because it may know of runs
+// that no other node does.
 bool fleet_is_offline(const struct fleet *fleet, const struct node_id *id);
 // Gets the node's network address. Returns false if none is known.
 bool fleet_address(const struct fleet *fleet, const struct node_id *id, struct address *ret_address);
-uint32_t fleet_clock_error_ms(const struct fleet *fleet, const struct node_id *id); // as the node reports it
+// Returns the error of the node's clock, as the node itself reports it
+uint32_t fleet_clock_error_ms(const struct fleet *fleet, const struct node_id *id);
 // Returns true if the node trusts its clock and its error is at most `error_max_ms` (0 for no limit).
 bool fleet_trusts_clock(const struct fleet *fleet, const struct node_id *id, uint64_t error_max_ms);
 // Returns true if the node knows the time zone with this tag (proto/record/member.h).
@@ -94,7 +98,8 @@ bool fleet_knows_zone(const struct fleet *fleet, const struct node_id *id, uint3
 const struct resources *fleet_capacity(const struct fleet *fleet, const struct node_id *id);
 // Returns the node's free run slots. Exact for this node; for a peer it is a hint from its last ping.
 uint8_t fleet_free_slots(const struct fleet *fleet, const struct node_id *id);
-uint64_t fleet_generation(const struct fleet *fleet, const struct node_id *id); // for a peer; 0 if unknown
+// Returns a peer's generation, which increases each time its agent starts, or 0 if unknown
+uint64_t fleet_generation(const struct fleet *fleet, const struct node_id *id);
 
 // Lists up to `capacity` live peers whose state changed within the last `within_ms`, or all live peers if
 // that is UINT64_MAX. Returns their number.
@@ -118,7 +123,8 @@ void fleet_count_members(const struct fleet *fleet, struct control_status *statu
 
 // --- announcements by this node ---
 
-void fleet_renew(struct fleet *fleet);       // call when the content of our alive record changes
+// Announces this node's state to the fleet again; call when the content of its alive record changes
+void fleet_renew(struct fleet *fleet);
 void fleet_renew_later(struct fleet *fleet); // like fleet_renew(), for non-urgent changes
 void fleet_dirty(struct fleet *fleet);       // requests re-ranking of all jobs
 void fleet_set_free_slots(struct fleet *fleet, size_t count);

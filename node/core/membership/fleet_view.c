@@ -160,8 +160,9 @@ bool fleet_is_out(const struct fleet *fleet)
     return fleet->self->is_expelled || fleet->clone.is_passive;
 }
 
-// A node with a full disk leaves jobs to its peers. If it is alone, it keeps running them on the space freed
-// by the reserve file rather than miss them. Per-node jobs also continue.
+// Returns true if this node accepts jobs. A node with a full disk leaves jobs to its peers. If it has no
+// peers, it keeps running jobs in the space freed by deleting its reserve file. Jobs that run on every node
+// continue in either case.
 bool fleet_takes_work(const struct fleet *fleet)
 {
     bool has_space = fleet->self->storage == EVENT_STORAGE_OK ||

@@ -30,12 +30,13 @@ static void own_per_node(struct takeovers *takeovers, struct job *job)
         return;
     }
     if (job->ownership.role != OWNER_STATE_OWNER) {
-        // The epoch exceeds all earlier ones, which marks claims from before a restart or suspend as
-        // abandoned.
+        // Use an epoch above all earlier ones, so that claims made before a restart or suspend are recognized
+        // as abandoned.
         uint64_t boots = takeovers->self->generation >> MEMBER_GENERATION_RANDOM_BITS;
         owner_state_own_local(&job->ownership, &takeovers->self->id, boots);
     }
-    // Peers may have returned claims that this node made before its disk was restored.
+    // Recover unfinished claims. If this node's disk was restored from a backup, peers may have sent back
+    // claims that it had forgotten.
     triggers_recover(takeovers->schedule, job);
 }
 
@@ -50,8 +51,8 @@ static void update_eligibility(const struct takeovers *takeovers, struct job *jo
         jobs_clear_problem(job);
 }
 
-// Returns true if this node has just returned and a live node owns the job. Waiting keeps a flapping node
-// from pulling its jobs back and forth.
+// Returns true if this node should wait before taking the job over, because it has just come back online and
+// a live node owns the job. Waiting keeps an unstable node from pulling its jobs back and forth.
 static bool must_wait(struct takeovers *takeovers, const struct job *job)
 {
     const struct node_id *current = &job->ownership.promised.node;
@@ -64,9 +65,9 @@ static bool must_wait(struct takeovers *takeovers, const struct job *job)
     return true;
 }
 
-// Returns true if this node should keep a job although another node ranks first. That is so if the job was
-// dropped only to repeat the takeover, and the first-ranked node has just returned and will wait before
-// taking over (job/owner_view.c).
+// Returns true if this node should keep a job although another node ranks first. That is the case if this
+// node released the job only to repeat its takeover, and the first-ranked node has just come back online and
+// must wait before it may own jobs (job/owner_view.c).
 static bool keeps_job(const struct takeovers *takeovers, const struct job *job, const struct node_id *first)
 {
     if (job->takeover.repeat_reason != TAKEOVER_REPEAT_RETURN || !fleet_takes_work(takeovers->fleet))
@@ -89,7 +90,8 @@ static void update_owner(struct takeovers *takeovers, struct job *job)
     if (job->takeover.repeat_reason == TAKEOVER_REPEAT_RETURN || !owner_is_another(takeovers->jobs, job))
         owner_rank(takeovers->jobs, job, NULL, 0, &rank);
     update_eligibility(takeovers, job, &rank);
-    // The suspension is updated while this node is still responsible for the skipped due times.
+    // Record the due times skipped during a suspension of the job now, before this node may lose
+    // responsibility for them below.
     suspension_update(takeovers->schedule, job);
     bool is_first = rank.count && node_id_equal(&rank.nodes[0], &takeovers->self->id);
     job->ranking.records_skips = is_first && rank.none_eligible && fleet_is_settled(takeovers->fleet);
@@ -101,7 +103,7 @@ static void update_owner(struct takeovers *takeovers, struct job *job)
         takeover_drop(takeovers, job);
     takeover_check(takeovers, job);
     if (job->ownership.role == OWNER_STATE_OWNER)
-        triggers_recover(takeovers->schedule, job); // an executor may have died
+        triggers_recover(takeovers->schedule, job); // recover any attempts whose executor has died
     if (job->ownership.role == OWNER_STATE_NONE)
         takeover_cancel_repeat(job);
     schedule_job(takeovers->schedule, job);
@@ -129,7 +131,7 @@ void owner_all(struct takeovers *takeovers)
 {
     takeovers->fleet->recheck_ms = UINT64_MAX;
     throttle(takeovers);
-    // Forces a rebuild of the view, including which nodes are returning
+    // Force a rebuild of the cached view, including which nodes have only just come back online.
     takeovers->jobs->owners.view.count = 0;
     for (size_t i = 0; i < takeovers->jobs->count; i++)
         owner_enqueue(takeovers->jobs, takeovers->jobs->items[i]);

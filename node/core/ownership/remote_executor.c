@@ -38,8 +38,9 @@ static bool is_valid_claim(const struct job *job, const struct ledger_claim *cla
            claim->epoch.number;
 }
 
-// Returns true if the sender ranks among the job's replicas; otherwise a non-replica would accept any node as
-// owner. Skipped just after this node returns, when its ranking is unreliable (owner_update.c).
+// Returns true if the sender of a dispatch is one of the job's replicas in our ranking. Without this check, a
+// node that is not a replica would accept any sender as the owner. The check is skipped just after this node
+// comes back online, when its ranking is unreliable (owner_update.c).
 static bool is_ranked(struct takeovers *takeovers, const struct job *job, const struct node_id *sender)
 {
     const struct fleet *fleet = takeovers->fleet;
@@ -116,7 +117,8 @@ static void accept_attempt(struct takeovers *takeovers, struct job *job,
     const struct jobs_pending pending = {
         .key = key,
         .attempt = message->claim.attempt,
-        .cause = FRAME_QUEUED, // the owner has already checked for lateness
+        // This cause lets the runner accept a late start; the owner has already checked for lateness
+        .cause = FRAME_QUEUED,
         .start_ms = MAX_OF(MIN_OF(message->since_ms, takeovers->self->wall_ms), key.due_ms)};
     if (schedule_is_waiting(job, &key) || job->pending.count >= SCHEDULE_QUEUE_MAX + SPREAD_COUNT_MAX)
         return;
@@ -151,8 +153,9 @@ static size_t count_unstarted(const struct job *job, const struct node_id *self)
     return count;
 }
 
-// Returns true if the dispatch must be ignored for now: the due time is still running here (a clone or
-// malicious node may have reported it lost), is too far ahead, or too many unstarted results are stored.
+// Returns true if the owner's request to run an attempt must be ignored for now. That is the case if the due
+// time is too far ahead, if too many results of unstarted attempts are stored, or if the due time is still
+// running here (a clone or malicious node may have reported it lost).
 static bool has_to_wait(const struct takeovers *takeovers, const struct job *job,
                         const struct ledger_claim *claim)
 {
@@ -164,8 +167,9 @@ static bool has_to_wait(const struct takeovers *takeovers, const struct job *job
            count_unstarted(job, &self->id) >= EXECUTOR_UNSTARTED_COUNT_MAX;
 }
 
-// Handles START or CANCEL. A missing record may still arrive and the owner repeats the dispatch, so a failure
-// is reported only once the dispatch is marked overdue.
+// Handles the owner's request to start or cancel an attempt on this node. A failure is reported only once the
+// owner marks the request as overdue. Until then a missing record may still arrive, and the owner repeats the
+// request.
 static void handle_dispatch(struct takeovers *takeovers, struct job *job,
                             const struct message_dispatch *message)
 {

@@ -20,7 +20,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-// --- open due times ---
+// --- due times without a final outcome ---
 
 bool takeover_is_running_here(const struct takeovers *takeovers, const struct attempts_row *due)
 {
@@ -42,7 +42,7 @@ size_t takeover_find_open(const struct takeovers *takeovers, const struct job *j
                           struct message_range out[MESSAGE_RANGE_MAX])
 {
     size_t count = 0;
-    bool is_adjacent = false; // the previous due time was open, so its range continues
+    bool is_adjacent = false; // true if the previous due time was unfinished too, so that its range continues
     for (size_t i = 0; i < job->attempts.count; i++) {
         const struct attempts_row *due = &job->attempts.items[i];
         if (!hash_is_zero(&due->key.cause))
@@ -60,7 +60,8 @@ size_t takeover_find_open(const struct takeovers *takeovers, const struct job *j
     return count;
 }
 
-// Builds a job's entry in a TAKEOVER message: the epoch, the lowest cursor and the open due times.
+// Builds a job's entry in a TAKEOVER message: the epoch, the earliest of the triggers' cursors, and the due
+// times that have no final outcome.
 static struct message_takeover_job build_request(const struct takeovers *takeovers, const struct job *job,
                                                  uint64_t epoch_number)
 {
@@ -125,8 +126,8 @@ static void add_peer(struct takeovers *takeovers, struct job *job, const struct 
     add_peer_up_to(takeovers, job, id, JOBS_QUERIED_MAX);
 }
 
-// Queries the executors of open remote attempts, since an executor may start its attempt until it has replied
-// (rule 8).
+// Adds the nodes that were given unfinished attempts of the job to those queried in the takeover. Such a node
+// may still start its attempt until it has replied (rule 8).
 static void add_executors(struct takeovers *takeovers, struct job *job)
 {
     size_t count = job->takeover.peer_count;
@@ -151,8 +152,8 @@ static size_t count_executors(const struct job *job)
     return count;
 }
 
-// Queries the job's replicas, the nodes that returned within the last hour, and the nodes that were replicas
-// in their absence.
+// Adds these nodes to those queried in the takeover: the job's replicas, nodes that came back online within
+// the last hour, and nodes that were replicas while those were offline.
 static void add_replicas(struct takeovers *takeovers, struct job *job)
 {
     struct owner_rank rank;
@@ -220,7 +221,8 @@ static void complete(struct takeovers *takeovers, struct job *job)
     job->takeover.round = job->takeover.repeat_reason = 0;
     clear_peers(job);
     triggers_recover(takeovers->schedule, job);
-    // Runs start at the end of this step, in case a pause arrives with the reply
+    // Runs are not started here but at the end of this step, in case a pause of the job arrives together with
+    // the takeover reply.
     schedule_job(takeovers->schedule, job);
 }
 
@@ -235,7 +237,7 @@ static bool has_new_open(const struct takeovers *takeovers, const struct job *jo
     return false;
 }
 
-// Repeats the takeover with the same nodes, listing all due times now known to be open.
+// Repeats the takeover with the same nodes, listing all due times now known to have no final outcome.
 static void next_round(struct takeovers *takeovers, struct job *job)
 {
     job->takeover.round++;
@@ -299,7 +301,8 @@ void takeover_repeat_all(struct takeovers *takeovers)
     }
 }
 
-// Returns the job's unsent request to `to` (to any node if NULL), or NULL. `job` is NULL if it was deleted.
+// Returns the job's takeover request that has not yet been sent to `to`, or NULL if there is none. If `to` is
+// NULL, a request to any node matches. `job` may be NULL for a deleted job.
 static struct job_takeover_peer *find_unsent(struct takeovers *takeovers, const struct job *job,
                                              const struct node_id *to)
 {
@@ -324,14 +327,15 @@ static void send_requests(struct takeovers *takeovers, const struct node_id *to,
     }
 }
 
-// Returns the epoch number to request. A peer that knows only much lower epochs is raised in steps.
+// Returns the epoch number to request from a peer. A peer accepts only a limited jump, so one that is far
+// behind is sent intermediate numbers first.
 static uint64_t number_for(const struct job *job, const struct job_takeover_peer *peer)
 {
     return peer->step ? peer->step : job->ownership.epoch.number;
 }
 
-// Returns how many more jobs may be requested from this peer. Requests unanswered for too long no longer
-// count.
+// Returns how many more takeover requests may be sent to this peer now. Requests that have been unanswered
+// for too long no longer count towards the limit.
 static size_t window_for(const struct takeovers *takeovers, const struct node_id *id)
 {
     const struct link *link = links_find_node(takeovers->net, id);
@@ -416,7 +420,8 @@ static void resend(struct takeovers *takeovers, struct job *job, struct job_take
         peer->tries++;
     peer->sent = false;
     mark_unsent(takeovers, job);
-    if (peer->tries >= LINKS_DETOUR_TRIES) // the direct route may be down
+    // The peer has not answered several requests, so try to reach it through a third node
+    if (peer->tries >= LINKS_DETOUR_TRIES)
         links_try_detour(takeovers->net, &peer->id);
 }
 
@@ -480,12 +485,13 @@ static void merge_reply(struct takeovers *takeovers, struct job *job, const stru
     for (size_t i = 0; i < reply->running_count; i++)
         attempts_mark_running(&job->attempts, &reply->running[i], &job->ownership.epoch);
     note_previous(takeovers, job, &reply->previous_owner);
-    // The limit is raised because executors may have filled the peer list.
+    // Query the previous owner too. Nodes that were added as executors do not count towards the limit, as
+    // they may have filled the peer list.
     add_peer_up_to(takeovers, job, &reply->previous_owner, JOBS_QUERIED_MAX + count_executors(job));
 }
 
-// Requests the next epoch step from a peer that has promised only up to `promised`. Returns false if no step
-// is needed.
+// Prepares a request with the next intermediate epoch for a peer that has promised only up to `promised` and
+// cannot jump to ours at once. Returns false if no intermediate epoch is needed.
 static bool raise_epoch(struct takeovers *takeovers, struct job *job, struct job_takeover_peer *peer,
                         uint64_t promised)
 {

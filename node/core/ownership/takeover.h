@@ -61,7 +61,8 @@ enum {
     TAKEOVER_SILENT_TRIES = 60,     // unanswered requests before `status` reports a problem
     TAKEOVER_BATCH_MS = 100,        // how long requests wait to be batched with others
     TAKEOVER_UNANSWERED_MAX = 4096, // maximum jobs with outstanding requests per peer
-    TAKEOVER_ROUND_MAX = 4,         // maximum repeats of a takeover because replies revealed open due times
+    // Maximum repeats of a takeover because the replies revealed claimed due times without an outcome
+    TAKEOVER_ROUND_MAX = 4,
     TAKEOVER_HISTORY_MS = 15 * 60 * 1000, // maximum age of finished history in a reply
     TAKEOVER_HISTORY_SIZE_MAX = 1024 * 1024,
     TAKEOVER_ANSWER_SIZE_MAX = 2 * 1024 * 1024, // bytes of records; jobs that do not fit are requested again
@@ -72,7 +73,8 @@ enum {
     TAKEOVER_EARLY_COUNT_MAX = 16,
     TAKEOVER_WAITING_COUNT_MAX = 1024, // maximum deferred requests in total
     TAKEOVER_WAITING_PEER_MAX = 256,   // maximum deferred requests per peer
-    // Up to this many deferred requests are rechecked on each membership change; more only once per second.
+    // If at most this many takeover requests are deferred, they are rechecked on each membership change. With
+    // more, they are rechecked only once per second.
     TAKEOVER_WAITING_FEW = 64,
 };
 
@@ -86,7 +88,7 @@ struct takeover_item { // one job in a reply
 
 struct takeover_query { // a disk query made for a reply
     size_t item;
-    bool is_history; // the results are optional and may be dropped
+    bool is_history; // the query reads finished runs, which may be left out of the reply
 };
 
 struct takeover_record {   // a record to include in a reply
@@ -105,10 +107,11 @@ struct takeover_answer { // a reply to one TAKEOVER message, waiting for the dis
     size_t unfinished;   // number of queries still running
     struct tree records; // owned
     size_t records_size, history_size;
-    uint64_t ticket; // write ticket that makes the promises durable
+    uint64_t ticket; // id of the disk write that stores the promised epochs; the reply waits for it
 };
 
-struct takeover_promise { // a stored promise for an incarnation that is not in the table yet
+// A promised epoch read from disk, for a job incarnation that is not in the job table yet
+struct takeover_promise {
     char job[NAME_JOB_SIZE];
     uint64_t incarnation;
     struct ledger_epoch epoch;
@@ -117,8 +120,9 @@ struct takeover_promise { // a stored promise for an incarnation that is not in 
 struct takeover_waiting { // a request deferred until its job definition or a membership update arrives
     struct node_id from;
     struct message_takeover_job request;
-    uint64_t until_ms; // monotonic expiry time, when the candidate will ask again
-    bool has_job;      // the requested incarnation has arrived
+    // Monotonic time at which the request is dropped, because its sender will have repeated it
+    uint64_t until_ms;
+    bool has_job; // the definition of the requested job incarnation has arrived
 };
 
 struct takeovers {
@@ -133,8 +137,8 @@ struct takeovers {
     size_t promise_count, promise_capacity;
     struct takeover_waiting *waiting; // owned; in order of arrival
     size_t waiting_count, waiting_capacity;
-    bool has_arrivals;                // some deferred request's incarnation has arrived
-    uint64_t checked_changes;         // member change count when all deferred requests were last checked
+    bool has_arrivals;        // the job definition that some deferred request was waiting for has arrived
+    uint64_t checked_changes; // member change count when all deferred requests were last checked
     struct takeover_answer **answers; // owned
     size_t count, capacity;
     uint32_t *unsent; // owned; indexes of the jobs with unsent requests
@@ -154,16 +158,17 @@ void takeover_start(struct takeovers *takeovers, struct job *job);
 void takeover_flush(struct takeovers *takeovers); // sends queued requests; called after every step
 // Completes the takeover if every queried node has replied or is dead. Call when the membership view changes.
 void takeover_check(struct takeovers *takeovers, struct job *job);
-// Gives up ownership of the job, or its takeover, and permanently abandons its attempts that have not started
-// here.
+// Gives up ownership of the job, or stops taking it over. The job's attempts that have not started on this
+// node are abandoned permanently.
 void takeover_drop(struct takeovers *takeovers, struct job *job);
-void takeover_repeat(struct takeovers *takeovers, struct job *job); // drops the job and takes it over again
+// Gives up ownership of the job and takes it over again
+void takeover_repeat(struct takeovers *takeovers, struct job *job);
 // Forgets why the takeover was to be repeated: the job has gone to another node instead.
 void takeover_cancel_repeat(struct job *job);
-// Drops all jobs. This node owns none until it has taken them over again.
+// Gives up ownership of all jobs. This node owns none until it has taken them over again.
 void takeover_drop_all(struct takeovers *takeovers);
-// Restarts the takeover of every owned or pending job. Called when a node returns, since it may have made
-// promises to others.
+// Restarts the takeover of every job that this node owns or is taking over. Called when a node comes back
+// online, since it may have acknowledged another owner meanwhile.
 void takeover_repeat_all(struct takeovers *takeovers);
 // Resends unanswered requests, retries after a refusal and rechecks ownership. Called once per second for
 // each job.
@@ -177,13 +182,14 @@ bool takeover_on_reply(struct takeovers *takeovers, const struct node_id *from, 
 
 // Handles MESSAGE_TAKEOVER. Returns false if it is malformed.
 bool takeover_on_request(struct takeovers *takeovers, const struct node_id *from, struct bytes body);
-// Answers deferred requests that have become valid. Checks all of them if `all`, otherwise only those whose
-// incarnation has arrived.
+// Answers the deferred takeover requests that have become valid. Checks all of them if `all` is true,
+// otherwise only those whose job definition has arrived.
 void takeover_answer_waiting(struct takeovers *takeovers, bool all);
 // Sends the replies whose queries are done and whose promises are durable. Called when writes complete or the
 // disk fails.
 void takeover_settled(struct takeovers *takeovers);
-// Deliver results from the local disk. Both return false if the query does not belong to this module.
+// These two functions receive the rows, and the end, of a disk query made for a takeover reply. Both return
+// false if the query does not belong to this module.
 bool takeover_row(struct takeovers *takeovers, uint64_t query, const struct event_row *row);
 bool takeover_rows_done(struct takeovers *takeovers, uint64_t query);
 
@@ -195,23 +201,25 @@ void takeover_write_promise(struct takeovers *takeovers, const struct job *job);
 void takeover_load(struct takeovers *takeovers, const char *key, struct bytes value);
 // Applies any stored promise to a job whose incarnation has just appeared in the table.
 void takeover_restore(struct takeovers *takeovers, struct job *job);
-// Deletes the promise of an incarnation that has ended.
+// Deletes the promised epoch that is stored on disk for a job incarnation that has ended.
 void takeover_forget(struct takeovers *takeovers, const struct job *job);
-// Returns true if `candidate` may take over the job now, in this node's view. Out-of-turn takeovers are
-// allowed within limits, and counted.
+// Returns true if `candidate` may take over the job now, in this node's view. A candidate that does not rank
+// first is allowed only a limited number of takeovers, which this function counts.
 bool takeover_is_allowed(struct takeovers *takeovers, struct job *job, const struct node_id *candidate);
 // Notes an epoch seen in a claim. Only a TAKEOVER message changes who the owner is.
 void takeover_note_epoch(struct takeovers *takeovers, struct job *job, const struct ledger_epoch *epoch);
-// Voids promises made to expelled nodes. Called when the authority log or the directory has changed.
+// Withdraws this node's acknowledgement of takeovers by nodes that have been expelled. Called when the
+// authority log or the directory has changed.
 void takeover_recheck(struct takeovers *takeovers);
 
-// --- open due times (takeover.c) ---
+// --- due times without a final outcome (takeover.c) ---
 
-// Writes the job's unsettled due times as ranges and returns their number. If there are too many, the last
-// range is extended.
+// Lists the job's due times that are claimed but have no final outcome, as ranges, and returns the number of
+// ranges. If there are too many, the last range is extended to cover the rest.
 size_t takeover_find_open(const struct takeovers *takeovers, const struct job *job,
                           struct message_range out[MESSAGE_RANGE_MAX]);
-// Returns true if the due time is open, is running here, or may still be retried.
+// Returns true if the due time has no final outcome: it is claimed without a result, is running here, or may
+// still be retried.
 bool takeover_is_unsettled(const struct takeovers *takeovers, const struct job *job,
                            const struct attempts_row *due);
 bool takeover_is_running_here(const struct takeovers *takeovers, const struct attempts_row *due);

@@ -120,8 +120,8 @@ static void promise(struct takeovers *takeovers, struct job *job, const struct l
     suspension_flush(takeovers->schedule, job);
     if (job->ownership.role != OWNER_STATE_NONE || job->ownership.is_executor)
         takeover_drop(takeovers, job);
-    // Keep the recheck timer if the candidate is unchanged, or repeated requests could postpone the recheck
-    // forever.
+    // Restart the timer for rechecking ownership only if a different node is taking over. Otherwise repeated
+    // requests from one node could postpone the recheck forever.
     if (!node_id_equal(&job->ownership.promised.node, &epoch->node))
         owner_cancel_recheck(job);
     owner_state_promise(&job->ownership, epoch);
@@ -180,7 +180,8 @@ static void query_open(struct takeovers *takeovers, struct takeover_answer *answ
     for (size_t i = 0; i < job->attempts.count; i++) {
         const struct attempts_row *due = &job->attempts.items[i];
         struct effect_query query = {.kind = EFFECT_QUERY_CAUSE, .cause = due->key.cause};
-        // Settled event occurrences are included too, so that the new owner does not run them again.
+        // Occurrences triggered by events are included even if they have finished, so that the new owner does
+        // not run them again.
         bool is_needed = takeover_is_unsettled(takeovers, job, due) || attempts_is_event(&due->key);
         const struct attempts_key fanout = attempts_parent_of(&due->key);
         if (jobs_is_task(job, &due->key.target) && attempts_find(&job->attempts, &fanout))
@@ -190,8 +191,8 @@ static void query_open(struct takeovers *takeovers, struct takeover_answer *answ
     }
 }
 
-// Returns true if this node should send finished history. To avoid duplicates only the previous owner does,
-// unless it is dead or unknown.
+// Returns true if this node should include the records of finished runs in its takeover reply. To avoid
+// duplicates only the previous owner does so, unless that node is dead or unknown.
 static bool sends_history(const struct takeovers *takeovers, const struct node_id *previous)
 {
     return node_id_equal(previous, &takeovers->self->id) || node_id_is_zero(previous) ||
@@ -212,14 +213,16 @@ static void query_history(struct takeovers *takeovers, struct takeover_answer *a
     start_query(takeovers, answer, &query, &(struct takeover_query){.item = index, .is_history = true});
 }
 
-// Queries the newest due times regardless of age, since they determine the circuit breaker's state.
+// Queries the job's most recent due times, however old they are. The new owner needs them to count
+// consecutive failures for the circuit breaker.
 static void query_breaker(struct takeovers *takeovers, struct takeover_answer *answer, size_t index)
 {
     struct effect_query query = {.kind = EFFECT_QUERY_RUNS, .limit = BREAKER_COUNT_MAX};
     start_query(takeovers, answer, &query, &(struct takeover_query){.item = index});
 }
 
-// Queries the outcomes of live run requests, so that the new owner does not execute a request twice.
+// Queries the outcomes of the job's run requests that are still in force, so that the new owner does not
+// execute a request twice.
 static void query_requests(struct takeovers *takeovers, struct takeover_answer *answer)
 {
     for (const struct table_run_request *row = NULL;
@@ -257,7 +260,8 @@ static void start_reply(struct takeovers *takeovers, struct takeover_answer *ans
     *APPEND(takeovers->answers, takeovers->count, takeovers->capacity) = answer;
     answer->ticket = takeovers->self->outbox.ticket;
     query_records(takeovers, answer);
-    takeover_settled(takeovers); // the reply may be ready now: no queries, or a failed disk
+    // Try to send the reply now; it is ready if it needs no disk queries or if the disk has failed
+    takeover_settled(takeovers);
 }
 
 // Defers a request that arrived before its job definition or a membership update, so that the candidate need
@@ -365,7 +369,8 @@ static size_t answer_together(struct takeovers *takeovers, const struct takeover
     return together;
 }
 
-// Deferred requests that must still wait keep their order.
+// Answers the deferred takeover requests that have become valid. The others stay in the list in their
+// original order.
 void takeover_answer_waiting(struct takeovers *takeovers, bool all)
 {
     AUTO_FREE struct takeover_waiting *ready = base_alloc(takeovers->waiting_count + 1, sizeof *ready);
@@ -401,8 +406,9 @@ static struct takeover_answer *find_query(struct takeovers *takeovers, uint64_t 
     return NULL;
 }
 
-// Returns true if a record fits into the reply. The first job is never omitted, or it could never be taken
-// over, and gets 50% extra space. Its records beyond that are dropped, so those due times may run again.
+// Returns true if a record fits into the takeover reply. The reply's first job is never omitted, since a job
+// with many records could then never be taken over. That job gets 50% extra space instead. Any records beyond
+// that are dropped, so their due times may run again.
 static bool fits_in_reply(struct takeover_answer *answer, const struct takeover_query *query, size_t size)
 {
     bool is_first = query->item == answer->queries[0].item;
@@ -422,8 +428,9 @@ static void add_record(struct takeover_answer *answer, const struct event_row *r
     answer->records_size += row->envelope.size;
 }
 
-// Returns true for a claim that the candidate's current process wrote and listed as open. Claim records cover
-// up to 64 jobs, so with a long queue such claims would fill every reply.
+// Returns true if the node taking over already has this claim: its current process wrote the claim and listed
+// the due time as unfinished. Such claims are left out of the reply. One claim record covers up to 64 jobs,
+// so with a long queue they would fill every reply.
 static bool candidate_has(const struct takeovers *takeovers, const struct takeover_answer *answer,
                           const struct message_takeover_job *request, const struct event_row *row)
 {
@@ -445,8 +452,8 @@ bool takeover_row(struct takeovers *takeovers, uint64_t number, const struct eve
         return false;
     size_t size = row->envelope.size;
     assert(answer->unfinished > 0);
-    // Skip history that the candidate wrote itself. Its open claims are still sent, since its disk may have
-    // lost them.
+    // Leave out records of finished runs that the node taking over wrote itself. Its unfinished claims are
+    // still sent, since its disk may have lost them.
     bool is_from_candidate = query.is_history && node_id_equal(&row->signer, &answer->to);
     bool is_too_much = query.is_history && answer->history_size + size > TAKEOVER_HISTORY_SIZE_MAX;
     if (!size || is_from_candidate || is_too_much || tree_find(&answer->records, &row->record) ||
@@ -477,9 +484,9 @@ struct reply {
     size_t job_count, cursor_count, running_count;
 };
 
-// Returns the cursor to report. After a disk failure, the newest claims may be known to no other node, so the
-// cursor is moved back before those that have not started. A node that does have the claims still honours
-// them.
+// Returns the cursor position to report in a takeover reply. After a disk failure no other node may know our
+// newest claims, so the position is moved back to before the claims whose runs have not started. A node that
+// does have those claims still honours them.
 static int64_t decided_ms(const struct takeovers *takeovers, const struct job *job,
                           const struct trigger_state *state)
 {
@@ -547,7 +554,8 @@ static void send_reply(struct takeovers *takeovers, const struct takeover_answer
     for (size_t i = 0; i < answer->item_count; i++)
         if (!answer->items[i].is_omitted)
             add_item(takeovers, &reply, answer, &answer->items[i]);
-    if (takeovers->self->storage == EVENT_STORAGE_FAILED) // unstored records may exist nowhere else
+    // Also send the records that our failed disk could not store, as they may exist nowhere else
+    if (takeovers->self->storage == EVENT_STORAGE_FAILED)
         replication_send_all(takeovers->ledger, &answer->to);
     if (send_records(takeovers, answer))
         send_promises(takeovers, &answer->to, reply.jobs, reply.job_count);
@@ -556,9 +564,9 @@ static void send_reply(struct takeovers *takeovers, const struct takeover_answer
     free(reply.running);
 }
 
-// Returns true if the promises are durable, or the disk has failed. A failed disk is safe: this process
-// claims nothing more, and its successor must take over first. Replying is better than waiting to be declared
-// dead.
+// Returns true if the takeover reply may be sent: the promised epochs are on disk, or the disk has failed.
+// Replying with a failed disk is safe, because this process claims nothing more and a restarted one must do a
+// takeover first. It also saves the requester from waiting until this node is declared dead.
 static bool is_promised(const struct takeovers *takeovers, const struct takeover_answer *answer)
 {
     return answer->ticket <= takeovers->self->settled_ticket ||

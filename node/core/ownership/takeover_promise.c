@@ -40,8 +40,8 @@ static int compare(const void *element, const void *name)
     return strcmp(((const struct takeover_promise *)element)->job, name);
 }
 
-// Remembers a promise whose job is not loaded. A full disk may have stored the promise but not the
-// definition, which peers will resend.
+// Keeps a promised epoch from disk in memory until its job is known. A full disk may have stored the epoch
+// but not the job's definition, which peers will send again.
 static void hold_promise(struct takeovers *takeovers, const char *name, const struct takeover_promise *loaded)
 {
     size_t at;
@@ -115,8 +115,8 @@ static bool has_expired(const struct takeovers *takeovers, const struct job_earl
     return takeovers->self->now_ms - early->since_ms >= TAKEOVER_EARLY_AGAIN_MS;
 }
 
-// Finds or allocates the record of the candidate's out-of-turn takeovers. Returns NULL if all slots are in
-// use.
+// Finds or allocates the entry that counts the takeovers that the candidate made without ranking first.
+// Returns NULL if all entries are in use.
 static struct job_early_takeover *find_early(const struct takeovers *takeovers, struct job *job,
                                              const struct node_id *candidate)
 {
@@ -139,7 +139,8 @@ bool takeover_is_allowed(struct takeovers *takeovers, struct job *job, const str
 {
     const struct node_id *owner = &job->ownership.promised.node;
     enum fleet_state state = fleet_state_of(takeovers->fleet, candidate);
-    if (state == FLEET_SUSPECT || state == FLEET_DEAD) // the candidate must first refute the suspicion
+    // A node that is suspected or considered dead may not take over until gossip shows it alive
+    if (state == FLEET_SUSPECT || state == FLEET_DEAD)
         return false;
     if (!is_alive(takeovers, owner) || node_id_equal(owner, candidate) ||
         ranks_first(takeovers, job, candidate))
@@ -167,7 +168,8 @@ void takeover_note_epoch(struct takeovers *takeovers, struct job *job, const str
         owner_state_observe(&job->ownership, epoch);
 }
 
-// Keeps the epoch number, so that lower epochs are never promised again.
+// Withdraws this node's acknowledgement of takeovers by nodes that have been expelled. The epoch number is
+// kept, so that a lower epoch is never accepted again.
 void takeover_recheck(struct takeovers *takeovers)
 {
     for (size_t i = 0; i < takeovers->jobs->count; i++) {

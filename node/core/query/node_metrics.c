@@ -103,8 +103,8 @@ static void write_metrics(const struct ingest *ingest, struct buffer *out)
 
 // --- job status ---
 
-// Returns true if this node reports on the job. Every replica has made a promise, so testing that first
-// avoids ranking most jobs in a large fleet.
+// Returns true if this node reports metrics for the job. Every replica has acknowledged a takeover of the
+// job, so that is tested first. In a large fleet this avoids the cost of ranking the nodes for most jobs.
 static bool reports_on(struct ingest *ingest, const struct job *job)
 {
     if (!job->row || (!job->ranking.records_skips && !job->ownership.promised.number))
@@ -117,8 +117,9 @@ static bool reports_on(struct ingest *ingest, const struct job *job)
 struct walk {
     struct message_health *items; // owned, capacity NODE_METRICS_JOB_COUNT
     size_t count;
-    const struct job *passed; // last job completed, or NULL if none
-    size_t held_count;        // jobs held back, counting from the first one that awaits a disk read
+    const struct job *passed; // the last job that was fully processed for this page, or NULL if none
+    // Number of jobs left for a later page, starting with the first whose data is still being read from disk
+    size_t held_count;
 };
 
 static void visit_job(struct ingest *ingest, struct walk *walk, struct job *job)
@@ -143,7 +144,8 @@ static bool walk_jobs(struct ingest *ingest, const char *after, struct walk *wal
     while (at < end && walk->count < NODE_METRICS_JOB_COUNT && walk->held_count < HEALTH_QUERY_COUNT_MAX &&
            *scores < budget)
         visit_job(ingest, walk, ingest->jobs->items[at++]);
-    // Discard a tiny page, or each disk read would cause another request.
+    // If the page is cut very short by a job whose data is still being read, return no jobs. Otherwise the
+    // client would make a separate request for each disk read.
     if (walk->held_count && walk->count < NODE_METRICS_JOB_COUNT / 4)
         *walk = (struct walk){.items = walk->items, .held_count = walk->held_count};
     return at == ingest->jobs->count && !walk->held_count;

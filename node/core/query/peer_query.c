@@ -53,8 +53,8 @@ void peer_query_deinit(struct ingest *ingest)
     free(ingest->queries);
 }
 
-// Returns true if `member` can hold only replicas of the job: the job was already pinned to another node when
-// the member was last heard, and that node is online.
+// Returns true if `member` can hold only copies of the job's records, not any of its own. That is so if the
+// job was already pinned to another node when the member was last heard from, and that node is online.
 static bool has_only_copies(const struct ingest *ingest, const struct job *job,
                             const struct members_node *member)
 {
@@ -70,8 +70,8 @@ static bool has_only_copies(const struct ingest *ingest, const struct job *job,
     return !rank.none_eligible;
 }
 
-// Returns true if an unreachable node may hold records that the query would miss; for one job, if it may have
-// been a replica. Nodes that gossip has forgotten do not count.
+// Returns true if an unreachable node may hold records that the query would miss. For a query about one job,
+// that means that the node may have been one of its replicas. Nodes that gossip has forgotten do not count.
 static bool may_know_more(const struct ingest *ingest, const char *name, const struct node_id *id)
 {
     const struct job *job = name[0] ? jobs_find(ingest->jobs, name) : NULL;
@@ -161,7 +161,8 @@ void peer_query_fleet(struct ingest *ingest, struct answer *answer, struct effec
     answer->deadline_ms = ingest->self->now_ms + QUERY_TIMEOUT_MS;
     answer->unreachable_count = 0;
     answer->live_count = 0;
-    coalesce_write_all(ingest->runs); // flush, so that the query sees every finished run
+    // Write out the buffered results first, so that the query sees every finished run
+    coalesce_write_all(ingest->runs);
     ledger_flush(ingest->runs);
     outbox_query(&ingest->self->outbox, query);
     if (!answer->local)
@@ -263,7 +264,7 @@ static void reply_latest(struct ingest *ingest, const struct node_id *to, const 
                                        .problem = problem ? problem : ""};
         snprintf(one->job, sizeof one->job, "%s", job->name);
         if (reply.latest_count < PEER_QUERY_LATEST_COUNT &&
-            !problem) // only one problem text fits in a message
+            !problem) // a message holds only one problem text, so a job with a problem ends the message
             continue;
         send_reply(ingest, &incoming, &reply);
         reply.latest_count = 0;
@@ -272,8 +273,8 @@ static void reply_latest(struct ingest *ingest, const struct node_id *to, const 
     send_reply(ingest, &incoming, &reply);
 }
 
-// Passes a preflight request to the runner, which alone can see files and users and checks only signed
-// definitions. The frame carries the requester's id, so no state is kept here.
+// Passes a peer's preflight request to the runner. Only the runner can see the machine's files and users, and
+// it checks only signed definitions. The frame carries the requester's id, so no state is kept here.
 static void reply_preflight(struct ingest *ingest, const struct node_id *to,
                             const struct message_query *message)
 {
@@ -352,7 +353,8 @@ static void query_history(struct ingest *ingest, const struct node_id *from,
                                  .limit = message->limit,
                                  .failed = message->failed};
     memcpy(query.run_prefix, message->run_prefix, sizeof query.run_prefix);
-    coalesce_write_all(ingest->runs); // flush, so that the query sees every finished run
+    // Write out the buffered results first, so that the query sees every finished run
+    coalesce_write_all(ingest->runs);
     ledger_flush(ingest->runs);
     outbox_query(&ingest->self->outbox, &query);
 }
@@ -447,8 +449,8 @@ bool peer_query_row(struct ingest *ingest, uint64_t query, const struct event_ro
     return true;
 }
 
-// Lists unreachable members that may hold records of the job. A requester that joined later does not know
-// them and would report a complete result.
+// Lists the unreachable members that may hold records of the job. A requester that joined later does not know
+// these members, and would otherwise report its result as complete.
 static size_t find_offline(const struct ingest *ingest, const char *job,
                            struct node_id out[MESSAGE_OFFLINE_MAX])
 {
@@ -482,7 +484,8 @@ bool peer_query_rows_done(struct ingest *ingest, uint64_t query, bool failed)
         live[reply.live_count] = run->id;
         started_ms[reply.live_count++] = run->started_ms;
     }
-    if (!failed) // without a reply, the requester times out and marks its result incomplete
+    // Send no reply if the disk query failed; the requester then times out and marks its result incomplete
+    if (!failed)
         send_reply(ingest, incoming, &reply);
     incoming_deinit(incoming);
     *incoming = ingest->queries[--ingest->query_count];

@@ -65,7 +65,8 @@ bool peer_query_received(struct ingest *ingest, const struct node_id *from, enum
 bool peer_query_is_busy(const struct ingest *ingest, const struct node_id *from);
 // Forwards the runner's preflight result (FRAME_PREFLIGHT)
 void peer_query_preflight_done(struct ingest *ingest, const struct frame *frame);
-// Handle a row, and the end, of a disk query made for a peer. Both return false if the query is unknown.
+// These two functions handle a row, and the end, of a disk query made for a peer. Both return false if the
+// query is unknown.
 bool peer_query_row(struct ingest *ingest, uint64_t query, const struct event_row *row);
 bool peer_query_rows_done(struct ingest *ingest, uint64_t query, bool failed);
 

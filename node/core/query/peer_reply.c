@@ -14,7 +14,8 @@
 
 #include <string.h>
 
-// Stops waiting for the peer at index `at`. The answer continues once no peer is left.
+// Stops waiting for the peer at index `at`. Processing of the client's request continues once no peer is
+// awaited.
 static void finish_peer(struct api *api, size_t at, bool has_failed)
 {
     const struct answer_peer peer = api->answers->peers[at];
@@ -83,7 +84,8 @@ static void accept_live_run(struct api *api, uint64_t query, const struct run_id
     answer->live[answer->live_count++] = (struct answer_live_run){*run, started_ms};
 }
 
-// Marks a node that a peer reported offline as unreachable, unless this node's own gossip knows the node.
+// Adds a node that a peer reported as offline to the request's list of unreachable nodes. Does nothing if
+// this node knows that node's state from its own gossip.
 static void accept_offline(struct api *api, uint64_t query, const struct node_id *id)
 {
     struct answer *answer = answer_find(api->answers, query);

@@ -177,7 +177,8 @@ void answer_finish_anyway(struct answers *answers, struct answer *answer)
     finish(answers, answer, 0);
 }
 
-// Makes waiting requests query the disk again in the next step. A query sees all writes queued before it.
+// Makes the clients that wait for this run request check the disk for its outcome in the next step. That
+// query sees all writes queued before it.
 void answer_cause_settled(struct answers *answers, const struct hash *cause)
 {
     for (size_t i = 0; !hash_is_zero(cause) && i < answers->count; i++) {
@@ -199,7 +200,8 @@ static void reply_segment(struct answers *answers, struct answer *answer,
                                              .at_ms = segment->at_ms,
                                              .data = buffer_view(&segment->data)}};
     struct reason_text note;
-    if (!segment->stream && segment->data.size) { // a note is stored as a packed reason; clients get its text
+    // A segment without a stream is a note from katydid itself; convert its stored reason code to text
+    if (!segment->stream && segment->data.size) {
         char packed[REASON_SIZE] = "";
         memcpy(packed, segment->data.data, MIN_OF(segment->data.size, sizeof packed - 1));
         note = reason_text(packed);
@@ -209,7 +211,8 @@ static void reply_segment(struct answers *answers, struct answer *answer,
     answer_reply(answers, answer->client, &reply);
 }
 
-// Keeps the segments sorted and deduplicated by index, since they may arrive from several nodes.
+// Adds a segment of a run's output to the page being collected. Segments may arrive from several nodes, so
+// they are kept sorted by index and duplicates are dropped.
 void answer_logs_row(struct answer *answer, const struct event_row *row)
 {
     const struct ledger_segment *segment = &row->is.segment;
@@ -229,8 +232,9 @@ void answer_logs_row(struct answer *answer, const struct event_row *row)
     buffer_add(&kept->data, segment->data.data, segment->data.size);
 }
 
-// Sends at most one page. The merged segments are guaranteed complete only that far: a source with gaps
-// returns later segments, which the other sources have not reached yet.
+// Sends the client at most one page of the collected output segments. Beyond one page the merged list may
+// have gaps, because a node that lacks some segments returns later ones, which the other nodes have not sent
+// yet.
 void answer_reply_page(struct answers *answers, struct answer *answer)
 {
     for (size_t i = 0; i < answer->segment_count; i++) {
@@ -264,7 +268,8 @@ void answer_run_ended(struct answers *answers, const struct run_id *run)
         struct answer *answer = answers->items[i];
         if (answer->stage != ANSWER_FOLLOWING || !run_id_equal(&answer->run, run))
             continue;
-        answer->follow = false; // any unsent output is read from disk first
+        // Stop following; if some output is still unsent, it is read from disk before the request ends
+        answer->follow = false;
         if (!answer->is_behind)
             answer_close(answers, answer, 0, "%s", "");
     }

@@ -83,7 +83,8 @@ struct answer {
     char job[NAME_JOB_SIZE];
     char run_prefix[2 * RUN_ID_SIZE + 1];
     struct run_id run;
-    struct hash cause; // WAIT: the run request; WHY: the occurrence; BACKUP: the last record sent
+    // The run request for a WAIT request, the occurrence for WHY, or the last record sent for BACKUP
+    struct hash cause;
     int64_t at_ms;
     uint32_t limit, next_segment;
     bool failed, duplicates, follow, local, replicas;
@@ -101,9 +102,10 @@ struct answer {
     struct answer_segment *segments; // owned; output segments of the current page, from all sources
     size_t segment_count, segment_capacity;
     struct history history;
-    struct history_page *page; // owned; replaces `history` for a time window, whose lower bound is at_ms
+    // Owned; used instead of `history` when the request is for a time window, which starts at at_ms
+    struct history_page *page;
     int64_t next_ms;           // position of the next page, or 0 if this is the last
-    bool is_truncated;         // true if one millisecond had more runs than fit on a page
+    bool is_truncated;         // true if more runs had the same millisecond timestamp than fit on one page
     struct answer_line *lines; // owned; event-log entries for `why`
     size_t line_count, line_capacity;
     uint64_t ticket;          // STORING: ticket of the last write to wait for
@@ -159,8 +161,8 @@ struct answers {
 
 void answers_deinit(struct answers *answers);
 struct answer *answer_new(struct answers *answers, uint64_t client, const struct control_request *request);
-struct answer *answer_find(const struct answers *answers,
-                           uint64_t query);                      // NULL if the request has ended
+// Returns the pending request with this query id, or NULL if it has ended
+struct answer *answer_find(const struct answers *answers, uint64_t query);
 void answer_end(struct answers *answers, struct answer *answer); // removes and frees the request
 // Ends the requests of a disconnected client, except a `leave` that was already announced to peers.
 void answer_drop_client(struct answers *answers, uint64_t client);
@@ -180,14 +182,16 @@ void answer_last(struct answers *answers, uint64_t client, uint32_t exit_status,
 // Like answer_last(), but also removes and frees the request.
 void answer_close(struct answers *answers, struct answer *answer, uint32_t exit_status, const char *format,
                   ...) PRINTF_LIKE(4, 5);
-// Ends the request and lists the unreachable nodes. If there are any, exit status 0 becomes 5.
+// Ends the request and lists the nodes that could not be reached. If there are any, exit status 0 becomes 5
+// (incomplete result).
 void answer_finish(struct answers *answers, struct answer *answer, uint32_t exit_status);
 // Like answer_finish(), but exits with status 0 even if some nodes were unreachable.
 void answer_finish_anyway(struct answers *answers, struct answer *answer);
 
 // Notifications for requests that follow output or wait for a run.
 void answer_run_ended(struct answers *answers, const struct run_id *run);
-void answer_cause_settled(struct answers *answers, const struct hash *cause); // ignores a zero cause
+// Wakes the requests that wait for this run request; does nothing if `cause` is zero
+void answer_cause_settled(struct answers *answers, const struct hash *cause);
 void answer_log_grew(struct answers *answers, const struct ledger_segment *segments, size_t count);
 
 // Adds an output segment from any node to the page being collected.

@@ -38,8 +38,9 @@ struct subscriptions {
     size_t peer_count, peer_capacity;
     struct bytes *updates; // encoded replies; the array and its contents are owned
     size_t update_count, update_capacity, update_size;
-    uint32_t queued_count, received_count, record_count; // counts for the current second
-    uint64_t local_drops;                                // local updates dropped and not reported yet
+    // Updates queued, updates received and records sent in the current second, for the rate limits
+    uint32_t queued_count, received_count, record_count;
+    uint64_t local_drops;           // local updates dropped and not reported yet
     uint64_t second_ms, flushed_ms; // monotonic times: start of the current second; last flush
 
     // The remaining fields are used while a local client is subscribed.

@@ -34,12 +34,12 @@ struct discipline_context { // context passed to a discipline's callbacks
 struct discipline {
     const char *name;
     uint64_t span_ms;      // default time slice or ageing step, or 0 if not applicable
-    bool preempts_default; // preempts jobs that do not set `preemptible`
+    bool preempts_default; // true if jobs that do not set `preemptible` may be preempted
     // Returns an entry's sort key: lower ranks go first, and ties in arrival order. It is computed once, on
     // enqueueing, so that finding the next entry stays cheap.
     int64_t (*rank)(const struct queue_entry *entry, const struct discipline_context *context);
-    // Returns the time from which `waiting` may preempt `running`: 0 for now, UINT64_MAX for not in the
-    // current state. NULL if the discipline never preempts.
+    // Returns the time from which `waiting` may preempt `running`: 0 if it may now, or UINT64_MAX if it may
+    // not until something changes. This pointer is NULL if the discipline never preempts.
     uint64_t (*yield_ms)(const struct queue_entry *running, const struct queue_entry *waiting,
                          const struct discipline_context *context);
 };

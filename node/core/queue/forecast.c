@@ -3,8 +3,9 @@
 #include <stdlib.h>
 
 enum {
-    LANE_WORK_MAX = 16 * FORECAST_COUNT_MAX, // limit on entries times lanes, to bound the cost
-    FINE_FREEZE_COUNT = 1024,                // the time slice is doubled after this many preemptions
+    // Limit on simulated entries times distinct resource demands, to bound the cost of a forecast
+    LANE_WORK_MAX = 16 * FORECAST_COUNT_MAX,
+    FINE_FREEZE_COUNT = 1024, // the time slice is doubled after this many preemptions
 };
 
 struct sim {

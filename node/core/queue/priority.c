@@ -11,7 +11,8 @@ static int64_t rank(const struct queue_entry *entry, const struct discipline_con
     return entry->params.due_ms - (int64_t)(entry->params.priority * context->span_ms);
 }
 
-// Preempts only for a strictly higher priority; age alone is not enough.
+// Returns when `waiting` may preempt `running`. It may do so only if its priority is strictly higher; points
+// gained by waiting do not count.
 static uint64_t yield_ms(const struct queue_entry *running, const struct queue_entry *waiting,
                          const struct discipline_context *context)
 {

@@ -85,7 +85,8 @@ static void leave_lane(struct queue *queue, struct queue_lane *lane)
     free(lane);
 }
 
-enum among { ALL, HEADS, FROZEN_HEADS }; // a head is the first entry of a lane's tree
+// Which entries to search: all, the first of each resource demand, or the first frozen one of each
+enum among { ALL, HEADS, FROZEN_HEADS };
 
 // Returns the next entry after `last` in queue order, considering only the entries selected by `among`.
 static struct queue_entry *find_after(const struct queue *queue, const struct queue_entry *last,
@@ -328,7 +329,8 @@ void queue_open_gate(struct queue *queue, struct queue_entry *entry, uint64_t no
     entry->is_gated = false;
     entry->ready_ms = now_ms;
     queue->ticket++;
-    entry->key.rank = rank_of(queue, entry, now_ms); // the discipline may have changed meanwhile
+    // Rank the entry again, as the queue discipline may have changed while it was held back
+    entry->key.rank = rank_of(queue, entry, now_ms);
     link_entry(queue, entry);
 }
 
@@ -381,8 +383,9 @@ struct victim {
     int64_t rank;
 };
 
-// Picks the run to freeze first among those that `waiting` may preempt now (all preemptible runs if it is
-// NULL). Adds what they would all release to `free`. If slots suffice, only runs that use cpu are considered.
+// Picks the run to freeze first among those that `waiting` may preempt now, or among all preemptible runs if
+// `waiting` is NULL. Adds to `free` the resources that freezing all of them would release. If enough slots
+// are free, only runs that use cpu are considered.
 static struct victim find_victim(struct queue *queue, const struct queue_entry *waiting, uint64_t now_ms,
                                  struct queue_amounts *free)
 {
@@ -407,8 +410,8 @@ static struct victim find_victim(struct queue *queue, const struct queue_entry *
     return first;
 }
 
-// Freezes the victim. Its ready time is the nominal end of its slice, not now, so that timer delays do not
-// make slices drift apart.
+// Freezes a preempted run. It is requeued as of the nominal end of its time slice, not the current time, so
+// that timer delays do not make the slices drift.
 static enum queue_move freeze(struct queue *queue, const struct victim *victim, uint64_t now_ms,
                               struct queue_entry **ret_entry)
 {
@@ -466,8 +469,8 @@ enum queue_move queue_next(struct queue *queue, uint64_t now_ms, struct queue_en
     }
     if (!has_slot_left(queue, &free))
         return QUEUE_NONE;
-    // The last pass always tries a frozen run, since all skipped entries may be waiting for a resource that
-    // it holds.
+    // Try the entries behind the blocked one. The last iteration always tries a frozen run, since all the
+    // entries before it may be waiting for a resource that it holds.
     for (int passed = 0; passed <= QUEUE_PASS_COUNT_MAX; passed++) {
         if (!(entry = find_after(queue, entry, passed < QUEUE_PASS_COUNT_MAX ? HEADS : FROZEN_HEADS)))
             break;

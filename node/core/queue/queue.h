@@ -24,8 +24,11 @@ enum { QUEUE_PASS_COUNT_MAX = 32 };
 enum queue_kind { // kinds of resources
     QUEUE_SLOTS,
     QUEUE_CPU,
-    QUEUE_PROCESSES, // runner process limit, one per run; this and later kinds stay held while frozen
-    QUEUE_NAMED,     // first of memory and the other resources, in the order of the node's capacity
+    // The runner's process limit; each run uses one. A frozen run keeps this and all later resource kinds
+    QUEUE_PROCESSES,
+    // Index of the first named resource, such as memory; the others follow in the order of the node's
+    // capacity
+    QUEUE_NAMED,
     QUEUE_KIND_COUNT = QUEUE_NAMED + RESOURCES_COUNT_MAX,
 };
 
@@ -45,16 +48,20 @@ struct queue {
     struct discipline_choice choice;
     // Name of each resource kind, or "" for QUEUE_PROCESSES and unused kinds.
     char names[QUEUE_KIND_COUNT][RESOURCES_NAME_SIZE];
-    struct queue_amounts capacity, free; // `free` can be negative after runs were adopted
-    struct queue_lane **lanes;           // owned; every lane has at least one entry
+    // Total and unused resources; `free` can be negative after runs of a previous process were adopted
+    struct queue_amounts capacity, free;
+    struct queue_lane **lanes; // owned; one lane per distinct resource demand, each with at least one entry
     size_t lane_count, lane_capacity;
     struct queue_entry **running; // owned; in order of last start or thaw
     size_t running_count, running_capacity;
-    size_t waiting_count, frozen_count; // entries in the lanes' trees
-    struct tree gated;                  // owned; entries blocked by a closed gate, by key
-    struct queue_gate *released;        // list of the gates whose entries were removed, for permits.c to free
+    size_t waiting_count, frozen_count; // numbers of waiting and of frozen entries in all lanes
+    // Owned; entries that another module holds back until it calls queue_open_gate(), sorted by key
+    struct tree gated;
+    struct queue_gate *released; // list of the gates whose entries were removed, for permits.c to free
     uint64_t ticket;
-    uint64_t next_move_ms; // earliest time of the next move, or UINT64_MAX if there is none until a change
+    // Earliest time at which a run may be started, frozen or thawed, or UINT64_MAX if not until the queue
+    // changes
+    uint64_t next_move_ms;
 };
 
 enum queue_move { QUEUE_NONE, QUEUE_START, QUEUE_FREEZE, QUEUE_THAW };
@@ -68,18 +75,19 @@ void queue_set_processes(struct queue *queue, uint32_t count);
 // Adds a waiting run and returns its entry, which the queue owns. Demands are clamped to the capacity.
 struct queue_entry *queue_add(struct queue *queue, const struct queue_params *params,
                               const struct resources *demand, uint64_t now_ms);
-// Marks a waiting entry as having run for `ran_ms` already, even if that exceeds the capacity.
+// Turns a waiting entry into a running one that has already run for `ran_ms`. Its resources are taken even if
+// that exceeds the node's capacity.
 void queue_adopt(struct queue *queue, struct queue_entry *entry, uint64_t ran_ms, uint64_t now_ms);
-// Attaches a closed gate to an entry. A waiting entry is set aside and reserves nothing until
-// queue_open_gate(). That time still counts as waiting.
+// Holds an entry back until queue_open_gate() is called. Meanwhile a waiting entry cannot start and reserves
+// no resources, but the time still counts as waiting.
 void queue_set_gate(struct queue *queue, struct queue_entry *entry, struct queue_gate *gate);
 void queue_open_gate(struct queue *queue, struct queue_entry *entry, uint64_t now_ms);
 // Moves a frozen entry to the front of the queue and exempts it from further preemption.
 void queue_expedite(struct queue *queue, struct queue_entry *entry);
 void queue_remove(struct queue *queue, struct queue_entry *entry); // frees a finished or cancelled entry
 
-// Makes the next move and returns it, with *ret_entry already in its new state. Call until it returns
-// QUEUE_NONE, and again after any change or at next_move_ms.
+// Starts, freezes or thaws the next entry and returns which of these it did. *ret_entry is already in its new
+// state. Call until it returns QUEUE_NONE, and again after any change or at next_move_ms.
 enum queue_move queue_next(struct queue *queue, uint64_t now_ms, struct queue_entry **ret_entry);
 
 // Returns how many runs with this demand could start now without preempting any.

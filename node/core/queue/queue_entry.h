@@ -34,16 +34,17 @@ struct queue_gate {            // lets another module hold back an entry and lea
 struct queue_entry {
     struct tree_node by_key; // must be the first member; unused while the entry is running
     struct queue_key key;
-    struct queue_lane *lane; // the lane for this entry's demand
+    struct queue_lane *lane; // the group of entries that have the same resource demand as this one
     struct queue_params params;
     enum queue_state state;
-    bool is_urgent;                                // see queue_expedite
-    bool is_gated;                                 // waiting outside its lane because its gate is closed
-    uint64_t since_ms;                             // time of the last state change
-    uint64_t ready_ms;                             // time of arrival, or end of the last time slice
-    uint64_t waited_ms, ran_ms, frozen_ms;         // total time in each state before since_ms
-    uint64_t predicted_start_ms, predicted_end_ms; // first predictions made, or 0 if none
-    struct queue_gate *gate;                       // borrowed; NULL if the entry has no gate
+    bool is_urgent;    // see queue_expedite
+    bool is_gated;     // the entry is held back until queue_open_gate(), and is not in its lane meanwhile
+    uint64_t since_ms; // time of the last state change
+    uint64_t ready_ms; // time of arrival, or end of the last time slice
+    uint64_t waited_ms, ran_ms, frozen_ms; // total time in each state before since_ms
+    // The start and end times that were first predicted for this run, or 0 if none
+    uint64_t predicted_start_ms, predicted_end_ms;
+    struct queue_gate *gate; // borrowed; NULL if the entry has no gate
     void *owner;
 };
 

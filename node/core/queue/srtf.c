@@ -6,7 +6,9 @@ static int64_t rank(const struct queue_entry *entry, const struct discipline_con
     return (int64_t)queue_entry_left_ms(entry, context->now_ms);
 }
 
-// The remaining time grows when a run exceeds its estimate, so the comparison is repeated at that point.
+// Returns 0 (preempt now) if `waiting` needs less time to finish than `running`. Otherwise returns the time
+// at which `running` exceeds its estimate, since its remaining time then grows and the two must be compared
+// again.
 static uint64_t yield_ms(const struct queue_entry *running, const struct queue_entry *waiting,
                          const struct discipline_context *context)
 {

@@ -42,7 +42,7 @@ static void add_job(struct ledger *ledger, const char *name)
         if (!node_id_equal(&rank.nodes[i], &ledger->self->id) &&
             fleet_can_store(ledger->fleet, &rank.nodes[i]))
             job.replicas[job.replica_count++] = rank.nodes[i];
-    // A passive clone syncs only with its original, which has the same node id.
+    // The inactive copy of a cloned node syncs only with the active copy, which has the same node id.
     if (ledger->fleet->clone.is_passive)
         job.replicas[job.replica_count++] = ledger->self->id;
     job.keys = settled_replicas_of(&rank, anti_entropy_is_per_node(ledger, name));
@@ -64,9 +64,10 @@ static void query_names(struct ledger *ledger)
     page->number = ++ledger->anti_entropy.number;
     page->serial = ledger->anti_entropy.serial;
     page->deadline_ms = ledger->self->now_ms + ANTI_ENTROPY_TIMEOUT_MS;
-    // Rounding gives comparisons made within seconds of each other the same windows, which the store caches.
+    // Round the time down, so that comparisons made within seconds of each other use the same time windows
+    // and the store can reuse its cached digests.
     page->moment_ms = ledger->self->wall_ms / MESSAGE_WINDOW_MS * MESSAGE_WINDOW_MS;
-    page->reading = 1; // the query for the job names
+    page->reading = 1; // one disk query is now in progress: the one below, which lists the job names
     page->has_more = false;
     anti_entropy_begin(
         ledger, &(struct anti_entropy_scan){.mode = ANTI_ENTROPY_NAMING, .number = page->number}, &query);
@@ -213,9 +214,9 @@ static void on_job_read(struct ledger *ledger)
         send_compare(ledger, &page->peers[i]);
 }
 
-// Returns the number of age windows to offer: up to the oldest that is non-empty here and differs from the
-// peer's. Newer windows are included because they are small, and a run's output moves into them when the run
-// ends.
+// Returns how many time windows of records to offer to the peer, counting from the newest back to the oldest
+// that has records here and differs from the peer's. Newer windows are offered even if they match, because
+// they are small and a run's output moves into them when the run ends.
 static uint8_t count_differing(const struct message_windows *here, const struct message_windows *there)
 {
     static const uint8_t none[MESSAGE_DIGEST_SIZE];

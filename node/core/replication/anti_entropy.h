@@ -34,16 +34,21 @@ struct ledger;
 
 enum {
     ANTI_ENTROPY_ITEM_COUNT_MAX = 8192,
-    ANTI_ENTROPY_SETTLE_MS = 2000,   // delay before a walk, to batch changes
-    ANTI_ENTROPY_SPREAD_MS = 10,     // random extra delay per fleet member
-    ANTI_ENTROPY_TIMEOUT_MS = 10000, // a page is abandoned after this long without a reply
-    ANTI_ENTROPY_RETRY_MS = 5000,    // delay before repeating a walk that found gaps; doubles each time
+    // Delay before starting to compare all jobs with their replicas, so that several changes are handled
+    // together
+    ANTI_ENTROPY_SETTLE_MS = 2000,
+    // Maximum random delay, per fleet member, that is added before a comparison starts
+    ANTI_ENTROPY_SPREAD_MS = 10,
+    // The comparison of a batch of jobs is abandoned after this long without a reply
+    ANTI_ENTROPY_TIMEOUT_MS = 10000,
+    // Delay before comparing all jobs again after missing records were found; doubles each time
+    ANTI_ENTROPY_RETRY_MS = 5000,
     ANTI_ENTROPY_RETRY_MS_MAX = 5 * 60 * 1000,
     ANTI_ENTROPY_SCAN_COUNT_MAX = 4,    // concurrent OFFER messages handled per peer
     ANTI_ENTROPY_HELD_SIZE = 48 * 1024, // bytes of records batched into one message
 };
 
-struct anti_entropy_job { // one job of the current page
+struct anti_entropy_job { // one job in the batch (page) that is being compared
     char name[NAME_JOB_SIZE];
     struct node_id replicas[OWNER_REPLICA_COUNT]; // the job's replicas, excluding this node
     bool differs[OWNER_REPLICA_COUNT];
@@ -52,7 +57,7 @@ struct anti_entropy_job { // one job of the current page
     struct message_windows windows;
 };
 
-struct anti_entropy_peer { // a replica of at least one job in the page
+struct anti_entropy_peer { // a peer that is a replica of at least one job in the batch being compared
     struct node_id id;
     bool has_compared, is_offered, had_gaps;
     size_t reading;      // number of jobs whose record ids are being read for this peer
@@ -69,7 +74,8 @@ struct anti_entropy_page {         // a batch of jobs that are compared together
     uint64_t number;      // page number, which identifies the page in messages
     uint64_t serial;      // value of the change counter when the page started
     uint64_t deadline_ms; // monotonic timeout, or 0 if no page is in progress
-    int64_t moment_ms;    // reference wall time for the age windows
+    // Wall time from which record ages are measured, to group the records into windows for comparison
+    int64_t moment_ms;
     char last[NAME_JOB_SIZE];
     bool has_more;
 };
@@ -101,8 +107,8 @@ struct anti_entropy_request { // a peer's COMPARE request that is being answered
 };
 
 struct anti_entropy {
-    bool is_wanted;    // a walk has been requested
-    uint64_t start_ms; // earliest monotonic time for the next walk
+    bool is_wanted;    // a comparison of all jobs with their replicas has been requested
+    uint64_t start_ms; // earliest monotonic time at which the next comparison of all jobs may start
     uint64_t retry_ms;
     uint64_t serial; // change counter
     bool is_walking, is_unsettled;
@@ -121,7 +127,7 @@ void anti_entropy_deinit(struct anti_entropy *anti_entropy);
 void anti_entropy_changed(struct ledger *ledger, const struct node_id *node);
 // Schedules a new sync of all jobs.
 void anti_entropy_forget(struct ledger *ledger);
-// Schedules a walk because the replicas of some job may have changed.
+// Schedules a check of all jobs, because the replicas of some job may have changed.
 void anti_entropy_recheck(struct ledger *ledger);
 // Records the replicas that were sent a record of this job, so that it is synced again if they change.
 void anti_entropy_written(struct ledger *ledger, const char *name, const struct owner_rank *rank);

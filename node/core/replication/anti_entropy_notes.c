@@ -53,8 +53,8 @@ void anti_entropy_begin(struct ledger *ledger, const struct anti_entropy_scan *s
     outbox_query(&ledger->self->outbox, query);
 }
 
-// Restricts the query to the range that both nodes retain, so that pruning at different times is not a
-// difference.
+// Builds the disk query for the part of a job's history that is compared. It covers only the range that both
+// nodes retain, so that records which one node has already pruned do not show up as a difference.
 struct effect_query anti_entropy_query(const struct ledger *ledger, enum effect_query_kind kind,
                                        const char *name, int64_t from_ms, int64_t moment_ms)
 {
@@ -121,7 +121,9 @@ void anti_entropy_written(struct ledger *ledger, const char *name, const struct 
         settled_replicas_of(rank, anti_entropy_is_per_node(ledger, name));
     const struct anti_entropy_job *job = find_job(&state->page, name);
     bool is_compared = job && !settled_replicas_equal(&job->keys, &replicas);
-    state->serial += is_compared; // stops the current page from marking jobs as synced
+    // If the job's replicas changed during the comparison in progress, that comparison must not mark jobs as
+    // synced
+    state->serial += is_compared;
     if (settled_jobs_drop_moved(&state->settled, name, &replicas) || is_compared)
         anti_entropy_recheck(ledger);
 }

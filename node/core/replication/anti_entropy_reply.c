@@ -54,8 +54,9 @@ static size_t count_checks(const struct ledger *ledger, const struct node_id *fr
     return count;
 }
 
-// Offers are ignored while our disk is full or failed; the peer will retry. Offers from a clone of this node
-// are still handled, because the clone may be erased soon and cannot sync with any other node.
+// Handles a peer's OFFER of record ids. Offers are ignored while our disk is full or has failed; the peer
+// will retry. Offers from a clone of this node are still handled, because the clone may be erased soon and
+// cannot sync with any other node.
 bool anti_entropy_on_offer(struct ledger *ledger, const struct node_id *from, struct bytes body)
 {
     struct message_offer offer;

@@ -33,7 +33,8 @@ void ledger_writer_deinit(struct ledger_writer *writer)
     *writer = (struct ledger_writer){0};
 }
 
-// Frees the arrays after a burst, when they can reach half a megabyte; otherwise keeps them for reuse.
+// Empties the lists of items to write. After a burst the arrays can reach half a megabyte and are freed;
+// otherwise they are kept for reuse.
 void ledger_writer_clear(struct ledger_writer *writer)
 {
     size_t count = writer->claim_count + writer->result_count + writer->skip_count + writer->cursor_count;
@@ -113,7 +114,7 @@ void ledger_writer_apply_skip(struct job *job, const struct ledger_skip *skip)
 void ledger_writer_cursor(struct ledger *ledger, const struct ledger_cursor *cursor)
 {
     assert(cursor->incarnation % 2 ==
-           1); // an even incarnation is a deleted job; peers would reject the cursor
+           1); // an even incarnation number means that the job is deleted, and peers would reject its cursor
     *APPEND(ledger->writer.cursors, ledger->writer.cursor_count, ledger->writer.cursor_capacity) = *cursor;
 }
 

@@ -37,6 +37,7 @@ void ledger_writer_apply_skip(struct job *job, const struct ledger_skip *skip);
 void ledger_writer_write_skip(struct ledger *ledger, const struct ledger_skip *skip);
 void ledger_writer_cursor(struct ledger *ledger, const struct ledger_cursor *cursor);
 
-void ledger_writer_reset_job(struct job *job); // for a new incarnation: forgets the duration estimate
+// Forgets the job's estimated run time; call when the job is created anew under the same name
+void ledger_writer_reset_job(struct job *job);
 
 #endif

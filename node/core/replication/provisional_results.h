@@ -16,7 +16,8 @@
 struct ledger;
 
 enum {
-    PROVISIONAL_MS = 20 * 1000,   // how long to wait for the coalesced range
+    // How long to wait for the executor's final record, which merges this result with its neighbours
+    PROVISIONAL_MS = 20 * 1000,
     PROVISIONAL_COUNT_MAX = 8192, // above this count, the oldest item is written to disk
 };
 
@@ -42,7 +43,8 @@ void provisional_send(struct ledger *ledger, enum envelope_kind kind, struct byt
 
 // Stores a provisional result or skip record from a peer. The caller has verified its signature.
 void provisional_add(struct ledger *ledger, const struct event_row *row);
-// Drops the provisional items that `row`, which is being stored, covers with an equal or higher status.
+// Drops the in-memory results that `row` replaces: those for the same due times whose status does not rank
+// above the row's. Call when `row` is being stored.
 void provisional_forget(struct ledger *ledger, const struct event_row *row);
 // Writes the job's provisional items to disk.
 void provisional_write_job(struct ledger *ledger, const char *job);

@@ -45,8 +45,8 @@ bool replication_add_holder(const struct ledger *ledger, const struct node_id *i
     return true;
 }
 
-// A deleted job is ranked without placement constraints. All nodes must pick the same replicas, and some know
-// only that the job was deleted.
+// Finds the current replicas of a job. For a deleted job, its constraints on where it may run are ignored:
+// all nodes must pick the same replicas, and some no longer know its definition.
 bool replication_find_replicas(struct ledger *ledger, const char *name, struct owner_rank *ret_rank)
 {
     const struct job *job = jobs_find(ledger->jobs, name);
@@ -228,7 +228,8 @@ bool replication_is_pending(const struct ledger *ledger)
     return false;
 }
 
-// Data sent on an earlier link may have been lost, and a node that just started may soon query these jobs.
+// Sends a node its unacknowledged records again when a link to it opens. Data sent on an earlier link may
+// have been lost, and a node that has just started may soon query these jobs.
 void replication_connected(struct ledger *ledger, const struct node_id *node)
 {
     for (size_t i = 0; i < ledger->replication.count; i++) {

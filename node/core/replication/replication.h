@@ -16,7 +16,8 @@ struct owner_rank;
 enum {
     // Maximum number of recipients of one record, which may cover several jobs with different replicas.
     REPLICATION_HOLDER_MAX = 16,
-    REPLICATION_WAITING_COUNT_MAX = 4096, // above this count, the oldest record is left to anti-entropy
+    // If more records await acknowledgement, the oldest is dropped; anti-entropy will deliver it later
+    REPLICATION_WAITING_COUNT_MAX = 4096,
     REPLICATION_RETRY_MS = 3000, // delay before resending an unacknowledged record; doubles each time
     REPLICATION_RETRY_MS_MAX = 5 * 60 * 1000,
     REPLICATION_UNSETTLED_COUNT_MAX = 1024, // limit per sender on records waiting for our disk
@@ -34,7 +35,8 @@ struct replication_item { // a local record that is being replicated
     struct replication_holder *holders; // owned
     size_t holder_count;                // recipients that have not acknowledged; 0 if there is no other node
     uint64_t ticket;                    // ticket of the local write
-    uint64_t sent_ms, retry_ms;         // monotonic time of the last send; delay until the next
+    // Monotonic time at which the record was last sent, and the delay before it is sent again
+    uint64_t sent_ms, retry_ms;
     bool is_awaited; // replication_is_stored() will check this record, so it is evicted last
 };
 
@@ -73,8 +75,9 @@ void replication_send_all(struct ledger *ledger, const struct node_id *to);
 
 // Finds the current replicas of a job, even a deleted one. Returns false if the job table has no such name.
 bool replication_find_replicas(struct ledger *ledger, const char *name, struct owner_rank *ret_rank);
-// Lists the peers that must receive a record about `jobs`, and returns their number. These are the replicas
-// plus each job's current or incoming owner, which must see a result before our reply to its takeover.
+// Lists the peers that must receive a record about `jobs`, and returns their number. These are the replicas,
+// plus each job's owner or the node that is taking it over. That node must see a result before it gets our
+// reply to its takeover.
 size_t replication_find_holders(struct ledger *ledger, const char *const *jobs, size_t job_count,
                                 struct node_id holders[REPLICATION_HOLDER_MAX]);
 // Adds `id` to `holders` unless it is already listed or is this node. Returns false if the array is full.

@@ -142,7 +142,8 @@ bool coalesce_result(struct runs *runs, struct job *job, const struct ledger_res
     struct attempts_key key = attempts_key_of(&result->occurrence, result->occurrence.due_ms);
     uint64_t step_ms = job->ownership.role == OWNER_STATE_OWNER ? coalesce_step_ms(job, &key) : 0;
     if (job->ownership.role != OWNER_STATE_OWNER)
-        runs->batch_ms = 0; // flush now: a new owner must get this result before hearing that the run is over
+        // Write the result without delay: the job's owner must get it before hearing that the run is over
+        runs->batch_ms = 0;
     if (!step_ms || !is_uneventful(result)) {
         write_results(runs, job->name);
         coalesce_write_skips(runs, job->name);

@@ -24,14 +24,15 @@ struct runs;
 
 enum {
     COALESCE_MS = 10 * 1000,
-    COALESCE_PERIOD_MS = 10 * 1000, // triggers with shorter periods are claimed in blocks
-    COALESCE_BLOCK_MS = 10 * 1000,  // duration of one such block
-    COALESCE_RESULTS_MAX = 4096,    // buffer limit across all jobs; reaching it flushes everything
+    // For a trigger with a shorter period, one claim covers a block of consecutive due times
+    COALESCE_PERIOD_MS = 10 * 1000,
+    COALESCE_BLOCK_MS = 10 * 1000, // time span of the due times that one claim covers for such a fast trigger
+    COALESCE_RESULTS_MAX = 4096,   // buffer limit across all jobs; reaching it flushes everything
     COALESCE_SKIP_COUNT_MAX = 512,
 };
 
 struct coalesce_result {
-    struct ledger_result result; // covers one due time; its reason is ""
+    struct ledger_result result; // the result for a single due time; its reason is always ""
     uint64_t step_ms;
 };
 
@@ -58,12 +59,13 @@ bool coalesce_result(struct runs *runs, struct job *job, const struct ledger_res
 // Buffers a skip record for one due time, or writes it at once if `step_ms` is 0.
 void coalesce_skip(struct runs *runs, const struct ledger_skip *skip, uint64_t step_ms);
 
-// Flush one job, only its skip records, or all jobs, respectively. The items are signed at the end of the
-// step.
+// These three functions write out what is buffered: everything for one job, only one job's skip records, or
+// everything for all jobs. The items are signed at the end of the step.
 void coalesce_write_job(struct runs *runs, const char *job);
 void coalesce_write_skips(struct runs *runs, const char *job);
 void coalesce_write_all(struct runs *runs);
-void coalesce_tick(struct runs *runs);                  // flushes if due; call after every event
-uint64_t coalesce_deadline_ms(const struct runs *runs); // UINT64_MAX if nothing is buffered
+void coalesce_tick(struct runs *runs); // flushes if due; call after every event
+// Returns when the buffered results must be written, or UINT64_MAX if there are none
+uint64_t coalesce_deadline_ms(const struct runs *runs);
 
 #endif

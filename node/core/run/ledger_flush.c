@@ -24,8 +24,8 @@
 struct batch { // items signed together
     enum envelope_kind kind;
     struct row_list items;
-    // True if the record must be stored atomically with the previous one, because a claim implies that
-    // earlier due times are decided.
+    // True if the record must be stored atomically with the previous one. This is needed because a stored
+    // claim implies that all earlier due times have been claimed or skipped.
     bool joins_previous;
 };
 

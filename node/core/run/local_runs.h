@@ -23,7 +23,8 @@
 struct job;
 
 enum {
-    RUNS_RELEASE_BYTES = 4096, // stored output is released from the pipes at this size, or else on a tick
+    // Output that is on disk is discarded from a run's pipes once there is this much, or else periodically
+    RUNS_RELEASE_BYTES = 4096,
 };
 
 enum run_state { RUN_STARTING, RUN_RUNNING, RUN_ENDED };
@@ -53,13 +54,15 @@ struct run {
     struct frame ended;    // the ENDED or DENIED frame
     uint64_t ended_now_ms; // monotonic time at which the run ended
     struct log log;
-    struct queue_entry *entry;  // owned run queue entry, or NULL if there is none yet
-    struct run_name waited_for; // the run whose slot this one got; its job is "" if this run did not wait
+    struct queue_entry *entry; // owned run queue entry, or NULL if there is none yet
+    // The run that freed the slot that this run waited for; its job name is "" if this run did not wait
+    struct run_name waited_for;
 };
 
 struct run_end {
     struct run_id id;
-    uint64_t ticket; // ticket of the write with the result, or RUNS_HELD or RUNS_WRITTEN before that
+    // Id of the disk write that stores the result; RUNS_HELD or RUNS_WRITTEN until that write is queued
+    uint64_t ticket;
 };
 
 #define RUNS_HELD    UINT64_MAX       // the result is buffered by coalesce_results.h
@@ -83,8 +86,10 @@ struct runs {
 };
 
 void runs_deinit(struct runs *runs);
-struct run *runs_find(const struct runs *runs, const struct run_id *id); // NULL unless active on this node
-bool runs_has(const struct runs *runs, const struct run_id *id);         // true until the result is durable
+// Returns the run, or NULL if it is not active on this node
+struct run *runs_find(const struct runs *runs, const struct run_id *id);
+// True if the run is active on this node, or has ended but its result is not on disk yet
+bool runs_has(const struct runs *runs, const struct run_id *id);
 struct run *runs_find_query(const struct runs *runs, uint64_t query); // finds the run by its log's query id
 // Adds a run with a new id and counts it in job.run_count. Call runs_uncount() once its end is handled.
 struct run *runs_add(struct runs *runs, const struct run_id *id, struct job *job);
@@ -108,9 +113,11 @@ void runs_end(struct runs *runs, struct run *run);
 void runs_result_queued(struct runs *runs, const struct run_id *id);
 // Assigns the write ticket to all results that were collected in this step.
 void runs_results_written(struct runs *runs, uint64_t ticket);
-void runs_settled(struct runs *runs); // call when more writes have become durable
+// Acknowledges to the runner the results that are now on disk; call when disk writes complete
+void runs_settled(struct runs *runs);
 // Acknowledges ENDED frames, so that the runner stops repeating them.
 void runs_acknowledge(struct runs *runs, const struct run_id *ids, size_t count);
-uint64_t runs_deadline_ms(const struct runs *runs); // monotonic time, or UINT64_MAX if idle
+// Returns the monotonic time at which runs next need attention, or UINT64_MAX if never
+uint64_t runs_deadline_ms(const struct runs *runs);
 
 #endif

@@ -154,7 +154,8 @@ void log_resume_done(struct runs *runs, struct log *log, bool more)
         log->received[i] = MAX_OF(log->received[i], log->flushed[i]);
         before += log->flushed[i];
     }
-    // Output that left the pipes but is not on disk was lost with the earlier process.
+    // Output that was read from the pipes but is not on disk was lost when the previous network process
+    // ended.
     log->resumed_bytes = MAX_OF(log->resumed_bytes, before);
     drop_resumed(log, skip);
     write_notes(runs, log);
@@ -165,8 +166,8 @@ static uint64_t head_bytes(const struct log *log)
     return MIN_OF((uint64_t)LIMIT_OUTPUT_HEAD_SIZE, log->limit_bytes / 2);
 }
 
-// Returns true if nothing was dropped and all output so far fits the limit, leaving space for a head-sized
-// tail.
+// Returns true if no output has been dropped, and the output so far is still below the size limit by at least
+// the space kept for its tail, which is as large as the head.
 static bool fits(const struct log *log)
 {
     return log->offset == log->written_bytes + log->waiting_bytes &&
@@ -192,7 +193,7 @@ static void write_record(struct runs *runs, struct log *log, const struct ledger
 
 void log_flush(struct runs *runs, struct log *log)
 {
-    assert(!log->query); // resuming must have finished
+    assert(!log->query); // the segments stored before a restart must have been read from disk by now
     log->flushed_ms = runs->self->now_ms;
     while (log->first) {
         struct ledger_segment segments[LOG_RECORD_SEGMENT_COUNT];

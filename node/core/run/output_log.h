@@ -43,15 +43,19 @@ struct log {
     uint32_t index;                  // index of the next segment
     struct log_chunk *first, *final; // owned; list of buffered chunks
     uint64_t flushed_ms;             // monotonic time of the last flush
-    uint64_t query;                  // id of the disk query for an earlier process's segments, or 0 if none
-    uint64_t resumed_bytes;          // offset at which the earlier process's segments end
-    uint64_t received[2];            // positions in stdout and stderr up to which log_add() has received data
-    uint64_t flushed[2];             // positions that are durable once `ticket` is settled
+    // Id of the disk query that reads the output stored before this process restarted, or 0 if none
+    uint64_t query;
+    uint64_t resumed_bytes; // offset at which the output stored before this process restarted ends
+    uint64_t received[2];   // positions in stdout and stderr up to which log_add() has received data
+    // Positions in stdout and stderr up to which output is on disk once the write `ticket` completes
+    uint64_t flushed[2];
     uint64_t ticket;
     uint64_t released[2]; // positions up to which the runner may discard data from the pipes
-    uint64_t resumed[2];  // positions up to which an earlier process wrote
+    // Positions in stdout and stderr up to which output was stored before this process restarted
+    uint64_t resumed[2];
     struct pattern *patterns[LOG_MARKER_COUNT]; // owned, or NULL if not set
-    bool is_noted[LOG_MARKER_COUNT];            // the pattern matched and its note was written
+    // Per pattern: it has matched, and a note saying so was written to the log
+    bool is_noted[LOG_MARKER_COUNT];
     uint64_t note_ticket;
 };
 
@@ -62,9 +66,10 @@ void log_deinit(struct log *log);
 void log_set_pattern(struct log *log, enum log_marker marker, const char *text);
 bool log_has_match(const struct log *log, enum log_marker marker);
 
-// Resumes the log of an adopted run after the segments of an earlier process. Until those are read from disk,
-// nothing is written and offsets count from the adoption. `consumed` is how much of each stream has left the
-// pipes; the rest is delivered again, although some of it may already be on disk.
+// Continues the log of a run that was started before the network process restarted. Until the output stored
+// so far has been read from disk, nothing is written and offsets count from this call. `consumed` is how much
+// of each stream has left the run's pipes. The rest is delivered again, although some of it may already be on
+// disk.
 void log_resume(struct runs *runs, struct log *log, const uint64_t consumed[2]);
 void log_resume_row(struct log *log, const struct ledger_segment *segment);
 void log_resume_done(struct runs *runs, struct log *log, bool more);

@@ -10,7 +10,8 @@
 #include "node/ledger/occurrence.h"
 #include "proto/record/definition.h"
 
-// Adds a queue entry for the job. For an adopted run, the job may have been deleted.
+// Adds a run queue entry for the job. If the run was started before the network process restarted, its job
+// may have been deleted since.
 static struct queue_entry *add_entry(struct schedule *schedule, const struct job *job, int64_t due_ms)
 {
     static const struct definition none = {0};
@@ -63,7 +64,8 @@ static int64_t request_expiry_ms(const struct schedule *schedule, const struct j
                : INT64_MAX;
 }
 
-// For backfill runs only the time in the queue is limited, because they may wait for each other for days.
+// Returns the wall time at which the attempt gives up waiting. For backfill runs only the time in the run
+// queue is limited, because they may wait for each other for days.
 int64_t admission_limit_ms(const struct schedule *schedule, const struct job *job,
                            const struct jobs_pending *pending)
 {
@@ -116,8 +118,9 @@ static struct reason explain_queue_wait(const struct run *run, uint64_t waited_m
                : reason_make(REASON_WAITED_IN_QUEUE, waited_ms);
 }
 
-// Uses a higher threshold for jobs with a short period, whose results can be stored as ranges only if they
-// carry no reason. Otherwise an overloaded node would write even more.
+// Returns a reason that says how long the run waited or was frozen. For a job with a short period only long
+// waits are reported. Its results can be merged into ranges only if they carry no reason, so an overloaded
+// node would otherwise write even more records.
 struct reason admission_explain(const struct job *job, const struct run *run)
 {
     uint64_t threshold_ms = job && coalesce_step_ms(job, &run->key) ? COALESCE_BLOCK_MS : JOBS_QUEUED_MS;
@@ -144,7 +147,8 @@ static int64_t wall_of_ms(const struct self *self, uint64_t moment_ms)
     return moment_ms && wall_ms > 0 && wall_ms <= LIMIT_WALL_MS_MAX ? wall_ms : 0;
 }
 
-// Values are clamped to the ranges that peers accept, whatever the kernel reported.
+// Returns the run's resource usage for its result record. The values from the kernel are clamped to the
+// ranges that peers accept.
 struct ledger_usage admission_usage(const struct schedule *schedule, const struct run *run)
 {
     const struct frame *ended = &run->ended;

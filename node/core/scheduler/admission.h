@@ -21,7 +21,8 @@ enum {
 };
 
 void admission_enter(struct schedule *schedule, struct job *job, struct jobs_pending *pending);
-// Accounts for the resources of a run adopted from the previous network process.
+// Adds a run that is still going after a restart of the network process to the run queue, so that its
+// resources count as used.
 void admission_adopt(struct schedule *schedule, struct job *job, struct run *run);
 
 // Returns the wall time at which the attempt stops waiting for a slot or a previous run, or INT64_MAX if

@@ -62,13 +62,15 @@ bool recovery_is_cancelled(const struct schedule *schedule, const struct job *jo
 
 struct plan { // how to recover one due time
     struct attempts_key key;
-    const struct attempt *open; // the open attempt, or NULL if the next one is not claimed yet
+    // The claimed attempt that has no result, or NULL if the next attempt is not claimed yet
+    const struct attempt *open;
     uint32_t attempt;
     int64_t since_ms, start_ms; // when the wait began, and the earliest start
     int64_t first_ms;           // earliest start on any node; lateness is measured from here
-    bool is_lost;               // the executor of the open attempt is dead
+    bool is_lost;               // the node that was executing the unfinished attempt is dead
     bool may_have_run;
-    bool is_quarantined; // the due time has crashed two nodes; see ledger/retry.h
+    // Two nodes died while running this due time, so it is not run again (ledger/retry.h)
+    bool is_quarantined;
     struct retry_crashes crashed;
     bool is_after_loss;
     int64_t queued_ms;    // wall time at which the attempt was first queued here, or 0 if never
@@ -96,8 +98,8 @@ static bool is_in_progress(const struct schedule *schedule, const struct job *jo
     return attempts_find_fanout(due) || schedule_is_waiting(job, &due->key);
 }
 
-// Returns true if the executor of an open attempt is dead, so that the attempt may have run. Otherwise the
-// executor abandoned the attempt in a takeover, suspend or restart.
+// Returns true if the executor of an unfinished attempt is dead, so that the attempt may have run. Otherwise
+// the executor abandoned the attempt in a takeover, suspend or restart.
 static bool is_lost(const struct schedule *schedule, const struct attempt *attempt)
 {
     bool is_local = node_id_equal(&attempt->executor, &schedule->self->id);
@@ -149,7 +151,7 @@ static bool is_superseded(const struct schedule *schedule, const struct job *job
     return has_later(schedule, job, plan);
 }
 
-// Returns the status with which to close the due time, or LEDGER_OPEN if it should be claimed again.
+// Returns the final status to record for the due time, or LEDGER_OPEN if it should be claimed again.
 static enum ledger_status closing_status(const struct schedule *schedule, const struct job *job,
                                          const struct attempts_row *due, const struct plan *plan)
 {
@@ -211,7 +213,9 @@ static void claim_again(struct schedule *schedule, struct job *job, const struct
     struct jobs_pending pending = {.key = plan->key,
                                    .attempt = attempt,
                                    .start_ms = MAX_OF(MAX_OF(plan->start_ms, schedule->self->wall_ms),
-                                                      plan->key.due_ms), // the clock may have been set back
+                                                      // Never start before the due time, even if the clock
+                                                      // was set back
+                                                      plan->key.due_ms),
                                    .cause = (uint8_t)cause};
     if (plan->queued_ms) {
         pending.start_ms = MAX_OF(plan->queued_ms, plan->key.due_ms);
@@ -229,8 +233,8 @@ static void execute_plan(struct schedule *schedule, struct job *job, const struc
         event_log_add(schedule->self, job, &plan->key, REASON_LOG_EXECUTOR_DIED,
                       fleet_node_name(schedule->fleet, &plan->open->executor), plan->attempt);
     if (status != LEDGER_OPEN) {
-        // Write a skip record only if something waits for one; in the other cases the due time already has an
-        // outcome. The record tells dependent jobs, or a task's fan-out run, that no retry will follow.
+        // Write a skip record only if a dependent job, or a task's fan-out run, may be waiting to learn that
+        // no retry will follow. In the other cases the due time already has an outcome.
         if (plan->open || plan->is_quarantined || plan->is_beyond_limit ||
             jobs_is_task(job, &plan->key.target))
             close_due(schedule, job, plan, status);
@@ -240,7 +244,7 @@ static void execute_plan(struct schedule *schedule, struct job *job, const struc
     if (!plan->open)
         event_log_add(schedule->self, job, &plan->key, REASON_LOG_RETRY, plan->attempt, ended->number,
                       ledger_status_text(ended->status));
-    if (due->queued_ms) // the saved queue time applies to one claim only
+    if (due->queued_ms) // clear the saved time of queueing, which applies only to the claim made below
         attempts_find(&job->attempts, &plan->key)->queued_ms = 0;
     claim_again(schedule, job, plan);
 }
@@ -253,8 +257,8 @@ static int64_t first_claim_ms(const struct attempts_row *due)
     return first_ms;
 }
 
-// Returns true if the due time is beyond the cursor. Its claim arrived after this node's promise and reserves
-// nothing, so it will be claimed in the normal sequence.
+// Returns true if the due time lies after its trigger's cursor. Any claim for it arrived after the takeover
+// had fenced off its signer and has no effect, so the scheduler will claim the due time as usual.
 static bool is_undecided(const struct job *job, const struct attempts_key *key)
 {
     for (size_t i = 0; i < job->trigger_count; i++)
@@ -303,7 +307,8 @@ void recovery_of_due(struct schedule *schedule, struct job *job, const struct at
         plan.is_beyond_limit = MAX_OF(retry.start_ms, schedule->self->wall_ms) >=
                                start_time_limit_ms(schedule->jobs, job, &due->key);
         plan.is_after_loss = has_time && ended && ended->status == LEDGER_LOST;
-        // Lateness counts from the due time, as a late rerun could repeat a run that peers have forgotten.
+        // After a lost attempt, measure lateness from the original due time. A much later rerun could repeat
+        // a run that peers have already forgotten.
         if (plan.is_after_loss)
             plan.first_ms =
                 MIN_OF(plan.first_ms, start_time_first_ms(schedule->jobs, job, &due->key, due->key.due_ms));

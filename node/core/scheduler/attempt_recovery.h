@@ -18,8 +18,8 @@ struct run_request;
 struct retry_crashes;
 struct schedule;
 
-// Claims one due time again, or closes it, if it needs a run but has none in progress. This node must own the
-// job.
+// Recovers a due time that needs a run but has none in progress: claims it again, or records a final outcome
+// for it. This node must own the job.
 void recovery_of_due(struct schedule *schedule, struct job *job, const struct attempts_row *due);
 // Recovers the due time if any node has claimed it. Returns false if it is unclaimed.
 bool recovery_if_claimed(struct schedule *schedule, struct job *job, const struct attempts_key *key);
@@ -31,8 +31,8 @@ void recovery_request_job(const struct run_request *request,
 // Returns true if the request targets this node or has no targets.
 bool recovery_targets_self(const struct schedule *schedule, const struct run_request *request);
 
-// Returns the context for counting nodes that died during a run. Nodes that never restarted or were expelled
-// are not counted.
+// Returns the callback used to count the nodes that died while running a job. A node is not counted if its
+// agent turns out to be still running, or if the node was expelled.
 struct retry_crashes recovery_crash_context(const struct schedule *schedule);
 // Returns true if a user has requested cancellation of this due time at or after `since_ms`.
 bool recovery_is_cancelled(const struct schedule *schedule, const struct job *job,

@@ -34,8 +34,8 @@ static bool runs_backfill_only(const struct schedule *schedule, const struct job
     return count > 0 && count >= job->run_count + job->pending.queued_count;
 }
 
-// Returns the effective policy. Catch-up runs are queued rather than skipped. So are event-triggered runs by
-// default, because no schedule would repeat them.
+// Returns the concurrency policy that applies to this attempt. Catch-up runs are queued rather than skipped.
+// By default so are event-triggered runs, because no later due time would make up for them.
 static enum definition_busy policy_of(const struct schedule *schedule, const struct job *job,
                                       const struct jobs_pending *pending)
 {
@@ -69,7 +69,8 @@ bool concurrency_is_replaced(const struct schedule *schedule, const struct job *
 enum start_decision concurrency_decide(struct schedule *schedule, struct job *job,
                                        struct jobs_pending *pending)
 {
-    assert(pending->start_ms <= schedule->self->wall_ms); // otherwise it could overtake attempts that are due
+    // The attempt must be due, or it could overtake other attempts that are
+    assert(pending->start_ms <= schedule->self->wall_ms);
     if (schedule_is_unblocked(schedule, job, pending))
         return START_NOW;
     switch (policy_of(schedule, job, pending)) {

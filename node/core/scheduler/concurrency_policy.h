@@ -25,8 +25,9 @@ enum start_decision { START_NOW, START_LATER, START_NEVER };
 // under `replace`.
 bool concurrency_is_replaced(const struct schedule *schedule, const struct job *job,
                              const struct jobs_pending *pending);
-// Applies the policy. START_NOW: the attempt may enter the run queue. START_NEVER: it was recorded as
-// skipped. START_LATER: it stays pending, with *pending updated.
+// Applies the job's concurrency policy to a due attempt. Returns START_NOW if the attempt may enter the run
+// queue, START_NEVER if it was recorded as skipped, or START_LATER if it stays pending; *pending is then
+// updated.
 enum start_decision concurrency_decide(struct schedule *schedule, struct job *job,
                                        struct jobs_pending *pending);
 

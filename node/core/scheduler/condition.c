@@ -10,7 +10,8 @@
 #include "node/core/state/self.h"
 #include "proto/reason/reason.h"
 
-// For backfill runs, time spent waiting for earlier backfill runs does not count.
+// Returns the wall time from which the attempt's wait for its start conditions is measured. For a backfill
+// run, time spent waiting for earlier backfill runs does not count.
 int64_t condition_ready_ms(const struct schedule *schedule, const struct jobs_pending *pending)
 {
     if (pending->is_held)
@@ -29,7 +30,9 @@ static int64_t replaced_ms(const struct schedule *schedule, const struct job *jo
         !due_next(job->triggers[next.trigger].compiled, run->key.due_ms, &next.due_ms))
         return INT64_MAX;
     int64_t next_ms = start_time_first_ms(schedule->jobs, job, &next, next.due_ms);
-    return next_ms > run->ready_ms ? next_ms : INT64_MAX; // during catch-up the next due time is past as well
+    // A next due time that had already passed when this attempt became ready, as in catch-up, does not
+    // supersede it
+    return next_ms > run->ready_ms ? next_ms : INT64_MAX;
 }
 
 static size_t count_held(const struct job *job)
@@ -66,7 +69,8 @@ static void schedule_recheck(const struct schedule *schedule, struct job *job, c
         MIN_OF(MAX_OF((wall_ms - run->ready_ms) / 10, CONDITION_POLL_MS_MIN), CONDITION_POLL_MS_MAX);
     const struct jobs_pending pending = {.key = run->key,
                                          .attempt = run->attempt,
-                                         // With any other cause, the runner would reject the attempt as late.
+                                         // With any cause other than FRAME_QUEUED, the runner would reject
+                                         // the attempt as late.
                                          .cause = FRAME_QUEUED,
                                          .is_held = true,
                                          .ready_ms = run->ready_ms,

@@ -29,8 +29,9 @@ enum {
 
 // Returns the wall time from which the attempt's wait for its conditions is measured.
 int64_t condition_ready_ms(const struct schedule *schedule, const struct jobs_pending *pending);
-// Makes a held attempt pending again, or skips it. This node must be allowed to start the job. The caller
-// frees `run`.
+// Handles an attempt that the runner did not start because a start condition is false: schedules another
+// check, or records the attempt as skipped. This node must be allowed to start the job. The caller frees
+// `run`.
 void condition_hold(struct schedule *schedule, struct job *job, const struct run *run, const char *reading);
 
 #endif

@@ -20,8 +20,8 @@ static void set_patterns(struct run *run, const struct definition *definition)
     log_set_pattern(&run->log, LOG_FAILURE, definition ? definition->failure_pattern : NULL);
 }
 
-// Uses the patterns of the definition that the run started with, even if the job was edited since, because
-// output is scanned only once.
+// Sets the success and failure patterns to search for in the run's output. They come from the definition that
+// the run started with, even if the job was edited since, because the output is scanned only once.
 static void load_patterns(const struct schedule *schedule, const struct job *job, struct run *run)
 {
     if (hash_equal(&run->start.definition, &job->spec.definition_id)) {

@@ -186,7 +186,8 @@ static enum ledger_status status_of(const struct fanout *fanout, enum ledger_sta
         return LEDGER_OK;
     if (fanout->rollout.failed_count ||
         attempts_last_ended(attempts_find(&fanout->job->attempts, &fanout->key)))
-        return LEDGER_FAILED; // a rollout that stopped has already failed, and a status never decreases
+        // A task failed, or this run has an earlier result because its rollout was stopped; it stays failed
+        return LEDGER_FAILED;
     return fanout->rest_count || !fanout->rollout.unrun ? unrun : fanout->rollout.unrun;
 }
 
@@ -200,8 +201,8 @@ static void stop_rollout(struct fanout *fanout)
         claim_fanout(fanout->schedule, fanout->job, fanout->key, attempt + 1);
 }
 
-// Cancels all open tasks. A task that has just failed has no open retry yet and is cancelled on the next
-// pass.
+// Cancels all unfinished tasks. If a task has just failed, its retry is not claimed yet and is cancelled on
+// the next call.
 static void cancel_tasks(struct fanout *fanout)
 {
     struct job *job = fanout->job;
@@ -330,7 +331,8 @@ static void advance(struct schedule *schedule, struct job *job, struct attempts_
     free(fanout.rest);
 }
 
-// Tasks sort after their fan-out run, so adding them does not disturb the iteration.
+// Claims the next tasks of the job's fan-out runs, and ends the runs that have none left. Tasks sort after
+// their run in the attempt table, so adding them does not disturb the iteration.
 void fanout_advance(struct schedule *schedule, struct job *job)
 {
     if (!job->has_open_fanout || !schedule_can_claim(schedule, job))

@@ -28,7 +28,7 @@ bool fanout_resume(struct schedule *schedule, struct job *job, const struct atte
 // Claims the next tasks and ends the fan-out runs that have none left. Called when a task ends, and once per
 // second.
 void fanout_advance(struct schedule *schedule, struct job *job);
-// Closes all of the job's started fan-out runs as skipped.
+// Records all of the job's fan-out runs that are in progress as skipped.
 void fanout_abandon(struct schedule *schedule, struct job *job, const char *reason);
 
 #endif

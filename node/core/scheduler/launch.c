@@ -31,7 +31,9 @@ void launch_resend(struct schedule *schedule, struct run *run)
         frame.start.clock_offset_ms = schedule->self->clock.correction_ms;
     exit_policy_prepare(schedule, run);
     run->sent_ms = schedule->self->now_ms;
-    if (run->start.member.change) // the runner needs the member's records to check its labels
+    // For a run triggered by a membership change, send the runner that member's records so it can check its
+    // labels
+    if (run->start.member.change)
         (void)member_events_feed(schedule->sources, &run->start.cause_record);
     outbox_frame(&schedule->self->outbox, &frame);
 }

@@ -79,7 +79,7 @@ uint64_t misfire_miss(struct schedule *schedule, struct job *job, struct trigger
         if (misfire_blackout(schedule, job, state))
             continue;
         if (blackout_end_ms(state->compiled, first_ms))
-            break; // the blackout has not ended yet
+            break; // this due time lies in a blackout that has not ended yet
         int64_t before_ms = until_ms;
         if (due_next_blackout(state->compiled, first_ms, &start_ms))
             before_ms = MIN_OF(before_ms, start_ms - 1);
@@ -134,7 +134,8 @@ void misfire_apply(struct schedule *schedule, struct job *job, struct trigger_st
         blackout_end_ms(state->compiled, first_ms))
         return;
     int64_t after_ms = run_after_ms(schedule, job, state, first_ms, late_ms);
-    assert(after_ms >= state->cursor.decided_ms); // no due time is decided twice
+    // Due times up to the cursor were already claimed or skipped, and must not be handled again
+    assert(after_ms >= state->cursor.decided_ms);
     uint64_t passed = misfire_miss(schedule, job, state, MIN_OF(after_ms, late_ms));
     passed += due_count_between(state->compiled, state->cursor.decided_ms, late_ms, UINT32_MAX, &last_ms);
     event_log_add(schedule->self, job, NULL, REASON_LOG_CAUGHT_UP, passed);

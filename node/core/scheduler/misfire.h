@@ -23,8 +23,8 @@ int64_t misfire_catch_up_ms(const struct definition *definition, int64_t usual_m
 // Returns how long after a due time of this trigger it can still be caught up.
 int64_t misfire_window_ms(const struct definition *definition, const struct trigger_state *state,
                           int64_t at_ms);
-// Returns the maximum lateness of a start, at least one minute. `state` is the due time's trigger, or NULL if
-// catch-up does not apply.
+// Returns how late a run may start, which is at least one minute. `state` is the due time's trigger, or NULL
+// if catch-up does not apply.
 int64_t misfire_late_ms(const struct definition *definition, const struct trigger_state *state,
                         int64_t at_ms);
 // Returns the wall time after which the runner rejects a first attempt as too late, or INT64_MAX for a

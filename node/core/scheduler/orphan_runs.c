@@ -135,8 +135,8 @@ static struct job *find_job(const struct schedule *schedule, const struct frame 
     return NULL;
 }
 
-// Returns true if START names the job's current definition. For a run started early by a clock jump, whose
-// result is discarded, any version will do.
+// Returns true if the START frame refers to the job's current definition. If a clock jump started the run too
+// early, any version of the job is accepted, because that run's result is discarded anyway.
 static bool matches_job(const struct schedule *schedule, const struct job *job,
                         const struct frame_start *start)
 {

@@ -21,7 +21,8 @@ struct schedule;
 
 enum {
     ORPHANS_COUNT_MAX = 2 * LIMIT_RUNNING_COUNT_MAX, // one RUNNING and one ENDED frame per run
-    ORPHANS_WAIT_MS = 60000,                         // how long after startup unknown runs are held
+    // How long after startup the reports of unknown runs are kept while their definitions may still arrive
+    ORPHANS_WAIT_MS = 60000,
 };
 
 struct orphans {
@@ -35,15 +36,16 @@ void orphans_deinit(struct orphans *orphans);
 // Adopts the run reported by a RUNNING or ENDED frame. Returns NULL if its result is already written or its
 // job is unknown.
 struct run *orphans_adopt(struct schedule *schedule, const struct frame *frame);
-// Holds a RUNNING or ENDED frame of an unknown run. Returns true if the frame is held and must not be
-// acknowledged yet.
+// Keeps a RUNNING or ENDED frame of an unknown run until the job's definition arrives. Returns true if the
+// frame was kept, in which case it must not be acknowledged yet.
 bool orphans_hold(struct schedule *schedule, const struct frame *frame);
-// Adopts the held runs of a job whose definition has arrived.
+// Adopts the job's runs whose reports orphans_hold() kept, now that the job's definition has arrived.
 void orphans_on_job(struct schedule *schedule, const struct job *job);
 
-// Buffers output that arrives before this node is ready to adopt runs. It is delivered only once; the pipes
-// are not drained meanwhile, which bounds its size.
+// Buffers a run's output that arrives before this node is ready to adopt runs, because the output would not
+// be delivered a second time. The buffer stays small, since the run's pipes are not drained meanwhile.
 void orphans_hold_output(struct orphans *orphans, const struct event_output *output);
-void orphans_replay_output(struct schedule *schedule); // replays that output after adoption
+// Processes the output that orphans_hold_output() buffered. Call after the runs have been adopted.
+void orphans_replay_output(struct schedule *schedule);
 
 #endif

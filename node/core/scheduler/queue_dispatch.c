@@ -19,7 +19,8 @@ void dispatch_init(struct schedule *schedule, const char *discipline)
         queue_set_discipline(&schedule->jobs->queue, &choice, schedule->self->now_ms);
 }
 
-// Returns the fleet's latest discipline setting, skipping any that this version does not support.
+// Returns the queue discipline that was last set for the fleet, ignoring any that this version does not
+// support.
 static struct discipline_choice read_setting(const struct authority_log *log)
 {
     struct discipline_choice choice;
@@ -59,8 +60,9 @@ static void start_entry(struct schedule *schedule, struct queue_entry *entry)
         run->waited_for = schedule->runs->last_freed;
 }
 
-// Signals the runs whose frozen state has changed. Only the net change is sent, because when time slices end
-// together most preempted runs resume in the same instant.
+// Sends STOP (if `frozen`) or CONTINUE to the runs that the queue has frozen or resumed since the last call.
+// A run that was frozen and resumed at once gets no signal, which is common when several time slices end
+// together.
 static void signal_runs(struct runs *runs, bool frozen)
 {
     for (size_t i = 0; i < runs->count; i++) {
@@ -72,7 +74,7 @@ static void signal_runs(struct runs *runs, bool frozen)
     }
 }
 
-// Performs the queue's pending moves. Returns false if more remain.
+// Starts, freezes and resumes runs as the queue requests. Returns false if it stopped at DISPATCH_STEP_COUNT.
 static bool make_moves(struct schedule *schedule)
 {
     bool has_frozen = false, has_thawed = false;
@@ -81,7 +83,8 @@ static bool make_moves(struct schedule *schedule)
     for (enum queue_move move; count < DISPATCH_STEP_COUNT &&
                                (move = queue_next(&schedule->jobs->queue, schedule->self->now_ms, &entry));
          count++) {
-        if (move == QUEUE_START && has_frozen) // freeze first, to free the resources
+        // Stop the preempted runs first, to free their resources for the new one
+        if (move == QUEUE_START && has_frozen)
             signal_runs(schedule->runs, true);
         if (move == QUEUE_START)
             start_entry(schedule, entry);
@@ -129,8 +132,8 @@ void dispatch_run(struct schedule *schedule)
     fleet_set_free_slots(schedule->fleet, queue_count_free(&schedule->jobs->queue, &(struct resources){0}));
 }
 
-// Resumes runs that have been frozen too long. Under SRTF, short runs could otherwise starve a long one while
-// it holds its resources.
+// Resumes runs that have been frozen too long. With shortest-remaining-time-first scheduling, short runs
+// could otherwise starve a long one while it holds its resources.
 void dispatch_tick(struct schedule *schedule)
 {
     for (size_t i = 0; schedule->jobs->queue.frozen_count && i < schedule->runs->count; i++) {

@@ -11,21 +11,23 @@
 struct schedule;
 
 enum {
-    DISPATCH_STEP_COUNT = 1024,           // maximum queue moves per step
-    DISPATCH_FORECAST_MS = 100,           // minimum interval between start-time forecasts
-    DISPATCH_FROZEN_MS_MAX = 3600 * 1000, // a run frozen this long without a break is resumed until it ends
+    DISPATCH_STEP_COUNT = 1024, // maximum number of runs started, frozen or resumed while handling one event
+    DISPATCH_FORECAST_MS = 100, // minimum interval between start-time forecasts
+    // A run that has been frozen this long is resumed and not frozen again
+    DISPATCH_FROZEN_MS_MAX = 3600 * 1000,
 };
 
 struct dispatch {
     bool has_own_discipline;
-    bool needs_forecast;  // some waiting entries have no predicted start yet
-    size_t entry_count;   // length of the authority log when the setting was last read
+    bool needs_forecast; // some waiting entries have no predicted start yet
+    size_t entry_count; // length of the authority log when the fleet's queue discipline was last read from it
     uint64_t forecast_ms; // monotonic time of the earliest next forecast
 };
 
 // Initializes the run queue. `discipline` is this node's own setting, or NULL for the fleet's.
 void dispatch_init(struct schedule *schedule, const char *discipline);
-void dispatch_run(struct schedule *schedule);  // called after every event
+// Starts, freezes and resumes runs as the queue decides. Called after every event.
+void dispatch_run(struct schedule *schedule);
 void dispatch_tick(struct schedule *schedule); // called once per second
 
 #endif

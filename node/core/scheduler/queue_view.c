@@ -147,7 +147,8 @@ void queue_view_list(const struct schedule *schedule, const struct queue_view *v
         emit_entry(schedule, view, &forecast.items[i]);
         left--;
     }
-    // Add the entries that lie beyond the forecast or are waiting for a permit.
+    // Add the job's pending attempts that the forecast did not list: those too far back in the queue, and
+    // those that wait for a permit of their concurrency group.
     for (size_t i = 0; left && job && i < job->pending.count; i++) {
         if (!job->pending.items[i].entry || is_in_forecast(&forecast, job->pending.items[i].entry))
             continue;

@@ -128,8 +128,8 @@ static bool choose_executor(struct schedule *schedule, const struct job *job,
     return true;
 }
 
-// Closes an attempt that no node can run. Claims it first if needed, because a skip record for an unclaimed
-// task is ignored and its fan-out run would keep waiting.
+// Records that no node can run an attempt. Claims the attempt first if needed, because a skip record for an
+// unclaimed task is ignored and the run that the task belongs to would wait forever.
 static void close_unplaced(struct schedule *schedule, struct job *job, const struct jobs_pending *pending)
 {
 
@@ -170,8 +170,8 @@ static bool is_offered(const struct remote_dispatch *remote, const struct job *j
     return false;
 }
 
-// Offers a queued attempt to a node with a free slot. Jobs with start conditions are excluded, as pings do
-// not show whether those hold.
+// Offers a queued attempt to a node with a free slot. Jobs with start conditions are never offered, because
+// this node cannot tell whether the conditions are met on another node.
 static void offer_attempt(struct schedule *schedule, struct job *job, const struct jobs_pending *pending)
 {
     const struct placement_request request = {.key = &pending->key, .is_offload = true};
@@ -222,8 +222,8 @@ static void handle_accept(struct schedule *schedule, struct job *job, struct rem
     }
 }
 
-// Returns true if the executor recently refused this job. Early repeat refusals are ignored, or a task's only
-// possible executor could force takeovers in a tight loop.
+// Returns true if the same executor refused this job a moment ago. The caller then ignores the new refusal:
+// each refusal causes a takeover, so the only eligible node could otherwise cause takeovers in a tight loop.
 static bool is_repeat_refusal(const struct remote_dispatch *remote,
                               const struct remote_dispatch_item *refused)
 {
@@ -300,13 +300,14 @@ static bool await_replicas(struct schedule *schedule, struct remote_dispatch_ite
     struct node_id awaited;
     if (!item->last_ticket)
         item->last_ticket = schedule->self->outbox.ticket;
-    assert(item->last_ticket >= item->first_ticket); // the claim has been written
+    assert(item->last_ticket >= item->first_ticket); // writing the claim must have used at least one ticket
     if (replication_is_stored(schedule->ledger, item->first_ticket, item->last_ticket, &awaited))
         return send_dispatch(schedule, item);
     if (schedule->self->now_ms < item->next_ms)
         return true;
     item->next_ms = schedule->self->now_ms + REMOTE_DISPATCH_RESEND_MS;
-    if (!node_id_equal(&awaited, &schedule->self->id)) // the direct route may be down
+    // The replica has not confirmed the claim, so try to reach it through a relay
+    if (!node_id_equal(&awaited, &schedule->self->id))
         links_try_detour(schedule->net, &awaited);
     return find_open(schedule, jobs_find(schedule->jobs, item->claim.occurrence.job), item) != NULL;
 }

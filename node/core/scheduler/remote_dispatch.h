@@ -42,7 +42,8 @@ struct remote_dispatch_item {
     enum remote_dispatch_state state;
     struct ledger_claim claim;
     int64_t since_ms; // wall time since which the attempt has been ready to start
-    // Range of write tickets that includes the claim; 0 until the step ends
+    // First and last sequence number of the disk writes that include the claim. The last is 0 until the
+    // current event has been handled.
     uint64_t first_ticket, last_ticket;
     uint64_t next_ms; // monotonic time of the next check
     uint32_t tries;
@@ -55,12 +56,13 @@ struct remote_dispatch {
 
 void remote_dispatch_deinit(struct remote_dispatch *remote);
 
-// Chooses the node for a ready attempt, claimed or not. Returns true if it was dispatched, or closed because
-// no node is eligible; false if it should run here.
+// Chooses the node that executes an attempt that is ready to start. Returns false if this node should run it.
+// Returns true if it was sent to another node, or ended without a run because no node is eligible.
 bool remote_dispatch_place(struct schedule *schedule, struct job *job, const struct jobs_pending *pending);
 // Offers queued attempts to idle nodes; called once per second
 void remote_dispatch_offer(struct schedule *schedule);
-// Sends the dispatches that are due. Called after the step's claims are written.
+// Sends or resends the START and CANCEL messages that are due to remote executors. Called after the claims
+// for the current event have been written.
 void remote_dispatch_send(struct schedule *schedule);
 // Cancels the job's remote attempts and tasks: all of them, or those of the due time with this `run`.
 void remote_dispatch_cancel(struct schedule *schedule, struct job *job, const struct run_id *run);

@@ -32,7 +32,7 @@ enum {
     RUNS_START_AGAIN_MS = 3000, // resend interval for an unanswered START
     RUNS_TICK_MS = 100,         // minimum interval between scans of the runs, which may number hundreds
     RUNS_OUTPUT_WAIT_MS = 2000, // wait after exit for output from a child that still holds the pipe
-    RUNS_RULE_DUE = 4,          // the runner's denial rule for "not due, or too late"
+    RUNS_RULE_DUE = 4, // number of the runner rule that denies a start because it is not due or is too late
 };
 
 bool run_events_send_upstream(struct schedule *schedule, const struct hash *cause)
@@ -91,7 +91,8 @@ static bool discard_if_premature(struct schedule *schedule, struct run *run, str
     answer_run_ended(schedule->answers, &run->id);
     runs_acknowledge(schedule->runs, &run->id, 1);
     if (job)
-        attempts_remove(&job->attempts, &key); // otherwise a later owner would act on the claim
+        // Forget the claim too, or this node would act on it the next time it takes over the job.
+        attempts_remove(&job->attempts, &key);
     discard_run(schedule, run, job);
     return true;
 }
@@ -156,13 +157,13 @@ static bool is_too_late(const struct schedule *schedule, const struct job *job, 
            schedule_is_too_late(schedule, job, &run->key, run->start.cause, run->attempt);
 }
 
-// Withdraws an unstarted run whose job was paused, changed or lost in the meantime, instead of resending
-// START.
+// Gives up a run that has not started, instead of resending START, because its job was paused, was changed or
+// has moved to another owner.
 static void withdraw(struct schedule *schedule, struct run *run)
 {
     struct job *job = job_of(schedule, run);
-    bool may_close =
-        job && owner_state_may_start(&job->ownership); // otherwise the next owner claims it again
+    // Only the owner records an outcome; if that is another node now, it claims the due time again
+    bool may_close = job && owner_state_may_start(&job->ownership);
     if (may_close && start_time_is_expired(schedule->jobs, job, &run->key))
         schedule_close_expired(schedule, job, &run->key);
     else if (may_close && is_too_late(schedule, job, run))
@@ -197,8 +198,9 @@ static void record_end(const struct schedule *schedule, struct run *run, const s
     run->state = RUN_ENDED;
 }
 
-// Handles a start condition that is false or still being evaluated. If the job has changed in the meantime,
-// the next tick handles that.
+// Handles the runner's report that a run's start condition is false or still being evaluated. If it is false,
+// the attempt goes back to waiting or is skipped. A run whose job was deleted or changed owner is left to
+// run_events_tick().
 static void handle_held(struct schedule *schedule, struct run *run, const struct frame *frame)
 {
     struct job *job = job_of(schedule, run);
@@ -217,7 +219,8 @@ static void handle_denied(struct schedule *schedule, struct run *run, const stru
     struct job *job = jobs_find(schedule->jobs, run->job);
     bool is_edited = job && job->row && !hash_equal(&frame->start.definition, &job->spec.definition_id);
     bool is_expired = frame->rule == RUNS_RULE_DUE && job && is_too_late(schedule, job, run);
-    // START was stale, arrived before RESUME, or raced with an edit. Resend it if the run may still start.
+    // The runner denied START only because the frame was stale, arrived before RESUME, or crossed with an
+    // edit of the job. Resend it if the run may still start.
     if (frame->rule == 0 || is_edited || is_expired) {
         schedule->runs->needs_resume |= frame->rule == 0;
         if (!renew_start(schedule, run))
@@ -262,7 +265,7 @@ static void handle_started(struct schedule *schedule, struct run *run, const str
                                 .reason = REASON_CONST(RUNNING),
                                 .started_ms = run->started_ms,
                                 .exit_code = -1});
-    if (run->is_frozen) // an earlier STOP may have arrived before the runner knew the run
+    if (run->is_frozen) // repeat STOP, since the first one may have arrived before the runner knew the run
         runs_signal(schedule->runs, run, FRAME_STOP);
 }
 
@@ -366,7 +369,8 @@ static void resend_start(struct schedule *schedule, struct run *run, const struc
     }
     if (!reason) {
         run->start.definition = job->spec.definition_id;
-        if (!run->is_frozen) // the runner cannot freeze a run that it has not started
+        // Wait while the queue has the run frozen, because the runner would start it regardless
+        if (!run->is_frozen)
             launch_resend(schedule, run);
         return;
     }
@@ -375,8 +379,8 @@ static void resend_start(struct schedule *schedule, struct run *run, const struc
     record_end(schedule, run, &end);
 }
 
-// Writes a `lost` result for an unstarted run. The new owner was told that it runs here and is waiting for a
-// result.
+// Writes a `lost` result for a run that never started here and whose job now has another owner. That owner
+// was told that the run is in progress on this node, and is waiting for a result.
 static void report_abandoned(struct schedule *schedule, const struct run *run, struct job *job)
 {
     const struct ledger_result result = {.occurrence = jobs_occurrence(job, &run->key),
@@ -399,9 +403,11 @@ static void check_start(struct schedule *schedule, struct run *run)
     struct job *job = jobs_find(schedule->jobs, run->job);
     bool is_ours =
         !job || !job->row || job->incarnation != run->incarnation || owner_state_may_start(&job->ownership);
-    // After a pause of this process, allow time to read the runner's pending replies.
+    // If this process was suspended, count the timeout from when it woke up, because the runner's reply may
+    // still be unread.
     uint64_t since_ms = MAX_OF(run->sent_ms, schedule->fleet->returned_ms);
-    // The clock may have been set back. For calendar jobs the runner uses the uncorrected clock.
+    // Do not resend START before the due time, which can be in the future again if the clock was set back.
+    // For calendar jobs, compare with the uncorrected clock, as the runner does.
     int64_t correction_ms =
         is_ours && job && job->row && job->spec.needs_clock ? schedule->self->clock.correction_ms : 0;
     bool is_early = run->key.due_ms > schedule->self->wall_ms - MAX_OF(correction_ms, 0);
@@ -411,7 +417,8 @@ static void check_start(struct schedule *schedule, struct run *run)
         resend_start(schedule, run, job);
         return;
     }
-    report_abandoned(schedule, run, job); // if the runner had started it, a reply would have arrived by now
+    // The job has another owner now, and the run has not started, or the runner would have replied by now.
+    report_abandoned(schedule, run, job);
     discard_run(schedule, run, job);
 }
 

@@ -19,7 +19,8 @@ struct schedule;
 void run_events_frame(struct schedule *schedule, const struct frame *frame);
 void run_events_output(struct schedule *schedule, const struct event_output *output);
 void run_events_tick(struct schedule *schedule); // called after every event
-// Handle a row, and the end, of the disk query for an adopted run's stored output.
+// These two functions handle the rows and the end of the disk query that finds the stored output of a run
+// inherited from the previous process.
 void run_events_row(struct schedule *schedule, uint64_t query, const struct event_row *row);
 void run_events_rows_done(struct schedule *schedule, uint64_t query, bool more);
 // Sends the runner the upstream results for a dependent run with this `cause`. Returns false if there is no

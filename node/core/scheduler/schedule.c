@@ -32,7 +32,7 @@ bool schedule_run_due(struct schedule *schedule)
         if (!heap_first(&schedule->jobs->due, &first) || first.due_ms > schedule->self->wall_ms)
             return false;
         struct job *job = schedule->jobs->by_index[first.index];
-        assert(job); // freed jobs are removed from the heap
+        assert(job); // the heap never refers to a job that has been freed
         heap_remove(&schedule->jobs->due, first.index);
         schedule_wake(schedule, job);
     }
@@ -61,7 +61,8 @@ static void claim_block(struct schedule *schedule, struct job *job, struct trigg
                 start_time_is_caught_up(&key, schedule->self->wall_ms) ? FRAME_CATCH_UP : FRAME_SCHEDULED};
         jobs_add_pending(job, &pending);
     }
-    assert(key.due_ms > state->cursor.decided_ms); // otherwise the due time would be claimed again and again
+    // The cursor must advance, or the same due time would be claimed again and again
+    assert(key.due_ms > state->cursor.decided_ms);
     cursor_advance(&state->cursor, key.due_ms);
 }
 
@@ -80,7 +81,7 @@ static uint32_t block_count(const struct trigger_state *state, int64_t first_ms)
     return is_even ? (uint32_t)more + 1 : 1;
 }
 
-// Counts the unclaimed due times at the start of the block.
+// Counts how many consecutive due times, from the first one of a planned multi-run claim, have no claim yet.
 static uint32_t count_unclaimed(const struct schedule *schedule, const struct job *job,
                                 const struct trigger_state *state, int64_t due_ms, uint32_t count)
 {
@@ -123,12 +124,14 @@ static void claim_trigger(struct schedule *schedule, struct job *job, struct tri
     int64_t due_ms;
     if (fixed_delay_is(state)) {
         claim_interval(schedule, job, state);
-        claim_interval(schedule, job, state); // again, in case the first call only skipped a blackout
+        // The first call may only have skipped a blackout, without claiming anything
+        claim_interval(schedule, job, state);
     }
     if (!state->compiled)
         return;
     misfire_apply(schedule, job, state);
-    for (int claims = 0; claims < 1000; claims++) { // bounds the work per step; the next step continues
+    // At most 1000 claims per call, to keep the event loop responsive; the next call continues
+    for (int claims = 0; claims < 1000; claims++) {
         if (misfire_blackout(schedule, job, state))
             continue;
         if (!due_next(state->compiled, state->cursor.decided_ms, &due_ms) ||
@@ -216,7 +219,7 @@ static bool is_quarantined(struct schedule *schedule, struct job *job, const str
     return is_blocked;
 }
 
-// Closes the pending attempt and returns true if it must not start any more.
+// Checks whether a pending attempt may still start. If not, records its outcome and returns true.
 static bool close_if_obsolete(struct schedule *schedule, struct job *job, const struct jobs_pending *pending)
 {
     const struct attempts_key *key = &pending->key;
@@ -248,8 +251,8 @@ static bool close_if_obsolete(struct schedule *schedule, struct job *job, const 
     return true;
 }
 
-// Admits an attempt by fanning it out, dispatching it or queueing it here. Returns false if it is no longer
-// pending here.
+// Passes on an attempt that is ready to start: splits it into tasks, sends it to another node, or puts it in
+// this node's run queue. Returns false if it is no longer pending on this node.
 static bool admit(struct schedule *schedule, struct job *job, struct jobs_pending *pending)
 {
     if (!job->ownership.is_executor && jobs_is_fanout(job, &pending->key.target)) {
@@ -262,11 +265,13 @@ static bool admit(struct schedule *schedule, struct job *job, struct jobs_pendin
     return true;
 }
 
-// Advances one pending attempt. Returns false if it was closed, dispatched or fanned out.
+// Moves one pending attempt towards its start. Returns false if it is no longer pending, because it ended
+// without a run, was sent to another node or was split into tasks.
 static bool advance_pending(struct schedule *schedule, struct job *job, struct jobs_pending *pending)
 {
     if (pending->start_ms > schedule->self->wall_ms) {
-        jobs_leave_queue(schedule->jobs, job, pending); // the clock may have been set back
+        // The attempt is not due yet. It can still be in the run queue if the clock was set back.
+        jobs_leave_queue(schedule->jobs, job, pending);
         return true;
     }
     if (close_if_obsolete(schedule, job, pending)) {
@@ -351,7 +356,8 @@ void schedule_run_request(struct schedule *schedule, struct job *job, const stru
     const struct jobs_pending pending = {
         .key = key, .attempt = 1, .cause = FRAME_MANUAL, .start_ms = MAX_OF(at_ms, schedule->self->wall_ms)};
     schedule_attempt(schedule, job, &pending);
-    schedule_job(schedule, job); // start at the end of the step, in case a pause arrives with the request
+    // The run starts only after the current event, in case a pause arrives together with the request
+    schedule_job(schedule, job);
 }
 
 bool schedule_fire(struct schedule *schedule, struct job *job, uint16_t trigger, const struct hash *cause)
@@ -375,7 +381,8 @@ void schedule_cancel(struct schedule *schedule, struct job *job, const struct ru
     size_t kept = 0;
     for (size_t i = 0; i < job->pending.count; i++) {
         struct jobs_pending pending = job->pending.items[i];
-        // Any attempt of the due time matches, because users name the failed run to cancel its retry.
+        // `run` may be the id of any attempt of this due time, because a user cancels a retry by giving the
+        // id of the run that failed.
         const struct attempts_row *due = attempts_find(&job->attempts, &pending.key);
         bool is_future = pending.key.due_ms > schedule->self->wall_ms && pending.cause == FRAME_SCHEDULED;
         if (run ? !due || !attempts_find_attempt(due, run) : is_future) {

@@ -28,11 +28,14 @@ struct queue_entry;
 struct run;
 
 enum {
-    SCHEDULE_AHEAD_MS = 2000,              // a claim is written this long before its due time
-    SCHEDULE_LATE_MS = START_TIME_LATE_MS, // a later start counts as catch-up
-    SCHEDULE_STEP_JOBS = 1024,             // jobs woken per step, so that this node keeps answering its peers
-    SCHEDULE_SENT_COUNT_MAX = 4096,        // definitions per second sent to the runner in advance
-    SCHEDULE_QUEUE_MAX = 256,              // pending due times per job; further ones are skipped or missed
+    SCHEDULE_AHEAD_MS = 2000, // a claim is written this long before its due time
+    // A run that starts more than this after its due time counts as a catch-up run
+    SCHEDULE_LATE_MS = START_TIME_LATE_MS,
+    // Maximum number of jobs processed per event, so that this node keeps answering its peers
+    SCHEDULE_STEP_JOBS = 1024,
+    SCHEDULE_SENT_COUNT_MAX = 4096, // definitions per second sent to the runner in advance
+    // Maximum number of due times waiting to start per job; further ones are recorded as skipped or missed
+    SCHEDULE_QUEUE_MAX = 256,
 };
 
 struct schedule {
@@ -68,8 +71,8 @@ bool schedule_clock_is_settled(const struct schedule *schedule, const struct job
 // Returns the wall time of the trigger's next claim, or INT64_MAX if there is none.
 int64_t schedule_claim_time_ms(const struct schedule *schedule, const struct job *job,
                                const struct trigger_state *state);
-// Returns true if the concurrency policy was already applied: by the owner for a dispatched attempt, or to a
-// task's fan-out run.
+// Returns true if the attempt needs no check against the job's concurrency policy. That is so if the owner
+// checked it before sending it to this node, or if it is a task of a run that was already checked.
 bool schedule_is_admitted(const struct job *job, const struct jobs_pending *pending);
 // Returns true if the job is below its concurrency limit and no pending attempt takes precedence.
 bool schedule_is_unblocked(const struct schedule *schedule, const struct job *job,
@@ -79,10 +82,12 @@ bool schedule_is_unblocked(const struct schedule *schedule, const struct job *jo
 bool schedule_is_too_late(const struct schedule *schedule, const struct job *job,
                           const struct attempts_key *key, enum frame_cause cause, uint32_t attempt);
 
-// Wakes the jobs that are due. Returns true if it stopped at SCHEDULE_STEP_JOBS, so that more may be due.
+// Calls schedule_wake() for each job whose wake-up time has come. Returns true if it stopped after
+// SCHEDULE_STEP_JOBS jobs, so that more may be due.
 bool schedule_run_due(struct schedule *schedule);
-// Recomputes the job's next wake time after a change. Runs that are already due start at the end of the step,
-// so that a pause arriving with the definition takes effect first.
+// Recomputes when the job next needs attention, after a change. Runs that are already due start only after
+// the current event has been handled, so that a pause that arrives together with the definition takes effect
+// first.
 void schedule_job(struct schedule *schedule, struct job *job);
 // Claims and starts the job's due runs and records missed ones. Has no effect unless this node may start the
 // job.
@@ -103,7 +108,8 @@ bool schedule_fire(struct schedule *schedule, struct job *job, uint16_t trigger,
 bool schedule_is_waiting(const struct job *job, const struct attempts_key *key);
 // Claims an attempt for this node and adds it to the job's pending list.
 void schedule_attempt(struct schedule *schedule, struct job *job, const struct jobs_pending *pending);
-// Closes pending attempts that can no longer start in time, for example because the job is suspended.
+// Records an outcome for, and removes, the pending attempts that can no longer start in time, for example
+// because the job is suspended.
 void schedule_expire(struct schedule *schedule, struct job *job);
 // Skips all pending attempts and started fan-out runs. Used when the job is deleted or changes its kind.
 void schedule_abandon(struct schedule *schedule, struct job *job, const char *reason);
@@ -121,8 +127,8 @@ struct ledger_claim schedule_claim_of(struct schedule *schedule, const struct jo
 // otherwise this node's own.
 uint64_t schedule_generation(const struct schedule *schedule, const struct job *job,
                              const struct attempts_key *key);
-// Sends the runner the definition of a job with pending attempts, if not yet sent. Rate-limited, because the
-// runner would have to read a whole flood of definitions before the first START.
+// Sends the runner the definition of a job with pending attempts, if not yet sent. This is rate-limited, so
+// that a START frame never has to wait behind thousands of definitions.
 void schedule_send_definition(struct schedule *schedule, struct job *job);
 // Writes the claim and sends the definition to the runner, like schedule_send_definition.
 void schedule_write_claim(struct schedule *schedule, struct job *job, const struct ledger_claim *claim);
@@ -133,20 +139,21 @@ uint64_t schedule_skip_until(struct schedule *schedule, struct job *job, struct 
 // Writes a skip record for the `fields->count` due times from `first` to `last_ms`. Does not move the cursor.
 void schedule_write_skip(struct schedule *schedule, struct job *job, const struct attempts_key *first,
                          int64_t last_ms, const struct ledger_skip *fields);
-// Closes one due time without a run. The record may be delayed briefly and merged with its neighbours
-// (run/coalesce_results.h).
+// Records that one due time ended without a run, with this status and reason. The record may be delayed
+// briefly and merged with those of adjacent due times (run/coalesce_results.h).
 void schedule_close(struct schedule *schedule, struct job *job, const struct attempts_key *key,
                     enum ledger_status status, const char *reason);
-// Like schedule_close, for due times that are `step_ms` apart. With 0 the record is written immediately.
+// Like schedule_close(), but the record is merged with those of due times that are `step_ms` apart. If
+// `step_ms` is 0, it is written immediately.
 void schedule_close_due(struct schedule *schedule, struct job *job, const struct attempts_key *key,
                         uint64_t step_ms, const struct ledger_skip *fields);
 // Writes the result of a local attempt that ran no command. `fields` gives the status, reason and optional
 // started_ms.
 void schedule_close_attempt(struct schedule *schedule, struct job *job, const struct attempts_row *due,
                             const struct attempt *attempt, const struct ledger_result *fields);
-// Closes a due time whose deadline has passed (job/start_time.h).
+// Records that a due time will not run because its start deadline has passed (job/start_time.h).
 void schedule_close_expired(struct schedule *schedule, struct job *job, const struct attempts_key *key);
-// Closes a pending attempt as `skipped`.
+// Records a pending attempt as `skipped`.
 void schedule_skip(struct schedule *schedule, struct job *job, const struct jobs_pending *pending,
                    const char *reason);
 

@@ -112,8 +112,8 @@ void schedule_close_attempt(struct schedule *schedule, struct job *job, const st
     answer_run_ended(schedule->answers, &result.run);
 }
 
-// Closes a dispatched attempt with a result rather than a skip record, because the owner waits for the
-// executor's result (rule 8).
+// Records that an attempt which the owner sent to this node will not run. Writes a result rather than a skip
+// record, because the owner waits for the executor's result (rule 8).
 static void close_dispatched(struct schedule *schedule, struct job *job, const struct attempts_key *key,
                              const struct ledger_skip *fields)
 {
@@ -177,9 +177,9 @@ void schedule_skip(struct schedule *schedule, struct job *job, const struct jobs
     schedule_close_due(schedule, job, &pending->key, pending->step_ms, &fields);
 }
 
-// Returns a claim time at or after `at_ms` that is later than this node's other claims for the job's
-// event-triggered and manual runs. Such runs are listed under their claim time, which users pass to `why`, so
-// it must be unique. Claims more than 1 s ahead predate a clock jump and are ignored.
+// Returns a claim time, at or after `at_ms`, that is later than this node's other claims for the job's manual
+// and event-triggered runs. The time must be unique, because users identify such a run by it in `katydid
+// why`. Claims more than 1 s in the future date from before a clock jump and are ignored.
 static int64_t unique_claim_ms(const struct schedule *schedule, const struct job *job, int64_t at_ms)
 {
     int64_t unique_ms = at_ms;
@@ -195,7 +195,7 @@ static int64_t unique_claim_ms(const struct schedule *schedule, const struct job
 void schedule_attempt(struct schedule *schedule, struct job *job, const struct jobs_pending *pending)
 {
     assert(job->ownership.role == OWNER_STATE_OWNER && job->ownership.epoch.number > 0);
-    assert(pending->attempt <= LIMIT_ATTEMPT_MAX); // peers would reject the claim otherwise
+    assert(pending->attempt <= LIMIT_ATTEMPT_MAX); // peers reject a claim with a higher attempt number
     struct jobs_pending added = *pending;
     struct ledger_claim record = schedule_claim_of(schedule, job, &pending->key, pending->attempt);
     if (!pending->key.due_ms && record.at_ms == schedule->self->wall_ms &&

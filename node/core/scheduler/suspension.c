@@ -27,7 +27,7 @@ enum { NOTE_SIZE_MAX = 100 }; // bytes of a pause's note that are copied into th
 
 struct cause { // why a job is suspended
     enum ledger_status status;
-    int64_t from_ms; // wall time at which it began, or 0 if unknown
+    int64_t from_ms; // wall time at which the suspension began, or 0 if unknown
     struct reason reason;
 };
 
@@ -123,7 +123,8 @@ static void settle(struct schedule *schedule, struct job *job, struct trigger_st
         return;
     if (!*range_ms)
         *range_ms = first_ms;
-    cursor_reset(&state->cursor, *range_ms - 1); // the new skip record covers the whole range again
+    // Move the cursor back, so that the new skip record covers the suspension from its start
+    cursor_reset(&state->cursor, *range_ms - 1);
     uint64_t *counter = metrics_outcome(&schedule->self->metrics, skip.status, skip.reason),
              before = *counter;
     (void)schedule_skip_until(schedule, job, state, until_ms, &skip);
@@ -176,7 +177,7 @@ void suspension_update(struct schedule *schedule, struct job *job)
         reason_copy(job->suspension->reason, sizeof job->suspension->reason, cause.reason.packed);
         return;
     }
-    if (is_same_status) // the job has been suspended without a break
+    if (is_same_status) // only the reason has changed, so the suspension keeps its start time
         cause.from_ms = job->suspension->from_ms;
     // Record the due times so far under the old reason.
     suspension_flush(schedule, job);
@@ -201,7 +202,8 @@ void suspension_end(struct schedule *schedule, struct job *job, int64_t end_ms)
     clear_suspension(job);
 }
 
-// Closes due attempts that were claimed before the suspension. Attempts of a blocked job keep waiting.
+// Records an outcome for the attempts that were claimed before the job was suspended and are now due. If the
+// job is only blocked, they keep waiting instead.
 static void close_pending(struct schedule *schedule, struct job *job)
 {
     size_t kept = 0;

@@ -39,7 +39,8 @@ bool suspension_may_settle(const struct schedule *schedule, const struct job *jo
 void suspension_flush(struct schedule *schedule, struct job *job);
 // Ends the suspension because the job's schedule ended at `end_ms`. The definition may already be gone.
 void suspension_end(struct schedule *schedule, struct job *job, int64_t end_ms);
-// Returns when to rewrite a range that began at `since_ms` and is being written at `wall_ms`.
+// Returns the time at which to next extend the skip record of a suspension that began at `since_ms`, given
+// that the record is written at `wall_ms`.
 int64_t suspension_next_write_ms(int64_t since_ms, int64_t wall_ms);
 // Writes any skip records that are due. Called once per second.
 void suspension_tick(struct schedule *schedule, struct job *job);

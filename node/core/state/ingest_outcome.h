@@ -8,16 +8,18 @@
 #include "proto/base/ids.h"
 
 enum ingest_origin {
-    INGEST_DISK,   // from the local disk; verified before it was stored
-    INGEST_CLIENT, // from the control socket; may be rejected where a peer's record must be merged
+    INGEST_DISK, // from the local disk; verified before it was stored
+    // From a local client; unlike a peer's record, which must always be merged, it can be refused
+    INGEST_CLIENT,
     INGEST_PEER,
-    INGEST_JOINING, // from a joining node; like a peer's record, but the reply waits for the disk
+    // From a joining node; treated like a peer's record, but acknowledged only once it is on disk
+    INGEST_JOINING,
 };
 
 enum ingest_outcome { // 0 means that the record is new and was accepted
     INGEST_KNOWN = 1,
     INGEST_REFUSED,
-    INGEST_SIGNER_UNKNOWN, // fetch the sender's authority log first
+    INGEST_SIGNER_UNKNOWN, // the signer is unknown; fetch the sender's authority log and try again
 };
 
 struct ingest_result {

@@ -15,7 +15,8 @@ struct self;
 void runner_feed_all(struct self *self);
 // Sends all pause, resume and delete records that are in effect.
 void runner_feed_stops(struct self *self);
-// Sends the records that authenticate a node: its admission and the chain that it depends on.
+// Sends the runner the records that authenticate a node: its admission to the fleet, and the records that
+// authorize the signer of that admission.
 void runner_feed_node(struct self *self, const struct node_id *id);
 // Sends a job table record, or an event together with proof of its signer. Does nothing if the id is unknown.
 void runner_feed_record(struct self *self, const struct hash *id);

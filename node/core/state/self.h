@@ -29,7 +29,9 @@ struct self {
     struct fleet_id fleet;
     uint8_t instance[16];
     uint64_t generation; // boot counter of this process; part of its run ids
-    uint64_t announced; // generation announced to peers; raised to override a clone (clone/clone_detection.h)
+    // Generation announced to peers; raised above that of another machine that uses our key
+    // (clone/clone_detection.h)
+    uint64_t announced;
     uint64_t booted_ms; // monotonic time at which this process started
     struct address addresses[LIMIT_ADDRESS_COUNT_MAX];
     size_t address_count;
@@ -46,7 +48,7 @@ struct self {
     bool is_runner_ready; // the runner has reported the runs in progress
     bool is_ready;        // the disk is loaded and the runner is ready, so this node may own jobs
     enum event_storage storage;
-    uint64_t settled_ticket; // all writes up to this ticket have completed
+    uint64_t settled_ticket; // all disk writes up to this sequence number have completed
 
     // The time of the event being handled.
     uint64_t now_ms;
@@ -66,10 +68,11 @@ struct self {
     struct outbox outbox;
     uint64_t last_query;     // counter for query ids
     uint64_t rejected;       // number of records and packets rejected since startup
-    struct effort {          // work done in the current step; the simulator checks it against limits
+    struct effort {          // work done for the current event; the simulator checks it against limits
         uint64_t scores;     // (job, node) rendezvous scores computed
         uint64_t signatures; // peer signatures verified
-        bool is_brief;       // this step does not work on the backlog of earlier steps (core.c)
+        // Postponed work is not resumed during this event, so that the event is handled quickly (core.c)
+        bool is_brief;
     } effort;
 };
 

@@ -25,13 +25,14 @@ struct zones {
 };
 
 void zones_deinit(struct zones *zones);
-// Subscribes to the tzdata version from the runner. The version is announced to peers
-// (proto/record/member.h).
+// Asks the runner to report this machine's tzdata version, now and when it changes. The version is announced
+// to peers (proto/record/member.h).
 void zones_want_version(struct self *self);
-// Returns the zone, requesting it from the runner on first use. Otherwise returns NULL and sets *ret_problem,
-// which is "" while the zone is still loading.
+// Returns the time zone, requesting it from the runner on first use. If the zone is not available, returns
+// NULL and sets *ret_problem to the reason, or to "" while it is still loading.
 const struct zone *zones_find(struct self *self, const char *name, const char **ret_problem);
-struct zones_item *zones_find_item(const struct zones *zones, const char *name); // NULL if never requested
+// Returns NULL if the zone was never requested
+struct zones_item *zones_find_item(const struct zones *zones, const char *name);
 // Returns why a requested zone is missing, or NULL if it is loaded or still loading.
 const char *zones_problem(const struct zones *zones, const char *name);
 

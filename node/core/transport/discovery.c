@@ -114,8 +114,8 @@ void discovery_broadcast(struct net *net)
     broadcast(net, false);
 }
 
-// Returns true if a peer is dead or has never been heard from. It may be able to reach only part of the
-// fleet.
+// Returns true if a peer is dead or has never been heard from. Such a peer may still be running, but able to
+// reach only part of the fleet.
 static bool has_missing_peer(const struct net *net)
 {
     const struct peers *peers = &net->peers;
@@ -130,7 +130,8 @@ static bool has_missing_peer(const struct net *net)
 // Returns true if a peer was lost recently. It may have changed its address and be looking for us too.
 static bool has_recent_loss(const struct net *net)
 {
-    // A recent start counts as a loss, because nodes may have joined while this one was down.
+    // For a while after startup, act as if a peer had been lost, because nodes may have joined while this one
+    // was down.
     if (net->self->now_ms - net->self->booted_ms < DISCOVERY_RECENT_MS)
         return true;
     const struct members *members = gossip_members(net->fleet->gossip);
@@ -151,7 +152,9 @@ void discovery_tick(struct net *net)
     discovery->alone_ms = !is_isolated ? 0 : discovery->alone_ms ? discovery->alone_ms : net->self->now_ms;
     size_t live_count = members_live_count(members);
     if (is_isolated ||
-        live_count <= 1) { // even a lone node may be an old backup or a clone (clone/clone_detection.h)
+        // A node that knows no peers also sends beacons: it may be restored from an old backup, or a clone
+        // (clone/clone_detection.h).
+        live_count <= 1) {
         broadcast(net, is_isolated);
         if (is_isolated)
             try_old_addresses(net);

@@ -25,14 +25,16 @@ enum {
     DISCOVERY_FIRST_MS = 200, // delay before the first beacon, plus as much random jitter
     DISCOVERY_WAIT_MS_MIN = 500,
     DISCOVERY_WAIT_MS_MAX = 60 * 1000,
-    DISCOVERY_LATE_WAIT_MS = 15 * 1000, // beacon interval while nodes were lost within DISCOVERY_RECENT_MS
+    // Interval between beacons if a peer went offline within the last DISCOVERY_RECENT_MS
+    DISCOVERY_LATE_WAIT_MS = 15 * 1000,
     DISCOVERY_RECENT_MS = 600 * 1000,
     DISCOVERY_WARN_MS = 60 * 1000, // the operator is warned after this long without any peer
     DISCOVERY_ADDRESS_COUNT = 8,   // former peer addresses tried with each beacon
     DISCOVERY_PORT_COUNT_MAX = 4,  // maximum number of distinct ports that a beacon is sent to
     // Maximum number of beacons answered per second. It is high because many nodes may start at once.
     DISCOVERY_ANSWER_COUNT_MAX = 200,
-    // Minimum interval between beacons to unknown nodes. These reply with a beacon, which could cause a loop.
+    // Minimum interval between beacons sent in reply to unknown nodes. Such a node replies with a beacon of
+    // its own, so without a limit the two would loop.
     DISCOVERY_CALL_BACK_MS = 2000,
 };
 
@@ -49,12 +51,13 @@ struct discovery {
     uint64_t called_back_ms; // time of the last beacon to an unknown node, or 0 if none
 };
 
-void discovery_start(struct net *net); // call once the disk is loaded
+void discovery_start(struct net *net); // Starts peer discovery. Call once the stored records are loaded.
 void discovery_lost(struct net *net);  // call when a peer goes offline
 // Sends beacons if they are due and a peer is missing. Call after every event.
 void discovery_tick(struct net *net);
-uint64_t discovery_deadline_ms(const struct net *net); // monotonic time, or UINT64_MAX if idle
-bool discovery_has_failed(const struct net *net);      // true if no peer was found for a minute
+// Returns the monotonic time at which discovery_tick() next has work, or UINT64_MAX if it has none.
+uint64_t discovery_deadline_ms(const struct net *net);
+bool discovery_has_failed(const struct net *net); // true if no peer was found for a minute
 
 // Sends a beacon to `address`, asking any fleet node there to reply.
 void discovery_beacon(struct net *net, const struct address *address);

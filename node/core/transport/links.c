@@ -108,7 +108,7 @@ struct link *links_add(struct net *net, uint64_t id, bool initiator)
     return link;
 }
 
-// Sends a detour's stream data to its relay, split into messages of the maximum size.
+// Sends the output of a relayed link to the relay node, split into messages of the maximum size.
 static void write_detour(struct net *net, struct link *link, struct bytes output)
 {
     struct message_detour detour = {
@@ -244,7 +244,8 @@ void links_tick(struct net *net)
     for (size_t i = net->links.count; i-- > 0;) {
         struct link *link = net->links.items[i];
         bool is_half_open = !link->is_open && net->self->now_ms - link->opened_ms > LIMIT_HANDSHAKE_MS;
-        // A detour has no TCP connection that would report a dead peer, so it needs a timeout.
+        // A relayed link has no TCP connection of its own that would report a dead peer, so it needs a
+        // timeout.
         bool is_cut_off = links_is_detour(link) && link->unanswered_ms &&
                           net->self->now_ms - link->unanswered_ms > LINKS_DETOUR_SILENT_MS;
         if (is_half_open || is_cut_off || net->self->now_ms - link->used_ms > LINKS_IDLE_MS)
@@ -275,7 +276,7 @@ size_t links_count_detours(const struct net *net)
     return count;
 }
 
-// Returns true if a detour to the node was recently opened or received data.
+// Returns true if a relayed link to the node was recently opened or has recently received data.
 static bool has_live_detour(const struct net *net, const struct node_id *node)
 {
     for (size_t i = 0; i < net->links.count; i++) {
@@ -287,7 +288,7 @@ static bool has_live_detour(const struct net *net, const struct node_id *node)
     return false;
 }
 
-// Picks a random counted node as the relay. Returns false if there is none.
+// Picks the relay at random from the nodes that are online. Returns false if there is none.
 static bool choose_via(struct net *net, const struct node_id *node, struct node_id *ret_via)
 {
     size_t count = 0;

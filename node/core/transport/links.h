@@ -33,10 +33,10 @@ enum {
     LINKS_IDLE_MS = 60 * 1000,
     LINKS_WAITING_BYTES_MAX = 4 * 1024 * 1024, // a link that queues more than this is closed
     LINKS_FLOOD_BYTES = 512 * 1024,
-    LINKS_DETOUR_TRIES = 3,         // unanswered requests before a detour is tried
-    LINKS_DETOUR_RETRY_MS = 3000,   // another detour may be tried after this much silence
-    LINKS_DETOUR_SILENT_MS = 10000, // a detour is closed if sent data gets no reply for this long
-    LINKS_DETOUR_COUNT_MAX = 64,    // outbound and inbound detours together
+    LINKS_DETOUR_TRIES = 3, // number of unanswered requests after which a link through a relay node is tried
+    LINKS_DETOUR_RETRY_MS = 3000,   // another relay may be tried after this long without data
+    LINKS_DETOUR_SILENT_MS = 10000, // a relayed link is closed if sent data gets no reply for this long
+    LINKS_DETOUR_COUNT_MAX = 64,    // limit on relayed links, outbound and inbound together
 };
 
 struct link {
@@ -55,15 +55,15 @@ struct link {
     uint64_t opened_ms, used_ms;
     uint64_t received_ms;    // time of the last received data, or 0 if none
     uint64_t unanswered_ms;  // time of the first send since data was last received, or 0 if none
-    struct node_id via, far; // relay and destination of a detour, otherwise zero
-    uint64_t channel;        // identifies a detour in relayed messages
-    size_t unread_size;      // bytes written since the link last drained
+    struct node_id via, far; // for a relayed link: the relay and the destination; otherwise zero
+    uint64_t channel;        // identifies a relayed link in the messages that carry it
+    size_t unread_size;      // bytes written since the link's send queue was last empty
     struct buffer requests;  // deferred requests as {type u8, size u32, body}* (handlers/peer_input.h)
-    struct buffer waiting;   // messages queued until the link opens, in the same format
-    unsigned topics;         // bit mask of the topics that table_sync.c has requested
-    uint64_t queried_ms;     // time of the last request for the member list
-    size_t takeover_count;   // unanswered takeover requests (ownership/takeover.c)
-    uint64_t takeover_ms;    // time of the last takeover reply, or of the first request
+    struct buffer waiting;   // messages queued until the link opens, in the same format as `requests`
+    unsigned topics; // bit mask of the enum sync_topic values that table_sync.c has requested over this link
+    uint64_t queried_ms;   // time of the last request for the member list
+    size_t takeover_count; // unanswered takeover requests (ownership/takeover.c)
+    uint64_t takeover_ms;  // time of the last takeover reply, or of the first request
     struct link *next_closed;
 };
 
@@ -85,7 +85,7 @@ void links_tick(struct net *net); // closes idle and stuck links; call once per 
 // Sends a message, opening a link if needed. Returns false, without sending, if the node's address or key is
 // unknown or too much data is queued.
 bool links_send(struct net *net, const struct node_id *node, enum message_type type, struct bytes body);
-// Like links_send(), but never uses a detour.
+// Like links_send(), but never sends through a relay node.
 bool links_send_direct(struct net *net, const struct node_id *node, enum message_type type,
                        struct bytes body);
 // Opens a link to the node at `address`, unless a link to it is already open.
@@ -93,7 +93,8 @@ void links_connect(struct net *net, const struct node_id *node, const struct add
 bool links_is_open(const struct net *net, const struct node_id *node); // true if a handshake has completed
 // Returns the link that is used for the node, which may still be connecting, or NULL if there is none.
 struct link *links_find_node(const struct net *net, const struct node_id *node);
-size_t links_unread_size(const struct net *net, const struct node_id *node); // bytes not yet drained
+// Returns the number of bytes written to the node's link since its send queue was last empty.
+size_t links_unread_size(const struct net *net, const struct node_id *node);
 // Returns true if at least LINKS_FLOOD_BYTES are waiting to go to the node. Callers should then defer what
 // they can, because a backlog of a few megabytes breaks the link.
 bool links_is_congested(const struct net *net, const struct node_id *node);
@@ -103,11 +104,13 @@ bool links_is_congested(const struct net *net, const struct node_id *node);
 struct link *links_find(const struct net *net, uint64_t id); // NULL if the link was closed
 // Creates a link for stream `id`. `initiator` is true if this node opened the stream.
 struct link *links_add(struct net *net, uint64_t id, bool initiator);
-void links_write(struct net *net, struct link *link);  // sends the stream's pending output
-void links_close(struct net *net, struct link *link);  // closes the link; safe inside its handler
+void links_write(struct net *net, struct link *link); // sends the stream's pending output
+// Closes the link. Safe to call while one of the link's messages is being handled.
+void links_close(struct net *net, struct link *link);
 void links_forget(struct net *net, struct link *link); // removes a link whose stream is closed
 void links_drained(struct net *net, uint64_t id);      // call when all written data has been sent
-// Returns true if writing should pause until the peer has read. For a detour, checks the link to the relay.
+// Returns true if writing should pause until the peer has read more. For a relayed link, checks the link to
+// the relay.
 bool links_is_full(const struct net *net, const struct link *link);
 // Appends a message to a link's queue
 void links_enqueue(struct buffer *queue, uint8_t type, struct bytes body);
@@ -116,9 +119,10 @@ void links_enqueue(struct buffer *queue, uint8_t type, struct bytes body);
 
 bool links_is_detour(const struct link *link);
 size_t links_count_detours(const struct net *net); // outbound and inbound
-// Opens a detour to the node through a random relay, unless one is in progress or there are too many.
+// Opens a link to the node through a random relay node, unless one is already being opened or there are too
+// many.
 void links_try_detour(struct net *net, const struct node_id *node);
-// Creates a detour link from the fields `node`, `far`, `via`, `channel` and `is_inbound` of `shape`.
+// Creates a relayed link, copying `node`, `far`, `via`, `channel` and `is_inbound` from `shape`.
 struct link *links_detour(struct net *net, const struct link *shape);
 
 #endif

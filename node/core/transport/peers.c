@@ -118,8 +118,9 @@ static void introduce(struct net *net, struct peer_state *peer, const struct add
     sync_request_authority(net, &peer->datagram.id);
 }
 
-// Introduces this node to a silent peer, subject to rate limits. Once any peer knows us, only peers that are
-// not counted need this, because they may have been restored from a backup older than our admission.
+// Sends our identity records to a peer that does not reply, subject to rate limits. Once any peer knows this
+// node, they are sent only to peers that seem offline, which may have been restored from a backup made before
+// we joined.
 static void maybe_introduce(struct net *net, struct peer_state *peer, const struct address *to)
 {
     struct peers *peers = &net->peers;
@@ -224,8 +225,8 @@ uint64_t peers_deadline_ms(const struct net *net)
     return fleet_is_out(net->fleet) ? UINT64_MAX : MIN_OF(net->peers.found_ms, next_retry_ms(net));
 }
 
-// Follows up with a discovered peer that has not replied: introduces this node once, then repeats the
-// request.
+// Contacts a newly discovered peer again if it has not replied: sends it our identity records once, and then
+// repeats the session request.
 static void follow_up(struct net *net)
 {
     struct peers *peers = &net->peers;
@@ -248,8 +249,8 @@ void peers_advance(struct net *net)
         follow_up(net);
     if (net->self->now_ms < next_retry_ms(net))
         return;
-    uint64_t backoff_ms =
-        (net->self->now_ms + PEERS_FIRST_MS - peers->first_ms) / 2; // half of the time since startup
+    // The retry interval grows: it is half of the time since startup
+    uint64_t backoff_ms = (net->self->now_ms + PEERS_FIRST_MS - peers->first_ms) / 2;
     peers->retry_ms =
         net->self->now_ms + MAX_OF(backoff_ms, PEERS_RETRY_MS + PEERS_RETRY_PER_NODE_MS * peers->count);
     for (size_t i = 0; i < peers->count; i++)

@@ -15,13 +15,16 @@
 struct net;
 
 enum {
-    PEERS_WAITING_COUNT_MAX = 8,   // packets queued per peer while a session is being requested
-    PEERS_RETRY_MS = 250,          // minimum interval between session requests to one peer
-    PEERS_RETRY_PER_NODE_MS = 2,   // extra interval per node at startup, when all may contact the same peer
-    PEERS_FOUND_COUNT_MAX = 8,     // session requests sent to a newly discovered peer
-    PEERS_FIRST_MS = 10000,        // how long after startup requests are repeated until the first reply
-    PEERS_INTRODUCE_MS = 5000,     // interval between introductions to a peer that seems to lack our keys
-    PEERS_INTRODUCE_NEXT_MS = 250, // interval between introductions to different peers; one success is enough
+    PEERS_WAITING_COUNT_MAX = 8, // packets queued per peer while a session is being requested
+    PEERS_RETRY_MS = 250,        // minimum interval between session requests to one peer
+    // Added to PEERS_RETRY_MS for each known peer at startup, when all nodes may contact the same one
+    PEERS_RETRY_PER_NODE_MS = 2,
+    PEERS_FOUND_COUNT_MAX = 8, // session requests sent to a newly discovered peer
+    PEERS_FIRST_MS = 10000, // for this long after startup, session requests are repeated until a peer replies
+    // Interval for resending our identity records to a peer that seems to lack our keys
+    PEERS_INTRODUCE_MS = 5000,
+    // Interval between sending our identity records to different peers; reaching one is enough
+    PEERS_INTRODUCE_NEXT_MS = 250,
 };
 
 struct peer_state {
@@ -32,13 +35,13 @@ struct peer_state {
     uint64_t requested_ms;
     uint64_t introduced_ms;
     // The peer's state as last processed by handlers/membership_change.c.
-    bool was_counted;              // the peer was counted
+    bool was_counted;              // the peer was online and could be a replica (fleet_is_counted)
     bool could_store;              // the peer's disk was working
-    uint64_t seen_generation;      // generation in which the peer was last counted
+    uint64_t seen_generation;      // the peer's generation when it was last seen online
     uint64_t seen_moves;           // the peer's number of address changes
     uint64_t stored_generation;    // generation of the peer's membership record on our disk, or 0 if none
-    struct address stored_address; // first address in that record
-    bool stored_left;              // that record is a leave record
+    struct address stored_address; // first address in the stored membership record
+    bool stored_left;              // the stored membership record says that the peer has left
 };
 
 struct peers {
@@ -46,13 +49,14 @@ struct peers {
     struct peer_state **items; // owned
     size_t count, capacity;
     uint64_t directory_generation; // directory generation that `items` was built from
-    uint64_t introduce_ms;         // earliest monotonic time of the next introduction
-    struct node_id found;          // a discovered peer that is not counted yet
+    // Earliest monotonic time at which our identity records may be sent to a peer again
+    uint64_t introduce_ms;
+    struct node_id found; // a peer that discovery has found but that is not confirmed as online yet
     struct address found_at;
     uint64_t found_ms;    // time at which to follow up with `found`, or UINT64_MAX if there is none
     unsigned found_count; // session requests sent to `found` since its discovery
     uint64_t first_ms;    // end of the startup period in which requests are repeated
-    uint64_t retry_ms;    // time of the next repetition
+    uint64_t retry_ms;    // time at which unanswered session requests are next repeated
     bool is_introduced;   // a peer has decrypted one of our datagrams since startup, so our keys are known
 };
 

@@ -184,7 +184,7 @@ static void request_members(struct net *net, const struct node_id *node, enum sy
     if (is_pending(net, node, topic))
         return;
     buffer_add_u8(&body, topic == SYNC_MEMBERS_TOO);
-    buffer_add_u16(&body, 0); // the count, stored below
+    buffer_add_u16(&body, 0); // placeholder for the number of fingerprints, filled in below
     for (size_t i = 0; i < members->count && body.size < SYNC_MARKS_BYTES; i++)
         if (is_settled(members->nodes[i]))
             buffer_add_u64(&body, mark_of(members->nodes[i]));
@@ -200,8 +200,9 @@ static void flush_members(struct net *net, const struct node_id *to, struct buff
     buffer_deinit(body);
 }
 
-// Sends the member records whose fingerprints are not in `marks`, each with the time since that node last
-// replied, so the requester need not probe them all. Returns how many of `marks` are settled here too.
+// Sends the member records whose fingerprints are not in `marks`. Each comes with the time since that member
+// last replied, so that the requester need not probe them all. Returns how many of `marks` belong to members
+// that this node needs no update about either.
 static size_t send_members(struct net *net, const struct node_id *to, const uint64_t *marks, size_t count)
 {
     size_t shared_count = 0;
@@ -353,8 +354,8 @@ static bool is_waiting(const struct sync *sync, struct bytes envelope)
     return false;
 }
 
-// Asks the sender of a waiting record for its authority log and directory, at most once per second. Not done
-// for membership records, whose admissions arrive by gossip anyway.
+// Asks the peer that sent a record with an unknown signer for its authority log and directory, at most once
+// per second. Membership records are exempt, because the admission of their signer arrives by gossip anyway.
 static void request_missing(struct net *net, struct sync_waiting *kept)
 {
     struct sync *sync = &net->sync;
@@ -375,7 +376,8 @@ void sync_drop_waiting(struct sync *sync, size_t at)
     SORTED_REMOVE(sync->waiting, sync->waiting_count, at);
 }
 
-// Evicts the oldest waiting record, or the sender's own oldest if the sender has used up its share.
+// Makes space among the records that wait for their signer to become known. Evicts the oldest one from `from`
+// if that peer has used up its share, and otherwise the oldest of all.
 static void evict_waiting(struct sync *sync, const struct node_id *from)
 {
     size_t count = 0, first = 0;

@@ -24,7 +24,7 @@ struct sync_waiting {
     struct node_id from;
     struct buffer envelope; // owned
     uint64_t requested_ms;  // time at which the sender was asked for the missing records, or 0
-    bool is_listed;         // came from a member list, so it is not gossiped further
+    bool is_listed;         // the record came in a peer's list of members, so it is not gossiped further
 };
 
 struct sync {
@@ -38,7 +38,8 @@ struct sync {
 
 void sync_deinit(struct sync *sync);
 
-// Starts a repair with `node`, whose fingerprint for `what` has persistently differed from ours.
+// Starts reconciling the data set `what` with `node`, whose fingerprint of it has persistently differed from
+// ours.
 void sync_repair(struct net *net, const struct node_id *node, enum gossip_what what);
 // Requests the directory and member list from the first node that replies after startup.
 void sync_on_first_peer(struct net *net, const struct node_id *node);

@@ -54,7 +54,8 @@ static struct budget budget_of(const struct schedule *schedule, const struct job
     return budget;
 }
 
-// Reports a rate-limited run as a problem of the job, until an hour passes without another.
+// Shows a warning on the job that the rate limit has dropped a run. The warning stays until an hour passes
+// without another drop.
 static void report_drop(const struct schedule *schedule, struct job *job, uint16_t trigger,
                         struct reason reason)
 {

@@ -10,11 +10,11 @@ struct job;
 struct trigger_state;
 struct schedule;
 
-// Starts runs for upstream results that this owned job has not processed yet.
+// Starts runs of `job`, which this node owns, for the upstream results that it has not processed yet.
 void dependency_trigger_scan(struct schedule *schedule, struct job *job);
 // Starts the downstream runs for all new upstream results. Called after every event.
 void dependency_trigger_tick(struct schedule *schedule);
-void dependency_trigger_forget_drops(const struct schedule *schedule,
-                                     struct trigger_state *state); // clears an expired rate-limit problem
+// Clears the trigger's rate-limit warning once it has expired
+void dependency_trigger_forget_drops(const struct schedule *schedule, struct trigger_state *state);
 
 #endif

@@ -110,8 +110,8 @@ static void write_range(struct schedule *schedule, struct job *job, uint16_t tri
     const struct reason reason = throttle_ms ? reason_make(REASON_EVENT_THROTTLED, throttle_ms)
                                              : reason_make(REASON_EVENT_RATE_LIMIT, EVENT_THROTTLE_PER_HOUR);
     const struct attempts_key key = schedule_key(schedule, job, state, state->drops.first_ms);
-    const struct ledger_skip skip = {// A range can hold at most one event per millisecond
-                                     .count = MIN_OF(state->drops.count, (uint64_t)length_ms + 1),
+    // A skip record may count at most one event per millisecond of its time range
+    const struct ledger_skip skip = {.count = MIN_OF(state->drops.count, (uint64_t)length_ms + 1),
                                      .status = throttle_ms ? LEDGER_SKIPPED : LEDGER_MISSED,
                                      .reason = reason.packed};
     schedule_write_skip(schedule, job, &key, state->drops.last_ms, &skip);
@@ -144,11 +144,11 @@ static void begin_range(struct schedule *schedule, struct job *job, uint16_t tri
         write_range(schedule, job, trigger);
     state->drops.first_ms = at_ms;
     state->drops.count = 0;
-    state->drops.reported_ms = 0; // forces an immediate write
+    state->drops.reported_ms = 0; // so that the skip record for the new range is written immediately
 }
 
-// Records dropped events as a range, written at once and rewritten as it grows. The trigger's cursor marks
-// how far they are recorded, so the next owner continues from there.
+// Records dropped events in one skip record, which is written at the first drop and rewritten as more follow.
+// The trigger's cursor marks the last recorded event, so that the next owner continues from there.
 static void record_dropped(struct schedule *schedule, struct job *job, uint16_t trigger,
                            const struct matches *found)
 {
@@ -171,7 +171,7 @@ static void record_dropped(struct schedule *schedule, struct job *job, uint16_t 
         write_range(schedule, job, trigger);
 }
 
-// Sets or clears the job's problem for events that wait for the hourly limit, and logs each change once.
+// Sets or clears the job's warning that events are waiting for the hourly limit, and logs each change once.
 static void report_capped(struct schedule *schedule, struct job *job, uint16_t trigger,
                           const struct matches *found)
 {
@@ -198,7 +198,8 @@ static void clear_drops(struct trigger_state *state)
     (void)jobs_set_warning(state, "");
 }
 
-// Closes the events that are about to expire while the job is suspended. Other events keep waiting.
+// While the job is suspended, records an outcome for the events that are about to expire. Other events keep
+// waiting.
 static void close_blocked(struct schedule *schedule, struct job *job, uint16_t trigger)
 {
     CLEANUP(matches_deinit) struct matches found = {0};
@@ -223,7 +224,7 @@ void event_trigger_scan(struct schedule *schedule, struct job *job, uint16_t tri
     close_blocked(schedule, job, trigger);
     if (job->ownership.role != OWNER_STATE_OWNER) {
         if (!node_id_equal(&job->ownership.promised.node, &schedule->self->id))
-            clear_drops(state); // the next owner will report the drops
+            clear_drops(state); // the job's next owner will record the dropped events
         return;
     }
     if (!schedule->self->events.count && !state->warning && !is_unwritten(state))

@@ -24,8 +24,10 @@
 
 enum {
     MAX_AGE_MS = 2 * 3600 * 1000, // older requests are assumed to have been executed or missed already
-    GRACE_MS = 2000,              // time allowed for a last-moment claim to arrive
-    CLOSE_MS = 300 * 1000,        // how long after expiry an unexecuted request can still be closed
+    // Wait this long after a request expires, in case another node claimed it at the last moment
+    GRACE_MS = 2000,
+    // For this long after a request expires unexecuted, an outcome may still be recorded for it
+    CLOSE_MS = 300 * 1000,
 };
 
 // Returns false for a per-node job if this node joined after the request was made.
@@ -37,8 +39,8 @@ static bool was_in_fleet(const struct schedule *schedule, const struct job *job,
            (self && directory_node_joined_ms(self) <= stamp_wall_ms(request->stamp));
 }
 
-// Returns true if this node must handle the request. A run of a single-owner job goes through the owner,
-// whichever node will execute it (job/placement.h).
+// Returns true if this node must handle the run request. Unless the job runs on every node, its owner handles
+// the request, even if another node will execute the run (job/placement.h).
 static bool concerns(const struct schedule *schedule, const struct job *job,
                      const struct run_request *request)
 {
@@ -54,7 +56,7 @@ static bool is_runnable(const struct schedule *schedule, const struct job *job,
            job->incarnation == request->incarnation && was_in_fleet(schedule, job, request);
 }
 
-// Truncates a text that fills its buffer at a character boundary, and appends "...".
+// If `text` fills its buffer, cuts it at a character boundary and appends "...".
 static void mark_truncation(char *text, size_t size)
 {
     const size_t max = size - sizeof "...";

@@ -81,8 +81,8 @@ static void scan_boot(struct schedule *schedule, struct job *job)
     job->events.awaits_boot = is_waiting;
 }
 
-// Marks the boot as done once no job waits for it. An agent killed before that tries again, and the ledger
-// prevents duplicate runs.
+// Marks the current machine boot as handled once no job with a boot trigger is still waiting to run. If the
+// agent is killed before that, it fires the boot triggers again, and the ledger prevents duplicate runs.
 void triggers_finish_boot(struct schedule *schedule)
 {
     struct trigger_check *check = &schedule->sources->check;

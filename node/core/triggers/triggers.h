@@ -33,20 +33,22 @@ struct schedule;
 void triggers_ready(struct schedule *schedule);
 // Scans all jobs' triggers if a scan is due. Called after every event.
 void triggers_tick(struct schedule *schedule);
-// Records the boot as handled once no job waits for it. Called once per second.
+// Marks the current machine boot as handled once no job with a boot trigger is still waiting to run. Called
+// once per second.
 void triggers_finish_boot(struct schedule *schedule);
-void triggers_reset_job(struct job *job); // Clears job.events. Called for a new incarnation.
-// Starts runs for the job's trigger events that have none yet. Called once per second, for a batch of jobs
-// per step.
+// Clears job.events. Called when a job is replaced by a new job of the same name.
+void triggers_reset_job(struct job *job);
+// Starts a run for each of the job's trigger events that has not started one yet. Called once per second for
+// every job.
 void triggers_scan(struct schedule *schedule, struct job *job);
-// Recovers an owned job's open due times, run requests and trigger events. Called after a takeover and
-// whenever an executor may have died.
+// Picks up the unfinished due times, run requests and trigger events of a job that this node owns. Called
+// after a takeover and whenever an executor may have died.
 void triggers_recover(struct schedule *schedule, struct job *job);
 
 // Sends the runner the definition of a job with file triggers that can run here, so that it starts watching.
 void triggers_watch_files(struct schedule *schedule, struct job *job);
-// Handles a file change reported by the runner. The runner repeats the report until a START names its token,
-// so no state is kept here.
+// Handles a file change reported by the runner. No state is kept here, because the runner repeats the report
+// until it receives a START frame for that change.
 void triggers_on_file(struct schedule *schedule, const struct frame *frame);
 // Handles the runner's report that watching a trigger's files has failed or recovered.
 void triggers_on_watch(struct schedule *schedule, const struct frame *frame);

@@ -19,8 +19,8 @@ void auth_make_token(char ret_token[AUTH_TOKEN_SIZE])
     hex_encode(secret, sizeof secret, ret_token);
 }
 
-// Root also reads this file, in a directory that the network process controls. The open therefore neither
-// follows symlinks nor blocks.
+// Reads the token file without following symlinks or blocking. This matters because root also calls it, on a
+// directory that the untrusted network process controls.
 int auth_load_token(int net_directory, char ret_token[AUTH_TOKEN_SIZE])
 {
     char text[TOKEN_SIZE + 3] = "";
@@ -36,7 +36,8 @@ int auth_load_token(int net_directory, char ret_token[AUTH_TOKEN_SIZE])
     return 0;
 }
 
-// An invalid token file, such as one left empty by a power failure, is replaced.
+// Loads the token, or generates and saves a new one if the file is missing or invalid (empty after a power
+// failure, for example).
 int auth_ensure_token(int net_directory, char ret_token[AUTH_TOKEN_SIZE])
 {
     int result = auth_load_token(net_directory, ret_token);

@@ -20,7 +20,7 @@ struct gateway_exchange {
     struct format_body body;
     bool is_sent, has_started;
     bool has_last_reply; // the last reply has arrived, but the format still has output to write
-    bool is_private;     // other clients may not share this exchange
+    bool is_private;     // other clients that make the same request may not share this response
     uint64_t sent_ms;    // time of the last send to the clients; initially the time of the query
     uint64_t stuck_ms;   // time at which reading paused for a slow client, or 0 if not paused
 };
@@ -321,7 +321,8 @@ static void send_query(struct gateway_exchange *exchange)
 
 struct tally {
     size_t queued_count, queued_size, active_count, stream_count;
-    struct gateway_exchange *stuck; // the ROUTE_FINITE exchange that has waited longest for a slow client
+    // Of the requests with a finite response, the one that has waited longest for a slow client
+    struct gateway_exchange *stuck;
 };
 
 static struct tally count_exchanges(const struct gateway *gateway)
@@ -337,8 +338,8 @@ static struct tally count_exchanges(const struct gateway *gateway)
     return tally;
 }
 
-// Returns true if an identical query is in flight. The exchange then stays queued, so more clients can share
-// it.
+// Returns true if an identical query has already been sent to the agent. The caller then keeps this one
+// queued, so that more clients can share its response.
 static bool is_in_flight(const struct gateway_exchange *exchange)
 {
     for (const struct gateway_exchange *one = exchange->gateway->exchanges; one; one = one->next)
@@ -389,7 +390,7 @@ static void on_tick(uv_timer_t *timer)
         else if (!is_early)
             is_early = !try_send(one, &tally);
     }
-    // If an exchange has just freed a slot, the timer is already set to fire at once and must not be delayed.
+    // Do not restart a running timer: a query that has just finished may have set it to fire immediately.
     if (gateway->exchanges && !uv_is_active((uv_handle_t *)timer))
         uv_timer_start(timer, on_tick, is_early ? GATEWAY_PACE_MS : TICK_MS, 0);
 }

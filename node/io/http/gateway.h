@@ -15,15 +15,20 @@
 
 enum {
     GATEWAY_ACTIVE_COUNT_MAX = 12,
-    GATEWAY_STREAM_COUNT_MAX = 16, // limit on distinct streams; a shared broadcast counts once
+    // Limit on concurrent streaming responses; a stream that several clients share counts once
+    GATEWAY_STREAM_COUNT_MAX = 16,
     GATEWAY_QUEUED_COUNT_MAX = 256,
     GATEWAY_QUEUED_SIZE_MAX = 2 * 1024 * 1024, // total size of the queued requests
     GATEWAY_PACE_MS = 5,
     GATEWAY_BURST_COUNT = 40,
-    GATEWAY_SMALL_SIZE =
-        64 * 1024, // size limit of a small response, and of unsent data before reading from the agent pauses
-    GATEWAY_BEHIND_SIZE_MAX = 256 * 1024, // bytes that a client may lag behind a broadcast
-    GATEWAY_ABANDONED_MS = 5000, // an abandoned query loses its slot after this time, in case the disk hangs
+    // A response up to this size is sent in one piece. Reading from the agent pauses while more than this
+    // is unsent.
+    GATEWAY_SMALL_SIZE = 64 * 1024,
+    // Number of bytes that a client may fall behind on a shared event stream
+    GATEWAY_BEHIND_SIZE_MAX = 256 * 1024,
+    // A query whose clients have all disconnected stops counting as in flight after this time, in case the
+    // disk hangs
+    GATEWAY_ABANDONED_MS = 5000,
     GATEWAY_HEARTBEAT_MS = 15000,
 };
 

@@ -11,7 +11,8 @@
 
 enum { READ_SIZE = 16 * 1024, BACKLOG = 1024, SWEEP_MS = 1000, LINGER_MS = 2000 };
 
-// libuv before 1.45 keeps accepting while connections arrive, which starves existing clients.
+// Limit on accepts. Before 1.45, libuv keeps accepting as long as connections arrive, which
+// starves existing clients.
 enum { ACCEPT_COUNT_MAX = 16 }; // per loop iteration
 
 // Socket send buffer sizes. By default the kernel buffers megabytes per stalled client, using memory that
@@ -40,13 +41,13 @@ struct http_client {
     bool is_trusted, is_being_parsed, has_begun, is_in_value, is_complete, keep_alive, is_chunked;
     uint64_t deadline_ms; // timeout in the states READING and CLOSING
     uint64_t progress_ms; // last time the client accepted output or had none pending
-    size_t queued_size;   // size of libuv's write queue at the last sweep
+    size_t queued_size;   // size of libuv's write queue at the last check for stalled clients
     struct buffer input;  // unparsed input
     struct buffer head;   // request target, then header names and values, each NUL-terminated
     struct buffer body;
     size_t head_usage, body_usage; // this client's share of `heads_size` and `bodies_size`
     struct buffer writing;         // output passed to uv_write
-    struct buffer output;          // output queued during that write
+    struct buffer output;          // output queued while a write is in progress
 };
 
 static uint64_t now_ms(const struct http_client *client)
@@ -97,7 +98,8 @@ static void client_free(uv_handle_t *handle)
     free(client);
 }
 
-// Frees the buffers immediately, because a thousand clients may be dropped in one loop iteration.
+// Disconnects the client. Its buffers are freed immediately rather than in the close callback, because a
+// thousand clients may be dropped in one loop iteration.
 void http_drop(struct http_client *client)
 {
     struct http_client **link = &client->http->clients;
@@ -150,8 +152,8 @@ static bool evicts_before(const struct http_client *a, const struct http_client 
     return a->is_trusted != b->is_trusted ? b->is_trusted : a->progress_ms <= b->progress_ms;
 }
 
-// Evicts the client that has been stalled longest, unauthenticated ones first. Evicting the largest buffer
-// would let many slow readers displace a good one.
+// Disconnects the client that has been stalled longest, preferring unauthenticated ones. If the largest
+// buffer were chosen instead, many slow readers could force out a well-behaved client.
 static void evict_client(struct http *http, size_t (*held_size)(const struct http_client *client))
 {
     struct http_client *first = NULL;
@@ -533,7 +535,8 @@ static void sweep(uv_timer_t *timer)
 
 static void evict_oldest_untrusted(struct http *http)
 {
-    struct http_client *oldest = http->clients; // fall back to the client that was just accepted
+    // If all older clients are authenticated, drop the one that was just accepted
+    struct http_client *oldest = http->clients;
     for (struct http_client *client = oldest; client; client = client->next)
         oldest = client->is_trusted ? oldest : client;
     http_drop(oldest);

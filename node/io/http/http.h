@@ -20,7 +20,8 @@
 #include "proto/base/bytes.h"
 
 enum {
-    HTTP_CLIENT_COUNT_MAX = 1000, // also limited to a quarter of RLIMIT_NOFILE
+    // Maximum number of connections; a quarter of RLIMIT_NOFILE if that is lower
+    HTTP_CLIENT_COUNT_MAX = 1000,
     HTTP_HEAD_SIZE_MAX = 8 * 1024,
     HTTP_HEADS_SIZE_MAX = 1024 * 1024, // total size of buffered headers and unparsed input, over all clients
     HTTP_BODY_SIZE_MAX = 256 * 1024,
@@ -34,7 +35,7 @@ enum {
 struct http;
 struct http_client;
 
-struct http_request { // valid only during the callback; a missing header is ""
+struct http_request { // A parsed request. It is valid only during the callback, and a missing header is "".
     const char *method, *path, *query;
     const char *host, *origin, *authorization, *accept, *accept_encoding;
     struct bytes body; // empty in the `admit` callback
@@ -71,7 +72,8 @@ struct http {
 // Starts listening. The caller sets `admit` and `serve` first. Returns 0 or a libuv error; call http_close in
 // both cases.
 int http_open(struct http *http, uv_loop_t *loop, const struct address *address) WARN_UNUSED;
-void http_close(struct http *http); // memory is freed once the loop has closed the handles
+// Closes the server and its connections. Their memory is freed once the event loop has closed the handles.
+void http_close(struct http *http);
 
 // A response is either one http_respond, or http_begin, any number of http_send, and http_end. All are safe
 // on a disconnected client. Completing the response detaches the watcher.

@@ -15,9 +15,11 @@
 #include "node/os/process_log.h"
 #include "node/os/socket.h"
 
-enum { NICE = 10 }; // at nice 19, a machine busy with jobs would barely answer HTTP
+// Nice value of the HTTP thread; at 19, a machine busy with jobs would barely answer requests
+enum { NICE = 10 };
 
-// Pause window around a due time. A disk query and starting a command each take a few milliseconds.
+// The HTTP thread sleeps from this long before a job is due until this long after. A disk query and starting
+// a command each take a few milliseconds.
 enum { PAUSE_BEFORE_MS = 8, PAUSE_AFTER_MS = 2 };
 
 struct http_thread {
@@ -30,7 +32,7 @@ struct http_thread {
     bool is_started;
     struct control_server *server;
     int pipe[2];    // pipe that passes descriptor numbers to the control server
-    uv_poll_t poll; // polls that pipe on the control server's loop
+    uv_poll_t poll; // watches `pipe` on the control server's event loop
 };
 
 static int connect_to_server(void *context)
@@ -40,7 +42,7 @@ static int connect_to_server(void *context)
     if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair) != 0)
         return -errno;
     if (write(thread->pipe[1], &pair[1], sizeof pair[1]) != sizeof pair[1])
-        close(pair[1]); // the caller sees end of file on its end
+        close(pair[1]); // the handoff failed; the caller will read end of file from its socket
     return pair[0];
 }
 

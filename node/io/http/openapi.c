@@ -123,9 +123,10 @@ static json_t *components(void)
 void openapi_write(struct buffer *out)
 {
     json_t *paths = json_object();
-    json_t *info = json_pack("{s:s, s:s, s:s}", "title", "katydid", "version", KATYDID_VERSION, "description",
-                             "Any node answers for the whole fleet, with the objects that `katydid COMMAND "
-                             "--json` prints. end.unreachable lists the nodes that could not be queried.");
+    json_t *info =
+        json_pack("{s:s, s:s, s:s}", "title", "katydid", "version", KATYDID_VERSION, "description",
+                  "Any node can answer for the whole fleet. Responses contain the same objects that `katydid "
+                  "COMMAND --json` prints. end.unreachable lists the nodes that could not be queried.");
     for (size_t i = 0; route_at(i); i++)
         json_object_set_new(paths, route_at(i)->path, path_item(route_at(i)));
     document_append(json_pack("{s:s, s:o, s:[{s:[]}], s:o, s:o}", "openapi", "3.1.0", "info", info,

@@ -16,7 +16,8 @@
 #include "proto/local/metrics.h"
 
 struct node {
-    struct control_metrics report; // shallow copy whose pointers are invalid; the fields below hold that data
+    // Copy of the node's report; its pointers must not be used, as their data is copied into the fields below
+    struct control_metrics report;
     char name[NAME_SIZE], version[NAME_SIZE];
     struct metrics metrics;
 };
@@ -72,8 +73,8 @@ static void collect_node(struct node *node, const struct control_metrics *report
     }
 }
 
-// Stores a reply. The counts are capped because under `katydid web` the agent is another process, which could
-// send replies forever.
+// Stores a reply for later output. The numbers of nodes and jobs are capped, because under `katydid web` the
+// replies come from another process, which could send them forever.
 static void collect_reply(struct format_body *body, const struct control_reply *reply)
 {
     struct exposition *all = exposition_of(body);
@@ -247,7 +248,8 @@ static const struct {
     [OWNED] = {"jobs_owned", "gauge", "Number of jobs that the node schedules."},
     [RUNNING] = {"runs_running", "gauge", "Number of runs in progress on the node, including frozen ones."},
     [WAITING] = {"runs_waiting", "gauge", "Number of runs queued on the node."},
-    [OUTCOMES] = {"outcomes", "counter", "Attempts finished on the node, plus due times that it resolved without a run."},
+    [OUTCOMES] = {"outcomes", "counter",
+        "Attempts finished on the node, plus due times for which it recorded an outcome without a run."},
     [LATENESS] = {"lateness_seconds", "histogram", "Delay from a run's planned start time (including jitter) to its actual start."},
     [TAKEOVERS] = {"takeovers", "counter", "Jobs that the node took over from another node."},
     [STORAGE_OK] = {"storage_ok", "gauge", "0 while the disk is full or writes are failing."},
@@ -260,7 +262,8 @@ static const struct {
     [JOB_SUCCESS] = {"job_last_success_timestamp_seconds", "gauge",
                      "Due time of the last successful run; for a job that runs on every node, the oldest across nodes."},
     [JOB_FAILING] = {"job_failing", "gauge",
-                     "1 from a failure until the next success; for a job that runs on every node, the number of failing nodes."},
+                     "1 if the job has failed and not succeeded since; for a job that runs on every node, "
+                     "the number of failing nodes."},
     [JOB_PAUSED] = {"job_paused", "gauge", "Whether an operator has paused the job."},
 };
 // clang-format on

@@ -4,13 +4,15 @@
 
 #include "node/io/json/reply_json.h"
 
-enum { NESTED_COUNT_MAX = 10000 }; // bounds memory: further children become top-level replies
+// Maximum number of replies nested into one object, to bound memory; further ones are written at the top
+// level
+enum { NESTED_COUNT_MAX = 10000 };
 
 // The last top-level object, which is held back because the next replies may be nested into it.
 struct pending {
     json_t *object; // owned
     enum control_reply_kind kind;
-    int free_count; // how many more children it accepts
+    int free_count; // how many more replies may be nested into `object`
 };
 
 static void free_pending(void *state)
@@ -41,7 +43,8 @@ static void add_json(struct format_body *body, const struct control_reply *reply
     } else {
         flush_pending(body, ",");
     }
-    // A task that arrived without its parent run
+    // A task is written at the top level if it could not be nested into its run. Nothing may be nested into
+    // it.
     bool is_task = reply->kind == CONTROL_REPLY_RUN && reply->is.run.is_task;
     *pending = (struct pending){reply_json(reply, body->only), reply->kind, is_task ? 0 : NESTED_COUNT_MAX};
 }

@@ -25,8 +25,8 @@ struct format {
     // Completes the body, given the final CONTROL_REPLY_END reply.
     void (*end)(struct format_body *body, const struct control_reply *end);
     const char *heartbeat; // keep-alive text for idle connections, or NULL if the format has none
-    // Replaces `end` in formats that write most of their output last. Each call appends a small piece. It is
-    // called as the client reads, until it returns false.
+    // Used instead of `end` by formats that write most of their output after the last reply. Each call
+    // appends a small piece of the body. It is called again as the client reads, until it returns false.
     bool (*more)(struct format_body *body);
     void (*free_state)(void *state);
 };

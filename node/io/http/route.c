@@ -26,7 +26,7 @@
 #define OF_JOB                PARAM(job, JOB_NAME, "Only this job")
 #define OF_RUN                PARAM(run, TEXT, "A run id, or a prefix of one")
 #define OF_LAST_RUN           PARAM(job, JOB_NAME, "The last run of this job")
-#define WITHOUT_JOBS          PARAM(without_jobs, BOOL, "Only the metrics of nodes, which is faster")
+#define WITHOUT_JOBS          PARAM(without_jobs, BOOL, "Omit the per-job metrics, for a faster reply")
 
 static const struct route ROUTES[] = {
     {"/v1/status", "The status of this node, and the problems in the fleet",
@@ -43,7 +43,8 @@ static const struct route ROUTES[] = {
       PARAM(conflicts, BOOL, "Only jobs with conflicting definitions"),
       PARAM(node, TEXT, "Only jobs owned by this node"),
       PARAM(at_ms, TIME, "Only jobs due by this time, soonest first"),
-      PARAM(limit, RANGE(0, UINT32_MAX), "Maximum number of results; adds a tally of all matches"),
+      PARAM(limit, RANGE(0, UINT32_MAX),
+            "Maximum number of results. If set, the response also counts all matching jobs"),
       AFTER, LOCAL}},
 
     {"/v1/job", "One job, with its next due times",
@@ -51,7 +52,8 @@ static const struct route ROUTES[] = {
 
     {"/v1/owner", "The owner and replicas of a job, or which nodes would take over the jobs of failed nodes",
      JSON(OWNER, KIND(OWNER) | KIND(TALLY)),
-     {PARAM(job, JOB_NAME, "The name of the job. Default: all jobs owned by `names`, and a tally"),
+     {PARAM(job, JOB_NAME,
+            "The name of the job. If omitted, lists and counts all jobs owned by the nodes in `names`"),
       PARAM(names, NAMES, "Assume that these nodes are offline"),
       PARAM(failed, BOOL, "Only jobs that no other node could take over"),
       AFTER, LIMIT}},
@@ -98,8 +100,9 @@ static const struct route ROUTES[] = {
     {"/v1/logs/events", "The output of a run, streamed until the run ends",
      CONTROL_LOGS, KIND(LOG) | KIND(RUN), &format_events, ROUTE_FOLLOW, {OF_LAST_RUN, OF_RUN}},
 
-    {"/v1/events", "Changes on all nodes: runs that start (unless they end at once) or end, nodes and jobs. "
-                   "`watch` counts the events that were dropped under load",
+    {"/v1/events",
+     "A stream of changes to runs, nodes and jobs across the fleet. A very short run is reported only "
+     "when it ends. `watch` counts the events that were dropped under load",
      CONTROL_WATCH, KIND(WATCH) | KIND(RUN) | KIND(MEMBER) | KIND(JOB), &format_events, ROUTE_BROADCAST,
      {{0}}},
 
@@ -290,7 +293,8 @@ bool route_read(const struct route *route, struct http_client *client, const str
     struct parser parser = {
         .route = route,
         .client = client,
-        .arena.ceiling = SIZE_MAX, // the HTTP server already limits header and body size
+        // No limit is needed here, because the HTTP server already limits header and body size
+        .arena.ceiling = SIZE_MAX,
         .request = {.kind = route->kind, .job = "", .run = "", .follow = route->mode == ROUTE_FOLLOW}};
     bool is_valid = parse_query(&parser, request->query) &&
                     (route->kind != CONTROL_PUT || parse_records(&parser, request->body));

@@ -14,7 +14,7 @@ enum { ROUTE_PARAMETER_COUNT_MAX = 10 };
 enum route_mode {
     ROUTE_FINITE,    // the response ends after the last reply
     ROUTE_FOLLOW,    // streams until the followed run ends
-    ROUTE_BROADCAST, // endless stream, shared by all clients from the time they connect
+    ROUTE_BROADCAST, // endless stream shared by all clients; each receives the events from when it connects
 };
 
 enum route_type {

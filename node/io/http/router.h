@@ -21,12 +21,14 @@ struct router {
     // signing is unavailable.
     void (*serve_signing)(struct router *router, struct http_client *client,
                           const struct http_request *request);
-    struct buffer openapi; // cached on first use, because unauthenticated clients can request it repeatedly
-    uint64_t used_ms;      // loop time of the last authenticated request
+    // The OpenAPI document; cached on first use, because unauthenticated clients can request it repeatedly
+    struct buffer openapi;
+    uint64_t used_ms; // loop time of the last authenticated request
 };
 
 // Starts listening. Returns 0 or a libuv error; call router_close in both cases.
 int router_open(struct router *router, uv_loop_t *loop, const struct address *address) WARN_UNUSED;
-void router_close(struct router *router); // memory is freed once the loop has closed the handles
+// Stops the HTTP service. Its memory is freed once the event loop has closed the handles.
+void router_close(struct router *router);
 
 #endif

@@ -127,7 +127,7 @@ static json_t *clauses_value(const char *packed)
     return clauses ? clauses : json_array();
 }
 
-// The keys of a clause other than "code" depend on that code.
+// JSON Schema of one clause of a reason. Its keys other than "code" depend on the reason code.
 #define CLAUSE "{\"type\":\"object\",\"required\":[\"code\"],\"additionalProperties\":true}"
 
 void object_reason(struct object out, const char *key, const char *packed)
@@ -177,7 +177,8 @@ void object_outcome(struct object out, const char *key, enum ledger_status statu
 void object_enum(struct object out, const char *key, struct object_array words, unsigned index)
 {
     const char *const *texts = words.items;
-    assert(out.is_schema || index < words.count); // the decoders bound every enumeration
+    // Decoding has already rejected enum values that are out of range
+    assert(out.is_schema || index < words.count);
     PUT_EITHER(out, key,
                json_pack("{s:s, s:o}", "type", "string", "enum", document_texts(texts, words.count)),
                json_string(texts[index]));

@@ -40,10 +40,11 @@ void object_count(struct object out, const char *key, uint64_t value);
 void object_count_if(struct object out, const char *key, bool is_known, uint64_t value);
 void object_integer_if(struct object out, const char *key, bool is_known, int64_t value);
 void object_text(struct object out, const char *key, const char *text);
-void object_text_or_null(struct object out, const char *key, const char *text); // null for NULL and ""
+// Writes a string, or JSON null if `text` is NULL or "".
+void object_text_or_null(struct object out, const char *key, const char *text);
 void object_bytes(struct object out, const char *key, struct bytes text); // writes the bytes as a string
 void object_base64(struct object out, const char *key, struct bytes data);
-// Omits the default namespace "main/"; null for ""
+// Writes a job name without the default namespace "main/", or JSON null if `job` is "".
 void object_job(struct object out, const char *key, const char *job);
 void object_time(struct object out, const char *key, int64_t at_ms);             // null for 0
 void object_id(struct object out, const char *key, const void *id, size_t size); // null for NULL
@@ -66,7 +67,7 @@ void object_counts(struct object out, const char *key, const uint64_t *values, s
 void object_blobs(struct object out, const char *key, const struct bytes *blobs, size_t count); // base64
 void object_flags(struct object out, const char *key, const char *const *words, uint32_t bits);
 void object_list(struct object out, const char *key, struct object_array array, object_description *describe);
-// An empty array, to be filled later with objects of the OpenAPI schema `schema_name`.
+// Writes an empty array, which is filled later with objects of the OpenAPI schema `schema_name`.
 void object_placeholder(struct object out, const char *key, const char *schema_name);
 
 // Adds a nested object, or null, and returns the target for its keys.

@@ -2,7 +2,7 @@
 
 #include "node/io/json/job_json.h"
 
-// Each list is in the order of its enumeration.
+// JSON names of enum values. Each list below must be in the order of its enum.
 const char *const reply_json_member_states[] = {"alive", "suspect", "dead", "left", "unheard"};
 static const char *const CONFINEMENTS[] = {"no", "partly", "full"};
 static const char *const STORAGE_STATES[] = {"ok", "full", "failed"};
@@ -151,8 +151,8 @@ static void describe_run(struct object out, const void *item)
     describe_usage(out, run);
     object_text_or_null(out, "part", run->task_text);
     object_count_if(out, "shard", run->task_number, run->task_number - 1);
-    // Clients cannot derive `is_part` and `part_count` from the `parts` array, because event streams send
-    // tasks separately and the `failed` filter omits some.
+    // `is_part` and `part_count` are written explicitly. Clients cannot derive them from the `parts` array,
+    // because event streams send tasks separately and the `failed` filter omits some.
     object_bool(out, "is_part", run->is_task);
     object_count(out, "part_count", run->task_count);
     object_placeholder(out, "parts", "run");

@@ -11,7 +11,8 @@
 
 extern const char *const reply_json_member_states[CONTROL_UNCONFIRMED + 1]; // indexed by enum control_state
 
-const char *reply_json_name(enum control_reply_kind kind); // "run", "member", ..., "end"
+// Returns the JSON name of a kind of reply, such as "run", "member" or "end".
+const char *reply_json_name(enum control_reply_kind kind);
 json_t *reply_json_schema(enum control_reply_kind kind);
 
 // Returns the JSON object of a reply. `only` is a comma-separated list of keys to write, or NULL for all; it

@@ -155,8 +155,8 @@ static void check(struct commit *commit, int outcome)
         commit_fail(commit);
 }
 
-// On a full disk, moves the writes to the waiting list and discards the content of optional ones. Those stay
-// listed so that their refusal is reported in ticket order.
+// On a full disk, moves the writes to the waiting list and discards the content of the optional ones. These
+// stay in the list, empty, so that their refusal is reported in the order of submission.
 static void defer_writes(struct commit *commit, struct request_list *writes)
 {
     for (struct request *request = writes->first; request; request = request->next) {
@@ -224,7 +224,8 @@ bool commit_has_tasks(const struct commit *commit)
     return commit->task_count > 0 && commit->state == EVENT_STORAGE_OK;
 }
 
-// Pruning also runs on a full disk, once per second, because it frees space.
+// Performs one step of deleting old history. It also runs on a full disk, once per second, because it frees
+// space.
 void commit_retain(struct commit *commit)
 {
     if (!commit->task_count || commit->state == EVENT_STORAGE_FAILED)

@@ -13,9 +13,10 @@
 enum {
     // Size limit of a transaction, which keeps the WAL short. Writes with `joins_previous` may exceed it.
     COMMIT_PART_BYTES = 128 * 1024,
-    COMMIT_FULL_PAGES = 200,   // WAL length that triggers a checkpoint while the disk is full
-    COMMIT_SWEEP_COUNT = 2048, // number of writes between sweeps
-    COMMIT_SWEEP_PART = 8,     // a sweep is also due after writing size_max_bytes divided by this
+    COMMIT_FULL_PAGES = 200, // WAL length that triggers a checkpoint while the disk is full
+    // Number of writes between calls of prune_sweep, which enforces the database size limit
+    COMMIT_SWEEP_COUNT = 2048,
+    COMMIT_SWEEP_PART = 8, // prune_sweep also runs once 1/8 of the database size limit has been written
 };
 
 struct commit {
@@ -23,23 +24,25 @@ struct commit {
     struct reply_queue *replies;
     int directory; // borrowed; directory of the reserve file
     enum event_storage state;
-    struct request_list waiting; // owned; EFFECT_WRITE_MUST writes that wait for disk space
-    struct prune_task *tasks;    // owned; pending history pruning, done incrementally
+    // Owned; mandatory writes (EFFECT_WRITE_MUST) that are waiting for disk space
+    struct request_list waiting;
+    struct prune_task *tasks; // owned; pending history pruning, done incrementally
     size_t task_count, task_capacity;
-    uint32_t unswept;       // writes since the last sweep
-    uint64_t unswept_bytes; // total size of those writes
+    uint32_t unswept;       // number of writes since the last prune_sweep
+    uint64_t unswept_bytes; // total size of the writes since the last prune_sweep
     uint64_t size_max_bytes;
     _Atomic uint64_t pending_bytes;
     _Atomic uint64_t dropped;
 };
 
-// Creates the reserve file. If that fails, starts in the FULL state.
+// Creates the reserve file, whose space is released when the disk fills up. If that fails, the disk is
+// treated as full from the start.
 void commit_start(struct commit *commit);
 // Takes ownership of the writes and commits them. Reports the outcome with EVENT_STORED and EVENT_STORAGE.
 void commit_batch(struct commit *commit, struct request_list *writes);
 // Retries the waiting writes and checks for free space. Call once per second while the disk is full.
 void commit_retry(struct commit *commit);
-void commit_fail(struct commit *commit); // enters FAILED because the database is unusable
+void commit_fail(struct commit *commit); // Stops all further writes, because the database is unusable.
 // Runs prune_sweep if enough has been written since the last sweep.
 void commit_sweep(struct commit *commit);
 // Performs one step of history pruning.

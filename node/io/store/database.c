@@ -8,9 +8,11 @@
 #include "node/io/store/schema.h"
 
 enum {
-    LOOKASIDE_SLOT_SIZE = 512, // enough to run statements; preparing them uses the heap
+    // SQLite's lookaside buffer is sized for running statements; preparing them uses the heap
+    LOOKASIDE_SLOT_SIZE = 512,
     LOOKASIDE_SLOT_COUNT = 16,
-    UNUSED_COUNT_MAX = 20, // idle periods after which a recurring statement is finalized
+    // A cached statement is freed after this many calls of database_trim without being used
+    UNUSED_COUNT_MAX = 20,
 };
 
 int database_outcome(struct database *database, int result)
@@ -237,7 +239,7 @@ static void rollback(struct database *database)
     if (sqlite3_get_autocommit(database->connection))
         return;
     int outcome = database_run(database, "ROLLBACK", NULL);
-    (void)outcome; // ignored; the next BEGIN reports the problem
+    (void)outcome; // a failed rollback is ignored here, because the next BEGIN reports the problem
 }
 
 int database_end(struct database *database, int outcome)

@@ -10,8 +10,8 @@ static struct digests_item *find(struct digests *digests, const char *job)
     return NULL;
 }
 
-// The lower bound from_ms advances with time. A cached digest stays valid until the bound passes the oldest
-// due time that it includes.
+// Looks up cached digests. The caller's lower bound, from_ms, advances with time, so an entry stays valid
+// until that bound passes the oldest due time that the entry includes.
 bool digests_find(struct digests *digests, struct digests_item *item)
 {
     const struct digests_item *cached = find(digests, item->job);

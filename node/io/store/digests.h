@@ -13,7 +13,7 @@ enum { DIGESTS_COUNT_MAX = 64 };
 
 struct digests_item {
     char job[NAME_JOB_SIZE]; // "" if the entry is unused
-    int64_t moment_ms;       // reference time from which the windows are counted back
+    int64_t moment_ms;       // wall time from which the digests' time windows are counted back
     int64_t oldest_ms;       // oldest due time included, or INT64_MAX if none
     struct message_windows windows;
 };

@@ -66,8 +66,8 @@ static int gather(struct database *database, const char *sql, const struct sql_v
     return outcome;
 }
 
-// Collects the job's items, newest first, and their output segments. Segments get the time of their run's
-// latest item.
+// Collects the job's claims, results and skip records, newest first, and the output segments of their runs. A
+// segment is given the time of its run's latest item.
 static int gather_items(struct database *database, const char *job, int64_t from_ms, struct rows *rows)
 {
     static const char sql[] = "SELECT ledger, at, last, run FROM item WHERE job = ?1 AND last >= ?2 ORDER BY "
@@ -158,7 +158,8 @@ static int find_records(struct database *database, const struct effect_query *qu
 {
     struct rows rows = {.oldest_ms = INT64_MAX};
     int outcome = gather_items(database, query->job, from_ms, &rows);
-    // Cursors always go in the newest window, because each replaces an older cursor of any age.
+    // Cursor records always belong to the newest time window, because a new cursor can replace one of any
+    // age.
     if (!outcome)
         outcome = gather(database, "SELECT ledger, ?2 FROM cursor WHERE job = ?1",
                          SQL_VALUES(SQL_TEXT(query->job), SQL_NUMBER(INT64_MAX)), &rows);

@@ -8,10 +8,10 @@
 // Answers EFFECT_QUERY_JOBS with one row of job names. Sets `*ret_more` if the limit truncated the list.
 int job_records_names(struct result_set *set, const struct effect_query *query, bool *ret_more) WARN_UNUSED;
 
-// Answers EFFECT_QUERY_IDS with one row of record ids. The limit counts back from the newest due time and
-// never splits one, so equal sets are truncated alike, matching prune.h. A record is included while any of
-// its items for the job is stored. Its newest time for the job selects its window; cursors are in the first
-// window.
+// Answers EFFECT_QUERY_IDS with one row that lists the ids of a job's records. The limit keeps the newest due
+// times, each with all its records, as pruning does; nodes with the same records thus list the same ids. A
+// record is listed as long as any of its items for the job is stored. It is assigned to the time window of
+// its newest such item, and a cursor to the first window.
 int job_records_ids(struct result_set *set, const struct effect_query *query) WARN_UNUSED;
 // Answers EFFECT_QUERY_DIGESTS with one row of window digests.
 int job_records_digests(struct result_set *set, const struct effect_query *query) WARN_UNUSED;

@@ -63,11 +63,11 @@ static int load_meta(struct result_set *set)
     return outcome;
 }
 
-// A claim is open until it has its own result or a result range covers its due time. A block of claims is
-// open until results cover all its due times.
+// SQL to find claims that still lack a result. One result record can cover a range of due times, and a claim
+// for several due times is finished only when results cover all of them.
 #define RESULT_OF_CLAIM SERIES_SAME(r, i) " AND " SERIES_MEETS(r, i)
-// Selects recent items and open claims. For an old open claim, also selects the other runs and the tasks of
-// its due time.
+// Selects the recent items and the claims that have no result. For an old claim without a result, also
+// selects the other runs and the tasks of its due time.
 static const char RECENT_OR_OPEN[] =
     "WITH found AS MATERIALIZED (SELECT ledger, position, job, target, cause, last, at < ?1 AND last < ?1 "
     "AND count = 1 AS is_old FROM item i WHERE at >= ?1 OR last >= ?1 OR kind = 64 AND ("
@@ -80,9 +80,9 @@ static const char RECENT_OR_OPEN[] =
     "INDEXED BY item_job ON b.job = f.job AND b.last = f.last WHERE f.is_old AND b.cause IS f.cause AND "
     "b.count = 1 AND (b.kind IN (64, 66) OR b.target != f.target)";
 
-// Loads recent items and open claims. "Recent" counts back from the earlier of now and the last stored due
-// time, so a node that was off for a week still loads its last runs. The newest 512 items are always loaded,
-// in case both times are wrong.
+// Loads the recent items and the claims that have no result. "Recent" counts back from now or from the last
+// stored due time, whichever is earlier, so a node that was off for a week still loads its last runs. The
+// newest 512 items are always loaded, in case both times are wrong.
 static int load_items(struct result_set *set, int64_t wall_ms)
 {
     static const char few[] = "SELECT MIN(last) FROM (SELECT last FROM item ORDER BY last DESC LIMIT 512)";
@@ -151,20 +151,22 @@ static int is_ok(struct result_set *set, const struct series *series, bool *ret_
     return count_work(set, statement, outcome);
 }
 
-// State of a scan over items, newest first, that lists at most `limit` due times. A range counts as one, and
-// items that overlap a listed due time belong to it.
+// State of a scan over ledger items, newest first, that lists at most `limit` due times. A range of due times
+// counts as one, and an item that overlaps a due time already listed is not counted again.
 struct walk {
     const struct effect_query *query;
     bool sees_all; // the scan visits every item in the time range; otherwise items are looked up per due time
     struct series *open; // owned; listed due times that later items may still overlap
     size_t open_count, open_capacity;
-    size_t listed_count;  // limit + 1 if there are more results
-    struct series fanout; // the last fan-out run looked up; `is_found` caches the result
+    size_t listed_count; // number of due times listed so far; reaches limit + 1 if there are more results
+    // Cache of the last lookup of a task's parent run; `is_found` says whether that run exists
+    struct series fanout;
     bool is_found;
 };
 
-// Replaces a task's series with that of its fan-out run. An item that targets a node is a task if such a run
-// exists; otherwise its job runs on every node.
+// If `series` belongs to a task, replaces it with that of the fan-out run that the task is part of. An item
+// that targets a node is a task only if such a run exists; otherwise it belongs to a job that runs on every
+// node.
 static int resolve_fanout(struct result_set *set, struct walk *walk, struct series *series)
 {
     static const char sql[] = "SELECT 1 FROM item WHERE" SERIES_IS "AND last = ?8 AND kind <> 67 LIMIT 1";
@@ -229,7 +231,8 @@ static int walk_items(struct result_set *set, struct walk *walk, sqlite3_stmt *s
         outcome = resolve_fanout(set, walk, &series);
         if (!outcome && !is_listed(walk, &series))
             outcome = list(set, walk, &series);
-        set->step_count += walk->open_count / 8; // a comparison is cheaper than a SQLite step
+        // Count our own comparisons towards the query's work limit, eight as one SQLite step
+        set->step_count += walk->open_count / 8;
         outcome = count_work(set, statement, outcome);
         *ret_more = walk->listed_count > walk->query->limit;
         if (walk->sees_all && !*ret_more)
@@ -315,8 +318,8 @@ static bool search_row(void *context, const struct event_row *row, struct decode
     return search->count < search->limit;
 }
 
-// Searches claim blocks and result ranges for a run id. Only their first run is indexed, so the other ids are
-// recomputed from the due times. That is slow, but such queries are rare.
+// Searches the claims and results that cover several due times for a run id. Only the first run of each is
+// indexed, so the other ids are recomputed from the due times. That is slow, but such queries are rare.
 static int search_ranges(struct database *database, struct search *search)
 {
     static const char sql[] = "SELECT ledger, position FROM item INDEXED BY item_range WHERE count > 1 AND "

@@ -10,7 +10,7 @@
 enum {
     BATCH_COUNT = 128, // due times deleted per batch
     BATCH_ITEM_COUNT = 500,
-    BATCH_SEGMENT_COUNT = 16, // about 256 KiB of output
+    BATCH_SEGMENT_COUNT = 16, // output segments deleted per batch: about 256 KiB
 };
 
 // ENDED is true for item `i` if it is not a claim, or if a result or skip record covers it.
@@ -120,7 +120,8 @@ bool prune_is_done(const struct prune_task *task)
     return task->from_ms >= task->cut_ms;
 }
 
-// Finds the end time of the next batch of about `count` items, such that no range crosses it.
+// Finds the due time at which the next batch of about `count` items ends. It is chosen so that no record
+// covers due times on both sides.
 static int find_batch_end(struct database *database, const struct prune_task *task, int64_t count,
                           int64_t *ret_end_ms)
 {
@@ -143,7 +144,8 @@ static int find_batch_end(struct database *database, const struct prune_task *ta
     return outcome;
 }
 
-// Deletes one batch. Enlarges the batch as needed if a long range crosses its end.
+// Deletes one batch of old history. Enlarges the batch if it would otherwise end inside a record that covers
+// many due times.
 static int step(struct database *database, struct prune_task *task)
 {
     static const char batch[] =
@@ -157,7 +159,8 @@ static int step(struct database *database, struct prune_task *task)
     }
     if (outcome)
         return outcome;
-    if (end_ms <= task->from_ms) { // one range spans the whole period, so nothing can be deleted
+    // A single record covers due times across the whole period, so nothing can be deleted
+    if (end_ms <= task->from_ms) {
         task->from_ms = task->cut_ms;
         return 0;
     }

@@ -19,8 +19,8 @@ struct prune_task {
     int64_t from_ms, cut_ms;
 };
 
-// Plans the deletion, with output, of the finished due times of `job` that are before `before_ms` or beyond
-// the newest `keep_runs` (0 for no count limit).
+// Plans the deletion of old history of `job`, including output. It covers the finished due times that are
+// before `before_ms` or are not among the newest `keep_runs` (0 for no count limit).
 int prune_plan(struct database *database, const char *job, int64_t before_ms, uint32_t keep_runs,
                struct prune_task *ret_task) WARN_UNUSED;
 // Deletes the task's oldest batch in its own transaction, so that a long backlog neither delays other writes

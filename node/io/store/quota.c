@@ -5,7 +5,7 @@
 
 #include "node/io/store/series.h"
 
-enum { MINUTE_LONG = -1 }; // pseudo-minute for items that span more than a minute
+enum { MINUTE_LONG = -1 }; // special minute number under which items that span more than a minute are counted
 
 void quota_deinit(struct quota *quota)
 {

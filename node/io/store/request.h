@@ -7,7 +7,7 @@
 struct request {
     struct request *next;
     bool is_query;
-    bool is_refused; // a refused write whose content is freed; only its ticket remains to be reported
+    bool is_refused; // the write was refused and its content freed; the refusal has yet to be reported
     union {
         struct effect_write write;
         struct effect_query query;

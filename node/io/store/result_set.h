@@ -25,7 +25,7 @@ struct result_set {
     size_t capacity;
     uint64_t step_count; // SQLite steps used; see LOOKUP_STEP_COUNT_MAX
     bool is_ordered;     // emit rows in the order found instead of storage order
-    bool stopped;        // the sink returned false
+    bool stopped;        // the row callback returned false, which ends the query
 };
 
 // Decompresses a stored envelope of `size` bytes into `out`. Returns false if it is corrupt.

@@ -36,8 +36,8 @@ static const char TABLES[] =
     "CREATE INDEX item_cause ON item (cause) WHERE cause IS NOT NULL;"
     "CREATE INDEX item_failed ON item (last) WHERE status BETWEEN 1 AND 8;"
     "CREATE INDEX item_range ON item (last) WHERE count > 1;"
-    // A covering index: each claim is compared with all long ranges that end after it, and a node can sign
-    // thousands of them.
+    // A covering index for items that span many due times. It must be fast, because each claim is compared
+    // with all such items that end after it, and a malicious node can sign thousands of them.
     "CREATE INDEX item_long ON item (job, last, first, incarnation, version, trigger, target, cause, kind)"
     " WHERE last - first > 60000;"
 

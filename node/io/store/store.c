@@ -28,14 +28,15 @@ struct store {
     bool has_thread;
     struct reply_queue replies;
     struct request_list new_writes, new_queries; // owned; requests held by the caller until store_flush
-    uint64_t flush_ms;                           // deadline for passing them to the thread
+    uint64_t flush_ms; // deadline for passing `new_writes` and `new_queries` to the store thread
 
     uv_mutex_t lock; // guards the next four members
     uv_cond_t has_work;
     struct request_list writes, queries; // owned
     bool closing;
 
-    size_t trim_count; // store thread only: memory releases since the last activity
+    // Number of times that memory was released since the last activity; used only by the store thread
+    size_t trim_count;
 };
 
 int store_open(const char *path, const struct store_options *options, struct store **ret_store)
@@ -207,7 +208,7 @@ static void answer(struct store *store, const struct effect_query *query)
 
 static uint64_t idle_timeout_ns(const struct store *store)
 {
-    uint64_t ms = 3600000; // no periodic work is pending
+    uint64_t ms = 3600000; // wait an hour, unless one of the cases below needs an earlier wake-up
     if (store->commit.state == EVENT_STORAGE_FULL)
         ms = 1000;
     else if (store->trim_count < COUNT_OF(trim_after_ms))

@@ -49,8 +49,8 @@ int store_open(const char *path, const struct store_options *options, struct sto
 void store_explain(int outcome, const char *path, char *out, size_t size);
 
 // The next three functions are synchronous and may be called only before store_start. Their writes are
-// durable on success. store_next_generation increments the boot counter and passes the random number
-// `entropy` to member_next_generation.
+// durable on success. store_next_generation advances and saves the node's boot counter; `entropy` is a random
+// number for member_next_generation.
 int store_next_generation(struct store *store, uint32_t entropy, uint64_t *ret_generation) WARN_UNUSED;
 int store_write_now(struct store *store, const struct effect_write *writes, size_t count) WARN_UNUSED;
 // Appends the value of `key` to `out`. Returns 0, STORE_NOT_FOUND or STORE_FAILED.
@@ -68,10 +68,12 @@ void store_query(struct store *store, const struct effect_query *query);
 void store_flush(struct store *store);
 // Returns the size of submitted but uncommitted writes. Producers use it for backpressure.
 uint64_t store_pending_bytes(const struct store *store);
-// Returns the number of segments and due times deleted so far to stay within size_max_bytes.
+// Returns the number of output segments and due times deleted so far to keep the database within its size
+// limit.
 uint64_t store_dropped(const struct store *store);
 
-int store_descriptor(const struct store *store); // readable while store_next has an event
+// Returns a descriptor that is readable while store_next has an event to return.
+int store_descriptor(const struct store *store);
 // Pops the next event, or returns false. Sets only `kind` and `is`. The data is valid until the next
 // store_next or store_close.
 bool store_next(struct store *store, struct event *ret_event);

@@ -53,7 +53,8 @@ static int assign_due_time(struct database *database, struct item *item)
     static const char related[] =
         "SELECT first FROM item WHERE cause = ?6 AND" SERIES_ANY_TARGET "AND (?9 OR target = x'') LIMIT 1";
     const struct node_id *target = &item->series.first.target;
-    // An item that targets one node may copy its time only from a fan-out run, whose target is empty.
+    // An item for one node may take its time from a fan-out run (whose target is empty), but not from another
+    // node's independent run.
     bool is_fanout = node_id_is_zero(target) || spread_task_of(target).number;
     int64_t moment_ms = INT64_MIN;
     int outcome = database_number(database, "SELECT first FROM item WHERE cause = ?6 AND" SERIES_IS "LIMIT 1",
@@ -92,8 +93,8 @@ static int add_item(struct database *database, const struct decoded_record *reco
 #define SAME_CURSOR                                                                                          \
     "job = ?1 AND incarnation = ?2 AND version = ?3 AND trigger = ?4 AND target = ?5 AND signer = ?6"
 
-// Adds a cursor and removes those that it supersedes: same signer, and neither a later decided time nor a
-// higher epoch. A later sweep deletes their records.
+// Adds a cursor, and removes the same signer's cursors that are not ahead of it in time or epoch. prune_sweep
+// deletes their records later.
 static int add_cursor(struct database *database, const struct decoded_record *record, size_t index,
                       int64_t ledger)
 {
@@ -123,7 +124,9 @@ static int add_segment(struct database *database, const struct decoded_record *r
                        int64_t ledger)
 {
     const struct ledger_segment *segment = &record->items.segments[index];
-    digests_forget_all(&database->digests); // a segment does not name its job
+    // Invalidate the cached digests of all jobs, because an output segment does not say which job it belongs
+    // to
+    digests_forget_all(&database->digests);
     return database_run(
         database, "INSERT INTO segment (ledger, position, run, number) VALUES (?1, ?2, ?3, ?4)",
         SQL_VALUES(SQL_NUMBER(ledger), SQL_NUMBER(index), SQL_ID(segment->run), SQL_NUMBER(segment->index)));
@@ -189,7 +192,8 @@ int writer_drop_empty(struct database *database, int64_t ledger)
     return database_run(database, sql, SQL_VALUES(SQL_NUMBER(ledger)));
 }
 
-// Finds an existing record and clears its `incomplete` mark, so that undone items are inserted again.
+// Finds a record that is already stored and clears its `incomplete` mark, so that items which were deleted
+// after a clock jump are inserted again.
 static int find_to_repair(struct database *database, const struct decoded_record *record, int64_t *ret_ledger)
 {
     int outcome =
@@ -208,7 +212,8 @@ static int add_ledger(struct database *database, const struct effect_write *writ
     int64_t ledger = 0;
     int outcome = insert_record(database, record, &ledger);
     if (!outcome && ledger && write->is_foreign && !within_quota(database, record)) {
-        outcome = writer_drop_empty(database, ledger); // deletes the record, which has no items yet
+        // The signer is over its quota, so delete the record that was just inserted
+        outcome = writer_drop_empty(database, ledger);
         ledger = 0;
     } else if (!outcome && !ledger && has_items(record)) {
         outcome = find_to_repair(database, record, &ledger);
@@ -274,14 +279,15 @@ static int run_all(struct database *database, const char *const *statements, siz
 
 static int undo(struct database *database, const struct effect_write *write)
 {
-    // Also delete cursors that cover undone items, or those due times would never be scheduled again.
+    // Also delete the cursors that have advanced past the deleted future items, or those due times would
+    // never be scheduled again.
     static const char cursors[] =
         "DELETE FROM cursor WHERE (?1 = '' OR job = ?1) AND (decided > ?2 OR EXISTS (SELECT 1 FROM item AS i "
         "WHERE i.job = cursor.job AND i.incarnation = cursor.incarnation AND i.version = cursor.version "
         "AND i.trigger = cursor.trigger AND i.target = cursor.target AND i.first <= cursor.decided "
         "AND " IN_FUTURE "))";
-    // Delete records whose items are all undone. Items with a cause are never undone. If the clock jump was
-    // misdiagnosed, other nodes still have the records.
+    // Delete the records that contain only future items. Items of manual and event-triggered runs never count
+    // as future. If the clock did not really jump, other nodes still have these records.
     static const char ledger[] =
         "DELETE FROM ledger WHERE row IN (SELECT ledger FROM item AS i WHERE " IN_FUTURE
         " AND (?1 = '' OR job = ?1)) AND NOT EXISTS (SELECT 1 FROM item AS i WHERE i.ledger = ledger.row AND "
@@ -289,7 +295,7 @@ static int undo(struct database *database, const struct effect_write *write)
     static const char mark[] = "INSERT OR IGNORE INTO incomplete SELECT id FROM ledger WHERE row IN (SELECT "
                                "ledger FROM item AS i WHERE " IN_FUTURE " AND (?1 = '' OR job = ?1))";
     static const char items[] = "DELETE FROM item AS i WHERE " IN_FUTURE " AND (?1 = '' OR job = ?1)";
-    // Keep event-log entries from the future, but move their stamps back to now.
+    // Keep event-log entries that are dated in the future, but change their timestamps to now.
     static const char event_log[] =
         "UPDATE event_log SET stamp = ?2 << 16 WHERE stamp > ?2 << 16 AND (?1 = '' OR job = ?1)";
     const char *const statements[] = {cursors, ledger, write->is_disputable ? mark : NULL, items, event_log};
@@ -347,7 +353,7 @@ int writer_perform(struct database *database, const struct effect_write *write)
     case EFFECT_WRITE_PURGE:
         return purge(database, &write->signer);
     case EFFECT_WRITE_RETAIN:
-        return 0; // handled incrementally by commit.c
+        return 0; // old history is deleted in small steps by commit.c, not here
     }
     assert(false && "unknown write kind");
     return 0;

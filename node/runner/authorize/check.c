@@ -100,8 +100,8 @@ static int verify_signer(struct check *check)
     return check_permission(check, REASON_NOT_PERMITTED, &check->entry->signer, &request);
 }
 
-// Looks up the job's user. An unprivileged runner may only run jobs as itself. Under root, an unknown user is
-// not denied here: the run fails when it starts.
+// Looks up the job's user. An unprivileged runner may only run jobs as its own user. If the runner is root,
+// an unknown user is not denied here; the run fails when it starts.
 static int verify_user(struct check *check)
 {
     const struct check_context *context = check->context;

@@ -34,7 +34,7 @@ enum {
 };
 enum {
     CHECK_FRESH_MS = 2000,        // a START older than this is stale
-    CHECK_RATE_PER_SECOND = 2000, // limit on starts, summed over all jobs
+    CHECK_RATE_PER_SECOND = 2000, // maximum starts per second, summed over all jobs
     CHECK_RATE_BURST = 4000,
 };
 
@@ -71,7 +71,7 @@ struct check {
     const struct proofs_request *request; // run request, or NULL if not a manual run
     struct arena arena;
     struct definition definition;
-    struct hash job_hash; // hash of job name and incarnation; key for counting live runs
+    struct hash job_hash; // hash of the job's name and incarnation, used to count its running processes
     struct ledger_occurrence occurrence;
     struct run_id run; // run id, or zero if the definition is unknown
     struct replay_guard_key key;
@@ -79,11 +79,11 @@ struct check {
     struct rate_limit_after after;       // rate limit entry of a dependency-triggered run
     const struct proofs_event *event;    // event that triggers the run, or NULL
     const struct directory_node *member; // node whose membership change triggers the run, or NULL
-    size_t starts_per_hour;              // limit for this trigger and task, or 0 for no limit
-    int64_t event_ms;                    // time of the trigger event, or 0 for scheduled and manual runs
-    struct account user;                 // account to run as; only the name is set if the lookup failed
-    enum reason_code user_error;         // error of the account lookup, or 0; formatted with the user name
-    bool is_user_pending;                // the account lookup is still in progress
+    size_t starts_per_hour;      // maximum starts per hour for this trigger and task, or 0 for no limit
+    int64_t event_ms;            // time of the trigger event, or 0 for scheduled and manual runs
+    struct account user;         // account to run as; only the name is set if the lookup failed
+    enum reason_code user_error; // error of the account lookup, or 0; formatted with the user name
+    bool is_user_pending;        // the account lookup is still in progress
     const struct watchers_change *file_change; // file change that triggers the run, or NULL
     struct hash needed;                        // hash of the missing record, after CHECK_NEED
     uint8_t rule;                              // number of the rule that failed, after CHECK_DENIED
@@ -114,25 +114,26 @@ uint32_t check_task_count(const struct check *check); // number of tasks per due
 // Returns true if the start names a cause, such as an event or a run request, that a calendar or interval
 // trigger cannot have.
 bool check_has_other_cause(const struct check *check);
-// Puts the start in a new replay-guard series derived from its cause. In the trigger's shared series, the
-// watermark could reject the start as too old (replay_guard.h).
+// Makes the replay guard track this start separately, under a key derived from its cause. If it were tracked
+// together with the trigger's other starts, a newer one could get it rejected as too old (replay_guard.h).
 void check_use_own_series(struct check *check);
 // Returns the time zone of the definition. Denies the start and returns NULL if the zone is not loaded.
 const struct zone *check_zone(struct check *check);
 // Returns the longest delay that queueing and earlier attempts can have added to this start.
 int64_t check_waiting_ms(const struct check *check);
-// Helpers for rate-limiting interval starts while the clock is wrong (rate_limit.h). check_period_ns returns
-// the cost of one start. check_paid_ns returns the time since boot before which no further start is allowed.
+// Helpers that limit how often an interval job starts while the clock is wrong (rate_limit.h).
+// check_period_ns returns the time that each start uses up. check_paid_ns returns the earliest time since
+// boot at which the next start is allowed.
 uint64_t check_period_ns(const struct definition_trigger *trigger);
 uint64_t check_paid_ns(const struct check *check, const struct definition_trigger *trigger);
 // Returns the wall time, corrected by the clock offset in the START frame. Only interval triggers may rely on
 // it.
 int64_t check_wall_ms(const struct check *check);
-// Applies runner rule 2 to the run request, if there is one, and merges its arguments and variables into
-// `definition`.
+// If the start is for a run request, checks that its signer is authorized (runner rule 2) and merges its
+// arguments and variables into `definition`.
 int check_run_request(struct check *check);
-int check_due(struct check *check); // applies runner rule 4
-// Applies runner rule 4 to a trigger that has no calendar.
+int check_due(struct check *check); // Checks that the run is really due or was requested (runner rule 4).
+// Checks that the event behind a non-calendar trigger really occurred and is recent (runner rule 4).
 int check_event(struct check *check, const struct definition_trigger *trigger);
 
 #endif

@@ -68,8 +68,8 @@ static int64_t earlier_attempts_ms(const struct check *check)
     return MIN_OF(sum_ms, REPLAY_GUARD_AGE_MS);
 }
 
-// Allows one day for waiting on a busy job, a slot or earlier tasks, plus the duration of the earlier
-// attempts.
+// Returns the longest delay that this start can legitimately have: one day of waiting for another run, a slot
+// or earlier tasks, plus the duration of the earlier attempts.
 int64_t check_waiting_ms(const struct check *check)
 {
     bool waited =

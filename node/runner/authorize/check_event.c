@@ -17,7 +17,8 @@
 #include "node/runner/authorize/check.h"
 #include "node/runner/watch/file_watchers.h"
 
-// Verifies a boot trigger. Boot times cannot be trusted, so each boot gets its own replay-guard series.
+// Verifies a start caused by a boot trigger. The wall clock at boot cannot be trusted, so the replay guard
+// tracks each boot separately instead of ordering them by time.
 static int verify_boot(struct check *check, const struct definition_trigger *trigger)
 {
     const struct check_context *context = check->context;
@@ -34,8 +35,8 @@ static int verify_boot(struct check *check, const struct definition_trigger *tri
     return 0;
 }
 
-// Verifies a file trigger: one of our own watchers must have seen the change. Each change gets its own
-// replay-guard series.
+// Verifies a start caused by a file trigger: one of the runner's own watchers must have seen the change. The
+// replay guard tracks each change separately.
 static int verify_file(struct check *check)
 {
     const struct frame_start *start = check->start;
@@ -85,7 +86,8 @@ static int verify_node(struct check *check, const struct definition_trigger *tri
     if (trigger->from == DEFINITION_FROM_OPERATORS)
         return check_deny(check, REASON_EVENT_NOT_FROM_OPERATOR);
     if (!node)
-        return check_need(check, &check->event->id); // requesting the event also fetches its signer
+        // The signing node is unknown; ask for the event again, since its signer's records come with it
+        return check_need(check, &check->event->id);
     if (node->is_revoked)
         return check_deny(check, REASON_EVENT_SOURCE_REVOKED);
     if (!matches_node(trigger, node))
@@ -144,8 +146,9 @@ static int verify_event(struct check *check, const struct definition_trigger *tr
     return outcome ? outcome : verify_event_time(check);
 }
 
-// Verifies a membership trigger. The change itself cannot be proved, only that the job subscribes to it, so
-// an hourly limit bounds what a compromised network process can start.
+// Verifies a start caused by a node joining, leaving or dying. The runner cannot verify that this happened,
+// only that the job has such a trigger, so an hourly limit bounds what a compromised network process can
+// start.
 static int verify_member(struct check *check, const struct definition_trigger *trigger)
 {
     const struct frame_member *change = &check->start->member;

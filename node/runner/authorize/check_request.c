@@ -10,7 +10,7 @@
 static bool change_arguments(struct definition *definition, const struct run_request *request,
                              struct arena *arena)
 {
-    // The shell uses the argument after the script as $0.
+    // The second "/bin/sh" becomes the script's $0, so that the request's arguments start at $1.
     const char *const shell[] = {"/bin/sh", "-c", definition->shell, "/bin/sh"};
     size_t kept = definition->shell ? COUNT_OF(shell) : 1;
     const char **argv = arena_alloc(arena, kept + request->argument_count, sizeof *argv);

@@ -25,11 +25,12 @@ enum {
 };
 
 struct rate_limit_interval { // the last start of an interval trigger
-    struct hash job;         // job_hash of struct check
+    struct hash job;         // identifies the job; same value as job_hash in struct check
     uint16_t trigger;
     struct replay_guard_key last;
     uint64_t started_ns; // time of the start, since boot
-    uint64_t paid_ns;    // this start is paid for at this time since boot; 0 if no clock offset was used
+    // Time since boot from which the token bucket allows the next start; 0 if no clock offset was used
+    uint64_t paid_ns;
 };
 
 struct rate_limit_after {      // one start of a dependency (`after`) trigger
@@ -51,8 +52,7 @@ void rate_limit_deinit(struct rate_limit *limit); // safe on a zeroed struct
 // Returns the last start of an interval trigger, or NULL if it has never started.
 struct rate_limit_interval *rate_limit_find_interval(const struct rate_limit *limit, const struct hash *job,
                                                      uint16_t trigger);
-// Returns the time since boot at which the token bucket has paid for all earlier starts. The next start is
-// allowed from then on.
+// Returns the earliest time since boot at which the token bucket allows the trigger's next start.
 uint64_t rate_limit_paid_ns(const struct rate_limit *limit, const struct hash *job, uint16_t trigger,
                             uint64_t period_ns, uint64_t now_ns);
 void rate_limit_record_interval(struct rate_limit *limit, const struct rate_limit_interval *started);

@@ -83,7 +83,8 @@ int condition_commands_poll(struct condition_commands *commands, const struct ru
     if (!item)
         return commands->count < CONDITION_COMMANDS_COUNT_MAX ? CONDITION_COMMANDS_UNKNOWN
                                                               : CONDITION_COMMANDS_PENDING;
-    // A timed-out command fails at once, since it may be stuck in the kernel despite SIGKILL
+    // A command that has timed out counts as failed without waiting for it to exit, because it may be stuck
+    // in the kernel despite SIGKILL.
     if (!has_finished(item) && !item->has_timed_out)
         return CONDITION_COMMANDS_PENDING;
     if (!item->failure.packed[0]) {

@@ -14,7 +14,8 @@ enum {
 enum {
     SENSOR_CACHE_WAIT_MS = 20,
     SENSOR_CACHE_FRESH_MS = 1000,
-    SENSOR_CACHE_TIMEOUT_MS = 5000, // a sensor that takes longer yields SENSORS_NOT_NOW
+    // If reading a sensor takes longer than this, its condition counts as not met (SENSORS_NOT_NOW)
+    SENSOR_CACHE_TIMEOUT_MS = 5000,
 };
 
 struct sensor_cache; // opaque; stays allocated while any of its threads runs

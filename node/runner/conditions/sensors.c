@@ -14,7 +14,9 @@
 
 enum {
     TEXT_SIZE = 256,
-    COLDEST_MILLI = -100000, // disconnected sensors report temperatures outside this range
+    // Lowest plausible temperature, in thousandths of a degree; disconnected sensors report values out of
+    // range
+    COLDEST_MILLI = -100000,
     HOTTEST_MILLI = 200000,
 };
 
@@ -67,9 +69,10 @@ struct power {
     size_t line_count, battery_count;
     bool has_power; // a power supply is online, or a battery is charging
     bool is_discharging;
-    size_t idle_count;               // batteries that are neither charging nor discharging
-    int64_t level_count, level_sum;  // number and total percentage of batteries that report a charge
-    int64_t sized_count, energy_sum; // number and total capacity of those that also report a capacity
+    size_t idle_count;              // batteries that are neither charging nor discharging
+    int64_t level_count, level_sum; // number and total percentage of batteries that report a charge
+    // Number and total capacity of the batteries that report both a charge and a capacity
+    int64_t sized_count, energy_sum;
     int64_t weighted_sum;
 };
 
@@ -157,7 +160,8 @@ static void add_chip(int folder, const char *name, void *context)
 {
     char path[NAME_MAX + sizeof "/name"];
     snprintf(path, sizeof path, "%s/name", name);
-    if (!file_equals(folder, path, "drivetemp")) // reading the temperature keeps some disks awake
+    // Skip disk sensors, because reading their temperature keeps some disks awake
+    if (!file_equals(folder, path, "drivetemp"))
         visit_entries(folder, name, "temp*_input", add_temperature, context);
 }
 

@@ -218,7 +218,7 @@ static int make_runner(struct agent_dir *dir)
     return r;
 }
 
-// Returns true if an existing directory is empty or was set up by an earlier attempt.
+// Returns true if an existing directory is empty or was set up by an earlier `init` or `join`.
 static bool is_reusable(const char *path)
 {
     struct stat status;
@@ -313,7 +313,8 @@ int agent_dir_open(struct agent_dir *dir, const char *path)
     char runner[PATH_MAX + 8];
     init(dir, path);
     snprintf(runner, sizeof runner, "%s/runner", path);
-    // Report a missing node before a wrong mode, because init and join would fix the mode anyway.
+    // If no node is set up here, report that rather than wrong permissions, which `init` and `join` would fix
+    // anyway.
     if (lstat(runner, &status) != 0 && errno == ENOENT)
         return refuse(dir, AGENT_DIR_ABSENT,
                       "no node is set up in %s; run katydid init or katydid join first", path);

@@ -55,10 +55,12 @@ int agent_dir_listen(const struct agent_dir *dir, const char *name, int type) WA
 // Sets the group and mode of a file directly in DIR. Returns 0 or -errno.
 int agent_dir_share(const struct agent_dir *dir, const char *name, gid_t group, mode_t mode) WARN_UNUSED;
 
-// Records an operator's request to leave the fleet in runner/leaving, which the network process cannot write.
-// Without this marker the runner ignores that process's claim to have left. Returns 0 or -errno.
+// Creates the marker runner/leaving, which records that an operator asked this node to leave the fleet. The
+// network process cannot write there, and without the marker the runner ignores its report that the node has
+// left. Returns 0 or -errno.
 int agent_dir_request_leave(const char *path) WARN_UNUSED;
-void agent_dir_cancel_leave(const char *path); // removes the marker after a failed leave
+// Removes the marker runner/leaving after an attempt to leave the fleet has failed.
+void agent_dir_cancel_leave(const char *path);
 bool agent_dir_is_leaving(const struct agent_dir *dir);
 // Creates the marker runner/left, which stops a node that has left its fleet from starting again. Returns 0
 // or -errno.

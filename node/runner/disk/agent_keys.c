@@ -35,7 +35,7 @@ struct public_key agent_keys_datagram_key(const struct agent_keys *keys)
 {
     struct public_key key;
     int r = crypto_scalarmult_base(key.b, keys->datagram_secret);
-    assert(r == 0); // a base point times any clamped scalar is never the identity
+    assert(r == 0); // computing an X25519 public key cannot fail for any secret key
     return key;
 }
 

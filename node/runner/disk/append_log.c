@@ -168,8 +168,8 @@ static void reserve(struct append_log *log, uint64_t wanted)
         log->reserved_bytes = size;
 }
 
-// Deletes the reserve file, so that entries which stop a job can be written on a full disk. Returns false if
-// there is none.
+// Frees disk space by deleting the placeholder file kept for this purpose, so that entries which stop a job
+// can be written on a full disk. Returns false if there is no such file.
 static bool free_reserve(const struct append_log *log)
 {
     if (!reserve_file_exists(log->directory))
@@ -254,12 +254,14 @@ int append_log_replace(struct append_log *log, append_log_write *write, void *co
         r = write_out(&fresh);
     r = file_update_finish(&update, r);
     if (update.is_in_place) {
-        fresh.fd = log->fd; // append_log_close below closes the old file
+        // Give the old descriptor to `fresh`, so that closing `fresh` closes the old file.
+        fresh.fd = log->fd;
         log->fd = update.fd;
         log->size_bytes = fresh.size_bytes;
         log->reserved_bytes = fresh.reserved_bytes;
         log->unsynced = false;
-        log->failed = r != 0; // a failed sync means that the rename may not be durable
+        // Disable the log if the final sync failed, because the rename may not be durable.
+        log->failed = r != 0;
         buffer_clear(&log->unwritten);
     }
     append_log_close(&fresh);

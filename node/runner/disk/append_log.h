@@ -43,7 +43,8 @@ typedef void append_log_entry(void *context, struct bytes payload);
 // on failure.
 int append_log_open(struct append_log *log, int directory, const char *name, append_log_entry *entry,
                     void *context) WARN_UNUSED;
-void append_log_close(struct append_log *log); // safe after a failed open
+// Closes the log. May be called even if append_log_open failed.
+void append_log_close(struct append_log *log);
 
 // Writes one entry of 1..APPEND_LOG_ENTRY_SIZE_MAX bytes. On failure the log is unchanged.
 int append_log_append(struct append_log *log, struct bytes payload) WARN_UNUSED;
@@ -52,8 +53,8 @@ void append_log_append_buffered(struct append_log *log, struct bytes payload);
 // Makes all entries durable. Does no I/O if they already are.
 int append_log_sync(struct append_log *log) WARN_UNUSED;
 
-// append_log_replace atomically replaces the log with the entries that this callback adds to `fresh` by
-// append_log_append_buffered. On failure the old file remains and stays open.
+// Callback of append_log_replace, which replaces the log atomically. It must add the new entries to `fresh`
+// with append_log_append_buffered. If the replacement fails, the old file remains and stays open.
 typedef void append_log_write(void *context, struct append_log *fresh);
 int append_log_replace(struct append_log *log, append_log_write *write, void *context) WARN_UNUSED;
 

@@ -30,7 +30,7 @@ int checksummed_file_write(const struct checksummed_file *file, struct bytes pay
     encode(file, payload, &content);
     struct file_update update = {.directory = file->directory, .path = file->name, .is_sole_writer = true};
     int r = file_update_write(&update, buffer_view(&content), 0600, file->user, file->group);
-    sodium_memzero(content.data, content.size); // the payload may be a secret key
+    sodium_memzero(content.data, content.size); // Erase the buffer, because the payload may be a secret key.
     return r;
 }
 
@@ -57,7 +57,8 @@ int checksummed_file_read(const struct checksummed_file *file, struct buffer *re
     int fd = openat(file->directory, file->name, O_RDONLY | O_NONBLOCK | O_NOFOLLOW | O_CLOEXEC);
     if (fd < 0)
         return -errno;
-    if (fstat(fd, &status) != 0 || !S_ISREG(status.st_mode)) { // reading a FIFO could block
+    // Accept only regular files, because reading a FIFO could block.
+    if (fstat(fd, &status) != 0 || !S_ISREG(status.st_mode)) {
         close(fd);
         return -EBADMSG;
     }

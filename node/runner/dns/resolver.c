@@ -8,7 +8,7 @@
 #include "node/os/socket.h"
 #include "node/os/worker.h"
 
-struct found { // sorted, so that round-robin DNS does not look like a change
+struct found { // Resolved addresses, sorted so that round-robin DNS does not look like a change.
     struct address addresses[LIMIT_ADDRESS_COUNT_MAX];
     size_t count;
 };

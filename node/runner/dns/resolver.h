@@ -12,7 +12,7 @@
 enum {
     RESOLVER_REFRESH_MS = 30 * 1000,
     RESOLVER_RETRY_MS = 5000, // retry interval while a name fails to resolve
-    RESOLVER_WAIT_MS = 1000,  // how long the first start waits for resolution
+    RESOLVER_WAIT_MS = 1000,  // how long the agent waits for DNS before it first starts the network process
     RESOLVER_TEXT_COUNT = 4 * LIMIT_ADDRESS_COUNT_MAX,
 };
 
@@ -22,9 +22,10 @@ struct resolver_config { // host names or addresses as given on the command line
     size_t advertise_count, seed_count;
 };
 
-struct resolver; // freed when it is closed and its thread has exited
+struct resolver; // Opaque. It is freed once it has been closed and its lookup thread has exited.
 
-struct resolver *resolver_open(const struct resolver_config *config); // borrows the strings in `config`
+// Starts resolving the names in `config`. The strings are not copied and must stay valid.
+struct resolver *resolver_open(const struct resolver_config *config);
 // Appends an option and a numeric address to `words` for each resolved address, and returns the number of
 // words added. `words` needs RESOLVER_TEXT_COUNT free entries. The strings are valid until the next call.
 size_t resolver_write(struct resolver *resolver, const char **words);

@@ -109,7 +109,9 @@ static struct account_query *start_lookup(const char *name)
     snprintf(query->account.name, sizeof query->account.name, "%s", name);
     worker_init(&query->worker);
     if (worker_start(&query->worker, lookup_thread, query, 0) != 0) {
-        look_up(query); // no thread is available: blocking is better than failing the run
+        // No thread could be created. Look the user up on this thread, because blocking is better than
+        // failing the run.
+        look_up(query);
         pthread_mutex_unlock(&query->worker.mutex);
     }
     return query;

@@ -45,7 +45,7 @@ struct account_cache {
         uint64_t queried_ms; // start of the last lookup, or 0 if the slot is empty
     } slots[ACCOUNT_CACHE_COUNT];
     enum reason_code error; // why account_find returned NULL; formatted with the user name
-    bool is_pending;        // account_find returned NULL, but the lookup may still succeed
+    bool is_pending;        // the last account_find returned NULL because its lookup has not finished yet
 };
 
 // Returns the default working directory: the user's home, even if it is missing, because a command must not

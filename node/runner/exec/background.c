@@ -50,7 +50,9 @@ static _Noreturn void drain(int output, int errors)
     sigset_t none;
     dup2(output, STDIN_FILENO);
     dup2(errors, STDOUT_FILENO);
-    file_close_from(STDERR_FILENO); // this process must not hold any other pipe, or the directory lock
+    // Close all other descriptors, so that this process keeps no other pipe open and does not hold the lock
+    // on the agent's directory.
+    file_close_from(STDERR_FILENO);
     setsid();
     (void)!chdir("/");
     prctl(PR_SET_NAME, "katydid-drain", 0, 0, 0);
@@ -75,6 +77,8 @@ void background_drain(int output, int errors)
     if (pid == 0)
         drain(output, errors);
     limit.rlim_cur = BACKGROUND_MARK;
-    if (pid > 0) // the parent sets the marker, so that no sweep can see the child without it
+    // Mark the child as a background process to keep. The parent does this, so that it cannot mistake the
+    // child for a leftover process and kill it.
+    if (pid > 0)
         (void)prlimit(pid, RLIMIT_LOCKS, &limit, NULL);
 }

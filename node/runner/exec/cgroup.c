@@ -85,8 +85,8 @@ void cgroup_kill(const struct cgroup *cgroup)
 {
     if (cgroup_write(cgroup, "cgroup.kill", "1"))
         return;
-    (void)cgroup_write(cgroup, "cgroup.freeze",
-                       "1"); // before Linux 5.14: freeze to prevent forks, then kill each process
+    // Linux before 5.14 has no cgroup.kill. Freeze the cgroup to prevent forks, then kill each process.
+    (void)cgroup_write(cgroup, "cgroup.freeze", "1");
     char *text = load(cgroup->path, "cgroup.procs"), *rest;
     for (const char *word = strtok_r(text, "\n", &rest); word; word = strtok_r(NULL, "\n", &rest))
         if (atoi(word) > 1)
@@ -244,7 +244,9 @@ void cgroup_abandon(const struct cgroup_tree *tree)
     if (tree->own[0])
         clear(tree);
     if (tree->is_in_leaf)
-        (void)set_controllers(tree, '-'); // otherwise no process could be started in OWN again
+        // Disable the controllers, or the kernel would let no process start in the agent's original cgroup
+        // again.
+        (void)set_controllers(tree, '-');
 }
 
 void cgroup_close(struct cgroup_tree *tree)

@@ -17,11 +17,12 @@
 
 enum { CGROUP_PATH_SIZE = 1024 };
 
-struct cgroup_tree {                    // a zeroed struct creates no cgroups
-    const char *kind;                   // "v2", "hybrid", "v1" or "none"
-    char own[CGROUP_PATH_SIZE - 256];   // path of OWN, or "" if cgroups cannot be created
+struct cgroup_tree {  // a zeroed struct creates no cgroups
+    const char *kind; // "v2", "hybrid", "v1" or "none"
+    // Path of the cgroup in which the agent was started, or "" if cgroups cannot be created
+    char own[CGROUP_PATH_SIZE - 256];
     char prefix[64];                    // name prefix of this runner's cgroups
-    bool has_memory, has_cpu, has_pids; // controllers that a new cgroup gets
+    bool has_memory, has_cpu, has_pids; // whether a new cgroup gets the memory, cpu and pids controllers
     bool is_in_leaf;
     uint64_t last_number;
     uint64_t *dying; // owned; cgroups that were killed but are not yet empty

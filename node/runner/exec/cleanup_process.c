@@ -9,7 +9,8 @@
 
 #include "node/os/file.h"
 
-enum { PIPE_SIZE = 1024 * 1024 }; // holds 65,536 messages, because the runner's writes do not block
+// Large enough for 65,536 messages, because the runner does not wait when the pipe is full
+enum { PIPE_SIZE = 1024 * 1024 };
 
 struct report {
     uint64_t start_ticks;
@@ -35,7 +36,9 @@ static _Noreturn void cleanup_main(int input, const struct cgroup_tree *tree)
     sigfillset(&all);
     sigprocmask(SIG_SETMASK, &all, NULL);
     dup2(input, STDIN_FILENO);
-    file_close_from(STDOUT_FILENO); // this process must not hold any other pipe, or the directory lock
+    // Close all other descriptors, so that this process keeps no other pipe open and does not hold the lock
+    // on the agent's directory.
+    file_close_from(STDOUT_FILENO);
     setsid();
     prctl(PR_SET_NAME, "katydid-cleanup", 0, 0, 0);
     while (read(STDIN_FILENO, &report, sizeof report) == sizeof report)
@@ -89,7 +92,8 @@ void cleanup_process_close(struct cleanup_process *cleanup)
     pid_t pid = cleanup->pid;
     if (!pid)
         return;
-    // Send a short message in place of EOF, because a hung spawn may still hold the pipe open.
+    // Trigger the cleanup with a one-byte message. EOF might never arrive, because a child that hangs before
+    // exec may still hold the pipe open.
     (void)!write(cleanup->pipe, "", 1);
     cleanup_process_ended(cleanup, pid);
     kill(pid, SIGCONT);

@@ -19,10 +19,12 @@ struct cleanup_process {
 void cleanup_process_open(struct cleanup_process *cleanup, const struct cgroup_tree *tree);
 // After a hot upgrade, replaces the old executable's cleanup process without letting it clean up.
 void cleanup_process_renew(struct cleanup_process *cleanup, const struct cgroup_tree *tree);
-// Triggers the cleanup and waits for it to finish.
+// Tells the cleanup process to kill the remaining processes of runs, and waits for it to finish.
 void cleanup_process_close(struct cleanup_process *cleanup);
-void cleanup_process_ended(struct cleanup_process *cleanup, pid_t pid); // call for every reaped child
-// Reports a process to the cleanup process. Call before stopping it and after resuming it.
+// Call for every reaped child, to detect that the cleanup process has exited.
+void cleanup_process_ended(struct cleanup_process *cleanup, pid_t pid);
+// Tells the cleanup process whether a process is stopped, and so must be killed if the runner dies. Call
+// before stopping the process and after resuming it.
 void cleanup_process_track(const struct cleanup_process *cleanup, const struct descendants_process *process,
                            bool is_stopped);
 

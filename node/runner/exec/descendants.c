@@ -103,7 +103,8 @@ static struct pids list_children(void)
     CLEANUP(buffer_deinit) struct buffer text = {0};
     snprintf(path, sizeof path, "/proc/self/task/%ld/children", (long)getpid());
     if (file_load(path, FILE_SIZE_MAX, &text) != 0)
-        return list_processes(getpid()); // this kernel has no `children` file
+        // This kernel has no `children` file in /proc, so scan all processes instead.
+        return list_processes(getpid());
     buffer_add_u8(&text, 0);
     char *rest = (char *)text.data;
     for (;;) {
@@ -150,7 +151,7 @@ size_t descendants_kill_everywhere(const struct descendants_filter *filter)
     return killed;
 }
 
-// --- processes of a live run ---
+// --- processes of a run in progress ---
 
 static bool is_listed(const struct descendants_list *list, pid_t pid)
 {

@@ -15,19 +15,21 @@
 int descendants_adopt(void) WARN_UNUSED;
 
 struct descendants_filter {
-    // Returns true for a child that the runner started itself, such as a run's leader or the network process.
+    // Returns true for a child that the runner started itself, such as a run's first process or the network
+    // process.
     bool (*is_tracked)(const void *context, pid_t pid);
     // Returns true if the run is still in progress.
     bool (*is_live)(const void *context, const struct run_id *run);
     const void *context;
 };
 
-// Kills every adopted child whose run has ended, except kept background processes (background.h), and returns
-// their number. A child without KATYDID_RUN is killed only if `any_live` is false. Call again after each
-// death until it returns 0, because the children of killed processes are adopted in turn.
+// Kills the orphans that ended runs have left behind, except those of jobs with `background: keep`, and
+// returns their number. An orphan without KATYDID_RUN is killed only if no run is in progress (`any_live` is
+// false). Call again after each death until it returns 0, because the children of killed processes become our
+// children in turn.
 size_t descendants_sweep(const struct descendants_filter *filter, bool any_live);
 
-// Kills every process on the machine that belongs to a run which is not live. Returns the number killed.
+// Kills every process on the machine whose run is no longer in progress. Returns the number killed.
 size_t descendants_kill_everywhere(const struct descendants_filter *filter);
 
 struct descendants_process {
@@ -43,7 +45,8 @@ struct descendants_list {
 struct descendants_family {
     pid_t leader; // the run's first process, not yet reaped
     const struct run_id *run;
-    const struct descendants_filter *filter; // used to skip the leaders of other runs
+    // Identifies the first processes of other runs, which are skipped
+    const struct descendants_filter *filter;
 };
 
 // Scans /proc and appends the run's processes that are not yet in `list`, parents first: members of its

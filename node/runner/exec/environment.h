@@ -12,7 +12,8 @@
 
 #define ENVIRONMENT_PATH   "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 #define ENVIRONMENT_PREFIX "KATYDID_"
-#define ENVIRONMENT_RUN    "KATYDID_RUN" // identifies the processes of a run
+// Environment variable that holds the run id; used to find the processes of a run
+#define ENVIRONMENT_RUN "KATYDID_RUN"
 
 struct environment_run {
     const char *job; // "namespace/name"
@@ -20,7 +21,7 @@ struct environment_run {
     int64_t due_ms;
     uint32_t attempt;
     const char *node;  // node name
-    const char *cause; // "schedule", "order", "boot" ...
+    const char *cause; // why the job runs (the value of KATYDID_CAUSE), such as "schedule" or "boot"
 };
 
 struct environment {

@@ -19,8 +19,8 @@ enum {
 struct exec_check_subject {
     char program[EXEC_CHECK_SIZE]; // path, or a name to search in PATH; "" if unknown
     char node[NAME_SIZE];          // name of this node
-    bool is_for_shell;             // started by a shell, which runs scripts that lack #!
-    bool is_as_user;               // the caller runs as the job's user, so permission errors count
+    bool is_for_shell;             // the program is started by a shell, so a script needs no #! line
+    bool is_as_user; // the check runs as the job's user, so a permission error would affect the job too
 };
 
 enum exec_check_kind {

@@ -6,11 +6,15 @@
 #include "proto/base/sorted.h"
 
 enum entry_kind {
-    ENTRY_STARTED = 1,  // payload: key, boot id, STARTED frame
+    ENTRY_STARTED = 1,  // payload: the run's replay-guard key, the kernel's boot id, and the STARTED frame
     ENTRY_ENDED,        // payload: ENDED frame
     ENTRY_ACKNOWLEDGED, // payload: run id
-    ENTRY_REPLAY_GUARD, // payload: key, attempt, time; replay-guard entry of an acknowledged run
-    ENTRY_WATERMARK,    // payload: series, due time
+    // Remembers a completed run so that it cannot start again. Payload: replay-guard key, attempt number,
+    // start time.
+    ENTRY_REPLAY_GUARD,
+    // Marks all due times of a trigger up to a given one as started. Payload: the trigger's hash, and that
+    // due time.
+    ENTRY_WATERMARK,
 };
 
 enum { COMPACT_SIZE_MIN = 2 * 1024 * 1024 }; // a few seconds of entries at 1,000 runs per second
@@ -18,7 +22,7 @@ enum { COMPACT_SIZE_MIN = 2 * 1024 * 1024 }; // a few seconds of entries at 1,00
 // The latest journal entry of an unacknowledged run, kept for compaction.
 struct journal_open_run {
     struct run_id run;
-    struct buffer entry; // owned; ENTRY_STARTED, then ENTRY_ENDED
+    struct buffer entry; // owned; the encoded ENTRY_STARTED, replaced by ENTRY_ENDED when the run ends
 };
 
 static void add_key(struct buffer *out, const struct replay_guard_key *key)
@@ -251,7 +255,8 @@ int journal_start(struct journal *journal, const struct journal_leftover *start,
 
 int journal_end(struct journal *journal, const struct frame *ended)
 {
-    // An inherited run has no entry yet if its STARTED entry was corrupt, so create one.
+    // A run from before a hot upgrade has no entry if its STARTED entry on disk was corrupt, so create one if
+    // needed.
     struct journal_open_run *open = get_open(journal, &ended->run);
     assert(ended->kind == FRAME_ENDED);
     buffer_clear(&open->entry);

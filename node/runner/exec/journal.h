@@ -14,28 +14,33 @@
 #include "proto/local/runner_frame.h"
 
 enum {
-    JOURNAL_FULL = 1, // from journal_start: the replay guard is full of run requests
+    // Returned by journal_start: no more manual runs can be remembered, so this run must not start
+    JOURNAL_FULL = 1,
 };
 
 struct journal {
     struct append_log log;
     struct replay_guard guard;
-    struct journal_open_run **open; // owned; unacknowledged runs, sorted by id
+    // Owned; runs whose results the network process has not yet stored, sorted by id
+    struct journal_open_run **open;
     size_t open_count, open_capacity;
     uint64_t compact_at_bytes;
 };
 
-// A run that was not acknowledged when the journal was opened.
+// A run of an earlier runner, found when the journal was opened, whose result the network process has not
+// confirmed storing.
 struct journal_leftover {
-    struct frame frame; // the ENDED frame, or else a STARTED frame with run, start and started_ms
-    uint8_t boot[16];   // boot id at the time the run started
+    // The run's ENDED frame if it ended; otherwise a STARTED frame with only `run`, `start` and `started_ms`
+    // set
+    struct frame frame;
+    uint8_t boot[16]; // boot id at the time the run started
 };
 typedef void journal_leftover_fn(void *context, const struct journal_leftover *leftover);
 
 // Loads the journal, expires old entries, and calls `report` for each unacknowledged run.
 int journal_open(struct journal *journal, int directory, int64_t wall_ms, journal_leftover_fn *report,
                  void *context) WARN_UNUSED;
-void journal_close(struct journal *journal); // safe after a failed open
+void journal_close(struct journal *journal); // Closes the journal. May be called even if journal_open failed.
 
 // Records the start of a run; call it before exec. Returns 0, JOURNAL_FULL or -errno.
 int journal_start(struct journal *journal, const struct journal_leftover *start,
@@ -46,8 +51,9 @@ int journal_end(struct journal *journal, const struct frame *ended) WARN_UNUSED;
 // twice is harmless.
 void journal_acknowledge(struct journal *journal, const struct run_id *run);
 
-// Forgets starts with due times after `wall_ms`, so that they can run after a clock that was ahead is
-// corrected. This cannot be abused, because a run that is not due by our clock never starts.
+// Forgets the started runs whose due times are after `wall_ms`, so that they can run again after a fast clock
+// has been set back. An attacker cannot use this to repeat runs, because the runner never starts a run before
+// it is due by the local clock.
 int journal_forget_ahead(struct journal *journal, int64_t wall_ms) WARN_UNUSED;
 
 // Syncs all entries to disk, and compacts the file when it has grown too large.

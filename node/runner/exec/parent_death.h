@@ -11,7 +11,9 @@
 #include "proto/base/base.h"
 
 struct parent_death { // a zeroed struct means no pipe
-    int ends[2];      // close-on-exec; the command makes itself their signal owner (spawn.c)
+    // Both ends of the pipe, close-on-exec. The command registers itself to get SIGKILL when they close
+    // (spawn.c).
+    int ends[2];
 };
 
 // Creates the pipe, or leaves it zeroed if the system lacks support. Returns false and sets errno if no

@@ -231,7 +231,7 @@ static void stop(struct processes *processes, struct processes_run *run, enum pr
         return;
     kill_group(run, SIGTERM);
     thaw(processes, run, now_ms);
-    kill_group(run, SIGCONT); // a stopped process cannot handle SIGTERM
+    kill_group(run, SIGCONT); // Resume the processes, because a stopped process cannot handle SIGTERM.
     run->cause = cause;
     run->deadline_ms = now_ms + run->grace_ms;
     set_state(run, PROCESSES_STOPPING);
@@ -310,7 +310,8 @@ void processes_started(struct processes *processes, struct processes_run *run,
     add_pid(processes, run);
     if (run->is_frozen)
         freeze_now(processes, run, now_ms);
-    if (run->state != PROCESSES_RUNNING) // repeat a signal that was sent before the process existed
+    // If the run was told to stop before its process existed, send the signal now.
+    if (run->state != PROCESSES_RUNNING)
         kill_group(run, run->state == PROCESSES_KILLED ? SIGKILL : SIGTERM);
     if (run->state == PROCESSES_KILLED)
         reason_copy(run->frame.reason, sizeof run->frame.reason, done->reason.packed);

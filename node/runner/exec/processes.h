@@ -50,24 +50,28 @@ enum processes_cause { // why a run is being stopped
 
 struct processes_run {
     struct run_id id;
-    struct hash job; // job_hash of struct check; key for counting a job's runs
+    struct hash job; // hash that identifies the job; used to count the job's runs
     enum processes_state state;
     enum processes_cause cause;
     struct spawn_pool_item *starting; // borrowed; the pending spawn, or NULL once the command runs
     bool is_reported;                 // the network process was notified that the run is starting
     pid_t pid;                        // 0 before the command starts and after it ends
-    int output, errors;               // owned pipe ends; -1 for a run of an earlier runner
+    // Owned; read ends of the stdout and stderr pipes, or -1 for a run of an earlier runner
+    int output, errors;
     struct parent_death parent_death; // owned; closed once the run has ended
     uint64_t consumed[2];             // bytes consumed from the stdout and stderr pipes
     uint64_t grace_ms;
-    uint64_t deadline_ms;     // monotonic end of the time limit (RUNNING) or grace period (STOPPING)
-    uint64_t reported_ms;     // monotonic time of the last report (ENDED), or else of queueing the spawn
+    uint64_t deadline_ms; // monotonic end of the time limit (RUNNING) or grace period (STOPPING)
+    // Monotonic time at which the result was last sent or, if the run has not ended, at which its start was
+    // queued
+    uint64_t reported_ms;
     struct frame frame;       // STARTED, then ENDED
     struct run_limits limits; // owned
     bool has_success_codes;   // if false, only exit code 0 is a success
     struct number_list success_codes;
-    bool keeps_background;      // the job has `background: keep` (background.h)
-    struct reason script_error; // problem with the script that a shell job runs, or empty
+    bool keeps_background; // the job has `background: keep` (background.h)
+    // Why the script that the job's shell command names cannot be executed, or empty
+    struct reason script_error;
     // Private to processes.c:
     bool is_frozen;        // frozen, or to be frozen as soon as it has a process
     uint64_t frozen_at_ms; // monotonic
@@ -82,7 +86,7 @@ struct processes {
     uint64_t next_check_ms;          // monotonic time before which no time limit or grace period expires
     struct run_limits_shared shared; // cgroup state; the caller opens it to enable cgroups
     // Hash tables with chaining, keyed by the first byte of the run id, the low bits of the pid, and the
-    // first byte of the job hash. The last two hold only live runs.
+    // first byte of the job hash. `by_pid` and `by_job` hold only runs that have not ended.
     struct processes_run *by_id[PROCESSES_SLOT_COUNT], *by_pid[PROCESSES_SLOT_COUNT],
         *by_job[PROCESSES_SLOT_COUNT];
 };
@@ -116,8 +120,8 @@ void processes_tick(struct processes *processes, uint64_t now_ms);
 // Returns the time at which processes_tick must run next, or UINT64_MAX.
 uint64_t processes_deadline_ms(const struct processes *processes);
 
-// Record the outcome of a spawn (spawn_pool.h). processes_started is for a command that is running or was
-// killed before exec; processes_not_started ends the run as failed.
+// These two functions record the outcome of starting a command. Call processes_started if the command is
+// running or was killed before exec. Otherwise call processes_not_started, which ends the run as failed.
 void processes_started(struct processes *processes, struct processes_run *run,
                        const struct spawn_pool_result *done, uint64_t now_ms);
 void processes_not_started(struct processes *processes, struct processes_run *run,

@@ -19,7 +19,9 @@ struct replay_guard_key replay_guard_key_of(const struct ledger_occurrence *occu
         memcpy(key.occurrence, hash.b, sizeof key.occurrence);
         uint16_t number = spread_task_of(&occurrence->target).number;
         static_assert(SPREAD_COUNT_MAX <= UINT8_MAX + 1, "a task number must fit in one byte");
-        if (number) // task 1 keeps the plain key, so that adding shards to a job cannot replay a request
+        // Mix the task number into the key. Task 1 gets the same key as a run without tasks, so that adding
+        // shards to a job cannot make an old request run again.
+        if (number)
             key.occurrence[0] ^= (uint8_t)(number - 1);
         key.due_ms = 0;
         return key;
@@ -34,7 +36,7 @@ struct replay_guard_key replay_guard_key_of(const struct ledger_occurrence *occu
     hasher_add(&hasher, occurrence->target.b, sizeof occurrence->target.b);
     hash = hasher_finish(&hasher);
     memcpy(&key.series, hash.b, sizeof key.series);
-    key.series |= 1; // 0 is reserved for manual runs
+    key.series |= 1; // Make the hash non-zero, because 0 is reserved for manual runs.
     return key;
 }
 
@@ -49,7 +51,8 @@ void replay_guard_deinit(struct replay_guard *guard)
 static struct replay_guard_entry *find_slot(const struct replay_guard *guard,
                                             const struct replay_guard_key *key)
 {
-    uint64_t start = bytes_load(key->occurrence, sizeof start); // the key is already a hash
+    // The key is already a hash, so its first bytes serve as the table index.
+    uint64_t start = bytes_load(key->occurrence, sizeof start);
     for (size_t i = (size_t)start & (guard->slot_count - 1);; i = (i + 1) & (guard->slot_count - 1)) {
         struct replay_guard_entry *entry = &guard->slots[i];
         if (entry->attempt == 0 ||
@@ -119,7 +122,7 @@ static void rebuild(struct replay_guard *guard, size_t slot_count)
     free(old.slots);
 }
 
-// Empties an entry's slot and raises the watermark of its series.
+// Evicts an entry. From now on, all due times of its trigger up to the entry's own count as already started.
 static void evict(struct replay_guard *guard, struct replay_guard_entry *entry)
 {
     if (entry->attempt && entry->key.series)
@@ -135,8 +138,8 @@ static int compare_series(const void *a, const void *b)
     return left->due_ms < right->due_ms ? -1 : left->due_ms > right->due_ms;
 }
 
-// Finds the series with the most entries and stores its median due time. Returns false if the table holds
-// only manual runs.
+// Finds the trigger with the most entries and stores the median of their due times. Returns false if the
+// table holds only manual runs.
 static bool find_largest_series(const struct replay_guard *guard, struct replay_guard_watermark *ret_median)
 {
     AUTO_FREE struct replay_guard_watermark *dues = base_alloc(guard->count + 1, sizeof *dues);
@@ -208,7 +211,8 @@ void replay_guard_forget_ahead(struct replay_guard *guard, int64_t now_ms)
         guard->watermarks[i].due_ms = MIN_OF(guard->watermarks[i].due_ms, now_ms);
     for (size_t i = 0; i < guard->slot_count; i++)
         if (guard->slots[i].key.series && guard->slots[i].key.due_ms > now_ms)
-            guard->slots[i].attempt = 0; // remove without raising the watermark
+            // Remove the entry without treating its due time as started, so that it can run again.
+            guard->slots[i].attempt = 0;
     if (guard->slot_count)
         rebuild(guard, guard->slot_count);
 }

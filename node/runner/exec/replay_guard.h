@@ -20,7 +20,9 @@ enum {
 
 struct replay_guard_key {
     uint8_t occurrence[16];
-    uint64_t series; // hash of (job, incarnation, schedule version, trigger, target), or 0 for a manual run
+    // Identifies the trigger: a hash of (job, incarnation, schedule version, trigger, target), or 0 for a
+    // manual run
+    uint64_t series;
     int64_t due_ms;
 };
 
@@ -54,10 +56,11 @@ uint16_t replay_guard_attempt(const struct replay_guard *guard, const struct rep
 // before the due time. The clock was wrong then, and the real due time is still to come.
 bool replay_guard_was_early(const struct replay_guard *guard, const struct replay_guard_key *key,
                             int64_t offset_ms);
-// Returns true if the due time is at or below its trigger's watermark, so that it may already have started.
+// Returns true if the due time is so old that its trigger's entries for that period were evicted. The run may
+// then already have started.
 bool replay_guard_is_forgotten(const struct replay_guard *guard, const struct replay_guard_key *key);
 
-// Counts the occurrences of a series whose last attempt started after wall time `after_ms`.
+// Counts the occurrences of one trigger (`series`) whose last attempt started after wall time `after_ms`.
 size_t replay_guard_count_since(const struct replay_guard *guard, uint64_t series, int64_t after_ms);
 // Records an attempt. Returns false if the table is full of run requests, which cannot be evicted.
 bool replay_guard_add(struct replay_guard *guard, const struct replay_guard_key *key, uint16_t attempt,

@@ -10,7 +10,9 @@
 
 enum {
     CPU_PERIOD_US = 100000,
-    ROUND_COUNT_MAX = 8, // maximum scans for processes forked while others were being stopped
+    // Maximum number of /proc scans when freezing a run; each scan catches processes forked during the
+    // previous one
+    ROUND_COUNT_MAX = 8,
     SIZE_TEXT_SIZE = 32,
 };
 
@@ -20,10 +22,12 @@ void run_limits_open_shared(struct run_limits_shared *shared, int directory)
     cgroup_open(&shared->tree, directory);
     if (tree->is_in_leaf)
         cleanup_process_open(&shared->cleanup, tree);
-    process_log(
-        EFFECT_INFO, "cgroups: %s; runs are frozen by %s; limits: memory by %s, processes by %s, cpu %s",
-        tree->kind, tree->own[0] ? "cgroup" : "SIGSTOP", tree->has_memory ? "cgroup" : "rlimit",
-        tree->has_pids ? "cgroup" : "rlimit (not for root)", tree->has_cpu ? "by cgroup" : "not enforced");
+    process_log(EFFECT_INFO,
+                "cgroups: %s; runs are frozen by %s; memory is limited by %s, the process count by %s; CPU "
+                "limits are %s",
+                tree->kind, tree->own[0] ? "cgroup" : "SIGSTOP", tree->has_memory ? "cgroup" : "rlimit",
+                tree->has_pids ? "cgroup" : "rlimit (not for root)",
+                tree->has_cpu ? "enforced" : "not enforced");
 }
 
 void run_limits_close_shared(struct run_limits_shared *shared)
@@ -74,7 +78,8 @@ static enum run_limits_method limit_processes(const struct cgroup *cgroup, struc
     if (user == 0)
         return RUN_LIMITS_NOT_ENFORCED;
     child_limits->task_count =
-        descendants_count_tasks(user) + count; // RLIMIT_NPROC counts all tasks of the user
+        // RLIMIT_NPROC counts all of the user's processes and threads, so add those that already exist.
+        descendants_count_tasks(user) + count;
     return RUN_LIMITS_RLIMIT;
 }
 
@@ -158,7 +163,7 @@ void run_limits_freeze(struct run_limits *limits, struct run_limits_shared *shar
     bool holds_all = limits->cgroup && !limits->has_outsiders;
     if (!limits->cgroup)
         add_cgroup(limits, shared);
-    bool has_freezer = set_frozen(limits, shared, true); // needs Linux 5.2 or later
+    bool has_freezer = set_frozen(limits, shared, true); // The cgroup freezer needs Linux 5.2 or later.
     if (has_freezer && holds_all)
         return;
     const struct cgroup cgroup =

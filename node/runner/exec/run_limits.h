@@ -42,8 +42,8 @@ void run_limits_close_shared(struct run_limits_shared *shared); // kills all pro
 // must apply to itself.
 void run_limits_init(struct run_limits *limits, struct run_limits_shared *shared,
                      const struct definition *definition, uid_t user, struct spawn_limits *ret_limits);
-void run_limits_deinit(struct run_limits *limits,
-                       struct run_limits_shared *shared); // kills the run's known processes
+// Frees the limits and kills all processes known to belong to the run.
+void run_limits_deinit(struct run_limits *limits, struct run_limits_shared *shared);
 
 // Moves the run's processes out of its cgroup, so that they keep running without limits.
 void run_limits_release(const struct run_limits *limits, const struct run_limits_shared *shared);
@@ -51,7 +51,7 @@ void run_limits_freeze(struct run_limits *limits, struct run_limits_shared *shar
                        const struct descendants_family *family);
 void run_limits_thaw(struct run_limits *limits, struct run_limits_shared *shared);
 void run_limits_kill(struct run_limits *limits,
-                     struct run_limits_shared *shared); // kills the run's known processes
+                     struct run_limits_shared *shared); // Kills all processes known to belong to the run.
 
 // Adds the cgroup's resource usage and any limit-related reasons to an ENDED frame whose status is already
 // set.

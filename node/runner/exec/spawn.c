@@ -20,7 +20,7 @@
 #include "proto/base/number_list.h"
 
 enum {
-    STACK_SIZE = 32 * 1024, // stack of the child until exec
+    STACK_SIZE = 32 * 1024, // size of the stack that the child uses until exec
     FILE_COUNT = 1024,      // soft limit on a job's file descriptors
     UNSHARE = 1 << 1,       // CLOSE_RANGE_UNSHARE, which some C libraries lack
     IO_OF_PROCESS = 1,      // this and the next two are ioprio_set constants, which C libraries lack
@@ -252,7 +252,8 @@ IN_CHILD static void execute(struct child_state *child)
     errno = is_denied ? EACCES : ENOENT;
 }
 
-// Runs the executable check. Returns false for a dry run, which ends here.
+// Checks that the program can be executed (exec_check.h). Returns false if this is a dry run, so that the
+// child exits without calling exec.
 IN_CHILD static bool check_program(struct child_state *child)
 {
     const struct spawn_request *request = child->request;
@@ -371,7 +372,8 @@ static pid_t clone_child(struct child_state *child, pid_t *ret_pid)
     pthread_sigmask(SIG_SETMASK, &all, &before);
     const int flags = CLONE_VM | CLONE_VFORK | CLONE_PARENT_SETTID | SIGCHLD;
     pid_t pid = clone(child_main, stack + sizeof stack, flags | CLONE_FILES, child, ret_pid);
-    if (pid < 0 && errno == EINVAL) // qemu user-mode emulation rejects CLONE_FILES here
+    // Try again without CLONE_FILES, which qemu's user-mode emulation rejects.
+    if (pid < 0 && errno == EINVAL)
         pid = clone(child_main, stack + sizeof stack, flags, child, ret_pid);
     int error = errno;
     pthread_sigmask(SIG_SETMASK, &before, NULL);
@@ -434,7 +436,8 @@ bool spawn_exec(const struct spawn_request *request, const struct spawn_pipes *p
     if (child.input >= 0 && !request->input)
         close(child.input);
     if (child.has_failed && pid > 0) {
-        __atomic_store_n(ret_pid, 0, __ATOMIC_RELEASE); // the pid can be reused once it is reaped
+        // Clear the pid before reaping the child, so that no other thread signals a reused pid.
+        __atomic_store_n(ret_pid, 0, __ATOMIC_RELEASE);
         while (waitpid(pid, NULL, 0) < 0 && errno == EINTR)
             continue;
     }

@@ -33,9 +33,10 @@ struct spawn_limits {     // a zero field means no limit
     uint64_t task_count;  // RLIMIT_NPROC
     uint32_t nice;        // minimum nice value
     enum definition_ionice ionice;
-    bool may_gain;         // may gain privileges; no_new_privs is not set
-    bool keeps_background; // mark the command's processes as kept (background.h)
-    const char *cpus;      // CPU affinity as a list (proto/base/number_list.h); absent CPUs are ignored
+    bool may_gain; // the command may gain privileges through setuid programs (no_new_privs is not set)
+    // Mark the command's processes so that they are not killed when the run ends (background.h)
+    bool keeps_background;
+    const char *cpus; // CPU affinity as a list (proto/base/number_list.h); absent CPUs are ignored
 };
 
 struct spawn_request {
@@ -49,12 +50,13 @@ struct spawn_request {
     bool gets_own_program;         // pass our own executable to the command as SPAWN_OWN_PROGRAM
     struct spawn_limits limits;
     struct exec_check_subject subject; // program that the child checks just before exec; zeroed for none
-    bool is_dry_run;                   // dry run: exit after that check instead of calling exec
+    bool is_dry_run; // the child only checks that the program could start, and exits instead of calling exec
 };
 
 struct spawn_diagnosis {
-    // Why the start failed, such as "exec: not found: X", or empty after a successful dry run. After a
-    // successful start, what the child was last waiting for, in case it was killed before exec.
+    // Why the start failed, such as "exec: not found: X"; empty after a successful dry run. If the start
+    // reported no error, this instead names the last step that the child reached, which explains a child that
+    // was killed before exec.
     struct reason reason;
     struct reason exec_problem; // problem found by the executable check, or empty
 };

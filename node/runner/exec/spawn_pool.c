@@ -12,7 +12,8 @@
 #include "node/os/worker.h"
 #include "proto/reason/reason.h"
 
-enum { STACK_SIZE = 512 * 1024 }; // mostly untouched; the sanitizers need this much
+// Stack size of a spawn thread. Only sanitizer builds need this much; unused pages cost no memory.
+enum { STACK_SIZE = 512 * 1024 };
 
 struct spawn_pool_item {
     struct spawn_pool *pool;
@@ -35,8 +36,9 @@ struct spawn_pool {
     struct worker worker; // its mutex guards the members below
     struct item_list waiting, busy, done;
     size_t waiting_count, idle_count;
-    uint64_t progress_ms;         // when a thread last picked up a request or was created
-    int null;                     // /dev/null; also duplicated onto unused `low` descriptors to reserve them
+    uint64_t progress_ms; // when a thread last picked up a request or was created
+    // Descriptor of /dev/null; copies of it occupy the `low` descriptor numbers while they are unused
+    int null;
     int low[SPAWN_POOL_COUNT][2]; // owned; low descriptor numbers reserved for each initial thread's pipes
     size_t low_count;             // number of `low` pairs not yet assigned to a thread
     bool is_closing;
@@ -143,11 +145,12 @@ static void *spawn_thread(void *argument)
             signal_ready(pool);
     }
     pthread_cond_broadcast(&pool->worker.change);
-    (void)worker_release(&pool->worker); // never the last reference: see spawn_pool_close
+    // This is never the last reference, because spawn_pool_close does not free the pool while threads remain.
+    (void)worker_release(&pool->worker);
     return NULL;
 }
 
-// Returns the number of threads. The mutex must be locked, here and in add_thread.
+// Returns the number of threads. The caller must hold the mutex, as must callers of add_thread.
 static size_t thread_count(const struct spawn_pool *pool)
 {
     return pool->worker.reference_count - 1;
@@ -257,7 +260,7 @@ static void copy_request(struct spawn_pool_item *item, const struct spawn_reques
     arena->ceiling = SIZE_MAX;
     item->account = *account;
     item->account.groups = arena_alloc(arena, account->group_count + 1, sizeof *account->groups);
-    if (account->group_count) // a user without a passwd entry has no groups
+    if (account->group_count) // Skip the copy if there are no groups, as for a user without a passwd entry.
         memcpy(item->account.groups, account->groups, account->group_count * sizeof *account->groups);
     item->request = (struct spawn_request){
         .argv = copy_list(arena, request->argv),
@@ -335,7 +338,7 @@ void spawn_pool_await(struct spawn_pool_item *item)
     struct spawn_pool *pool = item->pool;
     pthread_mutex_lock(&pool->worker.mutex);
     item->is_awaited = true;
-    if (pool->done.first) // the item may already have finished
+    if (pool->done.first) // Wake the runner now if any start has finished, because it may be this one.
         signal_ready(pool);
     pthread_mutex_unlock(&pool->worker.mutex);
 }
@@ -366,7 +369,7 @@ void spawn_pool_tick(struct spawn_pool *pool, uint64_t now_ms)
     if (now_ms < spawn_pool_deadline_ms(pool))
         return;
     pthread_mutex_lock(&pool->worker.mutex);
-    (void)add_thread(pool); // on failure, retried after SPAWN_POOL_STUCK_MS
+    (void)add_thread(pool); // If this fails, it is tried again after SPAWN_POOL_STUCK_MS.
     pthread_mutex_unlock(&pool->worker.mutex);
 }
 

@@ -34,9 +34,9 @@ struct spawn_pool; // opaque; stays allocated while any of its threads runs
 
 struct spawn_pool *spawn_pool_open(void);       // returns NULL and sets errno on failure
 void spawn_pool_close(struct spawn_pool *pool); // does not interrupt starts in progress
-// Returns a descriptor that becomes readable when a start fails or an awaited start finishes. Other
-// successful starts are collected at the runner's next wakeup, because a wakeup for each would cost as much
-// as the start.
+// Returns a descriptor that becomes readable when a start fails, or when a start given to spawn_pool_await
+// finishes. Other successful starts do not wake the runner, because a wakeup costs as much as a start; they
+// are collected the next time it wakes.
 int spawn_pool_fd(const struct spawn_pool *pool);
 
 // Queues a copy of the request. The write ends of `pipes` are closed once the start has succeeded or failed.

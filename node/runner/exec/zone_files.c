@@ -94,7 +94,8 @@ struct zone_file *zone_files_get(struct zone_files *files, const char *name)
     GROW(files->items, files->count + 1, files->capacity);
     struct zone_file *item = base_alloc(1, sizeof *item);
     strcpy(item->name, name);
-    (void)refresh(files, item); // `has_changed` stays false for a new entry
+    // Ignore the result, because the first load of a file does not count as a change.
+    (void)refresh(files, item);
     files->items[files->count++] = item;
     return item;
 }

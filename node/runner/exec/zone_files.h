@@ -20,7 +20,7 @@ struct zone_file {
     char name[FRAME_NAME_SIZE];
     struct buffer bytes; // owned file contents; empty if the file is missing
     struct zone *zone;   // owned; NULL if the file is missing or invalid
-    bool is_wanted;      // the network process requested it, so resend it when it changes
+    bool is_wanted;      // the network process requested this zone, so the file is sent again when it changes
     bool has_changed;
 };
 

@@ -15,26 +15,27 @@
 
 enum {
     PREFLIGHT_COUNT_MAX = 4,      // concurrent checks
-    PREFLIGHT_PER_BEAT_MAX = 100, // checks started per heartbeat
-    PREFLIGHT_LIMIT_MS = 2000,    // timeout; the requester waits no longer
+    PREFLIGHT_PER_BEAT_MAX = 100, // maximum number of checks started between two heartbeats (one second)
+    PREFLIGHT_LIMIT_MS = 2000,    // time limit of a check; the requesting node does not wait longer than this
 };
 
 struct preflight_item {
     struct spawn_pool_item *starting; // borrowed; the pending dry run, or NULL if the slot is free
-    struct run_id id;                 // random id that belongs to no real run
+    struct run_id id;                 // random id that identifies the dry run in the spawn pool
     struct frame_preflight query;
     char node[NAME_SIZE];
     uint64_t until_ms; // monotonic deadline
 };
 
-struct preflight {                 // set the two pointers and zero the rest
-    struct child *child;           // borrowed; receives the replies
+struct preflight {                 // To initialize, set `child` and `spawn_pool` and zero the other fields.
+    struct child *child;           // borrowed; the network process, to which replies are sent
     struct spawn_pool *spawn_pool; // borrowed
     struct preflight_item items[PREFLIGHT_COUNT_MAX];
     unsigned started_count; // checks started since the last heartbeat
 };
 
-// Starts a preflight check. Replies at once if the job is denied, no slot is free or the runner is stopping.
+// Starts checking whether a job could start on this node. Replies immediately if the job is denied, too many
+// checks are running, or the runner is stopping.
 void preflight_start(struct preflight *preflight, const struct check_context *context,
                      const struct frame_preflight *query, bool is_stopping);
 // Sends the reply for a finished dry run. Returns false if `done` is not a preflight check.

@@ -92,8 +92,8 @@ static int open_state(struct runner *runner)
     return 0;
 }
 
-// Gives the --group users access to the control socket, and a copy of the fleet pin so that their commands
-// can verify the agent's replies. Returns 0 or -errno.
+// Gives the members of --group access to the control socket, and a copy of the file that identifies the
+// fleet, so that their commands can verify the agent's replies. Returns 0 or -errno.
 static int grant_group_access(const struct runner *runner)
 {
     const struct agent_dir *dir = &runner->dir;
@@ -122,7 +122,7 @@ static int open_sockets(struct runner *runner, bool is_upgrade)
     int r = grant_group_access(runner);
     if (r == -EPERM && !is_upgrade)
         return fail("--group", "the agent must run as root or as a member of that group");
-    if (r != 0) // not fatal: a full disk must not stop jobs from running
+    if (r != 0) // Only warn about other errors, because a full disk must not stop jobs from running.
         process_log(EFFECT_WARNING, "cannot give --group access to the agent: %s", strerror(-r));
     hot_upgrade_open(&runner->upgrade);
     return 0;
@@ -134,9 +134,13 @@ static int inherit(struct runner *runner)
     runner->dir.path = base_copy_text(runner->options->directory);
     if (!hot_upgrade_inherit(&runner->upgrade))
         return 1;
-    runner->is_ready = true; // jobs are running, so retry a network process that fails instead of exiting
-    process_log_notify("READY=1"); // the previous runner may not have sent it yet
-    runner->wants_sweep = true;    // condition commands may have left processes behind
+    // Jobs are already running. Marking the runner as ready makes it restart a failed network process rather
+    // than exit.
+    runner->is_ready = true;
+    // Tell the service manager that we are ready, in case the previous runner had not yet done so.
+    process_log_notify("READY=1");
+    // Look for leftover processes, because the commands that test job conditions may have left some.
+    runner->wants_sweep = true;
     return 0;
 }
 
@@ -243,7 +247,7 @@ static void stop_runs(struct runner *runner, enum frame_signal signal)
 
 static void stop(struct runner *runner)
 {
-    if (runner->is_stopping) { // a second request stops at once
+    if (runner->is_stopping) { // A second stop signal skips the grace period.
         runner->stop_at_ms = clock_now_ms();
         return;
     }
@@ -278,7 +282,7 @@ static void forget_ahead(struct runner *runner)
 {
     if (journal_forget_ahead(&runner->journal, clock_wall_ms()) != 0)
         process_log(EFFECT_WARNING,
-                    "cannot remove future-dated starts from the journal after a clock change");
+                    "cannot remove entries with future start times from the journal after a clock change");
 }
 
 // Detects that the clock was set back, and forgets starts for due times that are now in the future so that
@@ -292,8 +296,9 @@ static void detect_clock_jump(struct runner *runner)
         forget_ahead(runner);
 }
 
-// Handles the exit status of the network process. The agent stops if the node left the fleet on request, or
-// if the network process refused its very first start. Later refusals are retried, because jobs are running.
+// Handles the exit status of the network process. The agent stops if the node has left the fleet, or if the
+// network process reports a permanent error the first time it starts. After that, jobs may be running, so the
+// process is restarted even after such an error.
 static void handle_child_exit(struct runner *runner)
 {
     struct child *child = &runner->child;
@@ -302,8 +307,8 @@ static void handle_child_exit(struct runner *runner)
         forget_ahead(runner);
     }
     if (child->exit_status == CHILD_STATUS_LEFT && !agent_dir_is_leaving(&runner->dir)) {
-        process_log(EFFECT_ERROR, "the network process reports an unrequested leave from the fleet (a bug or "
-                                  "a compromise); restarting it");
+        process_log(EFFECT_ERROR, "the network process reports that this node left the fleet, but nobody "
+                                  "requested that (a bug or a compromise); restarting it");
         child->exit_status = CHILD_STATUS_FAILED;
     }
     bool is_refused = child->exit_status == CHILD_STATUS_REFUSED && !runner->is_ready;
@@ -347,7 +352,8 @@ static void resend_zones(struct runner *runner, uint64_t now_ms)
     }
 }
 
-// Periodically recreates the disk reserve file, in case it was released when the disk was full.
+// Periodically recreates the placeholder file that reserves disk space, in case it was deleted when the disk
+// was full.
 static void renew_reserve_file(struct runner *runner, uint64_t now_ms)
 {
     if (now_ms < runner->reserve_at_ms)
@@ -465,7 +471,7 @@ static void poll_once(struct runner *runner)
     runner_check_gap(runner);
     start_collect(runner);
     if (ready[3].revents)
-        runner_reap(runner); // reap children that exited before their start was collected
+        runner_reap(runner); // Reap commands that exited before their spawn thread had reported the start.
     detect_clock_jump(runner);
     if (ready[0].revents)
         read_signals(runner);
@@ -501,7 +507,7 @@ static void run(struct runner *runner)
 {
     child_init(&runner->child, &runner->dir, runner->control);
     update_addresses(runner);
-    runner_reap(runner); // inherited commands may have exited during the hot upgrade
+    runner_reap(runner); // Reap any commands that exited during a hot upgrade.
     while (!has_stopped(runner) && !(runner->is_stopping && clock_now_ms() >= runner->stop_at_ms))
         poll_once(runner);
     if (!has_stopped(runner))

@@ -28,7 +28,7 @@ enum {
 struct runner_options {
     const char *directory;
     const char *policy_file; // value of --policy, or NULL
-    bool has_group;          // users of `group` may connect (node/io/control_server.h)
+    bool has_group; // members of `group` may connect to the control socket (node/io/control_server.h)
     gid_t group;
     struct sensors_machine machine;
     const char *build;            // program version, sent in HELLO

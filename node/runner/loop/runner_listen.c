@@ -16,8 +16,8 @@ static void send_answer(struct runner *runner, const struct verified_answer *ans
     child_send(&runner->child, &frame);
 }
 
-// Requests a missing record and parks the START until it arrives. If the list is full, drops the oldest
-// START, which the network process will resend.
+// Asks the network process for a record that a START needs, and puts the START on a waiting list until the
+// record arrives. If the list is full, drops the oldest START, which the network process will resend.
 static void park(struct runner *runner, const struct frame_start *start, const struct hash *needed)
 {
     const struct frame frame = {.kind = FRAME_NEED, .record = *needed};
@@ -62,7 +62,7 @@ static void try_start(struct runner *runner, const struct frame_start *start)
     check_deinit(&check);
 }
 
-// Checks parked STARTs again if their record has arrived, and drops those that have become stale.
+// Retries the STARTs that were waiting for this record, and drops those that have become stale.
 static void try_parked(struct runner *runner, const struct verified_answer *answers, size_t count)
 {
     struct runner_parked parked[RUNNER_PARKED_COUNT_MAX];
@@ -80,7 +80,8 @@ static void try_parked(struct runner *runner, const struct verified_answer *answ
     }
 }
 
-// Syncs the received records to disk, replies to each, and retries the parked STARTs.
+// Syncs the received records to disk, acknowledges each one, and retries the STARTs that were waiting for
+// them.
 static void flush_records(struct runner *runner)
 {
     if (verified_is_unsynced(&runner->verified)) {
@@ -201,9 +202,10 @@ uint64_t runner_check_gap(struct runner *runner)
     uint64_t gap_ms = gap_wake(&runner->gap, now_ns);
     if (gap_ms <= RUNNER_GAP_MS)
         return now_ns;
-    process_log(EFFECT_WARNING,
-                "the runner was suspended for %llu ms; no runs start until its jobs are taken over again",
-                (unsigned long long)gap_ms);
+    process_log(
+        EFFECT_WARNING,
+        "the runner was suspended for %llu ms; no runs will start until this node has reacquired its jobs",
+        (unsigned long long)gap_ms);
     child_reset_watchdog(&runner->child, clock_now_ms());
     runner->resume_after_ns = now_ns;
     if (!runner->is_stopping)
@@ -220,7 +222,8 @@ void runner_listen(struct runner *runner)
         int outcome = link_receive(&runner->child.link, &delivery);
         if (outcome == LINK_EMPTY)
             break;
-        runner_check_gap(runner); // if we were suspended just now, the frame may be stale
+        // Check whether the runner was just suspended, because the frame may then be out of date.
+        runner_check_gap(runner);
         handler *handle = outcome == 0 ? HANDLERS[delivery.frame.kind] : NULL;
         if (outcome == LINK_CLOSED) {
             child_closed(&runner->child, clock_now_ms());

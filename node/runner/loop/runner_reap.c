@@ -40,7 +40,9 @@ static void reap_run(struct runner *runner, struct processes_run *run)
     if (wait4(run->pid, &end.status, 0, &end.usage) != run->pid)
         return;
     if (!processes_close_silent(run))
-        runner_report_started(runner, run); // the network process needs the pipes before the result
+        // Report the start first, because that message carries the output pipes, which the network process
+        // needs before the result.
+        runner_report_started(runner, run);
     processes_end(&runner->processes, run, &end);
     start_ended(runner, run);
 }
@@ -57,8 +59,11 @@ static void reap_one(struct runner *runner, pid_t pid)
     if (condition_commands_reap(&runner->conditions, pid))
         return;
     if (pid == runner->child.pid)
-        runner_listen(runner); // read its last frames, so that acknowledged results are not resent
-    run = processes_find_pid(&runner->processes, getsid(pid)); // an orphan may still be in its run's session
+        // The network process has exited. Read its last frames, so that results it acknowledged are not sent
+        // again.
+        runner_listen(runner);
+    // Find the run by session id, because an orphaned process usually stays in its run's session.
+    run = processes_find_pid(&runner->processes, getsid(pid));
     if (wait4(pid, &status, 0, &usage) != pid)
         return;
     if (run)
@@ -78,7 +83,8 @@ void runner_reap(struct runner *runner)
         if (waitid(P_ALL, 0, &info, WEXITED | WNOHANG | WNOWAIT) != 0 || info.si_pid == 0)
             return;
         if (spawn_pool_has(runner->spawn_pool, info.si_pid))
-            return; // the child is reaped after start_collect has handled its spawn
+            // Leave this child for later: it may be reaped only after start_collect has recorded its start.
+            return;
         reap_one(runner, info.si_pid);
         runner->wants_sweep = true;
     }
@@ -120,7 +126,8 @@ void runner_add_leftover(void *context, const struct journal_leftover *leftover)
                                 .frame = leftover->frame};
     bool same_boot = memcmp(leftover->boot, runner->boot, sizeof runner->boot) == 0;
     if (run.frame.kind == FRAME_STARTED && same_boot)
-        run.cause = PROCESSES_SHUTDOWN; // same boot, so its processes may still exist
+        // The machine has not rebooted since the run started, so the run's processes may still exist.
+        run.cause = PROCESSES_SHUTDOWN;
     // A run that is already in the table was inherited in a hot upgrade, and is left unchanged.
     if (!processes_find(&runner->processes, &run.id))
         processes_add(&runner->processes, &run);

@@ -8,7 +8,7 @@
 #include "node/os/process_log.h"
 #include "node/runner/loop/runner_state.h"
 
-enum { OTHER_FILE_COUNT = 128 }; // descriptors reserved for uses other than runs
+enum { OTHER_FILE_COUNT = 128 }; // number of descriptors set aside for everything except runs
 
 void runner_heartbeat(struct runner *runner)
 {

@@ -19,16 +19,18 @@
 
 enum {
     RUNNER_BEAT_MS = 1000,
-    // After a longer suspension, starts are refused until the network process sends RESUME
+    // If the runner is suspended for longer than this, it refuses starts until the network process sends
+    // RESUME.
     RUNNER_GAP_MS = 1000,
-    // Delay before the start of a run is reported. Most runs end sooner, and then only their result is sent.
-    // Each unreported run adds 1 ms, because concurrent starts slow each other down.
+    // Delay before the start of a run is reported to the network process. Most runs end sooner, and then only
+    // their result is sent. The delay grows by 1 ms for each run not yet reported, because concurrent starts
+    // slow each other down.
     RUNNER_REPORT_MS = 50,
     RUNNER_SYNC_MS = 1000, // maximum delay before a journal entry is synced
     RUNNER_RESERVE_MS = 60000,
     // Minimum interval between sweeps for leftover processes; hundreds of runs may end at once
     RUNNER_SWEEP_MS = 20,
-    RUNNER_SWEEP_LOG_MS = 60000, // minimum interval between log messages about sweeps
+    RUNNER_SWEEP_LOG_MS = 60000, // minimum interval between log messages about killing leftover processes
     RUNNER_PARKED_COUNT_MAX = 64,
     RUNNER_FRAME_BATCH = 256, // frames handled per loop iteration
 };
@@ -64,8 +66,9 @@ struct runner {
 
     struct gap gap;
     char refusal[FRAME_REASON_SIZE]; // reason to refuse starts, or "" if they are accepted
-    uint64_t resume_after_ns;        // a RESUME sent before this time since boot is ignored
-    uint64_t tokens, tokens_at_ms;   // start rate limiter (check.h)
+    uint64_t resume_after_ns;        // a RESUME frame sent before this time (ns since boot) is ignored
+    // Token bucket that limits the rate of starts: its level, and when it was last refilled
+    uint64_t tokens, tokens_at_ms;
 
     struct verified_answer *answers; // owned; replies held back until their records are on disk
     size_t answer_count, answer_capacity;
@@ -74,7 +77,7 @@ struct runner {
 
     uint64_t beat_at_ms;
     int64_t clock_ms;       // wall time minus time since boot, or 0 if not yet sampled
-    uint64_t reserve_at_ms; // when to check the disk reserve file again
+    uint64_t reserve_at_ms; // when to check that the file which reserves disk space still exists
     uint64_t report_at_ms;  // when to report new runs, or UINT64_MAX if all are reported
     uint64_t sync_at_ms;    // when to sync the journal, or UINT64_MAX if it is clean
     uint64_t swept_ms;      // time of the last sweep for leftover processes
@@ -82,7 +85,8 @@ struct runner {
     bool wants_sweep;
     bool has_journal_failed; // the journal failed, and the network process has been notified
     bool is_ready;           // readiness was reported to the service manager
-    uint64_t idle_by_ms;     // deadline for stopping when idle (SIGUSR1), or 0 if not requested
+    // After SIGUSR1, the time at which to stop even if jobs are still running; otherwise 0
+    uint64_t idle_by_ms;
     bool is_stopping;
     uint64_t stop_at_ms; // deadline for a graceful stop
     int exit_status;
@@ -94,8 +98,8 @@ void runner_greet(struct runner *runner); // sends HELLO and all runs to a new n
 // has no slots.
 void runner_journal_failed(struct runner *runner, int error);
 void runner_heartbeat(struct runner *runner);
-// Sends STARTED with the run's pipes, at most once: when the run is RUNNER_REPORT_MS old (even if exec is
-// still pending), or when a run that produced output ends.
+// Sends STARTED with the run's pipes to the network process, unless it was already sent. This happens when
+// the run is RUNNER_REPORT_MS old (even if exec is still pending), or when a run that produced output ends.
 void runner_report_started(struct runner *runner, struct processes_run *run);
 // Reports the start of each unreported run that has been running for RUNNER_REPORT_MS.
 void runner_report_new(struct runner *runner, uint64_t now_ms);
@@ -104,7 +108,7 @@ void runner_resend_results(struct runner *runner, uint64_t now_ms);
 
 // runner_listen.c - frames received from the network process
 void runner_listen(struct runner *runner);
-// Returns the current inputs of the authorization rules.
+// Returns the current state that check.h needs to decide whether a start is authorized.
 struct check_context runner_context(struct runner *runner);
 // Detects that the runner was suspended since the last call, and if so refuses starts until a RESUME arrives.
 // Returns the time since boot that it sampled, so that the caller can measure from the same instant.
@@ -119,7 +123,7 @@ void runner_add_leftover(void *context, const struct journal_leftover *leftover)
 // Kills the remaining processes of an earlier runner's unfinished runs, and records the runs as lost.
 void runner_end_leftovers(struct runner *runner);
 
-// start.c - runner rule 8: journals the start and spawns the command
+// start.c - records an authorized start in the journal and spawns the command (runner rule 8)
 void start_run(struct runner *runner, const struct check *check);
 // Reports to the network process that the start was refused under `rule`.
 void start_deny(struct runner *runner, const struct check *check, uint8_t rule, const char *reason);

@@ -19,9 +19,9 @@ static struct bytes input_of(const struct check *check)
     return check->event && check->definition.event_input ? check->event->event.data : (struct bytes){0};
 }
 
-// Sets KATYDID_PROGRAM and KATYDID_DIR for an alert channel, whose command is katydid itself and queries this
-// agent. The program is passed by descriptor, because its path may since have been replaced by another user's
-// file.
+// Sets KATYDID_PROGRAM and KATYDID_DIR for a job that delivers alerts. Such a job runs katydid itself, which
+// queries this agent. The program is passed as a descriptor, because another user may have replaced the file
+// at its path.
 static void set_channel_variables(const struct runner *runner, struct environment *environment)
 {
     char path[32], directory[PATH_MAX] = "";

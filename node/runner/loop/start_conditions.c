@@ -61,6 +61,8 @@ int start_check_conditions(struct runner *runner, struct check *check)
     if (!rule)
         return 0;
     check->rule = rule;
-    runner->tokens += 1000; // refund the token, so that waiting runs do not exhaust the start rate limit
+    // Return the token to the start rate limiter, so that runs waiting for a condition do not use up the
+    // limit.
+    runner->tokens += 1000;
     return CHECK_DENIED;
 }

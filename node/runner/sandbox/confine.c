@@ -25,7 +25,8 @@ enum {
     SCOPE_ABSTRACT_SOCKET = 1 << 0, // ABI 6
     SCOPE_SIGNAL = 1 << 1,
     ABI_SCOPE = 6,
-    ABI_FULL = 3, // older ABIs still allow truncating files outside DIR/net
+    // Oldest Landlock ABI that gives full protection; older ones allow truncating files outside DIR/net
+    ABI_FULL = 3,
     CREATE_RULESET_VERSION = 1,
     RULE_PATH_BENEATH = 1,
 };

@@ -19,8 +19,8 @@
 #include "proto/record/member.h"
 
 struct confine_report {
-    // Confinement level that this process achieved. Sharing the runner's uid limits it to partial. The member
-    // list shows the lower of this and FRAME_HELLO's `confined`.
+    // How much of the sandbox is in effect. It is at best partial if this process has the runner's uid. The
+    // member list shows the lower of this level and the one that the runner reports in FRAME_HELLO.
     enum member_confined confined;
     char missing[256]; // human-readable list of missing protections, or "" if none
 };

@@ -134,7 +134,7 @@ static const struct rule RULES[] = {
     {__NR_modify_ldt, KILL, ALWAYS, 0, 0},
 #endif
     {__NR_personality, EPERM_, ALWAYS, 0, 0},
-// Calls that libraries may try, which fail without killing the process.
+// Calls that libraries may try. They return an error instead of killing the process.
 #ifdef __NR_chmod
     {__NR_chmod, EPERM_, ALWAYS, 0, 0},
     {__NR_chown, EPERM_, ALWAYS, 0, 0},

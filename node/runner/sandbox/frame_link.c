@@ -21,7 +21,7 @@ int link_pair(int ret_fds[2])
 {
     if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC | SOCK_NONBLOCK, 0, ret_fds) != 0)
         return -errno;
-    int wanted = 1024 * 1024; // the kernel caps this at its maximum
+    int wanted = 1024 * 1024; // requested socket buffer size; the kernel may grant less
     for (int i = 0; i < 2; i++)
         setsockopt(ret_fds[i], SOL_SOCKET, SO_SNDBUF, &wanted, sizeof wanted);
     return 0;

@@ -12,7 +12,8 @@
 enum {
     LINK_DESCRIPTOR_COUNT_MAX = 2,
     LINK_QUEUE_SIZE_MAX =
-        64 * 1024 * 1024, // at startup the network process sends all job definitions at once
+        // Large, because at startup the network process sends all job definitions in one burst
+    64 * 1024 * 1024,
 };
 
 enum {

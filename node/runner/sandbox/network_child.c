@@ -70,7 +70,8 @@ void child_kill(struct child *child, const char *why)
         process_log(EFFECT_WARNING, "network process %ld: %s; killing it", (long)child->pid, why);
     set_state(child, CHILD_ENDING);
     child->kill_at_ms = UINT64_MAX;
-    kill(child->pid, SIGKILL); // kill first, or the child would see the socket close and exit normally
+    // Kill the child before closing the socket, or it would see the socket close and exit normally.
+    kill(child->pid, SIGKILL);
     link_deinit(&child->link);
 }
 
@@ -128,7 +129,7 @@ static void log_exit(const struct child *child, int status)
     else if (WEXITSTATUS(status) != CHILD_STATUS_LEFT && WEXITSTATUS(status) != CHILD_STATUS_CLOCK_BACK &&
              (WEXITSTATUS(status) != CHILD_STATUS_REFUSED || child->starts > 1))
         process_log(EFFECT_WARNING,
-                    "network process %ld exited with %d; jobs keep running, restarting in %llu ms",
+                    "network process %ld exited with status %d; jobs keep running, restarting in %llu ms",
                     (long)child->pid, WEXITSTATUS(status), (unsigned long long)child->retry_ms);
 }
 
@@ -140,7 +141,7 @@ void child_ended(struct child *child, int status, uint64_t now_ms)
         child->retry_ms = CHILD_RETRY_MS_MIN;
     if (!child->is_stopping)
         log_exit(child, status);
-    child_closed(child, now_ms); // no-op if the close was already handled
+    child_closed(child, now_ms); // Does nothing if the child's socket was already closed.
     set_state(child, CHILD_DOWN);
     child->pid = 0;
     child->exit_status = WIFEXITED(status) ? WEXITSTATUS(status) : -1;
@@ -199,7 +200,8 @@ static bool is_passed_on(const char *variable)
         "LD_",
         "MALLOC_",
         "ASAN_OPTIONS=",
-        "UBSAN_OPTIONS=", // read by the loader, malloc and the sanitizers
+        // LD_*, MALLOC_* and the *SAN_OPTIONS are read by the loader, malloc and the sanitizers.
+        "UBSAN_OPTIONS=",
     };
     for (size_t i = 0; i < COUNT_OF(PREFIXES); i++)
         if (text_starts_with(variable, PREFIXES[i]))
@@ -207,8 +209,8 @@ static bool is_passed_on(const char *variable)
     return false;
 }
 
-// Returns true if the variable's value is the path of a readable file. An LD_PRELOAD library may need such
-// settings, and they are not secret.
+// Returns true if the environment variable's value is the path of a readable file. Such variables are passed
+// to the child, because an LD_PRELOAD library may need them and a path is not a secret.
 static bool names_file(const char *variable)
 {
     const char *equals = strchr(variable, '=');

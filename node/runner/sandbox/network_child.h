@@ -31,17 +31,18 @@ enum {
     CHILD_SILENCE_MS = 5000,
     CHILD_STARTUP_MS = 20000,
     CHILD_STOP_MS = 5000,
-    CHILD_EXIT_MS = 2000, // time allowed between closing the socket and exiting
+    CHILD_EXIT_MS = 2000, // time that the network process has to exit after it closes its socket
 };
 
 enum { // exit status of the network process
     CHILD_STATUS_ENDED = 0,
     CHILD_STATUS_FAILED = 1, // a restart may help
     CHILD_STATUS_REFUSED =
-        3,                 // a restart will not help (port in use, no keys, damaged store); cause is logged
+        // A restart will not help (port in use, no keys, damaged database); the process has logged the cause
+    3,
     CHILD_STATUS_LEFT = 4, // the node has left its fleet: the agent must exit
     CHILD_STATUS_CLOCK_BACK =
-        5, // the clock was ahead and jumped back: restart and discard the work done meanwhile
+        5, // the clock was ahead and has been set back: restart, and discard the work done while it was wrong
 };
 
 enum child_state {
@@ -72,7 +73,7 @@ struct child {
     uint64_t violations; // number of children killed by the seccomp filter
 };
 
-// Initializes the supervisor. The first child_tick starts the process.
+// Initializes the supervisor of the network process. The first child_tick starts the process.
 void child_init(struct child *child, const struct agent_dir *dir, int control);
 
 // Returns true if a frame can be sent.

@@ -87,6 +87,6 @@ const struct definition_cache_entry *definition_cache_decode(struct definition_c
     if (!entry)
         return NULL;
     int outcome = definition_decode(bytes_of(entry->body, entry->size), arena, ret);
-    assert(outcome == 0); // only definitions that decode are added
+    assert(outcome == 0); // Decoding cannot fail, because only valid definitions are added to the cache.
     return entry;
 }

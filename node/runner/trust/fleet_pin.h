@@ -11,11 +11,11 @@
 struct pin {
     struct fleet_id fleet;
     struct public_key node_key;
-    char node_name[NAME_SIZE]; // name at admission; a later node record may change it
+    char node_name[NAME_SIZE]; // the node's name when it joined the fleet; it may have been renamed since
 };
 
-// Write and read the pin in `runner_directory` (DIR/runner). Both return 0 or -errno; pin_load returns
-// -ENOENT if the file is missing and -EBADMSG if it is corrupt.
+// These functions write and read the identity file in `runner_directory` (DIR/runner). Both return 0 or
+// -errno; pin_load returns -ENOENT if the file is missing and -EBADMSG if it is corrupt.
 int pin_save(int runner_directory, const struct pin *pin) WARN_UNUSED;
 int pin_load(int runner_directory, struct pin *ret_pin) WARN_UNUSED;
 

@@ -26,7 +26,8 @@ static void hash_name(const char *namespace_name, const char *name, uint8_t out[
 static size_t find_slot(const struct rollback_guard *guard, const uint8_t job[16])
 {
     uint64_t start;
-    memcpy(&start, job, sizeof start); // the key is already a hash
+    // The key is already a hash, so its first bytes serve as the table index.
+    memcpy(&start, job, sizeof start);
     size_t at = (size_t)start & (guard->slot_count - 1);
     while (guard->slots[at] && memcmp(guard->slots[at]->job, job, 16) != 0)
         at = (at + 1) & (guard->slot_count - 1);
@@ -160,10 +161,10 @@ static bool is_void(const struct authority_log *log, const struct rollback_signe
     return permission_is_void(log, &by->signer, &by->id);
 }
 
-struct drop_filter { // selects the pauses and lifts to drop; a zero field selects none
+struct drop_filter { // Selects the pauses and resumes to remove. A field that is zero selects nothing.
     uint64_t before_incarnation;
-    const struct hash *pause;        // drop this pause and its lifts
-    const struct authority_log *log; // drop the records that this log makes void
+    const struct hash *pause;        // remove the pause with this id, and the resumes that end it
+    const struct authority_log *log; // remove the records that a revocation in this log has invalidated
 };
 
 static bool is_dropped(const struct drop_filter *filter, uint64_t incarnation, const struct hash *pause,
@@ -173,7 +174,7 @@ static bool is_dropped(const struct drop_filter *filter, uint64_t incarnation, c
            (filter->log && is_void(filter->log, by));
 }
 
-// Removes the pauses and lifts that match the filter. Returns true if any were removed.
+// Removes the pauses and resumes that match the filter. Returns true if any were removed.
 static bool drop(struct rollback_entry *entry, struct drop_filter filter)
 {
     size_t pauses = 0, lifts = 0;
@@ -204,8 +205,8 @@ static const struct rollback_lift *oldest_lift(const struct rollback_entry *entr
     return oldest;
 }
 
-// Frees a slot by dropping the pauses that were lifted longest ago; returns false if there are none. This is
-// safe: a replayed pause only stops the job until its resume is resent too.
+// Makes space by forgetting the pauses that were resumed longest ago. Returns false if there are none. This
+// is safe: if such a pause is replayed, it stops the job only until its resume is sent again too.
 static bool free_slot(struct rollback_entry *entry)
 {
     while (entry->pause_count + entry->lift_count >= ROLLBACK_PAUSE_COUNT_MAX) {
@@ -459,7 +460,8 @@ static bool recheck(struct rollback_guard *guard, struct rollback_entry *entry,
         changed = true;
     }
     if (entry->deleted.incarnation && is_void(log, &entry->deleted.by)) {
-        // Incarnations before the current one stay deleted, whoever deleted them.
+        // The signer of the deletion was revoked. Undo the deletion, but keep all incarnations before the
+        // current definition's deleted.
         uint64_t before = entry->definition.incarnation ? entry->definition.incarnation - 1 : 0;
         entry->deleted = (struct rollback_delete){before, entry->definition.by};
         changed = true;

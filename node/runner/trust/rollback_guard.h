@@ -20,10 +20,11 @@
 #include "proto/record/definition.h"
 
 enum {
-    ROLLBACK_KNOWN = 1,             // the record was already applied
-    ROLLBACK_SUPERSEDED,            // a newer record is known
-    ROLLBACK_FULL,                  // LIMIT_JOB_COUNT_MAX names are stored, or the job has too many pauses
-    ROLLBACK_PAUSE_COUNT_MAX = 512, // per job, including lifted pauses
+    ROLLBACK_KNOWN = 1,  // the record was already applied
+    ROLLBACK_SUPERSEDED, // a newer record is known
+    ROLLBACK_FULL,       // LIMIT_JOB_COUNT_MAX names are stored, or the job has too many pauses
+    // Maximum pauses stored per job, including those already ended by a resume
+    ROLLBACK_PAUSE_COUNT_MAX = 512,
 };
 
 // Identifies a signed record and its signer.
@@ -45,7 +46,7 @@ struct rollback_delete { // incarnation 0 means never deleted
 struct rollback_pause {
     struct rollback_signed by;
     uint64_t incarnation;
-    int64_t until_ms; // end of the pause, or 0 for until resumed
+    int64_t until_ms; // when the pause ends, or 0 if it lasts until the job is resumed
 };
 
 struct rollback_lift { // cancellation of one pause by a resume record
@@ -75,7 +76,8 @@ struct rollback_guard {
 };
 
 int rollback_open(struct rollback_guard *guard, int directory) WARN_UNUSED;
-void rollback_close(struct rollback_guard *guard); // safe after a failed open
+// Closes the guard. May be called even if rollback_open failed.
+void rollback_close(struct rollback_guard *guard);
 
 // Returns the state of a job, or NULL if the name is unknown.
 const struct rollback_entry *rollback_find(const struct rollback_guard *guard, const char *namespace_name,
@@ -94,7 +96,8 @@ int rollback_delete(struct rollback_guard *guard, const struct removal *removal,
 int rollback_pause(struct rollback_guard *guard, const struct pause *pause,
                    const struct rollback_signed *by) WARN_UNUSED; // also applies resumes
 
-// Removes the records that a change of the authority log has made void. Returns 0 or -errno.
+// Removes the records that are no longer valid because the authority log has revoked their signer. Returns 0
+// or -errno.
 int rollback_recheck(struct rollback_guard *guard, const struct authority_log *log) WARN_UNUSED;
 // Syncs changes to disk, and compacts the file when it has grown too large. Returns 0 or -errno.
 int rollback_sync(struct rollback_guard *guard) WARN_UNUSED;

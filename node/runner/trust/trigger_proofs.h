@@ -14,14 +14,15 @@
 enum {
     PROOFS_REQUEST_COUNT_MAX = 4096, // when full, the request that expires first is evicted
     PROOFS_EVENT_COUNT_MAX = 256,    // when full, the oldest event is evicted
-    PROOFS_CAUSE_COUNT_MAX = 256,    // when full, the oldest cause is evicted
+    // Maximum sets of upstream results, one per start that they trigger; the oldest set is evicted first
+    PROOFS_CAUSE_COUNT_MAX = 256,
 };
 
 struct proofs_request { // a verified run request
     struct hash id;
     struct node_id signer;
     struct run_request request; // the request, without its target list
-    struct arena arena;         // holds its arguments and variables
+    struct arena arena;         // holds the request's arguments and environment variables
     bool targets_self;          // the request has no targets or includes this node
 };
 
@@ -36,8 +37,9 @@ struct proofs_event {
 struct proofs_result {
     char job[NAME_JOB_SIZE];
     struct node_id signer;
-    struct run_id run;               // run id, or zero for a skip record
-    struct upstream_result upstream; // its `job` pointer is NULL; use the `job` array above
+    struct run_id run; // run id, or zero for a skip record
+    // The upstream job's result; its `job` pointer is NULL, because the name is in this struct's `job`
+    struct upstream_result upstream;
 };
 
 struct proofs_cause {
@@ -62,7 +64,7 @@ const struct proofs_request *proofs_find_request(const struct proofs *proofs, co
 const struct proofs_event *proofs_find_event(const struct proofs *proofs, const struct hash *id);
 struct proofs_cause *proofs_find_cause(const struct proofs *proofs, const struct hash *cause);
 
-// Stores a run request unless it is already stored, and then takes ownership of its arena.
+// Stores a run request and takes ownership of its arena. Does neither if the request is already stored.
 void proofs_add_request(struct proofs *proofs, struct proofs_request *request);
 void proofs_add_event(struct proofs *proofs, const struct proofs_event *event); // copies the data
 void proofs_add_result(struct proofs *proofs, const struct hash *cause, uint8_t index,

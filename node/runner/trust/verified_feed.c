@@ -63,8 +63,8 @@ static bool is_own_record(struct input *input)
            memcmp(&record.node_key, &verified->pin.node_key, sizeof record.node_key) == 0;
 }
 
-// Adds a record to the directory of other nodes. The directory is cleared when full, which is safe because a
-// node's proof is resent with each of its events.
+// Adds a record to the directory of other nodes. The directory is cleared when full. That is safe, because
+// the records that identify a node are sent again with each event that it signs.
 static void feed_other(struct verified_records *verified, const struct envelope *envelope, bool is_verified)
 {
     if (verified->others.records.count >= OTHER_RECORD_COUNT_MAX) {
@@ -77,7 +77,7 @@ static void feed_other(struct verified_records *verified, const struct envelope 
         (void)!directory_add(&verified->others, &verified->authority, envelope->raw);
     struct record_id dropped;
     while (directory_pop_dropped(&verified->others, &dropped)) {
-        // These records are not on disk, so there is nothing to delete.
+        // Just empty the list of dropped records. They were never on disk, so there is nothing to delete.
     }
 }
 
@@ -134,12 +134,12 @@ static bool is_permitted(struct input *input, struct permission_request request)
 
 static int handle_outcome(struct input *input, int outcome)
 {
-    return outcome == ROLLBACK_FULL ? refuse(input, "the runner's limit on jobs or pauses is reached")
+    return outcome == ROLLBACK_FULL ? refuse(input, "the runner has reached its limit on jobs or pauses")
                                     : MIN_OF(outcome, 0);
 }
 
-// Verifies and caches a definition. If its id matches the rollback guard, it was verified before, so the
-// checks are skipped.
+// Verifies and caches a definition. The checks are skipped if the rollback guard already holds its id,
+// because it was then verified earlier.
 static int feed_definition(struct input *input, const struct rollback_signed *by)
 {
     struct verified_records *verified = input->verified;
@@ -204,7 +204,8 @@ static int feed_request(struct input *input, const struct rollback_signed *by)
                         node_id_is_among(&input->verified->self, request->targets, request->target_count);
     request->targets = NULL;
     request->target_count = 0;
-    // Free the arena unless it holds overrides, because thousands of requests may be stored.
+    // Free the arena unless the request overrides arguments or variables. This saves memory, since thousands
+    // of requests may be stored.
     if (!run_request_changes_command(request)) {
         arena_deinit(&item.arena);
         item.arena = (struct arena){0};
@@ -259,7 +260,7 @@ static int feed(struct input *input)
     case ENVELOPE_GENESIS:
     case ENVELOPE_GRANT:
     case ENVELOPE_RESULT:
-        return 0; // accepted, but no start depends on these kinds in this build
+        return 0; // Accept these kinds of record without storing them, because no start depends on them.
     default:
         input->answer.record = (struct hash){0}; // an unsupported record has no id
         return refuse(input, "the runner does not accept this kind of record");
@@ -299,8 +300,8 @@ static struct proofs_result result_of(const struct event_row *row)
     return result;
 }
 
-// Decodes row `index` of the envelope. Returns NULL, or why it is unusable. Rollout tasks cannot be
-// distinguished from per-node runs here; the core excludes them.
+// Decodes item `index` of the envelope as an upstream result. Returns NULL on success, or why the item is
+// unusable. A task of a rollout looks like a per-node run here, so the network process must filter those out.
 static const char *read_result(const struct envelope *envelope, size_t index,
                                struct proofs_result *ret_result)
 {

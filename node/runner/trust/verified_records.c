@@ -23,7 +23,7 @@ int verified_create(int runner_directory, const struct verified_initial *initial
 {
     AUTO_FREE struct bytes *chain = base_alloc(initial->authority_count + 1, sizeof *chain);
     static const char *const names[] = {"authority", "node", "floors", "journal"};
-    // Remove files of an earlier attempt that failed before writing the pin
+    // Remove any files left by an earlier `init` or `join` that failed partway.
     for (size_t i = 0; i < COUNT_OF(names); i++)
         unlinkat(runner_directory, names[i], 0);
     chain[0] = initial->genesis;
@@ -36,7 +36,7 @@ int verified_create(int runner_directory, const struct verified_initial *initial
     for (size_t i = 2; r == 0 && i < COUNT_OF(names); i++)
         r = write_file(runner_directory, names[i], NULL, 0);
     if (r == 0)
-        // The pin is written last, so its presence implies that all other files exist.
+        // The identity file (the pin) is written last, so its presence implies that all other files exist.
         r = pin_save(runner_directory, &initial->pin);
     return r;
 }
@@ -67,7 +67,7 @@ static void load_node(void *context, struct bytes envelope)
     *APPEND(records->items, records->count, records->capacity) = copy;
 }
 
-// Loads the node records. Some depend on others, so passes repeat until one adds nothing.
+// Loads the node records. Some depend on others, so the list is read repeatedly until no more can be added.
 static int open_nodes(struct verified_records *verified, int directory)
 {
     struct node_records records = {0};

@@ -43,9 +43,10 @@ struct verified_answer {
     struct reason reason;
 };
 
-// Input of verified_create, which init and join use to write the first files of DIR/runner durably; it
-// returns 0 or -errno. The caller must have verified the envelopes: genesis, the authority log in order, and
-// this node's proof (its node record, or the invites and admissions of it and its inviters).
+// Input of verified_create, which `init` and `join` call to write the first files of DIR/runner. The caller
+// must already have verified the records: genesis, the authority log in order, and those that prove this
+// node's membership (its node record, or the chain of invites and admissions that leads to it).
+// verified_create returns 0 or -errno.
 struct verified_initial {
     struct pin pin;
     struct bytes genesis;
@@ -59,7 +60,8 @@ int verified_create(int runner_directory, const struct verified_initial *initial
 // Loads the files in DIR/runner. Returns false, with a reason, if one is missing or damaged.
 bool verified_open(struct verified_records *verified, int runner_directory,
                    struct reason *ret_reason) WARN_UNUSED;
-void verified_close(struct verified_records *verified); // safe after a failed open
+// Closes the files. May be called even if verified_open failed.
+void verified_close(struct verified_records *verified);
 // Returns the number of bytes skipped as corrupt or truncated when the files were opened.
 uint64_t verified_lost_bytes(const struct verified_records *verified);
 
@@ -79,7 +81,8 @@ int verified_sync(struct verified_records *verified) WARN_UNUSED;
 
 // Returns a verified node, even a revoked one, or NULL.
 const struct directory_node *verified_node(const struct verified_records *verified, const struct node_id *id);
-// Returns this node's directory entry, or NULL if no record proves it yet; it then matches no job.
+// Returns this node's directory entry, or NULL if no verified record describes this node yet. In that case no
+// job may run here.
 const struct directory_node *verified_self(const struct verified_records *verified);
 
 #endif

@@ -12,7 +12,8 @@
 #include "node/os/file.h"
 #include "node/os/process_log.h"
 
-static const char VARIABLE[] = "KATYDID_BEQUEST"; // holds the descriptor of the in-memory state file
+// Environment variable that tells the new program which descriptor holds the old runner's state
+static const char VARIABLE[] = "KATYDID_BEQUEST";
 
 // --- messages ----------------------------------------------------------------
 
@@ -186,7 +187,8 @@ static int exec_program(struct hot_upgrade *upgrade)
     const char **words = at < request->count ? request->words + at : line.words;
     setenv(VARIABLE, number_of((size_t)file).text, 1);
     upgrade_state_keep_open(&upgrade->state, true);
-    execv(upgrade->program, (char *const *)(uintptr_t)words); // exec does not modify the strings
+    // The cast is safe, because exec does not modify the strings.
+    execv(upgrade->program, (char *const *)(uintptr_t)words);
     int error = errno;
     upgrade_state_keep_open(&upgrade->state, false);
     unsetenv(VARIABLE);
@@ -233,7 +235,8 @@ bool hot_upgrade_tick(struct hot_upgrade *upgrade, bool is_exiting, bool is_netw
     else if (!awaits_start(upgrade->state.processes))
         try_upgrade(upgrade);
     else if (now_ms >= upgrade->until_ms)
-        refuse(upgrade, "a starting job is blocked on its command or directory; cancel that run first");
+        refuse(upgrade,
+               "a job is stuck while accessing its command or working directory; cancel that run first");
     else
         upgrade->until_ms = MIN_OF(upgrade->until_ms, now_ms + HOT_UPGRADE_START_MS);
     return was_accepted && !upgrade->program;

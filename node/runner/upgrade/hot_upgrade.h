@@ -32,8 +32,8 @@ enum {
     HOT_UPGRADE_OFFER_COUNT
 };
 enum { HOT_UPGRADE_FORMAT, HOT_UPGRADE_PROGRAM, HOT_UPGRADE_REQUEST_COUNT };
-// The answer is HOT_UPGRADE_DONE and the number of continuing runs, or another word and the reason for the
-// refusal.
+// Positions of the strings in the runner's answer. The status is HOT_UPGRADE_DONE, with the number of runs
+// still going as the detail. Any other status is a refusal, with its reason as the detail.
 enum { HOT_UPGRADE_STATUS, HOT_UPGRADE_DETAIL, HOT_UPGRADE_ANSWER_COUNT };
 
 enum {
@@ -54,12 +54,12 @@ bool hot_upgrade_receive(int socket, struct hot_upgrade_message *ret_message) WA
 void hot_upgrade_deinit_message(struct hot_upgrade_message *message);
 // Sends `words` as one message. Errors are ignored; the caller notices that no answer arrives.
 void hot_upgrade_send(int socket, const char *const *words, size_t count);
-// Returns the index of the command line, which follows `head_count` or more strings and an empty one. Returns
-// message->count if there is none.
+// Returns the index at which the command line starts in a message, or message->count if there is none. The
+// command line follows the first empty string at or after index `head_count`.
 size_t hot_upgrade_find_line(const struct hot_upgrade_message *message, size_t head_count);
 
-// The caller sets the first four fields, points `state.requester` at `requester`, and sets both descriptors
-// to -1.
+// State of a hot upgrade. To initialize it, set the first four fields, point `state.requester` at
+// `requester`, and set `listener` and `requester` to -1.
 struct hot_upgrade {
     struct upgrade_state state;         // state passed to the next program
     struct journal *journal;            // borrowed; synced before the exec
@@ -82,11 +82,13 @@ void hot_upgrade_open(struct hot_upgrade *upgrade);
 void hot_upgrade_close(struct hot_upgrade *upgrade);
 
 int hot_upgrade_descriptor(const struct hot_upgrade *upgrade); // descriptor to poll for reading, or -1
-// Call when the descriptor is readable. Returns true if an upgrade was accepted: the caller must then stop
-// the network process. `is_exiting`: the runner has been asked to stop, so upgrades are refused.
+// Handles a client's connection or request; call it when hot_upgrade_descriptor is readable. Returns true if
+// an upgrade was accepted, in which case the caller must stop the network process. Upgrades are refused if
+// the runner is stopping (`is_exiting`).
 bool hot_upgrade_read(struct hot_upgrade *upgrade, bool is_exiting) WARN_UNUSED;
-// Executes the new program once the network process is down and no start is pending; does not return then.
-// Returns true if an accepted upgrade was aborted: the caller may restart the network process.
+// Executes the new program, without returning, once the network process has exited and no command is still
+// starting. Returns true if an accepted upgrade was aborted, in which case the caller may restart the network
+// process.
 bool hot_upgrade_tick(struct hot_upgrade *upgrade, bool is_exiting, bool is_network_down,
                       uint64_t now_ms) WARN_UNUSED;
 

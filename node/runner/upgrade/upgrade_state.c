@@ -28,7 +28,8 @@ static void frame(struct wire *wire, struct frame *member)
         wire_bytes(wire, encoded.data, encoded.size);
     else
         wire_check(wire, frame_decode(reader_bytes(&wire->reader, size), member) == 0);
-    // A STARTED frame does not encode the resource usage so far, so it is added here.
+    // Encode or decode the run's resource usage so far separately, because a STARTED frame does not include
+    // it.
     WIRE_NUMBER(wire, member->user_ms, 8);
     WIRE_NUMBER(wire, member->system_ms, 8);
     WIRE_NUMBER(wire, member->memory_bytes, 8);

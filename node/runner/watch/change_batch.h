@@ -12,7 +12,8 @@ enum { BATCH_COUNT_MAX = SNAPSHOT_COUNT_MAX };
 struct batch {
     struct snapshot_change *items; // owned; sorted by name
     size_t count, capacity;
-    uint32_t unnamed; // number of changes beyond BATCH_COUNT_MAX
+    // Number of changes that were only counted, because BATCH_COUNT_MAX names were already stored
+    uint32_t unnamed;
 };
 
 void batch_deinit(struct batch *batch); // leaves the batch empty and reusable

@@ -19,8 +19,8 @@ void watchers_init(struct watchers *watchers, struct verified_records *verified,
         (struct watchers){.verified = verified, .child = child, .ready = epoll_create1(EPOLL_CLOEXEC)};
 }
 
-// Kills the watcher and closes its pipe. The pid is kept, so that reaping it counts as a crash and triggers
-// the backoff.
+// Kills the watcher and closes its pipe. Its pid stays recorded, so that its exit is treated as a crash and
+// the restart is delayed.
 static void kill_watcher(struct watchers_item *item)
 {
     if (item->pid)
@@ -79,7 +79,8 @@ void watchers_consume(struct watchers *watchers, const struct hash *token)
 {
     for (size_t i = 0; i < watchers->change_count; i++)
         if (hash_equal(&watchers->changes[i].token, token))
-            watchers->changes[i].sent_ms = UINT64_MAX; // keep the entry, because a retry may follow
+            // Stop resending the change, but keep it, because a retry of the run may need it.
+            watchers->changes[i].sent_ms = UINT64_MAX;
 }
 
 // --- processes ---------------------------------------------------------------
@@ -102,7 +103,8 @@ static void send_status(struct watchers *watchers, const struct watchers_item *i
     child_send(watchers->child, &frame);
 }
 
-// Sets the watcher's status and reports it if it changed. `reason` is packed, or "" if the watcher works.
+// Sets the watcher's status and reports it if it changed. `reason` is an encoded reason for the failure, or
+// "" if the watcher works.
 static void set_status(struct watchers *watchers, struct watchers_item *item, const char *reason)
 {
     char text[FRAME_REASON_SIZE];
@@ -160,7 +162,8 @@ void watchers_register(struct watchers *watchers, const struct hash *definition)
         if (decoded.triggers[i].kind == DEFINITION_FILE && !item)
             add(watchers, definition, (uint16_t)i);
         else if (item && item->error[0])
-            send_status(watchers, item); // the network process may have restarted
+            // Send the error again, because the network process may have restarted and lost it.
+            send_status(watchers, item);
     }
 }
 
@@ -180,7 +183,8 @@ void watchers_enable(struct watchers *watchers, struct watchers_item *item,
         changes,          quiet,          throttle,      NULL};
     char *const environment[] = {NULL};
     char *argv[COUNT_OF(words)];
-    memcpy(argv, words, sizeof argv); // exec does not modify the strings
+    // Copy the pointers to drop const. This is safe, because exec does not modify the strings.
+    memcpy(argv, words, sizeof argv);
     const struct spawn_request request = {.argv = argv,
                                           .environment = environment,
                                           .path = "/",

@@ -26,21 +26,23 @@ enum {
     WATCHERS_RESEND_MS = 2000,
     WATCHERS_RETRY_MS_MIN = 1000,
     WATCHERS_RETRY_MS_MAX = 300 * 1000,
-    WATCHERS_STABLE_MS = 60 * 1000, // a watcher that lived this long resets the backoff
+    WATCHERS_STABLE_MS = 60 * 1000, // if a watcher ran this long before it died, its restart delay is reset
     WATCHERS_NAME_SIZE = 81,        // buffer for a file name in messages
 };
 
 struct watchers_item { // one file trigger of one definition
     struct hash definition;
     uint16_t trigger;
-    pid_t pid;        // watcher process, or 0 if none is running
-    int output;       // read end of the watcher's pipe, or -1
-    bool is_adopted;  // the watcher was inherited in a hot upgrade
-    pid_t former_pid; // inherited watcher that is handing over to its replacement, or 0
+    pid_t pid;       // watcher process, or 0 if none is running
+    int output;      // read end of the watcher's pipe, or -1
+    bool is_adopted; // the watcher was inherited in a hot upgrade
+    // Watcher from before a hot upgrade that is still passing its state to its replacement, or 0
+    pid_t former_pid;
     uint64_t started_ms, retry_ms;
     unsigned deaths;
-    bool is_reported;              // the watcher's status has been reported
-    char error[FRAME_REASON_SIZE]; // packed reason why watching fails, or "" if it works or is disabled
+    bool is_reported; // the watcher's status has been reported
+    // Why watching fails, as an encoded reason (proto/reason/reason.h); "" if it works or is disabled
+    char error[FRAME_REASON_SIZE];
 };
 
 struct watchers_change {
@@ -65,8 +67,8 @@ struct watchers {
 
 void watchers_init(struct watchers *watchers, struct verified_records *verified, struct child *child);
 void watchers_deinit(struct watchers *watchers); // kills all watchers
-// Adopts a watcher from before a hot upgrade (upgrade_state.h). It is soon replaced without missing a change
-// (watch.h).
+// Takes over a watcher process that was started before a hot upgrade. A new watcher soon replaces it, without
+// missing a change (watch.h).
 void watchers_adopt(struct watchers *watchers, const struct watchers_item *item);
 // Registers the file triggers of a definition that was just accepted.
 void watchers_register(struct watchers *watchers, const struct hash *definition);
@@ -77,13 +79,15 @@ void watchers_prune(struct watchers *watchers, bool is_stopping);
 // job may run on this node.
 void watchers_enable(struct watchers *watchers, struct watchers_item *item,
                      const struct definition *definition, const struct account *user, uint64_t now_ms);
-// Stops the watcher of a job that may not run here. `user_error` is why `user` was not found, or REASON_NONE.
+// Stops the watcher of a job that may not run on this node. `user_error` says why the job's user could not be
+// looked up, or is REASON_NONE.
 void watchers_disable(struct watchers *watchers, struct watchers_item *item, enum reason_code user_error,
                       const char *user);
 // Expires old file events and resends those that no START has consumed. Call once a second.
 void watchers_tick(struct watchers *watchers, uint64_t now_ms);
 bool watchers_has(const struct watchers *watchers, pid_t pid);
-void watchers_ended(struct watchers *watchers, pid_t pid, uint64_t now_ms); // call for every reaped child
+// Call for every reaped child, to detect that a watcher has exited.
+void watchers_ended(struct watchers *watchers, pid_t pid, uint64_t now_ms);
 // Returns the file change with this token, or NULL.
 const struct watchers_change *watchers_find(const struct watchers *watchers, const struct hash *token);
 // Stops resending a file change, because a START for it was accepted.

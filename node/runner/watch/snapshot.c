@@ -91,7 +91,8 @@ static const struct snapshot_entry *find(const struct snapshot *snapshot, const 
                            : NULL;
 }
 
-// Returns true if `there` contains the same file as `entry` under a name that `here` lacks.
+// Returns true if the file was renamed: snapshot `there` contains the same file as `entry`, under a name that
+// snapshot `here` lacks.
 static bool has_moved(const struct snapshot *here, const struct snapshot *there,
                       const struct snapshot_entry *entry)
 {

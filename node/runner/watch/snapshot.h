@@ -14,7 +14,7 @@
 enum { SNAPSHOT_COUNT_MAX = 16384 };
 
 struct snapshot_entry {
-    char name[NAME_MAX + 1]; // "" if the watched path is not a directory
+    char name[NAME_MAX + 1]; // file name, or "" if the watched path is a single file rather than a directory
     dev_t device;
     ino_t inode;
     off_t size;
@@ -31,7 +31,7 @@ struct snapshot {
 
 struct snapshot_change {
     uint32_t kind;           // one bit of enum definition_file_change
-    char name[NAME_MAX + 1]; // for a move, the new name
+    char name[NAME_MAX + 1]; // name of the changed file; for a move, its new name
 };
 
 struct snapshot_changes {

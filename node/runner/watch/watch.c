@@ -34,8 +34,9 @@ struct watch {
     uint64_t changed_ms;  // when the last change was seen
     uint64_t reported_ms; // time of the last change report, or 0 if none
     bool is_state_sent;
-    int sent_problem;          // errno sent in the last state report
-    uint64_t differs_since_ms; // time since which the state has differed from the reported one, or 0
+    int sent_problem; // the errno last reported to the runner, or 0 if the path was readable
+    // Since when the path's errno has differed from the one last reported, or 0 if it does not differ
+    uint64_t differs_since_ms;
 };
 
 // Adds a new inotify watch if the path now refers to a different inode.
@@ -167,7 +168,8 @@ static bool inherit(struct watch *watch)
 {
     CLEANUP(buffer_deinit) struct buffer input = {0};
     struct watch_report report;
-    (void)fcntl(STDIN_FILENO, F_SETFL, 0); // the runner left the pipe non-blocking
+    // Switch stdin to blocking mode, because the runner left the pipe non-blocking.
+    (void)fcntl(STDIN_FILENO, F_SETFL, 0);
     (void)file_read(STDIN_FILENO, SIZE_MAX - 1, &input);
     struct wire wire = wire_reading(buffer_view(&input));
     do
@@ -193,7 +195,7 @@ static int open_retirement(void)
 // --- main loop ---
 
 // Waits for an inotify event or the next deadline. Returns true if the process should exit, because its
-// output is closed or it has retired.
+// output is closed or it has handed its state to a new watcher.
 static bool wait_for_event(struct watch *watch, uint64_t now_ms)
 {
     uint64_t wait_ms = WATCH_SCAN_MS;

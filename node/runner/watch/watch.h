@@ -15,7 +15,9 @@
 
 enum {
     WATCH_SCAN_MS = 2000,
-    WATCH_STATE_MS = 2000, // long enough to ignore a directory being replaced
+    // How long the path must stay unreadable (or readable again) before this is reported. The delay hides the
+    // moment in which a directory is replaced.
+    WATCH_STATE_MS = 2000,
     WATCH_QUIET_MS_DEFAULT = 1000,
     WATCH_ARGUMENT_COUNT = 5,
 };

@@ -207,7 +207,7 @@ class Machine(fleet_case.FleetCase):
         self.assertEqual(done.stderr.count("ignores the whole file"), 3)
         os.rename(self.root + "/usr/sbin/cron", self.root + "/usr/sbin/crond")
         done = self.imported("--system", status=fleet.PARTIAL)
-        self.assertRegex(done.stderr, "(?s)parsed as cronie does.* 5 jobs,")
+        self.assertRegex(done.stderr, "(?s)parsed with the rules of cronie.* 5 jobs,")
 
     def test_crontab_of_a_removed_user_is_not_imported(self):
         self.add_users("gone", "linked")
@@ -220,7 +220,7 @@ class Machine(fleet_case.FleetCase):
         self.put("/etc/crontabs/root", "0 3 * * * backup $(date +%F)\n", 0o600)
         for turn in (["/etc/crontabs/root"], ["--system"], ["--user", "root"]):
             done = self.imported(*turn)
-            self.assertIn("parsed as busybox", done.stderr)
+            self.assertIn("parsed with the rules of busybox", done.stderr)
             self.assertIn('    shell: "backup $(date +%F)"\n    user: root\n', done.stdout)
             self.put("/usr/sbin/busybox", "")
             if os.path.exists(self.root + "/usr/sbin/cron"):

@@ -133,7 +133,7 @@ class Jobs(Case):
         one.run("run", "loud", "--wait")
         found = self.wait_for(one, r"^resting will not run: it is paused by \S+ since .*: new disk$",
                               r"^nowhere will not run: .*role=none", r"^busy did not run .*: the previous run \(due .*\) has been running for",
-                              r"^dark will not run: blackout until", r"^gives-up will not run: paused itself .* in a row$",
+                              r"^dark will not run: blackout until", r"^gives-up will not run: paused itself .* in a row\)$",
                               r"^the log of loud .* was truncated in the middle: the run wrote 106.* limit is 16")
         self.assertEqual([finding["needs_person"] for finding in found], [False, True, False, False, True, False])
         self.assertFalse(one.ask("show", "resting")["paused"])  # the suggested command resumed the job
@@ -182,7 +182,7 @@ class Jobs(Case):
         for job in ("second", "member", "picky"):
             one.run("run", job)
         self.wait_for(one, r"^second is late on one, which is at capacity: .*behind hog", r"^member is late on one: .*group disk",
-                      r"^picky is \S+ late .*: it waited for a condition: .*exited with 1")
+                      r"^picky is \S+ late .*: it waited for a condition: .*exited with status 1")
         open(gate, "w", encoding="utf-8").close()
         self.wait_for(one, r"^second was \S+ late .*: one was at capacity; it waited \S+ behind hog",
                       r"^member was \S+ late .*: it waited \S+ for group disk, behind holder",

@@ -107,7 +107,7 @@ class Channels(fleet_case.FleetCase):
     def test_failure_and_recovery_reach_every_channel_with_output_as_plain_text(self):
         node, web, mail = self.node, self.web, self.mail_server()
         output = node.run("notify", "add", "phone", f"{web.url}/topic").stdout
-        self.assertEqual(output, "phone gets alerts for: jobs that fail, miss or are blocked; nodes offline for 10 minutes\n"
+        self.assertEqual(output, "phone gets alerts for: jobs that fail, are missed or are blocked; nodes offline for 10 minutes\n"
                                "sent a test to phone, from nas: HTTP 200\n")
         hooked = self.write("hooked", "")
         hook = self.write("hook", HOOK.replace("FILE", hooked), 0o700)

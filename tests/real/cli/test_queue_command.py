@@ -56,7 +56,7 @@ class Queues(fleet_case.FleetCase):
         self.assertEqual(([run["job"] for run in two["runs"]], two["more"]), (["backup", "report"], 1))
         self.assertEqual((two["capacity"]["slots"], two["used"]["slots"], two["is_own"]), (1, 1, True))
 
-        sentence = r"waiting for .* behind backup, priority 80; to start .*, end "
+        sentence = r"waiting for .* behind backup, priority 80; expected to start .*, end "
         for command in (["runs"], ["runs", "report"], ["why", "report"], ["jobs"]):
             self.assertRegex(self.one.run(*command).stdout, sentence, command)
         self.assertEqual(self.one.runs("report")[0]["queue"]["behind"], "backup")

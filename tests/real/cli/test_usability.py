@@ -58,7 +58,7 @@ class Usability(fleet_case.FleetCase):
         self.fleet.environment["TZ"] = "UTC"
         self.assertEqual(after("--at", "2090-01-01T09:00")[:2], ['at: ["2090-01-01T00:00:00.000Z"]', "zone: Asia/Tokyo"])
         self.assertEqual(one.ask("set", "job", "--retry", "2"), {"name": "job", "version": 4, "changed": False})
-        for options, status, output in ((("--at", "2020-01-01"), fleet.FAILED, "never due"),
+        for options, status, output in ((("--at", "2020-01-01"), fleet.FAILED, "never be due"),
                                       (("--unset", "at"), fleet.USAGE, "no trigger"),
                                       (("--unset", "tiem-limit"), fleet.USAGE, "did you mean time-limit?"),
                                       (("--weekly", "02:30"), fleet.USAGE, "--weekly: `02:30`: expected days and a time"),
@@ -132,7 +132,7 @@ class Usability(fleet_case.FleetCase):
         self.assertIn("a script needs a first line", one.run("run", "bare", "--wait", status=fleet.FAILED).stdout)
         self.assertRegex(one.run("run", "crlf-by-shell", "--wait", status=fleet.FAILED).stdout, "exit 127: .* Windows line endings")
         added = one.run("add", "once", "--at", "02:30", "--user", user, "--", crlf)
-        self.assertRegex(added.stdout, r"\nonce .*\nnote  for every day: katydid set once --daily 02:30\n$")
+        self.assertRegex(added.stdout, r"\nonce .*\nnote  to run it every day: katydid set once --daily 02:30\n$")
         self.assertIn("Windows line endings", added.stderr)
         renamed = one.run("apply", "-", "--user", user, stdin="katydid: 1\njobs: {fine: {every: 1w, run: [date]}}")
         self.assertIn("well duplicates fine and is not in the files", renamed.stderr)

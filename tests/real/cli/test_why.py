@@ -58,7 +58,7 @@ class Times(fleet_case.FleetCase):
 
     def test_time_in_dst_gap_is_explained(self):
         for job, what in (("after-gap", "it is due right after the jump (gap: run-after)"),
-                          ("skips", "nothing is due instead (gap: skip)"),
+                          ("skips", "that run is skipped (gap: skip)"),
                           ("hourly", "it is due every elapsed hour, so no run is skipped"),
                           ("noon", "it would not be due at that time of day")):
             output = self.why(job, GAP)
@@ -73,7 +73,7 @@ class Times(fleet_case.FleetCase):
     def test_ambiguous_dst_time_is_explained(self):
         for job, what in (("once", "it is due the first time only (overlap: once)"),
                           ("twice", "it is due both times"), ("hourly", "it is due both times"),
-                          ("noon", "it is due neither time")):
+                          ("noon", "it is not due at either time")):
             output = self.why(job, OVERLAP)
             self.assertIn("02:30 occurs twice (the clock goes back 03:00 -> 02:00): this is the first", output)
             self.assertIn(what, output)

@@ -123,8 +123,8 @@ jobs:
                       self.run_cli("next", *berlin, "--from", "2027-03-28").stdout)
         self.assertIn("02:30 occurs twice (the clock goes back 03:00 -> 02:00): this is the first",
                       self.run_cli("next", *berlin, "--from", "2027-10-31").stdout)
-        self.assertIn("never again after that", self.run_cli("next", "0 0 * * *", "--from", "2489-12-30").stdout)
-        self.assertNotIn("never again", self.run_cli("next", *berlin).stdout)
+        self.assertIn("no further due times", self.run_cli("next", "0 0 * * *", "--from", "2489-12-30").stdout)
+        self.assertNotRegex(self.run_cli("next", *berlin).stdout, "never again|no further due times")
         self.assertIn("derived from the job's name", self.run_cli("next", "H 3 * * *").stderr)
         self.assertNotIn("derived from the job's name", self.run_cli("next", "0 3 * * THU").stderr)
 

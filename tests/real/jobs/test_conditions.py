@@ -40,7 +40,7 @@ class Sensors(Conditions):
             try:
                 fleet.wait_until(lambda: os.getloadavg()[0] >= 0.05, 60, "there is load")
                 self.assertRegex(self.outcome("busy", "--when", "load_below=0.01"),
-                                 r"^skipped: load at [\d.]+, needs below 0.01$")
+                                 r"^skipped: load at [\d.]+, but must be below 0.01$")
             finally:
                 busy.kill()
 
@@ -70,9 +70,9 @@ class Sensors(Conditions):
         flag, noted = self.fleet.path("flag"), self.fleet.path("pid")
         hangs = self.request_run("hangs", "--when", f"command=sleep 600 & echo $! > {noted}; wait")
         waits = self.request_run("waits", "--when", 'command=test -e "$FLAG"', "--env", f"FLAG={flag}", "--wait-limit", "1h")
-        self.wait_for_why("waits", "the condition command exited with 1")
+        self.wait_for_why("waits", "the condition command exited with status 1")
         self.assertRegex(self.outcome("never", "--when", "command=echo no; exit 3", "--wait-limit", "2s"),
-                         r"^skipped: .* exited with 3|^missed: wait limit")  # "missed" can occur if the host stalls
+                         r"^skipped: .* exited with status 3|^missed: wait limit")  # "missed" can occur if the host stalls
         self.assertFalse(self.one.ended("waits"))
         os.mkdir(flag)
         self.assertRegex(self.end_of("waits", waits), "^ok")

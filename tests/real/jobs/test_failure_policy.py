@@ -36,7 +36,7 @@ class Failing(fleet_case.FleetCase):
         fleet.wait_until(lambda: self.node.ended("slow"), 60, "the run has ended")
         row = self.node.ended("slow")[0]
         self.assertIn(row["outcome"], ("timeout", "missed"))  # "missed" can occur if the host stalls
-        self.assertIn("total limit", row["reason"])
+        self.assertIn("total time limit", row["reason"])
 
 
     def test_failing_job_pauses_until_resumed(self):
@@ -48,7 +48,7 @@ class Failing(fleet_case.FleetCase):
         fleet.wait_until(is_paused, 60, "the job has paused itself")
         self.node.kill_network_process()
         fleet.wait_until(is_paused, 60, "the job is still paused after a restart")
-        self.assertIn("failure 2 in a row", self.node.run("jobs").stdout)
+        self.assertIn("failed (2 in a row)", self.node.run("jobs").stdout)
         self.assertEqual(len(self.node.ended("sick", "failed")), 2)
         os.mkdir(path)
         self.node.run("resume", "sick")

@@ -90,7 +90,7 @@ class GroupOptions(fleet_case.FleetCase):
         self.assertRegex(node.run("check", self.write("{name: x, limit: 0}"), status=None).stderr,
                          r"jobs.yaml:3:\d+: .*a whole number from 1 to 10000")
         self.assertEqual(node.run("check", self.write("x", "{name: x, limit: 1}", "{name: y, limit: 2}")).stderr, "")
-        self.assertIn("job-0 allows 1 at a time and job-1 2", node.run("check", self.write("x", "{name: x, limit: 2}")).stderr)
+        self.assertIn("job-0 allows 1 at a time but job-1 allows 2", node.run("check", self.write("x", "{name: x, limit: 2}")).stderr)
         self.assertIn("differ in `per`", node.run("check", self.write("x", "{name: x, per: site}")).stderr)
 
     def test_group_option_round_trips(self):

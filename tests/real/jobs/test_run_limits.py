@@ -40,7 +40,7 @@ class SandboxCase(fleet_case.FleetCase):
 
     def check_memory_limit(self):
         answer = self.run_job("glutton", "--memory-limit", "64M", "--shell", GLUTTON, status=fleet.FAILED)
-        self.assertEqual(answer["reason"], "killed: memory limit 64 MB" if self.offers("memory by cgroup")
+        self.assertEqual(answer["reason"], "killed: memory limit 64 MB" if self.offers("memory is limited by cgroup")
                          else "exit 1; the memory limit was 64 MB per process")
         self.assertEqual(self.run_job("modest", "--memory-limit", "512M", "--shell", GLUTTON)["outcome"], "ok")
 
@@ -65,10 +65,10 @@ class Limits(SandboxCase):
         self.check_memory_limit()
 
     def test_process_limit_is_enforced_or_reported_as_unsupported(self):
-        if os.geteuid() == 0 and not self.offers("processes by cgroup"):
+        if os.geteuid() == 0 and not self.offers("process count by cgroup"):
             answer = self.run_job("free", "--process-limit", "10", "--shell", SWARM)
             self.assertEqual(answer["reason"], "process limit not enforced: no cgroup is available")
-        if not self.offers("processes by cgroup") and os.geteuid() != 0:
+        if not self.offers("process count by cgroup") and os.geteuid() != 0:
             self.skipTest("the rlimit also counts this user's other processes")
         user = ("--user", "daemon") if os.geteuid() == 0 else ()
         self.node.run("add", "swarm", "--every", "30d", *user, "--process-limit", "10", "--shell", SWARM)
@@ -79,7 +79,7 @@ class Limits(SandboxCase):
     def test_cpu_limit_is_enforced_or_reported_as_unsupported(self):
         spin = "until read a b c d e f g h i j k l m u s rest </proc/$$/stat; [ $((u + s)) -ge 20 ]; do :; done"
         answer = self.run_job("slow", "--cpu-limit", "0.1", "--shell", f"date +%s.%N; {spin}; date +%s.%N")
-        if not self.offers("cpu by cgroup"):
+        if not self.offers("CPU limits are enforced"):
             self.assertEqual(answer["reason"], "cpu limit not enforced: no cgroup is available")
             return
         began, ended = map(float, self.output("slow").split())
@@ -160,7 +160,7 @@ class Delegated(SandboxCase):
                 os.rmdir(path)
 
     def test_cgroup_controllers_are_used_and_restored(self):
-        self.assertEqual(self.offers("memory by cgroup"), "memory" in read(f"{self.cgroup}/cgroup.controllers"))
+        self.assertEqual(self.offers("memory is limited by cgroup"), "memory" in read(f"{self.cgroup}/cgroup.controllers"))
         self.check_memory_limit()
         self.node.stop()
         self.assertEqual((glob.glob(f"{self.cgroup}/*/"), read(f"{self.cgroup}/cgroup.subtree_control").split()), ([], []))

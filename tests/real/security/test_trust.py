@@ -13,9 +13,9 @@ LABEL = "role=edge"
 STRANGERS = ("by-node", "other-fleet", "unknown-key")
 REFUSALS = {
     "by-node": "unknown signer",
-    "other-namespace": "not in the signer's scope",
-    "other-user": "not in the signer's scope",
-    "other-action": "not in the signer's scope",
+    "other-namespace": "the signer's permissions do not allow this",
+    "other-user": "the signer's permissions do not allow this",
+    "other-action": "the signer's permissions do not allow this",
     "other-fleet": "unknown signer",
     "unknown-key": "unknown signer",
     "changed-body": "invalid signature",

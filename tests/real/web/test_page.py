@@ -197,7 +197,7 @@ class OneFleet(Page):
     def check_problems(self):
         tab = self.tab
         tab.wait("h1", "Needs attention")
-        for line in ("node shed has been offline", "job upload: failed; katydid why upload .* on nas: exit 12",
+        for line in ("node shed has been offline", "job upload: failed; see katydid why upload .* on nas: exit 12",
                      "channel phone cannot send", "node pi was cloned"):
             tab.wait(".findings li", line)
         tab.wait(".note.warn", "1 job has conflicting edits")

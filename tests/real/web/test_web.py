@@ -133,7 +133,7 @@ class Signing(fleet_case.FleetCase):
 
         connection, output = begin("apply", json.dumps({"text": TEXT, "version": ""}))
         with self.subTest("what for"):
-            self.assertRegex(output, r"(?s)signs: apply lab/backup.*\+ +zone: Europe/Berlin")
+            self.assertRegex(output, r"(?s)web page: apply lab/backup.*\+ +zone: Europe/Berlin")
         self.assertIn("passphrase", web.ask("/person/run", {"job": "any"}, 429)["end"]["text"])
         os.write(terminal, b"correct horse\n")
         self.assertIn(b" 200 ", connection.recv(1000))

@@ -98,7 +98,7 @@ static void only_the_reason_code_pauses_a_job(void **state)
     (void)state;
     struct definition definition = support_definition("backup");
     struct breaker breaker = {0};
-    const char *text = "paused itself after the run of 2027-03-28T01:30:00.000Z, failure 3 in a row";
+    const char *text = "paused itself after the run of 2027-03-28T01:30:00.000Z failed (3 in a row)";
     definition.pause_after = 3;
     breaker_skip(&breaker, &(struct ledger_skip){.status = LEDGER_SKIPPED, .reason = text});
     assert_int_equal(breaker_paused_ms(&breaker, &definition, &(struct attempt_table){0}), 0);

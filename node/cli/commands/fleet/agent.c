@@ -36,7 +36,7 @@ static int add_listen(const struct command_line *line, struct args *args)
     for (size_t i = 0; (text = command_line_find_nth(line, "listen", i)); i++) {
         struct address address;
         if (i == LIMIT_ADDRESS_COUNT_MAX)
-            return print_usage("--listen: at most %d addresses", LIMIT_ADDRESS_COUNT_MAX);
+            return print_usage("--listen accepts at most %d addresses", LIMIT_ADDRESS_COUNT_MAX);
         if (!address_parse(text, SOCKET_PORT_DEFAULT, &address))
             return print_usage("--listen %s: expected a numeric address and port, like 0.0.0.0:%d or [::]:%d",
                                text, SOCKET_PORT_DEFAULT, SOCKET_PORT_DEFAULT);
@@ -58,7 +58,7 @@ static int add_http(const struct command_line *line, struct args *args)
     add_option(args, "--http", text);
     for (size_t i = 0; (text = command_line_find_nth(line, "http-name", i)); i++) {
         if (i == AUTH_NAME_COUNT_MAX)
-            return print_usage("--http-name: at most %d names", AUTH_NAME_COUNT_MAX);
+            return print_usage("--http-name accepts at most %d names", AUTH_NAME_COUNT_MAX);
         if (!text[0] || strpbrk(text, ":/ "))
             return print_usage("--http-name %.60s: expected only a host name, like nas.lan", text);
         add_option(args, "--http-name", text);
@@ -84,7 +84,8 @@ static int read_capacity(const struct command_line *line, struct resources_item 
     capacity_fill(items, count);
     return *count <= RESOURCES_COUNT_MAX
                ? COMMAND_DONE
-               : print_usage("--resource: at most %d besides slots, cpu and memory", RESOURCES_COUNT_MAX - 3);
+               : print_usage("--resource accepts at most %d resources besides slots, cpu and memory",
+                             RESOURCES_COUNT_MAX - 3);
 }
 
 static int add_capacity(const struct command_line *line, struct args *args)
@@ -120,7 +121,7 @@ static int read_addresses(const struct command_line *line, const char *option,
         char where[32];
         snprintf(where, sizeof where, "--%s", option);
         if (i == LIMIT_ADDRESS_COUNT_MAX)
-            return print_usage("%s: at most %d addresses", where, LIMIT_ADDRESS_COUNT_MAX);
+            return print_usage("%s accepts at most %d addresses", where, LIMIT_ADDRESS_COUNT_MAX);
         RETURN_IF_ERROR(option_check_host(where, text));
         hosts[i] = text;
         *ret_count = i + 1;
@@ -132,7 +133,7 @@ static int read_metered(const struct command_line *line, struct sensors_machine 
 {
     for (const char *name; (name = command_line_find_nth(line, "metered", machine->metered_count));) {
         if (machine->metered_count == SENSORS_METERED_COUNT_MAX)
-            return print_usage("--metered: at most %d interfaces", SENSORS_METERED_COUNT_MAX);
+            return print_usage("--metered accepts at most %d interfaces", SENSORS_METERED_COUNT_MAX);
         if (!conditions_is_link(name))
             return print_usage("--metered %s: expected one interface name, like wlan0", name);
         machine->metered[machine->metered_count++] = name;

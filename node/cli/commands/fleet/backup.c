@@ -36,7 +36,7 @@ struct backup {
     struct archive_writer writer;
     struct inventory inventory;
     struct ids written;          // history records already written; several replicas send the same one
-    struct ids output_runs;      // runs of the current job that have output
+    struct ids output_runs;      // ids of the runs that have output, for the job being saved
     uint32_t segment_end;        // highest output segment index seen for the current run, plus 1
     char key_name[NAME_SIZE];    // name of the included operator key, or "" if none
     char unreachable[NAME_SIZE]; // an unreachable node that may hold more history, or ""
@@ -139,8 +139,9 @@ static int add_table(struct backup *backup)
     }
     RETURN_IF_ERROR(client_end(client));
     if (refusal)
-        return print_failure("the agent sent an invalid job record (%s); try again, or on another node",
-                             table_outcome_text(refusal));
+        return print_failure(
+            "the agent sent an invalid job record (%s); try again, or run the backup on another node",
+            table_outcome_text(refusal));
     return COMMAND_DONE;
 }
 
@@ -247,7 +248,8 @@ static int write_file(struct backup *backup, const char *path, const char *passp
     int status = file ? write_all(backup, file, passphrase) : print_failure("%s: %s", path, strerror(errno));
     int error = file_update_finish(&update, status == COMMAND_DONE ? 0 : -ECANCELED);
     bool is_unsupported =
-        update.is_in_place && error == -EINVAL; // some network shares cannot sync a directory
+        // Some network file systems do not support fsync on a directory
+        update.is_in_place && error == -EINVAL;
     if (status == COMMAND_DONE && error && !is_unsupported)
         status = print_failure("%s: %s", path, strerror(-error));
     if (file)

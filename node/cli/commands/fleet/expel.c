@@ -26,7 +26,7 @@ struct job {
 
 struct expelling {
     const char *node;
-    struct job *jobs; // owned: jobs that the node owned or that are pinned to it
+    struct job *jobs; // owned array of the jobs that the expelled node scheduled or that are pinned to it
     size_t count, capacity;
     bool is_expelled, is_purged;
 };

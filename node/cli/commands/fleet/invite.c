@@ -50,8 +50,8 @@ static int read_options(const struct command_line *line, struct inviting *inviti
 
 // ---- identity and addresses of the inviting node ----
 
-// Puts the local node's public key into the token. The pin file identifies the node, and its key comes from
-// signed directory records.
+// Puts the local node's public key into the token. The node's id is read from the data directory, and its key
+// is taken from the fleet's signed node records.
 static int load_key(struct inviting *inviting)
 {
     const struct directory_node *self =
@@ -139,10 +139,10 @@ static void print_token(const struct command_line *line, const struct inviting *
                                  (json_int_t)inviting->invite.uses));
     } else {
         print_line("%.*s", (int)text.size, (const char *)text.data);
-        print_notice(
-            "pass it to `katydid join -` on the new machine, on stdin; it admits %u machine%s and expires %s",
-            inviting->invite.uses, inviting->invite.uses == 1 ? "" : "s",
-            print_relative(inviting->invite.expires_ms, clock_wall_ms()).text);
+        print_notice("pass this token on stdin to `katydid join -` on the new machine; it admits %u "
+                     "machine%s and expires %s",
+                     inviting->invite.uses, inviting->invite.uses == 1 ? "" : "s",
+                     print_relative(inviting->invite.expires_ms, clock_wall_ms()).text);
         if (inviting->expels.size)
             print_notice("once the token is used, the current %s will be expelled",
                          command_line_find(line, "replace"));

@@ -24,7 +24,8 @@
 #include "node/os/socket.h"
 
 enum {
-    TOKEN_FILE_SIZE_MAX = 16 * 1024, // allows for line breaks added by a mail program
+    // Size limit of a token file, with space for line breaks added by a mail program
+    TOKEN_FILE_SIZE_MAX = 16 * 1024,
     FAILURES_SIZE = 2048,
     REPLY_TIMEOUT_MS = 30 * 1000,
 };
@@ -38,7 +39,7 @@ struct joining {
     struct join_client join_client;
     int socket; // connection to the inviting node, or -1
     struct join_verify new_node;
-    struct buffer keys_record; // this node's signed keys record
+    struct buffer keys_record; // signed record that announces this node's public keys
     struct record_id keys_id;
     char failures[FAILURES_SIZE]; // error text for each address tried
 };
@@ -59,7 +60,7 @@ static int read_all(int file, const char *path, char *out, size_t *ret_size)
         if (count == 0 || is_line)
             break;
         if (size == TOKEN_FILE_SIZE_MAX)
-            return print_failure("%s: far too large for a token", path);
+            return print_failure("%s is too large to be an invite token", path);
     }
     *ret_size = size;
     return COMMAND_DONE;
@@ -163,9 +164,9 @@ static const char *failure_text(const struct join_client *join_client)
     case JOIN_CLIENT_BROKEN:
         return stream_outcome_text(join_client->stream_outcome);
     case JOIN_CLIENT_MALFORMED:
-        return "this version cannot parse its reply";
+        return "this version cannot parse the other node's reply";
     default:
-        return "connection closed: it has no valid invite for this token";
+        return "the other node closed the connection: it has no valid invite for this token";
     }
 }
 
@@ -263,8 +264,8 @@ static int save(struct joining *joining)
                                   &joining->keys, &records, buffer_view(&seeds));
 }
 
-// Sends our keys record to the inviting node, so that the fleet can talk to this node as soon as its agent
-// starts.
+// Sends the signed record with our public keys to the inviting node, so that the fleet can talk to this node
+// as soon as its agent starts.
 static void send_keys(struct joining *joining)
 {
     join_client_send_keys(&joining->join_client, buffer_view(&joining->keys_record));

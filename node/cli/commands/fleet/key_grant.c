@@ -101,7 +101,7 @@ static void print_request(const struct command_line *line, const struct keystore
     }
     print_line("%s", text);
     print_notice("your key %.8s is saved in %s; send the line above, which is not secret, to the holder of "
-                 "the root key, who runs `katydid key grant FILE` and should also see %.8s",
+                 "the root key. They run `katydid key grant FILE`, which should show the same key id, %.8s",
                  hex.text, path, hex.text);
 }
 
@@ -212,7 +212,7 @@ static int read_words(const struct command_line *line, const char *option, struc
     while (command_line_find_nth(line, option, count))
         count++;
     if (count > LIMIT_SCOPE_COUNT_MAX)
-        return print_usage("--%s: at most %d", option, LIMIT_SCOPE_COUNT_MAX);
+        return print_usage("--%s may be given at most %d times", option, LIMIT_SCOPE_COUNT_MAX);
     if (!count && !words->items)
         *words = (struct words){ALL, 1};
     if (!count)
@@ -282,7 +282,8 @@ static void print_granted(const struct command_line *line, const struct granting
         return;
     }
     if (granting->before)
-        print_line("operator %s (%.8s): changed; `katydid key list` shows it", name, hex.text);
+        print_line("changed the permissions of operator %s (%.8s); `katydid key list` shows them", name,
+                   hex.text);
     else
         print_line("operator %s (%.8s) may sign now; nothing has to be sent back. Ask them for the id that "
                    "`key request` showed: it must be %.8s",

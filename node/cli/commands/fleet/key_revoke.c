@@ -33,9 +33,9 @@ static void add_node(struct revocation *revocation, struct bytes body)
         json_array_append_new(revocation->nodes, document_text(admission.name));
 }
 
-// Adds a record (its id followed by its envelope) to the keep list. Returns false if it is malformed. The
-// record is not verified: a malicious agent could equally withhold or replay the records themselves, and none
-// of them starts a run.
+// Adds a record (its id followed by its envelope) to the list of records that stay valid after the
+// revocation. Returns false if it is malformed. The signature is not verified: a malicious agent could just
+// as well withhold or replay the records themselves, and none of them starts a run.
 static bool keep_record(struct revocation *revocation, struct bytes record)
 {
     struct envelope envelope;
@@ -101,7 +101,7 @@ struct revoking {
 
 #define ROOT_NAME "root-key"
 
-// Selects for revocation the root key other than the one that signs the revocation.
+// Selects which root key to revoke: the one that is not being used to sign the revocation.
 static int select_root(struct revoking *revoking)
 {
     const struct genesis *genesis = &revoking->session.trust.log.genesis;
@@ -169,8 +169,8 @@ static int visit_job(void *context, const struct job_view *view)
     return revoking->adopts ? adopt(revoking, view) : COMMAND_DONE;
 }
 
-// Lists the jobs signed by the key and, with --adopt, re-signs them. Runs before the revocation so that no
-// job is suspended in between.
+// Lists the jobs signed by the key that is being revoked and, with --adopt, re-signs them with the caller's
+// key. This happens before the revocation, so that the jobs keep running throughout.
 static int collect_jobs(const struct command_line *line, struct revoking *revoking)
 {
     struct session *session = &revoking->session;
@@ -220,8 +220,8 @@ static void print_revoked(const struct command_line *line, const struct revoking
     else
         print_names("stopped", revoking->jobs, "");
     if (!revoking->adopts && json_array_size(revoking->jobs))
-        print_line("          read one with `katydid show JOB`; `katydid key revoke %.8s --adopt` re-signs "
-                   "them all with your key, so they run again",
+        print_line("          review each job with `katydid show JOB`; `katydid key revoke %.8s --adopt` "
+                   "re-signs them all with your key, so they run again",
                    id.text);
     print_names("admitted", nodes, ": they remain in the fleet; see `katydid members`");
     if (revoking->revocation.stop_count)

@@ -1,4 +1,5 @@
-// the `label` command: changes a node's labels and reports which jobs gain or lose that node.
+// the `label` command: changes a node's labels and reports which jobs can now run on that node and which no
+// longer can.
 #include <string.h>
 
 #include "node/cli/client/nodes.h"

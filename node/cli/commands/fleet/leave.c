@@ -87,7 +87,8 @@ int commands_drain(const struct command_line *line)
     struct control_request request = {
         .kind = CONTROL_DRAIN, .undo = command_line_has(line, "undo"), .now = command_line_has(line, "now")};
     json_auto_t *before = fetch_owners(&client);
-    client.no_timeout = true; // draining waits for local runs to finish
+    // Disable the timeout, because the agent replies only after its running jobs have finished.
+    client.no_timeout = true;
     if (client_execute(&client, &request) != COMMAND_DONE)
         return client_end(&client);
     AUTO_FREE char *text = base_copy_text(client.end.text);
@@ -154,12 +155,12 @@ static int wait_for_exit(const char *directory, bool is_erased)
         int outcome = agent_dir_open(&dir, directory), status = COMMAND_DONE;
         bool is_late = clock_now_ms() - start_ms > ERASE_WAIT_MS;
         if (outcome == 0 && !agent_dir_has_left(&dir))
-            status = print_failure(
-                "the agent died before it recorded leaving; start it and run `katydid leave` again");
+            status = print_failure("the agent died before it recorded that this node left; start it and run "
+                                   "`katydid leave` again");
         else if (outcome == 0)
             status = is_erased ? erase(directory) : COMMAND_DONE;
         else if (is_erased && (outcome != AGENT_DIR_LOCKED || is_late))
-            status = print_failure("left, but not erased: %s", dir.why);
+            status = print_failure("this node left the fleet, but its directory was not erased: %s", dir.why);
         agent_dir_close(&dir);
         if (outcome != AGENT_DIR_LOCKED || is_late)
             return status;
@@ -214,7 +215,7 @@ static char *move_aside(const char *directory)
         size--;
     char *former = print_new("%.*s.former", (int)size, directory);
     if (access(former, F_OK) == 0)
-        (void)!erase(former); // DIR.former was left by an interrupted command
+        (void)!erase(former); // Remove an old DIR.former, which an interrupted command must have left behind.
     if (rename(directory, former) == 0)
         return former;
     free(former);

@@ -138,8 +138,8 @@ static void warn_service_path(const struct restart *restart)
     char started[PATH_MAX];
     const char *first = restart->agent_line[0];
     if (first[0] == '/' && realpath(first, started) && strcmp(started, restart->program) != 0)
-        print_notice("the agent was first started as %s; a service reverts to that at the next boot unless "
-                     "you run `%s service install`",
+        print_notice("the agent was first started as %s; a service will go back to that binary at the next "
+                     "boot unless you run `%s service install`",
                      first, restart->program);
 }
 

@@ -31,8 +31,9 @@ struct restoring {
     struct node_id self;
     char name[NAME_SIZE];
     bool has_expelled;
-    struct arena arena;    // holds the memory of this node's labels
-    struct buffer cursors; // record batch of signed cursors
+    struct arena arena; // holds the memory of this node's labels
+    // Batch of signed records that say up to when each trigger's due times were handled
+    struct buffer cursors;
     struct node_setup_records records;
     struct inventory inventory;
 };

@@ -219,8 +219,8 @@ static int make_user(const struct service *service)
     return COMMAND_DONE;
 }
 
-// Gives the network directory to the system user, for a node created before that user existed. Does nothing
-// while the agent is running.
+// Makes the service's system user the owner of the network process's directory. This is needed if the node
+// was created before that user existed. Does nothing while the agent is running.
 static int chown_net(const struct service *service)
 {
     struct agent_dir dir;
@@ -257,8 +257,8 @@ static void put_completion(const struct service *service)
     (void)succeeds(command);
 }
 
-// Installs a needrestart hook that reloads the service instead of restarting it, even if needrestart is not
-// installed yet. An existing hook is kept.
+// Installs a hook that makes needrestart reload the service instead of restarting it. The hook is written
+// even if needrestart is not installed yet. An existing hook is kept.
 static int put_hook(const struct service *service)
 {
     static const char TEXT[] =
@@ -281,7 +281,8 @@ static int put_unit(const struct service *service)
     return run_shell(manager->reload, "the service manager cannot load the service file");
 }
 
-// Waits until the agent answers; returns false on timeout. Only systemd waits for a service to be ready.
+// Waits until the agent answers, and returns false on timeout. Service managers other than systemd do not
+// wait for a service to be ready.
 static bool await_agent(const struct service *service)
 {
     const struct control_request request = {.kind = CONTROL_STATUS, .local = true};
@@ -300,7 +301,7 @@ static int upgrade_agent(const struct service *service)
     CLEANUP(buffer_deinit) struct buffer captured = {0};
     AUTO_FREE char *command = print_new("%s restart --dir %s", service->program, service->directory);
     if (!try_shell(command, &captured))
-        return print_failure("installed, but the old agent is still running; %s",
+        return print_failure("the service is installed, but the old agent is still running; %s",
                              (const char *)captured.data);
     report(service, "%s", (const char *)captured.data);
     return COMMAND_DONE;
@@ -313,7 +314,8 @@ static int start(struct service *service)
     service->runs = true;
     if (has_agent(service))
         return upgrade_agent(service);
-    // Stop first: the manager may consider the service started although the agent has exited.
+    // Stop the service before starting it, because the service manager may consider it running although the
+    // agent has exited.
     (void)succeeds(service->manager->stop);
     if (succeeds(service->manager->start) && await_agent(service))
         return COMMAND_DONE;
@@ -342,7 +344,9 @@ static int install(struct service *service)
     else if (has_node(service))
         report(service, "the katydid service starts at boot");
     else
-        report(service, "the katydid service needs a node: katydid init --service, or join - --service");
+        report(
+            service,
+            "the katydid service needs a node: run `katydid init --service` or `katydid join - --service`");
     return COMMAND_DONE;
 }
 
@@ -386,8 +390,9 @@ void service_retire(const char *directory)
     const struct manager *manager = manager_find_running();
     if (!manager || !manager_serves(manager, directory))
         return;
-    (void)succeeds(manager->stop); // OpenRC and procd restart the agent whatever its exit status
-    print_notice("its service has nothing to run now; remove it with `katydid service remove`");
+    // Stop the service explicitly, because OpenRC and procd would restart the agent whatever its exit status.
+    (void)succeeds(manager->stop);
+    print_notice("the katydid service has no node to run now; remove it with `katydid service remove`");
 }
 
 static int remove_service(struct service *service)

@@ -16,12 +16,13 @@ enum { DAY_MS = 24 * 3600 * 1000 };
 
 // ---- findings from the agent's status ----
 
-// How to report each finding of the agent. Advice that is not safe to paste, such as expelling a node, stays
-// in the finding's text together with its condition.
+// The command to suggest for each kind of problem that the agent reports. A command that is not safe to
+// paste, such as one that expels a node, is not listed here. It appears only in the problem's text, which
+// says when to use it.
 static const struct advice {
     enum reason_code code;
-    const char *kind;    // finding kind, or NULL if another check reports the problem
-    const char *command; // suggested command, or NULL if the check for this kind picks one
+    const char *kind;    // category of the problem, or NULL if another check reports it
+    const char *command; // suggested command, or NULL if the code that checks this category chooses one
     bool is_remote;      // the command must be run on the node that the finding is about
 } ADVICE[] = {
     {REASON_FINDING_NODE_OFFLINE, NULL, NULL, false},
@@ -75,8 +76,8 @@ static void report_problem(struct doctor_context *doctor, const struct control_p
         host_check_advise_zones(doctor);
 }
 
-// Reports the agent's findings that are not about jobs. Job findings come last in its list, so if the list
-// was truncated before them, some node findings may be missing.
+// Reports the problems found by the agent that are not about jobs. The agent lists job problems last, so if
+// its list was truncated before the first of them, some node problems may be missing.
 static void report_problems(struct doctor_context *doctor)
 {
     const size_t listed = MIN_OF(doctor->problem_count, (size_t)PROBLEMS_COUNT_MAX - 1);

@@ -26,7 +26,8 @@ struct printer {
     bool is_json, is_raw;
     struct tail tails[3]; // incomplete character of each output stream
     uint64_t next_offset; // expected offset of the next chunk; a gap means that output was dropped
-    uint64_t note_offset; // offset of the last printed note plus 1, or 0 if none
+    // Log offset of the last notice printed (such as "12 MiB omitted") plus 1, or 0 if none
+    uint64_t note_offset;
     bool is_line_open;
     bool has_failed;
     struct print_text run; // run id in hex, or "" until the first chunk arrives
@@ -78,14 +79,15 @@ static void print_escaped(struct printer *printer, struct bytes data, uint8_t st
 static void print_note(struct printer *printer, struct bytes data)
 {
     if (printer->is_line_open && !printer->is_raw && isatty(STDOUT_FILENO))
-        write_out(printer, bytes_of_text("\n")); // end the open line, as both streams share the terminal
+        // Finish the current output line first, because stdout and stderr share the terminal.
+        write_out(printer, bytes_of_text("\n"));
     print_notice("%.*s", (int)MIN_OF(data.size, (size_t)LIMIT_TEXT_SIZE_MAX), (const char *)data.data);
 }
 
 static void print_output(struct printer *printer, const struct control_log *log)
 {
     if (log->offset > printer->next_offset) {
-        struct print_text gap = print_format("%s of output omitted here: over the output limit",
+        struct print_text gap = print_format("%s of output omitted here: the output limit was exceeded",
                                              print_size(log->offset - printer->next_offset).text);
         print_note(printer, bytes_of_text(gap.text));
     }
@@ -140,8 +142,8 @@ static bool next_reply(struct client *client, struct printer *printer, struct co
     return true;
 }
 
-// Prints the output of one run. A fan-out run has no output of its own, so its tasks are added to `tasks`
-// instead.
+// Prints the output of one run. A run that consists of several tasks has no output of its own, so its tasks
+// are added to `tasks` instead.
 static int follow(const struct command_line *line, struct client *client, const struct run_ref *ref,
                   struct task_rows *tasks)
 {

@@ -110,7 +110,8 @@ static int set(const struct command_line *line, const char *discipline)
     if (command_line_has(line, "json"))
         document_print(json_pack("{s:o}", "discipline", document_text(discipline)));
     else
-        print_line("the fleet's discipline is %s now; a node started with --queue keeps its own", discipline);
+        print_line("the fleet's queue discipline is now %s; a node started with --queue keeps its own",
+                   discipline);
     return COMMAND_DONE;
 }
 

@@ -35,7 +35,7 @@ struct list {
     bool has_job;        // only one job is listed, so the JOB column is omitted
     bool has_seconds;    // some due time has nonzero seconds, so all rows show seconds
     bool has_triggers;   // a job has several triggers, so each row names its trigger
-    const char *problem; // the listed job's problem, or NULL if none
+    const char *problem; // why the listed job cannot run, or NULL if nothing is wrong
 };
 
 static const struct control_queue_entry *find_entry(const struct list *list, const struct control_run *row)
@@ -44,8 +44,8 @@ static const struct control_queue_entry *find_entry(const struct list *list, con
                                                       : NULL;
 }
 
-// Adds queue state to the unfinished runs. Only the node that holds a run knows its queue position, so those
-// nodes are queried.
+// Fetches the queue positions of the unfinished runs. Only the node on which a run is queued knows its
+// position, so those nodes are queried.
 static void add_queue_state(const struct client *client, const char *job, struct list *list)
 {
     const char **nodes = base_alloc(list->runs.count + 1, sizeof *nodes);
@@ -108,7 +108,8 @@ static struct print_text describe_time(const struct list *list, int64_t at_ms)
     return (list->has_seconds ? local_time_exact : local_time_short)(list->zone.zone, at_ms, clock_wall_ms());
 }
 
-// Formats the prediction error; positive means later than predicted.
+// Formats the difference between an actual time and the predicted one. A positive value means later than
+// predicted.
 static struct print_text describe_error(int64_t at_ms, int64_t predicted_ms)
 {
     if (!at_ms || !predicted_ms)
@@ -161,7 +162,8 @@ static void add_row(const struct list *list, const struct control_run *row, stru
     if (list->has_triggers)
         grid_add(grid, row->trigger_text[0] ? row->trigger_text : "-");
     const struct reason_text reason = local_time_reason(list->zone.zone, row->reason, clock_wall_ms());
-    // A successful fan-out run shows no reason, which would only say that all tasks are ok.
+    // For a successful run that consists of several tasks, omit the reason, which would only say that all
+    // tasks are ok.
     grid_add(grid, row->task_count && row->status == LEDGER_OK ? "" : reason.text);
 }
 

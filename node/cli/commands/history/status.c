@@ -88,8 +88,9 @@ struct job_entry { // a job with a time and an outcome
 };
 
 struct overview {
-    struct client client;     // second connection, because the status strings live in the first one's buffer
-    uint64_t until_ms;        // deadline for optional queries
+    // Second connection to the agent; reusing the first would overwrite the strings of the status reply
+    struct client client;
+    uint64_t until_ms;        // deadline for the queries that only add detail
     struct job_entry *failed; // owned: failed jobs, with their last due times
     size_t failed_count, failed_capacity;
     struct job_entry next[NEXT_COUNT]; // upcoming jobs, soonest first
@@ -169,7 +170,7 @@ static bool print_failed(struct overview *overview, const struct job_entry *job)
     return true;
 }
 
-// Prints a finding; for a failed job, with the details of its last run.
+// Prints one problem that the agent reported. For a failed job, adds the details of its last run.
 static void print_problem(struct overview *overview, const struct control_problem *finding)
 {
     const bool is_failure = reason_code(finding->text) == REASON_FINDING_JOB_FAILED;
@@ -222,7 +223,7 @@ static void print_day(struct overview *overview)
     buffer_add_format(&text, "%s%s", text.size ? "" : "no finished runs",
                       duplicates ? print_format("; %zu ran twice", duplicates).text : "");
     buffer_add_u8(&text, 0);
-    // On a busy fleet the summary covers less than 24 hours.
+    // The number of runs examined is limited, so on a busy fleet the summary covers less than 24 hours.
     const struct print_text span = print_relative(day.since_ms, clock_wall_ms());
     wrap_line(print_format("  last %-4.*s  ", (int)strcspn(span.text, " "), span.text).text,
               (const char *)text.data, 13);

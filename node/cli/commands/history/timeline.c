@@ -14,7 +14,7 @@ enum {
     RUN_COUNT_MAX = 10000,
 };
 
-// Moves the start of the timeline to the first span, so that no width is wasted on idle time.
+// Moves the start of the timeline to where the first bar begins, so that no width is wasted on idle time.
 static void trim_start(struct timeline *timeline)
 {
     int64_t first_ms = timeline->until_ms - SPAN_MIN_MS;

@@ -13,7 +13,8 @@
 
 enum {
     REFRESH_MS = 1000,
-    // History queries make every node read its disk, so they are repeated sooner only when a run ends
+    // Interval between history queries, unless a run ends sooner. It is long because each query makes every
+    // node read its disk.
     HISTORY_REFRESH_MS = 5000,
     SPAN_DEFAULT_MS = 60 * 1000,
     RUN_COUNT_MAX = 1000,
@@ -74,7 +75,8 @@ static bool fetch_history(struct top *top, struct top_frame *next)
     return recent_fetch(&top->client, next->at_ms - (int64_t)next->span_ms, RUN_COUNT_MAX, &next->recent);
 }
 
-// Fetches a new frame. On failure returns false and keeps the old frame; top->client.end has the error.
+// Fetches the data for the next screen. On failure returns false and keeps the old data; top->client.end has
+// the error.
 static bool refresh(struct top *top, uint32_t entry_count)
 {
     const struct control_request request = {.kind = CONTROL_QUEUE, .limit = entry_count};

@@ -84,7 +84,8 @@ static void add_node(const struct top_frame_member *member, const struct queues_
     grid_add(grid, (const char *)used.data);
 }
 
-// Ranks a node for display when not all fit: 2 if it did not reply, 1 if it has work, 0 if idle.
+// Returns a node's priority for display when not all nodes fit: 2 if it did not reply, 1 if it has work, 0 if
+// it is idle.
 static int urgency_of(const struct queues_node *node)
 {
     return !node ? 2 : node->queue.running || node->queue.frozen || node->queue.waiting;
@@ -200,8 +201,8 @@ void top_frame_draw(const struct top_frame *frame, const struct zone *zone, size
     draw_title(frame, zone, page);
     if (!frame->at_ms)
         return;
-    // Start the timeline where the history is complete, because an empty range would suggest that nothing
-    // ran.
+    // Start the timeline at the time from which no runs are missing, because an empty range would suggest
+    // that nothing ran.
     timeline.from_ms = MIN_OF(MAX_OF(timeline.from_ms, frame->recent.complete_since_ms), frame->at_ms - 1000);
     recent_fill(&frame->recent, &frame->queues, &timeline);
     const size_t wanted[] = {

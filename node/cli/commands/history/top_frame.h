@@ -17,7 +17,7 @@ struct top_frame {
     struct recent recent;
     int64_t at_ms;       // wall time at which the queues were fetched, or 0 if never
     uint64_t span_ms;    // time span of the timeline
-    const char *problem; // why the frame is stale, or NULL if it is current
+    const char *problem; // why the data could not be refreshed, or NULL if it is current
     bool is_live;
 };
 

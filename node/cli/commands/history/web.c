@@ -25,7 +25,7 @@ struct server {
     uv_loop_t loop;
     uv_timer_t idle_timer;
     uv_signal_t signals[3];
-    char start[64]; // path of a temporary page that redirects to the link, or ""
+    char start[64]; // path of a temporary HTML file that redirects the browser to this server, or ""
 };
 
 static int connect_to_agent(void *context)
@@ -60,12 +60,12 @@ static void check_idle(uv_timer_t *timer)
     struct server *server = timer->data;
     if (uv_now(&server->loop) < server->site.used_ms + IDLE_MAX_MS)
         return;
-    print_notice("idle for an hour: the link has expired");
+    print_notice("the link has expired because the page was idle for an hour");
     stop_server(server);
 }
 
-// Opens the link in a browser through a temporary redirect file. The link contains the token, and command
-// lines are visible to all local users.
+// Opens the link in a browser through a temporary HTML file that redirects to it. The link is not passed
+// directly because it contains the access token, and command lines are visible to all local users.
 static void open_browser(struct server *server, const char *link)
 {
     snprintf(server->start, sizeof server->start, "/tmp/katydid-web-XXXXXX.html");

@@ -54,7 +54,8 @@ static void on_read(uv_stream_t *pipe, ssize_t size, const uv_buf_t *memory)
 
 static void on_write(uv_write_t *write, int status)
 {
-    (void)status; // a child that stops reading reports its own error
+    // A write error is ignored, because a child that stops reading its input reports its own error.
+    (void)status;
     close_once(write->handle);
 }
 

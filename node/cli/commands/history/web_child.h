@@ -7,7 +7,8 @@
 
 #include "proto/base/bytes.h"
 
-enum { WEB_CHILD_OUTPUT_MAX = 1024 * 1024 }; // per stream; further output is dropped
+// Maximum bytes captured from each of stdout and stderr; the rest is dropped
+enum { WEB_CHILD_OUTPUT_MAX = 1024 * 1024 };
 
 struct web_child {
     // Called once from the loop after all handles are closed. The struct may then be freed or reused.
@@ -17,7 +18,7 @@ struct web_child {
     uv_process_t process;
     uv_pipe_t pipes[3];
     uv_write_t write;
-    unsigned open_count; // handles above that are still open
+    unsigned open_count; // number of this struct's libuv handles that are still open
 };
 
 // Starts the child. The caller must set `ended` first. `arguments` is a NULL-terminated argv, and `input`

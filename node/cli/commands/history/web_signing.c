@@ -203,8 +203,8 @@ static void reply_check(struct web_signing_call *call)
                       text_in(plan, "diff"), "said", child_stderr(call)));
 }
 
-// Follows `check` with a dry run of `apply`, which yields the diff, repeats the warnings and adds those that
-// need the fleet.
+// Starts a dry run of `apply` after `check` has succeeded. The dry run produces the diff and all warnings,
+// including those that can only be found by asking the fleet.
 static void begin_diff(struct web_signing_call *call)
 {
     call->answer = document_bytes(buffer_view(&call->child.out));
@@ -221,7 +221,7 @@ static void begin_check(struct web_signing_call *call)
 }
 
 // Prints the change on the terminal, then signs it. The user must see what a passphrase prompt is for,
-// because someone else may have the link.
+// because someone else who has the page's URL may have made the request.
 static void sign_text(struct web_signing_call *call)
 {
     if (refuse_if_failed(call))
@@ -229,7 +229,7 @@ static void sign_text(struct web_signing_call *call)
     json_auto_t *plan = child_json(call);
     const json_t *added = json_array_get(json_object_get(plan, "added"), 0),
                  *changed = json_array_get(json_object_get(plan, "changed"), 0);
-    print_notice("the page signs: apply %s",
+    print_notice("signing for the web page: apply %s",
                  added || changed ? json_string_value(added ? added : changed) : "");
     fputs(text_in(plan, "diff"), stderr); // already escaped for the terminal
     start_apply(call, field(call, "text"), false, reply_done);
@@ -247,7 +247,7 @@ static void begin_command(struct web_signing_call *call)
     add_word(&words, "--json");
     add_option(&words, "--for", field(call, "for"));
     add_option(&words, "--note", field(call, "note"));
-    print_notice("the page signs: %s %s", call->action->command, target);
+    print_notice("signing for the web page: %s %s", call->action->command, target);
     start(call, &words, NULL, reply_done);
 }
 
@@ -351,11 +351,11 @@ static void child_ended(struct web_child *child)
 
 static void on_drained(struct http_watcher *watcher)
 {
-    (void)watcher; // responses are sent in one piece
+    (void)watcher; // There is nothing more to write, because each response is sent in one piece.
 }
 
-// Handles a client disconnect. A signing child is left to finish, because it may be prompting on the terminal
-// or be partly done.
+// Handles a client disconnect. A child process that is signing is left to finish, because it may be prompting
+// on the terminal or be partly done.
 static void on_disconnect(struct http_watcher *watcher, struct http_client *client)
 {
     struct web_signing_call *call = CONTAINER_OF(watcher, struct web_signing_call, watcher);

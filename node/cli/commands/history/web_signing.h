@@ -36,6 +36,7 @@ struct web_signing {
 
 void web_signing_serve(struct web_signing *signing, struct http_client *client,
                        const struct http_request *request);
-void web_signing_close(struct web_signing *signing); // stops the children; the loop frees their memory
+// Stops the running child processes. Their memory is freed later, from the event loop.
+void web_signing_close(struct web_signing *signing);
 
 #endif

@@ -31,7 +31,7 @@
 struct why_upstream {
     bool is_found;
     char job[NAME_JOB_SIZE];
-    enum definition_outcome wanted; // the outcome that triggers the job
+    enum definition_outcome wanted; // the outcome of the upstream job that triggers the dependent job
     enum ledger_status status;      // the actual outcome, or LEDGER_OPEN if there is none yet
     int64_t due_ms;
     int64_t ended_ms;     // 0 if the run never started or is still running
@@ -40,7 +40,8 @@ struct why_upstream {
 
 enum {
     FIND_BACK_MS = 24 * 3600 * 1000, // older upstream runs are not considered
-    FIND_AFTER_MS = 60 * 1000,       // a typed time covers the whole minute
+    // A time given by the user also matches runs that were due up to a minute later
+    FIND_AFTER_MS = 60 * 1000,
     FIND_COUNT_MAX = 2000,
 };
 
@@ -58,7 +59,9 @@ static struct why_upstream find_run(struct client *client, const char *job, int6
         bool is_exact = run->due_ms <= at_ms && at_ms <= run->last_due_ms;
         if (run->is_task || run->due_ms > at_ms + FIND_AFTER_MS ||
             (last.is_found && (has_exact || !is_exact)))
-            continue; // rows arrive newest first
+            // Rows arrive newest first, so keep the first match unless a later row has exactly the requested
+            // due time.
+            continue;
         has_exact = is_exact;
         last = (struct why_upstream){.is_found = true,
                                      .status = run->status,

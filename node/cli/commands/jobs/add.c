@@ -1,5 +1,5 @@
-// the `add` command. Converts the options to the tree that a job file would produce, so both share the same
-// keys and errors.
+// the `add` command. Converts the options to the same tree that parsing a job file produces, so that options
+// and job files have the same keys and error messages.
 #include <string.h>
 
 #include "crdt/scope.h"
@@ -77,7 +77,7 @@ static int check_future(const struct preview *preview, const struct definition *
     if (!why)
         return COMMAND_DONE;
     add_options_reword(why, text);
-    return print_failure("never due: %s; nothing was added", text);
+    return print_failure("the job would never be due: %s; nothing was added", text);
 }
 
 static void print_next(const struct preview *preview, const char *title)
@@ -123,7 +123,7 @@ static void print_added(const struct command_line *line, const struct job_schema
         print_line("runs  %s", fanout);
     print_next(preview, is_once(definition) ? "once" : "next");
     if (at && is_once(definition) && typed_time_parse_clock(at, &second))
-        print_line("note  for every day: katydid set %s --daily %s", name, at);
+        print_line("note  to run it every day: katydid set %s --daily %s", name, at);
 }
 
 static int put_job(const struct command_line *line, struct session *session, struct job_schema_job *job,
@@ -151,7 +151,7 @@ static void warn_preflight(const struct command_line *line, struct session *sess
     size_t node_count = warnings_check_local(&warnings, session, definition);
     warnings_check_remote(&warnings, session, definition);
     if (node_count > 1 && definition->spread == DEFINITION_SPREAD_ONE && !command_line_has(line, "json"))
-        print_line("note  in a network partition each side runs it; --node prevents that");
+        print_line("note  if the network splits, each side runs the job; --node prevents that");
     session_notice_problem(session, name);
 }
 

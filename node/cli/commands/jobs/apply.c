@@ -34,7 +34,7 @@ static const char *const STEP_WORDS[] = {"added", "changed", "unchanged", "prune
 struct step { // the planned change to one job
     enum step_kind kind;
     char job[NAME_JOB_SIZE];
-    struct job_schema_job *wanted; // job from the files, or NULL if it is pruned
+    struct job_schema_job *wanted; // the job as defined in the files, or NULL if it is to be deleted
     struct buffer before, after;   // owned: old and new YAML, for the diff of a changed job
     struct buffer record;          // owned: record body, later its signed envelope; empty if unchanged
 };
@@ -48,10 +48,12 @@ struct plan {
     struct job_set set;
     const char *replaces; // value of --replaces, or NULL to replace any version
     struct session session;
-    struct step *steps; // owned: one step per job in `set`, in order, then the pruned jobs
+    struct step *steps; // owned; one step per job in `set`, in order, then one per job to be deleted
     size_t count, capacity;
     size_t totals[COUNT_OF(STEP_WORDS)];
-    struct work *works; // owned, sorted by hash; NULL until a job is found that is not in the files
+    // Owned; hashes of the added jobs, sorted; NULL until an existing job turns out to be missing from the
+    // files
+    struct work *works;
     size_t work_count;
 };
 
@@ -95,7 +97,8 @@ static void draft_step(struct session *session, struct step *step, const struct 
     }
     definition->authority_number = session->signer.authority_number;
     definition_encode(definition, &step->record);
-    definition->settle_count = 0; // the array points into `base`, which goes out of scope
+    // Drop the list of resolved conflicts, because it points into `base`, which goes out of scope.
+    definition->settle_count = 0;
 }
 
 static int check_conflicts(const struct plan *plan, const struct job_view *view)
@@ -121,7 +124,7 @@ static int check_replaced(const struct plan *plan, const struct job_view *view)
         return check_conflicts(plan, view);
     if (!view->row)
         return print_failure(
-            "there is no job %s to replace: it was deleted, or the text renames it; nothing was signed",
+            "there is no job %s to replace: it was deleted, or you changed its name; nothing was signed",
             name);
     if (strcmp(plan->replaces, "none") == 0)
         return print_failure("job %s already exists; nothing was signed: choose another name", name);
@@ -221,11 +224,12 @@ static void list_works(struct plan *plan)
         if (plan->steps[i].kind == STEP_ADDED)
             plan->works[plan->work_count++] =
                 (struct work){hash_work(&plan->steps[i].wanted->definition), plan->steps[i].job};
-    qsort(plan->works, plan->work_count, sizeof *plan->works, compare_work); // the hash is the first field
+    // Sort by hash, which is the first field of each element.
+    qsort(plan->works, plan->work_count, sizeof *plan->works, compare_work);
 }
 
-// Warns if an existing job is missing from the files and matches an added job. Renaming a job in its file
-// leaves both the old and the new job running.
+// Warns if an existing job is missing from the files but has the same command and schedule as an added job.
+// The user probably renamed it in its file, which leaves both the old and the new job running.
 static int warn_renamed(void *context, const struct job_view *view)
 {
     struct plan *plan = context;
@@ -236,7 +240,8 @@ static int warn_renamed(void *context, const struct job_view *view)
         list_works(plan);
     struct hash hash = hash_work(old);
     size_t at;
-    if (sorted_find(SORTED(plan->works, plan->work_count, compare_work), &hash, &at)) // report only one match
+    // One warning is enough, even if several added jobs have this hash.
+    if (sorted_find(SORTED(plan->works, plan->work_count, compare_work), &hash, &at))
         print_notice("%s duplicates %s and is not in the files: both will run until you run `katydid rm %s`",
                      name_short_job(view->job), name_short_job(plan->works[at].job),
                      name_short_job(view->job));
@@ -446,7 +451,7 @@ int commands_apply(const struct command_line *line)
         return print_usage("--yes requires --prune");
     RETURN_IF_ERROR(read_files(line, &plan.set));
     if (plan.replaces && plan.set.job_count != 1)
-        return print_failure("--replaces needs exactly one job, but the text has %zu", plan.set.job_count);
+        return print_failure("--replaces needs exactly one job, but the input has %zu", plan.set.job_count);
     RETURN_IF_ERROR(session_open_signing(line, &plan.session));
     RETURN_IF_ERROR(make_plan(line, &plan));
     RETURN_IF_ERROR(check_cycles(&plan));

@@ -27,7 +27,8 @@ enum {
     CHECK_CLASH_DEFAULT = 5,
     CHECK_CLASH_MAX = 5,
     CHECK_CLASH_DAYS = 7,
-    CHECK_TIME_COUNT_MAX = 500000, // due times examined for clashes, over all jobs
+    // Maximum number of due times, over all jobs, examined to find jobs that start together
+    CHECK_TIME_COUNT_MAX = 500000,
     CHECK_NAMES_MAX = 4,
 };
 
@@ -50,8 +51,8 @@ static size_t count_around(const struct definition *definition, const struct dst
     return count;
 }
 
-// Describes how one DST change affects the job. The job is affected if the opposite gap and overlap settings
-// would give a different number of runs.
+// Describes how one DST change affects the job. The job counts as affected if the opposite settings for
+// skipped and repeated local times would give a different number of runs.
 static const char *describe_change(const struct definition *definition, const struct dst_note_change *change)
 {
     struct definition other = *definition;
@@ -183,7 +184,7 @@ struct instant_of_job {
 
 struct clash {
     int64_t due_ms;
-    size_t first, count; // range in the sorted array of due times
+    size_t first, count; // range of the sorted due times that holds the jobs due together
     size_t times;        // how often this set of jobs is due together
 };
 
@@ -205,7 +206,7 @@ static size_t collect_times(const struct job_set *set, struct instant_of_job *in
         int64_t due_ms = now_ms;
         if (set->jobs[i].definition.jitter_ms ||
             preview_open_definition(&set->jobs[i].definition, NULL, &preview, &error))
-            continue; // jobs with jitter are already spread out
+            continue; // Skip jobs with jitter, because their start times are already spread out.
         for (size_t k = 0; k < share && preview_next(&preview, due_ms, &due_ms) &&
                            due_ms < now_ms + CHECK_CLASH_DAYS * DAY_MS;
              k++)
@@ -287,7 +288,7 @@ static json_t *check_clashes(const struct job_set *set, size_t max, bool is_json
                                               "jobs", jobs, "times", (json_int_t)clashes[i].times));
     }
     if (found && !is_json)
-        print_line("       spread them: H for the minute (`H 3 * * *`), or `jitter: 5m`");
+        print_line("       to spread them out, use H as the minute (`H 3 * * *`) or `jitter: 5m`");
     free(instants);
     return list;
 }

@@ -62,7 +62,7 @@ static int run_editor(const struct editing *editing)
     fflush(stdout);
     int status = system(line);
     if (status == -1 || !WIFEXITED(status) || WEXITSTATUS(status) != 0)
-        return print_failure("the editor `%s` failed; nothing was changed, your text is in %s", editor,
+        return print_failure("the editor `%s` failed and nothing was changed; your text is in %s", editor,
                              editing->path);
     return COMMAND_DONE;
 }
@@ -84,10 +84,10 @@ static int check_base(struct editing *editing)
     CLEANUP(job_view_close) struct job_view now = {0};
     int status = job_view_open(&editing->session->client, &editing->session->trust, editing->view->job, &now);
     if (status == COMMAND_DONE && !hash_equal(&now.signed_.id.hash, &editing->view->signed_.id.hash)) {
-        status = print_failure(
-            "%s was changed by %s meanwhile (version %llu); nothing was changed, your text is in %s",
-            name_short_job(now.job), now.signed_.signer, (unsigned long long)now.signed_.definition.version,
-            editing->path);
+        status = print_failure("%s was changed by %s while you were editing (version %llu), so nothing was "
+                               "changed; your text is in %s",
+                               name_short_job(now.job), now.signed_.signer,
+                               (unsigned long long)now.signed_.definition.version, editing->path);
         CLEANUP(buffer_deinit) struct buffer theirs = {0};
         job_yaml_print(&now.signed_.definition, name_short_job(now.job), &theirs);
         diff_print(buffer_view(&editing->before), buffer_view(&theirs), stderr);
@@ -196,7 +196,7 @@ static int check_future(const struct definition *definition, const struct defini
     if (!why)
         return COMMAND_DONE;
     add_options_reword(why, text);
-    return print_failure("never due: %s; nothing was changed", text);
+    return print_failure("the job would never be due: %s; nothing was changed", text);
 }
 
 static int set(const struct command_line *line, struct editing *editing)

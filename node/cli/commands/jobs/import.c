@@ -149,7 +149,8 @@ static int import_system(struct task *task)
     if (status == COMMAND_DONE && access(CRONTAB_LOCATION_CRON_D, F_OK) == 0)
         status = import_folder(task, CRONTAB_LOCATION_CRON_D);
     if (status == COMMAND_DONE && spool && task->source.dialect->kind == CRONTAB_DIALECT_BUSYBOX)
-        return import_folder(task, spool); // busybox has no other crontabs
+        // BusyBox cron keeps all its crontabs in the spool directory, so import that too.
+        return import_folder(task, spool);
     advise_user_crontabs(task, spool);
     return status;
 }
@@ -170,8 +171,8 @@ static int import_user(struct task *task, const char *user)
     return import_file(task, CRONTAB_LOCATION_OWN);
 }
 
-// Returns true if the crontab's lines have a user field. This is never guessed from the content: a user whose
-// crontab was misread that way could run jobs as anyone.
+// Returns true if the crontab's lines have a user field. This is never guessed from the content: if a
+// personal crontab were mistaken for one with a user field, its owner could run jobs as any user.
 static bool has_user_field(const struct task *task, bool is_folder)
 {
     if (command_line_has(task->line, "user-field"))
@@ -287,7 +288,7 @@ static void print_advice(struct import_result *result, size_t line_count_max)
     for (size_t count = 0; *advice && count < line_count_max; count++)
         print_notice("%s", arena_text_next_line(&result->arena, &advice));
     if (*advice)
-        print_notice("there are more such notes; --diff shows each at its line");
+        print_notice("there are more such notes; --diff shows each one next to the line it refers to");
 }
 
 // Prints the counts on stderr, where they are seen even if the job file is piped into `apply -`. Returns the
@@ -308,8 +309,8 @@ static int print_crontab_result(struct task *task)
 {
     print_jobs(task->line, &task->import.result);
     if (!command_line_has(task->line, "dialect"))
-        print_notice("parsed as %s does (%s%s); use --dialect to override", task->source.dialect->daemon,
-                     task->evidence ? "found " : "no daemon is installed",
+        print_notice("parsed with the rules of %s (%s%s); use --dialect to override",
+                     task->source.dialect->daemon, task->evidence ? "found " : "no cron daemon is installed",
                      task->evidence ? task->evidence : "");
     if (task->import.job_count && task->source.machine->is_local &&
         crontab_job_loses_limits(task->source.dialect))
@@ -357,8 +358,8 @@ static int find_dialect(struct task *task)
                                 : print_usage("--dialect %s: expected one of " CRONTAB_DIALECT_WORDS, word);
 }
 
-// Determines the time zone of the imported jobs. A system cron daemon ignores the caller's $TZ, but a daemon
-// in a container shares it.
+// Determines the time zone of the imported jobs. The caller's $TZ does not apply to a system cron daemon, but
+// it does apply to a cron daemon in the same container.
 static int find_zone(struct task *task, bool is_of_system)
 {
     const char *typed = command_line_find(task->line, "zone"), *variable = getenv("TZ");
@@ -368,7 +369,8 @@ static int find_zone(struct task *task, bool is_of_system)
     if (!typed && !zone_file_find_own(is_of_system ? NULL : variable, &task->zone, why) && !task->is_toggle)
         return print_failure("%s; specify the crontab's time zone with --zone", why);
     if (!task->source.machine->node && strcmp(task->zone.name, "local") == 0 && !task->is_toggle)
-        return print_failure("this machine's time zone has no name; specify it with --zone for other nodes");
+        return print_failure("cannot determine the name of this machine's time zone, which other nodes need; "
+                             "specify it with --zone");
     if (!typed && variable && *variable && is_of_system && strcmp(variable, task->zone.name) != 0)
         import_result_advise(&task->import.result,
                              "cron uses the system time zone, %s, not your TZ; use --zone to override",
@@ -453,7 +455,8 @@ static int import_other_format(struct task *task, const char *format)
     struct import_result *result = &task->import.result;
     const char *path = command_line_argument(task->line, 1), *user = command_line_find(task->line, "user");
     const struct unit_import units = {.user = user, .is_direct = command_line_has(task->line, "direct")};
-    bool is_kubernetes = strcmp(format, "kubernetes") == 0; // a cluster uses UTC, not this machine's zone
+    // Kubernetes schedules default to UTC, so this machine's time zone is not looked up for them.
+    bool is_kubernetes = strcmp(format, "kubernetes") == 0;
     if (!is_kubernetes || command_line_has(task->line, "zone"))
         RETURN_IF_ERROR(find_zone(task, true));
     if (strcmp(format, "systemd") == 0)

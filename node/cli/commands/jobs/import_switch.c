@@ -111,8 +111,8 @@ static bool should_disable_line(const struct search *search, const char *path, s
     return false;
 }
 
-// Disables the lines of `file` that have a working job, or re-enables all lines if `search` is NULL. Adds the
-// number of changed lines to `count`.
+// Disables the lines of the crontab `file` that a runnable fleet job has replaced, or re-enables all lines if
+// `search` is NULL. Adds the number of changed lines to `count`.
 static int rewrite(const struct crontab_import_file *file, const struct search *search, size_t *count)
 {
     CLEANUP(buffer_deinit) struct buffer out = {0};
@@ -147,7 +147,7 @@ static int rewrite_all(const struct crontab_import *import, const struct search 
 // Warns and returns true if the line has no job in the fleet or its job cannot run.
 static bool warn_problem(const struct crontab_import_job *job, const struct match *match)
 {
-    const char *state = job->item->is_disabled ? "is off and runs nowhere" : "stays with cron";
+    const char *state = job->item->is_disabled ? "is commented out and no longer runs" : "stays with cron";
     if (!match->name[0])
         print_notice("%s:%zu %s: the fleet has no job %s with this command; apply the import first",
                      job->path, job->item->line, state, job->definition.name);
@@ -183,9 +183,9 @@ int import_switch_enable(const struct crontab_import *import)
     size_t count = 0;
     int status = rewrite_all(import, NULL, &count);
     if (status == COMMAND_DONE && !count)
-        print_line("no line is switched off");
+        print_line("no crontab line is commented out, so there is nothing to undo");
     else if (count)
-        print_line("their jobs will also keep running until you remove them:");
+        print_line("the imported jobs will also keep running until you remove them:");
     for (size_t i = 0; count && i < import->job_count; i++)
         if (import->jobs[i].item->is_disabled)
             print_line("  katydid rm %s", import->jobs[i].definition.name);

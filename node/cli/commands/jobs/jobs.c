@@ -14,7 +14,9 @@
 #include "node/os/clock.h"
 #include "proto/reason/reason.h"
 
-enum { REASON_BESIDE_SIZE_MAX = 8 }; // fits "exit 127"; a longer reason goes in the notes column
+// A reason this short, such as "exit 127", is shown beside the outcome. A longer one goes in the notes
+// column.
+enum { REASON_BESIDE_SIZE_MAX = 8 };
 
 enum rank { RANK_FAILED, RANK_STUCK, RANK_OK };
 
@@ -23,7 +25,8 @@ struct row {                // one table row; its strings live in the list's are
     const char *when, *where, *reason;
     enum rank rank;
     size_t index;
-    bool has_running; // running on any node; `job.running` is local only and includes frozen runs
+    // The job is running on some node; `job.running` covers only this node and includes frozen runs
+    bool has_running;
     const struct control_queue_entry *waiting; // the job's first queued or frozen run, or NULL if none
 };
 

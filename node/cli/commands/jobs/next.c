@@ -120,7 +120,7 @@ static void print_times(const struct preview *preview, const struct zone_file *d
     else
         grid_print(&grid, stdout);
     if (!is_json && !has_events && grid_row_count(&grid) && grid_row_count(&grid) < range->count)
-        printf("never again after that\n");
+        printf("there are no further due times\n");
     if (!is_json && grid_row_count(&grid) && !will_run)
         print_line("%s", preview_outside(preview, display->zone, before_ms).text);
 }
@@ -168,7 +168,7 @@ static int next_of_expression(const struct command_line *line, const char *expre
     return status;
 }
 
-// Prints the triggers that have no calendar schedule, such as events.
+// Prints the triggers whose times cannot be computed in advance, such as events.
 static void print_event_triggers(const struct definition *definition, const struct zone *zone)
 {
     bool is_first = due_count_calendars(definition) == 0;

@@ -21,7 +21,7 @@ enum {
     TEST_WITHIN_MS = 30 * 1000,
     TO_WIDTH = 32, // width of the TO column
     LAST_WIDTH = 48,
-    ROW_COUNT = 8, // recent runs searched for the last finished one
+    ROW_COUNT = 8, // number of recent runs to search for the last finished one
 };
 
 // ---- the result of a channel's run ----
@@ -215,7 +215,7 @@ static int send_test(const struct command_line *line, struct session *session)
     struct record_id request_id;
     struct sending test;
     if (session->view.row->paused)
-        return print_failure("%s is paused; `katydid resume %s` first", name, session->view.job);
+        return print_failure("%s is paused; run `katydid resume %s` first", name, session->view.job);
     RETURN_IF_ERROR(sign_check(&session->signer, SCOPE_TRIGGER, DEFINITION_CHANNELS, NULL));
     RETURN_IF_ERROR(run_request_now(session, TEST_WITHIN_MS, &request_id));
     session->client.no_timeout = true;
@@ -245,7 +245,8 @@ static int test(const struct command_line *line)
     return send_test(line, &session);
 }
 
-// Creates or updates a channel. An updated channel remembers which alerts it has already sent.
+// Creates or updates an alert channel. An update keeps the channel's record of which alerts it has already
+// sent.
 static int put_channel(struct session *session, struct job_schema_job *job)
 {
     struct job_change_base base;
@@ -358,12 +359,14 @@ static int send_alert(const struct command_line *line)
     struct alert alert;
     if (!job || !definition_channel_name(job) ||
         (encoded && (!hex_decode(encoded, cause.b, sizeof cause.b) || !alert_decode(&cause, &alert))))
-        return print_usage("`notify send` is run by channels; use `katydid notify test NAME` to try one");
+        return print_usage("`notify send` is used internally by alert channels; to test a channel, run "
+                           "`katydid notify test NAME`");
     RETURN_IF_ERROR(read_destination(line, &destination));
     RETURN_IF_ERROR(client_open(line, &client));
     RETURN_IF_ERROR(
         alert_message_write(&client, encoded ? &alert : NULL, definition_channel_name(job), &message));
-    client_close(&client); // delivery can be slow and needs no connection
+    // Disconnect from the agent first, because delivering the alert can be slow and does not need the agent.
+    client_close(&client);
     return deliver(&destination, &message);
 }
 

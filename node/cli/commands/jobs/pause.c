@@ -88,8 +88,9 @@ int commands_resume(const struct command_line *line)
     size_t count = 0;
     RETURN_IF_ERROR(session_open_job(line, SCOPE_PAUSE, &session));
     RETURN_IF_ERROR(collect_pauses(&session, ids, &count));
-    // An automatic pause (circuit breaker or halted rollout) has no pause record, and the job's owner may be
-    // unreachable. A resume that lists the definition's id lifts such a pause.
+    // A job can also be paused automatically, by its circuit breaker or a halted rollout. Such a pause has no
+    // record to lift, and the node that schedules the job may be unreachable. The resume therefore lists the
+    // id of the job's definition, which lifts any automatic pause.
     const struct definition *definition = &session.view.signed_.definition;
     if (count == 0 && (definition->pause_after || definition->fanout.kind == SPREAD_ROLLING))
         ids[count++] = session.view.signed_.id.hash;

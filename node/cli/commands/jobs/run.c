@@ -28,8 +28,8 @@
 #define WITHIN_MS_DEFAULT (10LL * 60 * 1000)
 #define WITHIN_MS_MAX     (7LL * 24 * 3600 * 1000)
 
-// Builds a request for the job in `view`. A deleted job may still have active runs, so the request then names
-// its last incarnation.
+// Builds a run or cancel request for the job in `view`. A deleted job may still have runs to cancel, so in
+// that case the request carries the incarnation number that the job had before it was deleted.
 static struct run_request new_request(enum run_request_action action, const struct job_view *view,
                                       uint64_t within_ms)
 {
@@ -60,7 +60,7 @@ int run_request_now(struct session *session, uint64_t within_ms, struct record_i
 
 enum {
     ROW_COUNT_MAX = 10000, // maximum number of runs examined for --missing
-    RANGE_COUNT_MAX = 100, // maximum number of ranges of due times requested at once
+    RANGE_COUNT_MAX = 100, // one backfill may request at most this many separate ranges of due times
 };
 
 struct backfill {
@@ -92,7 +92,9 @@ static int read_range(const struct command_line *line, struct backfill *backfill
         return print_usage("--until is before --from");
     if (backfill->until_ms > clock_wall_ms())
         return print_usage("--until is in the future; future due times run on schedule");
-    if (backfill->until_ms % 1000 == 0) // include the whole second, because `runs` shows no milliseconds
+    // Extend --until to the end of its second, because users copy times from `katydid runs`, which shows no
+    // milliseconds.
+    if (backfill->until_ms % 1000 == 0)
         backfill->until_ms = MIN_OF(backfill->until_ms + 999, clock_wall_ms());
     return COMMAND_DONE;
 }
@@ -155,7 +157,8 @@ static int find_missing(struct client *client, const char *job, struct backfill 
         return print_failure("some nodes are unreachable, so the history is incomplete; omit --missing to "
                              "run the whole range");
     if (rows >= ROW_COUNT_MAX)
-        return print_failure("too many runs since then to find the missing ones; use a later --from");
+        return print_failure(
+            "there are too many runs since --from to search for the missing ones; use a later --from");
     return COMMAND_DONE;
 }
 
@@ -254,8 +257,8 @@ static json_t *result_document(const struct control_run *row, const struct task_
     return object;
 }
 
-// Summarizes a job that runs on every node and so has one result per node. Adds each result to `tasks` as a
-// task, and returns a row with the status of the first one that is not ok.
+// Combines the results of a job that runs on every node into one summary row, which has the status of the
+// first result that is not ok. Also copies each node's result into `tasks`, for display.
 static struct control_run summarize(const struct task_rows *results, struct task_rows *tasks,
                                     struct reason *reason)
 {
@@ -300,7 +303,8 @@ static int wait_for_result(struct client *client, const struct record_id *reques
     while (client_next(client, CONTROL_REPLY_RUN, &reply)) {
         struct control_run *row = &reply.is.run;
         if (!row->is_task)
-            row->task_text = row->node[0] ? row->node : row->owner; // a run that never started has no node
+            // A run that never started has no node, so show the job's owner
+            row->task_text = row->node[0] ? row->node : row->owner;
         task_rows_add(row->is_task ? &tasks : &results, row);
     }
     return results.count ? show_result(&results, &tasks, document) : client_end(client);
@@ -346,7 +350,7 @@ int commands_run(const struct command_line *line)
                            command_line_find(line, "within"));
     RETURN_IF_ERROR(session_open_job(line, SCOPE_TRIGGER, &session));
     if (session.view.row->paused)
-        return print_failure("%s is paused; `katydid resume %s` first", name_short_job(session.view.job),
+        return print_failure("%s is paused; run `katydid resume %s` first", name_short_job(session.view.job),
                              name_short_job(session.view.job));
     return run(line, &session, within_ms);
 }
@@ -391,7 +395,7 @@ static int open_job(struct session *session, const char *job)
     char namespace_name[NAME_SIZE], name[NAME_SIZE];
     RETURN_IF_ERROR(session_find_job(session, job));
     if (!view->row && !view->dead_incarnation)
-        return client_end(&session->client); // prints the agent's "not found" error
+        return client_end(&session->client); // the job is unknown; this prints the agent's "not found" error
     if (name_split_job(view->job, namespace_name, name))
         RETURN_IF_ERROR(sign_check(&session->signer, SCOPE_TRIGGER, namespace_name, NULL));
     return COMMAND_DONE;

@@ -37,7 +37,8 @@ static struct print_text time_of(const struct display *display, int64_t at_ms)
     return local_time_short(display->zone.zone, at_ms, display->now_ms);
 }
 
-// Prints a line, wrapping it only if it is too long, because whitespace is significant in a command.
+// Prints a line unchanged if it fits the terminal, and word-wraps it otherwise. Wrapping is avoided where
+// possible because it alters whitespace, which is significant in a job's command.
 static void print_fitting(struct bytes line)
 {
     AUTO_FREE char *text = print_new("%.*s", (int)line.size - 1, (const char *)line.data);

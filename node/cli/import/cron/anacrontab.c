@@ -21,7 +21,7 @@ enum {
 struct parser {
     struct import_result *imported;
     const char *user;
-    struct import_result_job common; // holds the environment variables
+    struct import_result_job common; // template job that collects the environment variables set so far
     const char *shell, *hours;
     uint64_t start_minute, random_minutes;
 };
@@ -105,7 +105,9 @@ static const char *set_time(struct import_result_job *job, const char *period, i
                                                  job->arena, "%d %d %s", minute % 60, minute / 60, days)});
     if (!arena_text_number(period, (uint64_t)(LIMIT_PERIOD_MS_MAX / DAY_MS), &day_count) || day_count == 0)
         return "the period must be 1 to 3660 days, @daily, @weekly, @monthly or @yearly";
-    import_result_note(job, "a period of %s days keeps its time of day in UTC", period);
+    import_result_note(
+        job, "a job that runs every %s days follows UTC, so daylight saving time shifts its local start time",
+        period);
     return import_result_add_trigger(
         job, (struct definition_trigger){.kind = DEFINITION_EVERY,
                                          .period_ms = day_count * DAY_MS,
@@ -128,7 +130,8 @@ static void set_anacron_defaults(const struct parser *parser, struct import_resu
     snprintf(definition->group.name, sizeof definition->group.name, "%.55s.anacron", job->machine->name);
     import_result_set_condition(job, CONDITIONS_MAINS, NULL);
     if (parser->hours)
-        import_result_note(job, "missed runs are caught up at any hour, not only in %s", parser->hours);
+        import_result_note(job, "missed runs are caught up at any time of day, not only during the hours %s",
+                           parser->hours);
 }
 
 static void import_job(const struct parser *parser, struct import_result_job *job, const char *line)

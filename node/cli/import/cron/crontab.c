@@ -208,7 +208,7 @@ static bool read_fields(struct scan *scan)
             format_text(scan, "%s interprets this schedule as `%.200s`, so it is imported that way",
                         scan->dialect->daemon, times.expression);
     else if (count == 6)
-        scan->item->note = "for supercronic the sixth field is the year, and the first the minute";
+        scan->item->note = "supercronic reads six time fields as minute to year, not as second to weekday";
     return true;
 }
 
@@ -365,7 +365,8 @@ static void check_crlf(const struct scan *scan)
     if (scan->item->kind == CRONTAB_BLANK && is(scan, CRONTAB_DIALECT_DEBIAN))
         (void)mark_invalid(scan, NULL, "Debian's cron rejects an empty line with a Windows line ending");
     else if (scan->item->kind == CRONTAB_JOB && !is(scan, CRONTAB_DIALECT_SUPERCRONIC))
-        scan->item->note = "its Windows line ending corrupted the last word under cron and is now removed";
+        scan->item->note = "the line's Windows line ending was removed; under cron it corrupted the last "
+                           "word of the command";
 }
 
 static void read_item(struct scan *scan, struct bytes *text)

@@ -14,7 +14,7 @@
 #include "node/cli/import/cron/crontab_dialect.h"
 #include "proto/base/arena.h"
 
-#define CRONTAB_OFF "#katydid: " // prefix that disables an imported line
+#define CRONTAB_OFF "#katydid: " // prefix with which `import --disable-old` comments out a crontab line
 
 enum crontab_kind {
     CRONTAB_BLANK,
@@ -32,7 +32,7 @@ struct crontab_setting { // linked list of the settings in effect, newest first
 struct crontab_item {
     enum crontab_kind kind;
     size_t line;       // line number, starting at 1
-    size_t line_count; // more than 1 if continuation lines were joined
+    size_t line_count; // number of lines in the file that this item spans; more than 1 for continued lines
     const char *text;  // original text of the line
     bool is_disabled;
     const char *note; // warning about surprising or changed behavior, or NULL
@@ -47,7 +47,7 @@ struct crontab_item {
     // Fields for CRONTAB_REFUSED:
     size_t column; // error column starting at 1, or 0 for the entire line
     const char *reason;
-    bool is_bad; // the cron daemon also rejects this line
+    bool is_bad; // true if the line is invalid for the cron daemon too, not just for the importer
 };
 
 struct crontab_form {

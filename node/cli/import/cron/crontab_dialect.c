@@ -27,7 +27,8 @@ static const struct {
 } MARKERS[] = {
     {"/usr/bin/cronnext", CRONTAB_DIALECT_CRONIE}, // on SUSE, cronie's daemon is named cron
     {"/usr/sbin/cron", CRONTAB_DIALECT_DEBIAN},
-    {"/usr/local/bin/supercronic", CRONTAB_DIALECT_SUPERCRONIC}, // often added to images that also have crond
+    // Listed before crond, because container images often have both
+    {"/usr/local/bin/supercronic", CRONTAB_DIALECT_SUPERCRONIC},
     {"/usr/bin/supercronic", CRONTAB_DIALECT_SUPERCRONIC},
     {"/usr/sbin/crond", CRONTAB_DIALECT_CRONIE},
     {"/sbin/crond", CRONTAB_DIALECT_CRONIE},

@@ -39,7 +39,8 @@ struct crontab_dialect {
     bool overlaps;  // starts a job even if its previous run is still active
 };
 
-const struct crontab_dialect *crontab_dialect_find(const char *word); // NULL if the name is unknown
+// Returns the dialect named `word`, or NULL
+const struct crontab_dialect *crontab_dialect_find(const char *word);
 // Detects the local cron daemon that reads the crontab at `path` (NULL for any). Sets *ret_marker to the file
 // that identified the daemon, or to NULL if Debian's cron is assumed by default.
 const struct crontab_dialect *crontab_dialect_detect(const char *path, const char **ret_marker);

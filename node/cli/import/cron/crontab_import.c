@@ -96,14 +96,15 @@ void crontab_import_skip(struct crontab_import *import, const char *what, const 
 
 // ---- names ----
 
-// Returns the part of the job name after the machine prefix. Users control only the last component (the
-// program), so they cannot claim the name of another user's job.
+// Returns the imported job's name without the machine prefix, such as "ops.backup". A crontab's author
+// controls only the last component (the program), and so cannot take the name of another user's job.
 static const char *hint_of(const struct cursor *cursor, const char *program)
 {
     struct arena *arena = &cursor->import->result.arena;
     const char *path = cursor->source->path, *user = cursor->source->user;
     const char *file = strrchr(path, '/') ? strrchr(path, '/') + 1 : path;
-    if (!cursor->item->line) // script names repeat in cron.daily and cron.weekly
+    // A run-parts script: include its period, because cron.daily and cron.weekly may use the same name
+    if (!cursor->item->line)
         return arena_text_format(arena, "%s.%s.%s", arena_text_name(arena, user, false),
                                  cursor->item->expression + 1, file);
     if (user || arena_text_is_among(file, "crontab -"))
@@ -165,15 +166,14 @@ static void import_job(const struct cursor *cursor)
     if (item->note)
         note_line(cursor, item->note);
     if (crontab_job_merges_starts(cursor->source->dialect, &job.definition, clock_wall_ms()))
-        note_line(
-            cursor,
-            "when daylight saving time begins, cron starts it several times at once; katydid starts it once");
+        note_line(cursor, "when daylight saving time begins, cron starts this command several times "
+                          "simultaneously; katydid starts it once");
     if (has_folder)
         note_run_parts(cursor, folder);
     if (job.definition.triggers[0].kind == DEFINITION_BOOT)
         import_result_advise(&import->result,
-                             "@reboot: the job starts at the next boot and occupies a slot while "
-                             "it runs (four per core; `agent --slots`)");
+                             "@reboot: the job starts at the next boot and occupies one of the node's run "
+                             "slots while it runs (four per core; see `agent --slots`)");
     warn_missing_home(cursor, &job.definition);
     warn_sudo(cursor, &job.definition);
     import_result_append(&import->result, &job.definition);
@@ -194,7 +194,8 @@ static void warn_setting(const struct cursor *cursor, const char *name, const ch
     else if (strcmp(name, "CRON_TZ") == 0 && !dialect->has_zone)
         note_line(cursor, "Debian's cron ignores CRON_TZ, so the jobs keep the time zone of the machine");
     else if (strcmp(name, "HOME") == 0 && *value != '/')
-        note_line(cursor, "not an absolute path: the jobs below start in their user's home directory");
+        note_line(cursor,
+                  "HOME is not an absolute path, so the jobs below start in their user's home directory");
     else if (strcmp(name, "PATH") == 0 && dialect->kind == CRONTAB_DIALECT_BUSYBOX)
         note_line(cursor, "the jobs below get this PATH; busybox before 1.36 ignored it");
 }
@@ -266,7 +267,7 @@ static void import_item(const struct cursor *cursor, bool is_ignored)
     else if (item->kind == CRONTAB_SETTING)
         import_setting(cursor);
     else if (is_ignored && !item->is_disabled)
-        skip_line(cursor, "cron ignores the whole file, so it never ran");
+        skip_line(cursor, "cron ignores the whole file, so this line never ran");
     else
         import_job(cursor);
 }

@@ -28,7 +28,7 @@ struct crontab_import_file {
 };
 
 struct crontab_import {
-    struct import_result result;     // its arena also owns the parsed crontabs
+    struct import_result result; // the imported jobs and the report; its arena also holds the parsed crontabs
     struct crontab_import_job *jobs; // owned
     size_t job_count, job_capacity;
     struct crontab_import_file *files; // owned

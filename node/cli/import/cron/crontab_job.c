@@ -175,7 +175,8 @@ static bool follows_clock(const struct crontab_dialect *dialect, const char *exp
     return result && cron_parse(expression, "", &cron, &error) && !cron.is_real_time;
 }
 
-// Detects merged starts by counting: a year in the job's zone then has fewer due times than a year in UTC.
+// Returns true if two start times of the job coincide when daylight saving time begins. In that case a year
+// has fewer due times in the job's time zone than in UTC, so the function compares the two counts.
 bool crontab_job_merges_starts(const struct crontab_dialect *dialect, const struct definition *definition,
                                int64_t now_ms)
 {
@@ -188,8 +189,8 @@ bool crontab_job_merges_starts(const struct crontab_dialect *dialect, const stru
     if (!dialect->path || !expression || definition->gap || !cron_parse(expression, "", &cron, &error) ||
         cron.is_real_time || !zone_file_open(definition->zone, &zone, why))
         return false;
-    int64_t from_s = now_ms / 1000 / DAY_S * DAY_S + DAY_S / 2,
-            until_s = from_s + 366 * DAY_S; // DST never changes at noon
+    // Count from noon to noon, because daylight saving time never changes at noon
+    int64_t from_s = now_ms / 1000 / DAY_S * DAY_S + DAY_S / 2, until_s = from_s + 366 * DAY_S;
     return cron_count(&cron, zone.zone, rules, 1000 * zone_local_at(zone.zone, from_s).first_s,
                       1000 * zone_local_at(zone.zone, until_s).first_s) <
            cron_count(&cron, zone_utc(), rules, 1000 * from_s, 1000 * until_s);
@@ -244,7 +245,7 @@ const char *crontab_job_make(const struct crontab_job_source *source, const stru
                                  definition->user);
     if (zone_name && *zone_name && !zone_file_open(zone_name, &zone, why))
         return arena_text_format(job->arena, "CRON_TZ=%.60s: %s", zone_name, why);
-    definition->name[0] = 'x'; // any valid name, for the size check below
+    definition->name[0] = 'x'; // placeholder, because the size check below needs a valid job name
     definition->zone = zone_name && *zone_name ? zone_name : definition->zone;
     definition->directory = home && *home == '/' ? home : NULL;
     definition->catch_up = DEFINITION_CATCH_UP_NONE;
@@ -256,5 +257,5 @@ const char *crontab_job_make(const struct crontab_job_source *source, const stru
     import_result_set_shell(job, shell ? shell : "/bin/sh", item->command);
     if (!set_environment(source, item, job->arena, definition))
         return "too many environment variables for one job";
-    return job_yaml_can_print(definition) ? NULL : "not a valid job: too long, or its shell is missing";
+    return job_yaml_can_print(definition) ? NULL : "not a valid job: it is too long, or its shell is missing";
 }

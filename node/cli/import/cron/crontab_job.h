@@ -12,10 +12,11 @@
 // Properties shared by all jobs of one crontab. All pointers are borrowed.
 struct crontab_job_source {
     const struct crontab_dialect *dialect;
-    const char *path;                            // path of the crontab, as shown in messages
-    const char *user;                            // owner of a user crontab, or NULL if each line names a user
-    const struct import_result_machine *machine; // its zone applies unless the crontab sets CRON_TZ
-    bool is_installed;                           // the file is in a location that the cron daemon reads
+    const char *path; // path of the crontab, as shown in messages
+    const char *user; // owner of a user crontab, or NULL if each line names a user
+    // The machine that the jobs are for; its time zone applies unless the crontab sets CRON_TZ
+    const struct import_result_machine *machine;
+    bool is_installed;                     // the file is in a location that the cron daemon reads
     const struct crontab_setting *session; // default variables that the daemon sets before the crontab's own
 };
 
@@ -33,8 +34,8 @@ const char *crontab_job_check_setting(const struct crontab_dialect *dialect,
 bool crontab_job_merges_starts(const struct crontab_dialect *dialect, const struct definition *definition,
                                int64_t now_ms);
 
-// Fills in a job from import_result_begin, except for its name. Returns NULL, or why the line cannot become a
-// job.
+// Fills in `job`, which import_result_begin() created, from one crontab line. Does not set the job's name.
+// Returns NULL on success, or the reason why the line cannot become a job.
 const char *crontab_job_make(const struct crontab_job_source *source, const struct crontab_item *item,
                              struct import_result_job *job) WARN_UNUSED;
 

@@ -51,7 +51,7 @@ static const char *check_user_crontab(const struct crontab_dialect *dialect, con
 {
     const struct passwd *user = getpwnam(name);
     if (!user)
-        return "there is no user with this name, so it never ran";
+        return "there is no user with this name, so this crontab never ran";
     if (status->st_uid != 0 && (dialect->kind == CRONTAB_DIALECT_BUSYBOX || status->st_uid != user->pw_uid))
         return "cron ignores it because it has the wrong owner, so it never ran";
     if (dialect->kind == CRONTAB_DIALECT_DEBIAN && (status->st_mode & 07777) != 0600)
@@ -68,14 +68,14 @@ const char *crontab_location_why_ignored(const struct crontab_dialect *dialect, 
         return NULL;
     const char *name = strrchr(path, '/') + 1;
     if (status.st_nlink != 1 && dialect->kind != CRONTAB_DIALECT_BUSYBOX)
-        return "cron ignores files with several hard links, so it never ran";
+        return "cron ignores files with several hard links, so this crontab never ran";
     if (kind == CRONTAB_LOCATION_OF_USER && dialect->kind == CRONTAB_DIALECT_DEBIAN &&
         lstat(path, &entry) == 0 && S_ISLNK(entry.st_mode))
-        return "cron does not follow symbolic links there, so it never ran";
+        return "cron does not follow symbolic links in that directory, so this crontab never ran";
     if (kind == CRONTAB_LOCATION_OF_USER)
         return check_user_crontab(dialect, name, &status);
     if (dialect->kind == CRONTAB_DIALECT_BUSYBOX)
-        return "busybox's crond reads only user crontabs, so it never ran";
+        return "busybox's crond reads only user crontabs, so this file never ran";
     if (!crontab_dialect_reads(dialect, name))
         return "cron ignores files with such names";
     if (status.st_uid != 0 || (status.st_mode & (S_IWGRP | S_IWOTH)))

@@ -59,7 +59,7 @@ static bool find_program(const char **at, char ret_word[WORD_SIZE])
     ret_word[0] = '\0';
     while (next_word(at, word, &is_operand)) {
         if (is_among(word, "-e -r -c") && is_among(ret_word, "perl ruby node php* python*"))
-            return false; // inline script code follows
+            return false; // an interpreter with inline code, like `perl -e`, has no script name
         bool is_program = strcmp(word, ".") == 0 || (is_operand && !skips);
         skips =
             is_among(word, WITH_VALUE) || (is_program ? strcmp(word, "flock") == 0 : skips && !is_operand);

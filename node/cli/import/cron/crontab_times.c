@@ -193,7 +193,7 @@ static int read_field(struct field *field, struct crontab_times *times)
                     field->written, field->range.what, field->dialect->daemon);
     field->is_full = field->values == full_mask(field);
     if (field->kind == CRON_FIELD_DAY)
-        field->values &= ~UINT64_C(1); // busybox counts days from 0
+        field->values &= ~UINT64_C(1); // drop day 0, which busybox allows but no month has
     bool is_same = is_parsed && fits && ours.values == field->values && !strpbrk(field->written, "~#");
     if (field->is_verbatim || is_same)
         snprintf(field->text, sizeof field->text, "%s", field->written);
@@ -252,7 +252,8 @@ static int join_fields(const struct field *fields, size_t count, struct crontab_
         phrase_add(&phrase, "%s%s", i ? " " : "", fields[i].text);
         times->is_reworded |= strcmp(fields[i].text, fields[i].written) != 0;
     }
-    times->index = count - 3; // each field is valid, so only the day can be at fault
+    // Each field is valid on its own, so if parsing fails below, the day-of-month field is at fault.
+    times->index = count - 3;
     return cron_parse(times->expression, "", &cron, &error)
                ? 0
                : fail(times, CRONTAB_TIMES_USELESS, "%s", error.text);

@@ -23,7 +23,7 @@ enum {
 
 enum crontab_times_outcome {
     CRONTAB_TIMES_BAD = 1, // the daemon rejects the fields
-    CRONTAB_TIMES_USELESS, // accepted, but never due or clearly not as intended
+    CRONTAB_TIMES_USELESS, // the daemon accepts the fields, but they never match or are clearly a mistake
 };
 
 struct crontab_times {

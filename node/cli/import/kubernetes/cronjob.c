@@ -53,7 +53,7 @@ static uint64_t number_of(struct import_result_job *job, const struct job_file_n
 {
     const char *text = text_of(map, key, NULL);
     if (text && !arena_text_number(text, max, &fallback))
-        import_result_note_dropped(job, "%s: %s is not a number up to %llu", key, text,
+        import_result_note_dropped(job, "%s: %s is not a number from 0 to %llu", key, text,
                                    (unsigned long long)max);
     return fallback;
 }
@@ -273,11 +273,11 @@ static void import_object(struct importer *importer, const struct job_file_node 
     const char *hint = arena_text_format(arena, "%s.cronjob.%s", space ? space : "default", name);
     if (import_result_end(importer->imported, &job, hint,
                           make_job(importer, &job, job_file_find(object, "spec"))))
-        import_result_advise(
-            importer->imported,
-            "after apply, suspend the old one or it runs twice: kubectl%s%s patch cronjob %s -p "
-            "'{\"spec\":{\"suspend\":true}}'",
-            space ? " -n " : "", space ? arena_text_quote(arena, space) : "", arena_text_quote(arena, name));
+        import_result_advise(importer->imported,
+                             "after apply, suspend the old CronJob, or the command will run twice: "
+                             "kubectl%s%s patch cronjob %s -p '{\"spec\":{\"suspend\":true}}'",
+                             space ? " -n " : "", space ? arena_text_quote(arena, space) : "",
+                             arena_text_quote(arena, name));
 }
 
 static void shift_lines(struct job_file_node *node, size_t by)

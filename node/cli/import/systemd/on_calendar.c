@@ -84,7 +84,8 @@ static bool read_item(const char **text, struct event *event, struct part *part)
         return false;
     if (consume(text, "/") && (!read_number(text, event, part, &step) || step == 0))
         return false;
-    if (part == &event->seconds && first == last && !step) // systemd rejects N..N for seconds only
+    // Systemd rejects a range like 5..5 in the seconds, but not in other fields
+    if (part == &event->seconds && first == last && !step)
         return false;
     return part == &event->years ? add_values(part, full_year(first), full_year(last), step)
                                  : add_values(part, first, last, step);
@@ -139,7 +140,7 @@ static bool read_date(const char **text, struct event *event)
         return false;
     event->days.is_from_end = consume(text, "~");
     if (event->days.is_from_end)
-        event->days.high = 28; // length of the shortest month
+        event->days.high = 28; // a day counted from the end of the month must exist in February
     return (event->days.is_from_end || consume(text, "-")) && read_part(text, event, &event->days) &&
            (!**text || **text == ' ');
 }

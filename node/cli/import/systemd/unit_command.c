@@ -13,8 +13,9 @@
 
 struct line {
     const char *key;
-    const char *prefixes;                        // systemd's prefix characters, from "-+!:@"
-    const char *words[LIMIT_ARGUMENT_COUNT_MAX]; // final arguments; incomplete if `is_late`
+    const char *prefixes; // the special characters (any of "-+!:@") that precede the command in the unit
+    // The expanded arguments; incomplete if a variable is known only at run time
+    const char *words[LIMIT_ARGUMENT_COUNT_MAX];
     size_t count;
     struct buffer shell; // the arguments, quoted for the shell
     bool is_late;        // uses a variable that is known only at run time
@@ -25,7 +26,7 @@ struct script {
     struct import_result_job *job;
     struct unit_file *service;
     struct arena *arena;
-    bool has_files;     // has EnvironmentFile=, so no variable is known at import
+    bool has_files; // true if the service has EnvironmentFile=, which may override any variable at run time
     struct line *lines; // owned
     size_t count, capacity;
     size_t size_bytes; // total size of the lines read so far
@@ -43,7 +44,8 @@ static bool is_name(const char *text, size_t size)
     return size && strspn(text, NAME_LETTERS) == size && !strchr("0123456789", *text);
 }
 
-// Appends an argument in both forms. `plain` is NULL if the argument needs shell expansion.
+// Appends an argument to both the argument list (`plain`) and the shell command (`for_shell`). `plain` is
+// NULL if the argument needs shell expansion.
 static void add_word(struct line *line, const char *plain, const char *for_shell)
 {
     if (line->count == COUNT_OF(line->words) ||
@@ -70,8 +72,9 @@ static void add_joined(const struct script *script, struct line *line, const cha
 {
     struct arena *arena = script->arena;
     struct buffer literal = {0};
-    const char *before = ""; // shell text up to the last unresolved variable
-    while (*word && literal.size + strlen(before) <= LIMIT_DEFINITION_SIZE_MAX) { // longer text is rejected
+    const char *before = ""; // the word so far, quoted for the shell, up to the last run-time variable
+    // Stop at the size limit of a job; such a job is rejected later
+    while (*word && literal.size + strlen(before) <= LIMIT_DEFINITION_SIZE_MAX) {
         size_t size = text_starts_with(word, "${") ? strcspn(word + 2, "}") : 0;
         if (!size || !word[2 + size] || !is_name(word + 2, size)) {
             buffer_add_u8(&literal, (uint8_t)*word);
@@ -133,8 +136,8 @@ static void read_line(const struct script *script, struct line *line, const char
         else if (index == 0 && (!*word || strchr(line->prefixes, '|') || (*word != '/' && strchr(word, '/'))))
             line->problem = "it must start with an absolute path or a program name";
         else if (index == 1 && strchr(line->prefixes, '@'))
-            import_result_note_dropped(script->job, "%s=@: the program gets its own path as its name, not %s",
-                                       line->key, word);
+            import_result_note_dropped(
+                script->job, "%s=@: the program gets its own path as argv[0] instead of %s", line->key, word);
         else
             add_argument(script, line, word);
     }
@@ -197,8 +200,9 @@ static void add_file(const struct script *script, const char *value, struct buff
         return;
     }
     import_result_note_dropped(
-        script->job, "EnvironmentFile=%s is read by the shell, as %s: quote values that contain spaces or $",
-        value, script->job->definition.user);
+        script->job,
+        "EnvironmentFile=%s is read by the shell, as user %s: quote values that contain spaces or $", value,
+        script->job->definition.user);
     path = arena_text_quote(script->arena, path);
     if (*value == '-')
         buffer_add_format(out, "[ ! -e %s ] || ", path);
@@ -222,7 +226,8 @@ static const char *switch_to_root(const struct script *script)
     for (size_t i = 0; i < COUNT_OF(variables); i++)
         if (!import_result_find_variable(job, variables[i][0]) &&
             !(variables[i][1] && import_result_set_variable(job, variables[i][0], variables[i][1])))
-            import_result_note_dropped(job, "%s is that of root, not of %s", variables[i][0], user);
+            import_result_note_dropped(job, "the variable %s has the value for root, not for user %s",
+                                       variables[i][0], user);
     job->definition.directory = job->definition.directory ? job->definition.directory : home;
     snprintf(job->definition.user, sizeof job->definition.user, "root");
     return user;

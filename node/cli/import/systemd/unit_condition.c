@@ -33,7 +33,7 @@ static const char *test_of(struct arena *arena, const char *what, const char *va
                                  arena_text_ends_with(what, "Empty") ? 's' : 'x', path);
     if (strcmp(what, "DirectoryNotEmpty") == 0)
         return arena_text_format(arena, "test -n \"$(ls %s/ 2>/dev/null)\"",
-                                 path); // hidden files do not count
+                                 path); // no `ls -a`, because hidden files do not count for this condition
     if (strcmp(what, "PathExistsGlob") == 0)
         return arena_text_format(arena, "(set +f; ls -d %s) >/dev/null 2>&1", quote_pattern(arena, value));
     return arena_text_format(

@@ -13,7 +13,8 @@
 #include "node/cli/output/arena_text.h"
 #include "proto/base/text.h"
 
-enum { LINE_COUNT_MAX = 2000 }; // excluding comments; Debian's longest units have about 100
+// Maximum lines per unit, not counting comments; Debian's longest have about 100
+enum { LINE_COUNT_MAX = 2000 };
 
 static const char NAME_LETTERS[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789:_.@-\\";
 

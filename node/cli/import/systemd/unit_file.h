@@ -15,14 +15,15 @@ enum { UNIT_FILE_FOLDER_COUNT_MAX = 24 };
 // which has no size limit.
 struct unit_file_manager {
     struct arena *arena;
-    const char *user, *home; // NULL for the system instance
+    // The user of a per-user systemd and their home directory; NULL for the system instance
+    const char *user, *home;
     const char *folders[UNIT_FILE_FOLDER_COUNT_MAX];
     size_t folder_count;
 };
 
 struct unit_file_setting {
     const char *section, *key, *value;
-    bool is_used; // handled by the importer; unused settings are reported as dropped
+    bool is_used; // true once the importer has read this setting; all others are reported as dropped
     struct unit_file_setting *next;
 };
 
@@ -30,9 +31,10 @@ struct unit_file {
     const struct unit_file_manager *manager; // borrowed
     const char *name;                        // full unit name, like "backup@home.timer"
     const char *path;
-    bool is_masked;                     // the unit file is empty or a link to /dev/null
-    size_t size_bytes;                  // total size of the unit's files, without comments
-    struct unit_file_setting *settings; // in order of application, without those reset by an empty value
+    bool is_masked;    // the unit file is empty or a link to /dev/null
+    size_t size_bytes; // total size of the unit's files, without comments
+    // Linked list in the order that systemd applies them; omits settings that a later empty value reset
+    struct unit_file_setting *settings;
 };
 
 // Sets the unit search path. As in systemd, $SYSTEMD_UNIT_PATH overrides the default. If not NULL, the

@@ -130,7 +130,8 @@ static const char *set_service(const struct search *search, struct import_result
     if (why)
         return why;
     if (unit_file_is_on(&service, "RemainAfterExit"))
-        return "with RemainAfterExit= the timer started it only once; a job would do so each time";
+        return "because of RemainAfterExit=, the timer started the service only once; a job would run it at "
+               "every due time";
     const struct import_result_job before = *job;
     why = unit_service_translate(job, &service);
     unit_file_each(&search->manager, arena_text_format(job->arena, "%s.wants/*", name), drop_link, job);
@@ -139,9 +140,10 @@ static const char *set_service(const struct search *search, struct import_result
         return why;
     const char *reason = why ? why : job->last_dropped;
     *job = before;
-    import_result_note(
-        job, "systemd still runs %s, because a job cannot reproduce this (override with --direct): %s", name,
-        reason);
+    import_result_note(job,
+                       "the job starts %s through systemd (override with --direct), because katydid cannot "
+                       "reproduce the following: %s",
+                       name, reason);
     why = unit_file_load(&search->manager, name, &service);
     if (!why)
         unit_service_delegate(job, &service);
@@ -157,9 +159,10 @@ static void note_enablement(struct import_result_job *job, const struct search *
         import_result_note(job, "the timer ran only after another unit had started (%s); the job always runs",
                            timer->link);
     if (search->manager.user)
-        import_result_note(job,
-                           "it also runs while %s is not logged in, and has no session: no D-Bus, no display",
-                           search->manager.user);
+        import_result_note(
+            job,
+            "the job also runs while %s is not logged in, and has no login session (no D-Bus or display)",
+            search->manager.user);
 }
 
 static const char *make_job(const struct search *search, const struct timer *timer, const char *stem,
@@ -188,7 +191,8 @@ static void import_timer(struct search *search, const struct timer *timer)
     struct arena *arena = search->manager.arena;
     const char *stem = arena_text_trim(arena, timer->name, strlen(timer->name) - strlen(".timer"));
     struct import_result_job job = import_result_begin(search->imported, timer->name);
-    // Another machine's enabled timers are unknown, so assume that this timer is one of them.
+    // When importing for another machine, we cannot see which timers are enabled there, so assume that this
+    // timer is.
     bool is_elsewhere = job.machine->node && !job.machine->is_local;
     const char *user = search->manager.user;
     const char *hint = arena_text_format(
@@ -232,10 +236,9 @@ static const char *import_timers(struct import_result *imported, const struct un
         if (search.timers[i].is_chosen)
             import_timer(&search, &search.timers[i]);
     if (imported->job_count)
-        import_result_advise(
-            imported,
-            "unlike systemd, a job has the same random delay each time, skips a due time while it is still "
-            "running, and with * for the hour also runs in the hour repeated by daylight saving");
+        import_result_advise(imported, "unlike a systemd timer, a job has the same random delay each time "
+                                       "and skips a due time while it is still running; if its hour is *, it "
+                                       "also runs in the hour that repeats when daylight saving time ends");
     advise_disable(&search, "disable", "enable --now", &search.to_disable);
     advise_disable(&search, "mask", "unmask, then start", &search.to_mask);
     free(search.timers);

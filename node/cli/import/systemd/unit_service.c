@@ -146,8 +146,9 @@ static void set_values(struct import_result_job *job, struct unit_file *service,
         if (setting)
             setting->is_used = value && rows[i].set(job, value);
     }
-    (void)unit_file_find(service,
-                         is_oneshot ? "RuntimeMaxSec" : "TimeoutStartSec"); // ignored for this Type=
+    // Mark the timeout that systemd ignores for this service type as used, so that it is not reported as
+    // dropped.
+    (void)unit_file_find(service, is_oneshot ? "RuntimeMaxSec" : "TimeoutStartSec");
 }
 
 // ---- list settings ----
@@ -263,8 +264,10 @@ void unit_service_report_unused(struct import_result_job *job, struct unit_file 
     if (dropped.size)
         import_result_note_dropped(job, "%s", arena_text_from_buffer(job->arena, &dropped));
     if (order.size)
-        import_result_note(job, "a job is not ordered relative to units, as %s was:%s", unit->name,
-                           arena_text_from_buffer(job->arena, &order));
+        import_result_note(
+            job,
+            "jobs cannot be ordered before or after systemd units, so these settings of %s are ignored:%s",
+            unit->name, arena_text_from_buffer(job->arena, &order));
 }
 
 // ---- services ----

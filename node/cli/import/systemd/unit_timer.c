@@ -55,8 +55,9 @@ static size_t list_instants(const struct event *event, int64_t instants_ms[LIMIT
     return count;
 }
 
-// Adds an `at` trigger. The limit applies to all such triggers together, because a job file prints them as
-// one list.
+// Adds an `at` trigger that fires at the given times. Returns NULL, or an error message if the job would
+// exceed LIMIT_INSTANT_COUNT_MAX. The limit covers all its `at` triggers together, because a job file prints
+// them as one list.
 static const char *add_instants(struct import_result_job *job, const int64_t *instants_ms, size_t count)
 {
     size_t total = count;
@@ -103,7 +104,7 @@ static const char *open_event(struct import_result_job *job, struct event *event
     struct trigger_error error;
     char why[ZONE_FILE_WHY_SIZE];
     if (is_local_abbreviation(event->calendar.zone))
-        return "name the zone, like Europe/Berlin, or leave it out";
+        return "use a full time zone name, like Europe/Berlin, or leave it out";
     event->zone_name = *event->calendar.zone ? arena_text_format(job->arena, "%s", event->calendar.zone)
                                              : job->machine->zone;
     if (!zone_file_open_typed(event->zone_name, &event->zone, why))
@@ -193,8 +194,8 @@ static void add_times(struct import_result_job *job, struct unit_file *timer)
             import_result_note_dropped(job, "%s=%s: %s", setting->key, setting->value, why);
     }
     if (count && count == following_count)
-        import_result_note(job,
-                           "the timer waited for something else to start its service once; the job does not");
+        import_result_note(job, "the timer fired only after something else had started its service; the job "
+                                "runs without waiting for that");
 }
 
 static void set_jitter(struct import_result_job *job, struct unit_file *timer)

@@ -13,7 +13,7 @@
 #include "proto/base/base.h"
 
 enum event_throttle {
-    EVENT_THROTTLE_STARTED, // already in the ledger
+    EVENT_THROTTLE_STARTED, // the ledger shows that the event has already started a run
     EVENT_THROTTLE_STARTS,
     EVENT_THROTTLE_WAITS,    // waiting for the quiet period to end
     EVENT_THROTTLE_ABSORBED, // superseded by another event within the quiet period

@@ -20,8 +20,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define KEEP_MS   (25 * 3600 * 1000LL) // retention of results; a claimed run may be queued for a day
-#define RECENT_MS (60 * 1000LL)        // older results are not mentioned in the event log
+// How long upstream results are kept; the run that they trigger may be queued for a day
+#define KEEP_MS   (25 * 3600 * 1000LL)
+#define RECENT_MS (60 * 1000LL) // older results are not mentioned in the event log
 
 static void item_free(struct completions_item *item)
 {
@@ -163,8 +164,8 @@ static bool is_final(const struct trigger_sources *sources, const struct complet
            !retry_is_wanted(definition, item->attempt, item->result.status, item->result.ended_ms);
 }
 
-// Logs an upstream failure for each downstream job that names the upstream job exactly and needs it to
-// succeed.
+// When an upstream job fails, logs that its downstream jobs were not triggered. This applies to those that
+// need it to succeed and that refer to it by name rather than by a pattern.
 static void log_not_triggered(struct trigger_sources *sources, const struct completions_item *fields)
 {
     const char *upstream = fields->occurrence.job;
@@ -199,7 +200,7 @@ void completions_add(struct trigger_sources *sources, const struct event_row *ro
     completions_refresh(sources);
     if (!sources->completions.downstream_count ||
         jobs_is_task(jobs_find(sources->jobs, fields.occurrence.job), &fields.occurrence.target))
-        return; // downstream jobs depend on a fan-out run, not on its tasks
+        return; // ignore a single task's result; only the result of the whole run triggers other jobs
     for (size_t i = 0; i < sources->completions.downstream_count; i++)
         is_awaited |= is_wanted(&sources->completions.downstreams[i], fields.occurrence.job, of_hook,
                                 fields.result.status);

@@ -53,7 +53,8 @@ struct completions_item {
 struct completions_downstream { // one `after` trigger of a downstream job
     struct job *job;            // borrowed
     enum definition_outcome outcome;
-    bool wants_all;         // true if all outcomes are kept, because only the latest result counts
+    // Keep upstream results of every outcome, because the trigger looks at the latest result, whatever it is
+    bool wants_all;
     struct buffer patterns; // owned; concatenated NUL-terminated job name patterns
 };
 
@@ -63,7 +64,8 @@ struct completions {
     struct completions_downstream *downstreams; // owned
     size_t downstream_count, downstream_capacity;
     bool is_stale; // the job table changed, so the downstream list must be rebuilt
-    // Serial of the newest item; highest serial that all downstream jobs have processed
+    // `serial` is the sequence number of the newest item. All downstream jobs have seen the items up to
+    // `processed`.
     uint64_t serial, processed;
 };
 
@@ -73,7 +75,7 @@ struct completions_view {            // the completions relevant to one downstre
     size_t count;
 };
 
-struct completions_found { // the occurrence that a completion triggers, and the completions that it uses
+struct completions_found { // a run that upstream results have triggered, and the results that triggered it
     struct hash cause;
     size_t chosen[LIMIT_UPSTREAM_COUNT_MAX];
     size_t count;
@@ -87,7 +89,7 @@ void completions_add(struct trigger_sources *sources, const struct event_row *ro
 void completions_offer(struct trigger_sources *sources, const struct hash *record, struct bytes envelope);
 // Offers the job's recent results again after a takeover, in case the old owner died before delivering them.
 void completions_offer_again(struct trigger_sources *sources, const struct job *job);
-// Returns true if there are unprocessed completions.
+// Returns true if some upstream results have not been checked against the downstream jobs yet.
 bool completions_has_pending(const struct trigger_sources *sources);
 void completions_refresh(struct trigger_sources *sources); // rebuilds the downstream list if it is stale
 
@@ -95,8 +97,8 @@ void completions_refresh(struct trigger_sources *sources); // rebuilds the downs
 void completions_view_init(struct completions_view *view, const struct trigger_sources *sources,
                            const struct job *job);
 void completions_view_deinit(struct completions_view *view);
-// Finds the occurrence triggered by completion number `newest` of the view, combined with other completions
-// if the trigger needs several. Returns false if nothing is triggered.
+// Finds the occurrence that the upstream result at index `newest` of the view triggers, together with other
+// results if the trigger needs several. Returns false if nothing is triggered.
 bool completions_find(const struct upstream_trigger *of, const struct completions_view *view, size_t newest,
                       struct completions_found *ret);
 
@@ -108,7 +110,7 @@ bool completions_prove(struct trigger_sources *sources, const struct job *job,
 // results exist.
 bool completions_send(struct trigger_sources *sources, const struct job *job, const struct attempts_key *key,
                       const struct node_id *to);
-// Returns the upstream results that triggered the occurrence, one clause each.
+// Returns a reason that lists the upstream results that triggered the occurrence.
 struct reason completions_explain(const struct trigger_sources *sources, const struct job *job,
                                   const struct attempts_key *key);
 

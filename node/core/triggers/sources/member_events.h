@@ -34,7 +34,8 @@ enum member_events_state { MEMBER_EVENTS_UNKNOWN, MEMBER_EVENTS_IN, MEMBER_EVENT
 struct member_events_node {
     struct node_id id; // must be first, for sorted_by_node
     enum member_events_state state;
-    uint64_t generation, incarnation; // values at the node's last state change, or 0 if it was never seen
+    // The node's generation and incarnation at its last state change, or 0 if it was never seen
+    uint64_t generation, incarnation;
 };
 
 struct member_events_change {

@@ -15,7 +15,8 @@ struct trigger_sources;
 struct job;
 
 enum {
-    // rate-limit window; longer than the runner's, so the runner never has to deny a start
+    // window of the hourly start limit; a minute longer than the runner's, so that the runner never has to
+    // deny a start
     CAUSE_HOUR_MS = 3660 * 1000,
     CAUSE_LATE_MS = 600 * 1000,  // how late a claimed occurrence may still be started
     CAUSE_BOOT_MS = 3600 * 1000, // how long past its due time a boot job waits to become runnable
@@ -43,8 +44,8 @@ int64_t cause_due_ms(const struct trigger_sources *sources, const struct job *jo
 // Adds the details of the trigger event to a START frame. Returns false if the event is no longer known.
 bool cause_describe(const struct trigger_sources *sources, const struct job *job,
                     const struct attempts_key *key, struct frame_start *start);
-// Returns the blackout reason that forbids starting the occurrence now, or NULL if there is none. Custom
-// events and upstream results always give NULL: they are checked earlier, against their own timestamps.
+// Returns the reason if a blackout forbids starting the occurrence now, or NULL. Always returns NULL for
+// custom events and upstream results, whose own timestamps were checked against the blackouts earlier.
 const char *cause_blackout_reason(const struct trigger_sources *sources, const struct job *job,
                                   const struct attempts_key *key);
 // Returns what triggered the occurrence: "boot", "event main/deploy from anna".

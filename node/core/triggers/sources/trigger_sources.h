@@ -37,10 +37,11 @@ struct trigger_sources {
     struct health health;
 };
 
-void sources_load(struct trigger_sources *sources,
-                  struct bytes boot_done); // restores the "boot" row of the meta table
+// Restores the id of the last boot whose boot jobs were all handled, as read from disk
+void sources_load(struct trigger_sources *sources, struct bytes boot_done);
 // Schedules an evaluation of all jobs' triggers no later than the monotonic time `now_ms`.
 void sources_check_at(struct trigger_sources *sources, uint64_t now_ms);
-uint64_t sources_deadline_ms(const struct trigger_sources *sources); // monotonic time, or UINT64_MAX if idle
+// Returns the monotonic time of the next trigger evaluation, or UINT64_MAX if none is planned.
+uint64_t sources_deadline_ms(const struct trigger_sources *sources);
 
 #endif

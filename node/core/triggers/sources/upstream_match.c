@@ -73,8 +73,9 @@ static bool meets(const struct criteria *criteria, const struct upstream_result 
            (!criteria->until || !is_later(result, criteria->until));
 }
 
-// Finds the latest result that meets the criteria; fails if its outcome does not match the trigger. When
-// matching by due time, other outcomes are skipped, because an occurrence's outcome can still change.
+// Finds the latest result that meets the criteria. Returns false if there is none, or if the trigger does not
+// wait for its outcome. With `along` set, results with the wrong outcome are ignored instead, because one due
+// time can have several results.
 static bool find_result(const struct criteria *criteria, const struct upstream_result *results, size_t count,
                         size_t *ret_at)
 {

@@ -26,7 +26,7 @@ struct upstream_result {
     struct hash cause; // zero for a calendar occurrence
     enum ledger_status status;
     int64_t ended_ms;
-    bool is_hook; // the upstream job is a hook, as far as this node knows
+    bool is_hook; // the upstream job itself depends on `*` or on a whole namespace, as far as this node knows
 };
 
 // Returns true if the job is a hook: one of its triggers depends on all jobs, or on a whole namespace.

@@ -70,7 +70,7 @@ static void every_node_reports_last_status(void **state)
         assert_int_equal(last_status(sim->nodes[i]), LEDGER_FAILED);
         struct problems found = status(sim->nodes[i]);
         assert_int_equal(found.count, 1);
-        assert_non_null(strstr(found.text, "job backup: failed; `katydid why backup`"));
+        assert_non_null(strstr(found.text, "job backup: failed; see `katydid why backup`"));
     }
     scenario_define(sim->nodes[0], &fixed);
     scenario_until(sim, "2026-09-22 10:06:30");

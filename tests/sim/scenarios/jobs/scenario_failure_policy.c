@@ -111,7 +111,7 @@ static void the_attempt_that_runs_at_the_total_limit_is_ended(void **state)
         assert_int_equal(scenario_starts(sim, "flaky"), 2);
         assert_in_range(sim->check->starts[1].ended_wall_ms - scenario_time("2026-09-22 10:05:00"), 0, 200);
         // Same status as the first attempt
-        assert_true(runs_have(node, "failed: still running when its total limit passed"));
+        assert_true(runs_have(node, "failed: still running when its total time limit passed"));
         scenario_end(sim);
     }
 }
@@ -128,7 +128,7 @@ static void run_that_ignores_sigterm_is_a_timeout(void **state)
     scenario_until(sim, "2026-09-22 10:01:35");
     sim_node_kill_network(sim->nodes[0]);
     scenario_until(sim, "2026-09-22 10:02:00");
-    assert_true(runs_have(sim->nodes[0], "timeout: still running when its total limit passed"));
+    assert_true(runs_have(sim->nodes[0], "timeout: still running when its total time limit passed"));
     scenario_end(sim);
 }
 
@@ -149,7 +149,7 @@ static void manual_run_is_not_retried_after_total_limit(void **state)
         struct sim_node *node = inject(sim, fault);
         scenario_until(sim, "2026-09-22 10:10:00");
         assert_int_equal(scenario_starts(sim, "flaky"), 3);
-        assert_true(runs_have(node, "failed: attempt 4 would begin after its total limit"));
+        assert_true(runs_have(node, "failed: attempt 4 would begin after the total time limit"));
         scenario_end(sim);
     }
 }
@@ -166,11 +166,11 @@ static void run_delayed_beyond_total_limit_is_missed(void **state)
     sim_node_switch_on(sim->nodes[0]);
     scenario_until(sim, "2026-09-22 10:06:00");
     assert_int_equal(scenario_starts(sim, "flaky"), 0);
-    assert_true(runs_have(sim->nodes[0], "missed: its total limit passed"));
+    assert_true(runs_have(sim->nodes[0], "missed: its total time limit passed"));
     scenario_end(sim);
 }
 
-#define PAUSED "failure 3 in a row; `katydid resume flaky`"
+#define PAUSED "failed (3 in a row); run `katydid resume flaky`"
 
 static void failure_count_survives_takeover_and_all_report_pause(void **state)
 {

@@ -72,15 +72,15 @@ static const struct explained expressions[] = {
     {"0 0 * 4-6 *", "at 00:00 every day in April to June"},
     {"* * * 12 *", "every minute in December"},
     // Both day fields.
-    {"0 0 13 * FRI", "at 00:00 on day 13 or on Fridays (both day fields set: either may match)"},
+    {"0 0 13 * FRI", "at 00:00 on day 13 or on Fridays (both day fields are set: either may match)"},
     {"0 0 13 * +FRI", "at 00:00 on day 13 of the month, but only on Fridays"},
     {"0 0 1-7 3 +MON-FRI", "at 00:00 on days 1 to 7 of March, but only on weekdays"},
     {"0 0 * * +FRI", "at 00:00 every Friday"},
     {"5~5 3 * * *", "at 03:05 every day (~: chosen by the job's name)"},
     {"0 0 L 3 MON#1",
-     "at 00:00 on the last day or on the first Monday in March (both day fields set: either may match)"},
+     "at 00:00 on the last day or on the first Monday in March (both day fields are set: either may match)"},
     {"0 0 */2 * FRI",
-     "at 00:00 on days 1, 3, 5 ... 31 and also on Fridays (a * in a day field: both must match)"},
+     "at 00:00 on days 1, 3, 5 ... 31 and also on Fridays (a day field has a *, so both must match)"},
     {"0 0 1-31 * FRI", "at 00:00 every day"},
     {"@weekly", "at 00:00 every Sunday"},
 };

@@ -201,7 +201,7 @@ static void event_triggers_are_validated(void **state)
     rejected(LINE_3("{event: {name: a, from: ^noddes}, run: [x]}"), "operators|nodes|any");
     rejected(LINE_3("{after: ^{outcome: ok}, run: [x]}"), "exactly one of `job` and `jobs`");
     rejected(LINE_3("{after: {jobs: [a, ^a]}, run: [x]}"), "is listed twice");
-    rejected(LINE_3("{after: ^{jobs: [a, \"b*\"]}, run: [x]}"), "to wait for all, name each job");
+    rejected(LINE_3("{after: ^{jobs: [a, \"b*\"]}, run: [x]}"), "requires exact job names");
     rejected(LINE_3("{after: {job: a, outcome: ^failed}, run: [x]}"), "not-ok");
     rejected(LINE_3("{boot: ^yes, spread: all, run: [x]}"), "`true` or {delay: 30s}");
     rejected(LINE_3("^{boot: true, run: [x]}"), "needs `spread: all` or `node`");
@@ -253,7 +253,7 @@ static void wrong_triggers_point_at_the_column(void **state)
     rejected(LINE_3("{cron: \"0 2 * * *\", zone: ^../../etc/passwd, run: [x]}"),
              "not the name of a time zone");
     rejected(LINE_3("^{cron: \"0 2 * * *\", zone: local, run: [x]}"), "zone local needs");
-    rejected(LINE_3("{at: \"^2027-01-01T00:00\", zone: local, node: nas, run: [x]}"), "needs an offset");
+    rejected(LINE_3("{at: \"^2027-01-01T00:00\", zone: local, node: nas, run: [x]}"), "needs a UTC offset");
     rejected(LINE_3("^{run: [x]}"), "no trigger");
     rejected(LINE_3("{every: 5m, expires: ^5m, run: [x]}"), "requires `at`");
 }

@@ -132,7 +132,7 @@ static void unsupported_features_are_denied(void **state)
     definition.triggers = &on_boot;
     definition.schedule_version = 2;
     definition.due_count = 5;
-    denied_for("`count` counts due times", &definition);
+    denied_for("`count` limits scheduled runs", &definition);
     definition = version(4);
     definition.schedule_version = 3;
     const struct job *job = define(&definition);

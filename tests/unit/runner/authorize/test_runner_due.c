@@ -119,10 +119,10 @@ static void invalid_future_or_stale_due_time_is_denied(void **state)
     support_attack_denied(runner, &start, 4, "no trigger 2");
     start.trigger = 0;
     start.cause = FRAME_EVENT;
-    support_attack_denied(runner, &start, 4, "cannot have another cause");
+    support_attack_denied(runner, &start, 4, "cannot also have a trigger event");
     start.cause = FRAME_SCHEDULED;
     start.cause_record.b[0] = 1; // this would create a second occurrence for the same due time
-    support_attack_denied(runner, &start, 4, "cannot have another cause");
+    support_attack_denied(runner, &start, 4, "cannot also have a trigger event");
     start.cause_record.b[0] = 0;
     support_attack_started(runner, &start);
 }
@@ -161,7 +161,7 @@ static void no_attempt_begins_after_the_total_limit(void **state)
     start.due_ms -= 5 * 60000;
     support_attack_started(runner, &start);
     start.due_ms -= 20 * 60000;
-    support_attack_denied(runner, &start, 4, "beyond its total limit");
+    support_attack_denied(runner, &start, 4, "beyond its total time limit");
 }
 
 static void nothing_begins_after_its_deadline(void **state)
@@ -227,7 +227,7 @@ static void from_end_interval_cannot_start_early(void **state)
     support_attack_denied(runner, &start, 4, "by this node's clock");
     start.due_ms = now_ms - 5000;
     start.cause_record.b[0] = 1;
-    support_attack_denied(runner, &start, 4, "cannot have another cause");
+    support_attack_denied(runner, &start, 4, "cannot also have a trigger event");
     start.cause_record.b[0] = 0;
     support_attack_started(runner, &start);
     start.due_ms -= 25 * 60000; // a different due time, which a forged ledger could justify
@@ -384,7 +384,8 @@ static void a_backfill_starts_the_due_times_of_its_range_once(void **state)
     support_attack_denied(runner, &start, 4, "for past due times");
     start.trigger = 0;
     start.due_ms = last_ms - 150 * 60000LL;
-    support_attack_denied(runner, &start, 4, "cannot have another cause"); // the start names the wrong cause
+    support_attack_denied(runner, &start, 4,
+                          "cannot also have a trigger event"); // the start names the wrong cause
     start.cause = FRAME_BACKFILL;
     start.due_ms += 1000;
     support_attack_denied(runner, &start, 4, "no trigger");
@@ -400,7 +401,7 @@ static void a_backfill_starts_the_due_times_of_its_range_once(void **state)
     start.due_ms = request.from_ms;
     support_attack_started(runner, &start);
     start.targeted = true;
-    support_attack_denied(runner, &start, 3, "cannot name one");
+    support_attack_denied(runner, &start, 3, "cannot name a target node");
     start.targeted = false;
     start.trigger = 1;
     support_attack_denied(runner, &start, 4, "no trigger 2");
@@ -465,7 +466,7 @@ static void a_busy_job_runs_once_at_a_time_unless_it_may_overlap(void **state)
         support_runner_run(runner, &start);
     }
     start.attempt = 3;
-    support_attack_denied(runner, &start, 5, "busy: 64 of at most 64");
+    support_attack_denied(runner, &start, 5, "has 64 active runs of the job (limit 64)");
 }
 
 // --- fan-out tasks ---
@@ -515,7 +516,7 @@ static void shards_run_in_parallel_and_keep_their_number_after_restart(void **st
         support_runner_run(runner, &start);
     start.task.number = 1;
     start.due_ms -= 1000;
-    support_attack_denied(runner, &start, 5, "busy: 2 of at most 2");
+    support_attack_denied(runner, &start, 5, "has 2 active runs of the job (limit 2)");
     start = define_parts(runner, "nodes", "sleep 60", (struct spread){.kind = SPREAD_NODES, .count = 2});
     start.task = (struct spread_task){1, 2};
     struct run_id run = support_runner_run(runner, &start);

@@ -115,7 +115,7 @@ static void cause_not_matching_the_result_is_denied(void **state)
     start.cause_record = occurrence_of(&result);
     start.cause_record.b[5] ^= 1;
     assert_true(send_proof(runner, &runner->node, &result, &start.cause_record, 0));
-    support_attack_denied(runner, &start, 4, "another occurrence");
+    support_attack_denied(runner, &start, 4, "a different run");
 }
 
 static void result_of_a_single_shard_is_rejected(void **state)

@@ -106,7 +106,7 @@ static void laptop_needs_mains_or_enough_charge(void **state)
     (void)state;
     put_all(SUPPLY "AC", "type=Mains,online=0");
     put_all(SUPPLY "BAT0", "type=Battery,present=1,status=Full,capacity=12");
-    EXPECT(MAINS, "yes", "on battery, needs mains");
+    EXPECT(MAINS, "yes", "on battery, but the job needs mains power");
     EXPECT(BATTERY, "30%", "battery at 12 %, needs 30 %");
     EXPECT(BATTERY, "12", "yes");
     put_all(SUPPLY "usb", "type=USB,online=2");
@@ -128,7 +128,7 @@ static void battery_status_decides_if_no_mains_supply_is_listed(void **state)
 {
     (void)state;
     put_all(SUPPLY "battery", "type=Battery,status=Discharging");
-    EXPECT(MAINS, "yes", "on battery, needs mains");
+    EXPECT(MAINS, "yes", "on battery, but the job needs mains power");
     EXPECT(BATTERY, "30", "missing");
     put(SUPPLY "battery/status", "Charging");
     EXPECT(MAINS, "yes", "yes");
@@ -146,7 +146,7 @@ static void hottest_plausible_temperature_is_used(void **state)
     put("sys/class/thermal/thermal_zone1/temp", "-5000");
     EXPECT(TEMPERATURE, "70", "yes");
     put("sys/class/hwmon/hwmon0/temp12_input", "71500");
-    EXPECT(TEMPERATURE, "70 C", "temperature at 71.5 C, needs below 70 C");
+    EXPECT(TEMPERATURE, "70 C", "temperature at 71.5 C, but must be below 70 C");
 }
 
 static void load_and_pressure_must_be_below_the_limit(void **state)
@@ -155,11 +155,11 @@ static void load_and_pressure_must_be_below_the_limit(void **state)
     put("proc/loadavg", "2.05 0.10 0.00 3/412 9981");
     put("proc/pressure/io", "some avg10=31.40 avg60=1.00 avg300=0.00 total=7\nfull avg10=1.00");
     put("proc/pressure/memory", "some avg10=0.25 avg60=99.00 avg300=0.00 total=7");
-    EXPECT(LOAD, "2.05", "load at 2.05, needs below 2.05");
+    EXPECT(LOAD, "2.05", "load at 2.05, but must be below 2.05");
     EXPECT(LOAD, "2.06", "yes");
-    EXPECT(IO_PRESSURE, "10", "I/O pressure at 31.4 %, needs below 10 %");
+    EXPECT(IO_PRESSURE, "10", "I/O pressure at 31.4 %, but must be below 10 %");
     EXPECT(MEMORY_PRESSURE, "10", "yes");
-    EXPECT(MEMORY_PRESSURE, "0.2", "memory pressure at 0.25 %, needs below 0.2 %");
+    EXPECT(MEMORY_PRESSURE, "0.2", "memory pressure at 0.25 %, but must be below 0.2 %");
 }
 
 static void tunnel_state_follows_its_carrier(void **state)

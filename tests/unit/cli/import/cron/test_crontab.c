@@ -286,8 +286,8 @@ static void starts_merged_by_dst_get_a_warning(void **state)
     (void)state;
     import_as("debian", "nas", "0 2 * * * a\n0 2,3 * * * b\n30 2,3 * * * c\n0 * * * * d\n");
     assert_string_equal((const char *)import.result.advice.data,
-                        "x:2: when daylight saving time begins, cron starts it several times at once; "
-                        "katydid starts it once\n");
+                        "x:2: when daylight saving time begins, cron starts this command several times "
+                        "simultaneously; katydid starts it once\n");
 }
 
 static void names_are_stable_and_unique_per_machine(void **state)
