@@ -6,6 +6,7 @@ import shutil
 import signal
 
 import fleet
+import http_client
 import processes
 import fleet_case
 
@@ -63,6 +64,14 @@ class Limits(SandboxCase):
 
     def test_memory_limit_is_enforced(self):
         self.check_memory_limit()
+
+    def test_memory_limit_is_counted_in_metrics(self):
+        """An rlimit only makes an allocation fail, so without a cgroup the failure counts as an ordinary exit."""
+        self.node.stop()
+        http = http_client.by_agent(self.node)
+        self.check_memory_limit()
+        reason = "memory_limit" if self.offers("memory by cgroup") else "exit"
+        self.assertIn(f'outcome="failed",reason="{reason}"}} 1\n', http.fetch("/metrics").body.decode())
 
     def test_process_limit_is_enforced_or_reported_as_unsupported(self):
         if os.geteuid() == 0 and not self.offers("process count by cgroup"):

@@ -13,11 +13,13 @@
 #include <string.h>
 #include <sys/mount.h>
 #include <sys/resource.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <cmocka.h>
 
 #include "node/os/clock.h"
+#include "proto/local/metrics.h"
 #include "tests/unit/support/runner/support_runner.h"
 
 #define ENDED (1u << FRAME_ENDED)
@@ -299,6 +301,31 @@ static void memory_and_bytes_written_are_counted(void **state)
     assert_true(ended->written_bytes >= 8 << 20);
 }
 
+// Many hosts lack the cgroup v2 memory controller, so a plain directory stands in for the run's cgroup.
+static void oom_kill_counts_as_memory_limit_only_at_the_runs_own_limit(void **state)
+{
+    const struct support_runner *runner = *state;
+    const struct run_limits limits = {
+        .cgroup = 1, .memory = RUN_LIMITS_CGROUP, .memory_limit_bytes = 64 << 20};
+    struct run_limits_shared shared = {.tree.prefix = "run-"};
+    char path[2 * CGROUP_PATH_SIZE];
+    snprintf(shared.tree.own, sizeof shared.tree.own, "%s", runner->top);
+    const struct cgroup cgroup = cgroup_get(&shared.tree, limits.cgroup);
+    assert_int_equal(mkdir(cgroup.path, 0700), 0);
+    snprintf(path, sizeof path, "%s/memory.events", cgroup.path);
+    for (int is_own_limit = 0; is_own_limit <= 1; is_own_limit++) {
+        struct frame ended = {.status = LEDGER_FAILED, .signal = SIGKILL};
+        struct metrics metrics = {0};
+        FILE *file = fopen(path, "w");
+        assert_non_null(file);
+        fprintf(file, "low 0\nhigh 0\nmax 35\noom %d\noom_kill 2\noom_group_kill 1\n", is_own_limit);
+        assert_int_equal(fclose(file), 0);
+        run_limits_report(&limits, &shared, &ended);
+        ++*metrics_outcome(&metrics, ended.status, ended.reason);
+        assert_int_equal(metrics.outcomes[metrics_reason_index(LEDGER_FAILED, "memory_limit")], is_own_limit);
+    }
+}
+
 // Hides /sys/fs/cgroup in a new mount namespace. Returns false if we lack the privileges.
 static bool hide_cgroups(void)
 {
@@ -322,6 +349,7 @@ int main(int argc, char **argv)
         TEST(cpu_time_of_orphans_is_counted),
         TEST(cgroup_counts_process_that_left_the_session),
         TEST(memory_and_bytes_written_are_counted),
+        TEST(oom_kill_counts_as_memory_limit_only_at_the_runs_own_limit),
     };
     int failed = cmocka_run_group_tests_name("with host cgroups", tests, NULL, NULL);
     return failed + (hide_cgroups() ? cmocka_run_group_tests_name("without cgroups", tests, NULL, NULL) : 0);
