@@ -278,6 +278,10 @@ static struct hash definition_hash(const char *tag, const struct definition *def
 
 const char *definition_find_unmet_need(const struct definition *definition)
 {
+#ifdef KATYDID_TESTING
+    if (definition->need_count && strcmp(definition->needs[0], "test-feature") == 0)
+        return definition->need_count > 1 ? definition->needs[1] : NULL;
+#endif
     return definition->need_count ? definition->needs[0] : NULL;
 }
 

@@ -212,7 +212,7 @@ void definition_encode(const struct definition *definition, struct buffer *out);
 
 // Returns a feature that the definition requires and this version lacks, or NULL. Unknown fields are skipped,
 // so a later version lists a feature in `needs` if ignoring it would run the job incorrectly. This version
-// writes no `needs` and provides none.
+// writes no `needs` and provides none, except `test-feature` as the first entry in KATYDID_TESTING builds.
 const char *definition_find_unmet_need(const struct definition *definition);
 // Returns the maximum number of concurrent runs of the job on one node.
 uint32_t definition_parallel_count(const struct definition *definition);

@@ -60,7 +60,7 @@ static const struct {
     int (*run)(int argc, char **argv);
 } COMMANDS[] = {
     {"sign", 7, attacker_sign},     {"put", 2, attacker_put},       {"push", 3, attacker_push},
-    {"runner", 2, attacker_runner}, {"pester", 4, attacker_pester},
+    {"runner", 2, attacker_runner}, {"pester", 4, attacker_pester}, {"sign-needs", 7, attacker_sign_needs},
 };
 
 int main(int argc, char **argv)

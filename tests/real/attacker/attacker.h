@@ -35,6 +35,9 @@ void attacker_forge_history(struct attacker_link *link, const char *job);
 // fleet id to sign for, or `own` for the key's fleet. NUMBER is the authority log number. If OTHER is given,
 // it replaces SHELL in the body while the signature remains the one made for SHELL.
 int attacker_sign(int argc, char **argv);
+// `sign-needs FILE SIGNER NUMBER JOB USER FEATURE NODE`: writes a weekly job as a later version would. The
+// job needs FEATURE and may run on any node but NODE.
+int attacker_sign_needs(int argc, char **argv);
 // `put DIR FILE...`: submits each record through DIR/control without client-side checks and prints the reply.
 int attacker_put(int argc, char **argv);
 // `push DIR ADDRESS FILE...`: sends the records over a link with the keys of the node in DIR, and waits until

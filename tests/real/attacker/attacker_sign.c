@@ -13,7 +13,7 @@
 #include "proto/record/definition.h"
 #include "tests/real/attacker/attacker.h"
 
-enum { SINCE_MS = 3600 * 1000 };
+enum { SINCE_MS = 3600 * 1000, WEEK_MS = 7 * 24 * 3600 * 1000 };
 
 static struct envelope_signer signer_of(const char *path)
 {
@@ -67,6 +67,32 @@ static struct record_id sign(const struct envelope_signer *signer, const struct 
     return id;
 }
 
+static void write_record(const char *path, const struct buffer *record)
+{
+    FILE *file = fopen(path, "wb");
+    if (!file || fwrite(record->data, 1, record->size, file) != record->size || fclose(file) != 0)
+        attacker_fail("cannot write %s", path);
+}
+
+int attacker_sign_needs(int argc, char **argv)
+{
+    (void)argc;
+    const struct envelope_signer signer = signer_of(argv[1]);
+    const char *feature = argv[5], *node = argv[6];
+    struct definition definition = definition_of(argv + 2);
+    CLEANUP(buffer_deinit) struct buffer envelope = {0};
+    definition.triggers = &(struct definition_trigger){
+        .kind = DEFINITION_EVERY, .period_ms = WEEK_MS, .anchor_ms = clock_wall_ms() - 2 * SINCE_MS};
+    definition.shell = "true";
+    definition.needs = &feature;
+    definition.need_count = 1;
+    definition.not_nodes = &node;
+    definition.not_node_count = 1;
+    (void)sign(&signer, &definition, &envelope);
+    write_record(argv[0], &envelope);
+    return 0;
+}
+
 int attacker_sign(int argc, char **argv)
 {
     struct envelope_signer signer = signer_of(argv[1]);
@@ -82,10 +108,7 @@ int attacker_sign(int argc, char **argv)
         id = sign(&signer, &definition, &other);
         memcpy(other.data + 2 + NODE_ID_SIZE, envelope.data + 2 + NODE_ID_SIZE, SIGNATURE_SIZE);
     }
-    const struct buffer *written = argc > 7 ? &other : &envelope;
-    FILE *file = fopen(argv[0], "wb");
-    if (!file || fwrite(written->data, 1, written->size, file) != written->size || fclose(file) != 0)
-        attacker_fail("cannot write %s", argv[0]);
+    write_record(argv[0], argc > 7 ? &other : &envelope);
     hex_encode(id.hash.b, HASH_SIZE, text);
     puts(text);
     buffer_deinit(&envelope);

@@ -1,0 +1,49 @@
+# test_missing_feature.py - `status` and `jobs` report a job that needs a feature which a node's version lacks.
+import os
+import subprocess
+import unittest
+
+import fleet
+import fleet_case
+
+ATTACKER = os.environ.get("KATYDID_ATTACKER", os.path.join(fleet.ROOT, "build", "dev", "tests", "real", "attacker_tool"))
+
+
+@unittest.skipUnless(os.path.exists(ATTACKER), f"{ATTACKER} is not built: it is not part of a release")
+class MissingFeature(fleet_case.FleetCase):
+    def add_job(self, node, feature, not_node):
+        """Submits a definition that lists `feature` in `needs`, which no command of this version writes."""
+        path, key = self.fleet.path("job.record"), os.path.join(self.fleet.keys, "operator.key")
+        user = fleet.USER[1] if fleet.USER else os.environ["USER"]
+        number = str(node.status()["authority_number"])
+        for arguments in (["sign-needs", path, key, number, "main/job", user, feature, not_node], ["put", node.directory, path]):
+            subprocess.run([ATTACKER, *arguments], env=self.fleet.environment, timeout=120, check=True)
+
+    def expect(self, node, text):
+        for command in ("status", "jobs"):
+            fleet.wait_until(lambda: text in " ".join(node.run(command, status=None).stdout.split()), 60, f"{command} says: {text}")
+
+    def test_feature_that_this_node_lacks_is_reported(self):
+        one = self.fleet.first_node()
+        self.add_job(one, "teleport", "absent")
+        self.expect(one, "denied: this version does not support teleport")
+
+    def test_owner_that_is_too_old_is_named_on_other_nodes(self):
+        """Test builds provide one feature. The older version is a copy of the binary with that name overwritten."""
+        with open(fleet.BINARY, "rb") as file:
+            binary = file.read()
+        if b"test-feature\0" not in binary:
+            self.skipTest("needs a build with KATYDID_TESTING")
+        with open(self.fleet.path("older"), "wb") as older:
+            older.write(binary.replace(b"test-feature\0", b"none-of-them\0"))
+        os.chmod(older.name, 0o755)
+        one = self.fleet.first_node()
+        two = self.fleet.join("two", one, start=False)
+        two.command = lambda *arguments: [*two.prefix, self.fleet.path("older"), "--dir", two.directory, *arguments]
+        two.start()
+        self.add_job(one, "test-feature", "one")
+        self.expect(one, "denied: the job needs test-feature, and two is too old")
+
+
+if __name__ == "__main__":
+    fleet_case.main()
