@@ -70,6 +70,8 @@ static uint64_t bit_of(struct history *history, const struct node_id *source)
 static void apply_claim(struct history_run *run, const struct event_row *row, uint64_t holder)
 {
     run->claim_holders |= holder;
+    if (!run->first_claimed_ms || row->is.claim.at_ms < run->first_claimed_ms)
+        run->first_claimed_ms = row->is.claim.at_ms;
     if (row->is.claim.at_ms < run->claimed_ms)
         return;
     run->owner = row->signer;
@@ -130,11 +132,17 @@ void history_row(struct history *history, const struct event_row *row, const str
         apply_skip(history, row, holder);
 }
 
+// A run without a due time is listed under the earliest claim of its first attempt. The store indexes it by
+// that time, which must not move when the attempt is claimed again after a restart, takeover or dispatch.
 static int64_t own_time_ms(const struct history_item *due)
 {
     if (due->key.due_ms || !due->run_count)
         return due->key.due_ms ? due->key.due_ms : due->at_ms;
-    return due->runs[0].claimed_ms ? due->runs[0].claimed_ms : due->runs[0].started_ms;
+    int64_t first_ms = INT64_MAX;
+    for (size_t i = 0; i < due->run_count && due->runs[i].attempt == due->runs[0].attempt; i++)
+        if (due->runs[i].first_claimed_ms)
+            first_ms = MIN_OF(first_ms, due->runs[i].first_claimed_ms);
+    return first_ms < INT64_MAX ? first_ms : due->runs[0].started_ms;
 }
 
 int64_t history_time_ms(const struct history_item *due)

@@ -23,6 +23,7 @@ struct history_run {
     struct node_id owner; // zero if the claim was not found
     struct node_id executor;
     int64_t claimed_ms, started_ms, ended_ms;
+    int64_t first_claimed_ms;  // earlier than claimed_ms if a new owner claimed the run again
     enum ledger_status status; // LEDGER_OPEN if no result was found
     char *reason;              // owned, or NULL
     int32_t exit_code, signal;
@@ -89,7 +90,7 @@ void history_merge(struct history *history, history_find_trigger *find_trigger, 
 
 // --- one due time ---
 
-// Returns the row's due time or, if it has none, the time at which it was claimed.
+// Returns the due time of the row or, if it has none, the time of its first claim.
 int64_t history_time_ms(const struct history_item *due);
 // Returns true if the last attempt is claimed but has no result.
 bool history_has_open_attempt(const struct history_item *due);

@@ -332,6 +332,28 @@ static void history_status_matches_the_attempt_table(void **state)
             }
 }
 
+// The store indexes a run without a due time by its first claim, so `why` can find it only under that time.
+static void manual_run_keeps_the_time_of_its_first_claim(void **state)
+{
+    (void)state;
+    for (uint8_t second_id = 1; second_id <= 3; second_id++) // sorts before, equal to and after the first
+        for (int order = 0; order < 2; order++) {
+            struct history gather = {0};
+            for (int i = 0; i < 2; i++) {
+                const bool is_first = i == order;
+                struct event_row row = {.kind = EVENT_ROW_CLAIM, .signer = is_first ? anna : bert};
+                row.is.claim = (struct ledger_claim){.occurrence = {.job = "main/a", .cause = {{7}}},
+                                                     .run = {{is_first ? 2 : second_id}},
+                                                     .attempt = 1,
+                                                     .count = 1,
+                                                     .at_ms = is_first ? 5000 : 9000};
+                history_row(&gather, &row, &row.signer);
+            }
+            assert_int_equal(history_time_ms(&gather.items[0]), 5000);
+            history_deinit(&gather);
+        }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -348,6 +370,7 @@ int main(void)
         cmocka_unit_test(copies_count_nodes_with_the_deciding_record),
         cmocka_unit_test(skip_before_schedule_start_is_not_merged),
         cmocka_unit_test(history_status_matches_the_attempt_table),
+        cmocka_unit_test(manual_run_keeps_the_time_of_its_first_claim),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

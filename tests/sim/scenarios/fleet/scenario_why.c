@@ -162,6 +162,51 @@ static void why_distinguishes_repeated_takeover(void **state)
     scenario_end(sim);
 }
 
+static void collect_newest_run(const struct control_reply *reply, void *context)
+{
+    int64_t *newest_ms = context;
+    if (reply->kind == CONTROL_REPLY_RUN)
+        *newest_ms = MAX_OF(*newest_ms, reply->is.run.due_ms);
+}
+
+static int64_t newest_run_ms(struct sim_node *node)
+{
+    int64_t newest_ms = 0;
+    scenario_request(
+        node, &(struct control_request){.kind = CONTROL_RUNS, .job = "main/job", .run = "", .limit = 9},
+        collect_newest_run, &newest_ms);
+    return newest_ms;
+}
+
+// A manual run has no due time, so it is listed under the time of its claim. Here it is claimed twice: the
+// owner's network process restarts while the run is queued. Which claim sorts first depends on the run ids,
+// hence several seeds.
+static void why_finds_manual_run_that_was_claimed_again(void **state)
+{
+    (void)state;
+    static const struct sim_job job = {
+        .name = "job", .every_ms = HOURS(24), .busy = DEFINITION_BUSY_QUEUE, .work = {"for=20000"}};
+    for (uint64_t seed = 1; seed <= 6; seed++) {
+        struct sim *sim = scenario_begin(seed, 3, "2026-09-22 10:00:20");
+        struct report report = {0};
+        scenario_define(sim->nodes[0], &job);
+        sim_run(sim, SECONDS(5));
+        struct sim_node *owner = scenario_owner(sim, "job"), *other = scenario_other(sim, owner);
+        for (int i = 0; i < 2; i++, sim_run(sim, SECONDS(2)))
+            scenario_run_now(owner, "job");
+        const int64_t claimed_ms = newest_run_ms(other);
+        sim_node_kill_network(owner);
+        sim_run(sim, MINUTES(2));
+        const int64_t listed_ms = newest_run_ms(other);
+        scenario_request(
+            other, &(struct control_request){.kind = CONTROL_WHY, .job = "main/job", .at_ms = listed_ms},
+            collect_reply, &report);
+        assert_int_equal(report.status, LEDGER_OK);
+        assert_int_equal(listed_ms, claimed_ms);
+        scenario_end(sim);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -171,6 +216,7 @@ int main(void)
         cmocka_unit_test(why_lists_events_of_the_jobs_nodes),
         cmocka_unit_test(why_reports_restart),
         cmocka_unit_test(why_distinguishes_repeated_takeover),
+        cmocka_unit_test(why_finds_manual_run_that_was_claimed_again),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
