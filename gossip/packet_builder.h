@@ -14,10 +14,9 @@ enum {
     // The rounds of syncing start again if this many new records arrive within one round.
     PACKET_BUILDER_FLOOD_COUNT = 16,
     PACKET_BUILDER_VOUCH_UNIT_MS = 100,
-    PACKET_BUILDER_NOT_VOUCHED =
-        // In a packet, a byte before each alive record says how long ago the sender heard from that member.
-        // This value means that it has no contact to report.
-    255,
+    // In a packet, a byte before each alive record says how long ago the sender heard from that member.
+    // This value means that it has no contact to report.
+    PACKET_BUILDER_NOT_VOUCHED = 255,
 };
 
 struct packet_builder_target { // destination of a packet

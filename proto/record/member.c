@@ -41,9 +41,8 @@ static void member_write_address(const void *in, struct arena *scratch, void *me
     const struct address *address = in;
     Katydid__Member__Address *out = message;
     (void)scratch;
-    out->ip =
-        // Dropping const is safe, because packing only reads
-        (ProtobufCBinaryData){address->ip_size, (uint8_t *)(uintptr_t)address->ip};
+    // Dropping const is safe, because packing only reads
+    out->ip = (ProtobufCBinaryData){address->ip_size, (uint8_t *)(uintptr_t)address->ip};
 }
 
 static const struct codec_field ADDRESS_FIELDS[] = {

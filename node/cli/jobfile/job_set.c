@@ -32,9 +32,8 @@ static bool add_name(struct job_set *set, const char *name)
     if (tree_find(&set->names, name))
         return false;
     size_t size = strlen(name) + 1;
-    struct named *named =
-        // Cannot fail, because the parser removed the arena's size limit
-        arena_alloc(&set->arena, 1, sizeof *named + size);
+    // Cannot fail, because the parser removed the arena's size limit
+    struct named *named = arena_alloc(&set->arena, 1, sizeof *named + size);
     assert(named);
     memcpy(named->name, name, size);
     set->names.compare = compare_named;

@@ -69,9 +69,8 @@ static bool prompt(const char *question, char **ret_answer)
     }
     char answer[PASSPHRASE_SIZE_MAX + 1];
     bool is_prompted = dprintf(terminal, "%s", question) > 0;
-    ssize_t size =
-        // One read() is enough, because a terminal returns a whole line
-        is_prompted ? read(terminal, answer, sizeof answer - 1) : -1;
+    // One read() is enough, because a terminal returns a whole line
+    ssize_t size = is_prompted ? read(terminal, answer, sizeof answer - 1) : -1;
     restore_echo();
     dprintf(terminal, "\n");
     close(terminal);

@@ -77,9 +77,8 @@ static enum run_limits_method limit_processes(const struct cgroup *cgroup, struc
         return RUN_LIMITS_CGROUP;
     if (user == 0)
         return RUN_LIMITS_NOT_ENFORCED;
-    child_limits->task_count =
-        // RLIMIT_NPROC counts all of the user's processes and threads, so add those that already exist.
-        descendants_count_tasks(user) + count;
+    // RLIMIT_NPROC counts all of the user's processes and threads, so add those that already exist.
+    child_limits->task_count = descendants_count_tasks(user) + count;
     return RUN_LIMITS_RLIMIT;
 }
 

@@ -11,9 +11,8 @@
 
 enum {
     LINK_DESCRIPTOR_COUNT_MAX = 2,
-    LINK_QUEUE_SIZE_MAX =
-        // Large, because at startup the network process sends all job definitions in one burst
-    64 * 1024 * 1024,
+    // Large, because at startup the network process sends all job definitions in one burst
+    LINK_QUEUE_SIZE_MAX = 64 * 1024 * 1024,
 };
 
 enum {

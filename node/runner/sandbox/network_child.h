@@ -37,9 +37,8 @@ enum {
 enum { // exit status of the network process
     CHILD_STATUS_ENDED = 0,
     CHILD_STATUS_FAILED = 1, // a restart may help
-    CHILD_STATUS_REFUSED =
-        // A restart will not help (port in use, no keys, damaged database); the process has logged the cause
-    3,
+    // A restart will not help (port in use, no keys, damaged database); the process has logged the cause
+    CHILD_STATUS_REFUSED = 3,
     CHILD_STATUS_LEFT = 4, // the node has left its fleet: the agent must exit
     CHILD_STATUS_CLOCK_BACK =
         5, // the clock was ahead and has been set back: restart, and discard the work done while it was wrong

@@ -143,9 +143,8 @@ enum sim_put sim_client_put(struct sim *sim, struct sim_node *node, struct sim_r
     struct bytes records[] = {buffer_view(&record.envelope)};
     const struct control_request request = {.kind = CONTROL_PUT, .records = records, .record_count = 1};
     struct sim_answer *answer = sim_client_request(sim, node, &request);
-    bool is_known =
-        // 3 = no agent, 5 = incomplete
-        answer->is_done && answer->exit_status != 3 && answer->exit_status != 5;
+    // 3 = no agent, 5 = incomplete
+    bool is_known = answer->is_done && answer->exit_status != 3 && answer->exit_status != 5;
     enum sim_put outcome = is_known ? SIM_PUT_REFUSED : SIM_PUT_UNANSWERED;
     struct arena arena = {0};
     struct control_reply reply;

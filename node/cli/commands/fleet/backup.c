@@ -247,9 +247,8 @@ static int write_file(struct backup *backup, const char *path, const char *passp
     FILE *file = file_update_begin(&update) == 0 ? fdopen(update.fd, "w") : NULL;
     int status = file ? write_all(backup, file, passphrase) : print_failure("%s: %s", path, strerror(errno));
     int error = file_update_finish(&update, status == COMMAND_DONE ? 0 : -ECANCELED);
-    bool is_unsupported =
-        // Some network file systems do not support fsync on a directory
-        update.is_in_place && error == -EINVAL;
+    // Some network file systems do not support fsync on a directory
+    bool is_unsupported = update.is_in_place && error == -EINVAL;
     if (status == COMMAND_DONE && error && !is_unsupported)
         status = print_failure("%s: %s", path, strerror(-error));
     if (file)

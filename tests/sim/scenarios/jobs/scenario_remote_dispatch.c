@@ -173,8 +173,8 @@ static void takeover_asks_long_standing_executor(void **state)
 {
     (void)state;
     for (enum moment moment = DISPATCHED; moment <= STARTED; moment++) {
+        // Outlasts the jobs that fill the other slots
         const struct world world =
-            // Outlasts the jobs that fill the other slots
             begin_since("2026-09-22 08:55:00", (struct sim_job){.work = {"for=700000"}});
         go_to(&world, moment);
         owner_dies(&world);
