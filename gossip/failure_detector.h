@@ -2,9 +2,9 @@
 //
 // When a probe of a member that has answered before fails, this node signs a suspicion and sends it to all
 // members, including the suspect, which can refute it with a new incarnation. Each node runs its own
-// suspicion timer (gossip/suspicion.h) and marks the member dead when it expires. A member that has never
-// answered is not suspected; after three failed probes it is marked dead locally until it answers. After this
-// process was suspended, every member counts as never having answered.
+// suspicion timer (gossip/suspicion_timeout.h) and marks the member dead when it expires. A member that has
+// never answered is not suspected; after three failed probes it is marked dead locally until it answers.
+// After this process was suspended, every member counts as never having answered.
 #ifndef GOSSIP_FAILURE_DETECTOR_H
 #define GOSSIP_FAILURE_DETECTOR_H
 

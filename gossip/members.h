@@ -23,7 +23,7 @@
 
 #include "gossip/clock_offset.h"
 #include "gossip/roundtrip.h"
-#include "gossip/suspicion.h"
+#include "gossip/suspicion_timeout.h"
 #include "gossip/timers.h"
 #include "proto/peer/gossip_packet.h"
 #include "proto/record/member.h"

@@ -1,6 +1,6 @@
 #include "node/ledger/circuit_breaker.h"
 
-#include "node/ledger/retry.h"
+#include "node/ledger/retry_backoff.h"
 #include "proto/base/sorted.h"
 #include "proto/reason/reason.h"
 #include "proto/record/definition.h"

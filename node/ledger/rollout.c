@@ -1,6 +1,6 @@
 #include "node/ledger/rollout.h"
 
-#include "node/ledger/retry.h"
+#include "node/ledger/retry_backoff.h"
 #include "proto/record/definition.h"
 
 static bool is_open(const struct definition *definition, const struct attempts_row *task)

@@ -32,7 +32,7 @@ WRITERS = {
     "job_pending_list": ["node/core/job/jobs.c", "node/core/scheduler/schedule.c", "node/core/scheduler/suspension.c"],
     "attempt_table": ["node/ledger/attempts.c"],
     "owner_state": ["node/core/job/owner_state.c"],
-    "job_ranking": ["node/core/job/owner.c", "node/core/ownership/owner_update.c"],
+    "job_ranking": ["node/core/job/owner_ranking.c", "node/core/ownership/owner_update.c"],
     "job_takeover": ["node/core/ownership/takeover.c", "node/core/ownership/takeover_promise.c"],
     "job_outcomes": ["node/core/replication/ledger_writer.c"],
     "job_reported": ["node/core/api/api.c"],

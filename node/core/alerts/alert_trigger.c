@@ -15,7 +15,7 @@
 #include "node/core/state/self.h"
 #include "node/core/triggers/sources/trigger_sources.h"
 #include "node/ledger/attempts.h"
-#include "node/ledger/retry.h"
+#include "node/ledger/retry_backoff.h"
 #include "proto/base/sorted.h"
 
 #include <stdlib.h>

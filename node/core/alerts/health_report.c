@@ -6,7 +6,7 @@
 #include "node/core/effect.h"
 #include "node/core/event.h"
 #include "node/core/job/jobs.h"
-#include "node/core/job/owner.h"
+#include "node/core/job/owner_ranking.h"
 #include "node/core/membership/fleet.h"
 #include "node/core/scheduler/schedule.h"
 #include "node/core/scheduler/suspension.h"

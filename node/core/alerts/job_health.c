@@ -5,7 +5,7 @@
 #include "node/core/job/jobs.h"
 #include "node/core/state/self.h"
 #include "node/core/triggers/sources/trigger_sources.h"
-#include "node/ledger/retry.h"
+#include "node/ledger/retry_backoff.h"
 #include "node/ledger/row.h"
 #include "proto/base/sorted.h"
 

@@ -7,7 +7,7 @@
 #include "node/core/job/blackout.h"
 #include "node/core/job/fixed_delay.h"
 #include "node/core/job/jobs.h"
-#include "node/core/job/owner.h"
+#include "node/core/job/owner_ranking.h"
 #include "node/core/membership/fleet.h"
 #include "node/core/query/pending_answer.h"
 #include "node/core/state/self.h"

@@ -5,7 +5,7 @@
 #include "gossip/gossip.h"
 #include "node/core/job/event_log.h"
 #include "node/core/job/jobs.h"
-#include "node/core/job/owner.h"
+#include "node/core/job/owner_ranking.h"
 #include "node/core/membership/fleet.h"
 #include "node/core/query/pending_answer.h"
 #include "node/core/replication/anti_entropy.h"

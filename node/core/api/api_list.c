@@ -7,14 +7,15 @@
 #include "crdt/table_job.h"
 #include "node/calendar/ascii.h"
 #include "node/core/job/jobs.h"
-#include "node/core/job/owner.h"
+#include "node/core/job/owner_ranking.h"
 #include "node/core/query/pending_answer.h"
 #include "node/core/state/self.h"
 
 #include <stdio.h>
 #include <string.h>
 
-// Estimated CPU costs, used to limit the work per step. The unit is one rendezvous hash score (job/owner.h).
+// Estimated CPU costs, used to limit the work per step. The unit is one rendezvous hash score
+// (job/owner_ranking.h).
 enum {
     LIST_NEXT_SCORES = 8,   // cost of computing a due time
     LIST_REPLY_SCORES = 24, // cost of decoding, describing and encoding a job

@@ -6,7 +6,7 @@
 #include "crdt/table.h"
 #include "node/core/effect.h"
 #include "node/core/job/jobs.h"
-#include "node/core/job/start_time.h"
+#include "node/core/job/start_time_jitter.h"
 #include "node/core/membership/fleet.h"
 #include "node/core/query/peer_query.h"
 #include "node/core/query/pending_answer.h"
@@ -14,7 +14,7 @@
 #include "node/core/state/self.h"
 #include "node/ledger/history.h"
 #include "node/ledger/occurrence.h"
-#include "node/ledger/retry.h"
+#include "node/ledger/retry_backoff.h"
 #include "proto/reason/reason.h"
 
 #include <stdio.h>
@@ -130,7 +130,7 @@ static const char *limit_reason(const struct history_item *due)
 }
 
 // Returns true if a failed rolling run was resumed, meaning that tasks were claimed after it ended. Other
-// fan-out runs never resume, even if tasks were claimed during a partition (ledger/retry.c).
+// fan-out runs never resume, even if tasks were claimed during a partition (ledger/retry_backoff.c).
 static bool was_resumed(const struct api *api, const struct history_item *fanout,
                         const struct history_run *run)
 {

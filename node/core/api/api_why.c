@@ -8,7 +8,7 @@
 #include "node/core/job/blackout.h"
 #include "node/core/job/event_log.h"
 #include "node/core/job/jobs.h"
-#include "node/core/job/owner.h"
+#include "node/core/job/owner_ranking.h"
 #include "node/core/membership/fleet.h"
 #include "node/core/query/peer_query.h"
 #include "node/core/query/pending_answer.h"

@@ -8,8 +8,8 @@
 #include "node/core/handlers/link_loss.h"
 #include "node/core/job/event_log.h"
 #include "node/core/state/outbox.h"
+#include "node/core/transport/datagram_peers.h"
 #include "node/core/transport/discovery.h"
-#include "node/core/transport/peers.h"
 
 #include <string.h>
 

@@ -12,7 +12,7 @@
 #include "node/core/replication/ledger_writer.h"
 #include "node/core/replication/provisional_results.h"
 #include "node/core/replication/replication.h"
-#include "node/core/replication/retention.h"
+#include "node/core/replication/retention_timer.h"
 #include "node/core/scheduler/blackout_skip.h"
 #include "node/core/scheduler/fanout.h"
 #include "node/core/scheduler/suspension.h"

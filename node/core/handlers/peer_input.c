@@ -20,8 +20,8 @@
 #include "node/core/replication/anti_entropy.h"
 #include "node/core/replication/replication.h"
 #include "node/core/transport/connection_limit.h"
+#include "node/core/transport/datagram_peers.h"
 #include "node/core/transport/links.h"
-#include "node/core/transport/peers.h"
 #include "node/core/transport/table_sync.h"
 #include "proto/peer/link_hello.h"
 

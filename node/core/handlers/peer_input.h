@@ -3,8 +3,8 @@
 // peer_input.c lists every message type between nodes with its handler. This folder may depend on all other
 // core modules, and none may depend on it.
 //
-// Datagrams are decrypted (transport/peers.h). Session requests are answered, packets go to gossip, and
-// beacons go to address_change.h. Nothing else arrives by datagram.
+// Datagrams are decrypted (transport/datagram_peers.h). Session requests are answered, packets go to gossip,
+// and beacons go to address_change.h. Nothing else arrives by datagram.
 //
 // A link carries a handshake, then messages. The connecting node proves its identity and includes its
 // membership records in case the receiver does not know it yet. A client with an invite token is passed to

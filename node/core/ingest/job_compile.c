@@ -16,7 +16,7 @@
 #include "node/core/ingest/retired_schedules.h"
 #include "node/core/job/blackout.h"
 #include "node/core/job/jobs.h"
-#include "node/core/job/owner.h"
+#include "node/core/job/owner_ranking.h"
 #include "node/core/membership/fleet.h"
 #include "node/core/ownership/takeover.h"
 #include "node/core/query/pending_answer.h"

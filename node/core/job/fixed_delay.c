@@ -2,7 +2,7 @@
 
 #include "node/core/job/jobs.h"
 #include "node/ledger/attempts.h"
-#include "node/ledger/retry.h"
+#include "node/ledger/retry_backoff.h"
 #include "proto/record/definition.h"
 #include "proto/record/ledger.h"
 

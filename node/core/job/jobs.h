@@ -12,10 +12,10 @@
 
 #include "crdt/permission.h"
 #include "node/core/job/cursor.h"
-#include "node/core/job/owner.h"
+#include "node/core/job/owner_ranking.h"
 #include "node/core/job/owner_state.h"
-#include "node/core/queue/estimate.h"
-#include "node/core/queue/queue.h"
+#include "node/core/queue/duration_estimate.h"
+#include "node/core/queue/run_queue.h"
 #include "node/ledger/attempts.h"
 #include "proto/base/base.h"
 #include "proto/base/heap.h"
@@ -137,7 +137,8 @@ struct job_pending_list {
     uint32_t queued_count; // items that have an entry in the run queue
 };
 
-// This node's evaluation of which node should own the job. Written by owner.c and ownership/owner_update.c.
+// This node's evaluation of which node should own the job. Written by owner_ranking.c and
+// ownership/owner_update.c.
 struct job_ranking {
     uint64_t recheck_ms; // monotonic time at which to check if a new owner has given the job up, or 0
     bool is_queued;      // waiting in jobs.owners to be ranked again

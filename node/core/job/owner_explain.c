@@ -1,4 +1,4 @@
-#include "node/core/job/owner.h"
+#include "node/core/job/owner_ranking.h"
 
 #include "crdt/directory.h"
 #include "crdt/directory_node.h"

@@ -7,7 +7,7 @@
 #include "node/core/clock/clock_trust.h"
 #include "node/core/event.h"
 #include "node/core/job/jobs.h"
-#include "node/core/job/owner.h"
+#include "node/core/job/owner_ranking.h"
 #include "node/core/membership/fleet.h"
 #include "node/core/state/self.h"
 #include "proto/record/member.h"

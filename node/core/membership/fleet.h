@@ -2,8 +2,8 @@
 //
 // The gossip layer (gossip/gossip.h) detects failures and decides what to send. This module signs and
 // verifies its records (fleet.c) and presents its state to the rest of the core and to users (fleet_view.c).
-// handlers/membership_change.h reacts to membership changes; transport/peers.h encrypts and decrypts the
-// packets.
+// handlers/membership_change.h reacts to membership changes; transport/datagram_peers.h encrypts and decrypts
+// the packets.
 #ifndef NODE_CORE_MEMBERSHIP_FLEET_H
 #define NODE_CORE_MEMBERSHIP_FLEET_H
 

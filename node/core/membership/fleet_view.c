@@ -5,7 +5,7 @@
 #include "gossip/bootstrap.h"
 #include "gossip/gossip.h"
 #include "gossip/members.h"
-#include "gossip/suspicion.h"
+#include "gossip/suspicion_timeout.h"
 #include "node/core/clock/clock_trust.h"
 #include "node/core/event.h"
 #include "node/core/state/self.h"

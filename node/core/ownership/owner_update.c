@@ -3,7 +3,7 @@
 #include "gossip/gossip.h"
 #include "gossip/members.h"
 #include "node/core/job/jobs.h"
-#include "node/core/job/owner.h"
+#include "node/core/job/owner_ranking.h"
 #include "node/core/job/owner_view.h"
 #include "node/core/membership/fleet.h"
 #include "node/core/ownership/takeover.h"

@@ -1,8 +1,8 @@
 // owner_update.h - recomputes job ownership and acts on the result.
 //
-// job/owner.h ranks the nodes. Based on that ranking, this module starts or abandons a takeover (takeover.h),
-// and handles per-node jobs and jobs without an eligible node. A node that has just returned waits first, so
-// that a flapping node does not pull its jobs back and forth.
+// job/owner_ranking.h ranks the nodes. Based on that ranking, this module starts or abandons a takeover
+// (takeover.h), and handles per-node jobs and jobs without an eligible node. A node that has just returned
+// waits first, so that a flapping node does not pull its jobs back and forth.
 #ifndef NODE_CORE_OWNERSHIP_OWNER_UPDATE_H
 #define NODE_CORE_OWNERSHIP_OWNER_UPDATE_H
 

@@ -5,7 +5,7 @@
 #include "node/core/clock/clock_trust.h"
 #include "node/core/job/event_log.h"
 #include "node/core/job/jobs.h"
-#include "node/core/job/owner.h"
+#include "node/core/job/owner_ranking.h"
 #include "node/core/membership/fleet.h"
 #include "node/core/replication/provisional_results.h"
 #include "node/core/run/coalesce_results.h"
@@ -15,7 +15,7 @@
 #include "node/core/transport/links.h"
 #include "node/core/triggers/triggers.h"
 #include "node/ledger/attempts.h"
-#include "node/ledger/retry.h"
+#include "node/ledger/retry_backoff.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -2,7 +2,7 @@
 
 #include "crdt/table_job.h"
 #include "node/core/job/jobs.h"
-#include "node/core/job/owner.h"
+#include "node/core/job/owner_ranking.h"
 #include "node/core/membership/fleet.h"
 #include "node/core/state/outbox.h"
 #include "node/core/state/self.h"

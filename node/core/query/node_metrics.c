@@ -5,7 +5,7 @@
 #include "node/core/effect.h"
 #include "node/core/ingest/ingest.h"
 #include "node/core/job/jobs.h"
-#include "node/core/job/owner.h"
+#include "node/core/job/owner_ranking.h"
 #include "node/core/membership/fleet.h"
 #include "node/core/state/query_id.h"
 #include "node/core/state/self.h"

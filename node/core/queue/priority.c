@@ -2,7 +2,7 @@
 //
 // All entries gain one point per step, so their order never changes: one extra point equals arriving one step
 // earlier. No entry is overtaken by one that arrives 100 steps later.
-#include "node/core/queue/discipline.h"
+#include "node/core/queue/discipline_setting.h"
 
 enum { AGEING_MS = 30000 };
 

@@ -2,7 +2,7 @@
 // another is waiting.
 //
 // A run that arrives exactly when a slice ends is queued ahead of the preempted run.
-#include "node/core/queue/discipline.h"
+#include "node/core/queue/discipline_setting.h"
 
 enum { SLICE_MS = 1000 };
 

@@ -1,5 +1,5 @@
 // sjf.c - shortest job first (SJF), which minimizes the mean waiting time without preemption.
-#include "node/core/queue/discipline.h"
+#include "node/core/queue/discipline_setting.h"
 
 static int64_t rank(const struct queue_entry *entry, const struct discipline_context *context)
 {

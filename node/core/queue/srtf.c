@@ -1,5 +1,5 @@
 // srtf.c - shortest remaining time first (SRTF): a run is preempted by one that needs less time to finish.
-#include "node/core/queue/discipline.h"
+#include "node/core/queue/discipline_setting.h"
 
 static int64_t rank(const struct queue_entry *entry, const struct discipline_context *context)
 {

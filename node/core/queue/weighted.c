@@ -3,7 +3,7 @@
 //
 // Each R is a fraction of the node's capacity, so that memory in bytes does not dominate. Priority 0 goes
 // last, also ordered by demand.
-#include "node/core/queue/discipline.h"
+#include "node/core/queue/discipline_setting.h"
 
 static int64_t rank(const struct queue_entry *entry, const struct discipline_context *context)
 {

@@ -23,7 +23,7 @@
 #define NODE_CORE_REPLICATION_ANTI_ENTROPY_H
 
 #include "node/core/effect.h"
-#include "node/core/job/owner.h"
+#include "node/core/job/owner_ranking.h"
 #include "node/core/replication/settled_jobs.h"
 #include "proto/base/bytes.h"
 #include "proto/base/ids.h"

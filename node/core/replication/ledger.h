@@ -14,7 +14,7 @@
 #include "node/core/replication/ledger_writer.h"
 #include "node/core/replication/provisional_results.h"
 #include "node/core/replication/replication.h"
-#include "node/core/replication/retention.h"
+#include "node/core/replication/retention_timer.h"
 
 struct ledger {
     struct self *self;

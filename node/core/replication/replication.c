@@ -1,7 +1,7 @@
 #include "node/core/replication/replication.h"
 
 #include "node/core/job/jobs.h"
-#include "node/core/job/owner.h"
+#include "node/core/job/owner_ranking.h"
 #include "node/core/membership/fleet.h"
 #include "node/core/replication/anti_entropy.h"
 #include "node/core/replication/ledger.h"

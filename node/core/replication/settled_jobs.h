@@ -6,7 +6,7 @@
 #ifndef NODE_CORE_REPLICATION_SETTLED_JOBS_H
 #define NODE_CORE_REPLICATION_SETTLED_JOBS_H
 
-#include "node/core/job/owner.h"
+#include "node/core/job/owner_ranking.h"
 
 struct settled_replicas {               // a job's replicas, which may include this node
     uint32_t keys[OWNER_REPLICA_COUNT]; // node id prefixes in ascending order; 0 for an unused slot

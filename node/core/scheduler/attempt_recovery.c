@@ -6,18 +6,18 @@
 #include "node/calendar/due.h"
 #include "node/core/job/event_log.h"
 #include "node/core/job/jobs.h"
-#include "node/core/job/owner.h"
-#include "node/core/job/start_time.h"
+#include "node/core/job/owner_ranking.h"
+#include "node/core/job/start_time_jitter.h"
 #include "node/core/membership/fleet.h"
 #include "node/core/run/local_runs.h"
 #include "node/core/scheduler/fanout.h"
-#include "node/core/scheduler/misfire.h"
+#include "node/core/scheduler/misfire_catch_up.h"
 #include "node/core/scheduler/schedule.h"
 #include "node/core/state/self.h"
 #include "node/core/triggers/sources/run_cause.h"
 #include "node/ledger/attempts.h"
 #include "node/ledger/occurrence.h"
-#include "node/ledger/retry.h"
+#include "node/ledger/retry_backoff.h"
 #include "proto/base/ids.h"
 #include "proto/local/runner_frame.h"
 #include "proto/reason/reason.h"
@@ -69,7 +69,7 @@ struct plan { // how to recover one due time
     int64_t first_ms;           // earliest start on any node; lateness is measured from here
     bool is_lost;               // the node that was executing the unfinished attempt is dead
     bool may_have_run;
-    // Two nodes died while running this due time, so it is not run again (ledger/retry.h)
+    // Two nodes died while running this due time, so it is not run again (ledger/retry_backoff.h)
     bool is_quarantined;
     struct retry_crashes crashed;
     bool is_after_loss;

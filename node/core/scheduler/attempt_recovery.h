@@ -1,8 +1,8 @@
 // attempt_recovery.h - failover and retry of individual due times that need a run but have none in progress.
 //
 // This covers claims whose executor died, was suspended, restarted or abandoned them in a takeover, and
-// failed attempts that are due for a retry (ledger/retry.h). The owner either claims the due time again or
-// closes it with a skip record: too late, superseded, cancelled or lost too often.
+// failed attempts that are due for a retry (ledger/retry_backoff.h). The owner either claims the due time
+// again or closes it with a skip record: too late, superseded, cancelled or lost too often.
 #ifndef NODE_CORE_SCHEDULER_ATTEMPT_RECOVERY_H
 #define NODE_CORE_SCHEDULER_ATTEMPT_RECOVERY_H
 

@@ -3,7 +3,7 @@
 #include "node/calendar/due.h"
 #include "node/core/job/event_log.h"
 #include "node/core/job/jobs.h"
-#include "node/core/job/start_time.h"
+#include "node/core/job/start_time_jitter.h"
 #include "node/core/run/coalesce_results.h"
 #include "node/core/run/local_runs.h"
 #include "node/core/scheduler/schedule.h"

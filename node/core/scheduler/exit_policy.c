@@ -3,7 +3,7 @@
 #include "crdt/table.h"
 #include "crdt/table_record.h"
 #include "node/core/job/jobs.h"
-#include "node/core/job/start_time.h"
+#include "node/core/job/start_time_jitter.h"
 #include "node/core/run/local_runs.h"
 #include "node/core/scheduler/schedule.h"
 #include "node/core/state/self.h"

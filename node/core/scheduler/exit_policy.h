@@ -1,8 +1,8 @@
 // exit_policy.h - applies a job's exit policy (total time limit and output patterns) to the runner's result.
 //
 // The runner sees only one attempt and its exit code. The total limit covers waiting and all attempts
-// (job/start_time.h). A run that reaches it is terminated and counts as a timeout however it exits. This is
-// derived from the end time, so a restarted network process reaches the same result.
+// (job/start_time_jitter.h). A run that reaches it is terminated and counts as a timeout however it exits.
+// This is derived from the end time, so a restarted network process reaches the same result.
 //
 // A run that exits by itself is checked against its output (run/output_log.h). If the failure pattern
 // matched, it has failed. Otherwise the success pattern, if set, decides instead of the exit code.

@@ -2,8 +2,8 @@
 
 #include "crdt/directory.h"
 #include "crdt/directory_node.h"
+#include "node/core/job/executor_placement.h"
 #include "node/core/job/jobs.h"
-#include "node/core/job/placement.h"
 #include "node/core/membership/fleet.h"
 #include "node/core/run/local_runs.h"
 #include "node/core/scheduler/attempt_recovery.h"

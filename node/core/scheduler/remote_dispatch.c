@@ -2,8 +2,8 @@
 
 #include "gossip/gossip.h"
 #include "node/core/job/event_log.h"
+#include "node/core/job/executor_placement.h"
 #include "node/core/job/jobs.h"
-#include "node/core/job/placement.h"
 #include "node/core/membership/fleet.h"
 #include "node/core/replication/ledger_writer.h"
 #include "node/core/replication/replication.h"

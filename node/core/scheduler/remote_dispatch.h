@@ -4,7 +4,7 @@
 //     queued here, and a ping shows   OFFER         ACCEPT
 //     a free slot on another node  --> OFFERED ------+    FULL or no reply: DECLINED for a while
 //                                                    v
-//     placed elsewhere (job/placement.h) -------> CLAIMED -----------------> SENT ------> result
+//     placed elsewhere (job/executor_placement.h) -------> CLAIMED -----------------> SENT ------> result
 //                                                   all replicas have the claim    START is repeated
 //
 // The claim names the executor, its generation and the epoch, and replaces the owner's own claim for that

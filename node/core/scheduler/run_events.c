@@ -3,7 +3,7 @@
 #include "node/core/event.h"
 #include "node/core/job/event_log.h"
 #include "node/core/job/jobs.h"
-#include "node/core/job/start_time.h"
+#include "node/core/job/start_time_jitter.h"
 #include "node/core/membership/fleet.h"
 #include "node/core/query/pending_answer.h"
 #include "node/core/replication/ledger_writer.h"

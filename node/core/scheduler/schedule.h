@@ -5,15 +5,15 @@
 // skipped during a pause) and are recorded as one range; the last one is started if the job catches up. No
 // run starts early, or on a node that is neither the owner nor its chosen executor.
 //
-// The policies live in neighbouring modules: misfire.h (the due time has passed), suspension.h (the job is
-// suspended), concurrency_policy.h (another run is active) and attempt_recovery.h (a claim was abandoned). A
-// due time that passes them all enters the run queue (admission.h) and is launched from there
+// The policies live in neighbouring modules: misfire_catch_up.h (the due time has passed), suspension.h (the
+// job is suspended), concurrency_policy.h (another run is active) and attempt_recovery.h (a claim was
+// abandoned). A due time that passes them all enters the run queue (admission.h) and is launched from there
 // (queue_dispatch.h). Alternatively it is dispatched to another node (remote_dispatch.h) or fanned out into
 // tasks (fanout.h).
 #ifndef NODE_CORE_SCHEDULER_SCHEDULE_H
 #define NODE_CORE_SCHEDULER_SCHEDULE_H
 
-#include "node/core/job/start_time.h"
+#include "node/core/job/start_time_jitter.h"
 #include "node/core/scheduler/orphan_runs.h"
 #include "node/core/scheduler/queue_dispatch.h"
 #include "node/core/scheduler/remote_dispatch.h"
@@ -151,7 +151,7 @@ void schedule_close_due(struct schedule *schedule, struct job *job, const struct
 // started_ms.
 void schedule_close_attempt(struct schedule *schedule, struct job *job, const struct attempts_row *due,
                             const struct attempt *attempt, const struct ledger_result *fields);
-// Records that a due time will not run because its start deadline has passed (job/start_time.h).
+// Records that a due time will not run because its start deadline has passed (job/start_time_jitter.h).
 void schedule_close_expired(struct schedule *schedule, struct job *job, const struct attempts_key *key);
 // Records a pending attempt as `skipped`.
 void schedule_skip(struct schedule *schedule, struct job *job, const struct jobs_pending *pending,

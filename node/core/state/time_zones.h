@@ -2,7 +2,7 @@
 //
 // Only the runner reads zone files, so both processes use the same data. A zone is requested once and sent
 // again whenever its file changes (ingest/job_compile.h). Missing zones are announced to peers, because a
-// node cannot own a job whose zone it lacks (job/owner.h).
+// node cannot own a job whose zone it lacks (job/owner_ranking.h).
 #ifndef NODE_CORE_STATE_TIME_ZONES_H
 #define NODE_CORE_STATE_TIME_ZONES_H
 

@@ -7,8 +7,8 @@
 #include "node/core/membership/fleet.h"
 #include "node/core/state/outbox.h"
 #include "node/core/state/self.h"
+#include "node/core/transport/datagram_peers.h"
 #include "node/core/transport/net.h"
-#include "node/core/transport/peers.h"
 
 // Returns true if no peer answers although the directory lists some that have not left or been expelled.
 static bool is_alone(const struct net *net)

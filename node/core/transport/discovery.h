@@ -11,7 +11,8 @@
 // single-node fleet also sends one per minute.
 //
 // A node restored from an old backup may know none of the current nodes. It cannot reply to them, so they
-// introduce themselves over a stream (peers.c). Incoming beacons are handled by handlers/address_change.h.
+// introduce themselves over a stream (datagram_peers.c). Incoming beacons are handled by
+// handlers/address_change.h.
 #ifndef NODE_CORE_TRANSPORT_DISCOVERY_H
 #define NODE_CORE_TRANSPORT_DISCOVERY_H
 

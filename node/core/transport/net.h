@@ -6,9 +6,9 @@
 #define NODE_CORE_TRANSPORT_NET_H
 
 #include "node/core/join/join_sessions.h"
+#include "node/core/transport/datagram_peers.h"
 #include "node/core/transport/discovery.h"
 #include "node/core/transport/links.h"
-#include "node/core/transport/peers.h"
 #include "node/core/transport/table_sync.h"
 
 struct net {

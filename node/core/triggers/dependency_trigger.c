@@ -4,7 +4,7 @@
 #include "node/core/effect.h"
 #include "node/core/job/jobs.h"
 #include "node/core/scheduler/blackout_skip.h"
-#include "node/core/scheduler/misfire.h"
+#include "node/core/scheduler/misfire_catch_up.h"
 #include "node/core/scheduler/schedule.h"
 #include "node/core/state/outbox.h"
 #include "node/core/state/self.h"

@@ -40,7 +40,7 @@ static bool was_in_fleet(const struct schedule *schedule, const struct job *job,
 }
 
 // Returns true if this node must handle the run request. Unless the job runs on every node, its owner handles
-// the request, even if another node will execute the run (job/placement.h).
+// the request, even if another node will execute the run (job/executor_placement.h).
 static bool concerns(const struct schedule *schedule, const struct job *job,
                      const struct run_request *request)
 {

@@ -6,7 +6,7 @@
 #ifndef NODE_IO_STORE_COMMIT_H
 #define NODE_IO_STORE_COMMIT_H
 
-#include "node/io/store/prune.h"
+#include "node/io/store/prune_storage.h"
 #include "node/io/store/reply_queue.h"
 #include "node/io/store/request.h"
 

@@ -7,7 +7,7 @@
 #define NODE_IO_STORE_DATABASE_H
 
 #include "node/io/store/digests.h"
-#include "node/io/store/quota.h"
+#include "node/io/store/flood_quota.h"
 #include "node/io/store/sql.h"
 #include "node/io/store/store.h"
 

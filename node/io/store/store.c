@@ -8,8 +8,8 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
+#include "node/io/store/boot_generation.h"
 #include "node/io/store/commit.h"
-#include "node/io/store/generation.h"
 #include "node/io/store/lookup.h"
 #include "node/io/store/writer.h"
 #include "node/os/clock.h"

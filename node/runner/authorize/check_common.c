@@ -1,8 +1,8 @@
-// check_common.c - helpers shared by the authorization rules; declared in check.h.
+// check_common.c - helpers shared by the authorization rules; declared in start_check.h.
 #include <string.h>
 
 #include "node/calendar/due.h"
-#include "node/runner/authorize/check.h"
+#include "node/runner/authorize/start_check.h"
 
 enum { GROWTH_ONE = 1000 };
 

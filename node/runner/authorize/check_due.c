@@ -6,7 +6,7 @@
 #include "node/calendar/due.h"
 #include "node/calendar/trigger.h"
 #include "node/calendar/trigger_error.h"
-#include "node/runner/authorize/check.h"
+#include "node/runner/authorize/start_check.h"
 
 // Returns the largest intentional start delay: jitter plus catch-up spread.
 static int64_t max_delay_ms(const struct definition *definition)

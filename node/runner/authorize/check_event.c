@@ -14,7 +14,7 @@
 #include "node/core/triggers/sources/boot.h"
 #include "node/core/triggers/sources/event_throttle.h"
 #include "node/core/triggers/sources/member_change.h"
-#include "node/runner/authorize/check.h"
+#include "node/runner/authorize/start_check.h"
 #include "node/runner/watch/file_watchers.h"
 
 // Verifies a start caused by a boot trigger. The wall clock at boot cannot be trusted, so the replay guard

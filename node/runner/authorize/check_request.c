@@ -5,7 +5,7 @@
 // started.
 #include <string.h>
 
-#include "node/runner/authorize/check.h"
+#include "node/runner/authorize/start_check.h"
 
 static bool change_arguments(struct definition *definition, const struct run_request *request,
                              struct arena *arena)

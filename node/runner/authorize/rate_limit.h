@@ -11,8 +11,8 @@
 // two.
 //
 // Dependency-triggered starts of the last hour are counted in a ring buffer, once per occurrence regardless
-// of retries. When the ring is full the oldest entry is overwritten; the global start rate limit in check.h
-// still applies.
+// of retries. When the ring is full the oldest entry is overwritten; the global start rate limit in
+// start_check.h still applies.
 #ifndef NODE_RUNNER_AUTHORIZE_RATE_LIMIT_H
 #define NODE_RUNNER_AUTHORIZE_RATE_LIMIT_H
 

@@ -9,7 +9,7 @@
 #ifndef NODE_RUNNER_LOOP_PREFLIGHT_H
 #define NODE_RUNNER_LOOP_PREFLIGHT_H
 
-#include "node/runner/authorize/check.h"
+#include "node/runner/authorize/start_check.h"
 #include "node/runner/exec/spawn_pool.h"
 #include "node/runner/sandbox/network_child.h"
 

@@ -1,6 +1,6 @@
 // runner.h - the runner: the agent's small supervisor process, and the only one that executes commands.
 //
-// It keeps verified records (verified_records.h), authorizes every START (check.h), starts and stops
+// It keeps verified records (verified_records.h), authorizes every START (start_check.h), starts and stops
 // commands, and supervises a network process (network_child.h) that does everything else. One thread makes
 // all decisions, in a poll(2) loop over signals, the network process's socket, file watchers
 // (file_watchers.h) and spawn threads (spawn_pool.h). Commands keep running while the network process

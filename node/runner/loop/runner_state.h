@@ -6,11 +6,11 @@
 #define NODE_RUNNER_LOOP_RUNNER_STATE_H
 
 #include "node/os/sleep_gap.h"
-#include "node/runner/authorize/check.h"
+#include "node/runner/authorize/start_check.h"
 #include "node/runner/conditions/condition_commands.h"
 #include "node/runner/conditions/sensor_cache.h"
 #include "node/runner/exec/environment.h"
-#include "node/runner/exec/journal.h"
+#include "node/runner/exec/start_journal.h"
 #include "node/runner/loop/preflight.h"
 #include "node/runner/loop/runner.h"
 #include "node/runner/sandbox/network_child.h"
@@ -108,7 +108,7 @@ void runner_resend_results(struct runner *runner, uint64_t now_ms);
 
 // runner_listen.c - frames received from the network process
 void runner_listen(struct runner *runner);
-// Returns the current state that check.h needs to decide whether a start is authorized.
+// Returns the current state that start_check.h needs to decide whether a start is authorized.
 struct check_context runner_context(struct runner *runner);
 // Detects that the runner was suspended since the last call, and if so refuses starts until a RESUME arrives.
 // Returns the time since boot that it sampled, so that the caller can measure from the same instant.

@@ -18,7 +18,7 @@
 #ifndef NODE_RUNNER_UPGRADE_HOT_UPGRADE_H
 #define NODE_RUNNER_UPGRADE_HOT_UPGRADE_H
 
-#include "node/runner/exec/journal.h"
+#include "node/runner/exec/start_journal.h"
 #include "node/runner/upgrade/upgrade_state.h"
 
 #define HOT_UPGRADE_SOCKET "runner/restart"

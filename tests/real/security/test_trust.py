@@ -64,7 +64,7 @@ class Forged(three_nodes.ThreeNodeCase):
         for _ in range(3):
             answer = subprocess.run([ATTACKER, *arguments], capture_output=True, text=True, timeout=120, check=False,
                                     env=self.fleet.environment)
-            if "no response from the node" not in answer.stderr:
+            if "cannot receive from the node" not in answer.stderr:
                 break  # otherwise retry: the peer declared the stopped node dead just then and dropped our link
         self.assertEqual(answer.returncode, status, f"{arguments}: {answer.stdout}{answer.stderr}")
         return answer

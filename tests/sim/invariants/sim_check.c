@@ -8,7 +8,7 @@
 #include "node/core/core_state.h"
 #include "node/core/job/jobs.h"
 #include "node/core/membership/fleet.h"
-#include "node/core/scheduler/misfire.h"
+#include "node/core/scheduler/misfire_catch_up.h"
 #include "node/core/state/self.h"
 #include "node/ledger/occurrence.h"
 #include "proto/base/ids.h"

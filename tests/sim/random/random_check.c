@@ -4,7 +4,7 @@
 #include "gossip/members.h"
 #include "node/core/core_state.h"
 #include "node/core/job/jobs.h"
-#include "node/core/job/owner.h"
+#include "node/core/job/owner_ranking.h"
 #include "node/core/membership/fleet.h"
 #include "proto/base/ids.h"
 #include "proto/local/control.h"

@@ -2,7 +2,7 @@
 
 #include "node/core/core_state.h"
 #include "node/core/job/jobs.h"
-#include "node/core/job/owner.h"
+#include "node/core/job/owner_ranking.h"
 #include "node/core/membership/fleet.h"
 #include "node/ledger/row.h"
 #include "proto/base/ids.h"

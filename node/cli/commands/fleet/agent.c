@@ -10,7 +10,7 @@
 #include "node/cli/commands.h"
 #include "node/cli/options/option.h"
 #include "node/cli/output/print.h"
-#include "node/core/queue/discipline.h"
+#include "node/core/queue/discipline_setting.h"
 #include "node/io/http/auth.h"
 #include "node/io/store/schema.h"
 #include "node/os/capacity.h"

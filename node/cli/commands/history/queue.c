@@ -9,7 +9,7 @@
 #include "node/cli/options/option.h"
 #include "node/cli/output/grid.h"
 #include "node/cli/output/queue_row.h"
-#include "node/core/queue/discipline.h"
+#include "node/core/queue/discipline_setting.h"
 #include "node/os/clock.h"
 
 static void print_head(const struct control_queue *queue)

@@ -20,7 +20,7 @@
 #include "node/core/triggers/backfill.h"
 #include "node/io/json/reply_json.h"
 #include "node/ledger/occurrence.h"
-#include "node/ledger/retry.h"
+#include "node/ledger/retry_backoff.h"
 #include "node/os/clock.h"
 #include "proto/reason/reason.h"
 #include "proto/record/change.h"

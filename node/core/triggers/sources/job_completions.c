@@ -13,7 +13,7 @@
 #include "node/core/triggers/sources/trigger_sources.h"
 #include "node/ledger/attempts.h"
 #include "node/ledger/occurrence.h"
-#include "node/ledger/retry.h"
+#include "node/ledger/retry_backoff.h"
 #include "proto/base/sorted.h"
 #include "proto/local/runner_frame.h"
 

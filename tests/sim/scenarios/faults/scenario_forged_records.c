@@ -5,7 +5,7 @@
 #include "node/core/core_state.h"
 #include "node/core/ingest/ledger_apply.h"
 #include "node/core/job/jobs.h"
-#include "node/core/job/owner.h"
+#include "node/core/job/owner_ranking.h"
 #include "node/core/ownership/takeover.h"
 #include "node/ledger/attempts.h"
 #include "proto/base/ids.h"

@@ -1,6 +1,6 @@
 // scenario_zones.c - nodes with different time zone data: outdated names, outdated rules, or no data at all.
 #include "node/core/core_state.h"
-#include "node/core/job/owner.h"
+#include "node/core/job/owner_ranking.h"
 #include "node/core/replication/replication.h"
 #include "proto/base/ids.h"
 #include "proto/local/control.h"

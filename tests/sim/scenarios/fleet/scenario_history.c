@@ -1,6 +1,6 @@
 // scenario_history.c - pruned history causes no reruns, and a replica with a failed disk is not relied on.
 #include "node/core/core_state.h"
-#include "node/io/store/prune.h"
+#include "node/io/store/prune_storage.h"
 #include "tests/sim/world/scenario.h"
 
 #include <stdio.h>

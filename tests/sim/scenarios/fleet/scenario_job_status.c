@@ -1,7 +1,7 @@
 // scenario_job_status.c - every node reports correct job results, offline nodes and skipped runs to the user.
 #include "node/core/core_state.h"
 #include "node/core/job/jobs.h"
-#include "node/core/job/owner.h"
+#include "node/core/job/owner_ranking.h"
 #include "proto/base/ids.h"
 #include "proto/local/control.h"
 #include "proto/reason/reason.h"

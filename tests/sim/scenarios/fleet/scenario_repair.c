@@ -4,7 +4,7 @@
 #include "node/core/core_state.h"
 #include "node/core/job/jobs.h"
 #include "node/core/transport/links.h"
-#include "node/io/store/prune.h"
+#include "node/io/store/prune_storage.h"
 
 #include <stdio.h>
 #include <string.h>

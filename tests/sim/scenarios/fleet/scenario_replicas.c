@@ -3,10 +3,10 @@
 #include "tests/sim/world/scenario.h"
 
 #include "node/core/core_state.h"
-#include "node/core/job/owner.h"
+#include "node/core/job/owner_ranking.h"
 #include "node/core/replication/replication.h"
 #include "node/core/run/local_runs.h"
-#include "node/io/store/prune.h"
+#include "node/io/store/prune_storage.h"
 #include "proto/base/ids.h"
 #include "proto/local/control.h"
 #include "proto/record/definition.h"

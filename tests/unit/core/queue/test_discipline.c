@@ -1,6 +1,6 @@
 // test_discipline.c - queue disciplines compared with a textbook scheduler, on worked examples and random
 // workloads.
-#include "node/core/queue/discipline.h"
+#include "node/core/queue/discipline_setting.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,6 +1,6 @@
 // test_run_events.c - tests how the core handles the runner's reports about runs.
 #include "node/core/scheduler/run_events.h"
-#include "node/ledger/retry.h"
+#include "node/ledger/retry_backoff.h"
 #include "tests/unit/support/support_core.h"
 
 #include <setjmp.h>

@@ -11,7 +11,7 @@
 
 #include "crdt/hlc_stamp.h"
 #include "node/os/clock.h"
-#include "node/runner/authorize/check.h"
+#include "node/runner/authorize/start_check.h"
 #include "tests/unit/support/runner/support_attack.h"
 #include "tests/unit/support/support_nodes.h"
 

@@ -1,0 +1,196 @@
+#include "node/core/job/executor_placement.h"
+
+#include "crdt/table.h"
+#include "gossip/rendezvous.h"
+#include "node/core/job/jobs.h"
+#include "node/core/membership/fleet.h"
+#include "node/core/state/self.h"
+#include "node/ledger/occurrence.h"
+#include "proto/record/definition.h"
+
+#include <stdlib.h>
+
+// Returns the run request behind the occurrence if it names specific nodes, otherwise NULL.
+static const struct run_request *find_request(const struct jobs *jobs, const struct attempts_key *key)
+{
+    bool is_requested = key->trigger == OCCURRENCE_RUN_REQUEST || attempts_is_backfill(key);
+    const struct table_run_request *row =
+        is_requested ? table_find_run_request(&jobs->self->table, &(struct record_id){key->cause}) : NULL;
+    return row && row->body.target_count ? &row->body : NULL;
+}
+
+bool placement_allows(const struct jobs *jobs, const struct attempts_key *key, const struct node_id *node)
+{
+    const struct run_request *request = find_request(jobs, key);
+    return !request || node_id_is_among(node, request->targets, request->target_count);
+}
+
+static bool is_pinned(const struct attempts_key *key)
+{
+    return !node_id_is_zero(&key->target) && !spread_task_of(&key->target).number;
+}
+
+// Returns true if the attempt may be sent to another node to run. An attempt triggered by a membership event
+// may not: each node observes those events for itself, so another node's runner could not verify the event.
+static bool can_dispatch(const struct definition *definition, const struct attempts_key *key)
+{
+    return !attempts_is_event(key) || (key->trigger < definition->trigger_count &&
+                                       definition->triggers[key->trigger].kind != DEFINITION_MEMBER);
+}
+
+bool placement_is_needed(const struct jobs *jobs, const struct job *job, const struct attempts_key *key,
+                         uint32_t attempt)
+{
+    return !job->spec.is_per_node &&
+           (jobs_is_task(job, &key->target) || find_request(jobs, key) ||
+            (attempt > 1 && jobs_definition(jobs, job)->retry_on == DEFINITION_RETRY_ON_OTHER));
+}
+
+struct candidate { // ranking criteria in order of precedence; lower is better
+    bool is_suspect;
+    uint32_t failed_attempt; // number of the last attempt that failed on this node, or 0
+    bool is_full;
+    uint32_t task_count;
+    bool is_second_choice; // not the job's preferred node
+    bool is_other;
+    struct rendezvous_place place;
+};
+
+#define ORDER(field)                                                                                         \
+    if (a->field != b->field)                                                                                \
+    return a->field < b->field
+
+static bool is_better(const struct candidate *a, const struct candidate *b)
+{
+    ORDER(is_suspect);
+    ORDER(failed_attempt);
+    ORDER(is_full);
+    ORDER(task_count);
+    ORDER(is_second_choice);
+    ORDER(is_other);
+    return rendezvous_compare(&a->place, &b->place) < 0;
+}
+
+struct choice { // inputs shared by all candidates
+    struct jobs *jobs;
+    const struct job *job;
+    const struct jobs_reach *reach;
+    const struct placement_request *request;
+    // The occurrence's earlier attempts if a retry should avoid the nodes where they failed, otherwise NULL
+    const struct attempts_row *due;
+    bool can_dispatch;
+    struct hash key;
+    struct node_id *executors; // owned; the nodes that execute the other tasks of the same fan-out run
+    size_t executor_count, executor_capacity;
+};
+
+static void find_tasks(struct choice *choice)
+{
+    const struct attempts_key *key = choice->request->key, parent = attempts_parent_of(key);
+    for (const struct attempts_row *task = NULL;
+         (task = attempts_next_task(&choice->job->attempts, &parent, task));) {
+        const struct attempt *ended = attempts_last_ended(task);
+        const struct attempt *open = attempts_open_above(task, ended ? ended->number : 0);
+        bool is_running = open && task->skip == LEDGER_OPEN;
+        if (attempts_key_compare(&task->key, key) != 0 && (is_running || ended))
+            *APPEND(choice->executors, choice->executor_count, choice->executor_capacity) =
+                (is_running ? open : ended)->executor;
+    }
+}
+
+static struct candidate rate_node(const struct choice *choice, const struct owner_view_node *node)
+{
+    const struct fleet *fleet = choice->jobs->fleet;
+    const struct node_id *id = &node->rank.id;
+    bool is_self = node_id_equal(id, &choice->jobs->self->id);
+    bool is_preferred = jobs_prefers(choice->reach, node->entry);
+    bool is_worth_waiting = is_preferred && !choice->request->is_offload;
+    struct candidate candidate = {
+        .is_suspect =
+            !is_self && (fleet_state_of(fleet, id) != FLEET_ALIVE ||
+                         node_id_is_among(id, choice->request->declined, choice->request->declined_count)),
+        .is_full = !fleet_free_slots(fleet, id) && !is_worth_waiting,
+        .is_second_choice = !is_preferred,
+        .is_other = !is_self && node_id_is_zero(&choice->request->key->target),
+        .place = rendezvous_draw(&choice->key, &node->rank)};
+    for (size_t i = 0; i < choice->executor_count; i++)
+        candidate.task_count += node_id_equal(&choice->executors[i], id);
+    for (size_t i = 0; choice->due && i < choice->due->attempt_count; i++) {
+        const struct attempt *attempt = &choice->due->attempts[i];
+        if (attempt->status != LEDGER_OPEN && node_id_equal(&attempt->executor, id))
+            candidate.failed_attempt = attempt->number;
+    }
+    return candidate;
+}
+
+static bool is_allowed(const struct choice *choice, const struct node_id *id)
+{
+    const struct attempts_key *key = choice->request->key;
+    if (node_id_equal(id, &choice->jobs->self->id) ? choice->request->is_offload : !choice->can_dispatch)
+        return false;
+    return is_pinned(key) ? node_id_equal(id, &key->target) : placement_allows(choice->jobs, key, id);
+}
+
+static bool qualifies(const struct choice *choice, const struct candidate *candidate)
+{
+    if (choice->job->spec.fanout_kind == SPREAD_NODES && candidate->task_count)
+        return false;
+    return !choice->request->is_offload ||
+           !(candidate->is_suspect || candidate->is_full || candidate->failed_attempt);
+}
+
+static struct hash key_of(const struct job *job, const struct attempts_key *key)
+{
+    struct hash hash = job_hash_of(job->name, job->incarnation);
+    return node_id_is_zero(&key->target)
+               ? hash
+               : jobs_occurrence_id(job, &(struct attempts_key){.target = key->target}).hash;
+}
+
+bool placement_choose(struct jobs *jobs, const struct job *job, const struct placement_request *request,
+                      struct node_id *ret_node)
+{
+    const struct owner_view *view = owner_view_get(jobs);
+    const struct jobs_reach reach = jobs_reach_of(jobs, job);
+    const struct definition *definition = jobs_definition(jobs, job);
+    struct choice choice = {.jobs = jobs,
+                            .job = job,
+                            .reach = &reach,
+                            .request = request,
+                            .key = key_of(job, request->key),
+                            .due = definition->retry_on ? attempts_find(&job->attempts, request->key) : NULL,
+                            .can_dispatch = can_dispatch(definition, request->key)};
+    struct candidate best = {0};
+    if (request->is_offload && view->own && jobs_prefers(&reach, view->own->entry) &&
+        !jobs_is_task(job, &request->key->target))
+        return false;
+    if (spread_task_of(&request->key->target).number)
+        find_tasks(&choice);
+    for (size_t i = 0; i < view->count; i++) {
+        const struct owner_view_node *node = &view->nodes[i];
+        if (!is_allowed(&choice, &node->rank.id) || !owner_may_run(job, &reach, node))
+            continue;
+        const struct candidate candidate = rate_node(&choice, node);
+        if (qualifies(&choice, &candidate) && (!best.place.id || is_better(&candidate, &best)))
+            best = candidate;
+    }
+    free(choice.executors);
+    if (best.place.id)
+        *ret_node = *best.place.id;
+    return best.place.id != NULL;
+}
+
+struct reason placement_explain(const struct jobs *jobs, const struct job *job,
+                                const struct attempts_key *key)
+{
+    const struct run_request *request = find_request(jobs, key);
+    const struct node_id *node = is_pinned(key)                                     ? &key->target
+                                 : request && job->spec.fanout_kind != SPREAD_NODES ? request->targets
+                                                                                    : NULL;
+    if (!node)
+        return reason_make(REASON_NO_NODE_LEFT);
+    enum reason_code code = !fleet_is_counted(jobs->fleet, node) ? REASON_NODE_OFFLINE
+                            : !fleet_may_own(jobs->fleet, node)  ? REASON_NODE_UNAVAILABLE
+                                                                 : REASON_NODE_NOT_ALLOWED;
+    return reason_make(code, fleet_node_name(jobs->fleet, node));
+}

@@ -1,0 +1,39 @@
+// executor_placement.h - placement: the owner's choice of the node that executes an attempt.
+//
+// Candidates are the nodes that may run the job, restricted to any that a run request or a rolling task
+// names. They are ranked by these criteria, in order: not suspected; has not failed this run (`retry_on:
+// other`); has a free slot; has the fewest other tasks of this run; is the job's preferred node; is the owner
+// (except for tasks); rendezvous hash. With `spread: N` a node gets at most one task. The preferred node
+// never counts as full, and only tasks are moved away from its queue.
+#ifndef NODE_CORE_JOB_EXECUTOR_PLACEMENT_H
+#define NODE_CORE_JOB_EXECUTOR_PLACEMENT_H
+
+#include "proto/base/ids.h"
+#include "proto/reason/reason.h"
+
+struct job;
+struct jobs;
+
+struct placement_request {
+    const struct attempts_key *key;
+    const struct node_id *declined; // nodes that just declined the attempt; ranked last
+    size_t declined_count;
+    // The owner is busy and wants another node to run the attempt; only nodes with a free slot qualify
+    bool is_offload;
+};
+
+// Returns true if a node must be chosen to execute the attempt, or false if the attempt simply runs on the
+// owner.
+bool placement_is_needed(const struct jobs *jobs, const struct job *job, const struct attempts_key *key,
+                         uint32_t attempt);
+// Chooses the best node for the attempt. Returns false if no node qualifies.
+bool placement_choose(struct jobs *jobs, const struct job *job, const struct placement_request *request,
+                      struct node_id *ret_node);
+// Returns why the occurrence cannot be placed on any node.
+struct reason placement_explain(const struct jobs *jobs, const struct job *job,
+                                const struct attempts_key *key);
+// Returns false if the occurrence comes from a run request that names specific nodes and `node` is not one of
+// them.
+bool placement_allows(const struct jobs *jobs, const struct attempts_key *key, const struct node_id *node);
+
+#endif

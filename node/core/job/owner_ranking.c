@@ -1,0 +1,226 @@
+#include "node/core/job/owner_ranking.h"
+
+#include "crdt/directory.h"
+#include "crdt/directory_node.h"
+#include "gossip/random.h"
+#include "gossip/rendezvous.h"
+#include "node/core/clock/clock_trust.h"
+#include "node/core/job/jobs.h"
+#include "node/core/membership/fleet.h"
+#include "node/core/state/self.h"
+#include "node/ledger/occurrence.h"
+#include "proto/record/member.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+bool owner_trusts_clock(const struct jobs *jobs, const struct job *job, const struct node_id *id)
+{
+    return !job->spec.needs_clock || fleet_trusts_clock(jobs->fleet, id, job->spec.max_clock_error_ms);
+}
+
+bool owner_knows_zone(const struct jobs *jobs, const struct job *job, const struct node_id *id)
+{
+    return !job->spec.zone_tag || fleet_knows_zone(jobs->fleet, id, job->spec.zone_tag);
+}
+
+// How suitable a node is to own a job, best class first. A node with an untrusted clock owns a job only as a
+// last resort, and never a job with a calendar schedule. A node that lacks the job's time zone cannot even
+// record missed due times. A node with a failed disk stores nothing.
+enum owner_class {
+    CLASS_OWNER,
+    CLASS_RETURNING,
+    CLASS_BAD_CLOCK,
+    CLASS_REPLICA,
+    CLASS_NO_ZONE,
+    CLASS_NO_DISK
+};
+
+static bool is_clock_good(const struct job *job, const struct owner_view_node *node)
+{
+    if (!job->spec.needs_clock)
+        return true;
+    bool is_accurate =
+        node->clock_error_ms != CLOCK_ERROR_UNKNOWN && node->clock_error_ms <= job->spec.max_clock_error_ms;
+    return node->trusts_clock && (!job->spec.max_clock_error_ms || is_accurate);
+}
+
+static enum owner_class class_of(const struct job *job, const struct jobs_reach *reach,
+                                 const struct owner_view_node *node)
+{
+    if (!node->can_store)
+        return CLASS_NO_DISK;
+    if (job->spec.zone_tag && !member_knows_zone(node->zones, job->spec.zone_tag))
+        return CLASS_NO_ZONE;
+    if (!node->takes_work || !is_clock_good(job, node) || !jobs_reaches(reach, node->entry))
+        return CLASS_REPLICA;
+    if (!node->trusts_clock)
+        return CLASS_BAD_CLOCK;
+    return node->is_returning ? CLASS_RETURNING : CLASS_OWNER;
+}
+
+bool owner_may_run(const struct job *job, const struct jobs_reach *reach, const struct owner_view_node *node)
+{
+    return class_of(job, reach, node) <= CLASS_BAD_CLOCK;
+}
+
+struct candidate {
+    enum owner_class class;
+    bool is_preferred;
+    struct rendezvous_place place;
+};
+
+// Builds a candidate without its rendezvous score, which is more expensive to compute.
+static struct candidate candidate_of(const struct job *job, const struct jobs_reach *reach,
+                                     const struct owner_view_node *node)
+{
+    return (struct candidate){.class = class_of(job, reach, node),
+                              .is_preferred = jobs_prefers(reach, node->entry)};
+}
+
+struct first { // the best candidates so far, in rank order
+    struct candidate items[OWNER_REPLICA_COUNT + 1];
+    size_t count;
+};
+
+static bool comes_before(const struct candidate *left, const struct candidate *right)
+{
+    if (left->class != right->class)
+        return left->class < right->class;
+    if (left->is_preferred != right->is_preferred)
+        return left->is_preferred;
+    return rendezvous_compare(&left->place, &right->place) < 0;
+}
+
+static void add_candidate(struct first *first, const struct candidate *candidate)
+{
+    size_t at = first->count;
+    assert(at <= OWNER_REPLICA_COUNT); // `items` has one spare slot
+    for (; at > 0 && comes_before(candidate, &first->items[at - 1]); at--)
+        first->items[at] = first->items[at - 1];
+    first->items[at] = *candidate;
+    first->count = MIN_OF(first->count + 1, (size_t)OWNER_REPLICA_COUNT);
+}
+
+void owner_rank(struct jobs *jobs, const struct job *job, const struct node_id *without, size_t without_count,
+                struct owner_rank *ret_rank)
+{
+    const struct owner_view *view = owner_view_get(jobs);
+    const struct jobs_reach reach = jobs_reach_of(jobs, job);
+    const struct hash key = job_hash_of(job->name, job->incarnation);
+    struct first first = {0};
+    for (size_t i = 0; i < view->count; i++) {
+        const struct owner_view_node *node = &view->nodes[i];
+        struct candidate candidate = candidate_of(job, &reach, node);
+        bool is_behind =
+            first.count == OWNER_REPLICA_COUNT && candidate.class > first.items[first.count - 1].class;
+        if (is_behind || node_id_is_among(&node->rank.id, without, without_count))
+            continue;
+        candidate.place = rendezvous_draw(&key, &node->rank);
+        jobs->self->effort.scores++;
+        add_candidate(&first, &candidate);
+    }
+    *ret_rank = (struct owner_rank){.count = first.count,
+                                    .none_eligible = !first.count || first.items[0].class > CLASS_BAD_CLOCK};
+    for (size_t i = 0; i < first.count; i++)
+        ret_rank->nodes[i] = *first.items[i].place.id;
+}
+
+// Returns true if at least `count` nodes of class `worst` or better rank ahead of `node`. The search stops as
+// soon as the answer is known. For the node ranked k-th of n, finding a better node takes about n / k score
+// computations, or ln n on average.
+static bool is_outranked(struct jobs *jobs, const struct job *job, const struct owner_view_node *node,
+                         size_t count, enum owner_class worst)
+{
+    const struct owner_view *view = owner_view_get(jobs);
+    const struct jobs_reach reach = jobs_reach_of(jobs, job);
+    const struct hash key = job_hash_of(job->name, job->incarnation);
+    struct candidate own = {.class = CLASS_REPLICA};
+    if (node) {
+        own = candidate_of(job, &reach, node);
+        own.place = rendezvous_draw(&key, &node->rank);
+    }
+    for (size_t i = 0; i < view->count; i++) {
+        struct candidate other = candidate_of(job, &reach, &view->nodes[i]);
+        jobs->self->effort.scores++;
+        if (other.class > MIN_OF(own.class, worst))
+            continue;
+        other.place = rendezvous_draw(&key, &view->nodes[i].rank);
+        if (comes_before(&other, &own) && --count == 0)
+            return true;
+    }
+    return false;
+}
+
+bool owner_is_another(struct jobs *jobs, const struct job *job)
+{
+    return is_outranked(jobs, job, owner_view_get(jobs)->own, 1, CLASS_BAD_CLOCK);
+}
+
+bool owner_is_replica(struct jobs *jobs, const struct job *job)
+{
+    return !is_outranked(jobs, job, owner_view_get(jobs)->own, OWNER_REPLICA_COUNT, CLASS_NO_DISK);
+}
+
+bool owner_is(struct jobs *jobs, const struct job *job, const struct owner_view_node *node)
+{
+    const struct jobs_reach reach = jobs_reach_of(jobs, job);
+    jobs->self->effort.scores++;
+    return owner_may_run(job, &reach, node) &&
+           (job->spec.is_per_node || !is_outranked(jobs, job, node, 1, CLASS_BAD_CLOCK));
+}
+
+bool owner_may_store(const struct jobs *jobs, const struct job *job, const struct node_id *id)
+{
+    const struct jobs_reach reach = jobs_reach_of(jobs, job);
+    const struct hash key = job_hash_of(job->name, job->incarnation);
+    struct first first = {0};
+    for (const struct directory_node *node = NULL; (node = directory_next(&jobs->self->directory, node));) {
+        if (fleet_state_of(jobs->fleet, &node->id) == FLEET_LEFT || !jobs_reaches(&reach, node))
+            continue;
+        struct rendezvous_node rank = {.id = node->id, .weight = node->weight};
+        memcpy(rank.salt, node->salt, sizeof rank.salt);
+        struct candidate candidate = {.is_preferred = jobs_prefers(&reach, node),
+                                      .place = rendezvous_draw(&key, &rank)};
+        // Point to the node's own id, because the copy in `rank` goes out of scope after this iteration
+        candidate.place.id = &node->id;
+        add_candidate(&first, &candidate);
+    }
+    for (size_t i = 0; i < first.count; i++)
+        if (node_id_equal(first.items[i].place.id, id))
+            return true;
+    return first.count < OWNER_REPLICA_COUNT;
+}
+
+void owner_enqueue(struct jobs *jobs, struct job *job)
+{
+    struct owners *owners = &jobs->owners;
+    if (job->ranking.is_queued || !job->row)
+        return;
+    *APPEND(owners->queue, owners->end, owners->capacity) = job->index;
+    job->ranking.is_queued = true;
+}
+
+bool owner_has_work(const struct jobs *jobs)
+{
+    return jobs->self->is_ready && jobs->owners.next < jobs->owners.end;
+}
+
+void owners_deinit(struct owners *owners)
+{
+    free(owners->view.nodes);
+    free(owners->queue);
+    *owners = (struct owners){0};
+}
+
+void owner_recheck_later(struct jobs *jobs, struct job *job)
+{
+    if (!job->ranking.recheck_ms)
+        job->ranking.recheck_ms =
+            jobs->self->now_ms + OWNER_RECHECK_MS + random_below(&jobs->self->random, 1000);
+}
+
+void owner_cancel_recheck(struct job *job)
+{
+    job->ranking.recheck_ms = 0;
+}

@@ -1,0 +1,482 @@
+#include "node/core/queue/run_queue.h"
+
+#include "proto/base/limits.h"
+#include "proto/base/sorted.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+// --- amounts ---
+
+struct kinds { // the resource kinds in [first, end)
+    int first, end;
+};
+static const struct kinds SHARED = {QUEUE_SLOTS, QUEUE_PROCESSES}; // resources that a frozen run releases
+static const struct kinds HELD = {QUEUE_PROCESSES, QUEUE_KIND_COUNT};
+
+static bool fits(const struct queue_amounts *free, const struct queue_entry *entry, struct kinds kinds)
+{
+    const struct queue_amounts *demand = &entry->lane->demand;
+    for (int i = kinds.first, end = MIN_OF(kinds.end, entry->lane->kind_end); i < end; i++)
+        if (demand->of[i] && demand->of[i] > free->of[i])
+            return false;
+    return true;
+}
+
+static void reserve(struct queue_amounts *free, const struct queue_entry *entry, struct kinds kinds,
+                    int times)
+{
+    for (int i = kinds.first, end = MIN_OF(kinds.end, entry->lane->kind_end); i < end; i++)
+        free->of[i] -= times * entry->lane->demand.of[i];
+}
+
+static struct queue_amounts amounts_of(const struct queue *queue, const struct resources *demand)
+{
+    struct queue_amounts amounts = {.of = {[QUEUE_SLOTS] = 1, [QUEUE_PROCESSES] = 1}};
+    for (size_t i = 0; i < demand->count; i++)
+        for (int kind = 0; kind < QUEUE_KIND_COUNT; kind++)
+            if (strcmp(queue->names[kind], demand->items[i].name) == 0)
+                amounts.of[kind] = MIN_OF((int64_t)demand->items[i].amount, queue->capacity.of[kind]);
+    return amounts;
+}
+
+// --- lanes ---
+
+static int compare_keys(const struct queue_key *a, const struct queue_key *b)
+{
+    if (a->rank != b->rank)
+        return a->rank < b->rank ? -1 : 1;
+    return (a->serial > b->serial) - (a->serial < b->serial);
+}
+
+static int compare_entry(const struct tree_node *node, const void *key)
+{
+    return compare_keys(&((const struct queue_entry *)(const void *)node)->key, key);
+}
+
+static struct queue_lane *lane_of(struct queue *queue, const struct queue_amounts *demand)
+{
+    for (size_t i = 0; i < queue->lane_count; i++)
+        if (memcmp(&queue->lanes[i]->demand, demand, sizeof *demand) == 0)
+            return queue->lanes[i];
+    struct queue_lane *lane = base_alloc(1, sizeof *lane);
+    lane->demand = *demand;
+    tree_init(&lane->waiting, compare_entry);
+    tree_init(&lane->frozen, compare_entry);
+    for (int i = 0; i < QUEUE_KIND_COUNT; i++) {
+        if (!demand->of[i])
+            continue;
+        lane->kind_end = i + 1;
+        if (i != QUEUE_PROCESSES)
+            lane->share += (double)demand->of[i] / (double)queue->capacity.of[i];
+    }
+    *APPEND(queue->lanes, queue->lane_count, queue->lane_capacity) = lane;
+    return lane;
+}
+
+static void leave_lane(struct queue *queue, struct queue_lane *lane)
+{
+    size_t at = 0;
+    if (--lane->entry_count)
+        return;
+    while (queue->lanes[at] != lane)
+        at++;
+    queue->lanes[at] = queue->lanes[--queue->lane_count];
+    free(lane);
+}
+
+// Which entries to search: all, the first of each resource demand, or the first frozen one of each
+enum among { ALL, HEADS, FROZEN_HEADS };
+
+// Returns the next entry after `last` in queue order, considering only the entries selected by `among`.
+static struct queue_entry *find_after(const struct queue *queue, const struct queue_entry *last,
+                                      enum among among)
+{
+    struct queue_entry *first = NULL;
+    for (size_t i = 0; i < 2 * queue->lane_count; i++) {
+        const struct tree *tree = i % 2 ? &queue->lanes[i / 2]->frozen : &queue->lanes[i / 2]->waiting;
+        if (!tree->count || (among == FROZEN_HEADS && i % 2 == 0))
+            continue;
+        struct queue_entry *entry =
+            last && among == ALL ? tree_find_after(tree, &last->key) : tree_find_first(tree);
+        if (entry && (!last || compare_keys(&entry->key, &last->key) > 0) &&
+            (!first || compare_keys(&entry->key, &first->key) < 0))
+            first = entry;
+    }
+    return first;
+}
+
+const struct queue_entry *queue_find_after(const struct queue *queue, const struct queue_entry *last)
+{
+    return find_after(queue, last, ALL);
+}
+
+// --- state changes: linking entries and accounting for their resources ---
+
+static void link_entry(struct queue *queue, struct queue_entry *entry)
+{
+    queue->next_move_ms = 0;
+    if (entry->is_gated) {
+        tree_add(&queue->gated, &entry->by_key, &entry->key);
+        return;
+    }
+    if (entry->state == QUEUE_WAITING) {
+        tree_add(&entry->lane->waiting, &entry->by_key, &entry->key);
+        queue->waiting_count++;
+        return;
+    }
+    reserve(&queue->free, entry, HELD, 1);
+    if (entry->state == QUEUE_FROZEN) {
+        tree_add(&entry->lane->frozen, &entry->by_key, &entry->key);
+        queue->frozen_count++;
+        return;
+    }
+    reserve(&queue->free, entry, SHARED, 1);
+    *APPEND(queue->running, queue->running_count, queue->running_capacity) = entry;
+}
+
+static void unlink_entry(struct queue *queue, struct queue_entry *entry)
+{
+    size_t at = 0;
+    queue->next_move_ms = 0;
+    if (entry->is_gated) {
+        (void)tree_remove(&queue->gated, &entry->key);
+        return;
+    }
+    if (entry->state != QUEUE_WAITING)
+        reserve(&queue->free, entry, HELD, -1);
+    if (entry->state != QUEUE_RUNNING) {
+        bool waits = entry->state == QUEUE_WAITING;
+        const void *removed = tree_remove(waits ? &entry->lane->waiting : &entry->lane->frozen, &entry->key);
+        assert(removed == entry);
+        --*(waits ? &queue->waiting_count : &queue->frozen_count);
+        return;
+    }
+    reserve(&queue->free, entry, SHARED, -1);
+    while (queue->running[at] != entry)
+        at++;
+    SORTED_REMOVE(queue->running, queue->running_count, at);
+}
+
+static struct discipline_context context_of(const struct queue *queue, const struct queue_entry *entry,
+                                            uint64_t now_ms)
+{
+    return (struct discipline_context){now_ms, queue->choice.span_ms, queue->ticket, entry->lane->share};
+}
+
+static int64_t rank_of(const struct queue *queue, const struct queue_entry *entry, uint64_t now_ms)
+{
+    const struct discipline_context context = context_of(queue, entry, now_ms);
+    return entry->is_urgent ? INT64_MIN : queue->choice.discipline->rank(entry, &context);
+}
+
+static void move(struct queue *queue, struct queue_entry *entry, enum queue_state state, uint64_t now_ms)
+{
+    assert(state == QUEUE_RUNNING ? entry->state != QUEUE_RUNNING
+                                  : state == QUEUE_FROZEN && entry->state == QUEUE_RUNNING);
+    unlink_entry(queue, entry);
+    entry->waited_ms = queue_entry_spent_ms(entry, QUEUE_WAITING, now_ms);
+    entry->ran_ms = queue_entry_spent_ms(entry, QUEUE_RUNNING, now_ms);
+    entry->frozen_ms = queue_entry_spent_ms(entry, QUEUE_FROZEN, now_ms);
+    entry->state = state;
+    entry->since_ms = now_ms;
+    queue->ticket++;
+    if (state == QUEUE_FROZEN)
+        entry->key.rank = rank_of(queue, entry, now_ms);
+    link_entry(queue, entry);
+}
+
+// --- operations ---
+
+void queue_init(struct queue *queue, const struct resources *capacity)
+{
+    int named = QUEUE_NAMED;
+    assert(capacity->count <= RESOURCES_COUNT_MAX);
+    *queue = (struct queue){.choice = discipline_default(),
+                            .names = {[QUEUE_SLOTS] = RESOURCES_SLOTS, [QUEUE_CPU] = RESOURCES_CPU},
+                            .next_move_ms = UINT64_MAX};
+    tree_init(&queue->gated, compare_entry);
+    for (size_t i = 0; i < capacity->count; i++) {
+        const char *name = capacity->items[i].name;
+        if (strcmp(name, RESOURCES_SLOTS) != 0 && strcmp(name, RESOURCES_CPU) != 0)
+            memcpy(queue->names[named++], name, RESOURCES_NAME_SIZE);
+    }
+    for (int i = 0; i < named; i++)
+        queue->capacity.of[i] = (int64_t)resources_capacity(capacity, queue->names[i]);
+    queue->capacity.of[QUEUE_PROCESSES] = LIMIT_RUNNING_COUNT_MAX;
+    queue->free = queue->capacity;
+}
+
+void queue_init_like(struct queue *queue, const struct queue *of)
+{
+    *queue = (struct queue){
+        .choice = of->choice, .capacity = of->capacity, .free = of->capacity, .ticket = of->ticket};
+    memcpy(queue->names, of->names, sizeof queue->names);
+}
+
+void queue_deinit(struct queue *queue)
+{
+    for (size_t i = 0; i < queue->running_count; i++)
+        free(queue->running[i]);
+    for (void *entry; (entry = tree_pop_any(&queue->gated));)
+        free(entry);
+    for (size_t i = 0; i < queue->lane_count; i++) {
+        for (void *entry; (entry = tree_pop_any(&queue->lanes[i]->waiting)) ||
+                          (entry = tree_pop_any(&queue->lanes[i]->frozen));)
+            free(entry);
+        free(queue->lanes[i]);
+    }
+    free(queue->running);
+    free(queue->lanes);
+    *queue = (struct queue){0};
+}
+
+static int compare_serials(const void *a, const void *b)
+{
+    uint64_t left = (*(struct queue_entry *const *)a)->key.serial,
+             right = (*(struct queue_entry *const *)b)->key.serial;
+    return (left > right) - (left < right);
+}
+
+// Ranks all waiting and frozen entries again, in arrival order.
+void queue_set_discipline(struct queue *queue, const struct discipline_choice *choice, uint64_t now_ms)
+{
+    size_t count = 0;
+    struct queue_entry *entry,
+        **entries = base_alloc(queue->waiting_count + queue->frozen_count + 1, sizeof *entries);
+    queue->choice = *choice;
+    queue->next_move_ms = 0;
+    for (size_t i = 0; i < queue->lane_count; i++)
+        while ((entry = tree_find_first(&queue->lanes[i]->waiting)) ||
+               (entry = tree_find_first(&queue->lanes[i]->frozen)))
+            unlink_entry(queue, entries[count++] = entry);
+    qsort(entries, count, sizeof *entries, compare_serials);
+    for (size_t i = 0; i < count; i++) {
+        queue->ticket++;
+        entries[i]->key.rank = rank_of(queue, entries[i], now_ms);
+        link_entry(queue, entries[i]);
+    }
+    free(entries);
+}
+
+void queue_set_processes(struct queue *queue, uint32_t count)
+{
+    queue->free.of[QUEUE_PROCESSES] += (int64_t)count - queue->capacity.of[QUEUE_PROCESSES];
+    queue->capacity.of[QUEUE_PROCESSES] = count;
+    queue->next_move_ms = 0;
+}
+
+size_t queue_count_free(const struct queue *queue, const struct resources *demand)
+{
+    const struct queue_amounts amounts = amounts_of(queue, demand);
+    int64_t count = queue->waiting_count || queue->frozen_count ? 0 : queue->free.of[QUEUE_PROCESSES];
+    for (int kind = 0; kind < QUEUE_KIND_COUNT; kind++)
+        if (amounts.of[kind])
+            count = MIN_OF(count, queue->free.of[kind] / amounts.of[kind]);
+    return (size_t)MAX_OF(count, 0);
+}
+
+struct queue_entry *queue_add(struct queue *queue, const struct queue_params *params,
+                              const struct resources *demand, uint64_t now_ms)
+{
+    const struct queue_amounts amounts = amounts_of(queue, demand);
+    struct queue_entry *entry = base_alloc(1, sizeof *entry);
+    assert(params->priority <= 100);
+    *entry = (struct queue_entry){.key.serial = ++queue->ticket,
+                                  .lane = lane_of(queue, &amounts),
+                                  .params = *params,
+                                  .since_ms = now_ms,
+                                  .ready_ms = now_ms};
+    entry->lane->entry_count++;
+    entry->key.rank = rank_of(queue, entry, now_ms);
+    link_entry(queue, entry);
+    return entry;
+}
+
+struct queue_entry *queue_add_like(struct queue *queue, const struct queue_entry *of)
+{
+    struct queue_entry *entry = base_copy(of, sizeof *of);
+    entry->gate = NULL;
+    entry->lane = lane_of(queue, &of->lane->demand);
+    entry->lane->entry_count++;
+    link_entry(queue, entry);
+    return entry;
+}
+
+void queue_adopt(struct queue *queue, struct queue_entry *entry, uint64_t ran_ms, uint64_t now_ms)
+{
+    assert(entry->state == QUEUE_WAITING);
+    move(queue, entry, QUEUE_RUNNING, now_ms);
+    entry->ran_ms = ran_ms;
+}
+
+void queue_set_gate(struct queue *queue, struct queue_entry *entry, struct queue_gate *gate)
+{
+    assert(!entry->gate);
+    *gate = (struct queue_gate){.entry = entry};
+    entry->gate = gate;
+    if (entry->state != QUEUE_WAITING)
+        return;
+    unlink_entry(queue, entry);
+    entry->is_gated = true;
+    link_entry(queue, entry);
+}
+
+void queue_open_gate(struct queue *queue, struct queue_entry *entry, uint64_t now_ms)
+{
+    assert(entry->is_gated);
+    unlink_entry(queue, entry);
+    entry->is_gated = false;
+    entry->ready_ms = now_ms;
+    queue->ticket++;
+    // Rank the entry again, as the queue discipline may have changed while it was held back
+    entry->key.rank = rank_of(queue, entry, now_ms);
+    link_entry(queue, entry);
+}
+
+void queue_expedite(struct queue *queue, struct queue_entry *entry)
+{
+    assert(entry->state == QUEUE_FROZEN);
+    unlink_entry(queue, entry);
+    entry->is_urgent = true;
+    entry->key.rank = INT64_MIN;
+    link_entry(queue, entry);
+}
+
+void queue_remove(struct queue *queue, struct queue_entry *entry)
+{
+    if (entry->gate) {
+        *entry->gate = (struct queue_gate){.next = queue->released};
+        queue->released = entry->gate;
+    }
+    unlink_entry(queue, entry);
+    leave_lane(queue, entry->lane);
+    free(entry);
+}
+
+size_t queue_list_used(const struct queue *queue, struct resources_item out[QUEUE_KIND_COUNT])
+{
+    size_t count = 0;
+    for (int i = 0; i < QUEUE_KIND_COUNT; i++) {
+        if (!queue->names[i][0] || queue->free.of[i] == queue->capacity.of[i])
+            continue;
+        memcpy(out[count].name, queue->names[i], RESOURCES_NAME_SIZE);
+        out[count++].amount =
+            (uint64_t)MIN_OF(queue->capacity.of[i] - queue->free.of[i], queue->capacity.of[i]);
+    }
+    return count;
+}
+
+// --- moves ---
+
+static bool is_preemptible(const struct queue *queue, const struct queue_entry *entry)
+{
+    const struct discipline *discipline = queue->choice.discipline;
+    return discipline->yield_ms && !entry->is_urgent &&
+           (entry->params.preemptible ? entry->params.preemptible == DEFINITION_PREEMPTIBLE_YES
+                                      : discipline->preempts_default);
+}
+
+struct victim {
+    struct queue_entry *entry; // NULL if there is no victim
+    uint64_t yield_ms;
+    int64_t rank;
+};
+
+// Picks the run to freeze first among those that `waiting` may preempt now, or among all preemptible runs if
+// `waiting` is NULL. Adds to `free` the resources that freezing all of them would release. If enough slots
+// are free, only runs that use cpu are considered.
+static struct victim find_victim(struct queue *queue, const struct queue_entry *waiting, uint64_t now_ms,
+                                 struct queue_amounts *free)
+{
+    struct victim first = {0};
+    bool lacks_slots = free->of[QUEUE_SLOTS] < (waiting ? waiting->lane->demand.of[QUEUE_SLOTS] : 0);
+    for (size_t i = 0; i < queue->running_count; i++) {
+        struct victim next = {.entry = queue->running[i]};
+        if (!is_preemptible(queue, next.entry) || !(lacks_slots || next.entry->lane->demand.of[QUEUE_CPU]))
+            continue;
+        const struct discipline_context context = context_of(queue, next.entry, now_ms);
+        next.yield_ms = waiting ? queue->choice.discipline->yield_ms(next.entry, waiting, &context) : 0;
+        if (next.yield_ms > now_ms) {
+            queue->next_move_ms = MIN_OF(queue->next_move_ms, next.yield_ms);
+            continue;
+        }
+        reserve(free, next.entry, SHARED, -1);
+        next.rank = rank_of(queue, next.entry, now_ms);
+        if (!first.entry || next.yield_ms < first.yield_ms ||
+            (next.yield_ms == first.yield_ms && next.rank > first.rank))
+            first = next;
+    }
+    return first;
+}
+
+// Freezes a preempted run. It is requeued as of the nominal end of its time slice, not the current time, so
+// that timer delays do not make the slices drift.
+static enum queue_move freeze(struct queue *queue, const struct victim *victim, uint64_t now_ms,
+                              struct queue_entry **ret_entry)
+{
+    move(queue, victim->entry, QUEUE_FROZEN, now_ms);
+    victim->entry->ready_ms = victim->yield_ms ? victim->yield_ms : now_ms;
+    *ret_entry = victim->entry;
+    return QUEUE_FREEZE;
+}
+
+// Tries to start or thaw `entry` with `free`, the resources not reserved by earlier entries, freezing another
+// run if needed. If that fails, reserves the entry's demand from `free`.
+static enum queue_move try_entry(struct queue *queue, struct queue_entry *entry, uint64_t now_ms,
+                                 struct queue_amounts *free, struct queue_entry **ret_entry)
+{
+    bool is_new = entry->state == QUEUE_WAITING, has_held = !is_new || fits(free, entry, HELD);
+    if (has_held && fits(free, entry, SHARED)) {
+        move(queue, entry, QUEUE_RUNNING, now_ms);
+        *ret_entry = entry;
+        return is_new ? QUEUE_START : QUEUE_THAW;
+    }
+    if (has_held && queue->choice.discipline->yield_ms) {
+        struct queue_amounts freed = *free;
+        const struct victim victim = find_victim(queue, entry, now_ms, &freed);
+        if (victim.entry && fits(&freed, entry, SHARED))
+            return freeze(queue, &victim, now_ms, ret_entry);
+    }
+    // An entry waiting for a resource held by a frozen run must not reserve a slot, or the two would
+    // deadlock.
+    reserve(free, entry, SHARED, has_held);
+    reserve(free, entry, HELD, is_new);
+    return QUEUE_NONE;
+}
+
+// Returns true if a slot is free for later entries, or could be freed by preemption.
+static bool has_slot_left(const struct queue *queue, const struct queue_amounts *free)
+{
+    int64_t count = free->of[QUEUE_SLOTS];
+    for (size_t i = 0; count <= 0 && i < queue->running_count; i++)
+        if (is_preemptible(queue, queue->running[i]))
+            count += queue->running[i]->lane->demand.of[QUEUE_SLOTS];
+    return count > 0;
+}
+
+enum queue_move queue_next(struct queue *queue, uint64_t now_ms, struct queue_entry **ret_entry)
+{
+    struct queue_amounts free = queue->free;
+    struct queue_entry *entry = NULL;
+    if (now_ms < queue->next_move_ms)
+        return QUEUE_NONE;
+    queue->next_move_ms = UINT64_MAX;
+    if (free.of[QUEUE_SLOTS] < 0 || free.of[QUEUE_CPU] < 0) {
+        const struct victim victim = find_victim(queue, NULL, now_ms, &free);
+        if (victim.entry)
+            return freeze(queue, &victim, now_ms, ret_entry);
+    }
+    if (!has_slot_left(queue, &free))
+        return QUEUE_NONE;
+    // Try the entries behind the blocked one. The last iteration always tries a frozen run, since all the
+    // entries before it may be waiting for a resource that it holds.
+    for (int passed = 0; passed <= QUEUE_PASS_COUNT_MAX; passed++) {
+        if (!(entry = find_after(queue, entry, passed < QUEUE_PASS_COUNT_MAX ? HEADS : FROZEN_HEADS)))
+            break;
+        enum queue_move made = try_entry(queue, entry, now_ms, &free, ret_entry);
+        if (made != QUEUE_NONE || !has_slot_left(queue, &free))
+            return made;
+    }
+    return QUEUE_NONE;
+}

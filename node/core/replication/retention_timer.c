@@ -1,0 +1,43 @@
+#include "node/core/replication/retention_timer.h"
+
+#include "crdt/table.h"
+#include "crdt/table_job.h"
+#include "node/core/effect.h"
+#include "node/core/job/jobs.h"
+#include "node/core/replication/ledger.h"
+#include "node/core/state/outbox.h"
+#include "node/core/state/self.h"
+
+static void trim(struct ledger *ledger, const char *name)
+{
+    const struct jobs_retention history = jobs_retention(ledger->jobs, name);
+    const struct effect_write write = {.kind = EFFECT_WRITE_RETAIN,
+                                       .class = EFFECT_WRITE_MUST,
+                                       .job = name,
+                                       .before_ms = history.since_ms,
+                                       .keep_runs = history.drop_runs};
+    if (history.since_ms || history.drop_runs)
+        outbox_write(&ledger->self->outbox, &write);
+}
+
+// Moves to the job after `last`. The position is saved as a name, because rows may be freed between ticks.
+static const struct table_job *advance(struct ledger *ledger, const struct table_job *last)
+{
+    const struct table_job *row = table_next_job(&ledger->self->table, last);
+    ledger->retention.next[0] = 0;
+    if (row) {
+        const struct table_job_key key = table_job_get_key(row);
+        name_join_job(key.namespace_name, key.name, ledger->retention.next);
+    }
+    return row;
+}
+
+void retention_tick(struct ledger *ledger)
+{
+    const char *name = ledger->retention.next;
+    size_t count =
+        MIN_OF(ledger->self->table.jobs.count / RETENTION_ROUND_MINUTES + 1, (size_t)RETENTION_COUNT_MAX);
+    const struct table_job *row = *name ? jobs_row(ledger->jobs, name) : NULL;
+    for (row = row ? row : advance(ledger, NULL); row && count--; row = advance(ledger, row))
+        trim(ledger, name);
+}

@@ -1,0 +1,24 @@
+// retention_timer.h - history retention: prunes old runs, a few jobs at a time.
+//
+// jobs_retention() defines how much is kept and the store does the deleting. This module only cycles through
+// the job names, including deleted ones, a share per minute. That avoids a flash write for every run that
+// expires. With up to 2,500 jobs a cycle takes at most ten minutes.
+#ifndef NODE_CORE_REPLICATION_RETENTION_TIMER_H
+#define NODE_CORE_REPLICATION_RETENTION_TIMER_H
+
+#include "proto/base/name.h"
+
+struct ledger;
+
+enum {
+    RETENTION_ROUND_MINUTES = 10,
+    RETENTION_COUNT_MAX = 256, // maximum number of jobs pruned per minute
+};
+
+struct retention {
+    char next[NAME_JOB_SIZE]; // name of the next job to prune, or "" to start a new cycle
+};
+
+void retention_tick(struct ledger *ledger); // call once per minute
+
+#endif

@@ -1,0 +1,142 @@
+#include "node/core/scheduler/misfire_catch_up.h"
+
+#include "node/calendar/due.h"
+#include "node/core/job/blackout.h"
+#include "node/core/job/event_log.h"
+#include "node/core/job/jobs.h"
+#include "node/core/job/start_time_jitter.h"
+#include "node/core/scheduler/schedule.h"
+#include "node/core/state/self.h"
+#include "node/ledger/attempts.h"
+#include "proto/base/ids.h"
+#include "proto/reason/reason.h"
+#include "proto/record/definition.h"
+#include "proto/record/ledger.h"
+
+#define MINUTE_MS (60 * 1000LL)
+#define HOUR_MS   (60 * MINUTE_MS)
+
+int64_t misfire_catch_up_ms(const struct definition *definition, int64_t usual_ms)
+{
+    if (definition->catch_up == DEFINITION_CATCH_UP_NONE)
+        return 0;
+    return definition->catch_up_within_ms ? (int64_t)definition->catch_up_within_ms : usual_ms;
+}
+
+int64_t misfire_window_ms(const struct definition *definition, const struct trigger_state *state,
+                          int64_t at_ms)
+{
+    assert(state->trigger < definition->trigger_count); // trigger states always match the current definition
+    const struct definition_trigger *trigger = &definition->triggers[state->trigger];
+    if (trigger->kind == DEFINITION_AT && trigger->expires_ms)
+        return (int64_t)trigger->expires_ms; // the trigger's own deadline takes precedence
+    return misfire_catch_up_ms(definition, MIN_OF(due_period_ms(state->compiled, at_ms), HOUR_MS));
+}
+
+int64_t misfire_late_ms(const struct definition *definition, const struct trigger_state *state, int64_t at_ms)
+{
+    int64_t window_ms = state ? misfire_window_ms(definition, state, at_ms) : 0;
+    bool catches_up = definition->catch_up != DEFINITION_CATCH_UP_NONE;
+    return MAX_OF(window_ms, MINUTE_MS) + (catches_up ? (int64_t)definition->catch_up_spread_ms : 0);
+}
+
+int64_t misfire_latest_ms(const struct schedule *schedule, const struct job *job,
+                          const struct attempts_key *key)
+{
+    const struct definition *definition = jobs_definition(schedule->jobs, job);
+    bool is_of_calendar = key->due_ms && hash_is_zero(&key->cause) && key->trigger < job->trigger_count &&
+                          key->schedule_version == job->spec.schedule_version;
+    if (!definition || !is_of_calendar || !job->triggers[key->trigger].compiled)
+        return INT64_MAX;
+    return start_time_first_ms(schedule->jobs, job, key, key->due_ms) +
+           misfire_late_ms(definition, &job->triggers[key->trigger], key->due_ms);
+}
+
+bool misfire_blackout(struct schedule *schedule, struct job *job, struct trigger_state *state)
+{
+    const struct ledger_skip skip = {.status = LEDGER_SKIPPED, .reason = REASON_CONST(BLACKOUT)};
+    int64_t first_ms, end_ms;
+    if (!due_next(state->compiled, state->cursor.decided_ms, &first_ms))
+        return false;
+    end_ms = blackout_end_ms(state->compiled, first_ms);
+    if (!end_ms || end_ms > schedule->self->wall_ms)
+        return false;
+    return schedule_skip_until(schedule, job, state, end_ms - 1, &skip) > 0;
+}
+
+uint64_t misfire_miss(struct schedule *schedule, struct job *job, struct trigger_state *state,
+                      int64_t until_ms)
+{
+    const struct definition *definition = jobs_definition(schedule->jobs, job);
+    bool has_deadline = definition && state->trigger < definition->trigger_count &&
+                        definition->triggers[state->trigger].expires_ms;
+    const struct ledger_skip skip = {.status = LEDGER_MISSED,
+                                     .reason = has_deadline ? REASON_CONST(NO_NODE_BEFORE_DEADLINE)
+                                                            : REASON_CONST(NO_NODE)};
+    uint64_t missed = 0;
+    int64_t first_ms, start_ms;
+    while (due_next(state->compiled, state->cursor.decided_ms, &first_ms) && first_ms <= until_ms) {
+        if (misfire_blackout(schedule, job, state))
+            continue;
+        if (blackout_end_ms(state->compiled, first_ms))
+            break; // this due time lies in a blackout that has not ended yet
+        int64_t before_ms = until_ms;
+        if (due_next_blackout(state->compiled, first_ms, &start_ms))
+            before_ms = MIN_OF(before_ms, start_ms - 1);
+        missed += schedule_skip_until(schedule, job, state, before_ms, &skip);
+    }
+    return missed;
+}
+
+// Finds the last due time in (after, until] that is outside any blackout. Returns false if there is none.
+static bool last_outside(const struct due *due, int64_t after_ms, int64_t until_ms, int64_t *ret_last_ms)
+{
+    int64_t last_ms, start_ms;
+    while (due_count_between(due, after_ms, until_ms, UINT32_MAX, &last_ms)) {
+        if (!due_blackout_start(due, last_ms, &start_ms)) {
+            *ret_last_ms = last_ms;
+            return true;
+        }
+        until_ms = start_ms - 1;
+    }
+    return false;
+}
+
+// Returns the time after which only the newest SCHEDULE_QUEUE_MAX due times of (after, until] remain.
+static int64_t newest_after_ms(const struct due *due, int64_t after_ms, int64_t until_ms)
+{
+    int64_t last_ms = after_ms;
+    uint64_t count = due_count_between(due, after_ms, until_ms, UINT32_MAX, &last_ms);
+    if (count <= SCHEDULE_QUEUE_MAX)
+        return after_ms;
+    (void)due_count_between(due, after_ms, until_ms, count - SCHEDULE_QUEUE_MAX, &last_ms);
+    return last_ms;
+}
+
+// Returns the cutoff for catch-up: due times after it, up to `until_ms`, will run.
+static int64_t run_after_ms(const struct schedule *schedule, const struct job *job,
+                            const struct trigger_state *state, int64_t first_ms, int64_t until_ms)
+{
+    const struct definition *definition = jobs_definition(schedule->jobs, job);
+    int64_t window_ms = misfire_window_ms(definition, state, first_ms), last_ms;
+    int64_t after_ms = MAX_OF(state->cursor.decided_ms, schedule->self->wall_ms - window_ms - 1);
+    if (definition->catch_up == DEFINITION_CATCH_UP_ALL)
+        return newest_after_ms(state->compiled, after_ms, until_ms);
+    return last_outside(state->compiled, after_ms, until_ms, &last_ms) ? last_ms - 1 : until_ms;
+}
+
+void misfire_apply(struct schedule *schedule, struct job *job, struct trigger_state *state)
+{
+    int64_t first_ms, last_ms, late_ms = schedule->self->wall_ms - SCHEDULE_LATE_MS - 1;
+    while (misfire_blackout(schedule, job, state))
+        ;
+    if (!due_next(state->compiled, state->cursor.decided_ms, &first_ms) || first_ms > late_ms ||
+        blackout_end_ms(state->compiled, first_ms))
+        return;
+    int64_t after_ms = run_after_ms(schedule, job, state, first_ms, late_ms);
+    // Due times up to the cursor were already claimed or skipped, and must not be handled again
+    assert(after_ms >= state->cursor.decided_ms);
+    uint64_t passed = misfire_miss(schedule, job, state, MIN_OF(after_ms, late_ms));
+    passed += due_count_between(state->compiled, state->cursor.decided_ms, late_ms, UINT32_MAX, &last_ms);
+    event_log_add(schedule->self, job, NULL, REASON_LOG_CAUGHT_UP, passed);
+}

@@ -1,0 +1,275 @@
+#include "node/core/transport/datagram_peers.h"
+
+#include "crdt/directory.h"
+#include "crdt/directory_node.h"
+#include "gossip/gossip.h"
+#include "gossip/members.h"
+#include "gossip/random.h"
+#include "node/core/membership/fleet.h"
+#include "node/core/state/outbox.h"
+#include "node/core/state/self.h"
+#include "node/core/transport/links.h"
+#include "node/core/transport/net.h"
+#include "node/core/transport/table_sync.h"
+#include "proto/transport/datagram.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+void peers_init(struct net *net, const uint8_t secret[32])
+{
+    struct peers *peers = &net->peers;
+    struct datagram_local_options local = {.fleet = net->self->fleet, .id = net->self->id};
+    memcpy(local.secret.b, secret, sizeof local.secret.b);
+    random_fill(&net->self->random, &local.session, sizeof local.session);
+    random_fill(&net->self->random, &local.index_base, sizeof local.index_base);
+    datagram_local_init(&peers->local, &local);
+    peers->first_ms = net->self->now_ms + PEERS_FIRST_MS;
+    peers->found_ms = UINT64_MAX;
+}
+
+// Reseeds the random generator with the current time. Otherwise a machine resumed twice from one memory
+// snapshot would reuse session ids and nonces.
+void peers_renew(struct net *net)
+{
+    struct datagram_session session;
+    uint8_t seed[32 + 8];
+    random_fill(&net->self->random, seed, 32);
+    bytes_store((uint64_t)net->self->clock.system_ms, seed + 32, 8);
+    const struct hash drawn = hash_tagged("katydid/1 woken", bytes_of(seed, sizeof seed));
+    random_init(&net->self->random, drawn.b);
+    random_fill(&net->self->random, &session, sizeof session);
+    datagram_local_renew(&net->peers.local, &session);
+}
+
+static void peer_free(struct peer_state *peer)
+{
+    for (size_t i = 0; i < peer->waiting_count; i++)
+        buffer_deinit(&peer->waiting[i]);
+    free(peer);
+}
+
+void peers_deinit(struct peers *peers)
+{
+    for (size_t i = 0; i < peers->count; i++)
+        peer_free(peers->items[i]);
+    free(peers->items);
+    datagram_local_deinit(&peers->local);
+    *peers = (struct peers){0};
+}
+
+struct peer_state *peers_find(const struct peers *peers, const struct node_id *id)
+{
+    struct datagram_peer *peer = datagram_local_find(&peers->local, id);
+    return peer ? CONTAINER_OF(peer, struct peer_state, datagram) : NULL;
+}
+
+static void drop_peer(struct peers *peers, size_t at)
+{
+    datagram_local_remove(&peers->local, &peers->items[at]->datagram);
+    peer_free(peers->items[at]);
+    peers->items[at] = peers->items[--peers->count];
+}
+
+static void add_peer(struct net *net, const struct directory_node *node)
+{
+    struct peers *peers = &net->peers;
+    struct peer_state *peer = base_alloc(1, sizeof *peer);
+    if (datagram_local_add(&peers->local, &peer->datagram, &node->id, &node->datagram_key))
+        *APPEND(peers->items, peers->count, peers->capacity) = peer;
+    else
+        free(peer);
+}
+
+bool peers_update(struct net *net)
+{
+    struct peers *peers = &net->peers;
+    if (peers->directory_generation == net->self->directory.generation)
+        return false;
+    peers->directory_generation = net->self->directory.generation;
+    for (size_t i = peers->count; i-- > 0;) {
+        const struct directory_node *node =
+            directory_find(&net->self->directory, &peers->items[i]->datagram.id);
+        if (!node || node->is_revoked || !node->has_keys ||
+            memcmp(&node->datagram_key, &peers->items[i]->datagram.key, sizeof node->datagram_key) != 0)
+            drop_peer(peers, i);
+    }
+    for (const struct directory_node *node = NULL; (node = directory_next(&net->self->directory, node));)
+        if (node->has_keys && !node->is_revoked && !node_id_equal(&node->id, &net->self->id) &&
+            !peers_find(peers, &node->id))
+            add_peer(net, node);
+    return true;
+}
+
+void peers_send_packet(struct net *net, const struct address *to, const struct buffer *packet)
+{
+    if (packet->size) {
+        outbox_datagram(&net->self->outbox, to, buffer_view(packet));
+        net->self->metrics.sent_bytes[METRICS_MEMBERSHIP] += packet->size;
+    }
+}
+
+// Opens a link to the peer, which delivers our identity records. Without them it cannot answer a session
+// request.
+static void introduce(struct net *net, struct peer_state *peer, const struct address *to)
+{
+    peer->introduced_ms = net->self->now_ms;
+    links_connect(net, &peer->datagram.id, to);
+    sync_request_authority(net, &peer->datagram.id);
+}
+
+// Sends our identity records to a peer that does not reply, subject to rate limits. Once any peer knows this
+// node, they are sent only to peers that seem offline, which may have been restored from a backup made before
+// we joined.
+static void maybe_introduce(struct net *net, struct peer_state *peer, const struct address *to)
+{
+    struct peers *peers = &net->peers;
+    bool is_early = peer->introduced_ms && net->self->now_ms - peer->introduced_ms < PEERS_INTRODUCE_MS;
+    bool is_needless = peers->is_introduced && fleet_is_counted(net->fleet, &peer->datagram.id);
+    if (is_needless || is_early || net->self->now_ms < peers->introduce_ms)
+        return;
+    peers->introduce_ms =
+        net->self->now_ms + (uint64_t)(peers->is_introduced ? PEERS_INTRODUCE_MS : PEERS_INTRODUCE_NEXT_MS);
+    introduce(net, peer, to);
+}
+
+static void send_request(struct net *net, struct peer_state *peer, const struct address *to)
+{
+    struct datagram_question question;
+    struct datagram_nonce nonce;
+    CLEANUP(buffer_deinit) struct buffer packet = {0};
+    random_fill(&net->self->random, &question, sizeof question);
+    random_fill(&net->self->random, &nonce, sizeof nonce);
+    datagram_ask(&net->peers.local, &peer->datagram, &question, &nonce, &packet);
+    peers_send_packet(net, to, &packet);
+}
+
+static void request_session(struct net *net, struct peer_state *peer, const struct address *to)
+{
+    if (peer->requested_ms && net->self->now_ms - peer->requested_ms < PEERS_RETRY_MS)
+        return;
+    if (peer->requested_ms)
+        maybe_introduce(net, peer, to);
+    peer->requested_ms = net->self->now_ms;
+    send_request(net, peer, to);
+}
+
+static void wait_for_session(struct peer_state *peer, const struct address *to, struct bytes data)
+{
+    if (peer->waiting_count == PEERS_WAITING_COUNT_MAX) {
+        buffer_deinit(&peer->waiting[0]);
+        memmove(&peer->waiting[0], &peer->waiting[1], sizeof peer->waiting - sizeof peer->waiting[0]);
+        peer->waiting_count--;
+    }
+    struct buffer *kept = &peer->waiting[peer->waiting_count++];
+    *kept = (struct buffer){0};
+    buffer_add(kept, data.data, data.size);
+    peer->address = *to;
+}
+
+static void seal_and_send(struct net *net, struct peer_state *peer, const struct address *to,
+                          struct bytes data)
+{
+    CLEANUP(buffer_deinit) struct buffer packet = {0};
+    if (datagram_seal(&net->peers.local, &peer->datagram, data, &packet) == 0)
+        peers_send_packet(net, to, &packet);
+}
+
+void peers_send(struct net *net, const struct node_id *to, const struct address *address, struct bytes data)
+{
+    struct peer_state *peer = peers_find(&net->peers, to);
+    if (!peer || fleet_is_out(net->fleet))
+        return;
+    // A silent peer may have restarted and lost the session, so keep requesting a new one.
+    const struct members_node *member = gossip_find(net->fleet->gossip, to);
+    if (member && (member->unanswered > 0 || member->state != MEMBERS_ALIVE))
+        request_session(net, peer, address);
+    if (datagram_payload_max(&peer->datagram) >= data.size) {
+        seal_and_send(net, peer, address, data);
+        return;
+    }
+    wait_for_session(peer, address, data);
+    request_session(net, peer, address);
+}
+
+void peers_send_elsewhere(struct net *net, const struct node_id *to, const struct address *address,
+                          struct bytes data)
+{
+    struct peer_state *peer = peers_find(&net->peers, to);
+    if (!peer || fleet_is_out(net->fleet))
+        return;
+    wait_for_session(peer, address, data);
+    request_session(net, peer, address);
+}
+
+void peers_flush_waiting(struct net *net, struct peer_state *peer, const struct address *to)
+{
+    for (size_t i = 0; i < peer->waiting_count; i++) {
+        seal_and_send(net, peer, to, buffer_view(&peer->waiting[i]));
+        buffer_deinit(&peer->waiting[i]);
+    }
+    peer->waiting_count = 0;
+    peer->requested_ms = 0;
+}
+
+// Returns when to repeat session requests. At startup they are repeated until one peer replies, since the
+// peers may be starting too.
+static uint64_t next_retry_ms(const struct net *net)
+{
+    const struct peers *peers = &net->peers;
+    return peers->is_introduced || net->self->now_ms >= peers->first_ms ? UINT64_MAX : peers->retry_ms;
+}
+
+uint64_t peers_deadline_ms(const struct net *net)
+{
+    return fleet_is_out(net->fleet) ? UINT64_MAX : MIN_OF(net->peers.found_ms, next_retry_ms(net));
+}
+
+// Contacts a newly discovered peer again if it has not replied: sends it our identity records once, and then
+// repeats the session request.
+static void follow_up(struct net *net)
+{
+    struct peers *peers = &net->peers;
+    struct peer_state *peer = peers_find(peers, &peers->found);
+    peers->found_ms = UINT64_MAX;
+    if (!peer || !peer->requested_ms || peers->found_count == PEERS_FOUND_COUNT_MAX)
+        return;
+    if (peers->found_count++ == 0)
+        introduce(net, peer, &peers->found_at);
+    send_request(net, peer, &peers->found_at);
+    peers->found_ms = net->self->now_ms + PEERS_RETRY_MS;
+}
+
+void peers_advance(struct net *net)
+{
+    struct peers *peers = &net->peers;
+    if (fleet_is_out(net->fleet))
+        return;
+    if (net->self->now_ms >= peers->found_ms)
+        follow_up(net);
+    if (net->self->now_ms < next_retry_ms(net))
+        return;
+    // The retry interval grows: it is half of the time since startup
+    uint64_t backoff_ms = (net->self->now_ms + PEERS_FIRST_MS - peers->first_ms) / 2;
+    peers->retry_ms =
+        net->self->now_ms + MAX_OF(backoff_ms, PEERS_RETRY_MS + PEERS_RETRY_PER_NODE_MS * peers->count);
+    for (size_t i = 0; i < peers->count; i++)
+        if (peers->items[i]->waiting_count)
+            request_session(net, peers->items[i], &peers->items[i]->address);
+}
+
+void peers_request_session(struct net *net, const struct node_id *id, const struct address *address)
+{
+    struct peers *peers = &net->peers;
+    struct peer_state *peer = fleet_is_out(net->fleet) ? NULL : peers_find(peers, id);
+    if (!peer)
+        return;
+    if (peers->found_ms == UINT64_MAX && !fleet_is_counted(net->fleet, id)) {
+        peers->found = *id;
+        peers->found_at = *address;
+        peers->found_count = 0;
+        peers->found_ms = net->self->now_ms + PEERS_RETRY_MS;
+    }
+    peer->requested_ms = net->self->now_ms;
+    send_request(net, peer, address);
+}

@@ -1,0 +1,86 @@
+// datagram_peers.h - encrypted datagram sessions with the other nodes.
+//
+// A peer is a non-revoked node in the directory whose datagram key is known. Gossip packets are encrypted
+// under a session (proto/transport/datagram.h). If there is none, a session is requested and a few packets
+// are queued. Incoming packets arrive through handlers/peer_input.h and are decrypted and passed to gossip;
+// invalid ones have no effect.
+#ifndef NODE_CORE_TRANSPORT_DATAGRAM_PEERS_H
+#define NODE_CORE_TRANSPORT_DATAGRAM_PEERS_H
+
+#include "proto/base/address.h"
+#include "proto/base/bytes.h"
+#include "proto/base/ids.h"
+#include "proto/transport/datagram_local.h"
+
+struct net;
+
+enum {
+    PEERS_WAITING_COUNT_MAX = 8, // packets queued per peer while a session is being requested
+    PEERS_RETRY_MS = 250,        // minimum interval between session requests to one peer
+    // Added to PEERS_RETRY_MS for each known peer at startup, when all nodes may contact the same one
+    PEERS_RETRY_PER_NODE_MS = 2,
+    PEERS_FOUND_COUNT_MAX = 8, // session requests sent to a newly discovered peer
+    PEERS_FIRST_MS = 10000, // for this long after startup, session requests are repeated until a peer replies
+    // Interval for resending our identity records to a peer that seems to lack our keys
+    PEERS_INTRODUCE_MS = 5000,
+    // Interval between sending our identity records to different peers; reaching one is enough
+    PEERS_INTRODUCE_NEXT_MS = 250,
+};
+
+struct peer_state {
+    struct datagram_peer datagram;
+    struct address address;                         // destination of the queued packets
+    struct buffer waiting[PEERS_WAITING_COUNT_MAX]; // owned
+    size_t waiting_count;
+    uint64_t requested_ms;
+    uint64_t introduced_ms;
+    // The peer's state as last processed by handlers/membership_change.c.
+    bool was_counted;              // the peer was online and could be a replica (fleet_is_counted)
+    bool could_store;              // the peer's disk was working
+    uint64_t seen_generation;      // the peer's generation when it was last seen online
+    uint64_t seen_moves;           // the peer's number of address changes
+    uint64_t stored_generation;    // generation of the peer's membership record on our disk, or 0 if none
+    struct address stored_address; // first address in the stored membership record
+    bool stored_left;              // the stored membership record says that the peer has left
+};
+
+struct peers {
+    struct datagram_local local;
+    struct peer_state **items; // owned
+    size_t count, capacity;
+    uint64_t directory_generation; // directory generation that `items` was built from
+    // Earliest monotonic time at which our identity records may be sent to a peer again
+    uint64_t introduce_ms;
+    struct node_id found; // a peer that discovery has found but that is not confirmed as online yet
+    struct address found_at;
+    uint64_t found_ms;    // time at which to follow up with `found`, or UINT64_MAX if there is none
+    unsigned found_count; // session requests sent to `found` since its discovery
+    uint64_t first_ms;    // end of the startup period in which requests are repeated
+    uint64_t retry_ms;    // time at which unanswered session requests are next repeated
+    bool is_introduced;   // a peer has decrypted one of our datagrams since startup, so our keys are known
+};
+
+void peers_init(struct net *net, const uint8_t secret[32]); // `secret` is this node's X25519 key
+void peers_renew(struct net *net); // starts a new session after a suspend, invalidating old packets
+void peers_deinit(struct peers *peers);
+struct peer_state *peers_find(const struct peers *peers, const struct node_id *id); // NULL if not a peer
+// Updates the peer list from the directory. Returns false if the directory has not changed.
+bool peers_update(struct net *net);
+// Repeats unanswered session requests.
+void peers_advance(struct net *net);
+uint64_t peers_deadline_ms(const struct net *net); // UINT64_MAX if idle
+
+// Encrypts and sends a gossip packet, or queues it until there is a session, dropping the oldest if the queue
+// is full. Does nothing if `to` is not a peer.
+void peers_send(struct net *net, const struct node_id *to, const struct address *address, struct bytes data);
+// Like peers_send(), but always requests a new session. Used to reach a clone of `to` at another address.
+void peers_send_elsewhere(struct net *net, const struct node_id *to, const struct address *address,
+                          struct bytes data);
+// Sends a session request to the peer at `address`. A reply proves its identity and counts as contact.
+void peers_request_session(struct net *net, const struct node_id *id, const struct address *address);
+// Sends the packets that were queued for the peer, now that there is a session.
+void peers_flush_waiting(struct net *net, struct peer_state *peer, const struct address *to);
+// Sends an already encrypted packet. Does nothing if it is empty.
+void peers_send_packet(struct net *net, const struct address *to, const struct buffer *packet);
+
+#endif

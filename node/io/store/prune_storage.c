@@ -1,0 +1,314 @@
+#include "node/io/store/prune_storage.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/statvfs.h>
+
+#include "node/io/store/series.h"
+#include "node/io/store/writer.h"
+
+enum {
+    BATCH_COUNT = 128, // due times deleted per batch
+    BATCH_ITEM_COUNT = 500,
+    BATCH_SEGMENT_COUNT = 16, // output segments deleted per batch: about 256 KiB
+};
+
+// ENDED is true for item `i` if it is not a claim, or if a result or skip record covers it.
+#define NEAR_END SERIES_SAME(e, i) " AND " SERIES_MEETS(e, i)
+#define FAR_END                                                                                              \
+    "e.first <= i.last AND e.last > i.last + " SERIES_LONG_MS " AND e.last - e.first > " SERIES_LONG_MS      \
+    " AND " SERIES_SAME(e, i)
+#define ENDED                                                                                                \
+    "(kind <> 64 OR EXISTS (SELECT 1 FROM item e WHERE e.kind <> 64 AND " NEAR_END                           \
+    ") OR EXISTS (SELECT 1 FROM item e INDEXED BY item_long WHERE e.kind <> 64 AND " FAR_END "))"
+
+// The job of segment `s`, or NULL if its run has been deleted.
+#define JOB_OF_SEGMENT "(SELECT job FROM item WHERE run = s.run LIMIT 1)"
+
+struct reference { // location of an item or segment
+    int64_t ledger;
+    int64_t position;
+    bool has_run;
+    struct run_id run;
+};
+
+struct references {
+    struct reference *items; // owned
+    size_t count;
+    size_t capacity;
+};
+
+// Collects rows of (ledger, position[, run]), so that nothing is deleted while the statement is running.
+static int gather(struct database *database, sqlite3_stmt *statement, struct references *out)
+{
+    int outcome;
+    while (database_next(database, statement, &outcome)) {
+        struct reference *reference = APPEND(out->items, out->count, out->capacity);
+        reference->ledger = sqlite3_column_int64(statement, 0);
+        reference->position = sqlite3_column_int64(statement, 1);
+        reference->has_run = sqlite3_column_count(statement) > 2 &&
+                             database_column_id(statement, 2, reference->run.b, sizeof reference->run.b);
+    }
+    return outcome;
+}
+
+// Runs the DELETE `sql` for each row of `statement`, and deletes records that become empty.
+static int drop_rows(struct database *database, sqlite3_stmt *statement, const char *sql,
+                     struct references *out)
+{
+    int outcome = gather(database, statement, out);
+    for (size_t i = 0; i < out->count && !outcome; i++) {
+        const struct reference *row = &out->items[i];
+        digests_forget_all(&database->digests);
+        outcome = database_run(database, sql, SQL_VALUES(SQL_NUMBER(row->ledger), SQL_NUMBER(row->position)));
+        if (!outcome)
+            outcome = writer_drop_empty(database, row->ledger);
+    }
+    return outcome;
+}
+
+static int drop_segments(struct database *database, const char *sql, const struct sql_value *values,
+                         size_t *ret_count)
+{
+    struct references segments = {0};
+    int outcome = drop_rows(database, database_prepare(database, sql, values),
+                            "DELETE FROM segment WHERE ledger = ?1 AND position = ?2", &segments);
+    *ret_count = segments.count;
+    free(segments.items);
+    return outcome;
+}
+
+// Deletes the items that `sql` selects, and the output of runs that have no items left.
+static int drop_items(struct database *database, const char *sql, const struct sql_value *values)
+{
+    static const char output[] = "SELECT ledger, position FROM segment WHERE run = ?1 AND NOT EXISTS (SELECT "
+                                 "1 FROM item WHERE run = ?1)";
+    struct references items = {0};
+    size_t count;
+    int outcome = drop_rows(database, database_prepare(database, sql, values),
+                            "DELETE FROM item WHERE ledger = ?1 AND position = ?2", &items);
+    for (size_t i = 0; i < items.count && !outcome; i++)
+        if (items.items[i].has_run)
+            outcome = drop_segments(database, output, SQL_VALUES(SQL_ID(items.items[i].run)), &count);
+    free(items.items);
+    return outcome;
+}
+
+int prune_plan(struct database *database, const char *job, int64_t before_ms, uint32_t keep_runs,
+               struct prune_task *ret_task)
+{
+    static const char nth[] =
+        "SELECT DISTINCT last FROM item WHERE job = ?1 ORDER BY last DESC LIMIT 1 OFFSET ?2";
+    struct prune_task task = {.cut_ms = before_ms};
+    int64_t oldest_kept_ms = INT64_MIN;
+    snprintf(task.job, sizeof task.job, "%s", job);
+    int outcome = 0;
+    if (keep_runs)
+        outcome = database_number(database, nth, SQL_VALUES(SQL_TEXT(job), SQL_NUMBER(keep_runs - 1)),
+                                  &oldest_kept_ms);
+    task.cut_ms = task.from_ms = MAX_OF(before_ms, oldest_kept_ms);
+    if (!outcome)
+        outcome = database_number(database, "SELECT MIN(last) FROM item WHERE job = ?1",
+                                  SQL_VALUES(SQL_TEXT(job)), &task.from_ms);
+    if (!outcome)
+        *ret_task = task;
+    return outcome;
+}
+
+bool prune_is_done(const struct prune_task *task)
+{
+    return task->from_ms >= task->cut_ms;
+}
+
+// Finds the due time at which the next batch of about `count` items ends. It is chosen so that no record
+// covers due times on both sides.
+static int find_batch_end(struct database *database, const struct prune_task *task, int64_t count,
+                          int64_t *ret_end_ms)
+{
+    static const char nth[] =
+        "SELECT last FROM item WHERE job = ?1 AND last >= ?2 ORDER BY last LIMIT 1 OFFSET ?3";
+    static const char straddling[] =
+        "SELECT MIN(first) FROM ("
+        "SELECT first FROM item WHERE job = ?1 AND last >= ?2 AND last <= ?2 + " SERIES_LONG_MS " UNION ALL "
+        "SELECT first FROM item INDEXED BY item_long WHERE job = ?1 AND last - first > " SERIES_LONG_MS
+        " AND last > ?2 + " SERIES_LONG_MS ")";
+    int64_t end_ms = task->cut_ms, first_ms = task->cut_ms;
+    int outcome = database_number(
+        database, nth, SQL_VALUES(SQL_TEXT(task->job), SQL_NUMBER(task->from_ms), SQL_NUMBER(count)),
+        &end_ms);
+    end_ms = MIN_OF(end_ms, task->cut_ms);
+    if (!outcome)
+        outcome = database_number(database, straddling, SQL_VALUES(SQL_TEXT(task->job), SQL_NUMBER(end_ms)),
+                                  &first_ms);
+    *ret_end_ms = MIN_OF(end_ms, first_ms);
+    return outcome;
+}
+
+// Deletes one batch of old history. Enlarges the batch if it would otherwise end inside a record that covers
+// many due times.
+static int step(struct database *database, struct prune_task *task)
+{
+    static const char batch[] =
+        "SELECT ledger, position, run FROM item i WHERE job = ?1 AND last >= ?2 AND last < ?3 AND " ENDED;
+    int64_t end_ms = task->from_ms;
+    int outcome = 0;
+    for (int64_t count = BATCH_ITEM_COUNT; !outcome && end_ms <= task->from_ms; count *= 4) {
+        outcome = find_batch_end(database, task, count, &end_ms);
+        if (count > INT32_MAX)
+            break;
+    }
+    if (outcome)
+        return outcome;
+    // A single record covers due times across the whole period, so nothing can be deleted
+    if (end_ms <= task->from_ms) {
+        task->from_ms = task->cut_ms;
+        return 0;
+    }
+    outcome = drop_items(database, batch,
+                         SQL_VALUES(SQL_TEXT(task->job), SQL_NUMBER(task->from_ms), SQL_NUMBER(end_ms)));
+    if (!outcome)
+        task->from_ms = end_ms;
+    return outcome;
+}
+
+int prune_step(struct database *database, struct prune_task *task)
+{
+    struct prune_task after = *task;
+    int outcome = database_begin(database);
+    if (outcome)
+        return outcome;
+    outcome = database_end(database, step(database, &after));
+    if (!outcome)
+        *task = after;
+    return outcome;
+}
+
+// Deletes the oldest output of the job with the most output, so that a verbose job does not displace quiet
+// ones. Deletes an eighth at a time, because finding that job scans all segments.
+static int drop_oldest_output(struct database *database, size_t *ret_count)
+{
+    static const char largest[] =
+        "SELECT " JOB_OF_SEGMENT " AS job_name, COUNT(*) FROM segment s JOIN ledger l ON l.row = s.ledger "
+        "GROUP BY job_name ORDER BY SUM(l.size) DESC LIMIT 1";
+    static const char oldest[] = "SELECT ledger, position FROM segment s WHERE " JOB_OF_SEGMENT
+                                 " IS ?1 ORDER BY ledger, position LIMIT ?2";
+    char job[NAME_JOB_SIZE];
+    int outcome;
+    sqlite3_stmt *statement = database_prepare(database, largest, NULL);
+    if (!database_next(database, statement, &outcome))
+        return outcome;
+    bool is_known = sqlite3_column_type(statement, 0) != SQLITE_NULL;
+    snprintf(job, sizeof job, "%s", is_known ? (const char *)sqlite3_column_text(statement, 0) : "");
+    int64_t count = MAX_OF(sqlite3_column_int64(statement, 1) / 8, BATCH_SEGMENT_COUNT);
+    sqlite3_reset(statement);
+    return drop_segments(database, oldest, SQL_VALUES(is_known ? SQL_TEXT(job) : SQL_NULL, SQL_NUMBER(count)),
+                         ret_count);
+}
+
+static int drop_oldest_items(struct database *database, size_t *ret_count)
+{
+    static const char sql[] =
+        "SELECT" SERIES_COLUMNS "FROM item i WHERE " ENDED " ORDER BY ledger, position LIMIT ?1";
+    AUTO_FREE struct series *listed = base_alloc(BATCH_COUNT, sizeof *listed);
+    size_t count = 0;
+    int outcome = 0;
+    sqlite3_stmt *statement = database_prepare(database, sql, SQL_VALUES(SQL_NUMBER(BATCH_COUNT)));
+    while (count < BATCH_COUNT && database_next(database, statement, &outcome))
+        series_read(statement, &listed[count++]);
+    sqlite3_reset(statement);
+    for (size_t i = 0; i < count && !outcome; i++)
+        outcome = drop_items(database, SERIES_ITEMS, SQL_VALUES(SERIES_VALUES(&listed[i])));
+    *ret_count = count;
+    return outcome;
+}
+
+static int used_bytes(struct database *database, uint64_t *ret_used, uint64_t *ret_free)
+{
+    int64_t pages = 0, free_pages = 0;
+    int outcome = database_number(database, "PRAGMA page_count", NULL, &pages);
+    if (!outcome)
+        outcome = database_number(database, "PRAGMA freelist_count", NULL, &free_pages);
+    *ret_used = (uint64_t)(pages - free_pages) * DATABASE_PAGE_SIZE;
+    *ret_free = (uint64_t)free_pages * DATABASE_PAGE_SIZE;
+    return outcome;
+}
+
+// Above 7/8 of the size limit, deletes data down to 3/4. At most 1/8 is written before the next sweep
+// (COMMIT_SWEEP_PART), so the file stays within the limit.
+static int enforce_size_limit(struct database *database, uint64_t size_max_bytes, uint64_t *dropped)
+{
+    uint64_t used = 0, unused = 0;
+    int outcome = used_bytes(database, &used, &unused);
+    if (outcome || used <= size_max_bytes / 8 * 7)
+        return outcome;
+    while (!outcome && used > size_max_bytes / 4 * 3) {
+        size_t count = 0;
+        outcome = drop_oldest_output(database, &count);
+        if (!outcome && !count)
+            outcome = drop_oldest_items(database, &count);
+        if (outcome || !count)
+            break;
+        *dropped += count;
+        outcome = used_bytes(database, &used, &unused);
+    }
+    return outcome;
+}
+
+// Shrinks the file only when a third of it is free. Free pages are reused anyway, and moving pages wears
+// flash storage.
+static int shrink(struct database *database)
+{
+    const uint64_t min_bytes = 256 * (uint64_t)DATABASE_PAGE_SIZE;
+    uint64_t used = 0, unused = 0;
+    int outcome = used_bytes(database, &used, &unused);
+    while (!outcome && unused >= used / 2 && unused >= min_bytes) {
+        outcome = database_run(database, "PRAGMA incremental_vacuum(256)", NULL);
+        if (!outcome)
+            outcome = used_bytes(database, &used, &unused);
+    }
+    return outcome;
+}
+
+static int drop_obsolete(struct database *database)
+{
+    static const char cursors[] =
+        "DELETE FROM ledger WHERE kind = 68 AND row NOT IN (SELECT ledger FROM cursor)";
+    static const char event_log[] =
+        "DELETE FROM event_log WHERE row <= (SELECT MAX(row) FROM event_log) - ?1 OR "
+        "stamp < (SELECT MIN(stamp) FROM (SELECT stamp FROM event_log ORDER BY row DESC LIMIT 100)) - ?2";
+    const int64_t age = (int64_t)PRUNE_EVENT_LOG_DAYS * 24 * 3600 * 1000 << 16; // in stamp units
+    int outcome = database_run(database, cursors, NULL);
+    if (outcome)
+        return outcome;
+    return database_run(database, event_log,
+                        SQL_VALUES(SQL_NUMBER(PRUNE_EVENT_LOG_COUNT_MAX), SQL_NUMBER(age)));
+}
+
+int prune_sweep(struct database *database, uint64_t size_max_bytes, uint64_t *dropped)
+{
+    uint64_t count = 0;
+    int outcome = database_begin(database);
+    if (outcome)
+        return outcome;
+    outcome = drop_obsolete(database);
+    if (!outcome)
+        outcome = enforce_size_limit(database, size_max_bytes, &count);
+    if (!outcome)
+        outcome = shrink(database);
+    outcome = database_end(database, outcome);
+    if (!outcome)
+        *dropped += count;
+    return outcome;
+}
+
+uint64_t prune_size_default(int directory)
+{
+    // OTHERS_MIB covers the WAL, two reserve files, and the runner's journal and rollback guard.
+    enum { SIZE_MAX_MIB = 256, SIZE_MIN_MIB = 2, OTHERS_MIB = 6 };
+    const uint64_t mib = 1024 * 1024;
+    struct statvfs disk;
+    uint64_t total = SIZE_MAX_MIB * mib;
+    if (fstatvfs(directory, &disk) == 0)
+        total = MIN_OF(total, (uint64_t)disk.f_blocks * disk.f_frsize / 10);
+    return MAX_OF(total, (SIZE_MIN_MIB + OTHERS_MIB) * mib) - OTHERS_MIB * mib;
+}

@@ -1,0 +1,40 @@
+// prune_storage.h - pruning: deletes a job's old history, and the oldest data overall when the database is
+// too large.
+//
+// A claim must never outlive its result, or the next startup would treat the run as lost and repeat it.
+// History is therefore deleted by due time, together with all items that cover that time.
+#ifndef NODE_IO_STORE_PRUNE_STORAGE_H
+#define NODE_IO_STORE_PRUNE_STORAGE_H
+
+#include "node/io/store/database.h"
+
+enum {
+    PRUNE_EVENT_LOG_COUNT_MAX = 10000,
+    PRUNE_EVENT_LOG_DAYS = 30,
+};
+
+// Pruning progress of one job: due times in [from_ms, cut_ms) remain to be deleted.
+struct prune_task {
+    char job[NAME_JOB_SIZE];
+    int64_t from_ms, cut_ms;
+};
+
+// Plans the deletion of old history of `job`, including output. It covers the finished due times that are
+// before `before_ms` or are not among the newest `keep_runs` (0 for no count limit).
+int prune_plan(struct database *database, const char *job, int64_t before_ms, uint32_t keep_runs,
+               struct prune_task *ret_task) WARN_UNUSED;
+// Deletes the task's oldest batch in its own transaction, so that a long backlog neither delays other writes
+// nor grows the WAL.
+int prune_step(struct database *database, struct prune_task *task) WARN_UNUSED;
+bool prune_is_done(const struct prune_task *task);
+
+// Deletes superseded cursor records and old event-log entries, in its own transaction. If the database is
+// near `size_max_bytes`, also deletes the oldest output of the job with the most output, then the oldest
+// finished due times, and adds their number to `*dropped`.
+int prune_sweep(struct database *database, uint64_t size_max_bytes, uint64_t *dropped) WARN_UNUSED;
+
+// Returns the default database size limit: min(256 MiB, a tenth of the disk) minus space for the agent's
+// other files, but at least 2 MiB.
+uint64_t prune_size_default(int directory);
+
+#endif

@@ -1,0 +1,59 @@
+// retry_backoff.h - retry policy: whether a failed attempt is retried, and the backoff before it.
+//
+// Whether a retry is due follows from the definition and the ledger alone: a failed result and no skip record
+// that closes the occurrence. Any owner therefore reaches the same decision after a restart or takeover, and
+// no process has to remember waiting retries.
+#ifndef NODE_LEDGER_RETRY_BACKOFF_H
+#define NODE_LEDGER_RETRY_BACKOFF_H
+
+#include "proto/base/ids.h"
+#include "proto/record/ledger.h"
+
+struct definition;
+struct attempt_table;
+struct attempts_row;
+struct attempts_key;
+
+enum { RETRY_PAUSE_MS = 3600 * 1000 }; // how long a job is skipped after two nodes died while running it
+
+struct retry {
+    uint32_t attempt;           // number of the next attempt
+    int64_t since_ms;           // wall time at which the backoff started
+    int64_t start_ms;           // earliest wall time at which the attempt may start
+    const struct attempt *open; // the attempt if it is already claimed, otherwise NULL
+};
+
+// Returns the maximum number of attempts per occurrence, including reruns of lost attempts.
+uint32_t retry_attempts_max(const struct definition *definition);
+// Returns true if an attempt that ended with `status` at wall time `ended_ms` should be retried.
+bool retry_is_wanted(const struct definition *definition, uint32_t attempt, enum ledger_status status,
+                     int64_t ended_ms);
+// Returns the backoff in ms between the end of `attempt` and the next start, without jitter and at most a
+// day. It grows with each attempt as the definition specifies, and is 0 after a lost attempt.
+int64_t retry_delay_ms(const struct definition *definition, uint32_t attempt, enum ledger_status status);
+// Returns retry_delay_ms() plus jitter, at most a day. The jitter is a hash of the occurrence and attempt, so
+// simultaneous failures are retried at different times and every node computes the same value.
+int64_t retry_wait_ms(const struct definition *definition, const struct attempts_key *key, uint32_t attempt,
+                      enum ledger_status status);
+// Finds the occurrence's next retry. Returns false if there is none; a first attempt is not a retry. For a
+// rollout that was stopped or resumed (rollout.h), an attempt that is already claimed is returned even if the
+// retry policy allows none.
+bool retry_find(const struct definition *definition, const struct attempts_row *due, struct retry *ret);
+
+struct retry_crashes {
+    // Optional callback that returns true if the attempt's executor is known not to have died. It is needed
+    // because any node can write a record that falsely reports a death.
+    bool (*is_refuted)(const void *context, const struct attempt *attempt);
+    const void *context;
+    struct node_id ids[2]; // output: the two nodes that died
+};
+
+// Returns true if two nodes died while running this occurrence, in which case the job may be crashing them
+// and no third node should try. `lost` is an unfinished attempt that should be treated as lost, or NULL.
+bool retry_is_poison(const struct attempts_row *due, const struct attempt *lost,
+                     struct retry_crashes *crashes);
+// Like retry_is_poison(), but considers all occurrences that finished since `since_ms` and after the last
+// success.
+bool retry_is_poison_job(const struct attempt_table *table, int64_t since_ms, struct retry_crashes *crashes);
+
+#endif

@@ -1,0 +1,205 @@
+#include "node/runner/authorize/local_policy.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <fnmatch.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+enum subject {
+    SUBJECT_USER,
+    SUBJECT_NAMESPACE,
+    SUBJECT_COMMAND,
+    SUBJECT_PRIVILEGES,
+    SUBJECT_BACKGROUND,
+};
+
+struct policy_line {
+    bool allows;
+    enum subject subject;
+    unsigned number;
+    char *pattern; // owned
+};
+
+void policy_init(struct policy *policy, const char *path, bool may_be_missing)
+{
+    *policy = (struct policy){.path = path, .may_be_missing = may_be_missing};
+}
+
+static void clear(struct policy *policy)
+{
+    for (size_t i = 0; i < policy->line_count; i++)
+        free(policy->lines[i].pattern);
+    free(policy->lines);
+    policy->lines = NULL;
+    policy->line_count = 0;
+    policy->problem.packed[0] = '\0';
+}
+
+void policy_deinit(struct policy *policy)
+{
+    clear(policy);
+    *policy = (struct policy){0};
+}
+
+// Splits off and returns the next word, or NULL at the end of the line.
+static char *next_word(char **rest)
+{
+    char *word = *rest + strspn(*rest, " \t\r");
+    size_t size = strcspn(word, " \t\r");
+    if (size == 0)
+        return NULL;
+    *rest = word + size + (word[size] != '\0');
+    word[size] = '\0';
+    return word;
+}
+
+// Returns `rest` with leading and trailing whitespace removed.
+static char *trim(char *rest)
+{
+    rest += strspn(rest, " \t\r");
+    size_t size = strlen(rest);
+    while (size && strchr(" \t\r", rest[size - 1]))
+        size--;
+    rest[size] = '\0';
+    return rest;
+}
+
+static bool read_subject(const char *word, enum subject *ret)
+{
+    static const char *const names[] = {"user", "namespace", "command", "privileges", "background"};
+    for (size_t i = 0; word && i < COUNT_OF(names); i++)
+        if (strcmp(word, names[i]) == 0) {
+            *ret = (enum subject)i;
+            return true;
+        }
+    return false;
+}
+
+// Parses one line and adds its rule to the policy. Returns false on a syntax error.
+static bool read_line(struct policy *policy, char *text, unsigned number)
+{
+    struct policy_line line = {.number = number};
+    char *rest = text, *verb = next_word(&rest);
+    if (!verb || verb[0] == '#')
+        return true;
+    line.allows = strcmp(verb, "allow") == 0;
+    bool is_verb = line.allows || strcmp(verb, "deny") == 0;
+    if (!is_verb || !read_subject(next_word(&rest), &line.subject) ||
+        policy->line_count >= POLICY_LINE_COUNT_MAX)
+        return false;
+    char *pattern = trim(rest);
+    if (!pattern[0])
+        return false;
+    line.pattern = base_copy_text(pattern);
+    policy->lines = base_resize(policy->lines, policy->line_count + 1, sizeof *policy->lines);
+    policy->lines[policy->line_count++] = line;
+    return true;
+}
+
+static bool is_private(const struct stat *status)
+{
+    bool is_owner_trusted = status->st_uid == 0 || status->st_uid == geteuid();
+    return is_owner_trusted && S_ISREG(status->st_mode) && !(status->st_mode & (S_IWGRP | S_IWOTH));
+}
+
+static void read_text(struct policy *policy, char *text)
+{
+    for (unsigned number = 1; text && !policy->problem.packed[0]; number++)
+        if (!read_line(policy, strsep(&text, "\n"), number))
+            policy->problem = reason_make(REASON_POLICY_SYNTAX, number, policy->path);
+}
+
+static void read_file(struct policy *policy, int fd)
+{
+    AUTO_FREE char *text = base_alloc(POLICY_SIZE_MAX + 2, 1);
+    ssize_t size = read(fd, text, POLICY_SIZE_MAX + 1);
+    if (size < 0)
+        policy->problem = reason_make(REASON_POLICY_UNREADABLE, policy->path, strerror(errno));
+    else if (size > POLICY_SIZE_MAX || strlen(text) != (size_t)size)
+        policy->problem = reason_make(REASON_POLICY_NOT_TEXT, policy->path);
+    else
+        read_text(policy, text);
+}
+
+static bool has_changed(const struct policy *policy, const struct stat *status)
+{
+    const struct stat *old = &policy->status;
+    return !policy->is_read || old->st_ino != status->st_ino || old->st_dev != status->st_dev ||
+           old->st_size != status->st_size || old->st_mtim.tv_sec != status->st_mtim.tv_sec ||
+           old->st_mtim.tv_nsec != status->st_mtim.tv_nsec || old->st_mode != status->st_mode ||
+           old->st_uid != status->st_uid;
+}
+
+static void refresh(struct policy *policy)
+{
+    struct stat status = {0};
+    int fd = open(policy->path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+    int error = fd < 0 || fstat(fd, &status) != 0 ? errno : 0;
+    bool missing = error == ENOENT && policy->may_be_missing;
+    if (error || has_changed(policy, &status)) {
+        clear(policy);
+        if (error && !missing)
+            policy->problem = reason_make(REASON_POLICY_UNREADABLE, policy->path, strerror(error));
+        else if (!error && !is_private(&status))
+            policy->problem = reason_make(REASON_POLICY_WRITABLE, policy->path);
+        else if (!error)
+            read_file(policy, fd);
+        policy->is_read = !error;
+        policy->status = status;
+    }
+    if (fd >= 0)
+        close(fd);
+}
+
+static char *join_command(const struct definition *definition)
+{
+    struct buffer text = {0};
+    if (definition->shell) {
+        buffer_add_text(&text, "/bin/sh -c ");
+        buffer_add_text(&text, definition->shell);
+    }
+    for (size_t i = 0; !definition->shell && i < definition->argument_count; i++) {
+        if (i)
+            buffer_add_u8(&text, ' ');
+        buffer_add_text(&text, definition->argv[i]);
+    }
+    buffer_add_u8(&text, 0);
+    return (char *)text.data;
+}
+
+static bool allows(const struct policy *policy, const struct definition *definition,
+                   struct reason *ret_reason)
+{
+    AUTO_FREE char *command = join_command(definition);
+    const char *const values[] = {
+        [SUBJECT_USER] = definition->user,
+        [SUBJECT_NAMESPACE] = definition->namespace_name,
+        [SUBJECT_COMMAND] = command,
+        [SUBJECT_PRIVILEGES] = definition->privileges ? "gain" : "fixed",
+        [SUBJECT_BACKGROUND] = definition->background ? "keep" : "kill",
+    };
+    const struct policy_line *line = NULL;
+    for (size_t i = 0; i < policy->line_count && !line; i++)
+        if (fnmatch(policy->lines[i].pattern, values[policy->lines[i].subject], FNM_NOESCAPE) == 0)
+            line = &policy->lines[i];
+    if (line && !line->allows)
+        *ret_reason = reason_make(REASON_POLICY_DENIED, line->number, policy->path);
+    return !line || line->allows;
+}
+
+bool policy_allows(struct policy *policy, const struct definition *definition, struct reason *ret_reason)
+{
+    if (!policy->path)
+        return true;
+    refresh(policy);
+    if (policy->problem.packed[0]) {
+        *ret_reason = policy->problem;
+        return false;
+    }
+    struct definition condition = *definition;
+    condition.shell = conditions_command(&definition->when);
+    return allows(policy, definition, ret_reason) &&
+           (!condition.shell || allows(policy, &condition, ret_reason));
+}

@@ -1,0 +1,45 @@
+// local_policy.h - local execution policy (/etc/katydid/policy), with which a machine's owner restricts
+// signed jobs.
+//
+// Each line is `allow|deny user|namespace|command PATTERN`. The first matching line decides; if none matches,
+// the job is allowed. `#` starts a comment. PATTERN is a shell pattern (* ? [...]) that must match the entire
+// value. A command is matched as its arguments joined by single spaces, or as "/bin/sh -c TEXT" for a shell
+// job. A condition command is checked as a separate shell job, and must be allowed too. `privileges` and
+// `background` can also be matched, with their job-file values: `deny privileges gain`.
+//
+// A policy can only restrict. `agent --policy FILE` adds a second one, and both must allow the job. No job
+// starts if a line is invalid, other users can write the file, or the --policy file is missing.
+#ifndef NODE_RUNNER_AUTHORIZE_LOCAL_POLICY_H
+#define NODE_RUNNER_AUTHORIZE_LOCAL_POLICY_H
+
+#include <sys/stat.h>
+
+#include "proto/local/runner_frame.h"
+#include "proto/reason/reason.h"
+#include "proto/record/definition.h"
+
+#define POLICY_SYSTEM_FILE "/etc/katydid/policy"
+enum {
+    POLICY_SIZE_MAX = 64 * 1024,
+    POLICY_LINE_COUNT_MAX = 1024,
+};
+
+struct policy {
+    const char *path; // borrowed; NULL if there is no policy
+    bool may_be_missing;
+    bool is_read;
+    struct stat status;        // file status at the last read
+    struct policy_line *lines; // owned
+    size_t line_count;
+    struct reason problem; // error that blocks all starts, or empty
+};
+
+void policy_init(struct policy *policy, const char *path, bool may_be_missing);
+void policy_deinit(struct policy *policy); // safe on a zeroed struct
+
+// Returns true if the policy allows the job; otherwise `ret_reason` names the denying line. Reloads the file
+// if it has changed.
+bool policy_allows(struct policy *policy, const struct definition *definition,
+                   struct reason *ret_reason) WARN_UNUSED;
+
+#endif

@@ -1,0 +1,277 @@
+#include "node/runner/authorize/start_check.h"
+
+#include <string.h>
+#include <unistd.h>
+
+#include "crdt/scope.h"
+#include "node/runner/exec/environment.h"
+
+enum { RERUN_COUNT_MAX = 2 }; // extra attempts allowed after a lost run, on top of the configured retries
+
+// --- inputs of the rules ---
+
+static void identify_occurrence(struct check *check)
+{
+    const struct frame_start *start = check->start;
+    struct hasher hasher;
+    check->occurrence = (struct ledger_occurrence){
+        .incarnation = check->definition.incarnation,
+        .schedule_version = check_is_manual(check) ? 0 : check->definition.schedule_version,
+        .trigger = start->trigger,
+        .target = start->targeted ? check->context->verified->self : spread_target(start->task),
+        .due_ms = start->due_ms,
+        .cause = start->cause_record};
+    name_join_job(check->definition.namespace_name, check->definition.name, check->occurrence.job);
+    hasher_start(&hasher, "katydid-runner-job");
+    hasher_add_text(&hasher, check->occurrence.job);
+    // Include the incarnation, so that runs of a deleted job do not block a new job of the same name.
+    hasher_add_u64(&hasher, check->definition.incarnation);
+    check->job_hash = hasher_finish(&hasher);
+    struct occurrence_id id = occurrence_id_of(&check->occurrence);
+    check->run = run_id_of(&id, &check->context->verified->self, start->generation, start->attempt);
+    check->key = replay_guard_key_of(&check->occurrence);
+}
+
+static void init_check(struct check *check, const struct check_context *context,
+                       const struct frame_start *start)
+{
+    *check = (struct check){.context = context, .start = start};
+    check->self = verified_self(context->verified);
+    check->entry = definition_cache_decode(&context->verified->definitions, &start->definition, &check->arena,
+                                           &check->definition);
+    if (check_is_manual(check) || check_is_backfill(check))
+        check->request = proofs_find_request(&context->verified->proofs, &start->cause_record);
+    if (check->entry)
+        identify_occurrence(check);
+}
+
+void check_deinit(struct check *check)
+{
+    arena_deinit(&check->arena);
+}
+
+// --- the rules ---------------------------------------------------------------
+
+static int rule_fresh(struct check *check)
+{
+    const struct check_context *context = check->context;
+    uint64_t sent_ns = check->start->sent_boottime_ns;
+    if (context->refusal)
+        return check_deny_for(check, context->refusal);
+    if (sent_ns > context->boottime_ns || context->boottime_ns - sent_ns > CHECK_FRESH_MS * UINT64_C(1000000))
+        return check_deny(check, REASON_START_STALE);
+    return 0;
+}
+
+static int rule_definition(struct check *check)
+{
+    const struct definition *definition = &check->definition;
+    if (!check->entry)
+        return check_need(check, &check->start->definition);
+    const struct rollback_entry *latest =
+        rollback_find(&check->context->verified->rollback, definition->namespace_name, definition->name);
+    uint64_t incarnation = latest ? rollback_incarnation(latest) : 0;
+    if (incarnation == 0)
+        return check_deny(check, REASON_DEFINITION_MISSING, check->occurrence.job);
+    if (incarnation % 2 == 0)
+        return check_deny(check, REASON_DEFINITION_DELETED, check->occurrence.job);
+    if (!hash_equal(&latest->definition.by.id, &check->start->definition))
+        return check_deny(check, REASON_DEFINITION_DIFFERS, check->occurrence.job);
+    if (rollback_is_paused(latest, check->context->wall_ms))
+        return check_deny(check, REASON_DEFINITION_PAUSED, check->occurrence.job);
+    if (definition_find_unmet_need(definition))
+        return check_deny(check, REASON_FEATURE_MISSING, definition_find_unmet_need(definition));
+    for (size_t i = 0; i < definition->trigger_count; i++)
+        if (definition->triggers[i].kind > DEFINITION_ALERT)
+            return check_deny(check, REASON_TRIGGER_UNSUPPORTED);
+    return 0;
+}
+
+static int verify_signer(struct check *check)
+{
+    const struct definition *definition = &check->definition;
+    const struct permission_request request = {.record = &check->start->definition,
+                                               .action = SCOPE_DEFINE,
+                                               .namespace_name = definition->namespace_name,
+                                               .user = definition->user,
+                                               .labels = &check->self->labels,
+                                               .stamp = definition->stamp,
+                                               .authority_number = definition->authority_number};
+    return check_permission(check, REASON_NOT_PERMITTED, &check->entry->signer, &request);
+}
+
+// Looks up the job's user. An unprivileged runner may only run jobs as its own user. If the runner is root,
+// an unknown user is not denied here; the run fails when it starts.
+static int verify_user(struct check *check)
+{
+    const struct check_context *context = check->context;
+    const char *name = check->definition.user;
+    const struct account *account = account_find(context->accounts, name, context->now_ms);
+    check->user_error = account ? REASON_NONE : context->accounts->error;
+    check->is_user_pending = !account && context->accounts->is_pending;
+    if (account)
+        check->user = *account;
+    else
+        memcpy(check->user.name, name, sizeof check->user.name);
+    if (geteuid() != 0 && !check->is_user_pending && (!account || account->user != geteuid()))
+        return check_deny(check, REASON_USER_NEEDS_ROOT, name);
+    return 0;
+}
+
+static int rule_permission(struct check *check)
+{
+    if (!check->self)
+        return check_deny(check, REASON_LABELS_UNVERIFIED);
+    if (check->self->is_revoked)
+        return check_deny(check, REASON_NODE_REVOKED);
+    int outcome = verify_signer(check);
+    if (outcome == 0)
+        outcome = check_run_request(check);
+    for (size_t i = 0; outcome == 0 && i < COUNT_OF(check->context->policies); i++)
+        if (!policy_allows(check->context->policies[i], &check->definition, &check->reason))
+            outcome = CHECK_DENIED;
+    return outcome ? outcome : verify_user(check);
+}
+
+// Checks that the job's label selector and node names match this node.
+static int verify_placement(struct check *check)
+{
+    const struct definition *definition = &check->definition;
+    if (!labels_cover(&check->self->labels, &definition->where))
+        return check_deny(check, REASON_SELECTOR_MISMATCH);
+    if (definition->node[0] && strcmp(definition->node, check->self->name) != 0)
+        return check_deny(check, REASON_WRONG_NODE, definition->node, check->self->name);
+    if (!definition_allows_name(definition, check->self->name))
+        return check_deny(check, REASON_NODE_EXCLUDED, check->self->name);
+    return 0;
+}
+
+// Checks that the start names a valid task. A fan-out run has no command of its own; only its tasks do.
+static int verify_task(struct check *check)
+{
+    const struct spread *parts = &check->definition.fanout;
+    unsigned count = check->start->task.count;
+    if (count != parts->count)
+        return check_deny(check, REASON_SHARD_COUNT_MISMATCH, parts->count, count);
+    if (parts->kind == SPREAD_ROLLING && !check->start->targeted)
+        return check_deny(check, REASON_ROLLOUT_TARGET_MISSING);
+    return 0;
+}
+
+static int rule_target(struct check *check)
+{
+    const struct definition *definition = &check->definition;
+    int outcome = verify_placement(check);
+    if (outcome)
+        return outcome;
+    if (check->request && !check->request->targets_self)
+        return check_deny(check, REASON_REQUEST_OTHER_NODES);
+    outcome = verify_task(check);
+    if (outcome || definition->fanout.kind || check_is_manual(check))
+        return outcome;
+    bool each_node = definition->spread == DEFINITION_SPREAD_ALL;
+    if (check->start->targeted != each_node)
+        return check_deny(check, each_node ? REASON_TARGET_MISSING : REASON_TARGET_UNEXPECTED);
+    return 0;
+}
+
+static int verify_attempt(struct check *check)
+{
+    unsigned attempt = check->start->attempt;
+    // A rollout may use up to LIMIT_ATTEMPT_MAX attempts, because each resume retries its failed tasks.
+    bool is_rolling = check->definition.fanout.kind == SPREAD_ROLLING;
+    unsigned max = is_rolling ? LIMIT_ATTEMPT_MAX : 1 + check->definition.retry_times + RERUN_COUNT_MAX;
+    // An occurrence that started early under a wrong clock may start again. The interval rate limit keeps
+    // this from being abused to run a job more often.
+    bool was_early =
+        replay_guard_was_early(check->context->replay_guard, &check->key, check->start->clock_offset_ms);
+    unsigned last = was_early ? 0 : replay_guard_attempt(check->context->replay_guard, &check->key);
+    if (attempt > max || attempt > LIMIT_ATTEMPT_MAX)
+        return check_deny(check, REASON_ATTEMPT_LIMIT, attempt, MIN_OF(max, (unsigned)LIMIT_ATTEMPT_MAX));
+    if (last >= attempt)
+        return check_deny(check, REASON_ATTEMPT_REPEATED, last);
+    if (replay_guard_is_forgotten(check->context->replay_guard, &check->key))
+        return check_deny(check, REASON_OLDER_THAN_JOURNAL);
+    return 0;
+}
+
+static bool consume_token(const struct check_context *context)
+{
+    const uint64_t one = 1000;
+    uint64_t passed_ms = MIN_OF(context->now_ms - *context->tokens_at_ms, UINT64_C(3600000));
+    uint64_t tokens = *context->tokens + passed_ms * CHECK_RATE_PER_SECOND;
+    *context->tokens_at_ms = context->now_ms;
+    *context->tokens = MIN_OF(tokens, CHECK_RATE_BURST * one);
+    if (*context->tokens < one)
+        return false;
+    *context->tokens -= one;
+    return true;
+}
+
+static int rule_capacity(struct check *check)
+{
+    const struct processes *processes = check->context->processes;
+    int outcome = verify_attempt(check);
+    if (outcome != 0)
+        return outcome;
+    if (check->starts_per_hour &&
+        replay_guard_count_since(check->context->replay_guard, check->key.series,
+                                 check->context->wall_ms - CHECK_HOUR_MS) >= check->starts_per_hour)
+        return check_deny(check, REASON_TRIGGER_RATE_LIMIT, check->starts_per_hour);
+    size_t live = processes_count_live(processes, &check->job_hash);
+    size_t max = definition_parallel_count(&check->definition) * check_task_count(check);
+    if (live >= max)
+        return check_deny(check, REASON_CONCURRENCY_LIMIT, live, max);
+    if (processes->live_count >= LIMIT_RUNNING_COUNT_MAX)
+        return check_deny(check, REASON_RUN_COUNT_LIMIT, LIMIT_RUNNING_COUNT_MAX);
+    if (processes->count >= LIMIT_OPEN_COUNT_MAX)
+        return check_deny(check, REASON_RESULT_BACKLOG);
+    if (!consume_token(check->context))
+        return check_deny(check, REASON_START_RATE_LIMIT, CHECK_RATE_PER_SECOND);
+    return 0;
+}
+
+static int rule_at_most_once(struct check *check)
+{
+    if (check->definition.guarantee == DEFINITION_AT_MOST_ONCE)
+        return check_deny(check, REASON_AT_MOST_ONCE_UNSUPPORTED);
+    return 0;
+}
+
+static int rule_names(struct check *check)
+{
+    for (size_t i = 0; i < check->definition.environment_count; i++)
+        if (strncmp(check->definition.environment[i].key, ENVIRONMENT_PREFIX, strlen(ENVIRONMENT_PREFIX)) ==
+            0)
+            return check_deny(check, REASON_VARIABLE_RESERVED, check->definition.environment[i].key);
+    return 0;
+}
+
+static int (*const RULES[])(struct check *check) = {
+    rule_fresh, rule_definition, rule_permission,   rule_target,
+    check_due,  rule_capacity,   rule_at_most_once, rule_names,
+};
+
+static int apply_rules(struct check *check, size_t first, size_t end)
+{
+    int outcome = 0;
+    for (size_t rule = first; outcome == 0 && rule < end; rule++) {
+        check->rule = (uint8_t)rule;
+        outcome = RULES[rule](check);
+    }
+    return outcome;
+}
+
+int check_eligibility(struct check *check, const struct check_context *context,
+                      const struct frame_start *start)
+{
+    init_check(check, context, start);
+    int outcome = apply_rules(check, 1, 3);
+    return outcome ? outcome : verify_placement(check);
+}
+
+int check_start(struct check *check, const struct check_context *context, const struct frame_start *start)
+{
+    init_check(check, context, start);
+    return apply_rules(check, 0, COUNT_OF(RULES));
+}

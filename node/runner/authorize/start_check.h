@@ -1,0 +1,139 @@
+// start_check.h - start authorization: decides whether the runner may execute a START frame.
+//
+// The runner rules are checked in order, one function each:
+//    0 the frame is fresh, and the runner is neither stopping nor waiting for a RESUME after a suspension
+//    1 the definition is known and current, the job is neither deleted nor paused, and this build supports
+//      every feature that it needs
+//    2 the signer is still authorized for this namespace, user and node, and the local policy allows the job
+//    3 the start targets this node and names a task that the definition has (proto/record/spread.h)
+//    4 the run is due (recomputed from the signed triggers with our own zone data and clock) or was requested
+//    5 the attempt is not a replay, and the concurrency and capacity limits allow it
+//    6 the job does not ask for at-most-once execution, which this build does not support
+//    7 the job sets no reserved environment variable
+// Runner rule 8 is the process start itself (loop/start.c). Runner rules 9 to 11, the job's conditions, are
+// checked before it (start_conditions.c).
+//
+// The first rule that fails produces DENIED {rule, reason}. Checking changes no state except the start rate
+// limiter.
+#ifndef NODE_RUNNER_AUTHORIZE_START_CHECK_H
+#define NODE_RUNNER_AUTHORIZE_START_CHECK_H
+
+#include "node/ledger/occurrence.h"
+#include "node/runner/authorize/local_policy.h"
+#include "node/runner/authorize/rate_limit.h"
+#include "node/runner/exec/account.h"
+#include "node/runner/exec/processes.h"
+#include "node/runner/exec/replay_guard.h"
+#include "node/runner/exec/zone_files.h"
+#include "node/runner/trust/verified_records.h"
+#include "proto/reason/reason.h"
+
+enum {
+    CHECK_DENIED = 1,
+    CHECK_NEED, // a record is missing; request it, then check again
+};
+enum {
+    CHECK_FRESH_MS = 2000,        // a START older than this is stale
+    CHECK_RATE_PER_SECOND = 2000, // maximum starts per second, summed over all jobs
+    CHECK_RATE_BURST = 4000,
+};
+
+#define CHECK_HOUR_MS (3600 * 1000LL)
+#define CHECK_DAY_MS  (24 * CHECK_HOUR_MS)
+
+// The runner state that the rules read. All pointers are borrowed.
+struct check_context {
+    struct verified_records *verified;
+    struct zone_files *zones;
+    const struct replay_guard *replay_guard;
+    const struct rate_limit *rate_limit;
+    const struct processes *processes;
+    const struct watchers *watchers;
+    struct policy *policies[2];
+    struct account_cache *accounts;
+    const uint8_t *boot; // boot id of this machine, 16 bytes
+    const char *refusal; // reason to refuse all starts (runner rule 0), or NULL
+    int64_t wall_ms;
+    uint64_t now_ms;
+    uint64_t boottime_ns;
+    // Token bucket that limits the start rate, in thousandths of a token.
+    uint64_t *tokens;
+    uint64_t *tokens_at_ms;
+};
+
+// The state and results of one authorization check. Valid until check_deinit, provided that `context` does
+// not change.
+struct check {
+    const struct check_context *context;
+    const struct frame_start *start;
+    const struct definition_cache_entry *entry; // cached definition, or NULL if unknown
+    const struct directory_node *self;
+    const struct proofs_request *request; // run request, or NULL if not a manual run
+    struct arena arena;
+    struct definition definition;
+    struct hash job_hash; // hash of the job's name and incarnation, used to count its running processes
+    struct ledger_occurrence occurrence;
+    struct run_id run; // run id, or zero if the definition is unknown
+    struct replay_guard_key key;
+    const struct proofs_cause *upstream; // upstream results that trigger the run, or NULL
+    struct rate_limit_after after;       // rate limit entry of a dependency-triggered run
+    const struct proofs_event *event;    // event that triggers the run, or NULL
+    const struct directory_node *member; // node whose membership change triggers the run, or NULL
+    size_t starts_per_hour;      // maximum starts per hour for this trigger and task, or 0 for no limit
+    int64_t event_ms;            // time of the trigger event, or 0 for scheduled and manual runs
+    struct account user;         // account to run as; only the name is set if the lookup failed
+    enum reason_code user_error; // error of the account lookup, or 0; formatted with the user name
+    bool is_user_pending;        // the account lookup is still in progress
+    const struct watchers_change *file_change; // file change that triggers the run, or NULL
+    struct hash needed;                        // hash of the missing record, after CHECK_NEED
+    uint8_t rule;                              // number of the rule that failed, after CHECK_DENIED
+    struct reason reason;
+};
+
+// Applies runner rules 0 to 7 to a START frame. Returns 0, CHECK_DENIED or CHECK_NEED.
+int check_start(struct check *check, const struct check_context *context,
+                const struct frame_start *start) WARN_UNUSED;
+// Checks whether the job may run on this node at all (runner rules 1 to 3). Reads only the definition hash
+// from `start`. Returns the same values as check_start.
+int check_eligibility(struct check *check, const struct check_context *context,
+                      const struct frame_start *start) WARN_UNUSED;
+void check_deinit(struct check *check);
+
+// Helpers for the rules. Both record the reason and return CHECK_DENIED; check_deny takes the arguments of
+// reason_make.
+int check_deny_for(struct check *check, const char *reason);
+#define check_deny(check, ...) check_deny_for((check), reason_make(__VA_ARGS__).packed)
+int check_need(struct check *check, const struct hash *record); // returns CHECK_NEED
+// Checks that `signer` still has the permission described by `request`. If not, denies the start with `code`,
+// whose one argument is the permission error.
+int check_permission(struct check *check, enum reason_code code, const struct node_id *signer,
+                     const struct permission_request *request);
+bool check_is_manual(const struct check *check);
+bool check_is_backfill(const struct check *check);    // true if a run request asks for a past due time
+uint32_t check_task_count(const struct check *check); // number of tasks per due time, at least 1
+// Returns true if the start names a cause, such as an event or a run request, that a calendar or interval
+// trigger cannot have.
+bool check_has_other_cause(const struct check *check);
+// Makes the replay guard track this start separately, under a key derived from its cause. If it were tracked
+// together with the trigger's other starts, a newer one could get it rejected as too old (replay_guard.h).
+void check_use_own_series(struct check *check);
+// Returns the time zone of the definition. Denies the start and returns NULL if the zone is not loaded.
+const struct zone *check_zone(struct check *check);
+// Returns the longest delay that queueing and earlier attempts can have added to this start.
+int64_t check_waiting_ms(const struct check *check);
+// Helpers that limit how often an interval job starts while the clock is wrong (rate_limit.h).
+// check_period_ns returns the time that each start uses up. check_paid_ns returns the earliest time since
+// boot at which the next start is allowed.
+uint64_t check_period_ns(const struct definition_trigger *trigger);
+uint64_t check_paid_ns(const struct check *check, const struct definition_trigger *trigger);
+// Returns the wall time, corrected by the clock offset in the START frame. Only interval triggers may rely on
+// it.
+int64_t check_wall_ms(const struct check *check);
+// If the start is for a run request, checks that its signer is authorized (runner rule 2) and merges its
+// arguments and variables into `definition`.
+int check_run_request(struct check *check);
+int check_due(struct check *check); // Checks that the run is really due or was requested (runner rule 4).
+// Checks that the event behind a non-calendar trigger really occurred and is recent (runner rule 4).
+int check_event(struct check *check, const struct definition_trigger *trigger);
+
+#endif

@@ -1,0 +1,62 @@
+// start_journal.h - the runner's write-ahead journal of run starts and results: DIR/runner/journal.
+//
+// A run has up to three entries: STARTED (written before exec), ENDED (with the result) and ACKNOWLEDGED (the
+// network process has stored the result). At startup, a run without ENDED was lost with the previous runner,
+// and a run without ACKNOWLEDGED is reported again. The journal also persists the replay guard
+// (replay_guard.h). journal_sync makes entries durable within a second; the start of a manual run is synced
+// at once, because a run request must execute only once. Functions return 0 or -errno. After an error no run
+// may start (append_log.h).
+#ifndef NODE_RUNNER_EXEC_START_JOURNAL_H
+#define NODE_RUNNER_EXEC_START_JOURNAL_H
+
+#include "node/runner/disk/append_log.h"
+#include "node/runner/exec/replay_guard.h"
+#include "proto/local/runner_frame.h"
+
+enum {
+    // Returned by journal_start: no more manual runs can be remembered, so this run must not start
+    JOURNAL_FULL = 1,
+};
+
+struct journal {
+    struct append_log log;
+    struct replay_guard guard;
+    // Owned; runs whose results the network process has not yet stored, sorted by id
+    struct journal_open_run **open;
+    size_t open_count, open_capacity;
+    uint64_t compact_at_bytes;
+};
+
+// A run of an earlier runner, found when the journal was opened, whose result the network process has not
+// confirmed storing.
+struct journal_leftover {
+    // The run's ENDED frame if it ended; otherwise a STARTED frame with only `run`, `start` and `started_ms`
+    // set
+    struct frame frame;
+    uint8_t boot[16]; // boot id at the time the run started
+};
+typedef void journal_leftover_fn(void *context, const struct journal_leftover *leftover);
+
+// Loads the journal, expires old entries, and calls `report` for each unacknowledged run.
+int journal_open(struct journal *journal, int directory, int64_t wall_ms, journal_leftover_fn *report,
+                 void *context) WARN_UNUSED;
+void journal_close(struct journal *journal); // Closes the journal. May be called even if journal_open failed.
+
+// Records the start of a run; call it before exec. Returns 0, JOURNAL_FULL or -errno.
+int journal_start(struct journal *journal, const struct journal_leftover *start,
+                  const struct replay_guard_key *key) WARN_UNUSED;
+// Records a result. `ended` is the FRAME_ENDED that is sent to the network process.
+int journal_end(struct journal *journal, const struct frame *ended) WARN_UNUSED;
+// Records that the result was stored. The write is deferred to the next entry, because reporting a result
+// twice is harmless.
+void journal_acknowledge(struct journal *journal, const struct run_id *run);
+
+// Forgets the started runs whose due times are after `wall_ms`, so that they can run again after a fast clock
+// has been set back. An attacker cannot use this to repeat runs, because the runner never starts a run before
+// it is due by the local clock.
+int journal_forget_ahead(struct journal *journal, int64_t wall_ms) WARN_UNUSED;
+
+// Syncs all entries to disk, and compacts the file when it has grown too large.
+int journal_sync(struct journal *journal, int64_t wall_ms) WARN_UNUSED;
+
+#endif

@@ -1,0 +1,209 @@
+// test_retry_backoff.c - tests which attempt follows a failed one and when, based only on the ledger and the
+// definition.
+#include "node/ledger/attempts.h"
+#include "node/ledger/retry_backoff.h"
+#include "tests/unit/support/support_records.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#define DUE_MS 1000000LL
+
+static const struct node_id anna = {{1}}, bert = {{2}}, carl = {{3}};
+
+static struct definition definition_with(uint32_t times, uint64_t delay_ms)
+{
+    struct definition definition = support_definition("backup");
+    definition.retry_times = times;
+    definition.retry_delay_ms = delay_ms;
+    return definition;
+}
+
+static struct ledger_claim claim(struct attempt_table *known, uint32_t attempt, const struct node_id *node)
+{
+    const struct ledger_claim made = {
+        .occurrence = {.job = "main/backup", .incarnation = 1, .schedule_version = 1, .due_ms = DUE_MS},
+        .run = {{(uint8_t)attempt, node->b[0]}},
+        .executor = *node,
+        .executor_generation = 1,
+        .attempt = attempt,
+        .epoch = {attempt, *node},
+        .count = 1,
+        .at_ms = DUE_MS + attempt * 100};
+    attempts_claim(known, &made);
+    return made;
+}
+
+static void end(struct attempt_table *known, const struct ledger_claim *of, enum ledger_status status)
+{
+    const struct ledger_result result = {.occurrence = of->occurrence,
+                                         .run = of->run,
+                                         .attempt = of->attempt,
+                                         .status = status,
+                                         .reason = "",
+                                         .started_ms = DUE_MS,
+                                         .ended_ms = DUE_MS + of->attempt * 1000,
+                                         .count = 1,
+                                         .generation = 1};
+    attempts_result(known, &result, &of->executor);
+}
+
+static void failure_is_retried_the_configured_number_of_times(void **state)
+{
+    (void)state;
+    const struct definition definition = definition_with(1, 500);
+    struct attempt_table known = {0};
+    struct retry retry;
+    struct ledger_claim first = claim(&known, 1, &anna);
+    assert_false(retry_find(&definition, &known.items[0], &retry)); // the first attempt is still open
+    end(&known, &first, LEDGER_FAILED);
+    assert_true(retry_find(&definition, &known.items[0], &retry));
+    assert_int_equal(retry.attempt, 2);
+    assert_null(retry.open);
+    assert_int_equal(retry.start_ms, DUE_MS + 1500);
+    struct ledger_claim second = claim(&known, 2, &anna);
+    assert_true(retry_find(&definition, &known.items[0], &retry));
+    assert_int_equal(retry.attempt, 2);
+    assert_non_null(retry.open); // the retry is already claimed
+    end(&known, &second, LEDGER_FAILED);
+    assert_false(retry_find(&definition, &known.items[0], &retry));
+    attempts_deinit(&known);
+}
+
+static void final_status_is_not_retried(void **state)
+{
+    (void)state;
+    const struct definition definition = definition_with(3, 0);
+    static const enum ledger_status final[] = {LEDGER_OK, LEDGER_DENIED, LEDGER_CANCELLED};
+    for (size_t i = 0; i < COUNT_OF(final); i++) {
+        struct attempt_table known = {0};
+        struct retry retry;
+        const struct ledger_claim first = claim(&known, 1, &anna);
+        end(&known, &first, final[i]);
+        assert_false(retry_find(&definition, &known.items[0], &retry));
+        attempts_deinit(&known);
+    }
+    struct attempt_table known = {0};
+    struct retry retry;
+    const struct ledger_claim first = claim(&known, 1, &anna);
+    const struct ledger_skip skip = {.occurrence = first.occurrence,
+                                     .last_due_ms = DUE_MS,
+                                     .count = 1,
+                                     .status = LEDGER_CANCELLED,
+                                     .reason = ""};
+    end(&known, &first, LEDGER_FAILED);
+    attempts_skip(&known, &skip);
+    assert_false(retry_find(&definition, &known.items[0], &retry));
+    attempts_deinit(&known);
+}
+
+static void lost_run_is_retried_at_once_and_at_most_twice(void **state)
+{
+    (void)state;
+    struct definition definition = definition_with(0, 60000);
+    assert_int_equal(retry_delay_ms(&definition, 1, LEDGER_LOST), 0);
+    assert_true(retry_is_wanted(&definition, 1, LEDGER_LOST, 0));
+    assert_true(retry_is_wanted(&definition, 2, LEDGER_LOST, 0));
+    assert_false(retry_is_wanted(&definition, 3, LEDGER_LOST, 0));
+    assert_false(retry_is_wanted(&definition, 1, LEDGER_FAILED, 0));
+    definition.on_lost = DEFINITION_ON_LOST_REPORT;
+    assert_false(retry_is_wanted(&definition, 1, LEDGER_LOST, 0));
+}
+
+static void delays_grow_up_to_a_day(void **state)
+{
+    (void)state;
+    struct definition definition = definition_with(100, 1000);
+    assert_int_equal(retry_delay_ms(&definition, 5, LEDGER_FAILED), 1000);
+    definition.retry_growth_milli = 2500;
+    assert_int_equal(retry_delay_ms(&definition, 1, LEDGER_FAILED), 1000);
+    assert_int_equal(retry_delay_ms(&definition, 3, LEDGER_TIMEOUT), 6250);
+    assert_int_equal(retry_delay_ms(&definition, 100, LEDGER_FAILED), 24 * 3600 * 1000);
+}
+
+static void retry_delay_applies_when_the_first_attempt_is_unknown(void **state)
+{
+    (void)state;
+    const struct definition definition = definition_with(1, 500);
+    struct attempt_table known = {0};
+    struct retry retry;
+    (void)claim(&known, 2, &anna);
+    assert_true(retry_find(&definition, &known.items[0], &retry));
+    assert_int_equal(retry.attempt, 2);
+    // The claim time stands in for the end of the first attempt
+    assert_int_equal(retry.start_ms, DUE_MS + 200 + 500);
+    attempts_deinit(&known);
+}
+
+static void poison_job_guard_trips_after_two_nodes_died(void **state)
+{
+    (void)state;
+    struct attempt_table known = {0};
+    struct retry_crashes ended = {0};
+    struct ledger_claim first = claim(&known, 1, &anna);
+    end(&known, &first, LEDGER_LOST);
+    first = claim(&known, 2, &anna); // a second loss on the same node does not count
+    end(&known, &first, LEDGER_LOST);
+    assert_false(retry_is_poison(&known.items[0], NULL, &ended));
+    (void)claim(&known, 3, &bert);
+    // The second node may still be running the attempt
+    assert_false(retry_is_poison(&known.items[0], NULL, &ended));
+    const struct attempt *open = attempts_open_attempt(&known.items[0]);
+    assert_true(retry_is_poison(&known.items[0], open, &ended));
+    assert_memory_equal(&ended.ids[0], &anna, sizeof anna);
+    assert_memory_equal(&ended.ids[1], &bert, sizeof bert);
+    (void)claim(&known, 4, &carl); // a later attempt implies that the previous one was lost
+    assert_true(retry_is_poison(&known.items[0], NULL, &ended));
+    attempts_deinit(&known);
+}
+
+static void linear_delays_grow_by_one_delay(void **state)
+{
+    (void)state;
+    struct definition definition = definition_with(100, 1000);
+    definition.retry_is_linear = true;
+    assert_int_equal(retry_delay_ms(&definition, 1, LEDGER_FAILED), 1000);
+    assert_int_equal(retry_delay_ms(&definition, 4, LEDGER_TIMEOUT), 4000);
+    definition.retry_delay_ms = 3600 * 1000;
+    assert_int_equal(retry_delay_ms(&definition, 25, LEDGER_FAILED), 24 * 3600 * 1000);
+}
+
+static void jitter_spreads_due_times_and_attempts_over_its_span(void **state)
+{
+    (void)state;
+    struct definition definition = definition_with(100, 1000);
+    size_t by_due[10] = {0}, by_attempt[10] = {0};
+    const struct attempts_key one = {.due_ms = DUE_MS};
+    definition.retry_jitter_ms = 9;
+    for (uint32_t i = 1; i <= 1000; i++) {
+        int64_t of_due = retry_wait_ms(&definition, &(struct attempts_key){.due_ms = i}, 1, LEDGER_FAILED);
+        int64_t of_attempt = retry_wait_ms(&definition, &one, i, LEDGER_FAILED);
+        assert_in_range(of_due, 1000, 1009);
+        assert_in_range(of_attempt, 1000, 1009);
+        by_due[of_due - 1000]++;
+        by_attempt[of_attempt - 1000]++;
+    }
+    for (size_t i = 0; i < COUNT_OF(by_due); i++) {
+        assert_in_range(by_due[i], 60, 140);
+        assert_in_range(by_attempt[i], 60, 140);
+    }
+    assert_int_equal(retry_wait_ms(&definition, &one, 1, LEDGER_LOST), 0);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(failure_is_retried_the_configured_number_of_times),
+        cmocka_unit_test(final_status_is_not_retried),
+        cmocka_unit_test(lost_run_is_retried_at_once_and_at_most_twice),
+        cmocka_unit_test(delays_grow_up_to_a_day),
+        cmocka_unit_test(retry_delay_applies_when_the_first_attempt_is_unknown),
+        cmocka_unit_test(poison_job_guard_trips_after_two_nodes_died),
+        cmocka_unit_test(linear_delays_grow_by_one_delay),
+        cmocka_unit_test(jitter_spreads_due_times_and_attempts_over_its_span),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,236 @@
+// test_start_check.c - tests the runner's start checks that are hard to trigger in a real process: run
+// limits, the rate limit and a non-root agent.
+//
+// test_runner_attack.c and test_runner_due.c test all other rules through the runner's socket.
+#include "node/core/triggers/sources/boot.h"
+#include "node/runner/authorize/start_check.h"
+
+#include <fcntl.h>
+#include <pwd.h>
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include <cmocka.h>
+
+#include "proto/reason/reason.h"
+#include "tests/unit/support/support_dir.h"
+#include "tests/unit/support/support_nodes.h"
+
+#define NOW_MS (SUPPORT_WALL_MS + 3600000)
+
+static const uint8_t BOOT[BOOT_ID_SIZE] = {0xb0};
+
+struct world {
+    char path[SUPPORT_DIR_SIZE];
+    int directory;
+    struct support_trust trust;
+    struct verified_records verified;
+    struct zone_files zones;
+    struct replay_guard seen;
+    struct processes processes;
+    struct policy policies[2];
+    struct account_cache accounts;
+    uint64_t tokens, tokens_at_ms;
+    struct check_context check;
+    struct frame_start start;
+};
+
+static void feed_job(struct world *world, const char *user)
+{
+    struct envelope_signer alice = support_signer(&world->trust.fleet, SUPPORT_ALICE);
+    struct definition definition = support_definition("job"); // every minute
+    struct buffer envelope = {0};
+    struct verified_answer answer;
+    snprintf(definition.user, sizeof definition.user, "%s", user);
+    struct hash id = support_sign_definition(&alice, &definition, &envelope).hash;
+    assert_int_equal(verified_feed(&world->verified, buffer_view(&envelope), &answer), 0);
+    assert_true(answer.ok);
+    world->start = (struct frame_start){.definition = id,
+                                        .due_ms = NOW_MS / 60000 * 60000,
+                                        .cause = FRAME_SCHEDULED,
+                                        .attempt = 1,
+                                        .sent_boottime_ns = 1};
+    buffer_deinit(&envelope);
+}
+
+static int set_up(void **state)
+{
+    struct world *world = base_alloc(1, sizeof *world);
+    struct reason reason;
+    support_dir_make(world->path);
+    world->directory = open(world->path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    support_trust_init(&world->trust);
+    support_trust_operators(&world->trust, 1);
+    struct envelope_signer alice = support_signer(&world->trust.fleet, SUPPORT_ALICE);
+    struct support_envelope node = support_sign_node(&alice, SUPPORT_NODE, NULL, 1, 1);
+    const struct bytes entry = buffer_view(&world->trust.log.entries[0]->envelope);
+    const struct bytes record = buffer_view(&node.bytes);
+    struct verified_initial first = {.pin = {.fleet = world->trust.fleet,
+                                             .node_key = support_signer(NULL, SUPPORT_NODE).key,
+                                             .node_name = "nas"},
+                                     .genesis = buffer_view(&world->trust.genesis),
+                                     .authority = &entry,
+                                     .authority_count = 1,
+                                     .node = &record,
+                                     .node_count = 1};
+    assert_int_equal(verified_create(world->directory, &first), 0);
+    assert_true(verified_open(&world->verified, world->directory, &reason));
+    support_envelope_deinit(&node);
+    zone_files_init(&world->zones);
+    world->tokens = 1000000;
+    world->check = (struct check_context){.verified = &world->verified,
+                                          .boot = BOOT,
+                                          .zones = &world->zones,
+                                          .replay_guard = &world->seen,
+                                          .processes = &world->processes,
+                                          .policies = {&world->policies[0], &world->policies[1]},
+                                          .accounts = &world->accounts,
+                                          .wall_ms = NOW_MS,
+                                          .boottime_ns = 2,
+                                          .tokens = &world->tokens,
+                                          .tokens_at_ms = &world->tokens_at_ms};
+    feed_job(world, getpwuid(geteuid())->pw_name);
+    *state = world;
+    return 0;
+}
+
+static int tear_down(void **state)
+{
+    struct world *world = *state;
+    verified_close(&world->verified);
+    zone_files_deinit(&world->zones);
+    replay_guard_deinit(&world->seen);
+    processes_deinit(&world->processes);
+    account_cache_deinit(&world->accounts);
+    support_trust_deinit(&world->trust);
+    close(world->directory);
+    support_dir_remove(world->path);
+    free(world);
+    return 0;
+}
+
+static void assert_allowed(struct world *world)
+{
+    struct check check;
+    int outcome = check_start(&check, &world->check, &world->start);
+    if (outcome)
+        print_error("rule %d: %s\n", check.rule, reason_text(check.reason.packed).text);
+    assert_int_equal(outcome, 0);
+    check_deinit(&check);
+}
+
+static void assert_denied(struct world *world, int rule, const char *words)
+{
+    struct check check;
+    assert_int_equal(check_start(&check, &world->check, &world->start), CHECK_DENIED);
+    assert_int_equal(check.rule, rule);
+    assert_non_null(strstr(reason_text(check.reason.packed).text, words));
+    check_deinit(&check);
+}
+
+static void add_runs(struct world *world, size_t count, enum processes_state state)
+{
+    for (size_t i = 0; i < count; i++) {
+        struct processes_run run = {.state = state, .output = -1, .errors = -1, .job = {{1}}};
+        memcpy(run.id.b, &i, sizeof i);
+        processes_add(&world->processes, &run);
+    }
+}
+
+static void starts_are_rate_limited(void **state)
+{
+    struct world *world = *state;
+    world->tokens = 2000;
+    assert_allowed(world);
+    assert_allowed(world);
+    assert_denied(world, 5, "starts a second");
+    world->check.now_ms = 1; // 1 ms refills a thousandth of CHECK_RATE_PER_SECOND
+    for (int i = 0; i < CHECK_RATE_PER_SECOND / 1000; i++)
+        assert_allowed(world);
+    assert_denied(world, 5, "starts a second");
+    world->check.now_ms += 3600000;
+    assert_allowed(world);
+    assert_true(world->tokens <= CHECK_RATE_BURST * UINT64_C(1000));
+}
+
+static void active_run_limit_denies_starts(void **state)
+{
+    struct world *world = *state;
+    add_runs(world, LIMIT_RUNNING_COUNT_MAX - 1, PROCESSES_RUNNING);
+    assert_allowed(world);
+    add_runs(world, 1, PROCESSES_KILLED);
+    assert_denied(world, 5, "runs are already active");
+}
+
+static void unacknowledged_results_deny_starts(void **state)
+{
+    struct world *world = *state;
+    add_runs(world, LIMIT_OPEN_COUNT_MAX - 1, PROCESSES_ENDED);
+    assert_allowed(world);
+    add_runs(world, 1, PROCESSES_ENDED);
+    assert_denied(world, 5, "waiting to be stored");
+}
+
+static void non_root_agent_cannot_switch_user(void **state)
+{
+    struct world *world = *state;
+    if (geteuid() != 0) {
+        print_message("needs root\n");
+        skip();
+    }
+    assert_int_equal(seteuid(getpwnam("nobody")->pw_uid), 0);
+    assert_denied(world, 2, "cannot become another user");
+    assert_int_equal(seteuid(0), 0);
+    assert_allowed(world);
+}
+
+static void verified_records_survive_a_restart(void **state)
+{
+    struct world *world = *state;
+    struct reason reason;
+    struct check check;
+    verified_close(&world->verified);
+    assert_true(verified_open(&world->verified, world->directory, &reason));
+    assert_string_equal(verified_self(&world->verified)->name, "node-100");
+    assert_int_equal(check_start(&check, &world->check, &world->start), CHECK_NEED);
+    assert_memory_equal(&check.needed, &world->start.definition, sizeof check.needed);
+    check_deinit(&check);
+    feed_job(world, getpwuid(geteuid())->pw_name);
+    assert_allowed(world);
+}
+
+static void open_fails_without_matching_pin_and_genesis(void **state)
+{
+    struct world *world = *state;
+    struct reason reason;
+    verified_close(&world->verified);
+    assert_int_equal(renameat(world->directory, "authority", world->directory, "away"), 0);
+    assert_false(verified_open(&world->verified, world->directory, &reason));
+    assert_non_null(strstr(reason_text(reason.packed).text, "runner/authority"));
+    assert_int_equal(renameat(world->directory, "away", world->directory, "authority"), 0);
+    assert_int_equal(unlinkat(world->directory, "pin", 0), 0);
+    assert_false(verified_open(&world->verified, world->directory, &reason));
+    assert_non_null(strstr(reason_text(reason.packed).text, "runner/pin"));
+    struct pin other = {.node_name = "nas", .fleet = {{{9}}}};
+    assert_int_equal(pin_save(world->directory, &other), 0);
+    // The pin belongs to another fleet
+    assert_false(verified_open(&world->verified, world->directory, &reason));
+}
+
+int main(void)
+{
+#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
+    const struct CMUnitTest tests[] = {
+        TEST(starts_are_rate_limited),
+        TEST(active_run_limit_denies_starts),
+        TEST(unacknowledged_results_deny_starts),
+        TEST(non_root_agent_cannot_switch_user),
+        TEST(verified_records_survive_a_restart),
+        TEST(open_fails_without_matching_pin_and_genesis),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
