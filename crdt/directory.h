@@ -1,9 +1,9 @@
 // directory.h - the node directory: a replicated set of signed records giving each node's keys, name, labels
 // and weight.
 //
-// A node belongs to the fleet if an operator's node record (kind 13) or an admission (11) names its key. An
-// admission is signed by the inviting node named in an operator's invite (10), and each use of an invite
-// admits one node. Labels come from the invite or node record, never from the node itself. The node's
+// A node belongs to the fleet if an operator's node record (kind 0x13) or an admission (kind 0x11) names its
+// key. An admission is signed by the inviting node named in an operator's invite (10), and each use of an
+// invite admits one node. Labels come from the invite or node record, never from the node itself. The node's
 // self-signed keys record (12) binds its datagram key and refers to the record that admitted it.
 //
 // Among the records that are valid under the current authority log, these win:

@@ -29,7 +29,7 @@ struct directory_record {
     uint8_t envelope[];     // the signed bytes as received
 };
 
-// Decodes a verified envelope of kind 10 to 13. Returns NULL if it is malformed.
+// Decodes a verified envelope of kind 0x10 to 0x13. Returns NULL if it is malformed.
 struct directory_record *directory_record_new(const struct record_id *id, const struct envelope *envelope);
 void directory_record_free(struct directory_record *record);
 struct bytes directory_record_bytes(const struct directory_record *record);

@@ -26,7 +26,7 @@ enum effect_write_kind {
     EFFECT_WRITE_RECORD,      // store a signed record about the fleet or a job (kinds 0x01-0x23) under its id
     EFFECT_WRITE_RECORD_DROP, // delete a record by id
     EFFECT_WRITE_LEDGER,      // store a signed record of the run history (kinds 0x40-0x44) under its id
-    EFFECT_WRITE_SEGMENT,     // store an output segment (envelope kind 45)
+    EFFECT_WRITE_SEGMENT,     // store an output segment (envelope kind 0x45)
     EFFECT_WRITE_EVENT_LOG,
     EFFECT_WRITE_META,   // set a metadata key; an empty value deletes it
     EFFECT_WRITE_RETAIN, // delete a job's finished history older than before_ms or beyond keep_runs

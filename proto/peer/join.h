@@ -5,7 +5,7 @@
 //   inviter -> new node   RECORDS   a list of envelopes (proto/peer/message.h), repeated as needed
 //                         ADMITTED  the admission's record id 32; ends the inviter's reply
 //                         REFUSED   an error message for the user
-//   new node -> inviter   KEYS      its keys record (kind 12), so that the fleet can reach it immediately;
+//   new node -> inviter   KEYS      its keys record (kind 0x12), so that the fleet can reach it immediately;
 //                                   otherwise the node introduces itself over a stream later
 // Both signatures cover "katydid-join-1\0" | stream hash | node key | name | chosen, so they cannot be
 // replayed on another connection.

@@ -26,7 +26,7 @@ enum message_type {
     MESSAGE_AUTHORITY, // requests the authority log from an entry number on
     // One step of finding the differences between two nodes' record sets: a topic byte, then the step's data
     MESSAGE_RECONCILE,
-    MESSAGE_STORE,    // ledger envelopes (kinds 40-45) for the receiver to store
+    MESSAGE_STORE,    // ledger envelopes (kinds 0x40-0x45) for the receiver to store
     MESSAGE_STORED,   // ids of the ledger records that are now durable
     MESSAGE_OFFER,    // ids of ledger records that the receiver should have; answered by MESSAGE_MISSING
     MESSAGE_MISSING,  // reply to MESSAGE_OFFER: the offered ids that the replying node lacks, possibly none

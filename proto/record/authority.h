@@ -27,7 +27,7 @@ struct labels {
     size_t count; // at most LIMIT_LABEL_COUNT_MAX; keys are distinct
 };
 
-struct genesis { // envelope kind 01, signed by root_keys[0]
+struct genesis { // envelope kind 0x01, signed by root_keys[0]
     const struct public_key *root_keys;
     size_t root_key_count; // 1..LIMIT_ROOT_COUNT_MAX
     uint32_t threshold;    // always 1
@@ -54,7 +54,7 @@ enum authority_change {
     AUTHORITY_SETTING,
 };
 
-struct authority_entry {  // envelope kind 02, signed by a root key
+struct authority_entry {  // envelope kind 0x02, signed by a root key
     uint64_t number;      // 1, 2, ... LIMIT_AUTHORITY_COUNT_MAX
     struct hash previous; // record id of the previous entry, or of genesis for entry 1
     enum authority_change change;
@@ -86,7 +86,7 @@ struct authority_entry {  // envelope kind 02, signed by a root key
     } setting;
 };
 
-struct invite { // envelope kind 10, signed by an operator
+struct invite { // envelope kind 0x10, signed by an operator
     struct public_key token_key;
     struct node_id inviter;
     struct labels labels;
@@ -99,7 +99,7 @@ struct invite { // envelope kind 10, signed by an operator
     struct bytes expels; // a signed node record that expels another node when this invite is used, or empty
 };
 
-struct admission { // envelope kind 11, signed by the inviting node
+struct admission { // envelope kind 0x11, signed by the inviting node
     struct hash invite;
     uint32_t use; // which use of the invite this is, 0..uses-1
     struct public_key node_key;
@@ -109,7 +109,7 @@ struct admission { // envelope kind 11, signed by the inviting node
     int64_t at_ms;
 };
 
-struct node_keys {                  // envelope kind 12, signed by the node
+struct node_keys {                  // envelope kind 0x12, signed by the node
     struct public_key datagram_key; // X25519
     uint64_t serial;
     struct hash admission; // id of the admission or node record that admitted the node
@@ -118,7 +118,7 @@ struct node_keys {                  // envelope kind 12, signed by the node
 
 enum { AUTHORITY_KEPT_SIZE = 16 }; // size of a record id prefix
 
-struct node_record { // envelope kind 13, signed by an operator
+struct node_record { // envelope kind 0x13, signed by an operator
     struct public_key node_key;
     char name[NAME_SIZE];
     struct labels labels;

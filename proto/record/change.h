@@ -10,7 +10,7 @@ enum {
     CHANGE_MALFORMED = 1,
 };
 
-struct pause { // Record kind 21. It pauses a job or, if `lifts` lists earlier pauses, ends those pauses.
+struct pause { // Record kind 0x21. It pauses a job or, if `lifts` lists earlier pauses, ends those pauses.
     char namespace_name[NAME_SIZE];
     char name[NAME_SIZE];
     // The job's incarnation, which is odd while a job exists and even once it is deleted
@@ -23,7 +23,7 @@ struct pause { // Record kind 21. It pauses a job or, if `lifts` lists earlier p
     const char *note; // optional comment, or NULL
 };
 
-struct removal { // kind 22: deletes a job
+struct removal { // kind 0x22: deletes a job
     char namespace_name[NAME_SIZE];
     char name[NAME_SIZE];
     uint64_t incarnation; // the job's incarnation plus 1; an even number marks the job as deleted
@@ -44,7 +44,7 @@ enum {
     RUN_REQUEST_OVERRIDE_SIZE_MAX = 4096,
 };
 
-struct run_request { // kind 23: a request to run or cancel a job, or to emit an event
+struct run_request { // kind 0x23: a request to run or cancel a job, or to emit an event
     uint8_t random[16];
     enum run_request_action action;
     char namespace_name[NAME_SIZE];
@@ -71,7 +71,7 @@ struct run_request { // kind 23: a request to run or cancel a job, or to emit an
     size_t variable_count;
 };
 
-struct event_record { // kind 50: a custom event
+struct event_record { // kind 0x50: a custom event
     char namespace_name[NAME_SIZE];
     char name[NAME_SIZE];
     uint8_t random[16];

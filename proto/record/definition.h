@@ -1,4 +1,4 @@
-// definition.h - the job definition, a record signed by an operator (kind 20).
+// definition.h - the job definition, a record signed by an operator (kind 0x20).
 //
 // Decoding follows the conventions of proto/record/authority.h. Durations and instants are in milliseconds. A
 // zero duration or count selects the default (DEFINITION_..._DEFAULT below), so a record holds only what its

@@ -1,5 +1,5 @@
 // ledger.h - the records of the signed run history: claims, results, skip records, cursors and log segments
-// (kinds 40, 42-45).
+// (kinds 0x40, 0x42-0x45).
 //
 // A record body is a list of items of one kind from one signer, so that one signature covers a whole commit.
 // An item's id is (record id, index). Decoding follows proto/record/authority.h; each decoder returns 0 or
@@ -58,7 +58,7 @@ struct ledger_occurrence {
     struct hash cause; // id of the run request, hash of the trigger event, or zero
 };
 
-struct ledger_claim { // kind 40: assigns an attempt of an occurrence to a node
+struct ledger_claim { // kind 0x40: assigns an attempt of an occurrence to a node
     struct ledger_occurrence occurrence;
     struct run_id run; // id of the run for the first due time that this claim covers
     struct node_id executor;
@@ -83,7 +83,7 @@ struct ledger_usage {      // timing and resource usage of a run; 0 means none o
 // Codec table for struct ledger_usage, shared by several .proto files (proto/codec/codec.h).
 extern const struct codec_record ledger_usage_record;
 
-struct ledger_result { // kind 42: the result of a run, signed by its executor
+struct ledger_result { // kind 0x42: the result of a run, signed by its executor
     struct ledger_occurrence occurrence;
     struct run_id run;
     uint32_t attempt;
@@ -114,7 +114,7 @@ int64_t ledger_result_due_ms(const struct ledger_result *result, uint32_t index)
 int64_t ledger_result_started_ms(const struct ledger_result *result, uint32_t index);
 int64_t ledger_result_ended_ms(const struct ledger_result *result, uint32_t index);
 
-struct ledger_skip {                     // kind 43: a skip record, the outcome of due times that had no run
+struct ledger_skip {                     // kind 0x43: a skip record, the outcome of due times that had no run
     struct ledger_occurrence occurrence; // the first occurrence that this record covers
     int64_t last_due_ms;
     uint64_t count; // number of due times; 1 if and only if last_due_ms equals due_ms
@@ -124,7 +124,7 @@ struct ledger_skip {                     // kind 43: a skip record, the outcome 
     int64_t at_ms;
 };
 
-struct ledger_cursor { // kind 44: the due time up to which a trigger has been processed
+struct ledger_cursor { // kind 0x44: the due time up to which a trigger has been processed
     char job[NAME_JOB_SIZE];
     uint64_t incarnation;
     uint64_t schedule_version;
@@ -134,7 +134,7 @@ struct ledger_cursor { // kind 44: the due time up to which a trigger has been p
     struct ledger_epoch epoch;
 };
 
-struct ledger_segment { // kind 45: a hash-chained chunk of a run's output
+struct ledger_segment { // kind 0x45: a hash-chained chunk of a run's output
     struct run_id run;
     uint32_t index;
     struct hash previous;

@@ -1,4 +1,4 @@
-// member.h - the membership records that a node signs: alive, leave and suspicion (kinds 30, 31, 32).
+// member.h - the membership records that a node signs: alive, leave and suspicion (kinds 0x30, 0x31, 0x32).
 //
 // Decoding follows the conventions of proto/record/authority.h. Each decoder returns 0 or MEMBER_MALFORMED.
 #ifndef PROTO_RECORD_MEMBER_H

@@ -131,7 +131,7 @@ void api_logs_done(struct api *api, struct answer *answer)
         answer->run_prefix[0] ? api_find_run(answer, &run) : choose_due(api, answer);
     if (due && !run)
         run = history_deciding_run(due);
-    if (run && due->task_count) {
+    if (due && run && due->task_count) {
         api_reply_tasks(api, answer, due);
         answer_finish(api->answers, answer, 0);
     } else if (run) {

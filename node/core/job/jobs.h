@@ -184,7 +184,7 @@ struct job_reported {
 struct job_health {
     int64_t bad_ms, good_ms; // due times of the latest failure and success, or 0 if unknown
     uint8_t status;          // enum ledger_status of the latest failure
-    uint8_t wait_s;          // seconds to delay the report, because more records may arrive
+    uint8_t wait_s;          // seconds to wait for further results before reporting to alert channels
     bool is_channel;         // the job is an alert channel (alerts/alert_trigger.h)
     bool is_unreported;      // changed since it was last reported to the alert channels
     // Whether the disk query for the job's recent runs has been sent, and whether it has completed

@@ -143,9 +143,9 @@ void fleet_spread(struct fleet *fleet, const struct record_id *id, struct bytes 
 
 // --- records from other nodes ---
 
-// Verifies a membership record (kinds 30-32) and passes it to gossip. The caller fills in `from`, `is_repair`
-// and `vouched_ms` of `record`. Returns false if the signer is not in the directory yet; the caller may retry
-// later.
+// Verifies a membership record (kinds 0x30-0x32) and passes it to gossip. The caller fills in `from`,
+// `is_repair` and `vouched_ms` of `record`. Returns false if the signer is not in the directory yet; the
+// caller may retry later.
 bool fleet_add_record(struct fleet *fleet, struct bytes bytes, struct gossip_record *record);
 // Reports that a datagram to `to` could not be sent, so that the node at that address is probed indirectly at
 // once.

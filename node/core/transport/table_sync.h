@@ -58,7 +58,7 @@ void sync_drop_waiting(struct sync *sync, size_t at);
 // Drops the waiting records from a node that is no longer trusted.
 void sync_forget(struct net *net, const struct node_id *from);
 
-// Returns true for a membership record (kinds 30-32), which goes to gossip instead of ingest/ingest.h.
+// Returns true for a membership record (kinds 0x30-0x32), which goes to gossip instead of ingest/ingest.h.
 bool sync_is_membership(struct bytes envelope);
 // Verifies and applies a membership record, or queues it if its signer is unknown. `from` is NULL for a
 // record from disk. `vouched_ms` is the time since the signer was last seen alive, according to the sender,

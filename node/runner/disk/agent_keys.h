@@ -1,7 +1,7 @@
 // agent_keys.h - the node's private keys in DIR/net/keys, used only by the network process.
 //
 // `init` or `join` creates them; the runner never reads them. The node id derives from the signing key
-// (Ed25519). A signed record (kind 12) binds the datagram key (X25519) to the signing key.
+// (Ed25519). A signed record (kind 0x12) binds the datagram key (X25519) to the signing key.
 #ifndef NODE_RUNNER_DISK_AGENT_KEYS_H
 #define NODE_RUNNER_DISK_AGENT_KEYS_H
 

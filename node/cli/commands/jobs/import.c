@@ -260,14 +260,16 @@ static void warn_still_in_cron(const struct task *task)
     if (!has_running_lines(&task->import))
         return;
     if (!task->import.jobs[0].item->line)
-        print_notice(
-            "run-parts still runs these programs; after apply, remove the line or job that calls it");
+        print_notice("run-parts still runs these programs; after `katydid apply`, remove the line or job "
+                     "that calls it");
     else if (task->is_copy)
-        print_notice("cron still runs these lines; after apply, stop that with `katydid import crontab %s "
+        print_notice("cron still runs these lines; after `katydid apply`, disable them with `katydid import "
+                     "crontab %s "
                      "--disable-old`",
                      original_of(task).text);
     else
-        print_notice("cron still runs these lines; after apply, repeat this command with --disable-old");
+        print_notice(
+            "cron still runs these lines; after `katydid apply`, repeat this command with --disable-old");
 }
 
 static void print_jobs(const struct command_line *line, const struct import_result *result)

@@ -39,8 +39,8 @@ static bool read_hours(struct parser *parser, const char *value)
     return true;
 }
 
-// Applies a NAME=value line. Returns NULL, or the reason why the setting has no effect. Quotes and blanks are
-// part of the value.
+// Applies a NAME=value line. Returns NULL, or the reason why the setting has no effect. An environment
+// variable keeps the quotes and blanks in its value.
 static const char *read_setting(struct parser *parser, const char *name, const char *value)
 {
     const char *word = arena_text_trim(&parser->imported->arena, value, strlen(value));
@@ -196,9 +196,10 @@ const char *anacrontab_import(struct import_result *imported, const char *path, 
             import_line(&parser, arena_text_format(arena, "%s:%zu: %s", path, number, line), line);
     }
     if (imported->job_count)
-        import_result_advise(imported,
-                             "after apply, comment out these lines in %s or they run twice; leave anacron "
-                             "installed, or /etc/crontab will run cron.daily again",
-                             path);
+        import_result_advise(
+            imported,
+            "after `katydid apply`, comment out these lines in %s or they run twice; leave anacron "
+            "installed, or /etc/crontab will run cron.daily again",
+            path);
     return NULL;
 }

@@ -274,7 +274,7 @@ static void import_object(struct importer *importer, const struct job_file_node 
     if (import_result_end(importer->imported, &job, hint,
                           make_job(importer, &job, job_file_find(object, "spec"))))
         import_result_advise(importer->imported,
-                             "after apply, suspend the old CronJob, or the command will run twice: "
+                             "after `katydid apply`, suspend the old CronJob, or the command will run twice: "
                              "kubectl%s%s patch cronjob %s -p '{\"spec\":{\"suspend\":true}}'",
                              space ? " -n " : "", space ? arena_text_quote(arena, space) : "",
                              arena_text_quote(arena, name));

@@ -226,8 +226,8 @@ static const char *switch_to_root(const struct script *script)
     for (size_t i = 0; i < COUNT_OF(variables); i++)
         if (!import_result_find_variable(job, variables[i][0]) &&
             !(variables[i][1] && import_result_set_variable(job, variables[i][0], variables[i][1])))
-            import_result_note_dropped(job, "the variable %s has the value for root, not for user %s",
-                                       variables[i][0], user);
+            import_result_note_dropped(job, "%s will be set for root, not for user %s", variables[i][0],
+                                       user);
     job->definition.directory = job->definition.directory ? job->definition.directory : home;
     snprintf(job->definition.user, sizeof job->definition.user, "root");
     return user;

@@ -209,11 +209,12 @@ static void advise_disable(struct search *search, const char *verb, const char *
 {
     const char *list = arena_text_from_buffer(search->manager.arena, names), *user = search->manager.user;
     if (*list)
-        import_result_advise(
-            search->imported,
-            "after apply, turn off the old timers%s%s or they run twice (undo: %s): systemctl%s %s --now%s",
-            user ? ", logged in as " : "", user ? arena_text_format(search->manager.arena, "%s,", user) : "",
-            undo, user ? " --user" : "", verb, list);
+        import_result_advise(search->imported,
+                             "after `katydid apply`, turn off the old timers%s%s or they run twice (undo: "
+                             "%s): systemctl%s %s --now%s",
+                             user ? ", logged in as " : "",
+                             user ? arena_text_format(search->manager.arena, "%s,", user) : "", undo,
+                             user ? " --user" : "", verb, list);
 }
 
 static int compare_timers(const void *a, const void *b)

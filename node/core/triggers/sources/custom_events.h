@@ -1,6 +1,6 @@
 // custom_events.h - custom events emitted by operators and nodes, for jobs with an event trigger.
 //
-// An event is a signed record (kind 50) that every node stores until it expires (crdt/event_set.h). Events
+// An event is a signed record (kind 0x50) that every node stores until it expires (crdt/event_set.h). Events
 // spread by gossip and are repaired by anti-entropy, like the job table. A job's owner scans the events that
 // match the trigger's pattern and `from`. Which of them start a run is a pure function of the event set
 // (event_throttle.h), so a new owner reaches the same decision.

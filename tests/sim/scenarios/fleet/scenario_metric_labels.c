@@ -93,7 +93,7 @@ static void start_runs_late(void)
 // Runs jobs on a fleet, then switches a node off. Reports to the alert channel are traffic of class `other`.
 static void run_fleet_with_faults(void)
 {
-    static const struct definition_trigger alerts = {.kind = DEFINITION_NEWS, .changes = DEFINITION_OF_ALL};
+    static const struct definition_trigger alerts = {.kind = DEFINITION_ALERT, .changes = DEFINITION_OF_ALL};
     struct sim *sim = scenario_begin(2, 3, "2026-09-22 10:00:00");
     scenario_define(sim->nodes[0], &(struct sim_job){.name = "phone", .waits = &alerts});
     scenario_define(sim->nodes[0],
