@@ -63,7 +63,7 @@ target_link_libraries(cli PUBLIC core io PRIVATE PkgConfig::yaml PkgConfig::jans
 add_executable(katydid node/main.c)
 target_compile_definitions(katydid PRIVATE _GNU_SOURCE)
 target_link_libraries(katydid PRIVATE cli io)
-# If the linker supports it, group the functions that an idle agent runs, to reduce resident memory (node/os/memory.h).
+# If the linker supports it, group the functions that an idle agent runs, to reduce resident memory (node/os/idle_memory.h).
 set(packaging "${CMAKE_SOURCE_DIR}/tools/packaging")
 set(ordering "LINKER:--symbol-ordering-file=${packaging}/idle.txt,--no-warn-symbol-ordering")
 check_linker_flag(C "${ordering}" orders_functions)

@@ -17,8 +17,8 @@
 #ifndef CRDT_AUTHORITY_LOG_H
 #define CRDT_AUTHORITY_LOG_H
 
-#include "proto/record/authority.h"
-#include "proto/record/envelope.h"
+#include "proto/record/authority_records.h"
+#include "proto/record/signed_envelope.h"
 
 struct authority_log_entry {
     uint64_t number;

@@ -1,6 +1,6 @@
 #include "crdt/directory_node.h"
 
-#include "crdt/scope.h"
+#include "crdt/scope_match.h"
 
 #include <string.h>
 

@@ -2,9 +2,9 @@
 #ifndef CRDT_DIRECTORY_RECORD_H
 #define CRDT_DIRECTORY_RECORD_H
 
-#include "crdt/tree.h"
-#include "proto/record/authority.h"
-#include "proto/record/envelope.h"
+#include "crdt/avl_tree.h"
+#include "proto/record/authority_records.h"
+#include "proto/record/signed_envelope.h"
 
 struct directory_record {
     struct tree_node by_id; // must be the first member

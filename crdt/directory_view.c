@@ -1,6 +1,6 @@
 // directory_view.c - directory queries: lookup, iteration, membership proofs, anti-entropy view and outcome
 // texts.
-#include "crdt/directory.h"
+#include "crdt/node_directory.h"
 
 #include <stdlib.h>
 #include <string.h>

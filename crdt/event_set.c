@@ -3,9 +3,9 @@
 #include <stdlib.h>
 
 #include "crdt/hlc_stamp.h"
-#include "crdt/permission.h"
-#include "crdt/scope.h"
-#include "proto/base/sorted.h"
+#include "crdt/permission_check.h"
+#include "crdt/scope_match.h"
+#include "proto/base/sorted_array.h"
 
 enum { MINUTE_MS = 60000 };
 

@@ -14,9 +14,9 @@
 #ifndef CRDT_EVENT_SET_H
 #define CRDT_EVENT_SET_H
 
-#include "crdt/directory.h"
-#include "proto/base/name.h"
-#include "proto/record/change.h"
+#include "crdt/node_directory.h"
+#include "proto/base/name_validation.h"
+#include "proto/record/change_records.h"
 
 enum { EVENT_SET_SIGNER_COUNT_MAX = LIMIT_EVENT_COUNT_MAX / 4 };
 

@@ -1,4 +1,4 @@
-// reconcile_wire.h - wire format of the set reconciliation messages (crdt/reconcile.h).
+// reconcile_wire.h - wire format of the set reconciliation messages (crdt/set_reconcile.h).
 //
 //   message   version u8 | salt u64 | range...         both sides agree on everything after the last range
 //   range     head u8 | bound | payload                extends from the previous bound to this one
@@ -12,7 +12,7 @@
 #ifndef CRDT_RECONCILE_WIRE_H
 #define CRDT_RECONCILE_WIRE_H
 
-#include "crdt/reconcile.h"
+#include "crdt/set_reconcile.h"
 
 enum reconcile_wire_mode {
     RECONCILE_WIRE_SKIP,

@@ -1,7 +1,7 @@
 #include "crdt/table_record.h"
 
 #include "crdt/hlc_stamp.h"
-#include "crdt/scope.h"
+#include "crdt/scope_match.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -5,10 +5,10 @@
 #ifndef CRDT_TABLE_RECORD_H
 #define CRDT_TABLE_RECORD_H
 
-#include "crdt/fingerprint.h"
-#include "crdt/permission.h"
-#include "crdt/tree.h"
-#include "proto/record/change.h"
+#include "crdt/avl_tree.h"
+#include "crdt/permission_check.h"
+#include "crdt/set_fingerprint.h"
+#include "proto/record/change_records.h"
 #include "proto/record/definition.h"
 
 enum table_record_kind {

@@ -1,5 +1,5 @@
 // table_view.c - job table queries: lookup, iteration, anti-entropy view, digest and outcome texts.
-#include "crdt/table.h"
+#include "crdt/job_table.h"
 
 #include <stdlib.h>
 #include <string.h>

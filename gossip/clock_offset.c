@@ -2,7 +2,7 @@
 
 #include <stdlib.h>
 
-#include "proto/base/sorted.h"
+#include "proto/base/sorted_array.h"
 
 enum {
     SET_MS = 50, // If elapsed wall time and monotonic time differ by more than this, the wall clock was set.

@@ -1,6 +1,6 @@
 #include "gossip/failure_detector.h"
 
-#include "gossip/bootstrap.h"
+#include "gossip/bootstrap_introducers.h"
 #include "gossip/state.h"
 
 // Returns the period over which unscheduled probes are spread. Spreading keeps all nodes from probing a new

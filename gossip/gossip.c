@@ -1,6 +1,6 @@
 #include "gossip/gossip.h"
 
-#include "gossip/bootstrap.h"
+#include "gossip/bootstrap_introducers.h"
 #include "gossip/failure_detector.h"
 #include "gossip/packet_builder.h"
 #include "gossip/state.h"

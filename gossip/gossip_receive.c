@@ -2,7 +2,7 @@
 #include "gossip/failure_detector.h"
 #include "gossip/packet_builder.h"
 #include "gossip/state.h"
-#include "proto/record/envelope.h"
+#include "proto/record/signed_envelope.h"
 
 enum { SEEN_MS = 5000 };
 

@@ -1,6 +1,6 @@
 #include "gossip/member_claims.h"
 
-#include "proto/record/envelope.h"
+#include "proto/record/signed_envelope.h"
 
 #include <stdlib.h>
 #include <string.h>

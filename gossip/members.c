@@ -2,7 +2,7 @@
 
 #include <stdlib.h>
 
-#include "proto/base/sorted.h"
+#include "proto/base/sorted_array.h"
 
 // Allowed state transitions, indexed [from][to]. See the diagram in members.h.
 static const bool allowed[MEMBERS_STATE_COUNT][MEMBERS_STATE_COUNT] = {

@@ -22,11 +22,11 @@
 #define GOSSIP_MEMBERS_H
 
 #include "gossip/clock_offset.h"
-#include "gossip/roundtrip.h"
+#include "gossip/roundtrip_estimate.h"
 #include "gossip/suspicion_timeout.h"
 #include "gossip/timers.h"
 #include "proto/peer/gossip_packet.h"
-#include "proto/record/member.h"
+#include "proto/record/member_records.h"
 
 enum members_state { MEMBERS_ALIVE, MEMBERS_SUSPECT, MEMBERS_DEAD, MEMBERS_LEFT, MEMBERS_STATE_COUNT };
 

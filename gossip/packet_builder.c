@@ -1,8 +1,8 @@
 #include "gossip/packet_builder.h"
 
-#include "gossip/bootstrap.h"
+#include "gossip/bootstrap_introducers.h"
 #include "gossip/state.h"
-#include "proto/record/envelope.h"
+#include "proto/record/signed_envelope.h"
 
 #include <string.h>
 

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "proto/base/sorted.h"
+#include "proto/base/sorted_array.h"
 
 void probe_init(struct probe *probe, struct members *members, struct random *random, uint64_t interval_ms,
                 uint64_t now_ms)

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "proto/base/sorted.h"
+#include "proto/base/sorted_array.h"
 
 enum { MISFITS_MAX = 64 };
 

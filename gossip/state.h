@@ -6,9 +6,9 @@
 
 #include "gossip/digest_mismatch.h"
 #include "gossip/gossip.h"
+#include "gossip/indirect_probe_relay.h"
 #include "gossip/outputs.h"
 #include "gossip/probe.h"
-#include "gossip/probe_relay.h"
 
 enum { STATE_ACCUSER_COUNT_MAX = 8, STATE_SEEN_COUNT = 1024 };
 
@@ -45,7 +45,8 @@ struct gossip {
     size_t seed_count;
     size_t seed_next;
 
-    uint64_t introducer_ms; // next time to ask for a member list during startup (gossip/bootstrap.h)
+    uint64_t
+        introducer_ms; // next time to ask for a member list during startup (gossip/bootstrap_introducers.h)
     struct node_id inviter; // first peer to send a member list while we knew few members, or zero
     size_t admitted_count;  // number of admitted nodes, including those never seen
     size_t start_count;     // members that joined or restarted since this process started

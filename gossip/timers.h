@@ -1,11 +1,11 @@
-// timers.h - intrusive timers, ordered by a binary heap (proto/base/heap.h).
+// timers.h - intrusive timers, ordered by a binary heap (proto/base/timer_heap.h).
 //
 // An entry must not move in memory while it is set. Timers with the same due time fire in the order in which
 // they were set, so replays are deterministic.
 #ifndef GOSSIP_TIMERS_H
 #define GOSSIP_TIMERS_H
 
-#include "proto/base/heap.h"
+#include "proto/base/timer_heap.h"
 
 struct timers_entry {
     uint64_t due_ms;

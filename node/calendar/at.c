@@ -3,7 +3,7 @@
 #include <stdlib.h>
 
 #include "proto/base/limits.h"
-#include "proto/base/sorted.h"
+#include "proto/base/sorted_array.h"
 
 bool at_init(const int64_t *instants_ms, size_t count, struct at *ret, struct trigger_error *ret_error)
 {

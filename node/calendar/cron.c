@@ -1,6 +1,6 @@
 #include "node/calendar/cron.h"
 
-#include "node/calendar/calendar.h"
+#include "node/calendar/calendar_arithmetic.h"
 #include "proto/base/limits.h"
 
 enum {

@@ -18,8 +18,8 @@
 #define NODE_CALENDAR_CRON_H
 
 #include "node/calendar/cron_days.h"
+#include "node/calendar/time_zone_tzif.h"
 #include "node/calendar/trigger_error.h"
-#include "node/calendar/zone.h"
 
 // A job's policy for daylight saving time (DST) changes. With a zeroed struct, a skipped time fires right
 // after the jump and a repeated time fires once.

@@ -1,6 +1,6 @@
 #include "node/calendar/cron_days.h"
 
-#include "node/calendar/calendar.h"
+#include "node/calendar/calendar_arithmetic.h"
 
 enum {
     FEBRUARY = 2,

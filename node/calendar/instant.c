@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "node/calendar/ascii.h"
-#include "node/calendar/calendar.h"
+#include "node/calendar/calendar_arithmetic.h"
 #include "proto/base/limits.h"
 
 #define FORM_TEXT "write 2027-03-28T01:30, with :SS and an offset (Z or +01:00) where needed"

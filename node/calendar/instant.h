@@ -7,8 +7,8 @@
 #ifndef NODE_CALENDAR_INSTANT_H
 #define NODE_CALENDAR_INSTANT_H
 
+#include "node/calendar/time_zone_tzif.h"
 #include "node/calendar/trigger_error.h"
-#include "node/calendar/zone.h"
 #include "proto/base/time_text.h"
 
 struct instant {

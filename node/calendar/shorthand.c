@@ -4,7 +4,7 @@
 
 #include "node/calendar/ascii.h"
 #include "node/calendar/duration.h"
-#include "node/calendar/every.h"
+#include "node/calendar/every_interval.h"
 #include "proto/base/limits.h"
 
 // A range of text, [start, end), without surrounding whitespace.

@@ -2,7 +2,7 @@
 
 #include <stdio.h>
 
-#include "proto/base/name.h"
+#include "proto/base/name_validation.h"
 
 // Returns the byte length of the first character of a non-empty text, or 0 if that character must be escaped.
 static size_t printable_size(const char *text)

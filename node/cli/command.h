@@ -1,6 +1,7 @@
 // command.h - the command table: names, arguments, options, help text and handlers.
 //
-// The parser (command_line.h), help, completion, man pages and reference documentation all read this table.
+// The parser (command_line_parser.h), help, completion, man pages and reference documentation all read this
+// table.
 #ifndef NODE_CLI_COMMAND_H
 #define NODE_CLI_COMMAND_H
 

@@ -6,8 +6,8 @@
 #include "node/cli/commands.h"
 #include "node/cli/output/print.h"
 #include "node/io/daemon.h"
-#include "node/runner/sandbox/network_child.h"
-#include "node/runner/watch/watch.h"
+#include "node/runner/sandbox/network_child_supervisor.h"
+#include "node/runner/watch/watch_and_debounce.h"
 
 static const struct command_group *const GROUPS[] = {&command_fleet, &command_jobs, &command_history,
                                                      &command_program};

@@ -4,7 +4,7 @@
 #ifndef NODE_CLI_COMMANDS_H
 #define NODE_CLI_COMMANDS_H
 
-#include "node/cli/command_line.h"
+#include "node/cli/command_line_parser.h"
 
 int commands_add(const struct command_line *line);
 int commands_agent(const struct command_line *line);

@@ -7,12 +7,12 @@
 #include <string.h>
 
 #include "node/cli/client/client.h"
-#include "node/cli/client/location.h"
+#include "node/cli/client/directory_location.h"
 #include "node/cli/commands.h"
 #include "node/cli/help_topics.h"
 #include "node/cli/output/print.h"
 #include "proto/base/base.h"
-#include "proto/base/name.h"
+#include "proto/base/name_validation.h"
 
 enum { TIMEOUT_MS = 2000 }; // short, because the user is waiting after pressing Tab
 

@@ -7,7 +7,7 @@
 #include "node/cli/nearest.h"
 #include "node/cli/output/json_output.h"
 #include "node/cli/output/print.h"
-#include "node/cli/output/terminal.h"
+#include "node/cli/output/terminal_escaping.h"
 #include "node/cli/output/wrap.h"
 
 enum {

@@ -37,7 +37,7 @@
 #include "node/core/triggers/sources/job_completions.h"
 #include "node/core/triggers/sources/member_events.h"
 #include "node/core/triggers/triggers.h"
-#include "proto/base/heap.h"
+#include "proto/base/timer_heap.h"
 #include "proto/reason/reason.h"
 
 #include <stdio.h>

@@ -2,9 +2,9 @@
 #include "node/core/core.h"
 
 #include "crdt/authority_log.h"
-#include "crdt/directory.h"
 #include "crdt/event_set.h"
-#include "crdt/table.h"
+#include "crdt/job_table.h"
+#include "crdt/node_directory.h"
 #include "node/core/core_state.h"
 #include "node/core/handlers/membership_change.h"
 #include "node/core/ingest/retired_schedules.h"

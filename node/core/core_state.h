@@ -8,7 +8,7 @@
 #include "node/core/groups/concurrency_groups.h"
 #include "node/core/ingest/ingest.h"
 #include "node/core/job/jobs.h"
-#include "node/core/membership/fleet.h"
+#include "node/core/membership/fleet_membership.h"
 #include "node/core/ownership/takeover.h"
 #include "node/core/query/pending_answer.h"
 #include "node/core/replication/ledger.h"

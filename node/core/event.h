@@ -7,10 +7,10 @@
 #ifndef NODE_CORE_EVENT_H
 #define NODE_CORE_EVENT_H
 
-#include "proto/local/control.h"
+#include "proto/local/control_protocol.h"
 #include "proto/local/runner_frame.h"
-#include "proto/record/ledger.h"
-#include "proto/record/member.h"
+#include "proto/record/ledger_records.h"
+#include "proto/record/member_records.h"
 
 enum event_kind {
     EVENT_BOOT,            // the first event; gives the node its identity

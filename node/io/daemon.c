@@ -15,18 +15,18 @@
 #include "node/io/control_server.h"
 #include "node/io/daemon_options.h"
 #include "node/io/http/http_thread.h"
-#include "node/io/interfaces.h"
+#include "node/io/interface_monitor.h"
 #include "node/io/output_reader.h"
 #include "node/io/runner_peer.h"
 #include "node/io/store/store.h"
 #include "node/io/timer.h"
 #include "node/os/clock.h"
-#include "node/os/memory.h"
+#include "node/os/idle_memory.h"
 #include "node/os/process_log.h"
 #include "node/os/sleep_gap.h"
 #include "node/runner/disk/agent_keys.h"
-#include "node/runner/sandbox/confine.h"
-#include "node/runner/sandbox/network_child.h"
+#include "node/runner/sandbox/confine_process.h"
+#include "node/runner/sandbox/network_child_supervisor.h"
 
 enum {
     STORE_BATCH_COUNT = 64,              // store replies processed per loop iteration

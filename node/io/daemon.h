@@ -1,8 +1,8 @@
 // daemon.h - the network process: connects the I/O modules to the core, runs the event loop, and shuts down.
 //
-// The runner starts it (node/runner/sandbox/network_child.h) in DIR/net with three descriptors. Options
-// follow the process name:
-//     --listen ADDR:PORT      repeatable; see listen.h
+// The runner starts it (node/runner/sandbox/network_child_supervisor.h) in DIR/net with three descriptors.
+// Options follow the process name:
+//     --listen ADDR:PORT      repeatable; see listen_addresses.h
 //     --advertise ADDR[:PORT] repeatable; numeric
 //     --seed ADDR:PORT        repeatable; address of another node
 //     --beacon no             disables multicast discovery
@@ -12,7 +12,7 @@
 #ifndef NODE_IO_DAEMON_H
 #define NODE_IO_DAEMON_H
 
-// Returns the exit status: one of CHILD_STATUS_* (node/runner/sandbox/network_child.h).
+// Returns the exit status: one of CHILD_STATUS_* (node/runner/sandbox/network_child_supervisor.h).
 int daemon_main(int argc, char **argv);
 
 #endif

@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "node/os/socket.h"
+#include "node/os/socket_address.h"
 
 struct list {
     const char *option;

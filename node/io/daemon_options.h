@@ -2,8 +2,8 @@
 #ifndef NODE_IO_DAEMON_OPTIONS_H
 #define NODE_IO_DAEMON_OPTIONS_H
 
-#include "node/io/http/auth.h"
-#include "node/io/listen.h"
+#include "node/io/http/http_auth.h"
+#include "node/io/listen_addresses.h"
 #include "proto/record/resources.h"
 
 struct daemon_options {

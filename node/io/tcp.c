@@ -7,7 +7,7 @@
 #include <sys/socket.h>
 
 #include "node/os/clock.h"
-#include "node/os/socket.h"
+#include "node/os/socket_address.h"
 
 // Reads are small because libuv does up to 32 in a row. Verifying the signatures in that much data must not
 // block the loop for long.

@@ -8,7 +8,7 @@
 #include <string.h>
 #include <sys/socket.h>
 
-#include "node/os/socket.h"
+#include "node/os/socket_address.h"
 
 struct udp_write {
     uv_udp_send_t request;

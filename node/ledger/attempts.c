@@ -1,8 +1,8 @@
 #include "node/ledger/attempts.h"
 
-#include "node/ledger/occurrence.h"
-#include "node/ledger/row.h"
-#include "proto/base/sorted.h"
+#include "node/ledger/occurrence_id.h"
+#include "node/ledger/row_accessors.h"
+#include "proto/base/sorted_array.h"
 
 #include <stdio.h>
 #include <stdlib.h>

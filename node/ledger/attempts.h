@@ -10,12 +10,12 @@
 // and fences off earlier attempts. An owner's own claim is also superseded once it dispatches the attempt to
 // another executor (scheduler/remote_dispatch.h).
 //
-// The tasks of a fan-out run (proto/record/spread.h) are kept until that run is settled.
+// The tasks of a fan-out run (proto/record/spread_settings.h) are kept until that run is settled.
 #ifndef NODE_LEDGER_ATTEMPTS_H
 #define NODE_LEDGER_ATTEMPTS_H
 
 #include "proto/base/ids.h"
-#include "proto/record/ledger.h"
+#include "proto/record/ledger_records.h"
 
 struct attempt {
     uint32_t number;           // counts from 1

@@ -1,7 +1,7 @@
 #include "node/ledger/circuit_breaker.h"
 
 #include "node/ledger/retry_backoff.h"
-#include "proto/base/sorted.h"
+#include "proto/base/sorted_array.h"
 #include "proto/reason/reason.h"
 #include "proto/record/definition.h"
 

@@ -1,8 +1,8 @@
 #include "node/ledger/history_page.h"
 
 #include "node/core/event.h"
-#include "node/ledger/row.h"
-#include "proto/base/sorted.h"
+#include "node/ledger/row_accessors.h"
+#include "proto/base/sorted_array.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -10,7 +10,7 @@
 #ifndef NODE_LEDGER_HISTORY_PAGE_H
 #define NODE_LEDGER_HISTORY_PAGE_H
 
-#include "node/ledger/history.h"
+#include "node/ledger/history_merge.h"
 
 enum { HISTORY_PAGE_BUCKETS = 64 };
 

@@ -1,9 +1,9 @@
-#include "node/ledger/history.h"
+#include "node/ledger/history_merge.h"
 
-#include "node/calendar/due.h"
+#include "node/calendar/due_times.h"
 #include "proto/base/ids.h"
-#include "proto/base/sorted.h"
-#include "proto/record/ledger.h"
+#include "proto/base/sorted_array.h"
+#include "proto/record/ledger_records.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -2,7 +2,7 @@
 
 #include "crdt/hlc_stamp.h"
 #include "node/ledger/attempts.h"
-#include "node/ledger/occurrence.h"
+#include "node/ledger/occurrence_id.h"
 #include "proto/record/definition.h"
 
 #include <string.h>

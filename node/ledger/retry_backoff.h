@@ -7,7 +7,7 @@
 #define NODE_LEDGER_RETRY_BACKOFF_H
 
 #include "proto/base/ids.h"
-#include "proto/record/ledger.h"
+#include "proto/record/ledger_records.h"
 
 struct definition;
 struct attempt_table;
@@ -36,8 +36,8 @@ int64_t retry_delay_ms(const struct definition *definition, uint32_t attempt, en
 int64_t retry_wait_ms(const struct definition *definition, const struct attempts_key *key, uint32_t attempt,
                       enum ledger_status status);
 // Finds the occurrence's next retry. Returns false if there is none; a first attempt is not a retry. For a
-// rollout that was stopped or resumed (rollout.h), an attempt that is already claimed is returned even if the
-// retry policy allows none.
+// rollout that was stopped or resumed (rollout_batches.h), an attempt that is already claimed is returned
+// even if the retry policy allows none.
 bool retry_find(const struct definition *definition, const struct attempts_row *due, struct retry *ret);
 
 struct retry_crashes {

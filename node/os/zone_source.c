@@ -7,7 +7,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "node/calendar/zone.h"
+#include "node/calendar/time_zone_tzif.h"
 #include "node/calendar/zone_link.h"
 #include "node/os/file.h"
 #include "proto/base/limits.h"

@@ -19,9 +19,9 @@
 
 #include "proto/base/ids.h"
 #include "proto/base/limits.h"
-#include "proto/record/ledger.h"
-#include "proto/record/member.h"
-#include "proto/record/spread.h"
+#include "proto/record/ledger_records.h"
+#include "proto/record/member_records.h"
+#include "proto/record/spread_settings.h"
 
 enum {
     FRAME_MALFORMED = 1,
@@ -87,7 +87,7 @@ enum {
 };
 
 // Numbers of the runner rules (docs/protocol.md) that deny a start because of the job's conditions
-// (proto/record/conditions.h).
+// (proto/record/conditions_format.h).
 enum {
     FRAME_RULE_NOT_NOW = 9, // a condition is not met; the reason includes the measured value
     FRAME_RULE_NO_SENSOR,   // this machine lacks a required sensor

@@ -2,9 +2,9 @@
 //
 //     node id 16 | signature 64 | list of records that prove the identity (proto/peer/message.h)
 //
-// The node key signs "katydid-call-1\0" followed by the handshake hash (proto/transport/stream.h), so the
-// signature cannot be replayed on another connection. The handshake proves possession of the datagram key,
-// and the node's keys record binds the two keys. A record that claims another node's datagram key is
+// The node key signs "katydid-call-1\0" followed by the handshake hash (proto/transport/encrypted_stream.h),
+// so the signature cannot be replayed on another connection. The handshake proves possession of the datagram
+// key, and the node's keys record binds the two keys. A record that claims another node's datagram key is
 // therefore useless.
 #ifndef PROTO_PEER_LINK_HELLO_H
 #define PROTO_PEER_LINK_HELLO_H

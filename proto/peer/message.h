@@ -1,9 +1,9 @@
 // message.h - the messages that two nodes exchange over a link.
 //
-// The type is the type byte of the stream frame (proto/transport/stream.h). Bodies are little endian; texts
-// and blobs are prefixed with their length, lists with their count. Every count and size is checked against
-// the body (at most LIMIT_STREAM_FRAME_SIZE_MAX) before memory is allocated. Views point into the body.
-// Decoders return 0 or MESSAGE_MALFORMED; a malformed message closes the link.
+// The type is the type byte of the stream frame (proto/transport/encrypted_stream.h). Bodies are little
+// endian; texts and blobs are prefixed with their length, lists with their count. Every count and size is
+// checked against the body (at most LIMIT_STREAM_FRAME_SIZE_MAX) before memory is allocated. Views point into
+// the body. Decoders return 0 or MESSAGE_MALFORMED; a malformed message closes the link.
 //
 // The protocol can be extended in two ways:
 //  - A new field is appended to the body. Decoders ignore trailing bytes. (PROBE, RECONCILE, DETOUR, CLONE,
@@ -16,8 +16,8 @@
 #include "proto/base/arena.h"
 #include "proto/base/ids.h"
 #include "proto/base/limits.h"
-#include "proto/base/name.h"
-#include "proto/record/ledger.h"
+#include "proto/base/name_validation.h"
+#include "proto/record/ledger_records.h"
 
 enum message_type {
     // Signed records of the authority log, node directory or job table, sent unasked or in reply to a request
@@ -49,13 +49,14 @@ enum message_type {
     // record
     MESSAGE_MEMBERS,
     MESSAGE_DISPATCH,  // remote dispatch of one attempt, between a job's owner and its executor
-    MESSAGE_PERMITS,   // all permits of a group that the sender holds or wants (proto/peer/permit_list.h)
+    MESSAGE_PERMITS,   // all permits of a group that the sender holds or wants
+                       // (proto/peer/permit_list_message.h)
     MESSAGE_PERMITTED, // the group owner's reply to MESSAGE_PERMITS
     MESSAGE_HEALTH,    // health of the sender's jobs, for the receiver's alert channels
     // Requests MESSAGE_HEALTH for the jobs that it lists; has the same layout as MESSAGE_HEALTH
     MESSAGE_HEALTH_WANT,
     MESSAGE_WATCH,        // starts, renews or ends a subscription to the receiver's runs
-    MESSAGE_WATCH_EVENTS, // list of encoded control replies (proto/local/control.h) for a subscriber
+    MESSAGE_WATCH_EVENTS, // list of encoded control replies (proto/local/control_protocol.h) for a subscriber
     // Requests MESSAGE_MEMBERS. Body: u8 (1 if sent in response to the peer's own request) | u16 count | u64
     // fingerprint of each member record that the sender already has.
     MESSAGE_MEMBERS_WANT,
@@ -316,7 +317,8 @@ size_t message_health_encode(const struct message_health *items, size_t count, s
 struct message_metrics {
     struct message_health_list jobs;
     char last_job[NAME_JOB_SIZE]; // the next page starts after this job
-    struct bytes metrics; // on the last page only: an encoded CONTROL_REPLY_METRICS (proto/local/control.h)
+    struct bytes
+        metrics; // on the last page only: an encoded CONTROL_REPLY_METRICS (proto/local/control_protocol.h)
 };
 
 // A reply to a query. The sections that do not belong to the query's type are empty.

@@ -23,7 +23,7 @@
 #ifndef PROTO_REASON_REASON_H
 #define PROTO_REASON_REASON_H
 
-#include "proto/base/name.h"
+#include "proto/base/name_validation.h"
 #include "proto/reason/reason_table.h"
 
 enum {

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "proto/base/text.h"
-#include "proto/codec/codec.h"
+#include "proto/codec/protobuf_codec.h"
 #include "proto/record/definition.pb-c.h"
 
 _Static_assert((int)DEFINITION_MALFORMED == (int)CODEC_MALFORMED, "error codes must match");

@@ -1,16 +1,16 @@
 // definition.h - the job definition, a record signed by an operator (kind 0x20).
 //
-// Decoding follows the conventions of proto/record/authority.h. Durations and instants are in milliseconds. A
-// zero duration or count selects the default (DEFINITION_..._DEFAULT below), so a record holds only what its
-// author specified. The encoder omits empty text, so NULL and "" are equivalent.
+// Decoding follows the conventions of proto/record/authority_records.h. Durations and instants are in
+// milliseconds. A zero duration or count selects the default (DEFINITION_..._DEFAULT below), so a record
+// holds only what its author specified. The encoder omits empty text, so NULL and "" are equivalent.
 #ifndef PROTO_RECORD_DEFINITION_H
 #define PROTO_RECORD_DEFINITION_H
 
-#include "proto/record/authority.h"
-#include "proto/record/conditions.h"
+#include "proto/record/authority_records.h"
+#include "proto/record/conditions_format.h"
 #include "proto/record/definition_options.h"
 #include "proto/record/resources.h"
-#include "proto/record/spread.h"
+#include "proto/record/spread_settings.h"
 
 enum definition_trigger_kind {
     DEFINITION_CRON = 1,

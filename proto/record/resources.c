@@ -3,8 +3,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "proto/base/name.h"
-#include "proto/codec/codec.h"
+#include "proto/base/name_validation.h"
+#include "proto/codec/protobuf_codec.h"
 
 static const char UNITS[] = "KMGT"; // size suffixes, in ascending order
 

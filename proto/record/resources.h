@@ -32,7 +32,7 @@ struct resources {
     size_t count;
 };
 
-// Codec table for any message with a name in field 1 and an amount in field 2 (proto/codec/codec.h).
+// Codec table for any message with a name in field 1 and an amount in field 2 (proto/codec/protobuf_codec.h).
 extern const struct codec_record resources_record;
 #define RESOURCES_ROW(field, type, member)                                                                   \
     {                                                                                                        \

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "proto/base/sorted.h"
+#include "proto/base/sorted_array.h"
 
 _Static_assert((int)DATAGRAM_KEY_SIZE == (int)DH_SIZE, "the pairwise secret is used as a hash key");
 

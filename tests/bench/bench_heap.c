@@ -16,12 +16,12 @@
 #include <unistd.h>
 #include <uv.h>
 
-#include "node/calendar/every.h"
+#include "node/calendar/every_interval.h"
 #include "node/calendar/trigger_error.h"
 #include "node/core/event.h"
 #include "node/io/timer.h"
 #include "node/os/clock.h"
-#include "proto/base/heap.h"
+#include "proto/base/timer_heap.h"
 
 enum { BATCH = 64, PERIOD_MS = 1000 };
 

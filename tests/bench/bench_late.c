@@ -20,7 +20,7 @@
 #include "node/core/event.h"
 #include "node/io/timer.h"
 #include "node/os/clock.h"
-#include "proto/base/heap.h"
+#include "proto/base/timer_heap.h"
 
 struct bench {
     uv_loop_t loop;

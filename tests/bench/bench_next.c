@@ -12,10 +12,10 @@
 #include <string.h>
 #include <time.h>
 
-#include "node/calendar/calendar.h"
-#include "node/calendar/trigger.h"
+#include "node/calendar/calendar_arithmetic.h"
+#include "node/calendar/calendar_trigger.h"
+#include "node/calendar/time_zone_tzif.h"
 #include "node/calendar/trigger_error.h"
-#include "node/calendar/zone.h"
 #include "proto/base/limits.h"
 
 enum { REPEAT_COUNT = 5, START_COUNT_MAX = 200, ZONE_COUNT_MAX = 2000 };

@@ -12,8 +12,8 @@
 #include <string.h>
 
 #include "node/calendar/cron.h"
+#include "node/calendar/time_zone_tzif.h"
 #include "node/calendar/trigger_error.h"
-#include "node/calendar/zone.h"
 #include "tests/unit/support/support_zone.h"
 
 enum {

@@ -5,7 +5,7 @@
 
 #include "node/calendar/at.h"
 #include "node/calendar/cron.h"
-#include "node/calendar/every.h"
+#include "node/calendar/every_interval.h"
 #include "proto/base/limits.h"
 
 static inline bool at_is_due(const struct at *at, int64_t due_ms)

@@ -49,10 +49,10 @@ def violations_of(path, lines, generated):
 
 def self_test():
     planted = [
-        ("gossip/a.c", '#include "crdt/table.h"'),
+        ("gossip/a.c", '#include "crdt/job_table.h"'),
         ("proto/a.c", '#include "base.h"'),
         ("node/core/a.c", '#include "node/os/clock.h"'),
-        ("node/core/a.c", '#include "proto/record/ledger.pb-c.h"'),
+        ("node/core/a.c", '#include "proto/record/ledger_records.pb-c.h"'),
     ]
     for path, line in planted:
         assert list(violations_of(path, [line], {})), (path, line)

@@ -30,8 +30,8 @@ ORDER = [
     ["node/os"],
     *modules("node/runner", "disk dns sandbox trust exec conditions watch authorize upgrade loop"),
     *modules("node/io", "store json event_feed+control_server http ."),
-    *modules("node/cli", "command+command_group+nearest output command_line jobfile "
-                         "import import/cron import/systemd import/kubernetes keys client/location setup/service_manager client setup options "
+    *modules("node/cli", "command+command_group+nearest output command_line_parser jobfile "
+                         "import import/cron import/systemd import/kubernetes keys client/directory_location setup/service_manager client setup options "
                          "validate notify doctor commands/jobs+commands/history+commands/fleet+."),
     ["node/main"],
 ]

@@ -1,7 +1,7 @@
 // fuzz_authority.c - round-trips the bodies of authority and directory records. The first byte selects the
 // record kind.
-#include "proto/record/authority.h"
-#include "proto/record/envelope.h"
+#include "proto/record/authority_records.h"
+#include "proto/record/signed_envelope.h"
 #include "tests/fuzz/fuzz.h"
 #include "tests/fuzz/round_trip.h"
 

@@ -1,7 +1,7 @@
 // fuzz_change.c - round-trips pauses, deletions, run requests and events. The first byte selects the record
 // kind.
-#include "proto/record/change.h"
-#include "proto/record/envelope.h"
+#include "proto/record/change_records.h"
+#include "proto/record/signed_envelope.h"
 #include "tests/fuzz/fuzz.h"
 #include "tests/fuzz/round_trip.h"
 

@@ -1,6 +1,6 @@
 // fuzz_control.c - checks that any control socket message is either rejected or survives a round trip. An odd
 // first byte selects a reply, an even one a request.
-#include "proto/local/control.h"
+#include "proto/local/control_protocol.h"
 #include "tests/fuzz/fuzz.h"
 
 static void check_request(struct bytes input)

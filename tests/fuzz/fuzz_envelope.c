@@ -1,6 +1,6 @@
 // fuzz_envelope.c - parses arbitrary bytes as a signed record. If parsing succeeds, the header must match the
 // bytes and signature verification must fail.
-#include "proto/record/envelope.h"
+#include "proto/record/signed_envelope.h"
 #include "tests/fuzz/fuzz.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)

@@ -3,8 +3,8 @@
 #include <string.h>
 
 #include "node/cli/jobfile/job_change.h"
-#include "node/cli/jobfile/job_set.h"
-#include "node/cli/jobfile/job_yaml.h"
+#include "node/cli/jobfile/job_set_loader.h"
+#include "node/cli/jobfile/job_yaml_export.h"
 #include "tests/fuzz/fuzz.h"
 
 static const struct job_schema_context CONTEXT = {.user = "ops", .user_hint = "", .now_ms = 1795694400000};

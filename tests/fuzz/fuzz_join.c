@@ -4,7 +4,7 @@
 // operator, the inviting node or the joining node. If they are accepted, they must admit the joining node's
 // key through an authorized invite for its token.
 #include "node/cli/setup/join_verify.h"
-#include "proto/peer/join.h"
+#include "proto/peer/join_messages.h"
 #include "proto/record/record_batch.h"
 #include "tests/fuzz/fuzz.h"
 

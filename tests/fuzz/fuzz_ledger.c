@@ -1,7 +1,7 @@
 // fuzz_ledger.c - round-trips claims, results, skip records, cursors and log segments. The first byte selects
 // the kind.
-#include "proto/record/envelope.h"
-#include "proto/record/ledger.h"
+#include "proto/record/ledger_records.h"
+#include "proto/record/signed_envelope.h"
 #include "tests/fuzz/fuzz.h"
 #include "tests/fuzz/round_trip.h"
 

@@ -2,8 +2,8 @@
 // that the rest is an address in text form.
 #include <string.h>
 
-#include "proto/record/envelope.h"
-#include "proto/record/member.h"
+#include "proto/record/member_records.h"
+#include "proto/record/signed_envelope.h"
 #include "tests/fuzz/fuzz.h"
 #include "tests/fuzz/round_trip.h"
 

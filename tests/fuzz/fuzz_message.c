@@ -1,6 +1,6 @@
 // fuzz_message.c - passes the same input to the decoder of every peer message.
 #include "proto/peer/message.h"
-#include "proto/peer/permit_list.h"
+#include "proto/peer/permit_list_message.h"
 
 #include <string.h>
 

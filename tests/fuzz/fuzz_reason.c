@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "node/calendar/zone.h"
+#include "node/calendar/time_zone_tzif.h"
 #include "node/cli/output/local_time.h"
 #include "proto/reason/reason.h"
 #include "tests/fuzz/fuzz.h"

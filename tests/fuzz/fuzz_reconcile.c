@@ -2,7 +2,7 @@
 //
 // The first byte is half the item count, the second sets the spacing of the stamps, and the rest is the
 // message. The reply must fit in a frame, be accepted by a peer, and name only items in the set.
-#include "crdt/reconcile.h"
+#include "crdt/set_reconcile.h"
 #include "tests/fuzz/fuzz.h"
 
 #include <stdlib.h>

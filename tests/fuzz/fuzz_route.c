@@ -6,9 +6,9 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "node/io/http/auth.h"
-#include "node/io/http/route.h"
-#include "node/os/socket.h"
+#include "node/io/http/http_auth.h"
+#include "node/io/http/route_table.h"
+#include "node/os/socket_address.h"
 #include "tests/fuzz/fuzz.h"
 
 static bool admit(struct http *http, struct http_client *client, const struct http_request *request)

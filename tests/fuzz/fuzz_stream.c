@@ -1,7 +1,7 @@
 // fuzz_stream.c - feeds arbitrary bytes, in arbitrary pieces, to both ends of an encrypted stream in every
 // state. Also sends valid frames with fragmentation and bit flips: they must arrive intact and in order up to
 // the first flip.
-#include "proto/transport/stream.h"
+#include "proto/transport/encrypted_stream.h"
 #include "tests/fuzz/fuzz.h"
 
 #include <string.h>

@@ -4,7 +4,7 @@
 // records in order and sees the revocation midway. The other applies them in reverse and has the revocation
 // from the start. Both must reach the same digest, before and after pruning, and their fingerprints must
 // match their live lists. Kind 6 uses the rest of the input as a raw record body.
-#include "crdt/table.h"
+#include "crdt/job_table.h"
 #include "tests/fuzz/fuzz.h"
 #include "tests/fuzz/trust.h"
 

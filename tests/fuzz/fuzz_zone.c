@@ -1,8 +1,8 @@
 // fuzz_zone.c - checks that any TZif file is either rejected or converts consistently between UTC and local
 // time.
 #include "node/calendar/cron.h"
+#include "node/calendar/time_zone_tzif.h"
 #include "node/calendar/trigger_error.h"
-#include "node/calendar/zone.h"
 #include "tests/calendar/is_due.h"
 #include "tests/fuzz/fuzz.h"
 

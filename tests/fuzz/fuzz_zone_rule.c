@@ -5,10 +5,10 @@
 #include <string.h>
 
 #include "node/calendar/cron.h"
+#include "node/calendar/posix_zone_rule.h"
 #include "node/calendar/text/dst_note.h"
+#include "node/calendar/time_zone_tzif.h"
 #include "node/calendar/trigger_error.h"
-#include "node/calendar/zone.h"
-#include "node/calendar/zone_rule.h"
 #include "tests/calendar/is_due.h"
 #include "tests/fuzz/fuzz.h"
 #include "tests/fuzz/rule_zone.h"

@@ -2,7 +2,7 @@
 #ifndef TESTS_FUZZ_RULE_ZONE_H
 #define TESTS_FUZZ_RULE_ZONE_H
 
-#include "node/calendar/zone.h"
+#include "node/calendar/time_zone_tzif.h"
 
 static inline void rule_zone_add_block(struct buffer *file)
 {

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "node/cli/client/location.h"
+#include "node/cli/client/directory_location.h"
 #include "node/cli/help_topics.h"
 
 static const char DESCRIPTION[] =

@@ -1,6 +1,6 @@
 #include "node/calendar/text/dst_note.h"
 
-#include "node/calendar/calendar.h"
+#include "node/calendar/calendar_arithmetic.h"
 #include "node/calendar/text/phrase.h"
 
 static struct dst_note_change change_at(const struct zone *zone, int64_t at_s)

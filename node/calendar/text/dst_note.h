@@ -1,7 +1,7 @@
 // dst_note.h - explains to users how a daylight saving time (DST) change affects a local time or due time.
 //
 // Only changes of the UTC offset count, not those of the abbreviation. Instants are Unix seconds, and local
-// times are wall-clock seconds since 1970-01-01T00:00:00 (calendar/zone.h). Examples:
+// times are wall-clock seconds since 1970-01-01T00:00:00 (calendar/time_zone_tzif.h). Examples:
 //
 //   02:30 does not exist (the clock jumps 02:00 -> 03:00)
 //   02:30 occurs twice (the clock goes back 03:00 -> 02:00): this is the first
@@ -9,7 +9,7 @@
 #ifndef NODE_CALENDAR_TEXT_DST_NOTE_H
 #define NODE_CALENDAR_TEXT_DST_NOTE_H
 
-#include "node/calendar/zone.h"
+#include "node/calendar/time_zone_tzif.h"
 
 enum {
     DST_NOTE_TEXT_SIZE = 128,

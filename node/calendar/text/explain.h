@@ -12,7 +12,7 @@
 
 #include "node/calendar/at.h"
 #include "node/calendar/cron.h"
-#include "node/calendar/every.h"
+#include "node/calendar/every_interval.h"
 
 enum {
     EXPLAIN_TEXT_SIZE = 1024,

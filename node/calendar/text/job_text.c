@@ -1,7 +1,7 @@
 #include "node/calendar/text/job_text.h"
 
 #include "node/calendar/ascii.h"
-#include "node/calendar/due.h"
+#include "node/calendar/due_times.h"
 #include "node/calendar/text/trigger_text.h"
 #include "node/calendar/text/wall_time.h"
 

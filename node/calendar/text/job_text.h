@@ -2,7 +2,7 @@
 #ifndef NODE_CALENDAR_TEXT_JOB_TEXT_H
 #define NODE_CALENDAR_TEXT_JOB_TEXT_H
 
-#include "node/calendar/zone.h"
+#include "node/calendar/time_zone_tzif.h"
 #include "proto/record/definition.h"
 
 struct job_text_viewer {

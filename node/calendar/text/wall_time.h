@@ -2,8 +2,8 @@
 #ifndef NODE_CALENDAR_TEXT_WALL_TIME_H
 #define NODE_CALENDAR_TEXT_WALL_TIME_H
 
-#include "node/calendar/calendar.h"
-#include "node/calendar/zone.h"
+#include "node/calendar/calendar_arithmetic.h"
+#include "node/calendar/time_zone_tzif.h"
 
 enum { WALL_TIME_TEXT_SIZE = 64 };
 

@@ -10,7 +10,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#include "node/cli/client/location.h"
+#include "node/cli/client/directory_location.h"
 #include "node/cli/output/print.h"
 #include "node/cli/setup/service_manager.h"
 #include "node/os/clock.h"

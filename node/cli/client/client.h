@@ -5,8 +5,8 @@
 #ifndef NODE_CLI_CLIENT_CLIENT_H
 #define NODE_CLI_CLIENT_CLIENT_H
 
-#include "node/cli/command_line.h"
-#include "proto/local/control.h"
+#include "node/cli/command_line_parser.h"
+#include "proto/local/control_protocol.h"
 
 enum {
     CLIENT_NOTICE_MS = 3000,

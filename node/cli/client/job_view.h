@@ -2,7 +2,7 @@
 #ifndef NODE_CLI_CLIENT_JOB_VIEW_H
 #define NODE_CLI_CLIENT_JOB_VIEW_H
 
-#include "node/cli/client/trust.h"
+#include "node/cli/client/trust_verification.h"
 #include "node/cli/jobfile/job_change.h"
 #include "node/cli/jobfile/zone_file.h"
 #include "node/cli/output/json_output.h"

@@ -3,7 +3,7 @@
 #ifndef NODE_CLI_CLIENT_SESSION_H
 #define NODE_CLI_CLIENT_SESSION_H
 
-#include "crdt/directory.h"
+#include "crdt/node_directory.h"
 #include "node/cli/client/job_view.h"
 #include "node/cli/client/sign.h"
 
@@ -23,8 +23,8 @@ struct session {
 // failure.
 int session_open(const struct command_line *line, struct session *ret_session) WARN_UNUSED;
 int session_open_signing(const struct command_line *line, struct session *ret_session) WARN_UNUSED;
-// Opens a session and loads the job named by the command's first argument. If `action` (crdt/scope.h) is not
-// NULL, also loads the signing key and checks that the operator may perform that action.
+// Opens a session and loads the job named by the command's first argument. If `action` (crdt/scope_match.h)
+// is not NULL, also loads the signing key and checks that the operator may perform that action.
 int session_open_job(const struct command_line *line, const char *action,
                      struct session *ret_session) WARN_UNUSED;
 void session_close(struct session *session); // safe on a zeroed struct

@@ -4,8 +4,8 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "crdt/permission.h"
-#include "crdt/scope.h"
+#include "crdt/permission_check.h"
+#include "crdt/scope_match.h"
 #include "node/cli/keys/keystore.h"
 #include "node/cli/output/json_output.h"
 #include "node/cli/output/print.h"

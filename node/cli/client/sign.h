@@ -7,7 +7,7 @@
 #define NODE_CLI_CLIENT_SIGN_H
 
 #include "crdt/hlc_stamp.h"
-#include "node/cli/client/trust.h"
+#include "node/cli/client/trust_verification.h"
 
 struct keystore_key;
 

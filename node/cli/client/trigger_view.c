@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "node/calendar/cron.h"
-#include "node/calendar/due.h"
+#include "node/calendar/due_times.h"
 #include "node/calendar/instant.h"
 #include "node/calendar/text/phrase.h"
 #include "proto/base/text.h"

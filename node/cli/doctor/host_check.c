@@ -13,7 +13,7 @@
 #include "node/cli/output/arena_text.h"
 #include "node/cli/setup/service_manager.h"
 #include "node/os/file.h"
-#include "node/os/socket.h"
+#include "node/os/socket_address.h"
 #include "proto/base/text.h"
 
 enum {

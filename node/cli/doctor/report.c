@@ -6,7 +6,7 @@
 
 #include "node/cli/output/arena_text.h"
 #include "node/cli/output/json_output.h"
-#include "node/cli/output/terminal.h"
+#include "node/cli/output/terminal_escaping.h"
 #include "node/cli/output/wrap.h"
 #include "proto/base/text.h"
 

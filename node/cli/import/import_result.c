@@ -6,14 +6,14 @@
 #include <string.h>
 
 #include "node/calendar/ascii.h"
-#include "node/calendar/due.h"
-#include "node/cli/jobfile/job_set.h"
-#include "node/cli/jobfile/job_yaml.h"
+#include "node/calendar/due_times.h"
+#include "node/cli/jobfile/job_set_loader.h"
+#include "node/cli/jobfile/job_yaml_export.h"
 #include "node/cli/jobfile/yaml_writer.h"
 #include "node/cli/output/arena_text.h"
 #include "node/cli/output/print.h"
 #include "node/os/clock.h"
-#include "proto/base/name.h"
+#include "proto/base/name_validation.h"
 #include "proto/base/text.h"
 
 // 2023-01-01, the base time for interval triggers; fixed so that imports are reproducible

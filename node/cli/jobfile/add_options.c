@@ -9,7 +9,7 @@
 #include "node/cli/jobfile/zone_file.h"
 #include "node/cli/output/arena_text.h"
 #include "node/cli/output/print.h"
-#include "node/cli/output/typed_time.h"
+#include "node/cli/output/typed_time_parser.h"
 #include "node/os/clock.h"
 
 struct time_of_option {

@@ -6,8 +6,8 @@
 #ifndef NODE_CLI_JOBFILE_ADD_OPTIONS_H
 #define NODE_CLI_JOBFILE_ADD_OPTIONS_H
 
-#include "node/cli/command_line.h"
-#include "node/cli/jobfile/job_file.h"
+#include "node/cli/command_line_parser.h"
+#include "node/cli/jobfile/job_file_parser.h"
 
 // Fills `map` with the keys of one job. When an existing job is changed, `before` is its current map and
 // required options may be omitted; otherwise `before` is NULL. Returns a command_status and prints errors to

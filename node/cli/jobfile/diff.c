@@ -3,7 +3,7 @@
 #include <stdlib.h>
 
 #include "node/cli/output/arena_text.h"
-#include "node/cli/output/terminal.h"
+#include "node/cli/output/terminal_escaping.h"
 
 struct lines {
     struct bytes items[DIFF_LINE_COUNT_MAX];

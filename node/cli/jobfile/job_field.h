@@ -2,7 +2,7 @@
 #ifndef NODE_CLI_JOBFILE_JOB_FIELD_H
 #define NODE_CLI_JOBFILE_JOB_FIELD_H
 
-#include "node/cli/jobfile/job_reading.h"
+#include "node/cli/jobfile/job_reading_state.h"
 
 enum job_field_kind {
     JOB_FIELD_MAP, // has no value of its own, only nested keys

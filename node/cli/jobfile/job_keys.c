@@ -3,8 +3,8 @@
 #include <stddef.h>
 #include <string.h>
 
-#include "node/cli/jobfile/job_spread.h"
-#include "node/cli/jobfile/job_trigger.h"
+#include "node/cli/jobfile/job_spread_syntax.h"
+#include "node/cli/jobfile/job_trigger_syntax.h"
 #include "node/cli/jobfile/yaml_writer.h"
 
 enum { KEEP_RUNS_MAX = 100000, GROWTH_MILLI_MIN = 1000, GROWTH_MILLI_MAX = 100000 };

@@ -3,12 +3,12 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "node/calendar/due.h"
-#include "node/calendar/zone.h"
+#include "node/calendar/due_times.h"
+#include "node/calendar/time_zone_tzif.h"
+#include "node/cli/jobfile/due_time_preview.h"
 #include "node/cli/jobfile/job_keys.h"
-#include "node/cli/jobfile/job_spread.h"
-#include "node/cli/jobfile/job_trigger.h"
-#include "node/cli/jobfile/preview.h"
+#include "node/cli/jobfile/job_spread_syntax.h"
+#include "node/cli/jobfile/job_trigger_syntax.h"
 
 enum { KEY_COUNT_MAX = 96 };
 

@@ -1,13 +1,13 @@
 // job_schema.h - validates the keys of a job and builds its definition.
 //
-// The input is a tree (job_file.h) from either YAML or the options of `add`, so both accept the same keys and
-// give the same errors. Unknown and unimplemented keys are rejected, never ignored. The result has no
-// incarnation, version or stamp yet; job_change.h assigns them.
+// The input is a tree (job_file_parser.h) from either YAML or the options of `add`, so both accept the same
+// keys and give the same errors. Unknown and unimplemented keys are rejected, never ignored. The result has
+// no incarnation, version or stamp yet; job_change.h assigns them.
 #ifndef NODE_CLI_JOBFILE_JOB_SCHEMA_H
 #define NODE_CLI_JOBFILE_JOB_SCHEMA_H
 
-#include "node/cli/jobfile/job_file.h"
-#include "node/cli/output/typed_time.h"
+#include "node/cli/jobfile/job_file_parser.h"
+#include "node/cli/output/typed_time_parser.h"
 #include "proto/record/definition.h"
 
 struct job_schema_job {

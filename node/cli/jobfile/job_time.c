@@ -3,12 +3,12 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "node/calendar/due.h"
+#include "node/calendar/calendar_trigger.h"
+#include "node/calendar/due_times.h"
 #include "node/calendar/instant.h"
 #include "node/calendar/text/dst_note.h"
-#include "node/calendar/trigger.h"
+#include "node/calendar/time_zone_tzif.h"
 #include "node/calendar/trigger_error.h"
-#include "node/calendar/zone.h"
 #include "node/cli/output/print.h"
 
 bool job_time_has_zone(const struct definition *definition)

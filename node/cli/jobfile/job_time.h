@@ -6,9 +6,9 @@
 #ifndef NODE_CLI_JOBFILE_JOB_TIME_H
 #define NODE_CLI_JOBFILE_JOB_TIME_H
 
-#include "node/cli/command_line.h"
+#include "node/cli/command_line_parser.h"
 #include "node/cli/jobfile/zone_file.h"
-#include "node/cli/output/typed_time.h"
+#include "node/cli/output/typed_time_parser.h"
 #include "proto/record/definition.h"
 
 enum {

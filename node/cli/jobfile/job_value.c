@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "node/cli/nearest.h"
-#include "node/cli/output/typed_time.h"
+#include "node/cli/output/typed_time_parser.h"
 
 bool job_value_is(const struct job_value *reader, const struct job_file_node *node, enum job_file_kind kind,
                   const char *what)

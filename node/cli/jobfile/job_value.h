@@ -6,8 +6,8 @@
 #define NODE_CLI_JOBFILE_JOB_VALUE_H
 
 #include "node/calendar/trigger_error.h"
-#include "node/cli/jobfile/job_file.h"
-#include "proto/record/authority.h"
+#include "node/cli/jobfile/job_file_parser.h"
+#include "proto/record/authority_records.h"
 #include "proto/record/definition.h"
 
 struct job_value {

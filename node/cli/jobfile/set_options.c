@@ -6,7 +6,7 @@
 #include "node/cli/jobfile/job_change.h"
 #include "node/cli/jobfile/job_keys.h"
 #include "node/cli/jobfile/job_time.h"
-#include "node/cli/jobfile/job_yaml.h"
+#include "node/cli/jobfile/job_yaml_export.h"
 #include "node/cli/jobfile/zone_file.h"
 #include "node/cli/output/print.h"
 #include "node/os/clock.h"

@@ -7,7 +7,7 @@
 
 #include "node/calendar/duration.h"
 #include "node/calendar/trigger_error.h"
-#include "node/cli/output/terminal.h"
+#include "node/cli/output/terminal_escaping.h"
 
 #define NESTED_LINE "\n      " // newline and indentation for a value nested under a job's key
 

@@ -12,7 +12,7 @@
 #include "node/os/file.h"
 #include "node/os/zone_source.h"
 #include "proto/base/limits.h"
-#include "proto/base/typo.h"
+#include "proto/base/typo_suggestion.h"
 #include "proto/record/definition.h"
 
 // Suggests a zone for a misspelled name, comparing it with the full names or the cities in zone.tab.

@@ -6,7 +6,7 @@
 #ifndef NODE_CLI_JOBFILE_ZONE_FILE_H
 #define NODE_CLI_JOBFILE_ZONE_FILE_H
 
-#include "node/calendar/zone.h"
+#include "node/calendar/time_zone_tzif.h"
 
 enum {
     ZONE_FILE_NAME_SIZE = 64,

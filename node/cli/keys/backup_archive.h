@@ -11,7 +11,7 @@
 #include <sodium.h>
 #include <stdio.h>
 
-#include "node/cli/command_line.h"
+#include "node/cli/command_line_parser.h"
 #include "proto/base/bytes.h"
 #include "proto/base/ids.h"
 

@@ -11,9 +11,9 @@
 
 #include "node/cli/keys/passphrase.h"
 #include "node/cli/output/print.h"
+#include "node/os/atomic_file_update.h"
 #include "node/os/clock.h"
 #include "node/os/file.h"
-#include "node/os/file_update.h"
 
 enum {
     KEY_FILE_VERSION = 1,

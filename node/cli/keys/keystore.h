@@ -17,8 +17,8 @@
 #define NODE_CLI_KEYS_KEYSTORE_H
 
 #include "node/cli/command.h"
-#include "proto/base/name.h"
-#include "proto/record/envelope.h"
+#include "proto/base/name_validation.h"
+#include "proto/record/signed_envelope.h"
 
 enum keystore_role {
     KEYSTORE_ROOT,

@@ -6,7 +6,7 @@
 #include "node/cli/jobfile/zone_file.h"
 #include "node/cli/output/local_time.h"
 #include "node/cli/output/print.h"
-#include "node/cli/output/terminal.h"
+#include "node/cli/output/terminal_escaping.h"
 #include "node/core/job/jobs.h"
 #include "node/os/clock.h"
 #include "proto/reason/reason.h"

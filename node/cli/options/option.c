@@ -9,7 +9,7 @@
 #include "node/cli/jobfile/zone_file.h"
 #include "node/cli/output/print.h"
 #include "node/os/clock.h"
-#include "node/os/socket.h"
+#include "node/os/socket_address.h"
 
 void option_host_name(char ret_name[NAME_SIZE])
 {

@@ -4,10 +4,10 @@
 #ifndef NODE_CLI_OPTIONS_OPTION_H
 #define NODE_CLI_OPTIONS_OPTION_H
 
-#include "node/cli/command_line.h"
-#include "node/cli/output/typed_time.h"
-#include "node/os/socket.h"
-#include "proto/record/authority.h"
+#include "node/cli/command_line_parser.h"
+#include "node/cli/output/typed_time_parser.h"
+#include "node/os/socket_address.h"
+#include "proto/record/authority_records.h"
 
 // Returns the host name up to the first dot, or "node" if that is not a valid node name.
 void option_host_name(char ret_name[NAME_SIZE]);

@@ -3,8 +3,8 @@
 #include <string.h>
 
 #include "crdt/directory_node.h"
-#include "crdt/scope.h"
-#include "node/cli/client/nodes.h"
+#include "crdt/scope_match.h"
+#include "node/cli/client/verified_nodes.h"
 #include "node/cli/output/print.h"
 
 static int read_variables(const struct command_line *line, struct run_options *storage,

@@ -4,7 +4,7 @@
 #define NODE_CLI_OPTIONS_RUN_OPTIONS_H
 
 #include "node/cli/client/session.h"
-#include "proto/record/change.h"
+#include "proto/record/change_records.h"
 
 struct run_options { // storage that the run request points into, in addition to argv
     const char *variables[RUN_REQUEST_VARIABLE_COUNT_MAX];

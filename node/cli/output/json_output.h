@@ -4,7 +4,7 @@
 #ifndef NODE_CLI_OUTPUT_JSON_OUTPUT_H
 #define NODE_CLI_OUTPUT_JSON_OUTPUT_H
 
-#include "node/io/json/document.h"
+#include "node/io/json/json_document.h"
 
 // Both functions print JSON to stdout and release the caller's reference.
 void document_print(json_t *document);

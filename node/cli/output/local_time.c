@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "node/calendar/calendar.h"
+#include "node/calendar/calendar_arithmetic.h"
 #include "node/calendar/text/wall_time.h"
 
 static struct print_text print_near(const struct zone *zone, int64_t at_ms, int64_t now_ms, bool is_exact)

@@ -2,7 +2,7 @@
 #ifndef NODE_CLI_OUTPUT_LOCAL_TIME_H
 #define NODE_CLI_OUTPUT_LOCAL_TIME_H
 
-#include "node/calendar/zone.h"
+#include "node/calendar/time_zone_tzif.h"
 #include "node/cli/output/print.h"
 #include "proto/reason/reason.h"
 

@@ -1,14 +1,14 @@
 // print.h - CLI output helpers: error messages and formatting of durations, sizes and counts.
 //
 // An error is one line on stderr that says what failed, why, and what to do. All printed text is escaped
-// first (terminal.h), so callers may pass untrusted names and reasons from other nodes.
+// first (terminal_escaping.h), so callers may pass untrusted names and reasons from other nodes.
 #ifndef NODE_CLI_OUTPUT_PRINT_H
 #define NODE_CLI_OUTPUT_PRINT_H
 
 #include "node/cli/command.h"
 #include "proto/base/bytes.h"
-#include "proto/record/ledger.h"
-#include "proto/record/member.h"
+#include "proto/record/ledger_records.h"
+#include "proto/record/member_records.h"
 
 enum { PRINT_SIZE = 128 };
 

@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "proto/base/name.h"
+#include "proto/base/name_validation.h"
 
 const char *queue_row_state(const struct control_queue_entry *run)
 {

@@ -6,8 +6,8 @@
 #define NODE_CLI_OUTPUT_QUEUE_ROW_H
 
 #include "node/cli/output/print.h"
-#include "node/cli/output/terminal.h"
-#include "proto/local/control.h"
+#include "node/cli/output/terminal_escaping.h"
+#include "proto/local/control_protocol.h"
 
 struct queue_row_sentence {
     char text[6 * PRINT_SIZE];

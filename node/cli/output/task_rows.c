@@ -3,8 +3,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "node/cli/output/grid.h"
 #include "node/cli/output/print.h"
+#include "node/cli/output/table_grid.h"
 #include "node/io/json/reply_json.h"
 #include "proto/reason/reason.h"
 

@@ -1,10 +1,10 @@
-// task_rows.h - collects the tasks of one fan-out run (proto/record/spread.h) and prints them as a table or
-// as JSON.
+// task_rows.h - collects the tasks of one fan-out run (proto/record/spread_settings.h) and prints them as a
+// table or as JSON.
 #ifndef NODE_CLI_OUTPUT_TASK_ROWS_H
 #define NODE_CLI_OUTPUT_TASK_ROWS_H
 
 #include "node/cli/output/json_output.h"
-#include "proto/local/control.h"
+#include "proto/local/control_protocol.h"
 
 struct task_rows {            // a zeroed struct is empty
     struct control_run *rows; // owned; their strings are in `texts`

@@ -3,7 +3,7 @@
 #ifndef NODE_CLI_OUTPUT_TEXT_PAGE_H
 #define NODE_CLI_OUTPUT_TEXT_PAGE_H
 
-#include "node/cli/output/grid.h"
+#include "node/cli/output/table_grid.h"
 
 struct page {
     size_t width; // line width in terminal columns

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "node/cli/output/local_time.h"
-#include "proto/base/name.h"
+#include "proto/base/name_validation.h"
 
 enum {
     GAP_WIDTH = 2,

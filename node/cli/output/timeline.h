@@ -8,10 +8,10 @@
 #ifndef NODE_CLI_OUTPUT_TIMELINE_H
 #define NODE_CLI_OUTPUT_TIMELINE_H
 
-#include "node/calendar/zone.h"
+#include "node/calendar/time_zone_tzif.h"
 #include "node/cli/output/json_output.h"
 #include "node/cli/output/text_page.h"
-#include "proto/local/control.h"
+#include "proto/local/control_protocol.h"
 
 // If several spans fall into one column, the kind that comes later in this list is drawn.
 enum timeline_kind { TIMELINE_WAITED, TIMELINE_RAN, TIMELINE_FROZEN, TIMELINE_RUNNING, TIMELINE_FAILED };

@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "node/cli/output/terminal.h"
+#include "node/cli/output/terminal_escaping.h"
 
 // Returns how many bytes of `text` go on this line. Breaks at the last space that fits, preferably one
 // outside backticks.

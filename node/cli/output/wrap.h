@@ -14,7 +14,7 @@ struct wrap {      // all values are in terminal columns
     size_t width;  // line width, or SIZE_MAX to disable wrapping
 };
 
-// Escapes the text (terminal.h) and prints it wrapped, without a final newline.
+// Escapes the text (terminal_escaping.h) and prints it wrapped, without a final newline.
 void wrap_print(const char *text, struct wrap wrap, FILE *out);
 // Prints `head` and then `text` to stdout, wrapped to the terminal's width and followed by a newline.
 void wrap_line(const char *head, const char *text, size_t indent);

@@ -5,14 +5,14 @@
 //
 // The received records are not trusted until join_verify.h has verified them. The request is signed with both
 // the token's key and the new node's key, and both signatures cover the handshake hash of this connection
-// (proto/peer/join.h).
+// (proto/peer/join_messages.h).
 #ifndef NODE_CLI_SETUP_JOIN_CLIENT_H
 #define NODE_CLI_SETUP_JOIN_CLIENT_H
 
 #include "node/runner/disk/agent_keys.h"
 #include "proto/peer/invite_token.h"
-#include "proto/peer/join.h"
-#include "proto/transport/stream.h"
+#include "proto/peer/join_messages.h"
+#include "proto/transport/encrypted_stream.h"
 
 enum {
     JOIN_CLIENT_ADMITTED = 1,

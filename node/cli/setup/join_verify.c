@@ -4,8 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "node/cli/client/nodes.h"
-#include "proto/record/member.h"
+#include "node/cli/client/verified_nodes.h"
+#include "proto/record/member_records.h"
 #include "proto/record/record_batch.h"
 
 // Reads the next record of the given kind from the batch. Returns false at the end.

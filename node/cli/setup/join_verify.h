@@ -8,7 +8,7 @@
 #ifndef NODE_CLI_SETUP_JOIN_VERIFY_H
 #define NODE_CLI_SETUP_JOIN_VERIFY_H
 
-#include "crdt/directory.h"
+#include "crdt/node_directory.h"
 #include "proto/peer/invite_token.h"
 
 enum {

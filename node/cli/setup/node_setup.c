@@ -12,9 +12,9 @@
 
 #include "node/cli/output/print.h"
 #include "node/io/store/store.h"
+#include "node/os/atomic_file_update.h"
+#include "node/os/disk_reserve_file.h"
 #include "node/os/file.h"
-#include "node/os/file_update.h"
-#include "node/os/reserve_file.h"
 
 static const char SEEDS[] = "seeds";
 

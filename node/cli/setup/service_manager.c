@@ -3,7 +3,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "node/cli/client/location.h"
+#include "node/cli/client/directory_location.h"
 #include "node/cli/output/print.h"
 #include "node/os/file.h"
 #include "proto/base/text.h"

@@ -7,7 +7,7 @@
 #include <unistd.h>
 
 #include "node/os/clock.h"
-#include "node/os/socket.h"
+#include "node/os/socket_address.h"
 
 enum { FINISH_MS = 2000 };
 

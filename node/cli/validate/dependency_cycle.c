@@ -4,11 +4,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "node/calendar/due.h"
+#include "node/calendar/due_times.h"
 #include "node/cli/client/job_view.h"
 #include "node/cli/output/print.h"
-#include "node/core/triggers/sources/upstream_match.h"
-#include "proto/base/typo.h"
+#include "node/core/triggers/sources/upstream_fan_in.h"
+#include "proto/base/typo_suggestion.h"
 
 enum { GUESS_COUNT_MAX = 256 }; // at most this many job names are compared to suggest a fix for a typo
 

@@ -2,12 +2,12 @@
 //
 // The graph holds the fleet's job table plus the definitions that the command is about to sign. A pattern
 // matches every job except the job itself, and `*` does not match hooks; the agents apply the same rule
-// (node/core/triggers/sources/upstream_match.h). Two users can still create a cycle by adding jobs at the
+// (node/core/triggers/sources/upstream_fan_in.h). Two users can still create a cycle by adding jobs at the
 // same moment. The limit on starts per hour then contains it.
 #ifndef NODE_CLI_VALIDATE_DEPENDENCY_CYCLE_H
 #define NODE_CLI_VALIDATE_DEPENDENCY_CYCLE_H
 
-#include "crdt/tree.h"
+#include "crdt/avl_tree.h"
 #include "node/cli/client/session.h"
 
 enum { CYCLE_TEXT_SIZE = 1024 };

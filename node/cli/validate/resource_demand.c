@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "node/cli/output/print.h"
-#include "proto/base/typo.h"
+#include "proto/base/typo_suggestion.h"
 
 static const void *copy(struct arena *arena, const void *items, size_t count, size_t size)
 {

@@ -1,6 +1,6 @@
 #include "node/core/alerts/alert_policy.h"
 
-#include "node/ledger/occurrence.h"
+#include "node/ledger/occurrence_id.h"
 #include "proto/base/bytes.h"
 #include "proto/base/limits.h"
 

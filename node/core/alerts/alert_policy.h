@@ -19,7 +19,7 @@
 
 #include "proto/base/ids.h"
 #include "proto/reason/reason.h"
-#include "proto/record/ledger.h"
+#include "proto/record/ledger_records.h"
 
 enum {
     // How long a node must be offline, or a job blocked, before an alert; longer than a reboot

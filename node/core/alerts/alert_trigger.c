@@ -1,8 +1,8 @@
 #include "node/core/alerts/alert_trigger.h"
 
-#include "crdt/directory.h"
 #include "crdt/directory_node.h"
 #include "crdt/hlc_stamp.h"
+#include "crdt/node_directory.h"
 #include "gossip/gossip.h"
 #include "gossip/members.h"
 #include "node/core/alerts/alert_policy.h"
@@ -10,13 +10,13 @@
 #include "node/core/alerts/job_health.h"
 #include "node/core/job/blackout.h"
 #include "node/core/job/jobs.h"
-#include "node/core/membership/fleet.h"
+#include "node/core/membership/fleet_membership.h"
 #include "node/core/scheduler/schedule.h"
 #include "node/core/state/self.h"
 #include "node/core/triggers/sources/trigger_sources.h"
 #include "node/ledger/attempts.h"
 #include "node/ledger/retry_backoff.h"
-#include "proto/base/sorted.h"
+#include "proto/base/sorted_array.h"
 
 #include <stdlib.h>
 

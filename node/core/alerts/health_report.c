@@ -1,22 +1,22 @@
 #include "node/core/alerts/health_report.h"
 
-#include "node/calendar/due.h"
+#include "node/calendar/due_times.h"
 #include "node/core/alerts/alert_policy.h"
 #include "node/core/alerts/job_health.h"
 #include "node/core/effect.h"
 #include "node/core/event.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/owner_ranking.h"
-#include "node/core/membership/fleet.h"
+#include "node/core/membership/fleet_membership.h"
 #include "node/core/scheduler/schedule.h"
-#include "node/core/scheduler/suspension.h"
+#include "node/core/scheduler/suspension_skips.h"
 #include "node/core/state/outbox.h"
 #include "node/core/state/query_id.h"
 #include "node/core/state/self.h"
 #include "node/core/transport/links.h"
 #include "node/core/triggers/sources/trigger_sources.h"
 #include "node/ledger/attempts.h"
-#include "proto/base/sorted.h"
+#include "proto/base/sorted_array.h"
 
 #include <stdio.h>
 

@@ -6,8 +6,8 @@
 #include "node/core/state/self.h"
 #include "node/core/triggers/sources/trigger_sources.h"
 #include "node/ledger/retry_backoff.h"
-#include "node/ledger/row.h"
-#include "proto/base/sorted.h"
+#include "node/ledger/row_accessors.h"
+#include "proto/base/sorted_array.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -5,13 +5,13 @@
 #include "node/core/ingest/ledger_apply.h"
 #include "node/core/ingest/retired_schedules.h"
 #include "node/core/job/jobs.h"
-#include "node/core/membership/fleet.h"
+#include "node/core/membership/fleet_membership.h"
 #include "node/core/query/peer_query.h"
 #include "node/core/query/pending_answer.h"
 #include "node/core/state/query_id.h"
 #include "node/core/state/self.h"
 #include "node/ledger/history_page.h"
-#include "node/ledger/row.h"
+#include "node/ledger/row_accessors.h"
 #include "proto/peer/message.h"
 
 #include <stdlib.h>

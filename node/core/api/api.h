@@ -2,12 +2,12 @@
 //
 // A request that can be served from memory is answered immediately. One that needs the disk or other nodes
 // becomes a pending answer (query/pending_answer.h), which lasts until its rows have arrived, the awaited
-// event occurs or the client disconnects. Requests and replies are defined in proto/local/control.h.
+// event occurs or the client disconnects. Requests and replies are defined in proto/local/control_protocol.h.
 #ifndef NODE_CORE_API_API_H
 #define NODE_CORE_API_API_H
 
 #include "node/calendar/text/trigger_text.h"
-#include "proto/local/control.h"
+#include "proto/local/control_protocol.h"
 
 struct answer;
 struct directory_node;
@@ -128,7 +128,7 @@ void api_sort_history(struct api *api, const struct answer *answer,
 // Sends the rows for one due time of the sorted history. Returns false if the client's filter excludes it.
 bool api_reply_if_match(struct api *api, const struct answer *answer, const struct history_item *due);
 
-// api_window.c: paged listing of the runs and event-log entries in a time window.
+// api_window_paging.c: paged listing of the runs and event-log entries in a time window.
 void api_window(struct api *api, struct answer *answer, const struct control_request *request);
 void api_window_done(struct api *api, struct answer *answer);
 void api_window_more(struct api *api, struct answer *answer);
@@ -176,12 +176,12 @@ void api_why(struct api *api, uint64_t client, const struct control_request *req
 void api_why_row(struct answer *answer, const struct event_row *row);
 void api_why_done(struct api *api, struct answer *answer);
 
-// api_put.c: records and events submitted by clients. The reply is sent once they are durable.
+// api_put_records.c: records and events submitted by clients. The reply is sent once they are durable.
 void api_put(struct api *api, uint64_t client, const struct control_request *request);
 void api_put_done(struct api *api, struct answer *answer);
 void api_emit(struct api *api, uint64_t client, const struct control_request *request);
 
-// api_signed.c: returns signed records verbatim.
+// api_signed_listing.c: returns signed records verbatim.
 void api_authority(struct api *api, uint64_t client, const struct control_request *request);
 void api_signed(struct api *api, uint64_t client, const struct control_request *request);
 void api_invites(struct api *api, uint64_t client, const struct control_request *request);

@@ -1,8 +1,8 @@
 // api_backup.c - exports signed records verbatim for `katydid backup`.
 #include "node/core/api/api.h"
 
-#include "crdt/table.h"
-#include "crdt/table_job.h"
+#include "crdt/job_table.h"
+#include "crdt/table_job_merge.h"
 #include "crdt/table_record.h"
 #include "node/core/effect.h"
 #include "node/core/event.h"

@@ -4,7 +4,7 @@
 // or removed between steps, so the position is saved as a job name rather than an index.
 #include "node/core/api/api.h"
 
-#include "crdt/table_job.h"
+#include "crdt/table_job_merge.h"
 #include "node/calendar/ascii.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/owner_ranking.h"

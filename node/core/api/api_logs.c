@@ -2,12 +2,12 @@
 
 #include "node/core/effect.h"
 #include "node/core/job/jobs.h"
-#include "node/core/membership/fleet.h"
+#include "node/core/membership/fleet_membership.h"
 #include "node/core/query/peer_query.h"
 #include "node/core/query/pending_answer.h"
 #include "node/core/run/local_runs.h"
 #include "node/core/state/self.h"
-#include "node/ledger/history.h"
+#include "node/ledger/history_merge.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -7,7 +7,7 @@
 
 #include "crdt/directory_node.h"
 #include "node/core/job/jobs.h"
-#include "node/core/membership/fleet.h"
+#include "node/core/membership/fleet_membership.h"
 #include "node/core/query/node_metrics.h"
 #include "node/core/query/peer_query.h"
 #include "node/core/query/pending_answer.h"

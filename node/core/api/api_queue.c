@@ -3,7 +3,7 @@
 #include "node/core/api/api.h"
 
 #include "node/core/ingest/ingest.h"
-#include "node/core/membership/fleet.h"
+#include "node/core/membership/fleet_membership.h"
 #include "node/core/query/peer_query.h"
 #include "node/core/query/pending_answer.h"
 #include "node/core/scheduler/queue_view.h"

@@ -2,7 +2,7 @@
 
 #include "gossip/gossip.h"
 #include "gossip/members.h"
-#include "node/core/membership/fleet.h"
+#include "node/core/membership/fleet_membership.h"
 #include "node/core/query/pending_answer.h"
 #include "node/core/state/self.h"
 #include "node/core/transport/discovery.h"

@@ -6,15 +6,15 @@
 // display only.
 #include "node/core/api/api.h"
 
-#include "crdt/directory.h"
 #include "crdt/directory_node.h"
+#include "crdt/node_directory.h"
 #include "gossip/gossip.h"
 #include "gossip/members.h"
-#include "node/core/membership/fleet.h"
+#include "node/core/membership/fleet_membership.h"
 #include "node/core/query/pending_answer.h"
 #include "node/core/state/self.h"
 #include "node/core/transport/links.h"
-#include "proto/base/sorted.h"
+#include "proto/base/sorted_array.h"
 #include "proto/peer/message.h"
 
 // Returns the next subscribed client from index *at on, or 0 if there is none.

@@ -1,21 +1,21 @@
 #include "node/core/api/api.h"
 
 #include "crdt/hlc_stamp.h"
-#include "crdt/table.h"
-#include "node/calendar/due.h"
+#include "crdt/job_table.h"
+#include "node/calendar/due_times.h"
 #include "node/core/effect.h"
 #include "node/core/event.h"
 #include "node/core/job/blackout.h"
 #include "node/core/job/event_log.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/owner_ranking.h"
-#include "node/core/membership/fleet.h"
+#include "node/core/membership/fleet_membership.h"
 #include "node/core/query/peer_query.h"
 #include "node/core/query/pending_answer.h"
 #include "node/core/state/self.h"
 #include "node/core/triggers/manual_runs.h"
-#include "node/ledger/history.h"
-#include "node/ledger/occurrence.h"
+#include "node/ledger/history_merge.h"
+#include "node/ledger/occurrence_id.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -9,7 +9,7 @@
 #include "node/core/ingest/job_compile.h"
 #include "node/core/job/event_log.h"
 #include "node/core/job/jobs.h"
-#include "node/core/membership/fleet.h"
+#include "node/core/membership/fleet_membership.h"
 #include "node/core/ownership/takeover.h"
 #include "node/core/replication/ledger_writer.h"
 #include "node/core/run/coalesce_results.h"
@@ -18,7 +18,7 @@
 #include "node/core/state/outbox.h"
 #include "node/core/state/self.h"
 #include "proto/base/ids.h"
-#include "proto/record/ledger.h"
+#include "proto/record/ledger_records.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -4,10 +4,10 @@
 #include "gossip/gossip.h"
 #include "gossip/rendezvous.h"
 #include "node/core/job/jobs.h"
-#include "node/core/membership/fleet.h"
+#include "node/core/membership/fleet_membership.h"
 #include "node/core/state/self.h"
 #include "node/core/transport/net.h"
-#include "proto/base/sorted.h"
+#include "proto/base/sorted_array.h"
 #include "proto/record/definition.h"
 
 #include <stdlib.h>

@@ -3,8 +3,9 @@
 //
 // A group is a distributed semaphore without leases. Its owner is chosen among the counted nodes by
 // rendezvous hashing of the group name, and keeps the permit table (permit_table.h). The node that executes
-// an attempt requests a permit and holds it until the run ends (permits.h). This module selects the owner and
-// exchanges the messages (proto/peer/permit_list.h). Nothing is persisted: a new owner queries all nodes.
+// an attempt requests a permit and holds it until the run ends (held_permits.h). This module selects the
+// owner and exchanges the messages (proto/peer/permit_list_message.h). Nothing is persisted: a new owner
+// queries all nodes.
 //
 // The limit holds among nodes that are not considered dead. A dead node's permits are released although its
 // runs may continue. During a partition each side therefore enforces the limit separately; afterwards nothing
@@ -15,8 +16,8 @@
 #ifndef NODE_CORE_GROUPS_CONCURRENCY_GROUPS_H
 #define NODE_CORE_GROUPS_CONCURRENCY_GROUPS_H
 
+#include "node/core/groups/held_permits.h"
 #include "node/core/groups/permit_table.h"
-#include "node/core/groups/permits.h"
 #include "proto/peer/message.h"
 
 enum {

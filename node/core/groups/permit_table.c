@@ -1,6 +1,6 @@
 #include "node/core/groups/permit_table.h"
 
-#include "proto/base/sorted.h"
+#include "proto/base/sorted_array.h"
 
 #include <stdlib.h>
 #include <string.h>

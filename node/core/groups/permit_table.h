@@ -1,24 +1,25 @@
 // permit_table.h - the permit table that a concurrency group's owner uses to grant permits (pure logic, no
 // I/O).
 //
-// The table has one row per node, holding that node's latest permit list (proto/peer/permit_list.h). It is
-// never persisted. No permit is granted until every node has answered two queries:
+// The table has one row per node, holding that node's latest permit list (proto/peer/permit_list_message.h).
+// It is never persisted. No permit is granted until every node has answered two queries:
 //
 //               replies                  replies to a query sent after all nodes replied once
 //   NEW ----------------> YIELDED ---------------------------------------------------------------> SYNCED
 //
 // A node replies only to the node that it regards as the owner, and closes its own table first. To open a
 // table later it needs a reply from us, which closes ours. So after the first round no other node grants
-// permits. The second round reports what was granted meanwhile and invalidates grants in flight (permits.h).
-// There is no epoch that a malicious node could raise, and no timeout other than the failure detector. Nodes
-// are queried only while a run is waiting; a node that joins later is queried on its own.
+// permits. The second round reports what was granted meanwhile and invalidates grants in flight
+// (held_permits.h). There is no epoch that a malicious node could raise, and no timeout other than the
+// failure detector. Nodes are queried only while a run is waiting; a node that joins later is queried on its
+// own.
 //
 // Within a scope, requests are served strictly in order of priority, due time and job name. A request is
 // granted if the number of held permits is below its own limit and the limit of every holder.
 #ifndef NODE_CORE_GROUPS_PERMIT_TABLE_H
 #define NODE_CORE_GROUPS_PERMIT_TABLE_H
 
-#include "proto/peer/permit_list.h"
+#include "proto/peer/permit_list_message.h"
 
 enum {
     PERMIT_TABLE_GATHER_MS = 200,  // delay before granting, to collect simultaneous requests from other nodes

@@ -1,6 +1,6 @@
 #include "node/core/handlers/address_change.h"
 
-#include "crdt/directory.h"
+#include "crdt/node_directory.h"
 #include "gossip/gossip.h"
 #include "node/core/clone/clone_detection.h"
 #include "node/core/core_state.h"

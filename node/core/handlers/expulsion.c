@@ -1,8 +1,8 @@
 #include "node/core/handlers/expulsion.h"
 
-#include "crdt/directory.h"
 #include "crdt/directory_node.h"
 #include "crdt/directory_record.h"
+#include "crdt/node_directory.h"
 #include "gossip/gossip.h"
 #include "gossip/members.h"
 #include "node/core/core_state.h"

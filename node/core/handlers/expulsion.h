@@ -1,10 +1,10 @@
 // expulsion.h - applies the expulsion of a node from the fleet.
 //
-// The directory (crdt/directory.h) records that an operator expelled a node or that the root revoked its key.
-// Peers then stop talking to the node, its name becomes free, and its claims and the ownership promises made
-// to it are void. Its run results remain as history unless the operator purges them. If the node connects, it
-// is sent proof of its expulsion; from then on it starts no runs, sends nothing, and its `status` explains
-// what to do.
+// The directory (crdt/node_directory.h) records that an operator expelled a node or that the root revoked its
+// key. Peers then stop talking to the node, its name becomes free, and its claims and the ownership promises
+// made to it are void. Its run results remain as history unless the operator purges them. If the node
+// connects, it is sent proof of its expulsion; from then on it starts no runs, sends nothing, and its
+// `status` explains what to do.
 #ifndef NODE_CORE_HANDLERS_EXPULSION_H
 #define NODE_CORE_HANDLERS_EXPULSION_H
 

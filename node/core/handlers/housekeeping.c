@@ -1,7 +1,7 @@
 #include "node/core/handlers/housekeeping.h"
 
-#include "crdt/table.h"
-#include "crdt/table_job.h"
+#include "crdt/job_table.h"
+#include "crdt/table_job_merge.h"
 #include "node/core/alerts/health_report.h"
 #include "node/core/clock/clock_trust.h"
 #include "node/core/clone/clone_detection.h"
@@ -15,7 +15,7 @@
 #include "node/core/replication/retention_timer.h"
 #include "node/core/scheduler/blackout_skip.h"
 #include "node/core/scheduler/fanout.h"
-#include "node/core/scheduler/suspension.h"
+#include "node/core/scheduler/suspension_skips.h"
 #include "node/core/transport/links.h"
 #include "node/core/triggers/manual_runs.h"
 #include "node/core/triggers/sources/custom_events.h"

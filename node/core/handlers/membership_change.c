@@ -1,9 +1,9 @@
 #include "node/core/handlers/membership_change.h"
 
 #include "crdt/authority_log.h"
-#include "crdt/directory.h"
 #include "crdt/event_set.h"
-#include "crdt/table.h"
+#include "crdt/job_table.h"
+#include "crdt/node_directory.h"
 #include "gossip/gossip.h"
 #include "gossip/members.h"
 #include "gossip/random.h"

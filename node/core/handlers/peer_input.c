@@ -1,8 +1,8 @@
 #include "node/core/handlers/peer_input.h"
 
-#include "crdt/directory.h"
 #include "crdt/directory_node.h"
 #include "crdt/directory_record.h"
+#include "crdt/node_directory.h"
 #include "crdt/record_queue.h"
 #include "gossip/gossip.h"
 #include "gossip/random.h"

@@ -1,17 +1,17 @@
 #include "node/core/ingest/ingest.h"
 
 #include "crdt/authority_log.h"
-#include "crdt/directory.h"
 #include "crdt/directory_node.h"
 #include "crdt/hlc_stamp.h"
-#include "crdt/permission.h"
-#include "crdt/table.h"
-#include "crdt/table_job.h"
+#include "crdt/job_table.h"
+#include "crdt/node_directory.h"
+#include "crdt/permission_check.h"
+#include "crdt/table_job_merge.h"
 #include "crdt/table_record.h"
 #include "gossip/gossip.h"
 #include "node/core/effect.h"
 #include "node/core/ingest/job_compile.h"
-#include "node/core/membership/fleet.h"
+#include "node/core/membership/fleet_membership.h"
 #include "node/core/ownership/takeover.h"
 #include "node/core/state/outbox.h"
 #include "node/core/state/runner_feed.h"
@@ -22,7 +22,7 @@
 #include "node/core/triggers/sources/custom_events.h"
 #include "proto/base/arena.h"
 #include "proto/peer/message.h"
-#include "proto/record/envelope.h"
+#include "proto/record/signed_envelope.h"
 
 // Returns true for record kinds that the runner needs at once. Other nodes' membership proofs are sent only
 // along with their records (runner_feed_node).
@@ -45,8 +45,8 @@ static bool is_fetched_on_demand(const struct ingest *ingest, const struct envel
 
 // Queues the record for writing to disk, and returns the ticket that identifies the write. On a full disk,
 // definitions, run requests and events from a peer may be dropped, since that peer still has them. A record
-// from a local client is already in effect, so it is written to the reserved disk space; api/api_put.c
-// refuses any further client records.
+// from a local client is already in effect, so it is written to the reserved disk space;
+// api/api_put_records.c refuses any further client records.
 static uint64_t store_record(struct ingest *ingest, const struct envelope *envelope,
                              enum ingest_origin origin, const struct ingest_result *result)
 {

@@ -3,7 +3,7 @@
 // A record first goes to the authority log, the directory or the job table, which verifies it. It is then
 // written to disk, sent to the runner (which verifies it again), and applied to the jobs that it affects
 // (job_compile.h). Ledger records enter through ledger_receive.h, and membership records through
-// membership/fleet.h.
+// membership/fleet_membership.h.
 #ifndef NODE_CORE_INGEST_INGEST_H
 #define NODE_CORE_INGEST_INGEST_H
 

@@ -2,7 +2,7 @@
 //
 // Turns a definition into a schedulable job: compiles its triggers, records any problem that prevents it from
 // running, and passes the due times of its previous schedule to the modules that settle them
-// (retired_schedules.h, scheduler/suspension.h).
+// (retired_schedules.h, scheduler/suspension_skips.h).
 #ifndef NODE_CORE_INGEST_JOB_COMPILE_H
 #define NODE_CORE_INGEST_JOB_COMPILE_H
 

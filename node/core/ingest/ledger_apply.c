@@ -1,11 +1,11 @@
 #include "node/core/ingest/ledger_apply.h"
 
-#include "crdt/directory.h"
 #include "crdt/directory_node.h"
+#include "crdt/node_directory.h"
 #include "gossip/clock_offset.h"
 #include "gossip/gossip.h"
 #include "gossip/members.h"
-#include "node/calendar/due.h"
+#include "node/calendar/due_times.h"
 #include "node/core/alerts/job_health.h"
 #include "node/core/clock/clock_trust.h"
 #include "node/core/event.h"
@@ -13,7 +13,7 @@
 #include "node/core/ingest/retired_schedules.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/owner_ranking.h"
-#include "node/core/membership/fleet.h"
+#include "node/core/membership/fleet_membership.h"
 #include "node/core/ownership/takeover.h"
 #include "node/core/replication/ledger_writer.h"
 #include "node/core/run/local_runs.h"
@@ -21,10 +21,10 @@
 #include "node/core/state/self.h"
 #include "node/core/triggers/sources/job_completions.h"
 #include "node/ledger/attempts.h"
-#include "node/ledger/occurrence.h"
-#include "node/ledger/row.h"
+#include "node/ledger/occurrence_id.h"
+#include "node/ledger/row_accessors.h"
 #include "proto/base/ids.h"
-#include "proto/record/ledger.h"
+#include "proto/record/ledger_records.h"
 
 #include <string.h>
 

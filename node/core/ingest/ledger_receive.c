@@ -1,9 +1,9 @@
 #include "node/core/ingest/ledger_receive.h"
 
 #include "crdt/authority_log.h"
-#include "crdt/directory.h"
 #include "crdt/directory_node.h"
 #include "crdt/hlc_stamp.h"
+#include "crdt/node_directory.h"
 #include "node/core/effect.h"
 #include "node/core/event.h"
 #include "node/core/ingest/ingest.h"
@@ -15,11 +15,11 @@
 #include "node/core/replication/replication.h"
 #include "node/core/state/outbox.h"
 #include "node/core/state/self.h"
-#include "node/ledger/row.h"
+#include "node/ledger/row_accessors.h"
 #include "proto/base/arena.h"
 #include "proto/base/ids.h"
 #include "proto/peer/message.h"
-#include "proto/record/envelope.h"
+#include "proto/record/signed_envelope.h"
 
 bool ledger_receive_read(struct self *self, struct bytes bytes,
                          void (*each)(void *context, const struct event_row *row), void *context)

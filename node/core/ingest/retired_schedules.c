@@ -1,19 +1,19 @@
 #include "node/core/ingest/retired_schedules.h"
 
-#include "crdt/directory.h"
 #include "crdt/directory_node.h"
-#include "crdt/table.h"
+#include "crdt/job_table.h"
+#include "crdt/node_directory.h"
 #include "crdt/table_record.h"
-#include "node/calendar/due.h"
+#include "node/calendar/due_times.h"
+#include "node/calendar/time_zone_tzif.h"
 #include "node/calendar/trigger_error.h"
-#include "node/calendar/zone.h"
 #include "node/core/clock/clock_trust.h"
 #include "node/core/effect.h"
 #include "node/core/ingest/ingest.h"
 #include "node/core/job/blackout.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/owner_ranking.h"
-#include "node/core/membership/fleet.h"
+#include "node/core/membership/fleet_membership.h"
 #include "node/core/query/peer_query.h"
 #include "node/core/query/pending_answer.h"
 #include "node/core/replication/ledger_writer.h"
@@ -22,12 +22,12 @@
 #include "node/core/state/self.h"
 #include "node/core/state/time_zones.h"
 #include "node/ledger/attempts.h"
-#include "node/ledger/history.h"
+#include "node/ledger/history_merge.h"
 #include "proto/base/arena.h"
-#include "proto/local/control.h"
+#include "proto/local/control_protocol.h"
 #include "proto/reason/reason.h"
 #include "proto/record/definition.h"
-#include "proto/record/ledger.h"
+#include "proto/record/ledger_records.h"
 
 #include <string.h>
 
@@ -128,7 +128,7 @@ static bool is_done(const struct item_view *view)
         is_undecided_here |= is_undecided(view, i);
     }
     // If the job still exists, its owner records the outcome of unfinished claims
-    // (scheduler/attempt_recovery.h). Only the claims that the owner never accepted are left to this module.
+    // (scheduler/failover_recovery.h). Only the claims that the owner never accepted are left to this module.
     return !view->item->has_claims && (is_closed || (!view->item->is_deleted && !is_undecided_here));
 }
 

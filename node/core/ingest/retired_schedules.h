@@ -8,7 +8,8 @@
 // A cursor at the very end of the schedule marks this work as done.
 //
 // A node that was offline while a job was deleted or edited twice learns only of the last change
-// (crdt/table_job.h). It assumes that the schedule it knew lasted as long as peers report due times for it.
+// (crdt/table_job_merge.h). It assumes that the schedule it knew lasted as long as peers report due times for
+// it.
 //
 // Replaced definitions are not replicated. A node that finds one missing was offline or restored from a
 // backup, so it asks its peers once whether it has open claims under a schedule that it does not know.
@@ -19,7 +20,7 @@
 
 #include "proto/base/ids.h"
 #include "proto/base/limits.h"
-#include "proto/base/name.h"
+#include "proto/base/name_validation.h"
 
 struct answer;
 struct event_row;
@@ -77,7 +78,7 @@ void retired_tick(struct ingest *ingest); // called once per second
 // Continues the check of a retired schedule once all queried nodes have replied.
 void retired_on_reply(struct ingest *ingest, struct answer *answer);
 
-// --- shared between retired_schedules.c and retired_notes.c ---
+// --- shared between retired_schedules.c and retired_schedule_list.c ---
 struct retired_item *retired_find(struct retired_schedules *retired, const char *job, uint64_t incarnation,
                                   uint64_t version);
 void retired_remove(struct retired_schedules *retired, struct retired_item *item);

@@ -1,6 +1,6 @@
 #include "node/core/job/blackout.h"
 
-#include "node/calendar/due.h"
+#include "node/calendar/due_times.h"
 #include "node/calendar/trigger_error.h"
 #include "node/core/job/jobs.h"
 #include "proto/record/definition.h"

@@ -6,7 +6,7 @@
 #ifndef NODE_CORE_JOB_EVENT_LOG_H
 #define NODE_CORE_JOB_EVENT_LOG_H
 
-#include "proto/local/control.h"
+#include "proto/local/control_protocol.h"
 #include "proto/reason/reason.h"
 
 struct event_log_entry;

@@ -1,11 +1,11 @@
 #include "node/core/job/executor_placement.h"
 
-#include "crdt/table.h"
+#include "crdt/job_table.h"
 #include "gossip/rendezvous.h"
 #include "node/core/job/jobs.h"
-#include "node/core/membership/fleet.h"
+#include "node/core/membership/fleet_membership.h"
 #include "node/core/state/self.h"
-#include "node/ledger/occurrence.h"
+#include "node/ledger/occurrence_id.h"
 #include "proto/record/definition.h"
 
 #include <stdlib.h>

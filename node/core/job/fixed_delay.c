@@ -4,7 +4,7 @@
 #include "node/ledger/attempts.h"
 #include "node/ledger/retry_backoff.h"
 #include "proto/record/definition.h"
-#include "proto/record/ledger.h"
+#include "proto/record/ledger_records.h"
 
 bool fixed_delay_is(const struct trigger_state *state)
 {

@@ -10,19 +10,19 @@
 #ifndef NODE_CORE_JOB_JOBS_H
 #define NODE_CORE_JOB_JOBS_H
 
-#include "crdt/permission.h"
-#include "node/core/job/cursor.h"
+#include "crdt/permission_check.h"
 #include "node/core/job/owner_ranking.h"
 #include "node/core/job/owner_state.h"
+#include "node/core/job/schedule_cursor.h"
 #include "node/core/queue/duration_estimate.h"
 #include "node/core/queue/run_queue.h"
 #include "node/ledger/attempts.h"
 #include "proto/base/base.h"
-#include "proto/base/heap.h"
 #include "proto/base/ids.h"
 #include "proto/base/limits.h"
-#include "proto/base/name.h"
-#include "proto/record/ledger.h"
+#include "proto/base/name_validation.h"
+#include "proto/base/timer_heap.h"
+#include "proto/record/ledger_records.h"
 
 struct directory_node;
 
@@ -53,7 +53,7 @@ struct jobs_pending {
     struct attempts_key key;
     uint32_t attempt;
     uint8_t cause; // enum frame_cause
-    bool is_held;  // waiting for a start condition (scheduler/condition.h)
+    bool is_held;  // waiting for a start condition (scheduler/condition_wait.h)
     // This node was already chosen as the executor when the attempt was claimed (scheduler/remote_dispatch.h)
     bool is_placed;
     // If waiting for a start condition: earliest wall time at which the attempt could have started
@@ -63,7 +63,7 @@ struct jobs_pending {
     struct queue_entry *entry; // entry in jobs.queue, or NULL if the attempt is not queued yet
 };
 
-struct job_suspension {        // state of a suspended job (scheduler/suspension.h)
+struct job_suspension {        // state of a suspended job (scheduler/suspension_skips.h)
     enum ledger_status status; // status recorded for due times during the suspension
     char reason[256];
     int64_t from_ms;  // wall time at which an operator stopped the job, or 0 for other suspensions
@@ -115,16 +115,16 @@ struct job_spec {
     uint64_t signed_since;       // `since` as it was signed; differs if the signer's clock was far ahead
     uint64_t max_clock_error_ms; // maximum tolerated clock error, or 0 for no limit
     uint64_t zone_requested_ms;  // monotonic time since which the job waits for its time zone, or 0
-    uint32_t zone_tag;           // tag of the time zone that an owner must know (proto/record/member.h), or 0
-    uint8_t fanout_kind;         // enum spread_kind
-    bool is_paused;              // paused by an operator
-    bool is_per_node;            // `spread: all`: every matching node schedules its own occurrences
-    bool runs_anywhere;          // no node selector and no resource demand
-    bool needs_clock;            // only a node with a trusted clock may own the job
-    bool has_circuit_breaker;    // pauses itself after consecutive failures (scheduler/self_pause.h)
-    bool has_event_trigger;      // at least one trigger is not a calendar trigger
-    bool has_dependencies;       // at least one trigger depends on other jobs (sources/job_completions.h)
-    // A trigger fires on the results of any job, not of specific ones (sources/upstream_match.h)
+    uint32_t zone_tag;   // tag of the time zone that an owner must know (proto/record/member_records.h), or 0
+    uint8_t fanout_kind; // enum spread_kind
+    bool is_paused;      // paused by an operator
+    bool is_per_node;    // `spread: all`: every matching node schedules its own occurrences
+    bool runs_anywhere;  // no node selector and no resource demand
+    bool needs_clock;    // only a node with a trusted clock may own the job
+    bool has_circuit_breaker; // pauses itself after consecutive failures (scheduler/self_pause.h)
+    bool has_event_trigger;   // at least one trigger is not a calendar trigger
+    bool has_dependencies;    // at least one trigger depends on other jobs (sources/job_completions.h)
+    // A trigger fires on the results of any job, not of specific ones (sources/upstream_fan_in.h)
     bool is_hook;
     bool is_denied;         // must not run: the signer lacks permission, or a feature is unsupported
     bool is_signer_expired; // the signer's key is outside its validity period
@@ -203,7 +203,7 @@ struct job {
     uint32_t index;         // position in jobs.by_index and id in the timer heap
     uint32_t run_count;     // runs of this incarnation on this node (run/local_runs.h)
     bool has_open_fanout;   // a fan-out run may be in progress (scheduler/fanout.h)
-    bool is_sent_to_runner; // the runner has been sent a definition of this job (scheduler/launch.h)
+    bool is_sent_to_runner; // the runner has been sent a definition of this job (scheduler/launch_request.h)
     char *problem;          // owned; why the job cannot be scheduled on this node, or NULL
 
     struct job_suspension *suspension; // owned; suspension state, or NULL if the job is not suspended
@@ -277,7 +277,8 @@ struct jobs_retention jobs_retention(const struct jobs *jobs, const char *name);
 // Returns the `target` field for the job's occurrences on this node: this node's id if the job runs on every
 // node, otherwise zero, meaning any node.
 struct node_id jobs_target(const struct jobs *jobs, const struct job *job);
-// Returns true if `target` denotes a task of a fan-out run (proto/record/spread.h). `job` may be NULL.
+// Returns true if `target` denotes a task of a fan-out run (proto/record/spread_settings.h). `job` may be
+// NULL.
 bool jobs_is_task(const struct job *job, const struct node_id *target);
 // True if `target` denotes a fan-out run as a whole, not one of its tasks
 bool jobs_is_fanout(const struct job *job, const struct node_id *target);
@@ -298,8 +299,8 @@ bool jobs_runs_on(const struct jobs *jobs, const struct job *job, const struct n
 struct jobs_reach jobs_reach_of(const struct jobs *jobs, const struct job *job);
 bool jobs_reaches(const struct jobs_reach *reach, const struct directory_node *node);
 bool jobs_prefers(const struct jobs_reach *reach, const struct directory_node *node);
-// Returns the tag (proto/record/member.h) of the time zone that the job's schedule uses, or 0 for none or
-// UTC.
+// Returns the tag (proto/record/member_records.h) of the time zone that the job's schedule uses, or 0 for
+// none or UTC.
 uint32_t jobs_zone_tag(const struct definition *definition);
 
 // Records why the job cannot be scheduled here. Problems and warnings are packed reasons

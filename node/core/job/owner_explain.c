@@ -1,15 +1,15 @@
 #include "node/core/job/owner_ranking.h"
 
-#include "crdt/directory.h"
 #include "crdt/directory_node.h"
+#include "crdt/node_directory.h"
 #include "node/core/clock/clock_trust.h"
 #include "node/core/event.h"
 #include "node/core/job/jobs.h"
-#include "node/core/membership/fleet.h"
+#include "node/core/membership/fleet_membership.h"
 #include "node/core/state/self.h"
-#include "proto/base/typo.h"
+#include "proto/base/typo_suggestion.h"
 #include "proto/reason/reason.h"
-#include "proto/record/authority.h"
+#include "proto/record/authority_records.h"
 #include "proto/record/definition.h"
 
 #include <stdio.h>

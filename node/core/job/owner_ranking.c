@@ -1,15 +1,15 @@
 #include "node/core/job/owner_ranking.h"
 
-#include "crdt/directory.h"
 #include "crdt/directory_node.h"
+#include "crdt/node_directory.h"
 #include "gossip/random.h"
 #include "gossip/rendezvous.h"
 #include "node/core/clock/clock_trust.h"
 #include "node/core/job/jobs.h"
-#include "node/core/membership/fleet.h"
+#include "node/core/membership/fleet_membership.h"
 #include "node/core/state/self.h"
-#include "node/ledger/occurrence.h"
-#include "proto/record/member.h"
+#include "node/ledger/occurrence_id.h"
+#include "proto/record/member_records.h"
 
 #include <stdlib.h>
 #include <string.h>

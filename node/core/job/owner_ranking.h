@@ -7,7 +7,7 @@
 #ifndef NODE_CORE_JOB_OWNER_RANKING_H
 #define NODE_CORE_JOB_OWNER_RANKING_H
 
-#include "node/core/job/owner_view.h"
+#include "node/core/job/owner_view_cache.h"
 #include "proto/base/ids.h"
 #include "proto/reason/reason.h"
 

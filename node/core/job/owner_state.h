@@ -14,7 +14,7 @@
 #ifndef NODE_CORE_JOB_OWNER_STATE_H
 #define NODE_CORE_JOB_OWNER_STATE_H
 
-#include "proto/record/ledger.h"
+#include "proto/record/ledger_records.h"
 
 enum owner_state_role {
     OWNER_STATE_NONE,

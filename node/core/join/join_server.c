@@ -1,9 +1,9 @@
 #include "node/core/join/join_server.h"
 
-#include "crdt/directory.h"
 #include "crdt/directory_node.h"
 #include "crdt/directory_record.h"
-#include "crdt/permission.h"
+#include "crdt/node_directory.h"
+#include "crdt/permission_check.h"
 #include "crdt/record_queue.h"
 #include "gossip/gossip.h"
 #include "gossip/members.h"
@@ -12,17 +12,17 @@
 #include "node/core/clock/clock_trust.h"
 #include "node/core/ingest/ingest.h"
 #include "node/core/join/join_sessions.h"
-#include "node/core/membership/fleet.h"
+#include "node/core/membership/fleet_membership.h"
 #include "node/core/query/pending_answer.h"
 #include "node/core/state/ingest_outcome.h"
 #include "node/core/state/self.h"
 #include "node/core/transport/links.h"
 #include "node/core/transport/net.h"
 #include "proto/peer/invite_token.h"
-#include "proto/peer/join.h"
+#include "proto/peer/join_messages.h"
 #include "proto/peer/message.h"
-#include "proto/record/authority.h"
-#include "proto/record/envelope.h"
+#include "proto/record/authority_records.h"
+#include "proto/record/signed_envelope.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -9,7 +9,7 @@
 #define NODE_CORE_JOIN_JOIN_SERVER_H
 
 #include "proto/base/bytes.h"
-#include "proto/transport/stream.h"
+#include "proto/transport/encrypted_stream.h"
 
 struct ingest;
 struct link;

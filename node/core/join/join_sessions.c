@@ -1,10 +1,10 @@
 #include "node/core/join/join_sessions.h"
 
+#include "crdt/avl_tree.h"
 #include "crdt/directory_record.h"
-#include "crdt/tree.h"
 #include "node/core/state/self.h"
 #include "node/core/transport/net.h"
-#include "proto/record/authority.h"
+#include "proto/record/authority_records.h"
 
 #include <stdlib.h>
 #include <string.h>

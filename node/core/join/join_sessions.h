@@ -6,7 +6,7 @@
 #define NODE_CORE_JOIN_JOIN_SESSIONS_H
 
 #include "proto/base/ids.h"
-#include "proto/record/envelope.h"
+#include "proto/record/signed_envelope.h"
 
 struct invite;
 struct net;

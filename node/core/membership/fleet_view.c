@@ -1,8 +1,8 @@
-#include "node/core/membership/fleet.h"
+#include "node/core/membership/fleet_membership.h"
 
-#include "crdt/directory.h"
 #include "crdt/directory_node.h"
-#include "gossip/bootstrap.h"
+#include "crdt/node_directory.h"
+#include "gossip/bootstrap_introducers.h"
 #include "gossip/gossip.h"
 #include "gossip/members.h"
 #include "gossip/suspicion_timeout.h"

@@ -4,17 +4,17 @@
 #include "gossip/members.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/owner_ranking.h"
-#include "node/core/job/owner_view.h"
-#include "node/core/membership/fleet.h"
+#include "node/core/job/owner_view_cache.h"
+#include "node/core/membership/fleet_membership.h"
 #include "node/core/ownership/takeover.h"
 #include "node/core/run/coalesce_results.h"
 #include "node/core/scheduler/schedule.h"
-#include "node/core/scheduler/suspension.h"
+#include "node/core/scheduler/suspension_skips.h"
 #include "node/core/state/self.h"
 #include "node/core/triggers/triggers.h"
 #include "proto/base/ids.h"
 #include "proto/reason/reason.h"
-#include "proto/record/member.h"
+#include "proto/record/member_records.h"
 
 #include <string.h>
 
@@ -67,7 +67,7 @@ static bool must_wait(struct takeovers *takeovers, const struct job *job)
 
 // Returns true if this node should keep a job although another node ranks first. That is the case if this
 // node released the job only to repeat its takeover, and the first-ranked node has just come back online and
-// must wait before it may own jobs (job/owner_view.c).
+// must wait before it may own jobs (job/owner_view_cache.c).
 static bool keeps_job(const struct takeovers *takeovers, const struct job *job, const struct node_id *first)
 {
     if (job->takeover.repeat_reason != TAKEOVER_REPEAT_RETURN || !fleet_takes_work(takeovers->fleet))

@@ -6,7 +6,7 @@
 #include "node/core/job/event_log.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/owner_ranking.h"
-#include "node/core/membership/fleet.h"
+#include "node/core/membership/fleet_membership.h"
 #include "node/core/replication/provisional_results.h"
 #include "node/core/run/coalesce_results.h"
 #include "node/core/run/local_runs.h"

@@ -45,12 +45,12 @@
 #ifndef NODE_CORE_OWNERSHIP_TAKEOVER_H
 #define NODE_CORE_OWNERSHIP_TAKEOVER_H
 
-#include "crdt/tree.h"
+#include "crdt/avl_tree.h"
 #include "proto/base/bytes.h"
 #include "proto/base/ids.h"
-#include "proto/base/name.h"
+#include "proto/base/name_validation.h"
 #include "proto/peer/message.h"
-#include "proto/record/ledger.h"
+#include "proto/record/ledger_records.h"
 
 struct event_row;
 struct job;
@@ -193,7 +193,7 @@ void takeover_settled(struct takeovers *takeovers);
 bool takeover_row(struct takeovers *takeovers, uint64_t query, const struct event_row *row);
 bool takeover_rows_done(struct takeovers *takeovers, uint64_t query);
 
-// --- promises (takeover_promise.c) ---
+// --- promises (takeover_saved_state.c) ---
 
 // Persists the job's highest promised epoch, which must be on disk before any peer is told of it.
 void takeover_write_promise(struct takeovers *takeovers, const struct job *job);

@@ -8,7 +8,7 @@
 
 #include "proto/base/bytes.h"
 #include "proto/base/ids.h"
-#include "proto/base/name.h"
+#include "proto/base/name_validation.h"
 #include "proto/peer/message.h"
 
 struct answer;

@@ -4,7 +4,7 @@
 #include "node/core/api/api.h"
 #include "node/core/event.h"
 #include "node/core/ingest/ledger_receive.h"
-#include "node/core/membership/fleet.h"
+#include "node/core/membership/fleet_membership.h"
 #include "node/core/query/pending_answer.h"
 #include "node/core/state/self.h"
 #include "proto/base/arena.h"

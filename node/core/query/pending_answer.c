@@ -4,7 +4,7 @@
 #include "node/core/state/outbox.h"
 #include "node/core/state/self.h"
 #include "node/ledger/history_page.h"
-#include "proto/base/sorted.h"
+#include "proto/base/sorted_array.h"
 #include "proto/reason/reason.h"
 
 #include <stdio.h>

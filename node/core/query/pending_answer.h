@@ -8,13 +8,13 @@
 #define NODE_CORE_QUERY_PENDING_ANSWER_H
 
 #include "node/core/query/subscriptions.h"
-#include "node/ledger/history.h"
+#include "node/ledger/history_merge.h"
 #include "proto/base/base.h"
 #include "proto/base/bytes.h"
-#include "proto/base/heap.h"
 #include "proto/base/ids.h"
-#include "proto/base/name.h"
-#include "proto/local/control.h"
+#include "proto/base/name_validation.h"
+#include "proto/base/timer_heap.h"
+#include "proto/local/control_protocol.h"
 
 struct event_row;
 struct history_page;

@@ -6,7 +6,7 @@
 #ifndef NODE_CORE_QUERY_SUBSCRIPTIONS_H
 #define NODE_CORE_QUERY_SUBSCRIPTIONS_H
 
-#include "proto/local/control.h"
+#include "proto/local/control_protocol.h"
 
 struct job;
 

@@ -9,7 +9,7 @@
 #ifndef NODE_CORE_QUEUE_QUEUE_ENTRY_H
 #define NODE_CORE_QUEUE_QUEUE_ENTRY_H
 
-#include "crdt/tree.h"
+#include "crdt/avl_tree.h"
 #include "proto/record/definition_options.h"
 
 enum queue_state { QUEUE_WAITING, QUEUE_RUNNING, QUEUE_FROZEN };

@@ -1,7 +1,7 @@
 #include "node/core/queue/run_queue.h"
 
 #include "proto/base/limits.h"
-#include "proto/base/sorted.h"
+#include "proto/base/sorted_array.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -57,7 +57,7 @@ struct queue {
     size_t waiting_count, frozen_count; // numbers of waiting and of frozen entries in all lanes
     // Owned; entries that another module holds back until it calls queue_open_gate(), sorted by key
     struct tree gated;
-    struct queue_gate *released; // list of the gates whose entries were removed, for permits.c to free
+    struct queue_gate *released; // list of the gates whose entries were removed, for held_permits.c to free
     uint64_t ticket;
     // Earliest time at which a run may be started, frozen or thawed, or UINT64_MAX if not until the queue
     // changes
@@ -97,7 +97,7 @@ const struct queue_entry *queue_find_after(const struct queue *queue, const stru
 // Lists the amounts of the resources that are in use, and returns the number of items.
 size_t queue_list_used(const struct queue *queue, struct resources_item out[QUEUE_KIND_COUNT]);
 
-// These copy a queue's settings and one of its entries, to build a simulation (forecast.h).
+// These copy a queue's settings and one of its entries, to build a simulation (start_forecast.h).
 void queue_init_like(struct queue *queue, const struct queue *of);
 struct queue_entry *queue_add_like(struct queue *queue, const struct queue_entry *of);
 

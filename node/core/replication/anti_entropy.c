@@ -1,7 +1,7 @@
 #include "node/core/replication/anti_entropy.h"
 
 #include "node/core/event.h"
-#include "node/core/membership/fleet.h"
+#include "node/core/membership/fleet_membership.h"
 #include "node/core/replication/ledger.h"
 #include "node/core/replication/replication.h"
 #include "node/core/state/self.h"

@@ -27,7 +27,7 @@
 #include "node/core/replication/settled_jobs.h"
 #include "proto/base/bytes.h"
 #include "proto/base/ids.h"
-#include "proto/base/name.h"
+#include "proto/base/name_validation.h"
 #include "proto/peer/message.h"
 
 struct ledger;

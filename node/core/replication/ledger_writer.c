@@ -7,7 +7,7 @@
 #include "node/ledger/attempts.h"
 #include "node/ledger/circuit_breaker.h"
 #include "proto/base/limits.h"
-#include "proto/record/ledger.h"
+#include "proto/record/ledger_records.h"
 
 #include <stdlib.h>
 

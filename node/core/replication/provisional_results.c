@@ -2,15 +2,15 @@
 
 #include "node/core/clock/clock_trust.h"
 #include "node/core/effect.h"
-#include "node/core/membership/fleet.h"
+#include "node/core/membership/fleet_membership.h"
 #include "node/core/replication/ledger.h"
 #include "node/core/replication/replication.h"
 #include "node/core/state/outbox.h"
 #include "node/core/state/self.h"
 #include "node/core/transport/links.h"
 #include "node/ledger/attempts.h"
-#include "node/ledger/row.h"
-#include "proto/base/sorted.h"
+#include "node/ledger/row_accessors.h"
+#include "proto/base/sorted_array.h"
 #include "proto/peer/message.h"
 
 #include <stdlib.h>

@@ -10,8 +10,8 @@
 #include "node/core/event.h"
 #include "proto/base/bytes.h"
 #include "proto/base/ids.h"
-#include "proto/record/envelope.h"
-#include "proto/record/ledger.h"
+#include "proto/record/ledger_records.h"
+#include "proto/record/signed_envelope.h"
 
 struct ledger;
 

@@ -2,14 +2,14 @@
 
 #include "node/core/job/jobs.h"
 #include "node/core/job/owner_ranking.h"
-#include "node/core/membership/fleet.h"
+#include "node/core/membership/fleet_membership.h"
 #include "node/core/replication/anti_entropy.h"
 #include "node/core/replication/ledger.h"
 #include "node/core/state/self.h"
 #include "node/core/transport/links.h"
-#include "proto/base/sorted.h"
+#include "proto/base/sorted_array.h"
 #include "proto/peer/message.h"
-#include "proto/record/envelope.h"
+#include "proto/record/signed_envelope.h"
 
 #include <stdlib.h>
 

@@ -1,7 +1,7 @@
 #include "node/core/replication/retention_timer.h"
 
-#include "crdt/table.h"
-#include "crdt/table_job.h"
+#include "crdt/job_table.h"
+#include "crdt/table_job_merge.h"
 #include "node/core/effect.h"
 #include "node/core/job/jobs.h"
 #include "node/core/replication/ledger.h"

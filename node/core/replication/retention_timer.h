@@ -6,7 +6,7 @@
 #ifndef NODE_CORE_REPLICATION_RETENTION_TIMER_H
 #define NODE_CORE_REPLICATION_RETENTION_TIMER_H
 
-#include "proto/base/name.h"
+#include "proto/base/name_validation.h"
 
 struct ledger;
 

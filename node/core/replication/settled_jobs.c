@@ -1,7 +1,7 @@
 #include "node/core/replication/settled_jobs.h"
 
-#include "node/ledger/occurrence.h"
-#include "proto/base/sorted.h"
+#include "node/ledger/occurrence_id.h"
+#include "proto/base/sorted_array.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -6,8 +6,8 @@
 #include "node/core/run/local_runs.h"
 #include "node/core/state/self.h"
 #include "node/ledger/attempts.h"
-#include "proto/base/sorted.h"
-#include "proto/record/envelope.h"
+#include "proto/base/sorted_array.h"
+#include "proto/record/signed_envelope.h"
 
 #include <stdlib.h>
 #include <string.h>

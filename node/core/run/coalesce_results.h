@@ -16,7 +16,7 @@
 #ifndef NODE_CORE_RUN_COALESCE_RESULTS_H
 #define NODE_CORE_RUN_COALESCE_RESULTS_H
 
-#include "proto/record/ledger.h"
+#include "proto/record/ledger_records.h"
 
 struct job;
 struct attempts_key;

@@ -12,12 +12,12 @@
 #include "node/core/state/outbox.h"
 #include "node/core/state/self.h"
 #include "node/core/triggers/sources/job_completions.h"
-#include "node/ledger/row.h"
+#include "node/ledger/row_accessors.h"
 #include "proto/base/bytes.h"
 #include "proto/base/ids.h"
 #include "proto/base/limits.h"
-#include "proto/record/envelope.h"
-#include "proto/record/ledger.h"
+#include "proto/record/ledger_records.h"
+#include "proto/record/signed_envelope.h"
 
 #include <string.h>
 

@@ -4,7 +4,7 @@
 #include "node/core/job/jobs.h"
 #include "node/core/state/outbox.h"
 #include "node/core/state/self.h"
-#include "proto/base/sorted.h"
+#include "proto/base/sorted_array.h"
 #include "proto/record/definition.h"
 
 #include <stdio.h>

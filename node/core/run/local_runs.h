@@ -17,7 +17,7 @@
 #include "node/core/run/output_log.h"
 #include "node/ledger/attempts.h"
 #include "proto/base/ids.h"
-#include "proto/base/name.h"
+#include "proto/base/name_validation.h"
 #include "proto/local/runner_frame.h"
 
 struct job;
@@ -47,7 +47,7 @@ struct run {
     bool output_ended;
     bool is_cancelled;
     bool is_frozen;        // the runner was told to freeze the run (scheduler/queue_dispatch.h)
-    bool was_held;         // a start condition blocked an earlier START (scheduler/condition.h)
+    bool was_held;         // a start condition blocked an earlier START (scheduler/condition_wait.h)
     int64_t ready_ms;      // earliest wall time at which the run could have started
     int64_t limit_ms;      // wall time at which the run is stopped (scheduler/exit_policy.h), or 0 for never
     bool is_overdue;       // limit_ms has passed and the runner was told to stop the run

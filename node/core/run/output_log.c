@@ -11,8 +11,8 @@
 #include "node/core/state/self.h"
 #include "proto/local/runner_frame.h"
 #include "proto/reason/reason.h"
-#include "proto/record/envelope.h"
-#include "proto/record/ledger.h"
+#include "proto/record/ledger_records.h"
+#include "proto/record/signed_envelope.h"
 
 #include <stdio.h>
 #include <stdlib.h>

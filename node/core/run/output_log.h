@@ -16,7 +16,7 @@
 #define NODE_CORE_RUN_OUTPUT_LOG_H
 
 #include "proto/base/ids.h"
-#include "proto/base/name.h"
+#include "proto/base/name_validation.h"
 
 struct event_output;
 struct ledger_segment;

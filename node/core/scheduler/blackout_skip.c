@@ -1,15 +1,15 @@
 #include "node/core/scheduler/blackout_skip.h"
 
-#include "node/calendar/due.h"
+#include "node/calendar/due_times.h"
 #include "node/core/job/blackout.h"
 #include "node/core/job/jobs.h"
 #include "node/core/query/pending_answer.h"
 #include "node/core/replication/ledger_writer.h"
 #include "node/core/scheduler/schedule.h"
-#include "node/core/scheduler/suspension.h"
+#include "node/core/scheduler/suspension_skips.h"
 #include "node/core/state/self.h"
 #include "node/ledger/attempts.h"
-#include "proto/record/ledger.h"
+#include "proto/record/ledger_records.h"
 
 static void write_range(struct schedule *schedule, struct job *job, struct trigger_state *state)
 {

@@ -1,6 +1,6 @@
 #include "node/core/scheduler/exit_policy.h"
 
-#include "crdt/table.h"
+#include "crdt/job_table.h"
 #include "crdt/table_record.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/start_time_jitter.h"

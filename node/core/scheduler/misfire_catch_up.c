@@ -1,6 +1,6 @@
 #include "node/core/scheduler/misfire_catch_up.h"
 
-#include "node/calendar/due.h"
+#include "node/calendar/due_times.h"
 #include "node/core/job/blackout.h"
 #include "node/core/job/event_log.h"
 #include "node/core/job/jobs.h"
@@ -11,7 +11,7 @@
 #include "proto/base/ids.h"
 #include "proto/reason/reason.h"
 #include "proto/record/definition.h"
-#include "proto/record/ledger.h"
+#include "proto/record/ledger_records.h"
 
 #define MINUTE_MS (60 * 1000LL)
 #define HOUR_MS   (60 * MINUTE_MS)

@@ -2,8 +2,8 @@
 
 #include "node/core/job/event_log.h"
 #include "node/core/job/jobs.h"
-#include "node/core/membership/fleet.h"
-#include "node/core/queue/forecast.h"
+#include "node/core/membership/fleet_membership.h"
+#include "node/core/queue/start_forecast.h"
 #include "node/core/run/local_runs.h"
 #include "node/core/scheduler/schedule.h"
 #include "node/core/state/self.h"

@@ -1,13 +1,13 @@
 #include "node/core/scheduler/queue_view.h"
 
-#include "node/core/groups/permits.h"
+#include "node/core/groups/held_permits.h"
 #include "node/core/job/jobs.h"
-#include "node/core/membership/fleet.h"
-#include "node/core/queue/forecast.h"
+#include "node/core/membership/fleet_membership.h"
+#include "node/core/queue/start_forecast.h"
 #include "node/core/run/local_runs.h"
 #include "node/core/scheduler/schedule.h"
 #include "node/core/state/self.h"
-#include "node/ledger/occurrence.h"
+#include "node/ledger/occurrence_id.h"
 #include "proto/record/definition.h"
 
 #include <string.h>

@@ -2,7 +2,7 @@
 #ifndef NODE_CORE_SCHEDULER_QUEUE_VIEW_H
 #define NODE_CORE_SCHEDULER_QUEUE_VIEW_H
 
-#include "proto/local/control.h"
+#include "proto/local/control_protocol.h"
 
 struct schedule;
 

@@ -4,15 +4,15 @@
 #include "node/core/job/event_log.h"
 #include "node/core/job/executor_placement.h"
 #include "node/core/job/jobs.h"
-#include "node/core/membership/fleet.h"
+#include "node/core/membership/fleet_membership.h"
 #include "node/core/replication/ledger_writer.h"
 #include "node/core/replication/replication.h"
 #include "node/core/scheduler/schedule.h"
 #include "node/core/state/self.h"
 #include "node/core/transport/links.h"
 #include "node/core/triggers/sources/job_completions.h"
-#include "node/ledger/occurrence.h"
-#include "proto/base/sorted.h"
+#include "node/ledger/occurrence_id.h"
+#include "proto/base/sorted_array.h"
 #include "proto/reason/reason.h"
 
 #include <stdlib.h>

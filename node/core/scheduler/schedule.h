@@ -5,11 +5,11 @@
 // skipped during a pause) and are recorded as one range; the last one is started if the job catches up. No
 // run starts early, or on a node that is neither the owner nor its chosen executor.
 //
-// The policies live in neighbouring modules: misfire_catch_up.h (the due time has passed), suspension.h (the
-// job is suspended), concurrency_policy.h (another run is active) and attempt_recovery.h (a claim was
-// abandoned). A due time that passes them all enters the run queue (admission.h) and is launched from there
-// (queue_dispatch.h). Alternatively it is dispatched to another node (remote_dispatch.h) or fanned out into
-// tasks (fanout.h).
+// The policies live in neighbouring modules: misfire_catch_up.h (the due time has passed), suspension_skips.h
+// (the job is suspended), concurrency_policy.h (another run is active) and failover_recovery.h (a claim was
+// abandoned). A due time that passes them all enters the run queue (queue_admission.h) and is launched from
+// there (queue_dispatch.h). Alternatively it is dispatched to another node (remote_dispatch.h) or fanned out
+// into tasks (fanout.h).
 #ifndef NODE_CORE_SCHEDULER_SCHEDULE_H
 #define NODE_CORE_SCHEDULER_SCHEDULE_H
 
@@ -19,7 +19,7 @@
 #include "node/core/scheduler/remote_dispatch.h"
 #include "node/ledger/attempts.h"
 #include "proto/local/runner_frame.h"
-#include "proto/record/ledger.h"
+#include "proto/record/ledger_records.h"
 
 struct job;
 struct jobs_pending;

@@ -1,14 +1,14 @@
 #include "node/core/scheduler/schedule.h"
 
-#include "node/calendar/due.h"
+#include "node/calendar/due_times.h"
 #include "node/core/job/jobs.h"
 #include "node/core/query/pending_answer.h"
 #include "node/core/replication/ledger_writer.h"
 #include "node/core/run/coalesce_results.h"
-#include "node/core/scheduler/launch.h"
+#include "node/core/scheduler/launch_request.h"
 #include "node/core/state/self.h"
 #include "node/core/triggers/sources/run_cause.h"
-#include "node/ledger/occurrence.h"
+#include "node/ledger/occurrence_id.h"
 
 struct ledger_claim schedule_claim_of(struct schedule *schedule, const struct job *job,
                                       const struct attempts_key *key, uint32_t attempt)
@@ -74,7 +74,7 @@ struct attempts_key schedule_key(const struct schedule *schedule, const struct j
                                  .due_ms = due_ms};
 }
 
-// Returns true for the statuses that peers accept in a skip record (proto/record/ledger.h).
+// Returns true for the statuses that peers accept in a skip record (proto/record/ledger_records.h).
 static bool is_skip_status(enum ledger_status status)
 {
     return status > LEDGER_OPEN && status <= LEDGER_CANCELLED;

@@ -5,15 +5,15 @@
 #include "node/core/effect.h"
 #include "node/core/event.h"
 #include "node/core/job/jobs.h"
-#include "node/core/membership/fleet.h"
+#include "node/core/membership/fleet_membership.h"
 #include "node/core/scheduler/schedule.h"
-#include "node/core/scheduler/suspension.h"
+#include "node/core/scheduler/suspension_skips.h"
 #include "node/core/state/outbox.h"
 #include "node/core/state/query_id.h"
 #include "node/core/state/self.h"
 #include "node/ledger/circuit_breaker.h"
-#include "node/ledger/row.h"
-#include "proto/base/sorted.h"
+#include "node/ledger/row_accessors.h"
+#include "proto/base/sorted_array.h"
 
 #include <stdio.h>
 

@@ -2,14 +2,14 @@
 // resumes or redefines it.
 //
 // Nodes cannot sign pauses, so there is no pause record. The owner derives the state from the ledger
-// (ledger/circuit_breaker.h), and the job is suspended like a paused one (suspension.h). Failures that are
-// days old may not be in memory, so an owner starts no run of such a job before reading the newest due times
-// from its disk, and peers send theirs during a takeover (ownership/takeover.h). Only the owner decides,
-// because other nodes may have missed a successful run.
+// (ledger/circuit_breaker.h), and the job is suspended like a paused one (suspension_skips.h). Failures that
+// are days old may not be in memory, so an owner starts no run of such a job before reading the newest due
+// times from its disk, and peers send theirs during a takeover (ownership/takeover.h). Only the owner
+// decides, because other nodes may have missed a successful run.
 #ifndef NODE_CORE_SCHEDULER_SELF_PAUSE_H
 #define NODE_CORE_SCHEDULER_SELF_PAUSE_H
 
-#include "proto/base/name.h"
+#include "proto/base/name_validation.h"
 
 #include <stdbool.h>
 #include <stdint.h>

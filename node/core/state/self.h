@@ -1,14 +1,14 @@
 // self.h - this node's own state: identity, current time, replicated data and pending effects.
 //
-// Every core module depends on this one. State about other nodes starts in membership/fleet.h.
+// Every core module depends on this one. State about other nodes starts in membership/fleet_membership.h.
 #ifndef NODE_CORE_STATE_SELF_H
 #define NODE_CORE_STATE_SELF_H
 
 #include "crdt/authority_log.h"
-#include "crdt/directory.h"
 #include "crdt/event_set.h"
 #include "crdt/hlc_stamp.h"
-#include "crdt/table.h"
+#include "crdt/job_table.h"
+#include "crdt/node_directory.h"
 #include "gossip/random.h"
 #include "node/core/clock/clock_trust.h"
 #include "node/core/event.h"
@@ -17,10 +17,10 @@
 #include "proto/base/address.h"
 #include "proto/base/ids.h"
 #include "proto/base/limits.h"
-#include "proto/base/name.h"
-#include "proto/local/metrics.h"
-#include "proto/record/envelope.h"
-#include "proto/record/member.h"
+#include "proto/base/name_validation.h"
+#include "proto/local/metrics_counters.h"
+#include "proto/record/member_records.h"
+#include "proto/record/signed_envelope.h"
 
 struct self {
     struct node_id id;

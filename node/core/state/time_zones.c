@@ -1,6 +1,6 @@
 #include "node/core/state/time_zones.h"
 
-#include "node/calendar/zone.h"
+#include "node/calendar/time_zone_tzif.h"
 #include "node/core/state/outbox.h"
 #include "node/core/state/self.h"
 #include "proto/local/runner_frame.h"

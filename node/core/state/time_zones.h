@@ -6,8 +6,8 @@
 #ifndef NODE_CORE_STATE_TIME_ZONES_H
 #define NODE_CORE_STATE_TIME_ZONES_H
 
-#include "proto/base/name.h"
-#include "proto/record/member.h"
+#include "proto/base/name_validation.h"
+#include "proto/record/member_records.h"
 
 struct self;
 
@@ -26,7 +26,7 @@ struct zones {
 
 void zones_deinit(struct zones *zones);
 // Asks the runner to report this machine's tzdata version, now and when it changes. The version is announced
-// to peers (proto/record/member.h).
+// to peers (proto/record/member_records.h).
 void zones_want_version(struct self *self);
 // Returns the time zone, requesting it from the runner on first use. If the zone is not available, returns
 // NULL and sets *ret_problem to the reason, or to "" while it is still loading.

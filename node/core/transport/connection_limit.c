@@ -2,7 +2,7 @@
 
 #include "gossip/gossip.h"
 #include "gossip/members.h"
-#include "node/core/membership/fleet.h"
+#include "node/core/membership/fleet_membership.h"
 #include "node/core/transport/links.h"
 #include "node/core/transport/net.h"
 #include "proto/base/address.h"

@@ -1,17 +1,17 @@
 #include "node/core/transport/datagram_peers.h"
 
-#include "crdt/directory.h"
 #include "crdt/directory_node.h"
+#include "crdt/node_directory.h"
 #include "gossip/gossip.h"
 #include "gossip/members.h"
 #include "gossip/random.h"
-#include "node/core/membership/fleet.h"
+#include "node/core/membership/fleet_membership.h"
 #include "node/core/state/outbox.h"
 #include "node/core/state/self.h"
 #include "node/core/transport/links.h"
 #include "node/core/transport/net.h"
 #include "node/core/transport/table_sync.h"
-#include "proto/transport/datagram.h"
+#include "proto/transport/datagram_encryption.h"
 
 #include <stdlib.h>
 #include <string.h>

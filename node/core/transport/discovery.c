@@ -1,10 +1,10 @@
 #include "node/core/transport/discovery.h"
 
-#include "gossip/bootstrap.h"
+#include "gossip/bootstrap_introducers.h"
 #include "gossip/gossip.h"
 #include "gossip/members.h"
 #include "gossip/random.h"
-#include "node/core/membership/fleet.h"
+#include "node/core/membership/fleet_membership.h"
 #include "node/core/state/outbox.h"
 #include "node/core/state/self.h"
 #include "node/core/transport/datagram_peers.h"

@@ -10,8 +10,8 @@
 //   A ---- direct link ----> C ---- direct link ----> B       no route between A and B
 //   A ======= DETOUR {to B, from A, channel, bytes} ====> B   a separate link with its own handshake
 //
-// The link's byte stream (proto/transport/stream.h) is tunneled in messages through the relay. It is
-// encrypted and authenticated end to end, so the relay cannot read or forge anything. A relay forwards for
+// The link's byte stream (proto/transport/encrypted_stream.h) is tunneled in messages through the relay. It
+// is encrypted and authenticated end to end, so the relay cannot read or forge anything. A relay forwards for
 // one hop only, from the original sender to a counted node. Any loss breaks the link, like a closed
 // connection.
 //
@@ -25,7 +25,7 @@
 #include "proto/base/bytes.h"
 #include "proto/base/ids.h"
 #include "proto/peer/message.h"
-#include "proto/transport/stream.h"
+#include "proto/transport/encrypted_stream.h"
 
 struct net;
 

@@ -1,21 +1,21 @@
 #include "node/core/transport/table_sync.h"
 
 #include "crdt/authority_log.h"
-#include "crdt/directory.h"
 #include "crdt/directory_record.h"
 #include "crdt/event_set.h"
-#include "crdt/reconcile.h"
-#include "crdt/table.h"
+#include "crdt/job_table.h"
+#include "crdt/node_directory.h"
+#include "crdt/set_reconcile.h"
 #include "crdt/table_record.h"
 #include "gossip/members.h"
 #include "gossip/random.h"
-#include "node/core/membership/fleet.h"
+#include "node/core/membership/fleet_membership.h"
 #include "node/core/state/self.h"
 #include "node/core/transport/links.h"
 #include "node/core/transport/net.h"
-#include "proto/base/sorted.h"
+#include "proto/base/sorted_array.h"
 #include "proto/peer/message.h"
-#include "proto/record/envelope.h"
+#include "proto/record/signed_envelope.h"
 
 #include <stdlib.h>
 

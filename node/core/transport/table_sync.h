@@ -1,9 +1,9 @@
 // table_sync.h - anti-entropy for the job table, directory, custom events and authority log.
 //
 // Fetches records that are too large for a rumor. When pings show that two nodes differ, repairs what gossip
-// missed by set reconciliation (crdt/reconcile.h), which transfers little more than the difference. Records
-// with an unknown signer wait until the records that authorize the signer arrive. The ledger is synced
-// separately, by replication/anti_entropy.h.
+// missed by set reconciliation (crdt/set_reconcile.h), which transfers little more than the difference.
+// Records with an unknown signer wait until the records that authorize the signer arrive. The ledger is
+// synced separately, by replication/anti_entropy.h.
 #ifndef NODE_CORE_TRANSPORT_TABLE_SYNC_H
 #define NODE_CORE_TRANSPORT_TABLE_SYNC_H
 

@@ -1,14 +1,14 @@
 #include "node/core/triggers/backfill.h"
 
-#include "node/calendar/due.h"
-#include "node/calendar/trigger.h"
+#include "node/calendar/calendar_trigger.h"
+#include "node/calendar/due_times.h"
 #include "node/core/job/jobs.h"
 #include "node/core/scheduler/schedule.h"
 #include "node/core/state/self.h"
 #include "node/ledger/attempts.h"
 #include "proto/base/ids.h"
 #include "proto/local/runner_frame.h"
-#include "proto/record/change.h"
+#include "proto/record/change_records.h"
 
 static void claim_range(struct schedule *schedule, struct job *job, const struct jobs_pending *first,
                         const struct trigger *trigger, int64_t until_ms)

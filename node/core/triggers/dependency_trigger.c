@@ -11,11 +11,11 @@
 #include "node/core/triggers/sources/job_completions.h"
 #include "node/core/triggers/sources/run_cause.h"
 #include "node/core/triggers/sources/trigger_sources.h"
-#include "node/core/triggers/sources/upstream_match.h"
+#include "node/core/triggers/sources/upstream_fan_in.h"
 #include "node/ledger/attempts.h"
 #include "proto/reason/reason.h"
 #include "proto/record/definition.h"
-#include "proto/record/ledger.h"
+#include "proto/record/ledger_records.h"
 
 #include <string.h>
 

@@ -1,6 +1,6 @@
 // dependency_trigger.h - triggers jobs that depend on other jobs: chains and fan-in.
 //
-// sources/job_completions.h tracks upstream results, and sources/upstream_match.h decides which of them make
+// sources/job_completions.h tracks upstream results, and sources/upstream_fan_in.h decides which of them make
 // a job due. Here the job's owner starts the run, provided that the results are recent enough and the hourly
 // rate limit is not exceeded.
 #ifndef NODE_CORE_TRIGGERS_DEPENDENCY_TRIGGER_H

@@ -1,15 +1,15 @@
 #include "node/core/triggers/event_trigger.h"
 
-#include "crdt/directory.h"
 #include "crdt/directory_node.h"
 #include "crdt/event_set.h"
 #include "crdt/hlc_stamp.h"
+#include "crdt/node_directory.h"
 #include "node/core/effect.h"
 #include "node/core/job/event_log.h"
 #include "node/core/job/jobs.h"
 #include "node/core/scheduler/blackout_skip.h"
 #include "node/core/scheduler/schedule.h"
-#include "node/core/scheduler/suspension.h"
+#include "node/core/scheduler/suspension_skips.h"
 #include "node/core/state/outbox.h"
 #include "node/core/state/self.h"
 #include "node/core/triggers/sources/custom_events.h"
@@ -18,11 +18,11 @@
 #include "node/core/triggers/sources/trigger_sources.h"
 #include "node/ledger/attempts.h"
 #include "proto/base/ids.h"
-#include "proto/base/name.h"
+#include "proto/base/name_validation.h"
 #include "proto/reason/reason.h"
-#include "proto/record/authority.h"
+#include "proto/record/authority_records.h"
 #include "proto/record/definition.h"
-#include "proto/record/ledger.h"
+#include "proto/record/ledger_records.h"
 
 #include <stdlib.h>
 #include <string.h>

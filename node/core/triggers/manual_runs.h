@@ -1,9 +1,10 @@
 // manual_runs.h - executes operators' requests: manual runs, backfills and cancellations.
 //
-// A request is a signed record replicated to every node (crdt/table.h). The job's owner executes it once, as
-// an occurrence whose cause is the request's record id. A per-node job is started on the nodes that were in
-// the fleet at the time of the request. A request that expires without being executed also gets an outcome,
-// written by the owner or, if no node is eligible, by the job's first replica (scheduler/suspension.h).
+// A request is a signed record replicated to every node (crdt/job_table.h). The job's owner executes it once,
+// as an occurrence whose cause is the request's record id. A per-node job is started on the nodes that were
+// in the fleet at the time of the request. A request that expires without being executed also gets an
+// outcome, written by the owner or, if no node is eligible, by the job's first replica
+// (scheduler/suspension_skips.h).
 #ifndef NODE_CORE_TRIGGERS_MANUAL_RUNS_H
 #define NODE_CORE_TRIGGERS_MANUAL_RUNS_H
 

@@ -5,7 +5,7 @@
 // 0 and is identified by its `cause`, a hash (of a signed record, or a boot) that all nodes compute alike.
 // The job's owner, or every node for a per-node job, calls schedule_fire to claim and start it like a manual
 // run. From then on it is an ordinary occurrence: its claim is replicated, a new owner recovers it
-// (scheduler/attempt_recovery.h), it is retried, and the ledger records its outcome.
+// (scheduler/failover_recovery.h), it is retried, and the ledger records its outcome.
 //
 //     trigger event --> scan by the owner --> schedule_fire --> claimed, started, settled
 //                            ^    occurrences already in the ledger are ignored

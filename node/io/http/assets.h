@@ -5,7 +5,7 @@
 #ifndef NODE_IO_HTTP_ASSETS_H
 #define NODE_IO_HTTP_ASSETS_H
 
-#include "node/io/http/http.h"
+#include "node/io/http/http_server.h"
 
 struct asset {
     const char *path, *type;

@@ -13,7 +13,7 @@
 #include "node/io/http/router.h"
 #include "node/os/clock.h"
 #include "node/os/process_log.h"
-#include "node/os/socket.h"
+#include "node/os/socket_address.h"
 
 // Nice value of the HTTP thread; at 19, a machine busy with jobs would barely answer requests
 enum { NICE = 10 };

@@ -7,7 +7,7 @@
 #define NODE_IO_HTTP_HTTP_THREAD_H
 
 #include "node/io/control_server.h"
-#include "node/io/http/auth.h"
+#include "node/io/http/http_auth.h"
 
 struct http_thread;
 

@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "node/io/http/route.h"
+#include "node/io/http/route_table.h"
 #include "node/io/json/reply_json.h"
 
 #define NAME_PATTERN "[A-Za-z0-9][A-Za-z0-9._-]{0,%d}"

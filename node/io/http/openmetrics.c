@@ -13,7 +13,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "proto/local/metrics.h"
+#include "proto/local/metrics_counters.h"
 
 struct node {
     // Copy of the node's report; its pointers must not be used, as their data is copied into the fields below

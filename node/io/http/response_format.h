@@ -8,7 +8,7 @@
 #ifndef NODE_IO_HTTP_RESPONSE_FORMAT_H
 #define NODE_IO_HTTP_RESPONSE_FORMAT_H
 
-#include "proto/local/control.h"
+#include "proto/local/control_protocol.h"
 
 #define FORMAT_OPENMETRICS "application/openmetrics-text"
 

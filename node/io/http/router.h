@@ -8,8 +8,8 @@
 #ifndef NODE_IO_HTTP_ROUTER_H
 #define NODE_IO_HTTP_ROUTER_H
 
-#include "node/io/http/auth.h"
-#include "node/io/http/gateway.h"
+#include "node/io/http/control_socket_gateway.h"
+#include "node/io/http/http_auth.h"
 
 #define ROUTER_SIGNING_PATH "/person/"
 

@@ -1,8 +1,8 @@
 #include "node/io/json/job_json.h"
 
 #include "node/calendar/text/job_text.h"
-#include "proto/local/control.h"
-#include "proto/record/envelope.h"
+#include "proto/local/control_protocol.h"
+#include "proto/record/signed_envelope.h"
 
 static void describe_calendar(struct object out, const struct definition_trigger *trigger)
 {

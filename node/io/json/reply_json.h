@@ -1,4 +1,4 @@
-// reply_json.h - the public JSON objects: one for each kind of reply in proto/local/control.h.
+// reply_json.h - the public JSON objects: one for each kind of reply in proto/local/control_protocol.h.
 //
 // `katydid X --json`, the HTTP API, its event streams and its OpenAPI document all come from here. Scripts
 // rely on the keys: add new ones, but never rename or remove one or change its type. docs/http-api.md states
@@ -6,8 +6,8 @@
 #ifndef NODE_IO_JSON_REPLY_JSON_H
 #define NODE_IO_JSON_REPLY_JSON_H
 
-#include "node/io/json/document.h"
-#include "proto/local/control.h"
+#include "node/io/json/json_document.h"
+#include "proto/local/control_protocol.h"
 
 extern const char *const reply_json_member_states[CONTROL_UNCONFIRMED + 1]; // indexed by enum control_state
 

@@ -7,7 +7,7 @@
 #include <unistd.h>
 
 #include "proto/base/ids.h"
-#include "proto/record/member.h"
+#include "proto/record/member_records.h"
 
 static const char name[] = "generation";
 

@@ -7,16 +7,16 @@
 #define NODE_IO_STORE_DATABASE_H
 
 #include "node/io/store/digests.h"
-#include "node/io/store/flood_quota.h"
-#include "node/io/store/sql.h"
+#include "node/io/store/signer_flood_quota.h"
+#include "node/io/store/sql_bind_values.h"
 #include "node/io/store/store.h"
 
 // Small pages reduce flash wear. Measured with 200 jobs and two commits per run, each run writes about 40 KB
 // with 1 KiB pages, 60 KB with 2 KiB and 100 KB with 4 KiB.
 enum {
     DATABASE_PAGE_SIZE = 1024,
-    // WAL length that triggers a checkpoint. This many pages plus one transaction (commit.h) must fit in the
-    // space of the reserve file, which is all that a checkpoint has on a full disk.
+    // WAL length that triggers a checkpoint. This many pages plus one transaction (commit_batches.h) must fit
+    // in the space of the reserve file, which is all that a checkpoint has on a full disk.
     DATABASE_CHECKPOINT_PAGES = 800,
     DATABASE_JOURNAL_SIZE_MAX = 1024 * 1024,
 };

@@ -6,8 +6,8 @@
 
 #include <stdatomic.h>
 
-#include "node/ledger/row.h"
-#include "proto/record/envelope.h"
+#include "node/ledger/row_accessors.h"
+#include "proto/record/signed_envelope.h"
 
 struct decoded_record {
     atomic_uint ref_count;

@@ -4,8 +4,8 @@
 #include <stdlib.h>
 #include <sys/statvfs.h>
 
+#include "node/io/store/row_writer.h"
 #include "node/io/store/series.h"
-#include "node/io/store/writer.h"
 
 enum {
     BATCH_COUNT = 128, // due times deleted per batch

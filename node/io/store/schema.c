@@ -3,7 +3,7 @@
 #include <stdio.h>
 
 #include "node/io/store/database.h"
-#include "proto/record/ledger.h"
+#include "proto/record/ledger_records.h"
 
 static_assert(LEDGER_OPEN == 0 && LEDGER_OK == 9,
               "an index and several queries hard-code these status values");

@@ -9,12 +9,12 @@
 #include <unistd.h>
 
 #include "node/io/store/boot_generation.h"
-#include "node/io/store/commit.h"
-#include "node/io/store/lookup.h"
-#include "node/io/store/writer.h"
+#include "node/io/store/commit_batches.h"
+#include "node/io/store/query_lookup.h"
+#include "node/io/store/row_writer.h"
 #include "node/os/clock.h"
-#include "node/os/memory.h"
-#include "node/os/reserve_file.h"
+#include "node/os/disk_reserve_file.h"
+#include "node/os/idle_memory.h"
 
 // Idle times after which memory is released. The second release frees the memory used by gossip, which
 // continues for some seconds after other activity.

@@ -1,7 +1,7 @@
 // check_common.c - helpers shared by the authorization rules; declared in start_check.h.
 #include <string.h>
 
-#include "node/calendar/due.h"
+#include "node/calendar/due_times.h"
 #include "node/runner/authorize/start_check.h"
 
 enum { GROWTH_ONE = 1000 };

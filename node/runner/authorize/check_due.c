@@ -3,8 +3,8 @@
 #include <string.h>
 
 #include "crdt/hlc_stamp.h"
-#include "node/calendar/due.h"
-#include "node/calendar/trigger.h"
+#include "node/calendar/calendar_trigger.h"
+#include "node/calendar/due_times.h"
 #include "node/calendar/trigger_error.h"
 #include "node/runner/authorize/start_check.h"
 

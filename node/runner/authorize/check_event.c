@@ -7,15 +7,15 @@
 #include <string.h>
 
 #include "crdt/hlc_stamp.h"
-#include "crdt/scope.h"
-#include "node/calendar/due.h"
+#include "crdt/scope_match.h"
+#include "node/calendar/due_times.h"
 #include "node/calendar/trigger_error.h"
 #include "node/core/alerts/alert_policy.h"
-#include "node/core/triggers/sources/boot.h"
+#include "node/core/triggers/sources/boot_trigger.h"
 #include "node/core/triggers/sources/event_throttle.h"
-#include "node/core/triggers/sources/member_change.h"
+#include "node/core/triggers/sources/member_change_hash.h"
 #include "node/runner/authorize/start_check.h"
-#include "node/runner/watch/file_watchers.h"
+#include "node/runner/watch/watchers_supervisor.h"
 
 // Verifies a start caused by a boot trigger. The wall clock at boot cannot be trusted, so the replay guard
 // tracks each boot separately instead of ordering them by time.

@@ -3,7 +3,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "crdt/scope.h"
+#include "crdt/scope_match.h"
 #include "node/runner/exec/environment.h"
 
 enum { RERUN_COUNT_MAX = 2 }; // extra attempts allowed after a lost run, on top of the configured retries

@@ -5,7 +5,7 @@
 //    1 the definition is known and current, the job is neither deleted nor paused, and this build supports
 //      every feature that it needs
 //    2 the signer is still authorized for this namespace, user and node, and the local policy allows the job
-//    3 the start targets this node and names a task that the definition has (proto/record/spread.h)
+//    3 the start targets this node and names a task that the definition has (proto/record/spread_settings.h)
 //    4 the run is due (recomputed from the signed triggers with our own zone data and clock) or was requested
 //    5 the attempt is not a replay, and the concurrency and capacity limits allow it
 //    6 the job does not ask for at-most-once execution, which this build does not support
@@ -18,12 +18,12 @@
 #ifndef NODE_RUNNER_AUTHORIZE_START_CHECK_H
 #define NODE_RUNNER_AUTHORIZE_START_CHECK_H
 
-#include "node/ledger/occurrence.h"
+#include "node/ledger/occurrence_id.h"
 #include "node/runner/authorize/local_policy.h"
-#include "node/runner/authorize/rate_limit.h"
-#include "node/runner/exec/account.h"
-#include "node/runner/exec/processes.h"
+#include "node/runner/authorize/start_rate_limit.h"
 #include "node/runner/exec/replay_guard.h"
+#include "node/runner/exec/supervised_processes.h"
+#include "node/runner/exec/user_account_lookup.h"
 #include "node/runner/exec/zone_files.h"
 #include "node/runner/trust/verified_records.h"
 #include "proto/reason/reason.h"
@@ -121,7 +121,7 @@ void check_use_own_series(struct check *check);
 const struct zone *check_zone(struct check *check);
 // Returns the longest delay that queueing and earlier attempts can have added to this start.
 int64_t check_waiting_ms(const struct check *check);
-// Helpers that limit how often an interval job starts while the clock is wrong (rate_limit.h).
+// Helpers that limit how often an interval job starts while the clock is wrong (start_rate_limit.h).
 // check_period_ns returns the time that each start uses up. check_paid_ns returns the earliest time since
 // boot at which the next start is allowed.
 uint64_t check_period_ns(const struct definition_trigger *trigger);

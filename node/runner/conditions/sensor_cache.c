@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "node/os/clock.h"
-#include "node/os/worker.h"
+#include "node/os/worker_thread.h"
 #include "proto/reason/reason.h"
 
 enum {

@@ -1,5 +1,5 @@
 // sensors.h - reads power, load, temperature, pressure and network state from the kernel, and evaluates job
-// conditions (proto/record/conditions.h) against them.
+// conditions (proto/record/conditions_format.h) against them.
 //
 //     power        /sys/class/power_supply, ignoring peripherals. Several batteries are weighted by
 //                  capacity. A machine without a battery is on mains power.
@@ -18,7 +18,7 @@
 
 #include "proto/local/runner_frame.h"
 #include "proto/reason/reason.h"
-#include "proto/record/conditions.h"
+#include "proto/record/conditions_format.h"
 
 enum {
     SENSORS_NOT_NOW = 1,

@@ -7,7 +7,7 @@
 
 #include <sys/types.h>
 
-#include "proto/record/envelope.h"
+#include "proto/record/signed_envelope.h"
 
 struct agent_keys {
     struct fleet_id fleet;       // zero until the fleet is known

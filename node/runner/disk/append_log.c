@@ -8,10 +8,10 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "node/os/atomic_file_update.h"
+#include "node/os/disk_reserve_file.h"
 #include "node/os/file.h"
-#include "node/os/file_update.h"
 #include "node/os/process_log.h"
-#include "node/os/reserve_file.h"
 
 enum {
     MAGIC_SIZE = 16,

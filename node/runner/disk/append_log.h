@@ -9,7 +9,7 @@
 // affected entries, because the reader scans for the next valid checksum. Both are counted for the caller to
 // report.
 //
-// On a full disk, the reserve file in the same directory is deleted (node/os/reserve_file.h). Errors are
+// On a full disk, the reserve file in the same directory is deleted (node/os/disk_reserve_file.h). Errors are
 // returned as -errno. After a failed sync the kernel may have dropped dirty pages, so all later calls return
 // -EIO until the process restarts. The same applies after a write error other than lack of space.
 #ifndef NODE_RUNNER_DISK_APPEND_LOG_H

@@ -7,7 +7,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "node/os/file_update.h"
+#include "node/os/atomic_file_update.h"
 
 enum { CHECK_SIZE = 16 };
 

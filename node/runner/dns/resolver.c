@@ -5,8 +5,8 @@
 
 #include "node/os/clock.h"
 #include "node/os/process_log.h"
-#include "node/os/socket.h"
-#include "node/os/worker.h"
+#include "node/os/socket_address.h"
+#include "node/os/worker_thread.h"
 
 struct found { // Resolved addresses, sorted so that round-robin DNS does not look like a change.
     struct address addresses[LIMIT_ADDRESS_COUNT_MAX];

@@ -7,7 +7,7 @@
 #ifndef NODE_RUNNER_DNS_RESOLVER_H
 #define NODE_RUNNER_DNS_RESOLVER_H
 
-#include "proto/record/member.h"
+#include "proto/record/member_records.h"
 
 enum {
     RESOLVER_REFRESH_MS = 30 * 1000,

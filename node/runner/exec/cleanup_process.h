@@ -8,7 +8,7 @@
 #define NODE_RUNNER_EXEC_CLEANUP_PROCESS_H
 
 #include "node/runner/exec/cgroup.h"
-#include "node/runner/exec/descendants.h"
+#include "node/runner/exec/process_descendants.h"
 
 struct cleanup_process {
     pid_t pid; // 0 if not running

@@ -7,7 +7,7 @@
 #ifndef NODE_RUNNER_EXEC_ENVIRONMENT_H
 #define NODE_RUNNER_EXEC_ENVIRONMENT_H
 
-#include "node/runner/exec/account.h"
+#include "node/runner/exec/user_account_lookup.h"
 #include "proto/record/definition.h"
 
 #define ENVIRONMENT_PATH   "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"

@@ -7,7 +7,7 @@
 #ifndef NODE_RUNNER_EXEC_EXEC_CHECK_H
 #define NODE_RUNNER_EXEC_EXEC_CHECK_H
 
-#include "proto/base/name.h"
+#include "proto/base/name_validation.h"
 #include "proto/reason/reason.h"
 
 struct definition;

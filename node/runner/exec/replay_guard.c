@@ -3,9 +3,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "proto/base/sorted.h"
-#include "proto/record/ledger.h"
-#include "proto/record/spread.h"
+#include "proto/base/sorted_array.h"
+#include "proto/record/ledger_records.h"
+#include "proto/record/spread_settings.h"
 
 enum { SLOT_COUNT_MIN = 256 };
 

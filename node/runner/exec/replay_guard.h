@@ -8,7 +8,7 @@
 #ifndef NODE_RUNNER_EXEC_REPLAY_GUARD_H
 #define NODE_RUNNER_EXEC_REPLAY_GUARD_H
 
-#include "node/ledger/occurrence.h"
+#include "node/ledger/occurrence_id.h"
 
 enum {
     REPLAY_GUARD_COUNT_MAX = 65536,

@@ -16,7 +16,7 @@
 #include <unistd.h>
 
 #include "node/os/file.h"
-#include "node/runner/exec/background.h"
+#include "node/runner/exec/background_processes.h"
 #include "proto/base/number_list.h"
 
 enum {

@@ -11,16 +11,16 @@
 // The calling thread blocks until exec, which can hang on a slow file system. Commands on arbitrary paths are
 // therefore started by spawn threads (spawn_pool.h).
 //
-// The command leads its own session and process group, dies with the runner (parent_death.h), gains no
+// The command leads its own session and process group, dies with the runner (parent_death_signal.h), gains no
 // privileges from setuid programs unless the job allows it, dumps no core, and has a soft limit of 1,024
 // descriptors.
 #ifndef NODE_RUNNER_EXEC_SPAWN_H
 #define NODE_RUNNER_EXEC_SPAWN_H
 
-#include "node/runner/exec/account.h"
 #include "node/runner/exec/cgroup.h"
 #include "node/runner/exec/exec_check.h"
-#include "node/runner/exec/parent_death.h"
+#include "node/runner/exec/parent_death_signal.h"
+#include "node/runner/exec/user_account_lookup.h"
 #include "proto/local/runner_frame.h"
 #include "proto/reason/reason.h"
 #include "proto/record/definition_options.h"
@@ -34,7 +34,7 @@ struct spawn_limits {     // a zero field means no limit
     uint32_t nice;        // minimum nice value
     enum definition_ionice ionice;
     bool may_gain; // the command may gain privileges through setuid programs (no_new_privs is not set)
-    // Mark the command's processes so that they are not killed when the run ends (background.h)
+    // Mark the command's processes so that they are not killed when the run ends (background_processes.h)
     bool keeps_background;
     const char *cpus; // CPU affinity as a list (proto/base/number_list.h); absent CPUs are ignored
 };

@@ -9,7 +9,7 @@
 #include <unistd.h>
 
 #include "node/os/clock.h"
-#include "node/os/worker.h"
+#include "node/os/worker_thread.h"
 #include "proto/reason/reason.h"
 
 // Stack size of a spawn thread. Only sanitizer builds need this much; unused pages cost no memory.

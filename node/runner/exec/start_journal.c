@@ -3,7 +3,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
-#include "proto/base/sorted.h"
+#include "proto/base/sorted_array.h"
 
 enum entry_kind {
     ENTRY_STARTED = 1,  // payload: the run's replay-guard key, the kernel's boot id, and the STARTED frame

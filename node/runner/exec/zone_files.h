@@ -8,7 +8,7 @@
 #ifndef NODE_RUNNER_EXEC_ZONE_FILES_H
 #define NODE_RUNNER_EXEC_ZONE_FILES_H
 
-#include "node/calendar/zone.h"
+#include "node/calendar/time_zone_tzif.h"
 #include "proto/local/runner_frame.h"
 
 enum {

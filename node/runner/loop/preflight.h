@@ -11,7 +11,7 @@
 
 #include "node/runner/authorize/start_check.h"
 #include "node/runner/exec/spawn_pool.h"
-#include "node/runner/sandbox/network_child.h"
+#include "node/runner/sandbox/network_child_supervisor.h"
 
 enum {
     PREFLIGHT_COUNT_MAX = 4,      // concurrent checks

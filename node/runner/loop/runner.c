@@ -13,11 +13,11 @@
 #include <unistd.h>
 
 #include "node/os/clock.h"
+#include "node/os/disk_reserve_file.h"
 #include "node/os/file.h"
-#include "node/os/memory.h"
+#include "node/os/idle_memory.h"
 #include "node/os/process_log.h"
-#include "node/os/reserve_file.h"
-#include "node/runner/exec/descendants.h"
+#include "node/runner/exec/process_descendants.h"
 #include "node/runner/exec/spawn.h"
 #include "node/runner/loop/runner_state.h"
 #include "node/runner/trust/fleet_pin.h"

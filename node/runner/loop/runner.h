@@ -1,9 +1,9 @@
 // runner.h - the runner: the agent's small supervisor process, and the only one that executes commands.
 //
 // It keeps verified records (verified_records.h), authorizes every START (start_check.h), starts and stops
-// commands, and supervises a network process (network_child.h) that does everything else. One thread makes
-// all decisions, in a poll(2) loop over signals, the network process's socket, file watchers
-// (file_watchers.h) and spawn threads (spawn_pool.h). Commands keep running while the network process
+// commands, and supervises a network process (network_child_supervisor.h) that does everything else. One
+// thread makes all decisions, in a poll(2) loop over signals, the network process's socket, file watchers
+// (watchers_supervisor.h) and spawn threads (spawn_pool.h). Commands keep running while the network process
 // restarts. If the runner dies, all commands die with it, and the next runner records them as lost.
 //
 // On SIGTERM or SIGINT, commands get TERM and a grace period of at most RUNNER_STOP_GRACE_MS, the network

@@ -7,7 +7,7 @@
 
 #include "node/os/clock.h"
 #include "node/os/process_log.h"
-#include "node/runner/exec/descendants.h"
+#include "node/runner/exec/process_descendants.h"
 #include "node/runner/loop/runner_state.h"
 #include "proto/reason/reason.h"
 

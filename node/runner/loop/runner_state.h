@@ -13,9 +13,9 @@
 #include "node/runner/exec/start_journal.h"
 #include "node/runner/loop/preflight.h"
 #include "node/runner/loop/runner.h"
-#include "node/runner/sandbox/network_child.h"
+#include "node/runner/sandbox/network_child_supervisor.h"
 #include "node/runner/upgrade/hot_upgrade.h"
-#include "node/runner/watch/file_watchers.h"
+#include "node/runner/watch/watchers_supervisor.h"
 
 enum {
     RUNNER_BEAT_MS = 1000,
@@ -92,7 +92,7 @@ struct runner {
     int exit_status;
 };
 
-// runner_send.c - frames sent to the network process
+// runner_send_frames.c - frames sent to the network process
 void runner_greet(struct runner *runner); // sends HELLO and all runs to a new network process
 // Logs a journal write error. If the journal has failed for good, tells the network process that this node
 // has no slots.
@@ -106,7 +106,7 @@ void runner_report_new(struct runner *runner, uint64_t now_ms);
 // Resends results that are still unacknowledged after PROCESSES_RESEND_MS.
 void runner_resend_results(struct runner *runner, uint64_t now_ms);
 
-// runner_listen.c - frames received from the network process
+// runner_receive_frames.c - frames received from the network process
 void runner_listen(struct runner *runner);
 // Returns the current state that start_check.h needs to decide whether a start is authorized.
 struct check_context runner_context(struct runner *runner);
@@ -135,7 +135,7 @@ void start_ended(struct runner *runner, struct processes_run *run); // journals 
 // in `check`.
 int start_check_conditions(struct runner *runner, struct check *check) WARN_UNUSED;
 
-// start_cause.c - builds the environment of an authorized start. The caller must deinit it.
+// start_cause_variables.c - builds the environment of an authorized start. The caller must deinit it.
 void start_cause_describe(const struct check *check, struct environment *environment);
 
 #endif

@@ -1,5 +1,5 @@
-// confine_seccomp.c - the seccomp filter described in confine.h.
-#include "node/runner/sandbox/confine.h"
+// confine_seccomp.c - the seccomp filter described in confine_process.h.
+#include "node/runner/sandbox/confine_process.h"
 
 #include <asm/unistd.h> // for the __NR_ names; some C libraries rename the SYS_ ones for 32-bit time
 #include <errno.h>

@@ -6,7 +6,7 @@
 #define NODE_RUNNER_TRUST_DEFINITION_CACHE_H
 
 #include "proto/record/definition.h"
-#include "proto/record/envelope.h"
+#include "proto/record/signed_envelope.h"
 
 enum { DEFINITION_CACHE_SIZE_MAX = 4 * 1024 * 1024 };
 

@@ -6,7 +6,7 @@
 #define NODE_RUNNER_TRUST_FLEET_PIN_H
 
 #include "proto/base/ids.h"
-#include "proto/base/name.h"
+#include "proto/base/name_validation.h"
 
 struct pin {
     struct fleet_id fleet;

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "crdt/permission.h"
+#include "crdt/permission_check.h"
 
 enum {
     SLOT_COUNT_MIN = 64,

@@ -4,10 +4,10 @@
 // (incarnation, version, stamp, record id), and the current incarnation's pauses with the resumes that lift
 // them. A compromised network process can withhold newer records, but cannot undo one by presenting an older
 // one. Only a revocation by a root key lowers the state: the revoked signer's definitions, pauses, resumes
-// and deletes become void unless the revocation lists them (crdt/permission.h), and the network process
+// and deletes become void unless the revocation lists them (crdt/permission_check.h), and the network process
 // resends the records that they had replaced.
-// These are the rules of crdt/table_job.h in compact form: a name costs about 200 bytes, because definitions
-// are not stored here.
+// These are the rules of crdt/table_job_merge.h in compact form: a name costs about 200 bytes, because
+// definitions are not stored here.
 //
 // Changes are appended to the file and are durable after rollback_sync. Mutating functions return 0, one of
 // the outcomes below, or -errno.
@@ -16,7 +16,7 @@
 
 #include "crdt/authority_log.h"
 #include "node/runner/disk/append_log.h"
-#include "proto/record/change.h"
+#include "proto/record/change_records.h"
 #include "proto/record/definition.h"
 
 enum {

@@ -2,7 +2,7 @@
 
 #include <stdlib.h>
 
-#include "proto/base/sorted.h"
+#include "proto/base/sorted_array.h"
 
 static void cause_deinit(struct proofs_cause *cause)
 {

@@ -8,8 +8,8 @@
 #ifndef NODE_RUNNER_TRUST_TRIGGER_PROOFS_H
 #define NODE_RUNNER_TRUST_TRIGGER_PROOFS_H
 
-#include "node/core/triggers/sources/upstream_match.h"
-#include "proto/record/change.h"
+#include "node/core/triggers/sources/upstream_fan_in.h"
+#include "proto/record/change_records.h"
 
 enum {
     PROOFS_REQUEST_COUNT_MAX = 4096, // when full, the request that expires first is evicted

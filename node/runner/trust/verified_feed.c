@@ -2,9 +2,9 @@
 // it.
 #include <string.h>
 
-#include "crdt/scope.h"
-#include "node/ledger/occurrence.h"
-#include "node/ledger/row.h"
+#include "crdt/scope_match.h"
+#include "node/ledger/occurrence_id.h"
+#include "node/ledger/row_accessors.h"
 #include "node/runner/trust/verified_records.h"
 #include "proto/reason/reason.h"
 

@@ -10,12 +10,12 @@
 // memory only, and requested again when needed (NEED).
 //
 // The network process may send records at any time. Each is checked by the same rules as everywhere else
-// (crdt/permission.h), and either advances the state or has no effect.
+// (crdt/permission_check.h), and either advances the state or has no effect.
 #ifndef NODE_RUNNER_TRUST_VERIFIED_RECORDS_H
 #define NODE_RUNNER_TRUST_VERIFIED_RECORDS_H
 
-#include "crdt/directory.h"
-#include "crdt/permission.h"
+#include "crdt/node_directory.h"
+#include "crdt/permission_check.h"
 #include "node/runner/trust/definition_cache.h"
 #include "node/runner/trust/fleet_pin.h"
 #include "node/runner/trust/rollback_guard.h"

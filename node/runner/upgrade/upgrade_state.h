@@ -5,14 +5,14 @@
 // a sequence of sections, each {kind u8, size u32, fields}. Two rules keep versions compatible. A new field
 // goes at the end of its section, where an older reader ignores it and a newer reader sees zeroes if it is
 // absent. A new section gets a new kind, which older readers skip. Any other change, including one to
-// proto/local/runner_frame.h, watch_report.h or the files in DIR/runner, needs a new format version, and the
-// release that introduces it must still read and write the previous one.
+// proto/local/runner_frame.h, watch_report_format.h or the files in DIR/runner, needs a new format version,
+// and the release that introduces it must still read and write the previous one.
 #ifndef NODE_RUNNER_UPGRADE_UPGRADE_STATE_H
 #define NODE_RUNNER_UPGRADE_UPGRADE_STATE_H
 
 #include "node/runner/disk/agent_dir.h"
-#include "node/runner/exec/processes.h"
-#include "node/runner/watch/file_watchers.h"
+#include "node/runner/exec/supervised_processes.h"
+#include "node/runner/watch/watchers_supervisor.h"
 
 enum {
     UPGRADE_STATE_FORMAT_MIN = 1, // oldest format version that this build reads and writes

@@ -6,7 +6,7 @@
 #define TESTS_REAL_ATTACKER_ATTACKER_H
 
 #include "node/runner/disk/agent_keys.h"
-#include "proto/transport/stream.h"
+#include "proto/transport/encrypted_stream.h"
 
 enum { ATTACKER_FILE_COUNT_MAX = 16 };
 

@@ -10,7 +10,7 @@
 
 #include "node/os/clock.h"
 #include "proto/peer/message.h"
-#include "proto/record/authority.h"
+#include "proto/record/authority_records.h"
 #include "tests/real/attacker/attacker.h"
 
 enum { LINK_TIMEOUT_S = 2, FLOOD_COUNT = 3000, GARBAGE_COUNT = 200, GARBAGE_SIZE_MAX = 300 };

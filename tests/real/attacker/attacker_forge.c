@@ -5,11 +5,11 @@
 #include <string.h>
 #include <sys/socket.h>
 
-#include "node/ledger/occurrence.h"
+#include "node/ledger/occurrence_id.h"
 #include "node/os/clock.h"
 #include "proto/peer/message.h"
-#include "proto/record/ledger.h"
-#include "proto/record/member.h"
+#include "proto/record/ledger_records.h"
+#include "proto/record/member_records.h"
 #include "tests/real/attacker/attacker.h"
 
 enum {

@@ -9,7 +9,7 @@
 
 #include "node/os/clock.h"
 #include "node/runner/loop/runner.h"
-#include "node/runner/sandbox/network_child.h"
+#include "node/runner/sandbox/network_child_supervisor.h"
 #include "proto/reason/reason.h"
 #include "tests/real/attacker/attacker.h"
 

@@ -1,11 +1,11 @@
 # control.py - direct client for an agent's control socket, for tests where the command line is too slow.
 #
-# Uses the protobuf frames of proto/local/control.proto, but only the few fields that the tests need.
+# Uses the protobuf frames of proto/local/control_protocol.proto, but only the few fields that the tests need.
 import os
 import socket
 import struct
 
-STATUS, EMIT = 1, 15  # proto/local/control.h, enum control_request_kind
+STATUS, EMIT = 1, 15  # proto/local/control_protocol.h, enum control_request_kind
 
 
 def varint(number):

@@ -8,8 +8,8 @@ import struct
 
 from control import field
 
-RESULT, SKIP = 0x42, 0x43  # proto/record/envelope.h
-MISSED, FAILED, OK = 3, 8, 9  # proto/record/ledger.h
+RESULT, SKIP = 0x42, 0x43  # proto/record/signed_envelope.h
+MISSED, FAILED, OK = 3, 8, 9  # proto/record/ledger_records.h
 
 
 class Past:

@@ -15,9 +15,9 @@
 #ifndef TESTS_SIM_INVARIANTS_SIM_CHECK_H
 #define TESTS_SIM_INVARIANTS_SIM_CHECK_H
 
-#include "node/ledger/occurrence.h"
+#include "node/ledger/occurrence_id.h"
 #include "proto/local/runner_frame.h"
-#include "proto/record/ledger.h"
+#include "proto/record/ledger_records.h"
 #include "tests/sim/invariants/sim_propagation.h"
 
 struct sim;

@@ -1,14 +1,14 @@
 #include "tests/sim/invariants/sim_outcome.h"
 
-#include "crdt/table.h"
+#include "crdt/job_table.h"
 #include "node/core/core_state.h"
 #include "node/core/ingest/retired_schedules.h"
 #include "proto/base/arena.h"
 #include "proto/base/ids.h"
-#include "proto/local/control.h"
+#include "proto/local/control_protocol.h"
 #include "proto/reason/reason.h"
 #include "proto/record/definition.h"
-#include "proto/record/ledger.h"
+#include "proto/record/ledger_records.h"
 #include "tests/sim/invariants/sim_check.h"
 #include "tests/sim/world/sim_client.h"
 #include "tests/sim/world/sim_node.h"
@@ -265,7 +265,7 @@ bool sim_outcome_is_forgotten(const struct sim *sim, int64_t due_ms)
 }
 
 // Returns whether the node received this schedule version. Only active definitions are gossiped
-// (crdt/table_job.h), so a node that was offline throughout a version never has due times for it.
+// (crdt/table_job_merge.h), so a node that was offline throughout a version never has due times for it.
 static bool has_version(const struct sim *sim, const struct sim_node *node, size_t version)
 {
     const struct sim_jobs *jobs = sim->jobs;

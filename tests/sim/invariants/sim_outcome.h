@@ -2,7 +2,7 @@
 #ifndef TESTS_SIM_INVARIANTS_SIM_OUTCOME_H
 #define TESTS_SIM_INVARIANTS_SIM_OUTCOME_H
 
-#include "proto/record/ledger.h"
+#include "proto/record/ledger_records.h"
 
 struct sim;
 struct sim_node;

@@ -4,7 +4,7 @@
 #include "node/core/job/jobs.h"
 #include "node/ledger/attempts.h"
 #include "proto/base/ids.h"
-#include "proto/record/ledger.h"
+#include "proto/record/ledger_records.h"
 #include "tests/sim/invariants/sim_check.h"
 #include "tests/sim/world/sim_node.h"
 

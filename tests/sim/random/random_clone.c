@@ -4,7 +4,7 @@
 #include "gossip/members.h"
 #include "node/core/core_state.h"
 #include "proto/base/address.h"
-#include "proto/local/control.h"
+#include "proto/local/control_protocol.h"
 #include "tests/sim/invariants/sim_check.h"
 #include "tests/sim/random/random_run.h"
 #include "tests/sim/world/sim_clone.h"
@@ -25,8 +25,8 @@ static void power_on(struct sim *sim, void *context, uint64_t number)
     sim_node_switch_on(context);
 }
 
-// Returns the passive clone that a random node would report to the operator (node/core/api/problems.c), or
-// NULL.
+// Returns the passive clone that a random node would report to the operator
+// (node/core/api/status_problems.c), or NULL.
 static struct sim_node *find_clone(struct random_run *world)
 {
     struct sim *sim = world->sim;

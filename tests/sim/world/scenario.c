@@ -1,17 +1,17 @@
 #include "tests/sim/world/scenario.h"
 
-#include "crdt/table.h"
+#include "crdt/job_table.h"
 #include "node/core/core_state.h"
 #include "node/core/ingest/ledger_receive.h"
 #include "node/core/job/jobs.h"
-#include "node/core/membership/fleet.h"
+#include "node/core/membership/fleet_membership.h"
 #include "proto/base/arena.h"
 #include "proto/base/bytes.h"
 #include "proto/base/ids.h"
-#include "proto/local/control.h"
+#include "proto/local/control_protocol.h"
 #include "proto/peer/message.h"
-#include "proto/record/envelope.h"
-#include "proto/record/ledger.h"
+#include "proto/record/ledger_records.h"
+#include "proto/record/signed_envelope.h"
 
 #include <string.h>
 #include <time.h>

@@ -3,7 +3,7 @@
 #ifndef TESTS_SIM_WORLD_SIM_CLIENT_H
 #define TESTS_SIM_WORLD_SIM_CLIENT_H
 
-#include "proto/local/control.h"
+#include "proto/local/control_protocol.h"
 #include "tests/sim/world/sim_job.h"
 
 struct sim;

@@ -1,7 +1,7 @@
 #include "tests/sim/world/sim_disk.h"
 
-#include "node/io/store/lookup.h"
-#include "node/io/store/writer.h"
+#include "node/io/store/query_lookup.h"
+#include "node/io/store/row_writer.h"
 #include "tests/sim/world/sim_node.h"
 #include "tests/sim/world/sim_show.h"
 

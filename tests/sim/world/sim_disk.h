@@ -9,7 +9,7 @@
 #include "node/core/effect.h"
 #include "node/core/event.h"
 #include "node/io/store/database.h"
-#include "node/io/store/request.h"
+#include "node/io/store/request_copy.h"
 
 struct sim;
 struct sim_node;

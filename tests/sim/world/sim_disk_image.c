@@ -1,8 +1,8 @@
 // sim_disk_image.c - saving, restoring, cloning and erasing simulated disks.
 #include "tests/sim/world/sim_disk.h"
 
-#include "node/io/store/writer.h"
-#include "proto/record/member.h"
+#include "node/io/store/row_writer.h"
+#include "proto/record/member_records.h"
 #include "tests/sim/invariants/sim_check.h"
 #include "tests/sim/world/sim_node.h"
 

@@ -1,6 +1,6 @@
 #include "tests/sim/world/sim_fleet.h"
 
-#include "proto/record/authority.h"
+#include "proto/record/authority_records.h"
 #include "tests/unit/support/support_records.h"
 
 #include <stdio.h>

@@ -6,9 +6,9 @@
 #define TESTS_SIM_WORLD_SIM_FLEET_H
 
 #include "proto/base/address.h"
-#include "proto/base/name.h"
-#include "proto/record/envelope.h"
-#include "proto/transport/dh.h"
+#include "proto/base/name_validation.h"
+#include "proto/record/signed_envelope.h"
+#include "proto/transport/diffie_hellman.h"
 
 struct sim_identity { // a node's name, keys and address
     size_t number;    // index of the node's records; usually the machine's index

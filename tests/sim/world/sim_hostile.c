@@ -7,10 +7,10 @@
 #include "proto/base/ids.h"
 #include "proto/base/limits.h"
 #include "proto/peer/message.h"
-#include "proto/record/envelope.h"
+#include "proto/record/signed_envelope.h"
 #include "tests/sim/world/sim_net.h"
 
-static size_t size_max(uint8_t kind) // body size limit, as in proto/record/envelope.c
+static size_t size_max(uint8_t kind) // body size limit, as in proto/record/signed_envelope.c
 {
     if (kind < 0x20)
         return LIMIT_AUTHORITY_SIZE_MAX;

@@ -9,7 +9,7 @@
 #ifndef TESTS_SIM_WORLD_SIM_JOB_H
 #define TESTS_SIM_WORLD_SIM_JOB_H
 
-#include "proto/record/change.h"
+#include "proto/record/change_records.h"
 #include "proto/record/definition.h"
 #include "tests/sim/world/sim_fleet.h"
 

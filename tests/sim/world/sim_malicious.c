@@ -4,13 +4,13 @@
 #include "node/core/event.h"
 #include "node/core/job/jobs.h"
 #include "node/core/transport/links.h"
-#include "node/ledger/occurrence.h"
+#include "node/ledger/occurrence_id.h"
 #include "proto/base/bytes.h"
 #include "proto/base/ids.h"
 #include "proto/base/limits.h"
 #include "proto/peer/message.h"
-#include "proto/record/envelope.h"
-#include "proto/record/ledger.h"
+#include "proto/record/ledger_records.h"
+#include "proto/record/signed_envelope.h"
 #include "tests/sim/invariants/sim_check.h"
 
 #include <stdio.h>

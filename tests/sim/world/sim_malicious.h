@@ -7,7 +7,7 @@
 #define TESTS_SIM_WORLD_SIM_MALICIOUS_H
 
 #include "proto/peer/message.h"
-#include "proto/record/ledger.h"
+#include "proto/record/ledger_records.h"
 #include "tests/sim/world/sim_node.h"
 
 // Sends an arbitrary message.

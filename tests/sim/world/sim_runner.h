@@ -10,8 +10,8 @@
 #define TESTS_SIM_WORLD_SIM_RUNNER_H
 
 #include "crdt/authority_log.h"
-#include "crdt/table.h"
-#include "node/ledger/occurrence.h"
+#include "crdt/job_table.h"
+#include "node/ledger/occurrence_id.h"
 #include "proto/local/runner_frame.h"
 
 struct sim;

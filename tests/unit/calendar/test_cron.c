@@ -1,8 +1,8 @@
 // test_cron.c - tests cron expressions: their meaning, due times across DST changes, and parse errors.
-#include "node/calendar/calendar.h"
+#include "node/calendar/calendar_arithmetic.h"
 #include "node/calendar/cron.h"
+#include "node/calendar/time_zone_tzif.h"
 #include "node/calendar/trigger_error.h"
-#include "node/calendar/zone.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

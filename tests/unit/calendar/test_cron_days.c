@@ -1,10 +1,10 @@
 // test_cron_days.c - tests the cron extensions L, W, # and H: the days they select, how they combine, and the
 // stability of H.
-#include "node/calendar/calendar.h"
+#include "node/calendar/calendar_arithmetic.h"
 #include "node/calendar/cron.h"
 #include "node/calendar/shorthand.h"
+#include "node/calendar/time_zone_tzif.h"
 #include "node/calendar/trigger_error.h"
-#include "node/calendar/zone.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

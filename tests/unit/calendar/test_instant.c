@@ -1,7 +1,7 @@
 // test_instant.c - tests parsing and printing of timestamps, in a time zone or with a UTC offset.
 #include "node/calendar/instant.h"
+#include "node/calendar/time_zone_tzif.h"
 #include "node/calendar/trigger_error.h"
-#include "node/calendar/zone.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,10 +1,10 @@
 // test_command.c - tests command line parsing, time and duration input, and the consistency of the command
 // table.
 #include "node/cli/command.h"
-#include "node/cli/command_line.h"
+#include "node/cli/command_line_parser.h"
 #include "node/cli/nearest.h"
 #include "node/cli/output/print.h"
-#include "node/cli/output/typed_time.h"
+#include "node/cli/output/typed_time_parser.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

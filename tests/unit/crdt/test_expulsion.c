@@ -1,5 +1,5 @@
 // test_expulsion.c - expelling a node: permanence, the admissions that it signed, and reuse of its name.
-#include "crdt/directory.h"
+#include "crdt/node_directory.h"
 #include "tests/unit/support/support_nodes.h"
 
 #include <setjmp.h>

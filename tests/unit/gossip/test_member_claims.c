@@ -1,6 +1,6 @@
 // test_member_claims.c - applying claims to the member list: versions, clones, version jumps and suspicions.
 #include "gossip/member_claims.h"
-#include "proto/record/envelope.h"
+#include "proto/record/signed_envelope.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

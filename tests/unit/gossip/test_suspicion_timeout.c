@@ -1,5 +1,5 @@
 // test_suspicion_timeout.c - suspicion timeouts and round-trip time estimation.
-#include "gossip/roundtrip.h"
+#include "gossip/roundtrip_estimate.h"
 #include "gossip/suspicion_timeout.h"
 
 #include <setjmp.h>

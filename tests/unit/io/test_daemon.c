@@ -18,9 +18,9 @@
 #include <cmocka.h>
 
 #include "node/io/daemon.h"
-#include "node/os/socket.h"
-#include "node/runner/sandbox/network_child.h"
-#include "proto/local/control.h"
+#include "node/os/socket_address.h"
+#include "node/runner/sandbox/network_child_supervisor.h"
+#include "proto/local/control_protocol.h"
 #include "tests/unit/support/support_dir.h"
 #include "tests/unit/support/support_setup.h"
 

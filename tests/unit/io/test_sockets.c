@@ -12,7 +12,7 @@
 #include "node/io/tcp.h"
 #include "node/io/udp.h"
 #include "node/os/clock.h"
-#include "node/os/socket.h"
+#include "node/os/socket_address.h"
 #include "tests/unit/support/runner/support_feed.h"
 
 static struct support_feed feed;

@@ -1,6 +1,6 @@
 // test_attempts.c - tests that the attempt table reaches the same state whatever order records arrive in.
 #include "node/ledger/attempts.h"
-#include "node/ledger/occurrence.h"
+#include "node/ledger/occurrence_id.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

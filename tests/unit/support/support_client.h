@@ -3,7 +3,7 @@
 #ifndef TESTS_UNIT_SUPPORT_SUPPORT_CLIENT_H
 #define TESTS_UNIT_SUPPORT_SUPPORT_CLIENT_H
 
-#include "proto/local/control.h"
+#include "proto/local/control_protocol.h"
 
 struct event_row;
 struct node_id;

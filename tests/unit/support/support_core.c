@@ -1,13 +1,13 @@
 #include "tests/unit/support/support_core.h"
 
 #include "gossip/gossip.h"
-#include "node/calendar/due.h"
+#include "node/calendar/due_times.h"
+#include "node/calendar/time_zone_tzif.h"
 #include "node/calendar/trigger_error.h"
-#include "node/calendar/zone.h"
 #include "node/core/ingest/ledger_receive.h"
 #include "node/core/job/blackout.h"
 #include "node/core/query/peer_query.h"
-#include "node/ledger/occurrence.h"
+#include "node/ledger/occurrence_id.h"
 #include "proto/peer/gossip_packet.h"
 #include "tests/unit/support/support_nodes.h"
 

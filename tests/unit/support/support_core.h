@@ -7,10 +7,10 @@
 #define TESTS_UNIT_SUPPORT_SUPPORT_CORE_H
 
 #include "node/core/api/api.h"
-#include "node/core/groups/permits.h"
+#include "node/core/groups/held_permits.h"
 #include "node/core/ingest/ingest.h"
 #include "node/core/job/jobs.h"
-#include "node/core/membership/fleet.h"
+#include "node/core/membership/fleet_membership.h"
 #include "node/core/ownership/takeover.h"
 #include "node/core/query/pending_answer.h"
 #include "node/core/replication/ledger.h"

@@ -7,7 +7,7 @@
 #define TESTS_UNIT_SUPPORT_SUPPORT_GOSSIP_H
 
 #include "gossip/gossip.h"
-#include "proto/record/envelope.h"
+#include "proto/record/signed_envelope.h"
 
 enum { SUPPORT_NODE_COUNT_MAX = 320, SUPPORT_NOBODY = -1 };
 

@@ -3,12 +3,12 @@
 #ifndef TESTS_UNIT_SUPPORT_SUPPORT_RECORDS_H
 #define TESTS_UNIT_SUPPORT_SUPPORT_RECORDS_H
 
-#include "proto/record/authority.h"
-#include "proto/record/change.h"
+#include "proto/record/authority_records.h"
+#include "proto/record/change_records.h"
 #include "proto/record/definition.h"
-#include "proto/record/envelope.h"
-#include "proto/record/ledger.h"
-#include "proto/record/member.h"
+#include "proto/record/ledger_records.h"
+#include "proto/record/member_records.h"
+#include "proto/record/signed_envelope.h"
 
 #define SUPPORT_WALL_MS 1790000000000LL // 2026-09-21, the signing time of all test records
 #define SUPPORT_STAMP   ((uint64_t)SUPPORT_WALL_MS << 16)

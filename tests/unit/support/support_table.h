@@ -2,7 +2,7 @@
 #ifndef TESTS_UNIT_SUPPORT_SUPPORT_TABLE_H
 #define TESTS_UNIT_SUPPORT_SUPPORT_TABLE_H
 
-#include "crdt/table.h"
+#include "crdt/job_table.h"
 #include "tests/unit/support/support_trust.h"
 
 struct support_record {

@@ -4,7 +4,7 @@
 #define TESTS_UNIT_SUPPORT_SUPPORT_TRUST_H
 
 #include "crdt/authority_log.h"
-#include "proto/record/change.h"
+#include "proto/record/change_records.h"
 #include "tests/unit/support/support_records.h"
 
 enum {

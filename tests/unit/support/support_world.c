@@ -4,7 +4,7 @@
 #include "node/cli/command.h"
 #include "node/os/clock.h"
 #include "node/runner/trust/fleet_pin.h"
-#include "proto/local/control.h"
+#include "proto/local/control_protocol.h"
 
 #include <fcntl.h>
 #include <setjmp.h>

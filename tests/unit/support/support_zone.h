@@ -2,7 +2,7 @@
 #ifndef TESTS_UNIT_SUPPORT_SUPPORT_ZONE_H
 #define TESTS_UNIT_SUPPORT_SUPPORT_ZONE_H
 
-#include "node/calendar/zone.h"
+#include "node/calendar/time_zone_tzif.h"
 
 // Appends the contents of /usr/share/zoneinfo/NAME to `out`. Returns false if the file cannot be read.
 bool support_zone_read(const char *name, struct buffer *out) WARN_UNUSED;

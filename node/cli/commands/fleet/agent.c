@@ -6,15 +6,15 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "node/cli/client/location.h"
+#include "node/cli/client/directory_location.h"
 #include "node/cli/commands.h"
 #include "node/cli/options/option.h"
 #include "node/cli/output/print.h"
 #include "node/core/queue/discipline_setting.h"
-#include "node/io/http/auth.h"
+#include "node/io/http/http_auth.h"
 #include "node/io/store/schema.h"
 #include "node/os/capacity.h"
-#include "node/os/socket.h"
+#include "node/os/socket_address.h"
 #include "node/runner/loop/runner.h"
 
 struct args {

@@ -8,16 +8,16 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "node/cli/client/inventory.h"
-#include "node/cli/client/nodes.h"
+#include "node/cli/client/backup_inventory.h"
+#include "node/cli/client/verified_nodes.h"
 #include "node/cli/commands.h"
 #include "node/cli/keys/backup_archive.h"
 #include "node/cli/keys/keystore.h"
 #include "node/cli/keys/passphrase.h"
-#include "node/ledger/row.h"
+#include "node/ledger/row_accessors.h"
+#include "node/os/atomic_file_update.h"
 #include "node/os/clock.h"
-#include "node/os/file_update.h"
-#include "proto/base/sorted.h"
+#include "proto/base/sorted_array.h"
 
 enum {
     DUE_COUNT_MAX = 10000, // maximum number of due times saved per job

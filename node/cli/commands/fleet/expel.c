@@ -5,7 +5,7 @@
 #include <time.h>
 
 #include "node/cli/client/job_view.h"
-#include "node/cli/client/nodes.h"
+#include "node/cli/client/verified_nodes.h"
 #include "node/cli/commands.h"
 #include "node/cli/output/json_output.h"
 #include "node/cli/output/print.h"

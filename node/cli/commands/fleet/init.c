@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "node/cli/client/location.h"
+#include "node/cli/client/directory_location.h"
 #include "node/cli/commands.h"
 #include "node/cli/commands/fleet/restore.h"
 #include "node/cli/commands/fleet/service.h"

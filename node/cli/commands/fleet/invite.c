@@ -4,19 +4,19 @@
 #include <sodium.h>
 #include <stdio.h>
 
-#include "crdt/permission.h"
-#include "crdt/scope.h"
-#include "node/cli/client/nodes.h"
+#include "crdt/permission_check.h"
+#include "crdt/scope_match.h"
 #include "node/cli/client/session.h"
+#include "node/cli/client/verified_nodes.h"
 #include "node/cli/commands.h"
 #include "node/cli/jobfile/zone_file.h"
 #include "node/cli/options/option.h"
-#include "node/cli/output/grid.h"
 #include "node/cli/output/json_output.h"
 #include "node/cli/output/local_time.h"
 #include "node/cli/output/print.h"
+#include "node/cli/output/table_grid.h"
 #include "node/os/clock.h"
-#include "node/os/socket.h"
+#include "node/os/socket_address.h"
 #include "proto/peer/invite_token.h"
 
 enum { EXPIRES_MS_DEFAULT = 24 * 3600 * 1000 };

@@ -9,7 +9,7 @@
 #include <unistd.h>
 
 #include "node/cli/client/client.h"
-#include "node/cli/client/location.h"
+#include "node/cli/client/directory_location.h"
 #include "node/cli/commands.h"
 #include "node/cli/commands/fleet/leave.h"
 #include "node/cli/commands/fleet/service.h"
@@ -21,7 +21,7 @@
 #include "node/cli/setup/node_setup.h"
 #include "node/cli/setup/tcp_client.h"
 #include "node/os/clock.h"
-#include "node/os/socket.h"
+#include "node/os/socket_address.h"
 
 enum {
     // Size limit of a token file, with space for line breaks added by a mail program

@@ -4,14 +4,14 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "crdt/permission.h"
+#include "crdt/permission_check.h"
 #include "node/cli/client/session.h"
 #include "node/cli/commands.h"
 #include "node/cli/jobfile/zone_file.h"
-#include "node/cli/output/grid.h"
 #include "node/cli/output/json_output.h"
 #include "node/cli/output/local_time.h"
 #include "node/cli/output/print.h"
+#include "node/cli/output/table_grid.h"
 #include "node/os/clock.h"
 #include "proto/base/text.h"
 

@@ -6,8 +6,8 @@
 #ifndef NODE_CLI_COMMANDS_FLEET_KEY_H
 #define NODE_CLI_COMMANDS_FLEET_KEY_H
 
-#include "node/cli/client/trust.h"
-#include "node/cli/command_line.h"
+#include "node/cli/client/trust_verification.h"
+#include "node/cli/command_line_parser.h"
 #include "node/cli/keys/keystore.h"
 
 // Each function runs one `key` subcommand and returns a command_status.

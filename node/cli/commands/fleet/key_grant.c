@@ -5,7 +5,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "node/cli/client/location.h"
+#include "node/cli/client/directory_location.h"
 #include "node/cli/client/session.h"
 #include "node/cli/commands/fleet/key.h"
 #include "node/cli/keys/passphrase.h"
@@ -14,7 +14,7 @@
 #include "node/cli/output/print.h"
 #include "node/os/clock.h"
 #include "proto/base/ids.h"
-#include "proto/base/name.h"
+#include "proto/base/name_validation.h"
 
 // ---- the request ----
 

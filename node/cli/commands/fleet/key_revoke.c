@@ -3,14 +3,14 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "crdt/scope.h"
+#include "crdt/scope_match.h"
 #include "node/cli/client/job_view.h"
 #include "node/cli/client/session.h"
 #include "node/cli/commands/fleet/key.h"
 #include "node/cli/output/json_output.h"
 #include "node/cli/output/print.h"
 #include "node/os/clock.h"
-#include "proto/base/typo.h"
+#include "proto/base/typo_suggestion.h"
 
 // ---- records that stay valid ----
 

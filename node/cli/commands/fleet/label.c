@@ -2,7 +2,7 @@
 // longer can.
 #include <string.h>
 
-#include "node/cli/client/nodes.h"
+#include "node/cli/client/verified_nodes.h"
 #include "node/cli/commands.h"
 #include "node/cli/output/json_output.h"
 #include "node/cli/output/print.h"

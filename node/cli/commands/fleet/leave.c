@@ -11,7 +11,7 @@
 #include <unistd.h>
 
 #include "node/cli/client/client.h"
-#include "node/cli/client/location.h"
+#include "node/cli/client/directory_location.h"
 #include "node/cli/commands.h"
 #include "node/cli/commands/fleet/service.h"
 #include "node/cli/output/json_output.h"

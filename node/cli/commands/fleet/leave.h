@@ -3,8 +3,8 @@
 #ifndef NODE_CLI_COMMANDS_FLEET_LEAVE_H
 #define NODE_CLI_COMMANDS_FLEET_LEAVE_H
 
-#include "node/cli/command_line.h"
-#include "proto/base/name.h"
+#include "node/cli/command_line_parser.h"
+#include "proto/base/name_validation.h"
 
 // Returns true if the agent in `directory` reports that it is a clone, and copies the node's name to
 // `ret_name`.

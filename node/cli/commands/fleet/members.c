@@ -5,10 +5,10 @@
 #include "node/cli/client/client.h"
 #include "node/cli/client/job_view.h"
 #include "node/cli/commands.h"
-#include "node/cli/output/grid.h"
 #include "node/cli/output/json_output.h"
 #include "node/cli/output/local_time.h"
 #include "node/cli/output/print.h"
+#include "node/cli/output/table_grid.h"
 #include "node/io/json/reply_json.h"
 #include "node/os/clock.h"
 

@@ -6,9 +6,9 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "node/cli/client/inventory.h"
-#include "node/cli/client/location.h"
-#include "node/cli/client/nodes.h"
+#include "node/cli/client/backup_inventory.h"
+#include "node/cli/client/directory_location.h"
+#include "node/cli/client/verified_nodes.h"
 #include "node/cli/commands/fleet/service.h"
 #include "node/cli/keys/backup_archive.h"
 #include "node/cli/keys/keystore.h"

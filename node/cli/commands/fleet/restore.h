@@ -2,7 +2,7 @@
 #ifndef NODE_CLI_COMMANDS_FLEET_RESTORE_H
 #define NODE_CLI_COMMANDS_FLEET_RESTORE_H
 
-#include "node/cli/command_line.h"
+#include "node/cli/command_line_parser.h"
 #include "proto/base/base.h"
 
 // Runs the restore. Prints errors to stderr and returns a command_status.

@@ -14,14 +14,14 @@
 #include <unistd.h>
 
 #include "node/cli/client/client.h"
-#include "node/cli/client/location.h"
+#include "node/cli/client/directory_location.h"
 #include "node/cli/commands.h"
 #include "node/cli/output/json_output.h"
 #include "node/cli/output/print.h"
 #include "node/cli/setup/service_manager.h"
+#include "node/os/atomic_file_update.h"
 #include "node/os/clock.h"
 #include "node/os/file.h"
-#include "node/os/file_update.h"
 #include "node/runner/disk/agent_dir.h"
 
 #define PACKAGED_PROGRAM "/usr/bin/katydid"

@@ -5,7 +5,7 @@
 #ifndef NODE_CLI_COMMANDS_FLEET_SERVICE_H
 #define NODE_CLI_COMMANDS_FLEET_SERVICE_H
 
-#include "node/cli/command_line.h"
+#include "node/cli/command_line_parser.h"
 #include "proto/base/base.h"
 
 // Checks that a service can be installed and creates its system user. Call before creating the node or using

@@ -2,8 +2,8 @@
 // fix each problem.
 #include <string.h>
 
+#include "node/cli/client/directory_location.h"
 #include "node/cli/client/job_view.h"
-#include "node/cli/client/location.h"
 #include "node/cli/commands.h"
 #include "node/cli/doctor/host_check.h"
 #include "node/cli/doctor/job_check.h"

@@ -8,7 +8,7 @@
 #include "node/cli/output/json_output.h"
 #include "node/cli/output/print.h"
 #include "node/cli/output/task_rows.h"
-#include "node/cli/output/terminal.h"
+#include "node/cli/output/terminal_escaping.h"
 #include "node/io/json/reply_json.h"
 #include "proto/reason/reason.h"
 

@@ -7,8 +7,8 @@
 #include "node/cli/commands.h"
 #include "node/cli/commands/fleet/key.h"
 #include "node/cli/options/option.h"
-#include "node/cli/output/grid.h"
 #include "node/cli/output/queue_row.h"
+#include "node/cli/output/table_grid.h"
 #include "node/core/queue/discipline_setting.h"
 #include "node/os/clock.h"
 

@@ -12,7 +12,7 @@
 #include "node/cli/commands.h"
 #include "node/cli/output/json_output.h"
 #include "node/cli/output/print.h"
-#include "node/cli/output/terminal.h"
+#include "node/cli/output/terminal_escaping.h"
 #include "node/cli/output/wrap.h"
 #include "node/io/json/reply_json.h"
 #include "node/os/clock.h"

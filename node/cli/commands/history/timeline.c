@@ -4,8 +4,8 @@
 #include "node/cli/commands.h"
 #include "node/cli/jobfile/zone_file.h"
 #include "node/cli/options/option.h"
+#include "node/cli/output/full_screen_mode.h"
 #include "node/cli/output/local_time.h"
-#include "node/cli/output/screen.h"
 #include "node/os/clock.h"
 
 enum {

@@ -7,8 +7,8 @@
 #include "node/cli/commands/history/top_frame.h"
 #include "node/cli/jobfile/zone_file.h"
 #include "node/cli/options/option.h"
+#include "node/cli/output/full_screen_mode.h"
 #include "node/cli/output/print.h"
-#include "node/cli/output/screen.h"
 #include "node/os/clock.h"
 
 enum {

@@ -6,7 +6,7 @@
 #include "node/cli/commands/history/web_child.h"
 #include "node/cli/output/json_output.h"
 #include "node/cli/output/print.h"
-#include "node/io/http/route.h"
+#include "node/io/http/route_table.h"
 #include "proto/base/text.h"
 
 enum { CALL_COUNT_MAX = 8, ARGUMENT_COUNT_MAX = 16, WORD_SIZE_MAX = 2048 };

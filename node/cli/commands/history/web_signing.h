@@ -23,8 +23,8 @@
 #ifndef NODE_CLI_COMMANDS_HISTORY_WEB_SIGNING_H
 #define NODE_CLI_COMMANDS_HISTORY_WEB_SIGNING_H
 
-#include "node/cli/command_line.h"
-#include "node/io/http/http.h"
+#include "node/cli/command_line_parser.h"
+#include "node/io/http/http_server.h"
 
 struct web_signing_call;
 

@@ -2,7 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "node/calendar/due.h"
+#include "node/calendar/due_times.h"
 #include "node/calendar/text/job_text.h"
 #include "node/calendar/trigger_error.h"
 #include "node/cli/client/client.h"
@@ -13,15 +13,15 @@
 #include "node/cli/commands.h"
 #include "node/cli/jobfile/job_time.h"
 #include "node/cli/jobfile/zone_file.h"
-#include "node/cli/output/grid.h"
 #include "node/cli/output/json_output.h"
 #include "node/cli/output/local_time.h"
 #include "node/cli/output/print.h"
 #include "node/cli/output/queue_row.h"
+#include "node/cli/output/table_grid.h"
 #include "node/cli/output/task_rows.h"
-#include "node/cli/output/terminal.h"
+#include "node/cli/output/terminal_escaping.h"
 #include "node/cli/output/wrap.h"
-#include "node/core/triggers/sources/upstream_match.h"
+#include "node/core/triggers/sources/upstream_fan_in.h"
 #include "node/io/json/reply_json.h"
 #include "node/os/clock.h"
 #include "proto/record/definition.h"

@@ -2,16 +2,16 @@
 // and job files have the same keys and error messages.
 #include <string.h>
 
-#include "crdt/scope.h"
+#include "crdt/scope_match.h"
+#include "node/cli/client/directory_location.h"
 #include "node/cli/client/job_view.h"
-#include "node/cli/client/location.h"
 #include "node/cli/client/session.h"
 #include "node/cli/commands.h"
 #include "node/cli/jobfile/add_options.h"
+#include "node/cli/jobfile/due_time_preview.h"
 #include "node/cli/jobfile/job_change.h"
-#include "node/cli/jobfile/job_spread.h"
+#include "node/cli/jobfile/job_spread_syntax.h"
 #include "node/cli/jobfile/job_time.h"
-#include "node/cli/jobfile/preview.h"
 #include "node/cli/output/print.h"
 #include "node/cli/validate/dependency_cycle.h"
 #include "node/cli/validate/preflight_warnings.h"

@@ -4,23 +4,23 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "crdt/scope.h"
+#include "crdt/scope_match.h"
+#include "node/cli/client/directory_location.h"
 #include "node/cli/client/job_view.h"
-#include "node/cli/client/location.h"
 #include "node/cli/client/session.h"
 #include "node/cli/commands.h"
 #include "node/cli/jobfile/diff.h"
+#include "node/cli/jobfile/due_time_preview.h"
 #include "node/cli/jobfile/job_change.h"
-#include "node/cli/jobfile/job_set.h"
-#include "node/cli/jobfile/job_yaml.h"
-#include "node/cli/jobfile/preview.h"
+#include "node/cli/jobfile/job_set_loader.h"
+#include "node/cli/jobfile/job_yaml_export.h"
 #include "node/cli/output/print.h"
-#include "node/cli/output/terminal.h"
+#include "node/cli/output/terminal_escaping.h"
 #include "node/cli/validate/dependency_cycle.h"
 #include "node/cli/validate/preflight_warnings.h"
 #include "node/cli/validate/resource_demand.h"
 #include "node/os/clock.h"
-#include "proto/base/sorted.h"
+#include "proto/base/sorted_array.h"
 
 enum step_kind {
     STEP_ADDED,

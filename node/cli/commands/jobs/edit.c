@@ -7,16 +7,16 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "crdt/scope.h"
+#include "crdt/scope_match.h"
 #include "node/cli/client/job_view.h"
 #include "node/cli/client/session.h"
 #include "node/cli/commands.h"
 #include "node/cli/jobfile/add_options.h"
 #include "node/cli/jobfile/diff.h"
+#include "node/cli/jobfile/due_time_preview.h"
 #include "node/cli/jobfile/job_change.h"
-#include "node/cli/jobfile/job_set.h"
-#include "node/cli/jobfile/job_yaml.h"
-#include "node/cli/jobfile/preview.h"
+#include "node/cli/jobfile/job_set_loader.h"
+#include "node/cli/jobfile/job_yaml_export.h"
 #include "node/cli/jobfile/set_options.h"
 #include "node/cli/output/print.h"
 #include "node/cli/validate/dependency_cycle.h"

@@ -2,10 +2,10 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "crdt/scope.h"
+#include "crdt/scope_match.h"
 #include "node/cli/client/session.h"
 #include "node/cli/commands.h"
-#include "node/cli/jobfile/job_set.h"
+#include "node/cli/jobfile/job_set_loader.h"
 #include "node/cli/options/option.h"
 #include "node/cli/output/json_output.h"
 #include "node/cli/output/print.h"

@@ -9,8 +9,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "node/cli/client/location.h"
-#include "node/cli/client/trust.h"
+#include "node/cli/client/directory_location.h"
+#include "node/cli/client/trust_verification.h"
 #include "node/cli/commands.h"
 #include "node/cli/commands/jobs/import_switch.h"
 #include "node/cli/import/cron/anacrontab.h"
@@ -18,12 +18,12 @@
 #include "node/cli/import/cron/run_parts.h"
 #include "node/cli/import/kubernetes/cronjob.h"
 #include "node/cli/import/systemd/unit_import.h"
-#include "node/cli/jobfile/job_defaults.h"
+#include "node/cli/jobfile/job_defaults_export.h"
 #include "node/cli/jobfile/zone_file.h"
 #include "node/cli/options/option.h"
 #include "node/cli/output/arena_text.h"
 #include "node/cli/output/print.h"
-#include "proto/base/name.h"
+#include "proto/base/name_validation.h"
 #include "proto/base/text.h"
 
 enum { NOTE_COUNT_MAX = 20 };

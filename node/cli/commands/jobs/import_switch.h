@@ -6,7 +6,7 @@
 #ifndef NODE_CLI_COMMANDS_JOBS_IMPORT_SWITCH_H
 #define NODE_CLI_COMMANDS_JOBS_IMPORT_SWITCH_H
 
-#include "node/cli/command_line.h"
+#include "node/cli/command_line_parser.h"
 #include "node/cli/import/cron/crontab_import.h"
 
 int import_switch_disable(const struct command_line *line, const struct crontab_import *import);

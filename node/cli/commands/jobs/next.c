@@ -5,23 +5,23 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "node/calendar/due.h"
+#include "node/calendar/calendar_trigger.h"
+#include "node/calendar/due_times.h"
 #include "node/calendar/instant.h"
 #include "node/calendar/text/dst_note.h"
 #include "node/calendar/text/explain.h"
-#include "node/calendar/trigger.h"
+#include "node/calendar/time_zone_tzif.h"
 #include "node/calendar/trigger_error.h"
-#include "node/calendar/zone.h"
 #include "node/cli/client/session.h"
 #include "node/cli/client/trigger_view.h"
 #include "node/cli/commands.h"
+#include "node/cli/jobfile/due_time_preview.h"
 #include "node/cli/jobfile/job_time.h"
-#include "node/cli/jobfile/preview.h"
 #include "node/cli/options/option.h"
-#include "node/cli/output/grid.h"
 #include "node/cli/output/json_output.h"
 #include "node/cli/output/local_time.h"
 #include "node/cli/output/print.h"
+#include "node/cli/output/table_grid.h"
 #include "node/os/clock.h"
 
 enum {

@@ -3,16 +3,16 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "crdt/scope.h"
+#include "crdt/scope_match.h"
 #include "node/cli/client/session.h"
 #include "node/cli/client/trigger_view.h"
 #include "node/cli/commands.h"
 #include "node/cli/commands/jobs/run.h"
-#include "node/cli/notify/channel.h"
-#include "node/cli/notify/delivery.h"
-#include "node/cli/output/grid.h"
+#include "node/cli/notify/alert_delivery.h"
+#include "node/cli/notify/channel_definition.h"
 #include "node/cli/output/local_time.h"
 #include "node/cli/output/print.h"
+#include "node/cli/output/table_grid.h"
 #include "node/os/clock.h"
 #include "node/os/file.h"
 #include "proto/reason/reason.h"

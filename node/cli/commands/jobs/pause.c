@@ -1,13 +1,13 @@
 // the `pause`, `resume` and `rm` commands.
 #include <string.h>
 
-#include "crdt/scope.h"
+#include "crdt/scope_match.h"
 #include "node/calendar/trigger_error.h"
 #include "node/cli/client/session.h"
 #include "node/cli/commands.h"
 #include "node/cli/options/option.h"
 #include "node/cli/output/print.h"
-#include "node/cli/output/typed_time.h"
+#include "node/cli/output/typed_time_parser.h"
 #include "node/os/clock.h"
 
 static int put_and_print(const struct command_line *line, struct session *session, const char *what,

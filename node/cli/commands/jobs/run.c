@@ -3,27 +3,27 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "crdt/scope.h"
-#include "node/calendar/due.h"
-#include "node/calendar/trigger.h"
+#include "crdt/scope_match.h"
+#include "node/calendar/calendar_trigger.h"
+#include "node/calendar/due_times.h"
 #include "node/cli/client/job_view.h"
 #include "node/cli/client/run_ref.h"
-#include "node/cli/command_line.h"
+#include "node/cli/command_line_parser.h"
 #include "node/cli/commands.h"
 #include "node/cli/commands/jobs/run.h"
+#include "node/cli/jobfile/due_time_preview.h"
 #include "node/cli/jobfile/job_time.h"
-#include "node/cli/jobfile/preview.h"
 #include "node/cli/options/option.h"
 #include "node/cli/options/run_options.h"
 #include "node/cli/output/print.h"
 #include "node/cli/output/task_rows.h"
 #include "node/core/triggers/backfill.h"
 #include "node/io/json/reply_json.h"
-#include "node/ledger/occurrence.h"
+#include "node/ledger/occurrence_id.h"
 #include "node/ledger/retry_backoff.h"
 #include "node/os/clock.h"
 #include "proto/reason/reason.h"
-#include "proto/record/change.h"
+#include "proto/record/change_records.h"
 
 #define WITHIN_MS_DEFAULT (10LL * 60 * 1000)
 #define WITHIN_MS_MAX     (7LL * 24 * 3600 * 1000)

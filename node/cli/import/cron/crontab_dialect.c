@@ -5,7 +5,7 @@
 #include <unistd.h>
 
 #include "node/cli/import/cron/run_parts.h"
-#include "proto/base/name.h"
+#include "proto/base/name_validation.h"
 
 static const struct crontab_dialect DIALECTS[] = {
     {CRONTAB_DIALECT_DEBIAN, "debian", "Debian's cron", "/usr/bin:/bin", "", .has_percent = true,

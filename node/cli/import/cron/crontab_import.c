@@ -12,7 +12,7 @@
 #include "node/cli/output/arena_text.h"
 #include "node/cli/output/print.h"
 #include "node/os/clock.h"
-#include "proto/base/name.h"
+#include "proto/base/name_validation.h"
 #include "proto/base/text.h"
 
 enum {

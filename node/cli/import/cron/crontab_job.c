@@ -8,7 +8,7 @@
 
 #include "node/calendar/cron.h"
 #include "node/cli/jobfile/job_value.h"
-#include "node/cli/jobfile/job_yaml.h"
+#include "node/cli/jobfile/job_yaml_export.h"
 #include "node/cli/jobfile/zone_file.h"
 #include "node/cli/output/arena_text.h"
 #include "node/os/clock.h"

@@ -6,7 +6,7 @@
 #ifndef NODE_CLI_IMPORT_CRON_CRONTAB_JOB_H
 #define NODE_CLI_IMPORT_CRON_CRONTAB_JOB_H
 
-#include "node/cli/import/cron/crontab.h"
+#include "node/cli/import/cron/crontab_parser.h"
 #include "node/cli/import/import_result.h"
 
 // Properties shared by all jobs of one crontab. All pointers are borrowed.

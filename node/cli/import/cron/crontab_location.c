@@ -10,11 +10,11 @@
 #include <sys/xattr.h>
 #include <unistd.h>
 
-#include "node/cli/jobfile/job_set.h"
+#include "node/cli/jobfile/job_set_loader.h"
 #include "node/cli/output/arena_text.h"
 #include "node/cli/output/print.h"
+#include "node/os/atomic_file_update.h"
 #include "node/os/file.h"
-#include "node/os/file_update.h"
 
 // Spool directories of Alpine and OpenWrt, Debian, SUSE, and Red Hat and Arch. The last one must stay last,
 // because it is the parent of the previous two.

@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "proto/base/name.h"
+#include "proto/base/name_validation.h"
 
 enum { WORD_SIZE = 64 };
 

@@ -5,7 +5,7 @@
 #include <strings.h>
 #include <time.h>
 
-#include "node/calendar/calendar.h"
+#include "node/calendar/calendar_arithmetic.h"
 #include "node/calendar/cron.h"
 #include "node/cli/import/systemd/on_calendar.h"
 #include "node/cli/import/systemd/unit_condition.h"

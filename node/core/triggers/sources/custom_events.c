@@ -4,7 +4,7 @@
 #include "crdt/event_set.h"
 #include "node/core/clock/clock_trust.h"
 #include "node/core/effect.h"
-#include "node/core/membership/fleet.h"
+#include "node/core/membership/fleet_membership.h"
 #include "node/core/state/outbox.h"
 #include "node/core/state/self.h"
 #include "node/core/triggers/sources/trigger_sources.h"

@@ -7,7 +7,7 @@
 //
 // Throttled events are recorded as one range, `skipped: throttled`. Events that wait for the hourly limit
 // raise a warning on the job, and are recorded as `missed` if they expire. An event that expires while no
-// node can run the job gets the outcome that a due time would get (scheduler/suspension.h).
+// node can run the job gets the outcome that a due time would get (scheduler/suspension_skips.h).
 //
 // An event storm costs bounded memory and CPU: the set is bounded, excess events are rejected before
 // signature verification, and triggers are evaluated at most once per CUSTOM_EVENTS_CHECK_MS.

@@ -1,7 +1,7 @@
 // job_completions.h - job completions: recent upstream results, kept for the jobs that depend on them.
 //
 // A job with an `after` trigger is fired by the signed results and skip records of other jobs
-// (upstream_match.h). This module keeps those that a downstream job waits for, whether written locally, read
+// (upstream_fan_in.h). This module keeps those that a downstream job waits for, whether written locally, read
 // from disk or received. The downstream job's owner starts an occurrence for each new one that the ledger
 // does not have yet:
 //
@@ -19,13 +19,13 @@
 #ifndef NODE_CORE_TRIGGERS_SOURCES_JOB_COMPLETIONS_H
 #define NODE_CORE_TRIGGERS_SOURCES_JOB_COMPLETIONS_H
 
-#include "node/core/triggers/sources/upstream_match.h"
+#include "node/core/triggers/sources/upstream_fan_in.h"
 #include "proto/base/bytes.h"
 #include "proto/base/ids.h"
 #include "proto/base/limits.h"
 #include "proto/reason/reason.h"
 #include "proto/record/definition.h"
-#include "proto/record/ledger.h"
+#include "proto/record/ledger_records.h"
 
 struct trigger_sources;
 struct event_row;

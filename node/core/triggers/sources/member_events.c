@@ -1,16 +1,16 @@
 #include "node/core/triggers/sources/member_events.h"
 
-#include "crdt/directory.h"
 #include "crdt/directory_node.h"
+#include "crdt/node_directory.h"
 #include "gossip/gossip.h"
 #include "gossip/members.h"
 #include "node/core/job/event_log.h"
-#include "node/core/membership/fleet.h"
+#include "node/core/membership/fleet_membership.h"
 #include "node/core/state/runner_feed.h"
 #include "node/core/state/self.h"
-#include "node/core/triggers/sources/member_change.h"
+#include "node/core/triggers/sources/member_change_hash.h"
 #include "node/core/triggers/sources/trigger_sources.h"
-#include "proto/base/sorted.h"
+#include "proto/base/sorted_array.h"
 
 #include <stdlib.h>
 #include <string.h>

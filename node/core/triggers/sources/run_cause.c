@@ -5,7 +5,7 @@
 #include "node/core/job/blackout.h"
 #include "node/core/job/jobs.h"
 #include "node/core/state/self.h"
-#include "node/core/triggers/sources/boot.h"
+#include "node/core/triggers/sources/boot_trigger.h"
 #include "node/core/triggers/sources/custom_events.h"
 #include "node/core/triggers/sources/job_completions.h"
 #include "node/core/triggers/sources/member_events.h"

@@ -1,7 +1,7 @@
 // trigger_sources.h - sources of non-calendar triggers: their recent events, and the timer for re-evaluating
 // triggers.
 //
-//   boot.h             this machine booted
+//   boot_trigger.h             this machine booted
 //   custom_events.h    an operator or a node emitted a custom event
 //   member_events.h    a node joined, left or died
 //   job_completions.h  an upstream job finished
@@ -12,7 +12,7 @@
 #define NODE_CORE_TRIGGERS_SOURCES_TRIGGER_SOURCES_H
 
 #include "node/core/alerts/job_health.h"
-#include "node/core/triggers/sources/boot.h"
+#include "node/core/triggers/sources/boot_trigger.h"
 #include "node/core/triggers/sources/custom_events.h"
 #include "node/core/triggers/sources/job_completions.h"
 #include "node/core/triggers/sources/member_events.h"

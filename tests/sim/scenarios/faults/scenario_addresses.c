@@ -1,11 +1,11 @@
 // scenario_addresses.c - addresses change while nodes are running, as with DHCP, a VPN or a renumbered
 // network.
 #include "node/core/core_state.h"
-#include "node/core/membership/fleet.h"
+#include "node/core/membership/fleet_membership.h"
 #include "proto/base/address.h"
-#include "proto/local/control.h"
+#include "proto/local/control_protocol.h"
 #include "proto/reason/reason.h"
-#include "proto/record/ledger.h"
+#include "proto/record/ledger_records.h"
 #include "tests/sim/world/scenario.h"
 
 #include <string.h>

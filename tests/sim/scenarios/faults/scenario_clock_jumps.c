@@ -5,7 +5,7 @@
 #include "node/core/job/jobs.h"
 #include "proto/reason/reason.h"
 #include "proto/record/definition.h"
-#include "proto/record/member.h"
+#include "proto/record/member_records.h"
 #include "tests/sim/invariants/sim_replicas.h"
 #include "tests/sim/world/sim_malicious.h"
 

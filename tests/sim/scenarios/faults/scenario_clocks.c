@@ -4,10 +4,10 @@
 
 #include "node/core/core_state.h"
 #include "proto/base/arena.h"
-#include "proto/local/control.h"
+#include "proto/local/control_protocol.h"
 #include "proto/reason/reason.h"
 #include "proto/record/definition.h"
-#include "proto/record/ledger.h"
+#include "proto/record/ledger_records.h"
 
 #include <stdio.h>
 #include <string.h>

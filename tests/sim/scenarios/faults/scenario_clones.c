@@ -7,13 +7,13 @@
 #include "node/core/clone/clone_state.h"
 #include "node/core/core_state.h"
 #include "node/core/job/jobs.h"
-#include "node/core/membership/fleet.h"
+#include "node/core/membership/fleet_membership.h"
 #include "node/core/run/local_runs.h"
 #include "proto/base/address.h"
 #include "proto/base/bytes.h"
 #include "proto/record/definition.h"
-#include "proto/record/envelope.h"
-#include "proto/record/ledger.h"
+#include "proto/record/ledger_records.h"
+#include "proto/record/signed_envelope.h"
 
 #include <sqlite3.h>
 

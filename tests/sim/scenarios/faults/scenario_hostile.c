@@ -10,10 +10,10 @@
 #include "proto/base/ids.h"
 #include "proto/base/limits.h"
 #include "proto/peer/message.h"
-#include "proto/record/authority.h"
-#include "proto/record/envelope.h"
-#include "proto/transport/dh.h"
-#include "proto/transport/stream.h"
+#include "proto/record/authority_records.h"
+#include "proto/record/signed_envelope.h"
+#include "proto/transport/diffie_hellman.h"
+#include "proto/transport/encrypted_stream.h"
 
 #include <string.h>
 

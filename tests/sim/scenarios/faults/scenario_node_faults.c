@@ -1,11 +1,11 @@
 // scenario_node_faults.c - faults on one node: power cuts, killed processes, downtime, clock steps and disk
 // failures.
-#include "crdt/table.h"
-#include "crdt/table_job.h"
+#include "crdt/job_table.h"
+#include "crdt/table_job_merge.h"
 #include "node/core/core_state.h"
 #include "node/core/event.h"
 #include "proto/record/definition.h"
-#include "proto/record/ledger.h"
+#include "proto/record/ledger_records.h"
 #include "tests/sim/world/scenario.h"
 
 #include <string.h>

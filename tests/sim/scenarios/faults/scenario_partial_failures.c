@@ -3,9 +3,9 @@
 #include "node/core/core_state.h"
 #include "node/core/event.h"
 #include "proto/base/bytes.h"
-#include "proto/local/control.h"
+#include "proto/local/control_protocol.h"
 #include "proto/record/definition.h"
-#include "proto/record/ledger.h"
+#include "proto/record/ledger_records.h"
 #include "tests/sim/world/scenario.h"
 
 #include <sqlite3.h>

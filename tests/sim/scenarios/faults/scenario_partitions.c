@@ -1,17 +1,17 @@
 // scenario_partitions.c - network partitions and their healing.
 #include "tests/sim/world/scenario.h"
 
-#include "crdt/table_job.h"
+#include "crdt/table_job_merge.h"
 #include "node/core/core_state.h"
 #include "node/core/handlers/link_loss.h"
 #include "node/core/job/jobs.h"
-#include "node/core/membership/fleet.h"
+#include "node/core/membership/fleet_membership.h"
 #include "node/core/transport/links.h"
 #include "proto/base/bytes.h"
 #include "proto/base/ids.h"
-#include "proto/local/control.h"
+#include "proto/local/control_protocol.h"
 #include "proto/peer/message.h"
-#include "proto/record/ledger.h"
+#include "proto/record/ledger_records.h"
 
 #include <string.h>
 

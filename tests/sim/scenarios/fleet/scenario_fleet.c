@@ -4,9 +4,9 @@
 
 #include "node/core/core_state.h"
 #include "node/core/job/jobs.h"
-#include "proto/local/control.h"
+#include "proto/local/control_protocol.h"
 #include "proto/record/definition.h"
-#include "proto/record/ledger.h"
+#include "proto/record/ledger_records.h"
 
 #include <string.h>
 

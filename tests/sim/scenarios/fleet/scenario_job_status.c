@@ -3,10 +3,10 @@
 #include "node/core/job/jobs.h"
 #include "node/core/job/owner_ranking.h"
 #include "proto/base/ids.h"
-#include "proto/local/control.h"
+#include "proto/local/control_protocol.h"
 #include "proto/reason/reason.h"
 #include "proto/record/definition.h"
-#include "proto/record/ledger.h"
+#include "proto/record/ledger_records.h"
 #include "tests/sim/world/scenario.h"
 
 #include <stdio.h>

@@ -3,7 +3,7 @@
 // The series are read from the text that /metrics serves, so a new label or value fails here until the
 // scenario raises it. The labels of katydid_outcomes_total are covered by scenario_reasons.c.
 #include "node/io/http/response_format.h"
-#include "proto/local/metrics.h"
+#include "proto/local/metrics_counters.h"
 #include "tests/sim/world/scenario.h"
 
 #include <stdio.h>

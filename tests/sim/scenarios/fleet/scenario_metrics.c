@@ -1,7 +1,7 @@
 // scenario_metrics.c - every node reports the same fleet metrics, counts each outcome once, and keeps the
 // last success.
 #include "node/core/core_state.h"
-#include "proto/local/metrics.h"
+#include "proto/local/metrics_counters.h"
 #include "tests/sim/world/scenario.h"
 
 #include <string.h>

@@ -1,6 +1,6 @@
 // scenario_reasons.c - every outcome label of the metrics occurs, and neither wording nor names affect any of
 // them.
-#include "proto/local/metrics.h"
+#include "proto/local/metrics_counters.h"
 #include "proto/reason/reason.h"
 #include "tests/sim/world/scenario.h"
 

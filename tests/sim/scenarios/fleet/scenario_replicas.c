@@ -8,9 +8,9 @@
 #include "node/core/run/local_runs.h"
 #include "node/io/store/prune_storage.h"
 #include "proto/base/ids.h"
-#include "proto/local/control.h"
+#include "proto/local/control_protocol.h"
 #include "proto/record/definition.h"
-#include "proto/record/ledger.h"
+#include "proto/record/ledger_records.h"
 
 #include <sqlite3.h>
 #include <stdio.h>

@@ -4,7 +4,7 @@
 
 #include "node/core/core_state.h"
 #include "proto/record/definition.h"
-#include "proto/record/ledger.h"
+#include "proto/record/ledger_records.h"
 
 #include <string.h>
 

@@ -1,9 +1,9 @@
 // test_dst_note.c - tests the notes that explain daylight saving time changes to users.
-#include "node/calendar/calendar.h"
+#include "node/calendar/calendar_arithmetic.h"
+#include "node/calendar/calendar_trigger.h"
 #include "node/calendar/text/dst_note.h"
-#include "node/calendar/trigger.h"
+#include "node/calendar/time_zone_tzif.h"
 #include "node/calendar/trigger_error.h"
-#include "node/calendar/zone.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

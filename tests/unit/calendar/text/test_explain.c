@@ -1,10 +1,10 @@
 // test_explain.c - tests the plain-English descriptions of triggers.
+#include "node/calendar/calendar_trigger.h"
 #include "node/calendar/cron.h"
 #include "node/calendar/text/explain.h"
 #include "node/calendar/text/phrase.h"
-#include "node/calendar/trigger.h"
+#include "node/calendar/time_zone_tzif.h"
 #include "node/calendar/trigger_error.h"
-#include "node/calendar/zone.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -3,7 +3,7 @@
 #include "tests/unit/support/support_world.h"
 
 #include "node/cli/command.h"
-#include "proto/local/control.h"
+#include "proto/local/control_protocol.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,6 +1,6 @@
 // test_job_keys.c - checks that the table of job-file keys agrees with the constants that the agent uses.
 #include "node/cli/jobfile/job_keys.h"
-#include "node/cli/jobfile/job_set.h"
+#include "node/cli/jobfile/job_set_loader.h"
 #include "node/core/alerts/alert_policy.h"
 
 #include <setjmp.h>

@@ -1,6 +1,6 @@
 // test_node_setup.c - tests the files that `init` and `join` create for a new node.
-#include "node/io/listen.h"
-#include "node/os/reserve_file.h"
+#include "node/io/listen_addresses.h"
+#include "node/os/disk_reserve_file.h"
 #include "tests/unit/support/store/support_store.h"
 #include "tests/unit/support/support_setup.h"
 

@@ -1,7 +1,7 @@
 // test_api_emit.c - tests emitting a custom event: the node either signs and stores it durably, or refuses
 // it.
 #include "node/core/query/pending_answer.h"
-#include "proto/record/change.h"
+#include "proto/record/change_records.h"
 #include "tests/unit/support/support_client.h"
 #include "tests/unit/support/support_core.h"
 

@@ -1,6 +1,6 @@
 // test_api_runs.c - tests run history queries and waiting for a manual run to finish.
 #include "node/core/event.h"
-#include "node/ledger/occurrence.h"
+#include "node/ledger/occurrence_id.h"
 #include "tests/unit/support/support_client.h"
 #include "tests/unit/support/support_core.h"
 

@@ -1,5 +1,5 @@
 // test_ingest.c - tests record ingest: a signed record is stored, sent to the runner, forwarded or deferred.
-#include "crdt/permission.h"
+#include "crdt/permission_check.h"
 #include "gossip/gossip.h"
 #include "proto/peer/message.h"
 #include "tests/unit/support/support_core.h"

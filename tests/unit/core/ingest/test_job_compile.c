@@ -1,5 +1,5 @@
 // test_job_compile.c - tests that jobs track signed records: create, edit, pause, deny, delete and re-create.
-#include "node/calendar/due.h"
+#include "node/calendar/due_times.h"
 #include "node/core/ingest/ingest.h"
 #include "node/core/ingest/job_compile.h"
 #include "node/core/ownership/takeover.h"

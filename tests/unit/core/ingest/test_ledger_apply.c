@@ -3,7 +3,7 @@
 #include "node/core/ingest/ingest.h"
 #include "node/core/ingest/ledger_apply.h"
 #include "node/core/ownership/takeover.h"
-#include "node/ledger/occurrence.h"
+#include "node/ledger/occurrence_id.h"
 #include "tests/unit/support/support_core.h"
 
 #include <setjmp.h>

@@ -1,6 +1,6 @@
 // test_join_sessions.c - tests the tracking of open invites, their use counts and active join sessions.
-#include "crdt/directory.h"
 #include "crdt/directory_record.h"
+#include "crdt/node_directory.h"
 #include "tests/unit/support/support_core.h"
 #include "tests/unit/support/support_nodes.h"
 

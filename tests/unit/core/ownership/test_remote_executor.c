@@ -1,7 +1,7 @@
 // test_remote_executor.c - tests the executor's side of remote dispatch: which messages it obeys, and the
 // limits on their cost.
 #include "node/core/ownership/remote_executor.h"
-#include "node/ledger/occurrence.h"
+#include "node/ledger/occurrence_id.h"
 #include "tests/unit/support/support_core.h"
 
 #include <setjmp.h>

@@ -3,7 +3,7 @@
 #include "gossip/gossip.h"
 #include "gossip/members.h"
 #include "node/core/ownership/takeover.h"
-#include "node/core/scheduler/launch.h"
+#include "node/core/scheduler/launch_request.h"
 #include "node/core/state/query_id.h"
 #include "proto/base/arena.h"
 #include "tests/unit/support/support_core.h"

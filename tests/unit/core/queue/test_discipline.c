@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-#include "node/core/queue/forecast.h"
+#include "node/core/queue/start_forecast.h"
 #include "tests/unit/support/support_textbook.h"
 
 enum { WORKLOAD_COUNT = 100000, TICK_MS = 10, BEGIN_MS = 5000, NO_AGEING = 100000 };

@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-#include "node/core/queue/forecast.h"
+#include "node/core/queue/start_forecast.h"
 #include "tests/unit/support/support_queue.h"
 
 #define ADD(demand, now_ms, ...) support_queue_add(&queue, demand, (struct queue_params){__VA_ARGS__}, now_ms)

@@ -1,7 +1,7 @@
 // test_coalesce_results.c - tests that results of short-period jobs are buffered briefly and written as
 // ranges.
 #include "node/core/run/coalesce_results.h"
-#include "node/core/scheduler/launch.h"
+#include "node/core/scheduler/launch_request.h"
 #include "tests/unit/support/support_core.h"
 
 #include <setjmp.h>

@@ -1,7 +1,7 @@
 // test_ledger_flush.c - tests that the ledger entries of one step are batched into few signed records and
 // sent to all replicas.
 #include "node/core/run/ledger_flush.h"
-#include "node/core/scheduler/launch.h"
+#include "node/core/scheduler/launch_request.h"
 #include "proto/base/arena.h"
 #include "tests/unit/support/support_core.h"
 

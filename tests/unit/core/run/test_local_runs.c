@@ -1,7 +1,7 @@
 // test_local_runs.c - tests the table of local runs: how long runs are kept, and which ones a cancel stops.
 #include "node/core/clock/clock_trust.h"
 #include "node/core/run/local_runs.h"
-#include "node/core/scheduler/launch.h"
+#include "node/core/scheduler/launch_request.h"
 #include "tests/unit/support/support_core.h"
 
 #include <setjmp.h>

@@ -1,7 +1,7 @@
 // test_blackout_skip.c - tests that events during a blackout start no runs and are recorded as one skipped
 // range.
 #include "node/core/scheduler/blackout_skip.h"
-#include "node/core/scheduler/suspension.h"
+#include "node/core/scheduler/suspension_skips.h"
 #include "proto/reason/reason.h"
 #include "tests/unit/support/support_core.h"
 

@@ -1,7 +1,7 @@
 // test_concurrency_policy.c - tests the concurrency policy for a run that is due while a previous run is
 // still active.
 #include "node/core/scheduler/concurrency_policy.h"
-#include "node/core/scheduler/launch.h"
+#include "node/core/scheduler/launch_request.h"
 #include "tests/unit/support/support_core.h"
 
 #include <setjmp.h>

@@ -2,7 +2,7 @@
 #include "node/core/state/outbox.h"
 #include "proto/base/address.h"
 #include "proto/base/arena.h"
-#include "proto/local/control.h"
+#include "proto/local/control_protocol.h"
 #include "proto/local/runner_frame.h"
 
 #include <setjmp.h>

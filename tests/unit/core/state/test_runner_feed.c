@@ -1,7 +1,7 @@
 // test_runner_feed.c - tests which records are sent to the runner: proofs before the records that they prove,
 // and every pause and deletion.
 #include "node/core/state/runner_feed.h"
-#include "proto/record/change.h"
+#include "proto/record/change_records.h"
 #include "tests/unit/support/support_core.h"
 #include "tests/unit/support/support_nodes.h"
 

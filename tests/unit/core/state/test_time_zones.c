@@ -1,7 +1,7 @@
 // test_time_zones.c - tests the core's time zone cache: each zone is requested from the runner once, and jobs
 // are updated when it arrives.
-#include "node/calendar/due.h"
-#include "node/calendar/zone.h"
+#include "node/calendar/due_times.h"
+#include "node/calendar/time_zone_tzif.h"
 #include "node/core/ingest/ingest.h"
 #include "node/core/ingest/job_compile.h"
 #include "node/core/state/time_zones.h"

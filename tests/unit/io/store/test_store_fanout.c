@@ -5,7 +5,7 @@
 
 #include <cmocka.h>
 
-#include "proto/record/spread.h"
+#include "proto/record/spread_settings.h"
 #include "tests/unit/support/store/support_store.h"
 
 #define MINUTE_MS 60000LL

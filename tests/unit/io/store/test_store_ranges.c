@@ -7,7 +7,7 @@
 
 #include "node/core/effect.h"
 #include "node/core/event.h"
-#include "node/ledger/occurrence.h"
+#include "node/ledger/occurrence_id.h"
 #include "tests/unit/support/store/support_store.h"
 
 #define MINUTE_MS 60000LL

@@ -5,7 +5,7 @@
 
 #include <cmocka.h>
 
-#include "node/io/store/writer.h"
+#include "node/io/store/row_writer.h"
 #include "tests/unit/support/store/support_store.h"
 
 #define MINUTE_MS 60000LL

@@ -1,6 +1,6 @@
 // test_invite_token.c - invite tokens that were retyped, wrapped, truncated or pasted twice.
 #include "proto/peer/invite_token.h"
-#include "proto/transport/stream.h"
+#include "proto/transport/encrypted_stream.h"
 
 #include <ctype.h>
 #include <setjmp.h>

@@ -16,7 +16,7 @@
 #include "node/io/daemon.h"
 #include "node/os/clock.h"
 #include "node/runner/disk/agent_dir.h"
-#include "node/runner/sandbox/network_child.h"
+#include "node/runner/sandbox/network_child_supervisor.h"
 #include "tests/unit/support/runner/support_attack.h"
 
 #define BIT(kind) (1u << (kind))

@@ -11,8 +11,8 @@
 
 #include "crdt/hlc_stamp.h"
 #include "node/core/alerts/alert_policy.h"
-#include "node/core/triggers/sources/boot.h"
-#include "node/core/triggers/sources/member_change.h"
+#include "node/core/triggers/sources/boot_trigger.h"
+#include "node/core/triggers/sources/member_change_hash.h"
 #include "node/os/clock.h"
 #include "tests/unit/support/runner/support_attack.h"
 

@@ -9,8 +9,8 @@
 
 #include <cmocka.h>
 
-#include "crdt/scope.h"
-#include "crdt/table.h"
+#include "crdt/job_table.h"
+#include "crdt/scope_match.h"
 #include "node/os/clock.h"
 #include "tests/unit/support/runner/support_attack.h"
 

@@ -10,10 +10,10 @@
 
 #include <cmocka.h>
 
-#include "node/core/triggers/sources/upstream_match.h"
-#include "node/ledger/occurrence.h"
+#include "node/core/triggers/sources/upstream_fan_in.h"
+#include "node/ledger/occurrence_id.h"
 #include "node/os/clock.h"
-#include "node/runner/authorize/rate_limit.h"
+#include "node/runner/authorize/start_rate_limit.h"
 #include "tests/unit/support/runner/support_attack.h"
 
 #define BIT(kind) (1u << (kind))

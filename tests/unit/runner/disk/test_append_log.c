@@ -18,7 +18,7 @@
 
 #include <cmocka.h>
 
-#include "node/os/reserve_file.h"
+#include "node/os/disk_reserve_file.h"
 #include "tests/unit/support/support_dir.h"
 
 struct world {

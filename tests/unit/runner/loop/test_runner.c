@@ -20,7 +20,7 @@
 #include "node/os/clock.h"
 #include "node/runner/disk/agent_dir.h"
 #include "node/runner/exec/spawn_pool.h"
-#include "node/runner/sandbox/network_child.h"
+#include "node/runner/sandbox/network_child_supervisor.h"
 #include "proto/reason/reason.h"
 #include "tests/unit/support/runner/support_runner.h"
 

@@ -19,7 +19,7 @@
 #include "node/os/clock.h"
 #include "node/runner/disk/agent_dir.h"
 #include "node/runner/loop/runner.h"
-#include "node/runner/sandbox/network_child.h"
+#include "node/runner/sandbox/network_child_supervisor.h"
 #include "node/runner/trust/verified_records.h"
 #include "proto/reason/reason.h"
 #include "tests/unit/support/support_nodes.h"

@@ -1,6 +1,6 @@
 // test_member_events.c - tests membership events (join, leave, death) and the unique cause id that each one
 // gets.
-#include "node/core/triggers/sources/member_change.h"
+#include "node/core/triggers/sources/member_change_hash.h"
 #include "node/core/triggers/sources/member_events.h"
 #include "proto/reason/reason.h"
 #include "tests/unit/support/support_core.h"

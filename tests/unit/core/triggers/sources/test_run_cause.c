@@ -1,9 +1,9 @@
 // test_run_cause.c - tests the causes of non-calendar runs: their fleet-wide ids, deduplication and
 // descriptions.
-#include "node/calendar/zone.h"
-#include "node/core/triggers/sources/boot.h"
+#include "node/calendar/time_zone_tzif.h"
+#include "node/core/triggers/sources/boot_trigger.h"
 #include "node/core/triggers/sources/run_cause.h"
-#include "node/ledger/occurrence.h"
+#include "node/ledger/occurrence_id.h"
 #include "proto/reason/reason.h"
 #include "tests/unit/support/support_core.h"
 

@@ -1,0 +1,447 @@
+#include "crdt/job_table.h"
+
+#include "crdt/hlc_stamp.h"
+
+#include <stdlib.h>
+
+#define HOUR_MS      (3600LL * 1000)
+#define TABLE_OLD_MS (35 * 24 * HOUR_MS)
+
+enum {
+    TABLE_RECORD_COUNT_MAX = 4 * LIMIT_JOB_COUNT_MAX,
+};
+
+static int compare_record(const struct tree_node *node, const void *key)
+{
+    return id_compare(&((const struct table_record *)(const void *)node)->id, key, sizeof(struct record_id));
+}
+
+static int compare_request(const struct tree_node *node, const void *key)
+{
+    return id_compare(&((const struct table_run_request *)(const void *)node)->record->id, key,
+                      sizeof(struct record_id));
+}
+
+void table_init(struct table *table)
+{
+    *table = (struct table){.decoded = base_alloc(1, sizeof *table->decoded)};
+    tree_init(&table->records, compare_record);
+    tree_init(&table->jobs, table_job_compare);
+    tree_init(&table->requests, compare_request);
+}
+
+static void request_free(struct table_run_request *request)
+{
+    arena_deinit(&request->arena);
+    table_record_free(request->record);
+    free(request);
+}
+
+void table_deinit(struct table *table)
+{
+    while (table->requests.count)
+        request_free(tree_pop_any(&table->requests));
+    while (table->jobs.count)
+        table_job_free(tree_pop_any(&table->jobs));
+    record_queue_deinit(&table->changed_run_requests);
+    free(table->dropped);
+    free(table->listed);
+    free(table->decoded);
+    *table = (struct table){0};
+}
+
+// --- change tracking ---------------------------------------------------------
+
+static void mark_job(struct table *table, struct table_job *job)
+{
+    table->generation++;
+    if (job->is_changed)
+        return;
+    job->is_changed = true;
+    job->next_changed = NULL;
+    if (table->changed_last)
+        table->changed_last->next_changed = job;
+    else
+        table->changed_first = job;
+    table->changed_last = job;
+}
+
+struct table_job *table_pop_changed_job(struct table *table)
+{
+    struct table_job *job = table->changed_first;
+    if (!job)
+        return NULL;
+    table->changed_first = job->next_changed;
+    if (!table->changed_first)
+        table->changed_last = NULL;
+    job->is_changed = false;
+    job->next_changed = NULL;
+    return job;
+}
+
+const struct table_run_request *table_pop_changed_run_request(struct table *table)
+{
+    struct record_id id;
+    while (record_queue_pop(&table->changed_run_requests, &id)) {
+        const struct table_run_request *request = table_find_run_request(table, &id);
+        if (request)
+            return request;
+    }
+    return NULL;
+}
+
+bool table_pop_dropped(struct table *table, struct reconcile_item *ret_record)
+{
+    if (!table->dropped_count)
+        return false;
+    *ret_record = table->dropped[--table->dropped_count];
+    return true;
+}
+
+// --- insertion and removal ---------------------------------------------------
+
+static void record_forget(struct table *table, struct table_record *record)
+{
+    tree_remove(&table->records, &record->id);
+    table_record_set_live(record, false, &table->live);
+    *APPEND(table->dropped, table->dropped_count, table->dropped_capacity) =
+        (struct reconcile_item){record->stamp, record->id.hash};
+}
+
+static void drop_from_job(struct table *table, struct table_job *job, struct table_record *record)
+{
+    record_forget(table, record);
+    table_job_remove(job, record);
+    table_record_free(record);
+}
+
+static void update_job(struct table *table, struct table_job *job)
+{
+    if (table_job_update(job, &table->live))
+        mark_job(table, job);
+    struct table_record *surplus;
+    while ((surplus = table_job_find_surplus(job)))
+        drop_from_job(table, job, surplus);
+}
+
+static void update_request(struct table *table, struct table_record *record)
+{
+    table_record_set_live(record, table_record_counts(record), &table->live);
+    table->generation++;
+    record_queue_add(&table->changed_run_requests, &record->id);
+}
+
+static void add_request(struct table *table, struct table_record *record)
+{
+    struct table_run_request *request = base_alloc(1, sizeof *request);
+    request->record = record;
+    table_record_run_request(record, &request->arena, &request->body);
+    tree_add(&table->records, &record->by_id, &record->id);
+    tree_add(&table->requests, &request->by_id, &record->id);
+    update_request(table, record);
+}
+
+static struct table_job *find_or_add_job(struct table *table, const struct table_job_key *key)
+{
+    struct table_job *job = tree_find(&table->jobs, key);
+    if (job || table->jobs.count >= LIMIT_JOB_COUNT_MAX)
+        return job;
+    job = table_job_new(key);
+    tree_add(&table->jobs, &job->by_name, key);
+    return job;
+}
+
+// Appends a new record to the cached view, so that table_live() need not rebuild it during a bulk sync.
+static void append_listed(struct table *table, const struct table_record *record)
+{
+    if (!table->listed || table->listed_count >= table->live.count)
+        return;
+    *APPEND(table->listed, table->listed_count, table->listed_capacity) =
+        (struct reconcile_item){record->stamp, record->id.hash};
+    fingerprint_add(&table->listed_sum, &record->id.hash);
+}
+
+static int add_to_job(struct table *table, struct table_record *record, const struct table_job_key *key)
+{
+    struct table_job *job = find_or_add_job(table, key);
+    if (!job || job->record_count >= TABLE_JOB_RECORD_COUNT_MAX) {
+        table_record_free(record);
+        return TABLE_FULL;
+    }
+    tree_add(&table->records, &record->by_id, &record->id);
+    table_job_add(job, record);
+    struct record_id id = record->id; // copied because update_job() may free the record
+
+    update_job(table, job);
+    const struct table_record *kept = table_find_record(table, &id);
+    if (kept && kept->kind == TABLE_RECORD_DEFINITION)
+        // Report the job as changed even if this definition is superseded, because it may apply to past due
+        // times.
+        mark_job(table, job);
+    if (!kept || !kept->is_live)
+        return TABLE_SUPERSEDED;
+    append_listed(table, kept);
+    return 0;
+}
+
+// --- validation --------------------------------------------------------------
+
+static int outcome_of(enum permission permission)
+{
+    switch (permission) {
+    case PERMISSION_OUT_OF_SCOPE:
+        return TABLE_OUT_OF_SCOPE;
+    case PERMISSION_UNKNOWN:
+        return TABLE_SIGNER_UNKNOWN;
+    case PERMISSION_BEHIND:
+        return TABLE_LOG_BEHIND;
+    default:
+        return TABLE_VOID;
+    }
+}
+
+struct arrival {
+    const struct authority_log *log;
+    struct envelope envelope;
+    struct record_id id;
+    struct table_record_fields fields;
+    struct arena arena;
+    enum permission permission;
+    bool is_trusted; // loaded from local disk, so the signature is not checked
+};
+
+// Parses the envelope and checks its signature. Returns 0 if the record is new and authentic.
+static int arrival_verify(struct table *table, struct arrival *arrival, struct bytes input)
+{
+    if (envelope_parse(input, &arrival->envelope) != 0)
+        return TABLE_MALFORMED;
+    if (arrival->envelope.kind < ENVELOPE_DEFINITION || arrival->envelope.kind > ENVELOPE_RUN_REQUEST)
+        return TABLE_WRONG_KIND;
+    const struct authority_log_operator *signer =
+        authority_log_find_operator(arrival->log, &arrival->envelope.signer);
+    if (!signer)
+        return TABLE_SIGNER_UNKNOWN;
+    arrival->id = envelope_id(&arrival->envelope, &arrival->log->fleet, &signer->key);
+    const struct table_record *stored = table_find_record(table, &arrival->id);
+    if (stored && (arrival->is_trusted || bytes_equal(table_record_bytes(stored), input)))
+        return TABLE_KNOWN;
+    if (arrival->is_trusted)
+        return 0;
+    if (envelope_verify_next(&arrival->envelope, &arrival->log->fleet, &signer->key, &table->verified,
+                             &arrival->id) != 0)
+        return TABLE_FORGED;
+    return stored ? TABLE_KNOWN : 0;
+}
+
+static int arrival_authorize(const struct table *table, struct arrival *arrival)
+{
+    if (table_record_read(&arrival->envelope, &arrival->arena, &arrival->fields) != 0)
+        return TABLE_MALFORMED;
+    struct permission_request request = table_record_request(&arrival->fields);
+    request.record = &arrival->id.hash;
+    arrival->permission = permission_check(arrival->log, &arrival->envelope.signer, &request);
+    if (!permission_is_accepted(arrival->permission))
+        return outcome_of(arrival->permission);
+    if (arrival->fields.expires_ms && arrival->fields.expires_ms <= table->pruned_ms)
+        return TABLE_EXPIRED;
+    return 0;
+}
+
+static int arrival_store(struct table *table, struct arrival *arrival)
+{
+    if (table->records.count >= TABLE_RECORD_COUNT_MAX)
+        return TABLE_FULL;
+    struct table_record *record = table_record_new(&arrival->id, &arrival->fields, arrival->envelope.raw);
+    record->permission = (uint8_t)arrival->permission;
+    if (record->kind == TABLE_RECORD_RUN_REQUEST) {
+        add_request(table, record);
+        return 0;
+    }
+    struct table_job_key key = {arrival->fields.namespace_name, arrival->fields.name};
+    return add_to_job(table, record, &key);
+}
+
+// Runs the extra checks for a record from a local client. Records from peers must not get these checks, or
+// the nodes' tables would diverge.
+static int check_submission(const struct table *table, const struct arrival *arrival, int64_t wall_ms)
+{
+    const struct table_record_fields *fields = &arrival->fields;
+    if (fields->stamp > stamp_of_wall_ms(wall_ms + LIMIT_STAMP_AHEAD_MS))
+        return TABLE_AHEAD;
+    if (fields->kind == TABLE_RECORD_RUN_REQUEST)
+        return 0;
+    const struct table_job *job = table_find_job(table, fields->namespace_name, fields->name);
+    uint64_t incarnation = job ? job->incarnation : 0,
+             version = job && job->active ? job->active->version : 0;
+    if (fields->kind == TABLE_RECORD_DEFINITION) {
+        bool is_edit =
+            incarnation % 2 == 1 && fields->incarnation == incarnation && fields->version > version;
+        bool is_new = incarnation % 2 == 0 && fields->incarnation == incarnation + 1;
+        return is_edit || is_new ? 0 : TABLE_STALE;
+    }
+    if (incarnation % 2 == 0)
+        return TABLE_NO_JOB;
+    if (fields->incarnation != (fields->kind == TABLE_RECORD_DELETE ? incarnation + 1 : incarnation))
+        return TABLE_STALE;
+    if (fields->kind == TABLE_RECORD_PAUSE && job->open_pause_count >= LIMIT_OPEN_PAUSE_COUNT_MAX)
+        return TABLE_TOO_MANY_PAUSES;
+    return 0;
+}
+
+// Validates and stores a record. `wall_ms` is non-NULL only for records from a local client.
+static int add_record(struct table *table, struct arrival *arrival, struct bytes envelope,
+                      const int64_t *wall_ms, struct record_id *ret_id)
+{
+    int outcome = arrival_verify(table, arrival, envelope);
+    if (!outcome)
+        outcome = arrival_authorize(table, arrival);
+    if (!outcome && wall_ms)
+        outcome = check_submission(table, arrival, *wall_ms);
+    if (!outcome)
+        outcome = arrival_store(table, arrival);
+    arena_deinit(&arrival->arena);
+    if (outcome <= TABLE_SUPERSEDED)
+        *ret_id = arrival->id;
+    return outcome;
+}
+
+int table_add(struct table *table, const struct authority_log *log, struct bytes envelope,
+              struct record_id *ret_id)
+{
+    return add_record(table, &(struct arrival){.log = log}, envelope, NULL, ret_id);
+}
+
+int table_restore(struct table *table, const struct authority_log *log, struct bytes envelope)
+{
+    struct record_id id;
+    return add_record(table, &(struct arrival){.log = log, .is_trusted = true}, envelope, NULL, &id);
+}
+
+int table_submit(struct table *table, const struct authority_log *log, struct bytes envelope, int64_t wall_ms,
+                 struct record_id *ret_id)
+{
+    return add_record(table, &(struct arrival){.log = log}, envelope, &wall_ms, ret_id);
+}
+
+// --- revalidation and pruning ------------------------------------------------
+
+// Returns true if the record needs no recheck because its signer's scope never changed and the key is not
+// revoked.
+static bool is_unaffected(const struct authority_log *log, const struct table_record *record,
+                          const struct node_id *signer)
+{
+    const struct authority_log_operator *operator_ = authority_log_find_operator(log, signer);
+    return record->permission == PERMISSION_GRANTED && !log->has_fork && operator_ &&
+           operator_->grant_count == 1 && !operator_->is_revoked;
+}
+
+static enum permission record_authorize(const struct authority_log *log, const struct table_record *record)
+{
+    const struct envelope envelope = table_record_envelope(record);
+    CLEANUP(arena_deinit) struct arena arena = {0};
+    struct table_record_fields fields;
+    if (is_unaffected(log, record, &envelope.signer))
+        return PERMISSION_GRANTED;
+    int outcome = table_record_read(&envelope, &arena, &fields);
+    assert(outcome == 0);
+    struct permission_request request = table_record_request(&fields);
+    request.record = &record->id.hash;
+    return permission_check(log, &envelope.signer, &request);
+}
+
+void table_recheck(struct table *table, const struct authority_log *log)
+{
+    for (struct table_record *record = tree_find_first(&table->records); record;
+         record = tree_find_after(&table->records, &record->id)) {
+        enum permission permission = record_authorize(log, record);
+        if (permission == record->permission)
+            continue;
+        record->permission = (uint8_t)permission;
+        if (record->job)
+            mark_job(table, record->job);
+        else
+            update_request(table, record);
+    }
+    for (struct table_job *job = table->changed_first; job; job = job->next_changed)
+        update_job(table, job);
+}
+
+static void drop(struct table *table, struct table_record *record)
+{
+    if (record->job) {
+        struct table_job *job = record->job;
+        if (record->is_live)
+            mark_job(table, job);
+        drop_from_job(table, job, record);
+        update_job(table, job);
+        return;
+    }
+    struct table_run_request *request = tree_remove(&table->requests, &record->id);
+    record_forget(table, record);
+    table->generation++;
+    request_free(request);
+}
+
+static bool is_old(const struct table *table, const struct table_record *record)
+{
+    if (!record->job || record->is_live)
+        return false;
+    bool is_waiting = record->incarnation > record->job->incarnation && table_record_counts(record);
+    return !is_waiting && stamp_wall_ms(record->stamp) < table->pruned_ms - TABLE_OLD_MS;
+}
+
+static bool is_expired(const struct table *table, const struct table_record *record)
+{
+    return record->expires_ms && record->expires_ms <= table->pruned_ms;
+}
+
+static void drop_where(struct table *table, struct table_job *job,
+                       bool (*should_drop)(const struct table *, const struct table_record *))
+{
+    struct table_record *record = job->records;
+    while (record) {
+        bool is_dropped = should_drop(table, record);
+        if (is_dropped)
+            // Dropping one record may remove others too, so the scan restarts afterwards.
+            drop(table, record);
+        record = is_dropped ? job->records : record->next;
+    }
+}
+
+static void prune_job(struct table *table, struct table_job *job)
+{
+    const struct table_job_key key = table_job_get_key(job);
+    // Old records go first, so that a lifted pause is dropped before the resume that lifted it.
+    drop_where(table, job, is_old);
+    drop_where(table, job, is_expired);
+    if (!job->records && !job->is_changed) {
+        tree_remove(&table->jobs, &key);
+        table_job_free(job);
+    }
+}
+
+static void prune_requests(struct table *table)
+{
+    const struct table_run_request *request = tree_find_first(&table->requests);
+    while (request) {
+        struct table_record *record = request->record;
+        request = tree_find_after(&table->requests, &record->id);
+        if (is_expired(table, record))
+            drop(table, record);
+    }
+}
+
+void table_prune(struct table *table, int64_t wall_ms)
+{
+    table->pruned_ms = MAX_OF(table->pruned_ms, wall_ms - wall_ms % HOUR_MS);
+    if (!table->pruning) {
+        prune_requests(table);
+        table->pruning = tree_find_first(&table->jobs);
+    }
+    for (size_t i = 0; table->pruning && i < TABLE_PRUNE_COUNT; i++) {
+        struct table_job *job = table->pruning;
+        const struct table_job_key key = table_job_get_key(job);
+        table->pruning = tree_find_after(&table->jobs, &key);
+        prune_job(table, job);
+    }
+}

@@ -1,0 +1,133 @@
+// job_table.h - the replicated job table (a CRDT): job definitions, pauses, resumes, deletions and run
+// requests.
+//
+// Every node holds the same set of signed records. Each is verified and authorized (crdt/permission_check.h)
+// on entry; crdt/table_job_merge.h derives a job's state from its records. Merging is set union and never
+// reads a clock, so equal records and equal authority logs give identical tables in any arrival order.
+//
+// A record for which table_add() returns 0 is new and should be gossiped. The fingerprint and the
+// anti-entropy view cover live records only; tables with equal fingerprints behave the same. Records from
+// unknown signers are not stored: fetch the sender's authority log, then request them again.
+//
+// The table owns all its memory. Job pointers are valid until table_prune or table_deinit. Pointers to
+// records, run requests and definitions are valid until the table next changes.
+#ifndef CRDT_JOB_TABLE_H
+#define CRDT_JOB_TABLE_H
+
+#include "crdt/record_queue.h"
+#include "crdt/set_reconcile.h"
+#include "crdt/table_job_merge.h"
+
+struct table_run_request {
+    struct tree_node by_id; // must be the first member
+    struct table_record *record;
+    struct run_request body; // decoded body of `record`
+    struct arena arena;
+};
+
+enum { TABLE_PRUNE_COUNT = 512 };
+
+struct table {
+    struct tree records;  // struct table_record, by record id
+    struct tree jobs;     // struct table_job, by name
+    struct tree requests; // struct table_run_request, by record id
+    struct fingerprint live;
+    uint64_t generation;       // incremented when the records in effect, or their permissions, change
+    int64_t pruned_ms;         // wall time of the last pruning; records that had expired by then are rejected
+    struct table_job *pruning; // next job for table_prune() to examine, or NULL once it has examined all jobs
+    // The batch of records whose shared signature was verified last. It is cached because such records
+    // usually arrive together.
+    struct envelope_group verified;
+    struct table_job *changed_first, *changed_last;
+    struct record_queue changed_run_requests;
+    struct reconcile_item *dropped; // owned
+    size_t dropped_count, dropped_capacity;
+    struct table_job_cache *decoded; // owned; cache of decoded definitions, filled on lookup
+    struct reconcile_item *listed;   // cached result of table_live()
+    size_t listed_count, listed_capacity;
+    size_t sorted_count; // length of the sorted prefix of `listed`; the rest was appended since
+    // Fingerprint of the records in `listed`; that cache is stale if this differs from the field `live`
+    struct fingerprint listed_sum;
+};
+
+enum {
+    TABLE_KNOWN = 1,      // the record is already in the table
+    TABLE_SUPERSEDED,     // accepted but already superseded: store the record, but do not gossip it
+    TABLE_SIGNER_UNKNOWN, // not stored: fetch the sender's authority log, then retry
+    TABLE_LOG_BEHIND,     // not stored: signed under a newer authority log; fetch the log, then retry
+    TABLE_OUT_OF_SCOPE,   // the signer's scope does not cover the record
+    TABLE_VOID,           // the signer is revoked, and the revocation does not list the record
+    TABLE_FORGED,         // the signature is invalid
+    TABLE_MALFORMED,
+    TABLE_WRONG_KIND, // the record is not of a kind that the job table stores
+    TABLE_EXPIRED,    // the record has expired and is pruned on all nodes
+    TABLE_FULL,
+    // The remaining outcomes come only from table_submit:
+    TABLE_AHEAD,           // the stamp is more than LIMIT_STAMP_AHEAD_MS ahead of the local clock
+    TABLE_NO_JOB,          // the job to pause or delete does not exist
+    TABLE_STALE,           // the job has changed since the client read it
+    TABLE_TOO_MANY_PAUSES, // the job already has LIMIT_OPEN_PAUSE_COUNT_MAX pauses that were not lifted
+};
+
+void table_init(struct table *table);
+void table_deinit(struct table *table); // safe on a zeroed struct
+
+// Verifies and adds a record from a peer. *ret_id is set on 0, TABLE_KNOWN and TABLE_SUPERSEDED.
+int table_add(struct table *table, const struct authority_log *log, struct bytes envelope,
+              struct record_id *ret_id) WARN_UNUSED;
+// Adds a record loaded from this node's disk. The signature was checked before storing and is not checked
+// again.
+int table_restore(struct table *table, const struct authority_log *log, struct bytes envelope) WARN_UNUSED;
+// Adds a record from a local client. Stricter than table_add(): it also rejects stale edits and future
+// stamps.
+int table_submit(struct table *table, const struct authority_log *log, struct bytes envelope, int64_t wall_ms,
+                 struct record_id *ret_id) WARN_UNUSED;
+
+// Reauthorizes all records after the authority log changed.
+void table_recheck(struct table *table, const struct authority_log *log);
+// Drops run requests and pauses a day after they end, and superseded records older than 35 days. The time is
+// rounded down to the hour so that nodes with slightly different clocks agree. Call at startup and every few
+// minutes, only with a trusted clock. Each call handles TABLE_PRUNE_COUNT jobs; call again soon while
+// `pruning` is set.
+void table_prune(struct table *table, int64_t wall_ms);
+
+// --- queries ---
+
+// Returns the active definition of `job`. See table_job_definition for the pointer's lifetime.
+const struct definition *table_definition(const struct table *table, struct table_job *job);
+// Returns the job with this name, or NULL if the name is unknown. The job may be deleted: it exists only if
+// its incarnation is odd.
+struct table_job *table_find_job(const struct table *table, const char *namespace_name, const char *name);
+// Iterates over jobs in name order, skipping those that have no record in effect. Pass NULL to get the first.
+struct table_job *table_next_job(const struct table *table, const struct table_job *last);
+const struct table_record *table_find_record(const struct table *table, const struct record_id *id);
+// Iterates over the run requests that are in effect, in record id order, including those whose signer has
+// lost permission. Pass NULL to get the first.
+const struct table_run_request *table_next_run_request(const struct table *table,
+                                                       const struct table_run_request *last);
+const struct table_run_request *table_find_run_request(const struct table *table, const struct record_id *id);
+bool table_run_request_is_denied(const struct table_run_request *request);
+
+// Pops the next job that has changed (or was deleted), or returns NULL. Several changes to a job are reported
+// once.
+struct table_job *table_pop_changed_job(struct table *table);
+// Pops the next run request that is new or whose permission changed, or returns NULL.
+const struct table_run_request *table_pop_changed_run_request(struct table *table);
+// Pops a discarded record, which the caller should delete from disk. Returns false if there is none.
+bool table_pop_dropped(struct table *table, struct reconcile_item *ret_record) WARN_UNUSED;
+
+// --- replication ---
+
+// Returns a hash of the records that are currently in effect. Gossip pings carry its first 16 bytes, so that
+// peers can compare their tables.
+struct hash table_fingerprint(const struct table *table);
+// Returns all records currently in effect, sorted by (stamp, id) for comparison with a peer
+// (crdt/set_reconcile.h). The result is valid until the table changes.
+struct reconcile_view table_live(struct table *table);
+// Returns a hash of the full derived state: the records in effect, their permissions, and each job's
+// incarnation and active definition.
+struct hash table_digest(const struct table *table);
+
+const char *table_outcome_text(int outcome);
+
+#endif

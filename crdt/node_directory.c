@@ -1,0 +1,329 @@
+#include "crdt/node_directory.h"
+
+#include "crdt/permission_check.h"
+#include "crdt/scope_match.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+enum {
+    DIRECTORY_RECORD_COUNT_MAX = 8 * LIMIT_MEMBER_COUNT_MAX,
+};
+
+void directory_init(struct directory *directory)
+{
+    *directory = (struct directory){0};
+    tree_init(&directory->nodes, directory_node_compare);
+    tree_init(&directory->records, directory_record_compare);
+    tree_init(&directory->inactive, directory_record_compare);
+    tree_init(&directory->uses, directory_record_compare_use);
+}
+
+void directory_deinit(struct directory *directory)
+{
+    while (directory->records.count)
+        directory_record_free(tree_pop_any(&directory->records));
+    while (directory->inactive.count)
+        directory_record_free(tree_pop_any(&directory->inactive));
+    while (directory->nodes.count)
+        free(tree_pop_any(&directory->nodes));
+    record_queue_deinit(&directory->dropped);
+    free(directory->listed);
+    *directory = (struct directory){0};
+}
+
+// --- validation --------------------------------------------------------------
+
+static int outcome_of(enum permission permission)
+{
+    switch (permission) {
+    case PERMISSION_VOID:
+        return DIRECTORY_VOID;
+    case PERMISSION_UNKNOWN:
+        return DIRECTORY_SIGNER_UNKNOWN;
+    case PERMISSION_BEHIND:
+        return DIRECTORY_LOG_BEHIND;
+    case PERMISSION_OUT_OF_SCOPE:
+        return DIRECTORY_OUT_OF_SCOPE;
+    default:
+        return 0;
+    }
+}
+
+// Checks that the operator who signed an invite or node record may assign these labels.
+static int check_grant(const struct authority_log *log, const struct directory_record *record,
+                       const struct labels *labels, uint64_t authority_number)
+{
+    struct permission_request request = {
+        .record = &record->id.hash,
+        .action = SCOPE_INVITE,
+        .labels = labels,
+        .authority_number = authority_number,
+    };
+    return outcome_of(permission_check(log, &record->signer, &request));
+}
+
+static int check_expiry(const struct authority_log *log, const struct directory_record *invite,
+                        const struct directory_record *record)
+{
+    int64_t at_ms = record->body.admission.at_ms;
+    const struct authority_log_operator *operator_ = authority_log_find_operator(log, &invite->signer);
+    const struct authority_log_grant *grant =
+        operator_ ? authority_log_find_grant(operator_, invite->body.invite.authority_number) : NULL;
+    if (!grant)
+        return DIRECTORY_INVITE_UNKNOWN;
+    if (at_ms > invite->body.invite.expires_ms || (grant->not_after_ms && at_ms > grant->not_after_ms))
+        return DIRECTORY_TOO_LATE;
+    // If the inviting operator or node is revoked, the admission is valid only if the revocation lists it.
+    if (permission_is_void(log, &invite->signer, &record->id.hash) ||
+        permission_is_void(log, &record->signer, &record->id.hash))
+        return DIRECTORY_VOID;
+    return 0;
+}
+
+static int check_admission(const struct directory *directory, const struct authority_log *log,
+                           const struct directory_record *record)
+{
+    const struct admission *admission = &record->body.admission;
+    const struct directory_record *invite = tree_find(&directory->records, &admission->invite);
+    if (!invite || invite->kind != ENVELOPE_INVITE)
+        return DIRECTORY_INVITE_UNKNOWN;
+    if (!node_id_equal(&invite->body.invite.inviter, &record->signer))
+        return DIRECTORY_NOT_INVITER;
+    const struct directory_node *inviter = directory_find(directory, &record->signer);
+    if (!inviter)
+        return DIRECTORY_NODE_UNKNOWN;
+    if (inviter->is_expelled && !directory_node_keeps(inviter, &record->id))
+        return DIRECTORY_VOID;
+    if (admission->use >= invite->body.invite.uses)
+        return DIRECTORY_NO_SUCH_USE;
+    if (!directory_record_allows_name(&invite->body.invite, admission->name))
+        return DIRECTORY_NAME_REFUSED;
+    int outcome = check_expiry(log, invite, record);
+    if (outcome)
+        return outcome;
+    struct tree_node *use = tree_find(&directory->uses, admission);
+    const struct directory_record *other = use ? CONTAINER_OF(use, struct directory_record, by_use) : NULL;
+    return other && memcmp(&other->id, &record->id, sizeof other->id) < 0 ? DIRECTORY_USE_TAKEN : 0;
+}
+
+static int check_keys(const struct directory *directory, const struct directory_record *record)
+{
+    const struct directory_node *node = directory_find(directory, &record->signer);
+    if (!node)
+        return DIRECTORY_NODE_UNKNOWN;
+    if (!tree_find(&directory->records, &record->body.keys.admission))
+        return DIRECTORY_ADMISSION_UNKNOWN;
+    if (!directory_node_find_record(node, &record->body.keys.admission))
+        return DIRECTORY_WRONG_NODE;
+    if (node->keys && directory_record_order(record, node->keys) < 0)
+        return DIRECTORY_OUTDATED;
+    return 0;
+}
+
+static int check_record(const struct directory *directory, const struct authority_log *log,
+                        const struct directory_record *record)
+{
+    switch (record->kind) {
+    case ENVELOPE_INVITE:
+        return check_grant(log, record, &record->body.invite.labels, record->body.invite.authority_number);
+    case ENVELOPE_ADMISSION:
+        return check_admission(directory, log, record);
+    case ENVELOPE_KEYS:
+        return check_keys(directory, record);
+    default:
+        return check_grant(log, record, &record->body.node.labels, record->body.node.authority_number);
+    }
+}
+
+// --- applying records --------------------------------------------------------
+
+static struct directory_node *node_of(struct directory *directory, const struct directory_record *record)
+{
+    struct directory_node *node = tree_find(&directory->nodes, &record->subject);
+    if (!node) {
+        node = base_alloc(1, sizeof *node);
+        node->id = record->subject;
+        node->key =
+            record->kind == ENVELOPE_ADMISSION ? record->body.admission.node_key : record->body.node.node_key;
+        tree_add(&directory->nodes, &node->by_id, &node->id);
+    }
+    return node;
+}
+
+// Discards the node's current keys record, if any, before a newer one is applied.
+static void replace_keys(struct directory *directory, struct directory_node *node)
+{
+    struct directory_record *old = node->keys;
+    if (!old)
+        return;
+    node->keys = NULL;
+    tree_remove(&directory->records, &old->id);
+    fingerprint_remove(&directory->live, &old->id.hash);
+    record_queue_add(&directory->dropped, &old->id);
+    directory_record_free(old);
+}
+
+static void apply(struct directory *directory, const struct authority_log *log,
+                  struct directory_record *record)
+{
+    tree_add(&directory->records, &record->by_id, &record->id);
+    fingerprint_add(&directory->live, &record->id.hash);
+    record->is_live = true;
+    directory->generation++;
+    if (record->kind == ENVELOPE_INVITE)
+        return;
+    struct directory_node *node = node_of(directory, record);
+    if (record->kind == ENVELOPE_KEYS)
+        replace_keys(directory, node);
+    if (record->kind == ENVELOPE_ADMISSION) {
+        tree_add(&directory->uses, &record->by_use, &record->body.admission);
+        record->invite = tree_find(&directory->records, &record->body.admission.invite);
+    }
+    directory_node_add(node, record);
+    directory_node_update(node, log);
+}
+
+static void deactivate(struct directory *directory, struct directory_record *record)
+{
+    record->is_live = false;
+    record->next = NULL;
+    tree_add(&directory->inactive, &record->by_id, &record->id);
+}
+
+// Collects the records in `inactive` that are now valid, in record id order. Node records come first, because
+// they depend only on the authority log and may expel the signers of other records. No record is applied
+// until all are checked, so that the lower id always wins when two admissions consume the same use of an
+// invite.
+static size_t collect_ready(const struct directory *directory, const struct authority_log *log,
+                            struct directory_record **ready)
+{
+    size_t count = 0;
+    for (int pass = 0; pass < 2; pass++)
+        for (struct directory_record *record = tree_find_first(&directory->inactive); record;
+             record = tree_find_after(&directory->inactive, &record->id))
+            if ((record->kind == ENVELOPE_NODE) == (pass == 0) && check_record(directory, log, record) == 0)
+                ready[count++] = record;
+    return count;
+}
+
+// Applies records from `inactive` that have become valid, repeating until no more do.
+static void revive(struct directory *directory, const struct authority_log *log)
+{
+    while (directory->inactive.count) {
+        struct directory_record **ready =
+            base_alloc(directory->inactive.count, sizeof(struct directory_record *));
+        size_t count = collect_ready(directory, log, ready), applied = 0;
+        for (size_t i = 0; i < count; i++) {
+            if (check_record(directory, log, ready[i]) != 0)
+                continue; // a record applied earlier in this loop invalidated this one
+            tree_remove(&directory->inactive, &ready[i]->id);
+            apply(directory, log, ready[i]);
+            applied++;
+        }
+        free(ready);
+        if (!applied)
+            return;
+    }
+}
+
+void directory_recheck(struct directory *directory, const struct authority_log *log)
+{
+    while (directory->nodes.count)
+        free(tree_pop_any(&directory->nodes));
+    while (directory->records.count)
+        deactivate(directory, tree_pop_any(&directory->records));
+    tree_init(&directory->uses, directory_record_compare_use);
+    directory->live = (struct fingerprint){0};
+    directory->generation++;
+    revive(directory, log);
+}
+
+// --- adding ------------------------------------------------------------------
+
+// Finds the key that must have signed the envelope. Returns 0 or a DIRECTORY_* error.
+static int signer_find(const struct directory *directory, const struct authority_log *log,
+                       const struct envelope *envelope, const struct public_key **ret_key)
+{
+    if (envelope->kind < ENVELOPE_INVITE || envelope->kind > ENVELOPE_NODE)
+        return DIRECTORY_WRONG_KIND;
+    if (envelope->kind == ENVELOPE_INVITE || envelope->kind == ENVELOPE_NODE) {
+        const struct authority_log_operator *operator_ = authority_log_find_operator(log, &envelope->signer);
+        if (!operator_)
+            return DIRECTORY_SIGNER_UNKNOWN;
+        *ret_key = &operator_->key;
+        return 0;
+    }
+    const struct directory_node *node = directory_find(directory, &envelope->signer);
+    if (!node)
+        return DIRECTORY_NODE_UNKNOWN;
+    *ret_key = &node->key;
+    return 0;
+}
+
+// Returns 0 if the record is new and its signature is valid.
+static int verify(const struct directory *directory, const struct authority_log *log,
+                  const struct envelope *envelope, bool is_trusted, struct record_id *ret_id)
+{
+    const struct public_key *key;
+    int outcome = signer_find(directory, log, envelope, &key);
+    if (outcome)
+        return outcome;
+    *ret_id = envelope_id(envelope, &log->fleet, key);
+    const struct directory_record *stored = directory_find_record(directory, ret_id);
+    if (stored && (is_trusted || bytes_equal(directory_record_bytes(stored), envelope->raw)))
+        return DIRECTORY_KNOWN;
+    if (!is_trusted && envelope_verify(envelope, &log->fleet, key, NULL) != 0)
+        return DIRECTORY_FORGED;
+    return stored ? DIRECTORY_KNOWN : 0;
+}
+
+static bool is_full(const struct directory *directory, const struct directory_record *record)
+{
+    bool is_new_node = record->kind != ENVELOPE_INVITE && !directory_find(directory, &record->subject);
+    return directory->records.count + directory->inactive.count >= DIRECTORY_RECORD_COUNT_MAX ||
+           (is_new_node && directory->nodes.count >= LIMIT_MEMBER_COUNT_MAX);
+}
+
+static int add(struct directory *directory, const struct authority_log *log, struct bytes input,
+               bool is_trusted)
+{
+    struct envelope envelope;
+    struct record_id id;
+    if (envelope_parse(input, &envelope) != 0)
+        return DIRECTORY_MALFORMED;
+    int outcome = verify(directory, log, &envelope, is_trusted, &id);
+    if (outcome)
+        return outcome;
+    struct directory_record *record = directory_record_new(&id, &envelope);
+    if (!record)
+        return DIRECTORY_MALFORMED;
+    outcome = is_full(directory, record) ? DIRECTORY_FULL : check_record(directory, log, record);
+    if (outcome) {
+        directory_record_free(record);
+        return outcome;
+    }
+    if (record->kind == ENVELOPE_ADMISSION && tree_find(&directory->uses, &record->body.admission)) {
+        // Two admissions consume the same use of an invite, and this one wins because its id is lower.
+        // Records that depend on the losing admission must be revalidated.
+        deactivate(directory, record);
+        directory_recheck(directory, log);
+        return 0;
+    }
+    apply(directory, log, record);
+    if (record->is_expelling)
+        directory_recheck(directory, log); // admissions signed by the expelled node may now be invalid
+    else
+        revive(directory, log);
+    return 0;
+}
+
+int directory_add(struct directory *directory, const struct authority_log *log, struct bytes envelope)
+{
+    return add(directory, log, envelope, false);
+}
+
+int directory_restore(struct directory *directory, const struct authority_log *log, struct bytes envelope)
+{
+    return add(directory, log, envelope, true);
+}

@@ -1,0 +1,105 @@
+// node_directory.h - the node directory: a replicated set of signed records giving each node's keys, name,
+// labels and weight.
+//
+// A node belongs to the fleet if an operator's node record (kind 0x13) or an admission (kind 0x11) names its
+// key. An admission is signed by the inviting node named in an operator's invite (10), and each use of an
+// invite admits one node. Labels come from the invite or node record, never from the node itself. The node's
+// self-signed keys record (12) binds its datagram key and refers to the record that admitted it.
+//
+// Among the records that are valid under the current authority log, these win:
+// - the node record with the highest serial whose signer's scope covers both the old and new labels; else the
+//   admission that the keys record refers to; else the admission with the lowest record id
+// - of two admissions for the same use of an invite, the lower record id
+// - of two keys records, the higher serial, then the higher record id
+//
+// Equal sets of records therefore give equal directories. A node record can expel a node permanently. Its
+// name becomes free, and the admissions it signed become invalid unless that record lists them (the node
+// could backdate new ones). A revoked node stays listed with a flag, and peers refuse to talk to it. Records
+// of a revoked node or operator key stay valid only if the revocation lists them; the same applies to
+// admissions based on a revoked operator's invite.
+//
+// A record whose prerequisite (invite or admission) is missing is rejected with a specific outcome.
+// directory_live() nearly always lists prerequisites first; callers that add a batch should retry rejected
+// records. The directory copies the records; pointers to nodes and records are valid until its next change.
+#ifndef CRDT_NODE_DIRECTORY_H
+#define CRDT_NODE_DIRECTORY_H
+
+#include "crdt/directory_node.h"
+#include "crdt/record_queue.h"
+#include "crdt/set_fingerprint.h"
+#include "crdt/set_reconcile.h"
+
+struct directory {
+    struct tree nodes;    // struct directory_node, by node id
+    struct tree records;  // valid records (struct directory_record), by record id
+    struct tree inactive; // records that are invalid now but may become valid again
+    struct tree uses;     // valid admissions, by invite and by which use of that invite they consumed
+    struct fingerprint live;
+    uint64_t generation; // incremented on every change
+    struct record_queue dropped;
+    struct reconcile_item *listed; // cached result of directory_live()
+    uint64_t listed_generation;
+};
+
+enum {
+    DIRECTORY_KNOWN = 1,
+    DIRECTORY_OUTDATED,       // a newer record (one with a higher serial) exists, so this one is not stored
+    DIRECTORY_SIGNER_UNKNOWN, // unknown operator: fetch the sender's authority log, then retry
+    DIRECTORY_LOG_BEHIND,     // signed under a newer authority log: fetch the log, then retry
+    DIRECTORY_NODE_UNKNOWN,   // the signing node is not in the directory yet
+    DIRECTORY_INVITE_UNKNOWN, // the admission's invite is missing or no longer valid
+    DIRECTORY_ADMISSION_UNKNOWN, // the record that admitted the node is missing or no longer valid
+    DIRECTORY_OUT_OF_SCOPE,      // the operator may not invite nodes, or not with these labels
+    DIRECTORY_VOID,              // the signer of the record or of its invite is revoked
+    DIRECTORY_FORGED,
+    DIRECTORY_MALFORMED,
+    DIRECTORY_WRONG_KIND,
+    DIRECTORY_NOT_INVITER,  // the admission is not signed by the node named in the invite
+    DIRECTORY_NO_SUCH_USE,  // the use number exceeds the invite's limit
+    DIRECTORY_USE_TAKEN,    // another node was already admitted with the same invite and use number
+    DIRECTORY_TOO_LATE,     // the invite or the operator's key had expired at admission time
+    DIRECTORY_NAME_REFUSED, // the invite does not allow this name
+    // The record that declares a node's keys refers to the admission of a different node
+    DIRECTORY_WRONG_NODE,
+    DIRECTORY_FULL,
+};
+
+void directory_init(struct directory *directory);
+void directory_deinit(struct directory *directory); // safe on a zeroed struct
+
+// Verifies a record and adds it. On 0 the caller should store the record and forward it to peers.
+int directory_add(struct directory *directory, const struct authority_log *log,
+                  struct bytes envelope) WARN_UNUSED;
+// Adds a record loaded from this node's disk. The signature was checked before storing and is not checked
+// again.
+int directory_restore(struct directory *directory, const struct authority_log *log,
+                      struct bytes envelope) WARN_UNUSED;
+// Revalidates all records after the authority log changed. Invalid records are moved to `inactive`.
+void directory_recheck(struct directory *directory, const struct authority_log *log);
+
+const struct directory_node *directory_find(const struct directory *directory, const struct node_id *id);
+// Iterates over the nodes in id order. Pass NULL to get the first.
+const struct directory_node *directory_next(const struct directory *directory,
+                                            const struct directory_node *last);
+const struct directory_record *directory_find_record(const struct directory *directory,
+                                                     const struct record_id *id);
+// Pops the id of a discarded record, which the caller should delete from disk. Returns false if there is
+// none.
+bool directory_pop_dropped(struct directory *directory, struct record_id *ret_id) WARN_UNUSED;
+
+// Appends to `queue` the ids of all records that a peer needs to accept node `id`, starting with those of the
+// nodes that invited it. An id may appear twice.
+void directory_prove(const struct directory *directory, const struct node_id *id, struct record_queue *queue);
+
+// Sets has_lost_name on nodes whose name was reused by a newer node. Call after changes, before reading that
+// flag.
+void directory_resolve_names(struct directory *directory);
+
+struct hash directory_fingerprint(const struct directory *directory);
+// Returns the valid records, sorted for comparison with a peer. The result may be used until the directory
+// changes.
+struct reconcile_view directory_live(struct directory *directory);
+
+const char *directory_outcome_text(int outcome);
+
+#endif

@@ -1,0 +1,115 @@
+#include "crdt/permission_check.h"
+
+#include "crdt/hlc_stamp.h"
+#include "crdt/scope_match.h"
+
+static bool grant_covers(const struct authority_log_grant *grant, const struct permission_request *request)
+{
+    const struct scope *scope = &grant->scope;
+    if (grant->not_after_ms && request->stamp && stamp_wall_ms(request->stamp) > grant->not_after_ms)
+        return false;
+    return scope_has_action(scope, request->action) &&
+           (!request->other_action || scope_has_action(scope, request->other_action)) &&
+           (!request->namespace_name || scope_has_namespace(scope, request->namespace_name)) &&
+           (!request->user || scope_has_user(scope, request->user)) &&
+           (!request->labels || scope_has_node(scope, request->labels));
+}
+
+struct permission_request permission_for_run_request(const char *namespace_name, const char *user,
+                                                     uint64_t stamp, uint64_t authority_number)
+{
+    return (struct permission_request){.action = SCOPE_TRIGGER,
+                                       .other_action = user[0] ? SCOPE_DEFINE : NULL,
+                                       .namespace_name = namespace_name,
+                                       .user = user[0] ? user : NULL,
+                                       .stamp = stamp,
+                                       .authority_number = authority_number};
+}
+
+enum permission permission_check(const struct authority_log *log, const struct node_id *signer,
+                                 const struct permission_request *request)
+{
+    const struct authority_log_operator *operator_ = authority_log_find_operator(log, signer);
+    if (request->authority_number > authority_log_get_head(log).number)
+        return PERMISSION_BEHIND;
+    if (!operator_)
+        return PERMISSION_UNKNOWN;
+    const struct authority_log_grant *then = authority_log_find_grant(operator_, request->authority_number);
+    if (!then || !grant_covers(then, request))
+        return PERMISSION_OUT_OF_SCOPE;
+    if (operator_->is_revoked)
+        return permission_is_void(log, signer, request->record) ? PERMISSION_VOID : PERMISSION_REVOKED;
+    const struct authority_log_grant *now = &operator_->grants[operator_->grant_count - 1];
+    return grant_covers(now, request) ? PERMISSION_GRANTED : PERMISSION_NARROWED;
+}
+
+bool permission_is_void(const struct authority_log *log, const struct node_id *signer,
+                        const struct hash *record)
+{
+    const struct authority_log_revocation *revocation = authority_log_find_revocation(log, signer);
+    return revocation && !(record && authority_log_keeps(revocation, record));
+}
+
+bool permission_has_expired(const struct authority_log *log, const struct node_id *signer, int64_t wall_ms)
+{
+    const struct authority_log_operator *operator_ = authority_log_find_operator(log, signer);
+    int64_t end_ms = operator_ ? operator_->grants[operator_->grant_count - 1].not_after_ms : 0;
+    return end_ms && wall_ms > end_ms;
+}
+
+bool permission_term_is_postdated(int64_t begin_ms, int64_t end_ms, int64_t wall_ms)
+{
+    const int64_t skew_ms = 60000; // maximum difference between two trusted clocks
+    return end_ms && begin_ms - wall_ms > MAX_OF(end_ms - begin_ms, skew_ms);
+}
+
+bool permission_is_postdated(const struct authority_log *log, const struct node_id *signer, int64_t wall_ms)
+{
+    const struct authority_log_operator *operator_ = authority_log_find_operator(log, signer);
+    const struct authority_log_grant *now = operator_ ? &operator_->grants[operator_->grant_count - 1] : NULL;
+    return now && permission_term_is_postdated(now->granted_ms, now->not_after_ms, wall_ms);
+}
+
+enum permission permission_check_at(const struct authority_log *log, const struct node_id *signer,
+                                    const struct permission_request *request, int64_t wall_ms)
+{
+    enum permission permission = permission_check(log, signer, request);
+    bool is_expired = permission == PERMISSION_GRANTED && permission_has_expired(log, signer, wall_ms);
+    return is_expired ? PERMISSION_EXPIRED : permission;
+}
+
+struct permission_reach permission_reach_of(const struct authority_log *log, const struct node_id *signer,
+                                            uint64_t authority_number)
+{
+    const struct authority_log_operator *operator_ = authority_log_find_operator(log, signer);
+    if (!operator_ || operator_->is_revoked)
+        return (struct permission_reach){0};
+    const struct authority_log_grant *then = authority_log_find_grant(operator_, authority_number);
+    const struct authority_log_grant *now = &operator_->grants[operator_->grant_count - 1];
+    return (struct permission_reach){then ? &then->scope : NULL, &now->scope};
+}
+
+bool permission_reaches(const struct permission_reach *reach, const struct labels *labels)
+{
+    return reach->then && scope_has_node(reach->then, labels) && scope_has_node(reach->now, labels);
+}
+
+bool permission_is_accepted(enum permission permission)
+{
+    return permission <= PERMISSION_NARROWED;
+}
+
+const char *permission_text(enum permission permission)
+{
+    static const char *const TEXTS[] = {
+        [PERMISSION_GRANTED] = "granted",
+        [PERMISSION_REVOKED] = "signer revoked",
+        [PERMISSION_EXPIRED] = "the signer's key has expired",
+        [PERMISSION_NARROWED] = "the signer's permissions no longer allow this",
+        [PERMISSION_VOID] = "its signer is revoked",
+        [PERMISSION_OUT_OF_SCOPE] = "the signer's permissions do not allow this",
+        [PERMISSION_UNKNOWN] = "unknown signer",
+        [PERMISSION_BEHIND] = "signed under an authority log entry that this node does not have yet",
+    };
+    return TEXT_AT(TEXTS, permission, "refused");
+}

@@ -1,0 +1,76 @@
+// permission_check.h - authorization of signed records, shared by the job table, the directory and the
+// runner.
+//
+// Each record carries the authority log position at which it was signed (`authority_number`). Whether the
+// record is accepted depends on the signer's scope at that position, and so not on arrival order. If the
+// local log is shorter, it must be fetched first. Whether the record may still start runs depends on the
+// current head: a record outside its signer's current scope stays in the table but runs nothing. The same
+// applies to records listed in the revocation of their key; all other records of a revoked key are invalid.
+// Stamps are compared only with other stamps, never with a clock. A signer whose scope was narrowed or whose
+// key expired can backdate records; the remedy is revocation.
+#ifndef CRDT_PERMISSION_CHECK_H
+#define CRDT_PERMISSION_CHECK_H
+
+#include "crdt/authority_log.h"
+
+enum permission {
+    PERMISSION_GRANTED = 0,
+    // With the next three values, the record is stored but may not start runs.
+    PERMISSION_REVOKED,  // the signer was revoked after signing
+    PERMISSION_EXPIRED,  // the signer's key has expired; only permission_check_at() returns this
+    PERMISSION_NARROWED, // the signer's current scope no longer covers the record
+    // With the remaining values, the record is rejected.
+    PERMISSION_VOID,         // the signer is revoked, and the revocation does not list this record
+    PERMISSION_OUT_OF_SCOPE, // the signer's scope did not cover the record when it was signed
+    PERMISSION_UNKNOWN,      // the signer is not a known operator; the sender may have a newer log
+    PERMISSION_BEHIND,       // signed under a newer authority log than the local one
+};
+
+struct permission_request {
+    const struct hash *record; // record id, or NULL if the record is not signed yet
+    const char *action;
+    const char *other_action;    // second required action, or NULL
+    const char *namespace_name;  // namespace to check, or NULL to skip the check
+    const char *user;            // Unix user to check, or NULL to skip the check
+    const struct labels *labels; // labels of the node being invited or relabelled, or NULL
+    uint64_t stamp;              // the record's stamp, or 0 to skip the expiry check
+    uint64_t authority_number;
+};
+
+// Returns the permissions needed to sign a run request. A request that overrides the command (`user` is not
+// empty) can run anything, so it also needs permission to define jobs as that user.
+struct permission_request permission_for_run_request(const char *namespace_name, const char *user,
+                                                     uint64_t stamp, uint64_t authority_number);
+
+enum permission permission_check(const struct authority_log *log, const struct node_id *signer,
+                                 const struct permission_request *request);
+
+// Returns true if the signer (operator or node) is revoked and the revocation does not list `record`.
+bool permission_is_void(const struct authority_log *log, const struct node_id *signer,
+                        const struct hash *record);
+// Returns true if the signer's key has expired at `wall_ms`. Checked when a client submits a record and by
+// the runner before each start, but never when merging.
+bool permission_has_expired(const struct authority_log *log, const struct node_id *signer, int64_t wall_ms);
+// Returns true if the validity period of a key or token starts so far in the future that it would last more
+// than twice as long as intended. Such a period is invalid. Call only with a trusted clock.
+bool permission_term_is_postdated(int64_t begin_ms, int64_t end_ms, int64_t wall_ms);
+bool permission_is_postdated(const struct authority_log *log, const struct node_id *signer, int64_t wall_ms);
+// Like permission_check(), but also checks that the signer's key has not expired at `wall_ms`.
+enum permission permission_check_at(const struct authority_log *log, const struct node_id *signer,
+                                    const struct permission_request *request, int64_t wall_ms);
+// The scopes that limit where a signer's jobs may run: the scope at signing time and the current one. Both
+// must cover the node. The pointers are borrowed from the log.
+struct permission_reach {
+    // Scope at signing time and current scope; NULL if the jobs may not run on any node
+    const struct scope *then, *now;
+};
+struct permission_reach permission_reach_of(const struct authority_log *log, const struct node_id *signer,
+                                            uint64_t authority_number);
+bool permission_reaches(const struct permission_reach *reach, const struct labels *labels);
+
+// Returns true for PERMISSION_GRANTED, _REVOKED, _EXPIRED and _NARROWED.
+bool permission_is_accepted(enum permission permission);
+// Returns a short reason for error messages, such as "signer revoked".
+const char *permission_text(enum permission permission);
+
+#endif

@@ -1,0 +1,22 @@
+// scope_match.h - tests whether an operator's scope covers an action, namespace, user or node.
+//
+// A scope (struct scope in proto/record/authority_records.h) has lists of namespaces, actions and users,
+// where "*" matches everything and an empty list nothing. Its labels restrict the operator to nodes that have
+// all of them: the operator's jobs run only there, and only such nodes can be invited or relabelled.
+#ifndef CRDT_SCOPE_MATCH_H
+#define CRDT_SCOPE_MATCH_H
+
+#include "proto/record/authority_records.h"
+
+#define SCOPE_DEFINE  "define"  // define and delete jobs, and override a run's command
+#define SCOPE_PAUSE   "pause"   // pause and resume jobs
+#define SCOPE_TRIGGER "trigger" // request manual runs
+#define SCOPE_INVITE  "invite"  // sign invites and node records
+
+bool scope_has_action(const struct scope *scope, const char *action);
+bool scope_has_namespace(const struct scope *scope, const char *namespace_name);
+bool scope_has_user(const struct scope *scope, const char *user);
+// Returns true if `labels` (of a node or an invite) include all labels of the scope.
+bool scope_has_node(const struct scope *scope, const struct labels *labels);
+
+#endif

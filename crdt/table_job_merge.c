@@ -1,0 +1,313 @@
+#include "crdt/table_job_merge.h"
+
+#include "crdt/hlc_stamp.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+struct table_job_decoded {
+    struct table_job_cache *cache;
+    struct table_job_decoded *newer, *older;
+    struct table_job *job;
+    struct arena arena;
+    struct definition definition;
+};
+
+// --- definition cache --------------------------------------------------------
+
+static void cache_remove(struct table_job_decoded *decoded)
+{
+    struct table_job_cache *cache = decoded->cache;
+    *(decoded->newer ? &decoded->newer->older : &cache->newest) = decoded->older;
+    *(decoded->older ? &decoded->older->newer : &cache->oldest) = decoded->newer;
+    cache->count--;
+}
+
+static void cache_add(struct table_job_cache *cache, struct table_job_decoded *decoded)
+{
+    decoded->newer = NULL;
+    decoded->older = cache->newest;
+    *(cache->newest ? &cache->newest->newer : &cache->oldest) = decoded;
+    cache->newest = decoded;
+    cache->count++;
+}
+
+static void cache_evict(struct table_job *job)
+{
+    if (!job->decoded)
+        return;
+    cache_remove(job->decoded);
+    arena_deinit(&job->decoded->arena);
+    free(job->decoded);
+    job->decoded = NULL;
+}
+
+const struct definition *table_job_definition(struct table_job *job, struct table_job_cache *cache)
+{
+    if (!job->active)
+        return NULL;
+    if (!job->decoded) {
+        if (cache->count == TABLE_JOB_DECODED_COUNT_MAX)
+            cache_evict(cache->oldest->job);
+        job->decoded = base_alloc(1, sizeof *job->decoded);
+        *job->decoded = (struct table_job_decoded){.cache = cache, .job = job};
+        table_record_definition(job->active, &job->decoded->arena, &job->decoded->definition);
+    } else {
+        cache_remove(job->decoded);
+    }
+    cache_add(cache, job->decoded);
+    return &job->decoded->definition;
+}
+
+// --- the job and its record list ---------------------------------------------
+
+struct table_job *table_job_new(const struct table_job_key *key)
+{
+    size_t namespace_size = strlen(key->namespace_name) + 1, name_size = strlen(key->name) + 1;
+    assert(namespace_size <= NAME_SIZE && name_size <= NAME_SIZE);
+    struct table_job *job = base_alloc(1, sizeof *job + namespace_size + name_size);
+    job->name_offset = (uint8_t)namespace_size;
+    memcpy(job->names, key->namespace_name, namespace_size);
+    memcpy(job->names + namespace_size, key->name, name_size);
+    return job;
+}
+
+void table_job_free(struct table_job *job)
+{
+    if (!job)
+        return;
+    cache_evict(job);
+    while (job->records) {
+        struct table_record *record = job->records;
+        job->records = record->next;
+        table_record_free(record);
+    }
+    free(job);
+}
+
+struct table_job_key table_job_get_key(const struct table_job *job)
+{
+    return (struct table_job_key){job->names, job->names + job->name_offset};
+}
+
+int table_job_compare(const struct tree_node *node, const void *key)
+{
+    struct table_job_key mine = table_job_get_key((const struct table_job *)(const void *)node);
+    const struct table_job_key *wanted = key;
+    int order = strcmp(mine.namespace_name, wanted->namespace_name);
+    return order ? order : strcmp(mine.name, wanted->name);
+}
+
+void table_job_add(struct table_job *job, struct table_record *record)
+{
+    struct table_record **link = &job->records;
+    while (*link && table_record_compare(*link, record) < 0)
+        link = &(*link)->next;
+    record->next = *link;
+    record->job = job;
+    *link = record;
+    job->record_count++;
+}
+
+void table_job_remove(struct table_job *job, struct table_record *record)
+{
+    struct table_record **link = &job->records;
+    while (*link != record)
+        link = &(*link)->next;
+    *link = record->next;
+    record->next = NULL;
+    record->job = NULL;
+    job->record_count--;
+    if (job->active == record) {
+        job->active = NULL;
+        cache_evict(job);
+    }
+}
+
+// --- derived state -----------------------------------------------------------
+
+struct derived {
+    uint64_t incarnation;
+    const struct table_record *active;
+    const struct table_record *last_delete;
+    struct hash *lifted; // sorted ids of the pauses that were lifted
+    size_t lifted_count;
+};
+
+static const struct table_record *find_first(const struct table_job *job, enum table_record_kind kind)
+{
+    const struct table_record *record = job->records;
+    while (record && (record->kind != kind || !table_record_counts(record)))
+        record = record->next;
+    return record;
+}
+
+static bool is_resume_of(const struct table_record *record, uint64_t incarnation)
+{
+    return record->kind == TABLE_RECORD_RESUME && record->incarnation == incarnation &&
+           table_record_counts(record);
+}
+
+static int compare_hashes(const void *a, const void *b)
+{
+    return memcmp(a, b, sizeof(struct hash));
+}
+
+static void collect_lifted(const struct table_job *job, struct derived *derived)
+{
+    size_t count = 0;
+    for (const struct table_record *record = job->records; record; record = record->next)
+        if (is_resume_of(record, derived->incarnation))
+            count += record->lift_count;
+    if (!count)
+        return;
+    derived->lifted = base_alloc(count, sizeof *derived->lifted);
+    for (const struct table_record *record = job->records; record; record = record->next) {
+        if (!is_resume_of(record, derived->incarnation))
+            continue;
+        memcpy(derived->lifted + derived->lifted_count, record->lifts,
+               record->lift_count * sizeof *record->lifts);
+        derived->lifted_count += record->lift_count;
+    }
+    qsort(derived->lifted, count, sizeof *derived->lifted, compare_hashes);
+}
+
+static bool is_lifted(const struct derived *derived, const struct table_record *pause)
+{
+    return derived->lifted_count && bsearch(&pause->id.hash, derived->lifted, derived->lifted_count,
+                                            sizeof *derived->lifted, compare_hashes);
+}
+
+// Returns true if the author of `active` had seen `record`. A definition that lists no predecessors is
+// assumed to be based on all earlier ones.
+static bool was_seen(const struct table_record *active, const struct table_record *record)
+{
+    for (size_t i = 0; i < active->lift_count; i++)
+        if (hash_equal(&active->lifts[i], &record->id.hash))
+            return true;
+    return active->lift_count == 0;
+}
+
+static bool is_concurrent(const struct table_record *active, const struct table_record *record)
+{
+    return record->version == active->version ||
+           (record->version + 1 == active->version && !was_seen(active, record));
+}
+
+static bool should_be_live(const struct derived *derived, const struct table_record *record)
+{
+    if (!table_record_counts(record))
+        return false;
+    switch (record->kind) {
+    case TABLE_RECORD_DEFINITION:
+        return derived->active && record->incarnation == derived->incarnation &&
+               is_concurrent(derived->active, record);
+    case TABLE_RECORD_PAUSE:
+        return derived->active && record->incarnation == derived->incarnation && !is_lifted(derived, record);
+    case TABLE_RECORD_RESUME:
+        return derived->active && record->incarnation == derived->incarnation;
+    default:
+        return record == derived->last_delete;
+    }
+}
+
+static void derived_init(struct derived *derived, const struct table_job *job)
+{
+    const struct table_record *definition = find_first(job, TABLE_RECORD_DEFINITION);
+    *derived = (struct derived){.last_delete = find_first(job, TABLE_RECORD_DELETE)};
+    if (definition)
+        derived->incarnation = definition->incarnation;
+    if (derived->last_delete && derived->last_delete->incarnation > derived->incarnation)
+        derived->incarnation = derived->last_delete->incarnation;
+    if (derived->incarnation % 2)
+        derived->active = definition;
+    collect_lifted(job, derived);
+}
+
+bool table_job_update(struct table_job *job, struct fingerprint *live)
+{
+    struct derived derived;
+    derived_init(&derived, job);
+    bool is_changed = job->incarnation != derived.incarnation || job->active != derived.active;
+    if (job->active != derived.active)
+        cache_evict(job);
+    job->incarnation = derived.incarnation;
+    job->active = derived.active;
+    job->open_pause_count = 0;
+    job->conflict_count = 0;
+    for (struct table_record *record = job->records; record; record = record->next) {
+        is_changed |= table_record_set_live(record, should_be_live(&derived, record), live);
+        if (record->is_live && record->kind == TABLE_RECORD_PAUSE)
+            job->open_pause_count++;
+        if (record->is_live && record->kind == TABLE_RECORD_DEFINITION && record != job->active)
+            job->conflict_count++;
+    }
+    free(derived.lifted);
+    return is_changed;
+}
+
+struct table_record *table_job_find_surplus(const struct table_job *job)
+{
+    struct table_record *lowest = NULL;
+    size_t count = 0;
+    for (struct table_record *record = job->records; record; record = record->next) {
+        if (record->kind != TABLE_RECORD_DEFINITION || record->is_live)
+            continue;
+        lowest = record;
+        count++;
+    }
+    return count > TABLE_JOB_OLD_DEFINITION_COUNT_MAX ? lowest : NULL;
+}
+
+// --- queries -----------------------------------------------------------------
+
+bool table_job_is_paused(const struct table_job *job, int64_t wall_ms)
+{
+    const struct table_record *pause = NULL;
+    while ((pause = table_job_next_pause(job, pause)))
+        if (!pause->until_ms || wall_ms < pause->until_ms)
+            return true;
+    return false;
+}
+
+int64_t table_job_deleted_ms(const struct table_job *job, uint64_t incarnation)
+{
+    int64_t end_ms = INT64_MAX;
+    for (const struct table_record *record = job->records; record; record = record->next)
+        if (record->kind == TABLE_RECORD_DELETE && record->incarnation == incarnation + 1 &&
+            table_record_counts(record))
+            end_ms = MIN_OF(end_ms, stamp_wall_ms(record->stamp));
+    return end_ms;
+}
+
+bool table_job_is_runnable(const struct table_job *job)
+{
+    return job->active && !table_record_is_denied(job->active);
+}
+
+enum permission table_job_permission(const struct table_job *job)
+{
+    return job->active ? job->active->permission : PERMISSION_GRANTED;
+}
+
+const struct table_record *table_job_next_record(const struct table_job *job, const struct table_record *last)
+{
+    return last ? last->next : job->records;
+}
+
+const struct table_record *table_job_next_pause(const struct table_job *job, const struct table_record *last)
+{
+    const struct table_record *record = table_job_next_record(job, last);
+    while (record && !(record->is_live && record->kind == TABLE_RECORD_PAUSE))
+        record = record->next;
+    return record;
+}
+
+const struct table_record *table_job_next_conflict(const struct table_job *job,
+                                                   const struct table_record *last)
+{
+    const struct table_record *record = table_job_next_record(job, last);
+    while (record && !(record->is_live && record->kind == TABLE_RECORD_DEFINITION && record != job->active))
+        record = record->next;
+    return record;
+}

@@ -1,0 +1,90 @@
+// table_job_merge.h - one job of the job table: its records and the state derived from them.
+//
+// The state is a pure function of the set of accepted records:
+//   incarnation  the highest among the definitions and deletes: odd = exists, even = deleted, 0 = none
+//   active       the definition of that incarnation with the highest (version, stamp, record id)
+//   conflicts    concurrent edits that lost: other definitions of the same version, and those of the previous
+//                version that the author of the active one had not seen
+//   pauses       the pauses of that incarnation that no resume has lifted
+// The live records determine this state: the active definition, conflicts, open pauses, resumes and the
+// highest delete. Only they are fingerprinted and synchronized. Older records are kept for a while, because a
+// revocation can invalidate the records that superseded them.
+// Incarnations are the causal lengths of Yu & Rostad, "A Low-Cost Set CRDT", 2020.
+#ifndef CRDT_TABLE_JOB_MERGE_H
+#define CRDT_TABLE_JOB_MERGE_H
+
+#include "crdt/table_record.h"
+
+enum {
+    TABLE_JOB_RECORD_COUNT_MAX = 16384,
+    TABLE_JOB_OLD_DEFINITION_COUNT_MAX = 8, // superseded definitions kept per job
+};
+
+struct table_job_decoded;
+
+enum { TABLE_JOB_DECODED_COUNT_MAX = 64 }; // capacity of the definition cache
+
+// LRU cache of decoded definitions. A fleet may have 100,000 jobs, but only a few are in use at a time.
+struct table_job_cache { // a zeroed struct is an empty cache
+    struct table_job_decoded *newest, *oldest;
+    size_t count;
+};
+
+struct table_job {
+    struct tree_node by_name;          // must be the first member
+    struct table_record *records;      // owned; list sorted by table_record_compare
+    const struct table_record *active; // the definition in effect, or NULL if the job is deleted or has none
+    struct table_job_decoded *decoded; // owned; cache entry for `active`, or NULL
+    struct table_job *next_changed;    // link in the table's list of changed jobs
+    uint64_t incarnation;
+    uint32_t record_count;
+    uint32_t open_pause_count; // pauses not lifted by a resume, including expired ones
+    uint32_t conflict_count;
+    bool is_changed;
+    uint8_t name_offset;
+    char names[]; // namespace and name, each NUL-terminated
+};
+
+struct table_job_key {
+    const char *namespace_name;
+    const char *name;
+};
+
+struct table_job *table_job_new(const struct table_job_key *key);
+void table_job_free(struct table_job *job); // also frees the job's records
+struct table_job_key table_job_get_key(const struct table_job *job);
+int table_job_compare(const struct tree_node *node, const void *key); // orders by namespace, then name
+
+void table_job_add(struct table_job *job, struct table_record *record);
+// Unlinks the record from the job. The caller frees the record.
+void table_job_remove(struct table_job *job, struct table_record *record);
+// Recomputes the job's state from its records and updates `live`, the table's fingerprint. Returns true if
+// anything changed.
+bool table_job_update(struct table_job *job, struct fingerprint *live);
+// Returns the job's oldest superseded definition if it has more than TABLE_JOB_OLD_DEFINITION_COUNT_MAX of
+// them, else NULL.
+struct table_record *table_job_find_surplus(const struct table_job *job);
+
+// Returns true if the job has a pause that was not lifted and has not expired at `wall_ms`.
+bool table_job_is_paused(const struct table_job *job, int64_t wall_ms);
+// Returns the wall time at which the given incarnation was deleted, or INT64_MAX if no deletion is on record.
+int64_t table_job_deleted_ms(const struct table_job *job, uint64_t incarnation);
+// Returns true if the job has an active definition whose signer is still authorized. Does not check pauses.
+bool table_job_is_runnable(const struct table_job *job);
+// Returns the permission status of the active definition, or PERMISSION_GRANTED if there is none.
+enum permission table_job_permission(const struct table_job *job);
+
+// Returns the decoded active definition, or NULL. Do not keep the pointer: it becomes invalid when the
+// definition changes or after TABLE_JOB_DECODED_COUNT_MAX other lookups.
+const struct definition *table_job_definition(struct table_job *job, struct table_job_cache *cache);
+
+// These iterate over the pauses that were not lifted, and over the definitions that lost to a concurrent
+// edit. Pass NULL first, then the previous result.
+const struct table_record *table_job_next_pause(const struct table_job *job, const struct table_record *last);
+const struct table_record *table_job_next_conflict(const struct table_job *job,
+                                                   const struct table_record *last);
+// Iterates over all of the job's records, including superseded ones, highest version first.
+const struct table_record *table_job_next_record(const struct table_job *job,
+                                                 const struct table_record *last);
+
+#endif

@@ -1,0 +1,47 @@
+// indirect_probe_relay.h - indirect probes: pings a member on behalf of a node whose direct ping timed out.
+//
+// The helper replies with RELAYED when the target acks, or with NACK after 80% of the requester's timeout.
+// The requester can thus tell a dead target from a dead helper (Lifeguard, section IV-A). In addition to
+// Lifeguard, the NACK carries a signed suspicion if the helper holds one or the target has answered it
+// before. That suspicion is used only if the whole probe fails.
+#ifndef GOSSIP_INDIRECT_PROBE_RELAY_H
+#define GOSSIP_INDIRECT_PROBE_RELAY_H
+
+#include "gossip/probe.h"
+
+struct gossip;
+
+enum { RELAY_COUNT_MAX = 512 };
+
+struct relay {
+    struct node_id requester;
+    struct address reply_address;
+    uint32_t reply_sequence;
+    struct node_id target;
+    uint32_t sequence;         // sequence number of our ping to the target
+    struct probe_success ping; // time and destination of our ping to the target
+    uint64_t deadline_ms;
+    bool is_signing; // the NACK is waiting for our suspicion to be signed
+};
+
+struct relays {
+    struct relay *items; // owned
+    size_t count;
+    size_t capacity;
+};
+
+void relay_deinit(struct relays *relays);
+void relay_begin(struct gossip *gossip, const struct node_id *requester, const struct address *address,
+                 const struct packet *request);
+// Handles an ack. If it answers an indirect ping, notifies the requester, sets *ret_ping and returns true.
+bool relay_acked(struct gossip *gossip, const struct node_id *from, uint32_t sequence,
+                 struct probe_success *ret_ping);
+// Sends the failure replies (NACKs) that were held back until our suspicion of `target` was signed.
+void relay_signed(struct gossip *gossip, const struct node_id *target, struct bytes envelope);
+void relay_tick(struct gossip *gossip);
+uint64_t relay_deadline_ms(const struct relays *relays);
+// Cancels all pings sent on behalf of other nodes. After this process was delayed, a timeout would not show
+// that the target is down.
+void relay_cancel_all(struct relays *relays);
+
+#endif

@@ -1,0 +1,74 @@
+// due_times.h - computes the due times of one trigger of a job, within the job's limits.
+//
+// This is the only place that applies those limits: the schedule starts at `since`, nothing is due before
+// `not_before` or after `not_after`, and each trigger fires at most `count` times. Blackouts do not remove
+// due times; a due time in a blackout gets the outcome `skipped: blackout`.
+//
+// Event-driven triggers (event, after, boot, member, file) and intervals measured from the end of a run have
+// no calendar, and due_open returns DUE_NO_CALENDAR for them. Times are Unix milliseconds.
+#ifndef NODE_CALENDAR_DUE_TIMES_H
+#define NODE_CALENDAR_DUE_TIMES_H
+
+#include "node/calendar/calendar_trigger.h"
+#include "proto/record/definition.h"
+
+enum due_outcome {
+    DUE_REFUSED = 1, // the trigger or a blackout is invalid; the error has details
+    DUE_NO_CALENDAR, // the trigger is event-driven, so its due times cannot be computed in advance
+};
+
+struct due; // opaque
+
+// Compiles one trigger of a definition. Returns 0 or an enum due_outcome, and fills *ret_error on
+// DUE_REFUSED. `zone` must outlive the result; `definition` need not. Free with due_free.
+int due_open(const struct definition *definition, size_t trigger, const struct zone *zone, struct due **ret,
+             struct trigger_error *ret_error) WARN_UNUSED;
+void due_free(struct due *due); // accepts NULL
+
+// Returns true if the trigger's due times can be computed in advance.
+bool due_has_calendar(const struct definition_trigger *trigger);
+// These count the job's triggers whose due times can be computed in advance, or its triggers of the given
+// kind.
+size_t due_count_calendars(const struct definition *definition);
+size_t due_count_kind(const struct definition *definition, enum definition_trigger_kind kind);
+// Returns true if the trigger needs a correct wall clock. `cron` and `at` triggers do; intervals do not.
+bool due_needs_clock(const struct definition_trigger *trigger);
+
+// Returns true if the job's time zone matters, that is, if it has a cron trigger or a recurring blackout.
+bool due_needs_zone(const struct definition *definition);
+
+// Finds the first due time after `after_ms`. Returns false if there is none.
+bool due_next(const struct due *due, int64_t after_ms, int64_t *ret_due_ms);
+bool due_is(const struct due *due, int64_t due_ms);
+// These work like trigger_period_ms() and trigger_count_between(), but the count leaves out due times beyond
+// the job's `not_before`, `not_after` and `count` limits.
+int64_t due_period_ms(const struct due *due, int64_t around_ms);
+uint64_t due_count_between(const struct due *due, int64_t after_ms, int64_t until_ms, uint64_t max,
+                           int64_t *ret_last_ms);
+// Returns the underlying trigger, whose due times ignore the job's `not_before`, `not_after` and `count`
+// limits.
+const struct trigger *due_trigger(const struct due *due);
+
+// Returns true if `at_ms` is in a blackout, and sets *ret_end_ms to the latest end of the blackouts that
+// contain it.
+bool due_is_blacked_out(const struct due *due, int64_t at_ms, int64_t *ret_end_ms);
+
+// Returns true if `at_ms` is in a blackout, and sets *ret_start_ms to the earliest start of the blackouts
+// that contain it.
+bool due_blackout_start(const struct due *due, int64_t at_ms, int64_t *ret_start_ms);
+// Finds the next start of a blackout after `after_ms`. Returns false if there is none.
+bool due_next_blackout(const struct due *due, int64_t after_ms, int64_t *ret_start_ms);
+
+// --- triggers whose due times cannot be computed in advance ---
+
+// Compiles only the job's time limits and blackouts, without a trigger. Returns 0, DUE_REFUSED, or
+// DUE_NO_CALENDAR if the job has neither. Use the result only with due_limit and the blackout functions.
+int due_open_limits(const struct definition *definition, const struct zone *zone, struct due **ret,
+                    struct trigger_error *ret_error) WARN_UNUSED;
+// Returns a constant string saying why the job may not be triggered at `at_ms`, or NULL if it may.
+const char *due_limit(const struct due *due, int64_t at_ms);
+
+// Returns a node's fixed start delay for a job: 0 to span_ms, hashed from the job name and node id.
+int64_t due_offset_ms(uint64_t span_ms, const char *job, const struct node_id *node);
+
+#endif

@@ -1,0 +1,30 @@
+#include "node/cli/client/backup_inventory.h"
+
+#include "node/os/clock.h"
+
+void inventory_count(struct inventory *inventory, const struct authority_log *log, const struct table *table)
+{
+    for (const struct table_job *job = NULL; (job = table_next_job(table, job));) {
+        inventory->jobs += job->active != NULL;
+        inventory->paused += job->active && table_job_is_paused(job, clock_wall_ms());
+    }
+    for (size_t i = 0; i < log->operator_count; i++)
+        inventory->operators += !log->operators[i].is_revoked;
+}
+
+struct print_text inventory_print(const struct inventory *inventory)
+{
+    const struct print_text paused = print_format(" (%zu paused)", inventory->paused);
+    return print_format("%s%s, %s, %s, %s history", print_count(inventory->jobs, "job").text,
+                        inventory->paused ? paused.text : "",
+                        print_count(inventory->operators, "operator").text,
+                        print_count(inventory->nodes, "node").text, inventory->history ? "their" : "no");
+}
+
+json_t *inventory_document(const struct inventory *inventory)
+{
+    return json_pack("{s:o, s:o, s:o, s:o, s:o}", "jobs", document_number(inventory->jobs), "paused",
+                     document_number(inventory->paused), "operators", document_number(inventory->operators),
+                     "machines", document_number(inventory->nodes), "history_records",
+                     document_number(inventory->history));
+}

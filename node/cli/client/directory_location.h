@@ -1,0 +1,28 @@
+// directory_location.h - finds the node's data directory, the user's key directory and the user's login name.
+#ifndef NODE_CLI_CLIENT_DIRECTORY_LOCATION_H
+#define NODE_CLI_CLIENT_DIRECTORY_LOCATION_H
+
+#include "node/cli/command_line_parser.h"
+#include "proto/base/ids.h"
+
+#define LOCATION_SYSTEM_DIR "/var/lib/katydid"
+// Data directory on OpenWrt, where /var does not survive a reboot
+#define LOCATION_OPENWRT_DIR "/etc/katydid/node"
+
+// Returns the node's data directory: --dir, else $KATYDID_DIR, else the system directory for root, else
+// ~/.local/share/katydid. The caller frees it.
+char *location_dir(const struct command_line *line);
+// Returns the directory of the agent to connect to. Like location_dir(), but falls back to the system-wide
+// node if the user chose no directory and has no node of their own.
+char *location_agent(const struct command_line *line);
+// Returns the key directory: --keys, else $KATYDID_KEYS, else ~/.config/katydid/<first 16 hexadecimal digits
+// of the fleet id>. The caller frees it.
+char *location_keys(const struct command_line *line, const struct fleet_id *fleet);
+// Returns the login name of the effective user, or the numeric uid if the user has no passwd entry.
+const char *location_login(void);
+
+// Returns the default Unix user for new jobs: the caller's login, or under sudo the user who ran sudo.
+// Returns NULL if that is root, because a job runs as root only if this is requested explicitly.
+const char *location_user(void);
+
+#endif

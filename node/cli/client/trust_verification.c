@@ -1,0 +1,253 @@
+#include "node/cli/client/trust_verification.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "crdt/scope_match.h"
+#include "node/cli/client/directory_location.h"
+#include "node/cli/keys/keystore.h"
+#include "node/cli/output/print.h"
+#include "node/os/clock.h"
+
+static int read_pin_in(const char *path, struct pin *ret_pin)
+{
+    int dir_fd = open(path, O_PATH | O_DIRECTORY | O_CLOEXEC);
+    int error = dir_fd < 0 ? -errno : pin_load(dir_fd, ret_pin);
+    if (dir_fd >= 0)
+        close(dir_fd);
+    return error;
+}
+
+int trust_read_pin(const char *directory, struct pin *ret_pin)
+{
+    AUTO_FREE char *path = keystore_path(directory, "runner");
+    int error = read_pin_in(path, ret_pin);
+    // A user who cannot read the runner/ subdirectory uses the copy of the file at the top of the data
+    // directory.
+    return error == -EACCES && read_pin_in(directory, ret_pin) == 0 ? 0 : error;
+}
+
+int trust_load_pin(const char *directory, struct pin *ret_pin)
+{
+    int error = trust_read_pin(directory, ret_pin);
+    if (error)
+        return print_failure("%s/runner/pin: %s; the agent's responses cannot be verified without this file",
+                             directory, strerror(-error));
+    return COMMAND_DONE;
+}
+
+static int add_record(struct trust *trust, const struct pin *pin, struct bytes record)
+{
+    struct envelope envelope;
+    uint64_t needed;
+    int outcome = envelope_parse(record, &envelope);
+    if (outcome)
+        return print_failure("the agent sent a record that cannot be read: %s",
+                             envelope_outcome_text(outcome));
+    if (envelope.kind == ENVELOPE_GENESIS && !trust->log.genesis_envelope.size) {
+        outcome = authority_log_init(&trust->log, record, &pin->fleet);
+        if (outcome)
+            return print_failure(
+                "the agent belongs to a different fleet than the one in DIR/runner/pin (%s); do not trust it",
+                authority_log_outcome_text(outcome));
+    } else if (envelope.kind == ENVELOPE_AUTHORITY && trust->log.genesis_envelope.size) {
+        outcome = authority_log_add(&trust->log, record, &needed);
+        if (outcome && outcome != AUTHORITY_LOG_KNOWN && outcome != AUTHORITY_LOG_FORK)
+            return print_failure(
+                "the agent sent an authority log that the root key did not sign (%s); do not trust it",
+                authority_log_outcome_text(outcome));
+    }
+    return COMMAND_DONE;
+}
+
+static int fetch_log(struct client *client, const struct pin *pin, struct trust *trust)
+{
+    struct control_reply reply;
+    int status = COMMAND_DONE;
+    client_send(client, &(struct control_request){.kind = CONTROL_AUTHORITY});
+    while (client_next(client, CONTROL_REPLY_RECORD, &reply))
+        if (status == COMMAND_DONE)
+            status = add_record(trust, pin, reply.is.record);
+    int end = client_end(client);
+    if (status == COMMAND_DONE && end == COMMAND_DONE && !trust->log.genesis_envelope.size)
+        return print_failure(
+            "the agent did not send the first entry of the fleet's authority log; do not trust it");
+    return status != COMMAND_DONE ? status : end;
+}
+
+// Checks that the authority log contains the newest entry that this user has seen before, so that an agent
+// cannot roll it back. Then saves the log's last entry for the next check.
+static int compare_seen(const struct trust *trust)
+{
+    struct keystore_seen seen;
+    if (!keystore_exists(trust->keys))
+        return COMMAND_DONE;
+    RETURN_IF_ERROR(keystore_load_seen(trust->keys, &seen));
+    bool is_new = hash_is_zero(&seen.fleet.hash);
+    if (!is_new && !hash_equal(&seen.fleet.hash, &trust->log.fleet.hash))
+        return print_failure("the keys in %s belong to another fleet; choose the right ones with --keys",
+                             trust->keys);
+    if (!is_new && !authority_log_has(&trust->log, seen.number, &seen.id))
+        return print_failure("the agent's authority log lacks entry %llu, which was seen before; do not "
+                             "trust it, or remove %s/seen",
+                             (unsigned long long)seen.number, trust->keys);
+    struct authority_log_head head = authority_log_get_head(&trust->log);
+    if (!is_new && head.number <= seen.number)
+        return COMMAND_DONE;
+    seen = (struct keystore_seen){.fleet = trust->log.fleet, .number = head.number, .id = head.id.hash};
+    return keystore_save_seen(trust->keys, &seen);
+}
+
+int trust_open(const struct command_line *line, struct client *client, struct trust *ret_trust)
+{
+    struct pin pin;
+    *ret_trust = (struct trust){0};
+    RETURN_IF_ERROR(trust_load_pin(client->directory, &pin));
+    ret_trust->node = node_id_of(&pin.node_key);
+    ret_trust->keys = location_keys(line, &pin.fleet);
+    ret_trust->cache = signature_cache_open(ret_trust->keys);
+    RETURN_IF_ERROR(fetch_log(client, &pin, ret_trust));
+    if (ret_trust->log.has_fork)
+        print_notice("the root key signed two different authority log entries with the same number; the key "
+                     "may be compromised");
+    return compare_seen(ret_trust);
+}
+
+void trust_close(struct trust *trust)
+{
+    authority_log_deinit(&trust->log);
+    free(trust->keys);
+    signature_cache_close(trust->cache);
+    *trust = (struct trust){0};
+}
+
+struct verified { // a record with a valid signature
+    struct envelope envelope;
+    struct record_id id;
+    const char *job; // the job for which the agent returned the record
+};
+
+static int verify_once(const struct trust *trust, const struct envelope *envelope,
+                       const struct public_key *key, struct record_id *ret_id)
+{
+    *ret_id = envelope_id(envelope, &trust->log.fleet, key);
+    if (signature_cache_has(trust->cache, ret_id))
+        return 0;
+    int outcome = envelope_verify(envelope, &trust->log.fleet, key, ret_id);
+    if (!outcome)
+        signature_cache_add(trust->cache, ret_id);
+    return outcome;
+}
+
+// Checks the kind, signer and signature of a record that the agent returned for `job`.
+static int verify(const struct trust *trust, const char *job, struct bytes bytes, enum envelope_kind kind,
+                  struct verified *ret)
+{
+    ret->job = job;
+    int outcome = envelope_parse(bytes, &ret->envelope);
+    if (!outcome && ret->envelope.kind != kind)
+        return print_failure("the agent returned the wrong kind of record for %s; do not trust it", job);
+    const struct public_key *key =
+        outcome ? NULL : authority_log_find_key(&trust->log, &ret->envelope.signer);
+    if (!outcome && !key)
+        return print_failure(
+            "the agent's record for %s is not signed by an operator of this fleet; do not trust it", job);
+    if (!outcome)
+        outcome = verify_once(trust, &ret->envelope, key, &ret->id);
+    if (outcome)
+        return print_failure("the agent's record for %s fails signature verification (%s); do not trust it",
+                             job, envelope_outcome_text(outcome));
+    return COMMAND_DONE;
+}
+
+// Checks that the record is about the requested job and that its signer had permission to sign it.
+static int check_permission(const struct trust *trust, const struct verified *record, const char *name,
+                            const struct permission_request *request, enum permission *ret_permission)
+{
+    char signed_job[NAME_JOB_SIZE];
+    name_join_job(request->namespace_name, name, signed_job);
+    if (strcmp(record->job, signed_job) != 0)
+        return print_failure("the agent returned job %s instead of %s; do not trust it", signed_job,
+                             record->job);
+    *ret_permission = permission_check_at(&trust->log, &record->envelope.signer, request, clock_wall_ms());
+    if (!permission_is_accepted(*ret_permission))
+        return print_failure("the agent's record for %s was signed without permission (%s); do not trust it",
+                             record->job, permission_text(*ret_permission));
+    return COMMAND_DONE;
+}
+
+static const char *signer_name(const struct trust *trust, const struct node_id *signer)
+{
+    const struct authority_log_operator *operator_ = authority_log_find_operator(&trust->log, signer);
+    return operator_ ? operator_->name : "root";
+}
+
+int trust_open_definition(const struct trust *trust, const char *job, struct bytes envelope,
+                          struct trust_definition *ret)
+{
+    struct verified record;
+    *ret = (struct trust_definition){0};
+    RETURN_IF_ERROR(verify(trust, job, envelope, ENVELOPE_DEFINITION, &record));
+    ret->id = record.id;
+    ret->body = record.envelope.body;
+    if (definition_decode(record.envelope.body, &ret->arena, &ret->definition)) {
+        arena_deinit(&ret->arena);
+        return print_failure("the definition of %s cannot be read by this version", job);
+    }
+    const struct definition *definition = &ret->definition;
+    struct permission_request request = {
+        .record = &record.id.hash,
+        .action = SCOPE_DEFINE,
+        .namespace_name = definition->namespace_name,
+        .user = definition->user,
+        .stamp = definition->stamp,
+        .authority_number = definition->authority_number,
+    };
+    int status = check_permission(trust, &record, definition->name, &request, &ret->permission);
+    ret->signer = signer_name(trust, &record.envelope.signer);
+    ret->signer_id = record.envelope.signer;
+    if (status != COMMAND_DONE)
+        trust_close_definition(ret);
+    return status;
+}
+
+void trust_close_definition(struct trust_definition *definition)
+{
+    arena_deinit(&definition->arena);
+    *definition = (struct trust_definition){0};
+}
+
+int trust_open_pause(const struct trust *trust, const char *job, struct bytes envelope,
+                     struct trust_pause *ret)
+{
+    struct verified record;
+    enum permission permission;
+    *ret = (struct trust_pause){0};
+    RETURN_IF_ERROR(verify(trust, job, envelope, ENVELOPE_PAUSE, &record));
+    ret->id = record.id;
+    if (pause_decode(record.envelope.body, &ret->arena, &ret->pause)) {
+        arena_deinit(&ret->arena);
+        return print_failure("a pause of %s cannot be read by this version", job);
+    }
+    struct permission_request request = {
+        .record = &record.id.hash,
+        .action = SCOPE_PAUSE,
+        .namespace_name = ret->pause.namespace_name,
+        .stamp = ret->pause.stamp,
+        .authority_number = ret->pause.authority_number,
+    };
+    int status = check_permission(trust, &record, ret->pause.name, &request, &permission);
+    ret->signer = signer_name(trust, &record.envelope.signer);
+    if (status != COMMAND_DONE)
+        trust_close_pause(ret);
+    return status;
+}
+
+void trust_close_pause(struct trust_pause *pause)
+{
+    arena_deinit(&pause->arena);
+    *pause = (struct trust_pause){0};
+}

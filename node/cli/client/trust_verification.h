@@ -1,0 +1,59 @@
+// trust_verification.h - verifies the data that an agent sends to the CLI against the pinned fleet id.
+//
+// The fleet id comes from DIR/runner/pin, which the network process cannot write. The genesis record and
+// authority log come from the agent and are verified entry by entry. The log must contain the newest entry
+// that this user has seen before (keystore.h), so an agent cannot roll it back or substitute another.
+// Definitions and pauses are verified before they are shown, edited or lifted. If verification fails, the
+// command stops with a one-line error.
+#ifndef NODE_CLI_CLIENT_TRUST_VERIFICATION_H
+#define NODE_CLI_CLIENT_TRUST_VERIFICATION_H
+
+#include "crdt/permission_check.h"
+#include "node/cli/client/client.h"
+#include "node/cli/client/signature_cache.h"
+#include "node/runner/trust/fleet_pin.h"
+#include "proto/record/change_records.h"
+#include "proto/record/definition.h"
+
+struct trust {
+    struct authority_log log;
+    struct node_id node;           // id of the node in the data directory, as recorded by `init` or `join`
+    char *keys;                    // owned; path of the user's key directory, which may not exist
+    struct signature_cache *cache; // owned; records whose signatures are already verified
+};
+
+// Fetches the agent's authority log and verifies it. Returns a command_status and prints errors to stderr.
+int trust_open(const struct command_line *line, struct client *client, struct trust *ret_trust) WARN_UNUSED;
+void trust_close(struct trust *trust); // safe on a zeroed struct
+
+// Reads the pin file, which identifies the fleet and the node in `directory`. Returns 0 or -errno.
+int trust_read_pin(const char *directory, struct pin *ret_pin) WARN_UNUSED;
+// Like trust_read_pin(), but prints the error and returns a command_status.
+int trust_load_pin(const char *directory, struct pin *ret_pin) WARN_UNUSED;
+
+struct trust_definition {
+    struct arena arena; // memory that `definition` points into
+    struct definition definition;
+    struct bytes body; // borrowed; the encoded definition inside the envelope
+    struct record_id id;
+    struct node_id signer_id;
+    const char *signer;         // the operator's name
+    enum permission permission; // whether the signer is still authorized, or was since revoked or restricted
+};
+
+// Verifies and decodes a definition that the agent returned for `job` ("namespace/name").
+int trust_open_definition(const struct trust *trust, const char *job, struct bytes envelope,
+                          struct trust_definition *ret) WARN_UNUSED;
+void trust_close_definition(struct trust_definition *definition);
+
+struct trust_pause {
+    struct arena arena;
+    struct pause pause;
+    struct record_id id;
+    const char *signer;
+};
+int trust_open_pause(const struct trust *trust, const char *job, struct bytes envelope,
+                     struct trust_pause *ret) WARN_UNUSED;
+void trust_close_pause(struct trust_pause *pause);
+
+#endif

@@ -1,0 +1,210 @@
+#include "node/cli/client/verified_nodes.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "crdt/scope_match.h"
+#include "node/cli/output/print.h"
+#include "proto/base/text.h"
+#include "proto/base/typo_suggestion.h"
+#include "proto/record/record_batch.h"
+
+// How often add_all() goes through the records at most; once or twice is normally enough
+enum { PASS_COUNT_MAX = 64 };
+
+static bool is_node_record(struct bytes record)
+{
+    return record.size && record.size <= LIMIT_RECORD_SIZE_MAX && record.data[0] >= ENVELOPE_INVITE &&
+           record.data[0] <= ENVELOPE_NODE;
+}
+
+// Adds the records to the directory in several passes, because a record may depend on a later one (an
+// admission on its invite, keys on their admission). Returns false if a record is forged or malformed.
+static bool add_all(struct bytes *records, size_t count, const struct authority_log *log,
+                    struct directory *directory)
+{
+    for (size_t pass = 0, before = count + 1; pass < PASS_COUNT_MAX && count < before; pass++) {
+        before = count;
+        count = 0;
+        for (size_t i = 0; i < before; i++) {
+            int outcome = directory_add(directory, log, records[i]);
+            if (outcome == DIRECTORY_FORGED || outcome == DIRECTORY_MALFORMED)
+                return false;
+            if (outcome == DIRECTORY_NODE_UNKNOWN || outcome == DIRECTORY_INVITE_UNKNOWN ||
+                outcome == DIRECTORY_ADMISSION_UNKNOWN)
+                records[count++] = records[i];
+        }
+    }
+    return true;
+}
+
+bool nodes_fill(struct bytes batch, const struct authority_log *log, struct directory *directory)
+{
+    struct bytes record;
+    AUTO_FREE struct bytes *records = NULL;
+    size_t count = 0, capacity = 0;
+    struct reader reader = reader_of(batch);
+    while (record_batch_next(&reader, &record))
+        if (is_node_record(record))
+            *APPEND(records, count, capacity) = record;
+    return add_all(records, count, log, directory);
+}
+
+bool nodes_verify(const struct directory *directory, const struct fleet_id *fleet, struct bytes record,
+                  struct envelope *ret_envelope, struct record_id *ret_id)
+{
+    if (envelope_parse(record, ret_envelope) || ret_envelope->kind < ENVELOPE_CLAIM ||
+        ret_envelope->kind > ENVELOPE_SEGMENT)
+        return false;
+    const struct directory_node *node = directory_find(directory, &ret_envelope->signer);
+    return node && !node->is_purged && envelope_verify(ret_envelope, fleet, &node->key, ret_id) == 0;
+}
+
+int nodes_load(struct session *session)
+{
+    struct client *client = &session->client;
+    const struct authority_log *log = &session->trust.log;
+    struct control_reply reply;
+    CLEANUP(buffer_deinit) struct buffer records = {0};
+    directory_init(&session->directory);
+    client_send(client, &(struct control_request){.kind = CONTROL_AUTHORITY,
+                                                  .from_number = authority_log_get_head(log).number + 1});
+    while (client_next(client, CONTROL_REPLY_RECORD, &reply))
+        if (is_node_record(reply.is.record))
+            record_batch_add(&records, reply.is.record);
+    RETURN_IF_ERROR(client_end(client));
+    if (!nodes_fill(buffer_view(&records), log, &session->directory))
+        return print_failure("the agent sent forged or malformed node records; do not trust it");
+    return COMMAND_DONE;
+}
+
+int nodes_open(const struct command_line *line, struct session *ret_session)
+{
+    RETURN_IF_ERROR(session_open_signing(line, ret_session));
+    return nodes_load(ret_session);
+}
+
+static bool matches_node(const struct node_id *id, const char *name, const char *text)
+{
+    return strcmp(name, text) == 0 ||
+           (strlen(text) >= 6 && text_starts_with(print_hex(id, sizeof *id).text, text));
+}
+
+static int fail_ambiguous(const char *text, const struct node_id *one, const struct node_id *other)
+{
+    return print_failure("two nodes are called %s; specify one by its id: %s or %s", text,
+                         print_hex(one, 4).text, print_hex(other, 4).text);
+}
+
+// Resolves a name or id prefix to a node id. Prefers current members, then nodes that left, then expelled
+// nodes.
+static int find_id(struct session *session, const char *text, struct node_id *ret_id)
+{
+    struct control_reply reply;
+    struct node_id current[2], left = {{0}};
+    size_t count = 0;
+    client_send(&session->client, &(struct control_request){.kind = CONTROL_MEMBERS});
+    while (client_next(&session->client, CONTROL_REPLY_MEMBER, &reply)) {
+        const struct control_member *member = &reply.is.member;
+        if (!matches_node(&member->node, member->name, text))
+            continue;
+        if (member->state == CONTROL_LEFT)
+            left = member->node;
+        else if (count < COUNT_OF(current))
+            current[count++] = member->node;
+    }
+    int status = client_end(&session->client);
+    if (status == COMMAND_DONE && count > 1)
+        return fail_ambiguous(text, &current[0], &current[1]);
+    *ret_id = count ? current[0] : left;
+    for (const struct directory_node *node = NULL; (node = directory_next(&session->directory, node));)
+        if (node_id_is_zero(ret_id) && matches_node(&node->id, node->name, text))
+            *ret_id = node->id;
+    return status;
+}
+
+static int fail_unknown(const struct directory *directory, const char *text)
+{
+    struct typo typo = {.typed = text};
+    for (const struct directory_node *node = NULL; (node = directory_next(directory, node));)
+        if (!node->is_revoked)
+            typo_offer(&typo, node->name);
+    return print_status(COMMAND_NOT_FOUND, "no node is called %s; %s", text,
+                        typo_hint(&typo, "`katydid members` lists them").text);
+}
+
+int nodes_find(struct session *session, const char *text, const struct directory_node **ret_node)
+{
+    struct node_id id = {{0}};
+    RETURN_IF_ERROR(find_id(session, text, &id));
+    *ret_node = directory_find(&session->directory, &id);
+    return *ret_node ? COMMAND_DONE : fail_unknown(&session->directory, text);
+}
+
+int nodes_check_unique(const struct directory *directory, const char *text, const struct directory_node *node)
+{
+    for (const struct directory_node *other = NULL; (other = directory_next(directory, other));) {
+        if (other == node || !matches_node(&other->id, other->name, text))
+            continue;
+        print_notice("%s is no longer in the fleet", print_hex(&other->id, 4).text);
+        return fail_ambiguous(text, &node->id, &other->id);
+    }
+    return COMMAND_DONE;
+}
+
+int nodes_check_scope(const struct session *session, const struct labels *labels)
+{
+    const struct signer *signer = &session->signer;
+    struct node_id operator_ = node_id_of(&signer->key.key);
+    const struct permission_request request = {
+        .action = SCOPE_INVITE, .labels = labels, .authority_number = signer->authority_number};
+    RETURN_IF_ERROR(sign_check(signer, SCOPE_INVITE, NULL, NULL));
+    if (permission_check(&session->trust.log, &operator_, &request) != PERMISSION_GRANTED)
+        return print_failure(
+            "operator %s may invite or change only nodes that have the labels listed in its grant",
+            signer->operator_->name);
+    return COMMAND_DONE;
+}
+
+struct node_record nodes_record(const struct session *session, const struct directory_node *node)
+{
+    struct node_record record = {.node_key = node->key,
+                                 .labels = node->labels,
+                                 .weight = node->weight,
+                                 .roles = node->roles,
+                                 .role_count = node->role_count,
+                                 .serial = node->serial + 1,
+                                 .authority_number = session->signer.authority_number};
+    memcpy(record.name, node->name, strlen(node->name) + 1);
+    memcpy(record.salt, node->salt, sizeof record.salt);
+    return record;
+}
+
+struct record_id nodes_sign(const struct session *session, const struct node_record *record,
+                            struct buffer *out)
+{
+    CLEANUP(buffer_deinit) struct buffer body = {0};
+    node_record_encode(record, &body);
+    return envelope_sign(&session->signer.key, ENVELOPE_NODE, buffer_view(&body), out);
+}
+
+int nodes_expel(const struct session *session, const struct directory_node *node, bool is_purged,
+                struct buffer *out)
+{
+    struct node_record record = nodes_record(session, node);
+    CLEANUP(buffer_deinit) struct buffer kept = {0};
+    const struct tree *records = &session->directory.records;
+    for (const struct directory_record *admission = tree_find_first(records); admission;
+         admission = tree_find_after(records, &admission->id))
+        if (admission->kind == ENVELOPE_ADMISSION && node_id_equal(&admission->signer, &node->id))
+            buffer_add(&kept, admission->id.hash.b, AUTHORITY_KEPT_SIZE);
+    if (kept.size > (size_t)LIMIT_KEPT_COUNT_MAX * AUTHORITY_KEPT_SIZE)
+        return print_failure("%s admitted more than %d nodes, too many for one record; revoke its key with "
+                             "the root key instead",
+                             node->name, LIMIT_KEPT_COUNT_MAX);
+    record.is_expelled = true;
+    record.is_purged = is_purged;
+    record.kept = buffer_view(&kept);
+    nodes_sign(session, &record, out);
+    return COMMAND_DONE;
+}

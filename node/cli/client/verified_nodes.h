@@ -1,0 +1,42 @@
+// verified_nodes.h - loads and verifies the fleet's node records, for commands that sign a change to a node.
+//
+// Functions that return int return a command_status and print errors to stderr.
+#ifndef NODE_CLI_CLIENT_VERIFIED_NODES_H
+#define NODE_CLI_CLIENT_VERIFIED_NODES_H
+
+#include "crdt/node_directory.h"
+#include "node/cli/client/session.h"
+
+// Adds the node records in `batch` (proto/record/record_batch.h) to the directory if they are valid under
+// `log`. The records may be in any order. Returns false if one is forged or malformed.
+bool nodes_fill(struct bytes batch, const struct authority_log *log, struct directory *directory) WARN_UNUSED;
+
+// Returns true if `record` is a run history record with a valid signature from a known node. Records of a
+// node that was expelled together with its history (purged) are rejected.
+bool nodes_verify(const struct directory *directory, const struct fleet_id *fleet, struct bytes record,
+                  struct envelope *ret_envelope, struct record_id *ret_id) WARN_UNUSED;
+
+// Calls session_open_signing() and then loads the agent's node records into session->directory.
+int nodes_open(const struct command_line *line, struct session *ret_session) WARN_UNUSED;
+// Loads the agent's node records into the directory of an open session.
+int nodes_load(struct session *session) WARN_UNUSED;
+// Finds a node by name or by id prefix. Current members take precedence over former ones.
+int nodes_find(struct session *session, const char *text, const struct directory_node **ret_node) WARN_UNUSED;
+
+// Checks that the operator may invite or change a node with these labels.
+int nodes_check_scope(const struct session *session, const struct labels *labels) WARN_UNUSED;
+
+// Returns a copy of the node's current record with the next serial number, ready to be modified and signed.
+// The copy points into `node`.
+struct node_record nodes_record(const struct session *session, const struct directory_node *node);
+// Fails if `text` also matches a node other than `node`, including a former node that had the same name.
+int nodes_check_unique(const struct directory *directory, const char *text,
+                       const struct directory_node *node) WARN_UNUSED;
+// Signs a record that expels the node and appends it to `out`. Other nodes that joined through the expelled
+// node stay in the fleet.
+int nodes_expel(const struct session *session, const struct directory_node *node, bool is_purged,
+                struct buffer *out) WARN_UNUSED;
+struct record_id nodes_sign(const struct session *session, const struct node_record *record,
+                            struct buffer *out);
+
+#endif

@@ -1,0 +1,228 @@
+#include "node/cli/jobfile/job_set_loader.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "node/cli/jobfile/job_keys.h"
+#include "node/cli/output/print.h"
+#include "node/os/file.h"
+
+void job_set_deinit(struct job_set *set)
+{
+    arena_deinit(&set->arena);
+    free(set->jobs);
+    *set = (struct job_set){0};
+}
+
+struct named {
+    struct tree_node by_name; // must be first: tree nodes are cast to this struct
+    char name[];
+};
+
+static int compare_named(const struct tree_node *node, const void *name)
+{
+    return strcmp(((const struct named *)(const void *)node)->name, name);
+}
+
+// Adds a name to the set. Returns false if it is already present.
+static bool add_name(struct job_set *set, const char *name)
+{
+    if (tree_find(&set->names, name))
+        return false;
+    size_t size = strlen(name) + 1;
+    // Cannot fail, because the parser removed the arena's size limit
+    struct named *named = arena_alloc(&set->arena, 1, sizeof *named + size);
+    assert(named);
+    memcpy(named->name, name, size);
+    set->names.compare = compare_named;
+    tree_add(&set->names, &named->by_name, named->name);
+    return true;
+}
+
+bool job_set_has_namespace(const struct job_set *set, const char *namespace_name)
+{
+    return tree_find(&set->names, namespace_name) != NULL;
+}
+
+bool job_set_has_job(const struct job_set *set, const char *namespace_name, const char *name)
+{
+    char job[NAME_JOB_SIZE];
+    name_join_job(namespace_name, name, job);
+    return tree_find(&set->names, job) != NULL;
+}
+
+// Parses a job name: either "namespace/name", or "name" in the file's namespace.
+static bool read_name(const struct job_file_entry *entry, const char *namespace_name,
+                      struct definition *definition, struct job_file_error *error)
+{
+    char prefix[NAME_SIZE];
+    if (!name_split_job(entry->key, prefix, definition->name))
+        return job_file_fail(error, entry->place,
+                             "`%.80s` is not a valid job name: use letters, digits, `.`, `_` and `-`, at "
+                             "most %d, starting with a letter or digit",
+                             entry->key, LIMIT_NAME_SIZE_MAX);
+    snprintf(definition->namespace_name, NAME_SIZE, "%s", strchr(entry->key, '/') ? prefix : namespace_name);
+    return true;
+}
+
+static bool add_job(struct job_set *set, const struct job_file_entry *entry, const char *namespace_name,
+                    const struct job_schema_context *context, struct job_file_error *error)
+{
+    struct job_schema_job job = {.place = entry->place};
+    char name[NAME_JOB_SIZE];
+    if (!read_name(entry, namespace_name, &job.definition, error))
+        return false;
+    name_join_job(job.definition.namespace_name, job.definition.name, name);
+    if (!add_name(set, name))
+        return job_file_fail(error, entry->place, "job %s is defined twice", name);
+    if (!job_schema_read(entry->value, context, &set->arena, &job, error))
+        return false;
+    *APPEND(set->jobs, set->job_count, set->job_capacity) = job;
+    if (strcmp(job.definition.namespace_name, namespace_name) != 0)
+        add_name(set, job.definition.namespace_name);
+    return true;
+}
+
+static bool check_head(const struct job_value *value, const struct job_file_node *root,
+                       char ret_namespace[NAME_SIZE])
+{
+    const char *keys[JOB_KEYS_TOP_LEVEL_COUNT];
+    for (size_t i = 0; i < COUNT_OF(keys); i++)
+        keys[i] = job_keys_top_level[i].name;
+    if (!job_value_is(value, root, JOB_FILE_MAP, "a map that begins with `katydid: 1`") ||
+        !job_value_check_keys(value, root, keys, COUNT_OF(keys)))
+        return false;
+    const struct job_file_node *version = job_file_find(root, "katydid"),
+                               *name = job_file_find(root, "namespace"),
+                               *defaults = job_file_find(root, "defaults");
+    if (!version)
+        return job_file_fail(value->error, root->place,
+                             "`katydid: 1` is missing: it declares the format version");
+    if (version->kind != JOB_FILE_SCALAR || strcmp(version->text, "1") != 0)
+        return job_file_fail(value->error, version->place, "this version reads job files of version 1 only");
+    snprintf(ret_namespace, NAME_SIZE, "main");
+    return (!name || job_value_name(value, name, ret_namespace)) &&
+           (!defaults || job_schema_check_defaults(defaults, value->arena, value->error));
+}
+
+bool job_set_add(struct job_set *set, struct bytes text, const struct job_schema_context *context,
+                 struct job_file_error *ret_error)
+{
+    struct job_file_node *root;
+    struct job_value value = {&set->arena, ret_error};
+    char namespace_name[NAME_SIZE];
+    if (!job_file_parse(text, &set->arena, &root, ret_error) || !check_head(&value, root, namespace_name))
+        return false;
+    const struct job_file_node *jobs = job_file_find(root, "jobs");
+    struct job_schema_context with_defaults = *context;
+    with_defaults.defaults = job_file_find(root, "defaults");
+    add_name(set, namespace_name);
+    if (!jobs)
+        return job_file_fail(ret_error, root->place, "`jobs` is missing");
+    if (jobs->kind == JOB_FILE_SCALAR && !jobs->text[0]) // an empty `jobs:` means no jobs
+        return true;
+    if (!job_value_is(&value, jobs, JOB_FILE_MAP, "a map from names to jobs"))
+        return false;
+    for (size_t i = 0; i < jobs->count; i++) {
+        if (!add_job(set, &jobs->entries[i], namespace_name, &with_defaults, ret_error))
+            return false;
+    }
+    return true;
+}
+
+int job_set_read_text(const char *path, struct buffer *ret_text)
+{
+    int error = strcmp(path, "-") == 0 ? file_read(STDIN_FILENO, LIMIT_JOB_FILE_SIZE_MAX, ret_text)
+                                       : file_load(path, LIMIT_JOB_FILE_SIZE_MAX, ret_text);
+    return error ? print_failure("%s: %s", path, strerror(-error)) : COMMAND_DONE;
+}
+
+static void warn_default_zone(const struct job_set *set, size_t first, const char *path)
+{
+    char names[256] = "";
+    size_t count = 0;
+    for (size_t i = first; i < set->job_count; i++) {
+        const struct job_schema_job *job = &set->jobs[i];
+        if (job->has_zone || !job->needs_zone)
+            continue;
+        size_t used = strlen(names);
+        if (count++ < 3)
+            snprintf(names + used, sizeof names - used, "%s%s", used ? ", " : "", job->definition.name);
+    }
+    if (count)
+        print_notice("%s: no zone for %s%s: using UTC; set `zone:` to change this", path, names,
+                     count > 3 ? " and others" : "");
+}
+
+static void warn_dst_times(const struct job_set *set, size_t first, const char *path)
+{
+    for (size_t i = first; i < set->job_count; i++) {
+        const struct job_schema_job *job = &set->jobs[i];
+        if (job->dst_note[0])
+            print_notice("%s:%zu:%zu: %s (%s)", path, job->dst_place.line, job->dst_place.column,
+                         job->dst_note, job->definition.zone);
+    }
+}
+
+int job_set_add_file(struct job_set *set, const char *path, const struct job_schema_context *context)
+{
+    CLEANUP(buffer_deinit) struct buffer text = {0};
+    struct job_file_error error;
+    size_t first = set->job_count;
+    const char *name = strcmp(path, "-") == 0 ? "stdin" : path;
+    RETURN_IF_ERROR(job_set_read_text(path, &text));
+    if (!job_set_add(set, buffer_view(&text), context, &error))
+        return error.place.line
+                   ? print_failure("%s:%zu:%zu: %s", name, error.place.line, error.place.column, error.text)
+                   : print_failure("%s: %s", name, error.text);
+    warn_default_zone(set, first, name);
+    warn_dst_times(set, first, name);
+    return COMMAND_DONE;
+}
+
+static int compare_group_names(const struct definition *a, const struct definition *b)
+{
+    int order = strcmp(a->namespace_name, b->namespace_name);
+    return order ? order : strcmp(a->group.name, b->group.name);
+}
+
+static int compare_grouped(const void *left, const void *right)
+{
+    const struct definition *a = *(const struct definition *const *)left,
+                            *b = *(const struct definition *const *)right;
+    int order = compare_group_names(a, b);
+    return order ? order : strcmp(a->name, b->name);
+}
+
+// Prints a warning and returns true if two jobs disagree on the settings of their group.
+static bool warn_of_pair(const struct definition *a, const struct definition *b)
+{
+    if (strcmp(a->group.per, b->group.per) != 0)
+        print_notice(
+            "group %s: %s and %s differ in `per`, so they are counted separately; use the same value",
+            a->group.name, a->name, b->name);
+    else if (a->group.limit != b->group.limit)
+        print_notice("group %s: %s allows %u at a time but %s allows %u; the lower limit applies while the "
+                     "job that sets it is running",
+                     a->group.name, a->name, (unsigned)a->group.limit, b->name, (unsigned)b->group.limit);
+    else
+        return false;
+    return true;
+}
+
+void job_set_warn_of_groups(const struct job_set *set)
+{
+    const struct definition **jobs = base_alloc(set->job_count + 1, sizeof *jobs), *warned = NULL;
+    size_t count = 0;
+    for (size_t i = 0; i < set->job_count; i++)
+        if (set->jobs[i].definition.group.limit)
+            jobs[count++] = &set->jobs[i].definition;
+    qsort(jobs, count, sizeof *jobs, compare_grouped);
+    for (size_t i = 1; i < count; i++)
+        if (compare_group_names(jobs[i - 1], jobs[i]) == 0 &&
+            (!warned || compare_group_names(warned, jobs[i])) && warn_of_pair(jobs[i - 1], jobs[i]))
+            warned = jobs[i];
+    free(jobs);
+}

@@ -1,0 +1,163 @@
+#include "node/cli/jobfile/job_spread_syntax.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "node/calendar/due_times.h"
+#include "node/calendar/duration.h"
+#include "node/calendar/text/job_text.h"
+#include "node/calendar/text/phrase.h"
+
+static const char SHARDS[] = "shards ";
+
+// ---- reading ----
+
+// Parses a number up to `max` that is followed by exactly `unit`.
+static bool parse(const char *text, const char *unit, uint32_t max, uint32_t *ret_number)
+{
+    size_t size = strspn(text, "0123456789");
+    if (!size || size > 9 || strcmp(text + size, unit) != 0 || strtoul(text, NULL, 10) > max)
+        return false;
+    *ret_number = (uint32_t)strtoul(text, NULL, 10);
+    return true;
+}
+
+bool job_spread_read(struct job_reading *reading, const struct job_file_node *node)
+{
+    uint32_t count;
+    if (!job_value_is(&reading->value, node, JOB_FILE_SCALAR, "one, all, a number of nodes or shards 8"))
+        return false;
+    reading->has_spread = true;
+    if (strcmp(node->text, "all") == 0)
+        reading->definition->spread = DEFINITION_SPREAD_ALL;
+    if (strcmp(node->text, "all") == 0 || strcmp(node->text, "one") == 0)
+        return true;
+    bool is_sharded = strncmp(node->text, SHARDS, strlen(SHARDS)) == 0;
+    if (!parse(node->text + (is_sharded ? strlen(SHARDS) : 0), "", SPREAD_COUNT_MAX, &count) || !count)
+        return job_reading_fail(reading, node,
+                                "`%.40s`: expected one, all, a number of nodes N, or shards N; N is 1 to %d",
+                                node->text, SPREAD_COUNT_MAX);
+    if (count > 1)
+        reading->definition->fanout =
+            (struct spread){.kind = is_sharded ? SPREAD_SHARDS : SPREAD_NODES, .count = count};
+    return true;
+}
+
+bool job_spread_read_batch(struct job_reading *reading, const struct job_file_node *node)
+{
+    struct spread *spread = &reading->definition->fanout;
+    if (!job_value_is(&reading->value, node, JOB_FILE_SCALAR, "a batch like 2 or 25%"))
+        return false;
+    if (!parse(node->text, "%", 100, &spread->batch_percent))
+        (void)parse(node->text, "", SPREAD_COUNT_MAX, &spread->batch_count);
+    return spread->batch_count || spread->batch_percent ||
+           job_reading_fail(reading, node, "`%.40s`: a batch is 1 to %d nodes, or 1%% to 100%% of them",
+                            node->text, SPREAD_COUNT_MAX);
+}
+
+bool job_spread_check_rolling(struct job_reading *reading, const struct job_file_node *node)
+{
+    struct definition *definition = reading->definition;
+    if (reading->has_spread && definition->spread != DEFINITION_SPREAD_ALL)
+        return job_reading_fail(reading, node, "a rollout covers all matching nodes; leave out `spread`");
+    if (definition->fanout.wait_ms >= DEFINITION_WAIT_LIMIT_MS_MAX)
+        return job_reading_fail(reading, job_file_find(node, "wait"),
+                                "a rollout must finish within 23h; use a shorter wait between batches");
+    definition->spread = DEFINITION_SPREAD_ONE;
+    definition->fanout.kind = SPREAD_ROLLING;
+    definition->fanout.batch_count += !job_file_find(node, "batch");
+    return true;
+}
+
+static const char *check_retry_on(const struct definition *definition)
+{
+    if (!definition->retry_times)
+        return "`retry_on: other` has no effect without retries; add `retry`";
+    if (definition->node[0] || definition->spread == DEFINITION_SPREAD_ALL ||
+        definition->fanout.kind == SPREAD_ROLLING)
+        return "`retry_on: other` conflicts with `node`, `spread: all` and `rolling`, which tie a run to its "
+               "node";
+    return NULL;
+}
+
+static const char *check_node_names(const struct definition *definition)
+{
+    bool has_choice = !definition->node[0] && definition->spread != DEFINITION_SPREAD_ALL &&
+                      definition->fanout.kind != SPREAD_ROLLING;
+    if (definition->node[0] && !definition_allows_name(definition, definition->node))
+        return "`node` names a node that `not_node` rules out; remove one of them";
+    if (definition->prefer[0] && !has_choice)
+        return "`prefer` has no effect with `node`, `spread: all` or `rolling`; remove it";
+    if (definition->prefer[0] && !definition_allows_name(definition, definition->prefer))
+        return "`prefer` names a node that `not_node` rules out; remove one of them";
+    return NULL;
+}
+
+const char *job_spread_find_conflict(const struct definition *definition)
+{
+    enum spread_kind kind = definition->fanout.kind;
+    if (check_node_names(definition))
+        return check_node_names(definition);
+    if (kind && kind != SPREAD_SHARDS && definition->node[0])
+        return "the job runs on several nodes, but `node` names one node; select them with `where`";
+    if (kind && (due_count_kind(definition, DEFINITION_BOOT) || due_count_kind(definition, DEFINITION_FILE) ||
+                 due_count_kind(definition, DEFINITION_MEMBER)))
+        return "a boot, file or member trigger cannot start a sharded, multi-node or rolling run; move the "
+               "trigger to another job and depend on that job";
+    if (kind && strcmp(definition->zone, "local") == 0)
+        return "zone local gives each node its own due times, but a sharded, multi-node or rolling run needs "
+               "the same times on all nodes; name a zone";
+    return definition->retry_on ? check_retry_on(definition) : NULL;
+}
+
+// ---- printing ----
+
+static struct print_text describe_batch(const struct spread *spread)
+{
+    return spread->batch_percent ? print_format("%u%%", (unsigned)spread->batch_percent)
+                                 : print_format("%u", (unsigned)MAX_OF(spread->batch_count, 1U));
+}
+
+void job_spread_print(struct buffer *out, const void *record)
+{
+    const struct definition *definition = record;
+    if (definition->fanout.kind || definition->spread != DEFINITION_SPREAD_ONE)
+        buffer_add_text(out, job_text_spread(definition).text);
+}
+
+void job_spread_print_batch(struct buffer *out, const void *record)
+{
+    const struct spread *spread = &((const struct definition *)record)->fanout;
+    if (spread->kind == SPREAD_ROLLING)
+        buffer_add_text(out, describe_batch(spread).text);
+}
+
+static void explain_rolling(const struct spread *spread, struct phrase *phrase)
+{
+    char wait[DURATION_TEXT_SIZE];
+    duration_print(spread->wait_ms, wait);
+    phrase_add(phrase, "on all nodes: ");
+    if (spread->canary_count)
+        phrase_add(phrase, "%u first, then ", (unsigned)spread->canary_count);
+    phrase_add(phrase, "%s at a time", describe_batch(spread).text);
+    if (spread->wait_ms)
+        phrase_add(phrase, ", %s apart", wait);
+    if (spread->failed_percent)
+        phrase_add(phrase, "; stops when %sover %u%% fail", spread->canary_count ? "a canary or " : "",
+                   (unsigned)spread->failed_percent);
+    else
+        phrase_add(phrase, "; stops when one fails");
+}
+
+void job_spread_explain(const struct spread *spread, char ret_text[JOB_SPREAD_TEXT_SIZE])
+{
+    struct phrase phrase;
+    unsigned count = spread->count;
+    phrase_init(&phrase, ret_text, JOB_SPREAD_TEXT_SIZE);
+    if (spread->kind == SPREAD_ROLLING)
+        explain_rolling(spread, &phrase);
+    else if (spread->kind)
+        phrase_add(&phrase, "%s %u %s, with KATYDID_SHARD 0 to %u; succeeds if all do",
+                   spread->kind == SPREAD_SHARDS ? "in" : "on", count,
+                   spread->kind == SPREAD_SHARDS ? "shards" : "nodes", count - 1);
+}

@@ -1,0 +1,30 @@
+// job_spread_syntax.h - parses, prints and explains the keys `spread` and `rolling`, which distribute a run
+// over several nodes.
+//
+//   spread: one | all | 3 | shards 8
+//   rolling: 2 | 25% | {canary: 1, batch: 25%, wait: 30s, max_failures: 10%}
+//
+// `spread: 1` and `shards 1` are the same as `one`. A rolling job covers all nodes even without `spread:
+// all`, but has a single owner (proto/record/spread_settings.h).
+#ifndef NODE_CLI_JOBFILE_JOB_SPREAD_SYNTAX_H
+#define NODE_CLI_JOBFILE_JOB_SPREAD_SYNTAX_H
+
+#include "node/cli/jobfile/job_reading_state.h"
+#include "node/cli/output/print.h"
+
+// Functions that the table of job-file keys (job_keys.h) calls to read, check and print `spread` and
+// `rolling`. Their `record` argument is a struct definition.
+job_reading_key job_spread_read, job_spread_read_batch, job_spread_check_rolling;
+void job_spread_print(struct buffer *out, const void *record);
+void job_spread_print_batch(struct buffer *out, const void *record);
+
+// Returns an error message if other keys conflict with `spread`, `rolling`, `retry_on` or node selection,
+// otherwise NULL.
+const char *job_spread_find_conflict(const struct definition *definition);
+
+enum { JOB_SPREAD_TEXT_SIZE = 256 };
+
+// Describes the fan-out in plain words. The text is empty if the job has no fan-out.
+void job_spread_explain(const struct spread *spread, char ret_text[JOB_SPREAD_TEXT_SIZE]);
+
+#endif

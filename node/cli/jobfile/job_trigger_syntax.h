@@ -1,0 +1,33 @@
+// job_trigger_syntax.h - parses, checks and prints the job-file keys for triggers and blackouts. The key
+// table in job_keys.h calls these functions.
+#ifndef NODE_CLI_JOBFILE_JOB_TRIGGER_SYNTAX_H
+#define NODE_CLI_JOBFILE_JOB_TRIGGER_SYNTAX_H
+
+#include "node/cli/jobfile/job_reading_state.h"
+
+// Allowed senders of an event, in the order of enum definition_from
+#define JOB_TRIGGER_SOURCES   "operators|nodes|any"
+#define JOB_TRIGGER_NO_ANCHOR INT64_MIN // value of anchor_ms that omits the anchor from YAML output
+
+job_reading_key job_trigger_read_cron, job_trigger_read_daily, job_trigger_read_weekly,
+    job_trigger_read_expires, job_trigger_read_source, job_trigger_read_boot, job_trigger_check_every,
+    job_trigger_check_file, job_trigger_check_after, job_trigger_check_blackout;
+
+// Each of these functions appends one setting of a trigger as YAML. `record` is a struct definition_trigger.
+void job_trigger_print_anchor(struct buffer *out, const void *record);
+void job_trigger_print_source(struct buffer *out, const void *record);
+void job_trigger_print_boot(struct buffer *out, const void *record);
+void job_trigger_print_wait(struct buffer *out, const void *record);
+// Each of these functions appends one setting of a job as YAML. `record` is a struct definition.
+void job_trigger_print_expires(struct buffer *out, const void *record);
+void job_trigger_print_blackouts(struct buffer *out, const void *record);
+
+// Records a syntax error in a trigger, pointing to the offending column, and returns false. If the trigger
+// came from the command line and so has no file position, the column is put into the message instead.
+bool job_trigger_fail(struct job_reading *reading, struct job_file_position place,
+                      const struct trigger_error *error);
+// Returns true if the anchor of a signed `every` trigger was chosen automatically, not written by the user.
+bool job_trigger_has_chosen_anchor(const struct definition *definition,
+                                   const struct definition_trigger *trigger);
+
+#endif

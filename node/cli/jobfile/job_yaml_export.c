@@ -1,0 +1,100 @@
+#include "node/cli/jobfile/job_yaml_export.h"
+
+#include "node/calendar/due_times.h"
+#include "node/cli/jobfile/job_keys.h"
+#include "node/cli/jobfile/job_trigger_syntax.h"
+#include "node/cli/jobfile/yaml_writer.h"
+
+static void print_row(struct buffer *out, const struct job_key *row, const void *record, bool prints_zero)
+{
+    if (row->print)
+        row->print(out, record);
+    else if (!(row->flags & JOB_KEY_INPUT_ONLY))
+        job_field_print(out, row->field, row->option.argument, record, prints_zero);
+}
+
+// Appends the value of `key` in `record` as YAML: a scalar, a map like {a: 1, b: 2}, or nothing if the key is
+// unset.
+static void print_record(struct buffer *out, const struct job_key *key, const void *record)
+{
+    // `nested` collects the subkeys, like ", a: 1, b: 2"
+    CLEANUP(buffer_deinit) struct buffer nested = {0}, value = {0};
+    bool is_map = key->subkey && !(key->flags & JOB_KEY_SHORT);
+    for (const struct job_key *row = key + 1, *end = job_keys_next(key); row < end; row++) {
+        value.size = 0;
+        print_row(&value, row, record, row->flags & JOB_KEY_PRINTS_DEFAULT);
+        if (!value.size)
+            continue;
+        buffer_add_format(&nested, ", %s: %.*s", row->subkey, (int)value.size, (const char *)value.data);
+        is_map |= !(row->flags & JOB_KEY_STORES_DEFAULT) ||
+                  !bytes_equal(buffer_view(&value), bytes_of_text(row->option.default_text));
+    }
+    value.size = 0;
+    print_row(&value, key, record, nested.size > 0);
+    if (!is_map)
+        buffer_add(out, value.data, value.size);
+    else if (!key->subkey)
+        buffer_add_format(out, "{%.*s}", (int)nested.size - 2, (const char *)nested.data + 2);
+    else if (value.size)
+        buffer_add_format(out, "{%s: %.*s%.*s}", key->subkey, (int)value.size, (const char *)value.data,
+                          (int)nested.size, nested.size ? (const char *)nested.data : "");
+}
+
+// Appends all triggers of the key's kind, as a list if there are several.
+static void print_triggers(struct buffer *out, const struct job_key *key, const struct definition *definition)
+{
+    size_t count = key->flags & JOB_KEY_INPUT_ONLY ? 0 : due_count_kind(definition, key->trigger);
+    bool is_list = count > 1 || (count && key->field->kind == JOB_FIELD_INSTANTS);
+    for (size_t i = 0, printed = 0; printed < count; i++) {
+        if (definition->triggers[i].kind != key->trigger)
+            continue;
+        buffer_add_text(out, printed++ ? ", " : is_list ? "[" : "");
+        print_record(out, key, &definition->triggers[i]);
+    }
+    buffer_add_text(out, is_list ? "]" : "");
+}
+
+bool job_yaml_can_print(const struct definition *definition)
+{
+    CLEANUP(buffer_deinit) struct buffer body = {0};
+    CLEANUP(arena_deinit) struct arena arena = {0};
+    struct definition signed_ = *definition, again;
+    signed_.incarnation = signed_.version = 1;
+    definition_encode(&signed_, &body);
+    return body.size < LIMIT_DEFINITION_SIZE_MAX - 1024 &&
+           definition_decode(buffer_view(&body), &arena, &again) == 0;
+}
+
+void job_yaml_print(const struct definition *definition, const char *name, struct buffer *out)
+{
+    CLEANUP(buffer_deinit) struct buffer value = {0};
+    buffer_add_text(out, "  ");
+    yaml_writer_value(out, name);
+    buffer_add_text(out, ":\n");
+    for (const struct job_key *key = job_keys; key->name; key = job_keys_next(key)) {
+        value.size = 0;
+        if (key->trigger)
+            print_triggers(&value, key, definition);
+        else
+            print_record(&value, key, definition);
+        if (value.size)
+            buffer_add_format(out, "    %s:%s%.*s\n", key->name, value.data[0] == '\n' ? "" : " ",
+                              (int)value.size, (const char *)value.data);
+    }
+}
+
+void job_yaml_print_brief(const struct definition *definition, const char *name, struct buffer *out)
+{
+    struct definition_trigger triggers[LIMIT_TRIGGER_COUNT_MAX];
+    struct definition brief = *definition;
+    brief.triggers = triggers;
+    for (size_t i = 0; i < definition->trigger_count; i++) {
+        triggers[i] = definition->triggers[i];
+        // Never omit the anchor of a job that has `count` (a limit on its runs), because the anchor
+        // determines which due times are counted.
+        if (triggers[i].kind == DEFINITION_EVERY && !definition->due_count &&
+            job_trigger_has_chosen_anchor(definition, &triggers[i]))
+            triggers[i].anchor_ms = JOB_TRIGGER_NO_ANCHOR;
+    }
+    job_yaml_print(&brief, name, out);
+}

@@ -1,0 +1,15 @@
+// job_yaml_export.h - prints a definition as YAML that `apply` reads back unchanged.
+#ifndef NODE_CLI_JOBFILE_JOB_YAML_EXPORT_H
+#define NODE_CLI_JOBFILE_JOB_YAML_EXPORT_H
+
+#include "proto/record/definition.h"
+
+// Returns true if the definition survives encoding and decoding, and is small enough to be signed.
+bool job_yaml_can_print(const struct definition *definition);
+// Appends "name:" and the job's keys, indented by two spaces. `name` is used as the YAML key.
+void job_yaml_print(const struct definition *definition, const char *name, struct buffer *out);
+// Like job_yaml_print(), but omits the start time (anchor) of an `every` trigger if katydid chose it
+// automatically. If the output is applied, an existing job keeps its anchors and a new job gets new ones.
+void job_yaml_print_brief(const struct definition *definition, const char *name, struct buffer *out);
+
+#endif

@@ -1,0 +1,148 @@
+#include "node/core/api/api.h"
+
+#include "crdt/hlc_stamp.h"
+#include "gossip/random.h"
+#include "node/core/clock/clock_trust.h"
+#include "node/core/event.h"
+#include "node/core/ingest/ingest.h"
+#include "node/core/membership/fleet_membership.h"
+#include "node/core/query/pending_answer.h"
+#include "node/core/state/ingest_outcome.h"
+#include "node/core/state/self.h"
+#include "proto/record/change_records.h"
+#include "proto/record/signed_envelope.h"
+
+static bool is_run_request(const struct envelope *envelope)
+{
+    CLEANUP(arena_deinit) struct arena arena = {0};
+    struct run_request request;
+    return envelope->kind == ENVELOPE_RUN_REQUEST && !run_request_decode(envelope->body, &arena, &request) &&
+           request.action == RUN_REQUEST_RUN;
+}
+
+// Returns why this node cannot accept the record, or NULL. A full disk rejects records that start runs,
+// because those runs could not be recorded.
+static const char *refuse_record(const struct api *api, struct bytes record)
+{
+    if (answer_is_leaving(api->answers))
+        return "this node is leaving the fleet and accepts no changes; use another node";
+    if (!clock_is_trusted(api->self))
+        return "this node's clock is not trusted, so it accepts no changes; use another node, set the clock, "
+               "or run `katydid clock trust`";
+    struct envelope envelope;
+    if (api->self->storage == EVENT_STORAGE_FAILED)
+        return "this node's disk has failed; use another node and replace the disk";
+    if (api->self->storage == EVENT_STORAGE_FULL && !envelope_parse(record, &envelope) &&
+        (envelope.kind == ENVELOPE_DEFINITION || envelope.kind == ENVELOPE_EVENT ||
+         is_run_request(&envelope)))
+        return "this node's disk is full: it accepts pauses and deletions, but no new definitions, events or "
+               "manual runs; free some space";
+    return NULL;
+}
+
+static void ingest_one(struct api *api, struct answer *answer, struct bytes record)
+{
+    struct control_put *put = &answer->puts[answer->put_count++];
+    struct ingest_result result = {.text = refuse_record(api, record)};
+    int outcome = result.text ? INGEST_REFUSED : ingest_record(api->ingest, record, INGEST_CLIENT, &result);
+    if (outcome == 0) {
+        fleet_spread(api->fleet, &result.id, record, NULL);
+        api_watch_record(api, record);
+    }
+    // A client's record with an unknown signer counts as rejected, whereas a peer's would be kept until the
+    // signer is known. If the record is a duplicate, the first copy may not be on disk yet, so the reply
+    // waits for pending writes.
+    api->self->rejected += outcome == INGEST_SIGNER_UNKNOWN;
+    if (outcome == INGEST_KNOWN)
+        result.ticket = api->self->outbox.ticket;
+    put->record = result.id.hash;
+    put->text =
+        base_copy_text(outcome == INGEST_REFUSED || outcome == INGEST_SIGNER_UNKNOWN ? result.text : "");
+    put->outcome = outcome == 0              ? CONTROL_PUT_ADDED
+                   : outcome == INGEST_KNOWN ? CONTROL_PUT_KNOWN
+                                             : CONTROL_PUT_REFUSED;
+    answer->ticket = MAX_OF(answer->ticket, result.ticket);
+}
+
+void api_put(struct api *api, uint64_t client, const struct control_request *request)
+{
+    struct answer *answer = answer_new(api->answers, client, request);
+    answer->stage = ANSWER_STORING;
+    answer->puts = base_alloc(request->record_count, sizeof *answer->puts);
+    for (size_t i = 0; i < request->record_count; i++)
+        ingest_one(api, answer, request->records[i]);
+    ingest_apply_changes(api->ingest);
+    if (answer->follow || answer->ticket <= api->self->settled_ticket)
+        api_put_done(api, answer);
+}
+
+void api_put_done(struct api *api, struct answer *answer)
+{
+    size_t refused = 0;
+    if (answer->kind == CONTROL_CLOCK_TRUST) {
+        api_clock_trusted(api, answer);
+        return;
+    }
+    for (size_t i = 0; i < answer->put_count; i++) {
+        struct control_reply reply = {.kind = CONTROL_REPLY_PUT, .is.put = answer->puts[i]};
+        refused += answer->puts[i].outcome == CONTROL_PUT_REFUSED;
+        answer_reply(api->answers, answer->client, &reply);
+    }
+    answer_close(api->answers, answer, refused ? 1 : 0, "%s", "");
+}
+
+// --- events ---
+
+// Signs an event with this node's key and ingests it. Returns the same values as custom_events_add.
+static int emit(struct api *api, struct event_record *event, struct ingest_result *result)
+{
+    CLEANUP(buffer_deinit) struct buffer body = {0}, envelope = {0};
+    random_fill(&api->self->random, event->random, sizeof event->random);
+    event->stamp = stamp_next(&api->self->stamps, api->self->wall_ms);
+    event_record_encode(event, &body);
+    envelope_sign(&api->self->signer, ENVELOPE_EVENT, buffer_view(&body), &envelope);
+    int outcome = ingest_record(api->ingest, buffer_view(&envelope), INGEST_CLIENT, result);
+    if (outcome == 0)
+        fleet_spread(api->fleet, &result->id, buffer_view(&envelope), NULL);
+    return outcome;
+}
+
+static const char *refuse_event(const struct api *api)
+{
+    if (answer_is_leaving(api->answers))
+        return "this node is leaving the fleet and cannot emit events; use another node";
+    if (!clock_is_trusted(api->self))
+        return "this node's clock is not trusted, so it cannot emit events; set the clock, or run `katydid "
+               "clock trust`";
+    if (api->self->storage == EVENT_STORAGE_FAILED)
+        return "this node's disk has failed";
+    return api->self->storage == EVENT_STORAGE_FULL ? "this node's disk is full; free some space" : NULL;
+}
+
+static bool read_event(const struct control_request *request, struct event_record *ret_event)
+{
+    *ret_event = (struct event_record){.expires_ms = request->at_ms};
+    if (request->record_count)
+        ret_event->data = request->records[0];
+    return name_split_job(request->job, ret_event->namespace_name, ret_event->name) &&
+           ret_event->data.size <= LIMIT_EVENT_DATA_SIZE_MAX;
+}
+
+void api_emit(struct api *api, uint64_t client, const struct control_request *request)
+{
+    struct event_record event;
+    struct ingest_result result = {.text = refuse_event(api)};
+    if (!result.text && !read_event(request, &event))
+        result.text = "an event needs a valid name and at most 4096 bytes of data";
+    int outcome = result.text ? INGEST_REFUSED : emit(api, &event, &result);
+    if (outcome != 0) {
+        answer_last(api->answers, client, 1, "%s", result.text);
+        return;
+    }
+    struct answer *answer = answer_new(api->answers, client, request);
+    answer->stage = ANSWER_STORING;
+    answer->puts = base_alloc(1, sizeof *answer->puts);
+    answer->puts[answer->put_count++] = (struct control_put){
+        .record = result.id.hash, .outcome = CONTROL_PUT_ADDED, .text = base_copy_text("")};
+    answer->ticket = result.ticket;
+}

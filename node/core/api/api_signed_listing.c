@@ -1,0 +1,91 @@
+#include "node/core/api/api.h"
+
+#include "crdt/authority_log.h"
+#include "crdt/directory_node.h"
+#include "crdt/directory_record.h"
+#include "crdt/job_table.h"
+#include "crdt/node_directory.h"
+#include "crdt/record_queue.h"
+#include "crdt/table_job_merge.h"
+#include "crdt/table_record.h"
+#include "node/core/join/join_sessions.h"
+#include "node/core/query/pending_answer.h"
+#include "node/core/state/self.h"
+
+void api_reply_record(struct api *api, uint64_t client, struct bytes envelope)
+{
+    struct control_reply reply = {.kind = CONTROL_REPLY_RECORD, .is.record = envelope};
+    answer_reply(api->answers, client, &reply);
+}
+
+static void reply_with_id(struct api *api, uint64_t client, const struct record_id *id, struct bytes envelope)
+{
+    CLEANUP(buffer_deinit) struct buffer record = {0};
+    buffer_add(&record, id->hash.b, sizeof id->hash.b);
+    buffer_add(&record, envelope.data, envelope.size);
+    api_reply_record(api, client, buffer_view(&record));
+}
+
+// Sends the client the job records that `signer` signed and that are still in effect. Run requests are left
+// out, since they expire quickly.
+static void reply_jobs(struct api *api, uint64_t client, const struct node_id *signer)
+{
+    for (struct table_job *job = NULL; (job = table_next_job(&api->self->table, job));)
+        for (const struct table_record *record = NULL; (record = table_job_next_record(job, record));) {
+            const struct node_id by = table_record_signer(record);
+            if (record->is_live && node_id_equal(&by, signer))
+                reply_with_id(api, client, &record->id, table_record_bytes(record));
+        }
+}
+
+// Sends the node records signed by `signer`, and its invites with the records of the nodes that used them.
+// Unused invites are left out.
+static void reply_nodes(struct api *api, uint64_t client, const struct node_id *signer)
+{
+    for (const struct directory_node *node = NULL; (node = directory_next(&api->self->directory, node));)
+        for (const struct directory_record *record = node->records; record; record = record->next) {
+            const struct directory_record *invite = record->invite;
+            bool is_invited = invite && node_id_equal(&invite->signer, signer);
+            if (is_invited)
+                reply_with_id(api, client, &invite->id, directory_record_bytes(invite));
+            if (is_invited || node_id_equal(&record->signer, signer))
+                reply_with_id(api, client, &record->id, directory_record_bytes(record));
+        }
+}
+
+void api_signed(struct api *api, uint64_t client, const struct control_request *request)
+{
+    struct node_id signer;
+    if (!hex_decode(request->run, signer.b, sizeof signer.b)) {
+        answer_last(api->answers, client, 1, "invalid signer id");
+        return;
+    }
+    reply_jobs(api, client, &signer);
+    reply_nodes(api, client, &signer);
+    answer_last(api->answers, client, 0, "%s", "");
+}
+
+void api_invites(struct api *api, uint64_t client, const struct control_request *request)
+{
+    (void)request;
+    for (const struct directory_record *invite = NULL; (invite = join_sessions_next_open(api->net, invite));)
+        api_reply_record(api, client, directory_record_bytes(invite));
+    answer_last(api->answers, client, 0, "%s", "");
+}
+
+void api_authority(struct api *api, uint64_t client, const struct control_request *request)
+{
+    if (request->from_number == 0)
+        api_reply_record(api, client, buffer_view(&api->self->authority.genesis_envelope));
+    for (size_t i = authority_log_index_of(&api->self->authority, request->from_number);
+         i < api->self->authority.entry_count; i++)
+        api_reply_record(api, client, buffer_view(&api->self->authority.entries[i]->envelope));
+    CLEANUP(record_queue_deinit) struct record_queue proof = {0};
+    struct record_id id;
+    for (const struct directory_node *node = NULL; (node = directory_next(&api->self->directory, node));)
+        directory_prove(&api->self->directory, &node->id, &proof);
+    while (record_queue_pop(&proof, &id))
+        api_reply_record(api, client,
+                         directory_record_bytes(directory_find_record(&api->self->directory, &id)));
+    answer_last(api->answers, client, 0, "%s", "");
+}

@@ -1,0 +1,41 @@
+#include "node/core/api/api.h"
+
+#include "crdt/directory_node.h"
+#include "crdt/node_directory.h"
+#include "node/core/job/jobs.h"
+#include "node/core/membership/fleet_membership.h"
+#include "node/core/query/pending_answer.h"
+#include "node/core/state/self.h"
+#include "proto/base/typo_suggestion.h"
+
+void api_no_such_job(struct api *api, uint64_t client, const char *name)
+{
+    struct typo typo = {.typed = name_short_job(name)};
+    for (size_t i = 0; i < api->jobs->count; i++)
+        if (api->jobs->items[i]->row)
+            typo_offer(&typo, name_short_job(api->jobs->items[i]->name));
+    answer_last(api->answers, client, 4, "there is no job %s; %s", typo.typed,
+                typo_hint(&typo, "`katydid jobs` lists them").text);
+}
+
+static void refuse_node(struct api *api, uint64_t client, const char *name)
+{
+    struct typo typo = {.typed = name};
+    for (const struct directory_node *node = NULL; (node = directory_next(&api->self->directory, node));)
+        if (!node->is_revoked)
+            typo_offer(&typo, node->name);
+    answer_last(api->answers, client, 4, "no node is called %s; %s", name,
+                typo_hint(&typo, "`katydid members` lists them").text);
+}
+
+bool api_find_nodes(struct api *api, uint64_t client, const struct control_request *request,
+                    struct node_id *out)
+{
+    for (size_t i = 0; i < request->name_count; i++) {
+        if (!fleet_find_node(api->fleet, request->names[i], &out[i])) {
+            refuse_node(api, client, request->names[i]);
+            return false;
+        }
+    }
+    return true;
+}

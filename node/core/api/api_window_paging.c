@@ -1,0 +1,157 @@
+// paged listing of a time window: runs newest first, event-log entries oldest first.
+#include "node/core/api/api.h"
+
+#include "crdt/hlc_stamp.h"
+#include "node/core/effect.h"
+#include "node/core/event.h"
+#include "node/core/job/event_log.h"
+#include "node/core/membership/fleet_membership.h"
+#include "node/core/query/peer_query.h"
+#include "node/core/query/pending_answer.h"
+#include "node/core/state/self.h"
+#include "node/ledger/history_page.h"
+#include "proto/base/sorted_array.h"
+
+#include <stdlib.h>
+
+enum {
+    WINDOW_RECORD_COUNT_MAX = 200, // records requested from each node per page
+    // Record limit used if a single millisecond has more records than a normal page
+    WINDOW_RAISED_LIMIT = 10000,
+    WINDOW_GROWTH = 8,
+    WINDOW_STEP_COUNT = 128, // due times sorted or sent in one step
+    WINDOW_LINE_COUNT_MAX = 500,
+};
+
+static void query_page(struct api *api, struct answer *answer, struct history_page *page)
+{
+    struct effect_query query = {.kind = EFFECT_QUERY_RUNS,
+                                 .job = answer->job,
+                                 .since_ms = page->since_ms,
+                                 .until_ms = page->until_ms,
+                                 .limit = page->limit,
+                                 .failed = answer->failed};
+    history_page_free(answer->page);
+    answer->page = page;
+    peer_query_fleet(api->ingest, answer, &query);
+}
+
+void api_window(struct api *api, struct answer *answer, const struct control_request *request)
+{
+    int64_t until_ms = MIN_OF(request->until_ms, api->self->wall_ms);
+    uint32_t limit = MIN_OF(answer->limit, (uint32_t)WINDOW_RECORD_COUNT_MAX);
+    query_page(api, answer, history_page_new(request->since_ms, until_ms, limit + 1));
+}
+
+void api_window_done(struct api *api, struct answer *answer)
+{
+    const struct history_page *page = answer->page;
+    if (history_page_is_crowded(page) && page->limit < WINDOW_RAISED_LIMIT) {
+        uint32_t limit = MIN_OF(page->limit * WINDOW_GROWTH, (uint32_t)WINDOW_RAISED_LIMIT);
+        query_page(api, answer, history_page_new(page->since_ms, page->until_ms, limit));
+        return;
+    }
+    // If one millisecond has more records than even the raised limit, the page is marked as truncated and the
+    // next page skips the rest.
+    answer->is_truncated = history_page_is_crowded(page);
+    answer->at_ms = history_page_cutoff_ms(page) - answer->is_truncated;
+    answer->next_ms = answer->at_ms >= page->since_ms ? answer->at_ms : 0;
+    answer->stage = ANSWER_PAGING;
+    api_window_more(api, answer);
+}
+
+static size_t sort_bucket(struct api *api, struct answer *answer)
+{
+    struct history *bucket = &answer->page->buckets[answer->page->sorted_count++].rows;
+    size_t count = bucket->count;
+    api_clip_history(api, bucket, answer->at_ms, answer->page->until_ms);
+    api_sort_history(api, answer, bucket);
+    return count;
+}
+
+void api_window_more(struct api *api, struct answer *answer)
+{
+    size_t count = 0;
+    while (count < WINDOW_STEP_COUNT && answer->page->sorted_count < HISTORY_PAGE_BUCKETS)
+        count += sort_bucket(api, answer);
+    for (; count < WINDOW_STEP_COUNT; count++) {
+        const struct history_item *due = history_page_next(answer->page);
+        if (!due) {
+            answer_finish(api->answers, answer, 0);
+            return;
+        }
+        if (history_time_ms(due) <= answer->page->until_ms &&
+            MAX_OF(history_time_ms(due), due->last_due_ms) > answer->at_ms)
+            (void)api_reply_if_match(api, answer, due);
+    }
+    answer->poll_ms = api->self->now_ms + 1;
+}
+
+// --- event log ---
+
+void api_event_log(struct api *api, uint64_t client, const struct control_request *request)
+{
+    struct answer *answer = answer_new(api->answers, client, request);
+    uint32_t limit = answer->limit ? answer->limit : WINDOW_LINE_COUNT_MAX;
+    answer->limit = MIN_OF(limit, (uint32_t)WINDOW_LINE_COUNT_MAX);
+    struct effect_query query = {.kind = EFFECT_QUERY_EVENT_LOG,
+                                 .job = answer->job,
+                                 .since_ms = request->since_ms,
+                                 .until_ms = request->until_ms,
+                                 .limit = answer->limit + 1};
+    peer_query_fleet(api->ingest, answer, &query);
+}
+
+static int by_stamp(const void *element, const void *key)
+{
+    uint64_t stamp = ((const struct answer_line *)element)->stamp, other = *(const uint64_t *)key;
+    return (stamp > other) - (stamp < other);
+}
+
+// Inserts an entry in stamp order. Keeps the oldest `limit` entries, plus one that marks the start of the
+// next page.
+void api_event_log_row(struct answer *answer, const struct event_log_entry *entry)
+{
+    size_t at;
+    (void)sorted_find(SORTED(answer->lines, answer->line_count, by_stamp), &entry->stamp, &at);
+    if (at > answer->limit)
+        return;
+    if (answer->line_count > answer->limit) {
+        free(answer->lines[--answer->line_count].what);
+        free(answer->lines[answer->line_count].job);
+    }
+    *SORTED_INSERT(answer->lines, answer->line_count, answer->line_capacity, at) =
+        (struct answer_line){.at_ms = stamp_wall_ms(entry->stamp),
+                             .stamp = entry->stamp,
+                             .node = entry->node,
+                             .about = event_log_about(entry),
+                             .job = base_copy_text(entry->job),
+                             .what = base_copy_text(entry->what)};
+}
+
+static void reply_line(struct api *api, const struct answer *answer, const struct answer_line *line)
+{
+    const char *about = node_id_is_zero(&line->about) ? "" : fleet_node_name(api->fleet, &line->about);
+    struct control_reply reply = {.kind = CONTROL_REPLY_EVENT_LOG,
+                                  .is.log_entry = {.at_ms = line->at_ms,
+                                                   .stamp = line->stamp,
+                                                   .node = fleet_node_name(api->fleet, &line->node),
+                                                   .what = line->what,
+                                                   .job = line->job,
+                                                   .kind = event_log_kind(line->what),
+                                                   .about = about}};
+    answer_reply(api->answers, answer->client, &reply);
+}
+
+void api_event_log_done(struct api *api, struct answer *answer)
+{
+    if (answer->line_count > answer->limit) {
+        int64_t last_ms = answer->lines[answer->limit].at_ms;
+        answer->is_truncated = answer->lines[0].at_ms == last_ms;
+        answer->next_ms = last_ms + answer->is_truncated;
+    }
+    for (size_t i = 0; i < MIN_OF(answer->line_count, (size_t)answer->limit); i++)
+        if (!answer->next_ms || answer->lines[i].at_ms < answer->next_ms)
+            reply_line(api, answer, &answer->lines[i]);
+    answer_finish(api->answers, answer, 0);
+}

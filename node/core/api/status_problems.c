@@ -1,0 +1,361 @@
+#include "node/core/api/status_problems.h"
+
+#include "crdt/authority_log.h"
+#include "crdt/directory_node.h"
+#include "crdt/node_directory.h"
+#include "crdt/permission_check.h"
+#include "gossip/gossip.h"
+#include "gossip/members.h"
+#include "node/core/api/api.h"
+#include "node/core/clock/clock_trust.h"
+#include "node/core/event.h"
+#include "node/core/job/jobs.h"
+#include "node/core/membership/fleet_membership.h"
+#include "node/core/ownership/takeover.h"
+#include "node/core/state/self.h"
+#include "node/core/transport/discovery.h"
+#include "proto/base/address.h"
+#include "proto/base/bytes.h"
+#include "proto/base/ids.h"
+#include "proto/record/definition.h"
+#include "proto/record/ledger_records.h"
+#include "proto/record/member_records.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+enum {
+    EXPIRY_WARNING_MS = 3 * 24 * 3600 * 1000, // warn this long before an operator's grant expires
+};
+
+struct found {
+    struct problems *problems;
+    uint64_t *unlisted; // owned; hashes of the problems that did not fit; may contain duplicates
+    size_t unlisted_count, unlisted_capacity;
+};
+
+static struct control_problem about(enum control_topic topic, const char *subject)
+{
+    return (struct control_problem){topic, subject, ""};
+}
+
+static struct control_problem about_node(const struct api *api, const struct node_id *id)
+{
+    return about(CONTROL_OF_NODE, fleet_node_name(api->fleet, id));
+}
+
+static struct control_problem about_job(const struct job *job)
+{
+    return about(definition_channel_name(job->name) ? CONTROL_OF_CHANNEL : CONTROL_OF_JOB, job->name);
+}
+
+static void add_line(struct problems *problems, struct control_problem finding, const struct reason *reason)
+{
+    problems->reasons[problems->count] = *reason;
+    finding.text = problems->reasons[problems->count].packed;
+    problems->findings[problems->count] = finding;
+    problems->list[problems->count++] = finding.text;
+}
+
+static void add_problem(struct found *found, struct control_problem finding, struct reason reason)
+{
+    // The hash key need not be secret: a forced collision only lowers the N in "and N more"
+    static const uint8_t key[16];
+    struct problems *problems = found->problems;
+    for (size_t i = 0; i < problems->count; i++)
+        if (strcmp(problems->list[i], reason.packed) == 0)
+            return; // already listed, for example because several jobs have the same problem
+    if (problems->count < PROBLEMS_COUNT_MAX - 1) {
+        add_line(problems, finding, &reason);
+        return;
+    }
+    *APPEND(found->unlisted, found->unlisted_count, found->unlisted_capacity) =
+        short_hash(key, bytes_of_text(reason.packed));
+}
+
+static int compare_hash(const void *left, const void *right)
+{
+    uint64_t a = *(const uint64_t *)left, b = *(const uint64_t *)right;
+    return (a > b) - (a < b);
+}
+
+static void add_rest(struct found *found)
+{
+    size_t count = found->unlisted_count > 0;
+    if (found->unlisted_count)
+        qsort(found->unlisted, found->unlisted_count, sizeof *found->unlisted, compare_hash);
+    for (size_t i = 1; i < found->unlisted_count; i++)
+        count += found->unlisted[i] != found->unlisted[i - 1];
+    const struct reason more = reason_make(REASON_FINDING_MORE, count);
+    if (count)
+        add_line(found->problems, about(CONTROL_OF_MORE, ""), &more);
+    free(found->unlisted);
+}
+
+// Reports nodes whose time zone database version differs from this node's.
+static void compare_zone_data(const struct api *api, struct found *found)
+{
+    const struct members *members = gossip_members(api->fleet->gossip);
+    for (size_t i = 0; api->self->zones.version[0] && i < members->count; i++) {
+        const struct members_node *node = members->nodes[i];
+        if (members_is_self(members, node) || !members_is_live(node) || !node->zone_data[0] ||
+            strcmp(node->zone_data, api->self->zones.version) == 0)
+            continue;
+        add_problem(found, about_node(api, &node->id),
+                    reason_make(REASON_FINDING_ZONE_DATA_DIFFERS, fleet_node_name(api->fleet, &node->id),
+                                api->self->zones.version, node->zone_data));
+    }
+}
+
+static int compare_name(const void *left, const void *right)
+{
+    const struct directory_node *const *a = left, *const *b = right;
+    return strcmp((*a)->name, (*b)->name);
+}
+
+// Reports online nodes that have the same name. A job that selects a node by that name could run on either
+// one.
+static void compare_names(const struct api *api, struct found *found)
+{
+    const struct directory_node **nodes = NULL;
+    size_t count = 0, capacity = 0;
+    char id[2 * NODE_ID_SIZE + 1];
+    for (const struct directory_node *node = NULL; (node = directory_next(&api->self->directory, node));)
+        if (fleet_is_counted(api->fleet, &node->id))
+            *APPEND(nodes, count, capacity) = node;
+    if (count)
+        qsort(nodes, count, sizeof(const struct directory_node *), compare_name);
+    for (size_t i = 1; i < count; i++) {
+        if (strcmp(nodes[i - 1]->name, nodes[i]->name) != 0)
+            continue;
+        hex_encode(nodes[nodes[i - 1]->has_lost_name ? i - 1 : i]->id.b, NODE_ID_SIZE, id);
+        id[8] = 0;
+        add_problem(found, about(CONTROL_OF_NODE, nodes[i]->name),
+                    reason_make(REASON_FINDING_DUPLICATE_NAME, nodes[i]->name, id));
+    }
+    free(nodes);
+}
+
+static void find_clones(const struct api *api, struct found *found)
+{
+    const struct members *members = gossip_members(api->fleet->gossip);
+    char address[ADDRESS_TEXT_SIZE];
+    for (size_t i = 0; i < members->count; i++) {
+        if (!members->nodes[i]->clone.ip_size || !members_is_live(members->nodes[i]))
+            continue;
+        const char *name = fleet_node_name(api->fleet, &members->nodes[i]->id);
+        address_print(&members->nodes[i]->clone, address);
+        add_problem(found, about(CONTROL_OF_CLONE, name),
+                    reason_make(REASON_FINDING_NODE_CLONED, name, address));
+    }
+}
+
+// Warns that an operator's grant is about to expire, so that it can be renewed or the jobs signed with
+// another key.
+static void find_expiring(const struct api *api, const struct authority_log_operator *operator_,
+                          struct found *found)
+{
+    int64_t left_ms = operator_->grants[operator_->grant_count - 1].not_after_ms - api->self->wall_ms;
+    size_t jobs = 0;
+    if (left_ms < 0 || left_ms > EXPIRY_WARNING_MS)
+        return;
+    for (size_t k = 0; k < api->jobs->count; k++)
+        jobs += api->jobs->items[k]->row && node_id_equal(&api->jobs->items[k]->spec.signer, &operator_->id);
+    if (jobs)
+        add_problem(found, about(CONTROL_OF_OPERATOR, operator_->name),
+                    reason_make(REASON_FINDING_KEY_EXPIRING, operator_->name, left_ms / 60000 * 60000, jobs));
+}
+
+// Reports operator keys that have expired, are about to expire or are not valid yet. An expired key is
+// reported until it is revoked, because until then its holder could sign backdated records, which nodes
+// cannot tell from delayed ones.
+static void find_key_problems(const struct api *api, struct found *found)
+{
+    const struct authority_log *log = &api->self->authority;
+    for (size_t i = 0; clock_is_sure(api->self) && i < log->operator_count; i++) {
+        const struct authority_log_operator *operator_ = &log->operators[i];
+        if (operator_->is_revoked)
+            continue;
+        if (permission_is_postdated(log, &operator_->id, api->self->wall_ms))
+            add_problem(found, about(CONTROL_OF_OPERATOR, operator_->name),
+                        reason_make(REASON_FINDING_KEY_POSTDATED, operator_->name));
+        else if (permission_has_expired(log, &operator_->id, api->self->wall_ms))
+            add_problem(found, about(CONTROL_OF_OPERATOR, operator_->name),
+                        reason_make(REASON_FINDING_KEY_EXPIRED, operator_->name));
+        find_expiring(api, operator_, found);
+    }
+}
+
+// Reports a problem and returns true if this node was expelled from the fleet, or is inactive because it is a
+// clone of another node. No other problem matters in that case.
+static bool find_excluded(const struct api *api, struct found *found)
+{
+    char address[ADDRESS_TEXT_SIZE];
+    if (api->self->is_expelled)
+        add_problem(found, about_node(api, &api->self->id), reason_make(REASON_FINDING_EXPELLED));
+    else if (api->fleet->clone.is_passive) {
+        address_print(&api->fleet->clone.address, address);
+        add_problem(
+            found, about(CONTROL_OF_CLONE, fleet_node_name(api->fleet, &api->self->id)),
+            reason_make(REASON_FINDING_IS_CLONE, fleet_node_name(api->fleet, &api->self->id), address));
+    }
+    return fleet_is_out(api->fleet);
+}
+
+// Reports dead nodes. Nodes that left deliberately are not a problem.
+static void find_dead(const struct api *api, struct found *found)
+{
+    const struct members *members = gossip_members(api->fleet->gossip);
+    for (size_t i = 0; i < members->count; i++) {
+        const struct members_node *node = members->nodes[i];
+        if (fleet_state_of(api->fleet, &node->id) != FLEET_DEAD)
+            continue;
+        const char *name = fleet_node_name(api->fleet, &node->id);
+        const uint64_t silent_ms = api->self->now_ms - MAX_OF(node->contact_ms, api->self->booted_ms);
+        add_problem(found, about(CONTROL_OF_NODE, name),
+                    reason_make(REASON_FINDING_NODE_OFFLINE, name, silent_ms / 1000 * 1000));
+    }
+}
+
+// Returns the fault that another node reports about itself, or REASON_NONE. Its own `status` has the details.
+static enum reason_code degradation_of(const struct members_node *node)
+{
+    if (node->storage)
+        return node->storage == MEMBER_STORAGE_FULL ? REASON_FINDING_NODE_DISK_FULL
+                                                    : REASON_FINDING_NODE_DISK_FAILED;
+    if (!node->slots)
+        return REASON_FINDING_NODE_RUNNER_FAILED;
+    return node->clock_trusted ? REASON_NONE : REASON_FINDING_NODE_CLOCK_UNTRUSTED;
+}
+
+static void find_degraded(const struct api *api, struct found *found)
+{
+    const struct members *members = gossip_members(api->fleet->gossip);
+    for (size_t i = 0; i < members->count; i++) {
+        const struct members_node *node = members->nodes[i];
+        bool is_live_peer = !members_is_self(members, node) && members_is_live(node) && node->record.size;
+        if (is_live_peer && degradation_of(node))
+            add_problem(found, about_node(api, &node->id),
+                        reason_make(degradation_of(node), fleet_node_name(api->fleet, &node->id)));
+    }
+}
+
+// Reports nodes that are online but do not answer our request to take over a job. The request has no timeout,
+// so the job waits until the node answers or is declared dead.
+static void find_silent(const struct api *api, struct found *found)
+{
+    for (size_t i = 0; i < api->jobs->count; i++) {
+        const struct job *job = api->jobs->items[i];
+        for (size_t k = 0; job->ownership.role == OWNER_STATE_TAKING && k < job->takeover.peer_count; k++) {
+            const char *name = fleet_node_name(api->fleet, &job->takeover.peers[k].id);
+            if (job->takeover.peers[k].answered || job->takeover.peers[k].tries < TAKEOVER_SILENT_TRIES)
+                continue;
+            add_problem(found, about(CONTROL_OF_NODE, name),
+                        reason_make(REASON_FINDING_TAKEOVER_BLOCKED, name));
+        }
+    }
+}
+
+// Reports jobs whose latest run failed, according to their owners.
+static void find_failures(const struct api *api, uint64_t since_ms, struct found *found)
+{
+    for (size_t i = 0; i < api->jobs->count; i++) {
+        const struct job *job = api->jobs->items[i];
+        bool is_reported = job->reported.received_ms >= since_ms && jobs_is_failure(&job->reported.last);
+        bool is_own = job->ownership.role == OWNER_STATE_OWNER && jobs_is_failure(&job->outcomes.last);
+        if (!job->row || job->spec.is_paused || jobs_diagnostic(api->jobs, job) || !(is_reported || is_own))
+            continue;
+        const char *outcome =
+            ledger_status_text(is_own ? job->outcomes.last.status : job->reported.last.status);
+        const char *channel = definition_channel_name(job->name);
+        if (channel)
+            add_problem(found, about_job(job), reason_make(REASON_FINDING_CHANNEL_FAILED, channel, outcome));
+        else
+            add_problem(found, about_job(job), reason_make(REASON_FINDING_JOB_FAILED, job->name, outcome));
+    }
+}
+
+// Returns true if the text of `problem` already tells the user what to do. For any other problem, the fix is
+// to edit the job.
+static bool has_next_step(const char *problem)
+{
+    static const enum reason_code CODES[] = {REASON_SELF_PAUSED,    REASON_SIGNER_REVOKED,
+                                             REASON_SIGNER_EXPIRED, REASON_SIGNER_POSTDATED,
+                                             REASON_OWNER_TOO_OLD,  REASON_SEE_RUNS};
+    for (size_t i = 0; i < COUNT_OF(CODES); i++)
+        if (reason_find(problem, CODES[i]))
+            return true;
+    return false;
+}
+
+// Reports jobs that cannot run. A problem that another node reported is marked, because it may be forged.
+static void find_job_problems(const struct api *api, uint64_t since_ms, struct found *found)
+{
+    for (size_t i = 0; i < api->jobs->count; i++) {
+        const struct job *job = api->jobs->items[i];
+        const char *problem = jobs_diagnostic(api->jobs, job);
+        const bool is_reported = !problem && job->row && job->reported.received_ms >= since_ms;
+        problem = is_reported ? job->reported.warning : problem;
+        if (!problem)
+            continue;
+        struct reason finding =
+            reason_make(REASON_FINDING_JOB_PROBLEM, job->name,
+                        is_reported ? reason_make(REASON_FINDING_REPORTED, problem).packed : problem);
+        if (!has_next_step(problem))
+            reason_append(&finding, reason_make(REASON_FINDING_EDIT_JOB, job->name).packed);
+        if (problem == jobs_zone_problem(api->jobs, job))
+            add_problem(found, about_node(api, &api->self->id),
+                        reason_make(REASON_FINDING_ZONE_UNKNOWN, problem));
+        else
+            add_problem(found, about_job(job), finding);
+    }
+}
+
+static void find_own(const struct api *api, struct found *found)
+{
+    const struct control_problem own = about_node(api, &api->self->id);
+    if (api->self->storage == EVENT_STORAGE_FULL)
+        add_problem(found, own, reason_make(REASON_FINDING_DISK_FULL));
+    if (api->self->storage == EVENT_STORAGE_FAILED)
+        add_problem(found, own, reason_make(REASON_FINDING_DISK_FAILED));
+    if (api->self->is_ready && !api->self->slots)
+        add_problem(found, own, reason_make(REASON_FINDING_RUNNER_FAILED));
+    if (!clock_is_trusted(api->self))
+        add_problem(found, own, reason_make(REASON_FINDING_CLOCK_UNTRUSTED, api->self->clock.reason));
+    if (api->self->confined == MEMBER_CONFINED_NO)
+        add_problem(found, own, reason_make(REASON_FINDING_UNCONFINED, api->self->confined_text));
+    if (discovery_has_failed(api->net))
+        add_problem(found, own, reason_make(REASON_FINDING_ISOLATED));
+}
+
+// Reports a run that has been queued too long. Long-running jobs such as servers may be holding all slots.
+static void find_waiting(const struct api *api, struct found *found)
+{
+    const struct queue_entry *first = queue_find_after(&api->jobs->queue, NULL);
+    if (first && first->state == QUEUE_WAITING && api->self->now_ms - first->since_ms >= PROBLEMS_WAIT_MS)
+        add_problem(found, about_job(first->owner),
+                    reason_make(REASON_FINDING_LONG_WAIT, ((const struct job *)first->owner)->name));
+}
+
+void problems_find(const struct api *api, uint64_t since_ms, struct problems *ret)
+{
+    struct found found = {.problems = ret};
+    *ret = (struct problems){0};
+    if (find_excluded(api, &found))
+        return;
+    find_own(api, &found);
+    find_waiting(api, &found);
+    find_dead(api, &found);
+    find_degraded(api, &found);
+    find_silent(api, &found);
+    find_key_problems(api, &found);
+    compare_zone_data(api, &found);
+    compare_names(api, &found);
+    find_clones(api, &found);
+    if (api->self->authority.has_fork)
+        add_problem(&found, about(CONTROL_OF_FLEET, ""), reason_make(REASON_FINDING_AUTHORITY_FORK));
+    // Job problems come last, because there may be thousands and they would crowd out the others.
+    find_failures(api, since_ms, &found);
+    find_job_problems(api, since_ms, &found);
+    add_rest(&found);
+}

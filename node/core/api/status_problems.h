@@ -1,0 +1,31 @@
+// status_problems.h - health check behind `katydid status`: finds problems that need an operator.
+//
+// The list is recomputed on every request, so a problem never has to be cleared explicitly. It covers this
+// node and what this node knows about its peers. `status` exits with 1 if and only if the list is not empty.
+#ifndef NODE_CORE_API_STATUS_PROBLEMS_H
+#define NODE_CORE_API_STATUS_PROBLEMS_H
+
+#include "proto/local/control_protocol.h"
+#include "proto/reason/reason.h"
+
+struct api;
+
+enum {
+    PROBLEMS_COUNT_MAX = 16, // maximum problems listed; if there are more, the last entry says how many
+    PROBLEMS_WAIT_MS = 3600 * 1000, // a run queued for this long is reported as a problem
+};
+
+struct problems {
+    struct reason reasons[PROBLEMS_COUNT_MAX]; // packed reasons with REASON_FINDING_* codes
+    const char *list[PROBLEMS_COUNT_MAX];      // points into `reasons`
+    // The problems as sent to the client. Their texts point into `reasons`, and their subjects are valid only
+    // while the current event is being handled.
+    struct control_problem findings[PROBLEMS_COUNT_MAX];
+    size_t count;
+};
+
+// Collects all current problems. Results reported by other owners count only if they were received at or
+// after the monotonic time `since_ms`.
+void problems_find(const struct api *api, uint64_t since_ms, struct problems *ret);
+
+#endif

@@ -1,0 +1,79 @@
+// held_permits.h - the concurrency-group permits that this node holds or has requested.
+//
+//             queue entry created               granted                 queue entry removed
+//   (none) ---------------------> wanted -----------------> held -----------------------------> (none)
+//
+// A permit is the gate of a run queue entry (queue/run_queue.h) and lives as long as that entry: from when
+// the attempt is due until its run ends. Other modules see a run that waits for a permit as simply queued. An
+// adopted run holds a permit without requesting one.
+//
+// The group's owner is always sent the full list: held permits, then the first waiting ones. A grant is valid
+// only if the permit was in the list that the owner saw and in every list since, and no query has been
+// answered since, because the querying node relies on that answer.
+#ifndef NODE_CORE_GROUPS_HELD_PERMITS_H
+#define NODE_CORE_GROUPS_HELD_PERMITS_H
+
+#include "node/core/queue/queue_entry.h"
+#include "proto/peer/permit_list_message.h"
+
+struct job;
+
+enum {
+    PERMITS_RETRY_MS = 1000, // resend interval for an unconfirmed list with waiting requests
+    // Resend interval for all other permit lists, in case the group's owner lost its permit table
+    PERMITS_REPEAT_MS = 5000,
+    PERMITS_SILENT_MS = 3000,
+};
+
+struct permit {
+    struct tree_node by_rank; // must be the first member
+    struct queue_gate gate;
+    struct permits_group *group;
+    uint64_t id, scope;
+    int64_t due_ms;
+    // Serial numbers of the first and last consecutive lists sent to the owner with this permit, or 0 if none
+    uint64_t first_serial, last_serial;
+    uint64_t waited_ms; // time spent waiting for the grant
+    char *holder;       // owned; name of the job last reported as a holder, or NULL
+    // The group's concurrency limit, and the number of permit holders that its owner last reported
+    uint16_t limit, held_count;
+    uint8_t priority;
+    bool is_held;
+    char job[];
+};
+
+struct permits_group {
+    char name[NAME_JOB_SIZE]; // "namespace/name"
+    struct tree permits;      // owned
+    size_t waiting_count;
+    uint64_t serial;        // serial number of the last list sent
+    uint64_t send_ms;       // time at which the next list is due
+    uint64_t silent_ms;     // start of the current wait for a reply from the owner, or 0 if not waiting
+    struct node_id owner;   // recipient of the last list
+    struct node_id awaited; // node whose missing reply blocks the group, or zero if none
+};
+
+struct permits {
+    struct jobs *jobs;
+    struct permits_group **groups; // owned, sorted by name
+    size_t count, capacity;
+    uint64_t serial;  // last serial number assigned to a permit or a list
+    uint64_t send_ms; // earliest time at which any group's list is due
+};
+
+void permits_deinit(struct permits *permits);
+// Requests a permit for a queue entry. Does nothing if the job is not in a group.
+void permits_add(struct permits *permits, const struct job *job, struct queue_entry *entry, int64_t due_ms);
+// Returns the queue entry's permit, or NULL if the entry needs none
+const struct permit *permits_of(const struct queue_entry *entry);
+const char *permits_group_name(const struct permit *permit); // without the namespace
+// True if the group's owner has not replied for PERMITS_SILENT_MS
+bool permits_is_unanswered(const struct permits_group *group, uint64_t now_ms);
+void permits_sweep(struct permits *permits); // releases the permits whose queue entries were removed
+
+// Builds the group's next list, as the reply to `query` or unsolicited if that is 0. Removes the group if
+// it has no permits left. Free the list with permit_list_deinit().
+struct permit_list permits_list(struct permits *permits, const char *name, uint64_t query);
+void permits_receive(struct permits *permits, const struct permit_list *list); // applies the owner's reply
+
+#endif

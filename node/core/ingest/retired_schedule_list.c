@@ -1,0 +1,242 @@
+#include "node/core/ingest/retired_schedules.h"
+
+#include "crdt/directory_node.h"
+#include "crdt/hlc_stamp.h"
+#include "crdt/job_table.h"
+#include "crdt/node_directory.h"
+#include "crdt/table_job_merge.h"
+#include "crdt/table_record.h"
+#include "node/core/clock/clock_trust.h"
+#include "node/core/event.h"
+#include "node/core/ingest/ingest.h"
+#include "node/core/job/jobs.h"
+#include "node/core/state/self.h"
+#include "node/ledger/attempts.h"
+#include "node/ledger/occurrence_id.h"
+#include "proto/base/arena.h"
+#include "proto/base/sorted_array.h"
+#include "proto/record/definition.h"
+#include "proto/record/ledger_records.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define DAY_MS (24 * 3600 * 1000LL)
+
+void retired_deinit(struct retired_schedules *retired)
+{
+    free(retired->items);
+    *retired = (struct retired_schedules){0};
+}
+
+// --- detecting retired schedules ---
+
+static int compare(const void *element, const void *key)
+{
+    const struct retired_item *item = element, *wanted = key;
+    int order = strcmp(item->job, wanted->job);
+    if (!order)
+        order = (item->incarnation > wanted->incarnation) - (item->incarnation < wanted->incarnation);
+    return order ? order
+                 : (item->schedule_version > wanted->schedule_version) -
+                       (item->schedule_version < wanted->schedule_version);
+}
+
+struct retired_item *retired_find(struct retired_schedules *retired, const char *job, uint64_t incarnation,
+                                  uint64_t version)
+{
+    struct retired_item wanted = {.incarnation = incarnation, .schedule_version = version};
+    snprintf(wanted.job, sizeof wanted.job, "%s", job);
+    size_t at;
+    return sorted_find(SORTED(retired->items, retired->count, compare), &wanted, &at) ? &retired->items[at]
+                                                                                      : NULL;
+}
+
+void retired_remove(struct retired_schedules *retired, struct retired_item *item)
+{
+    SORTED_REMOVE(retired->items, retired->count, (size_t)(item - retired->items));
+}
+
+// Returns the time of the earliest record of a later incarnation, an upper bound for the end of this one.
+static int64_t later_incarnation_ms(const struct table_job *row, uint64_t incarnation)
+{
+    int64_t later_ms = INT64_MAX;
+    for (const struct table_record *record = NULL; (record = table_job_next_record(row, record));)
+        if (record->incarnation > incarnation && table_record_counts(record))
+            later_ms = MIN_OF(later_ms, stamp_wall_ms(record->stamp));
+    return later_ms;
+}
+
+// Returns when the last schedule of this incarnation of the job ended. Returns INT64_MAX if the schedule is
+// still in force, or if recording its missed due times is left to other nodes.
+static int64_t last_end_ms(const struct table_job *row, uint64_t incarnation, bool is_per_node,
+                           bool *ret_is_unknown)
+{
+    int64_t end_ms = table_job_deleted_ms(row, incarnation);
+    *ret_is_unknown = is_per_node && end_ms == INT64_MAX && incarnation < row->incarnation;
+    return *ret_is_unknown ? later_incarnation_ms(row, incarnation) : end_ms;
+}
+
+// Advances the time up to which a trigger of the retired schedule is known to be handled. A time far past the
+// schedule's end comes from a clock jump and is ignored.
+static void raise_decided(struct retired_item *item, size_t trigger, int64_t decided_ms)
+{
+    if (decided_ms - CLOCK_BACK_MS <= item->until_ms)
+        item->decided_ms[trigger] = MAX_OF(item->decided_ms[trigger], decided_ms);
+}
+
+static void add_item(struct ingest *ingest, const struct retired_item *fields, const struct job *job)
+{
+    struct retired_schedules *retired = &ingest->retired;
+    struct retired_item item = *fields;
+    bool is_present = job && job->row && job->incarnation == item.incarnation &&
+                      job->spec.schedule_version == item.schedule_version;
+    size_t at;
+    if (sorted_find(SORTED(retired->items, retired->count, compare), &item, &at)) {
+        retired->items[at].until_ms = item.until_ms;
+        retired->items[at].is_end_unknown = item.is_end_unknown;
+        return;
+    }
+    if (item.until_ms < clock_aging_ms(ingest->self) - RETIRED_DAYS * DAY_MS)
+        return;
+    for (size_t i = 0; i < item.trigger_count; i++) {
+        item.decided_ms[i] = item.since_ms;
+        if (is_present && i < job->trigger_count)
+            raise_decided(&item, i, job->triggers[i].cursor.decided_ms);
+    }
+    item.added_ms = ingest->self->now_ms;
+    item.check_ms = ingest->self->now_ms + RETIRED_FIRST_MS;
+    *SORTED_INSERT(retired->items, retired->count, retired->capacity, at) = item;
+}
+
+enum { ANY_VERSION = 0 };
+
+static bool has_definition(const struct table_job *row, uint64_t incarnation, uint64_t version)
+{
+    bool has = false;
+    for (const struct table_record *record = NULL; !has && (record = table_job_next_record(row, record));) {
+        CLEANUP(arena_deinit) struct arena arena = {0};
+        struct definition definition;
+        if (record->kind != TABLE_RECORD_DEFINITION || record->incarnation != incarnation)
+            continue;
+        table_record_definition(record, &arena, &definition);
+        has = version == ANY_VERSION || definition.schedule_version == version;
+    }
+    return has;
+}
+
+bool retired_has_definition(const struct ingest *ingest, const char *job, uint64_t incarnation,
+                            const struct attempts_key *key)
+{
+    const struct table_job *row = jobs_row(ingest->jobs, job);
+    return row &&
+           has_definition(row, incarnation,
+                          key->trigger == OCCURRENCE_RUN_REQUEST ? ANY_VERSION : key->schedule_version);
+}
+
+// Returns true if the row has a new schedule or was deleted, and the preceding definition is missing here.
+static bool has_gap(struct ingest *ingest, struct table_job *row, const struct job *job)
+{
+    uint64_t version = row->active ? table_definition(&ingest->self->table, row)->schedule_version : 0;
+    if (job && job->row && job->incarnation == row->incarnation && job->spec.schedule_version == version)
+        return false;
+    if (version > 1)
+        return !has_definition(row, row->incarnation, version - 1);
+    // An incarnation number is odd while the job exists and even while it is deleted
+    uint64_t back = row->incarnation % 2 ? 2 : 1;
+    return row->incarnation > back && !has_definition(row, row->incarnation - back, ANY_VERSION);
+}
+
+// Adds one item that stands for all earlier schedules of the job that this node never saw. Does nothing if
+// this node joined after the job's last change.
+static void add_unknown(struct ingest *ingest, const struct table_job *row, const char *name)
+{
+    const struct directory_node *self = directory_find(&ingest->self->directory, &ingest->self->id);
+    struct retired_item item = {.incarnation = RETIRED_UNKNOWN,
+                                .since_ms = self ? directory_node_joined_ms(self) : 0};
+    snprintf(item.job, sizeof item.job, "%s", name);
+    for (const struct table_record *record = NULL; (record = table_job_next_record(row, record));)
+        item.until_ms = MAX_OF(item.until_ms, stamp_wall_ms(record->stamp));
+    if (item.until_ms > item.since_ms)
+        add_item(ingest, &item, NULL);
+}
+
+// Records the job's schedules that were replaced or deleted. The definitions are visited newest first. The
+// first one found for a schedule version describes that schedule, and the definition visited just before
+// gives its end time.
+void retired_update(struct ingest *ingest, struct table_job *row, const struct job *job)
+{
+    struct table_job_key key = table_job_get_key(row);
+    uint64_t incarnation = 0, version = 0;
+    int64_t until_ms = INT64_MAX;
+    struct retired_item item = {0};
+    name_join_job(key.namespace_name, key.name, item.job);
+    if (ingest->self->is_ready && has_gap(ingest, row, job))
+        add_unknown(ingest, row, item.job);
+    for (const struct table_record *record = NULL; (record = table_job_next_record(row, record));) {
+        CLEANUP(arena_deinit) struct arena arena = {0};
+        struct definition definition;
+        if (record->kind != TABLE_RECORD_DEFINITION || !table_record_counts(record) ||
+            (record == row->active && row->record_count == 1))
+            continue;
+        table_record_definition(record, &arena, &definition);
+        item.is_per_node = definition.spread == DEFINITION_SPREAD_ALL;
+        if (record->incarnation != incarnation)
+            until_ms = last_end_ms(row, record->incarnation, item.is_per_node, &item.is_end_unknown);
+        bool is_seen = record->incarnation == incarnation && definition.schedule_version >= version;
+        bool is_after_gap = record->incarnation == incarnation && definition.schedule_version + 1 < version;
+        incarnation = record->incarnation;
+        version = is_seen ? version : definition.schedule_version;
+        if (!is_seen) {
+            item.incarnation = incarnation;
+            item.schedule_version = version;
+            item.definition = record->id;
+            item.since_ms = stamp_wall_ms(definition.since);
+            item.until_ms = until_ms;
+            item.is_deleted = item.is_end_unknown ||
+                              (until_ms != INT64_MAX && until_ms == table_job_deleted_ms(row, incarnation));
+            item.is_end_unknown |= is_after_gap;
+            item.trigger_count = MIN_OF(definition.trigger_count, (size_t)LIMIT_TRIGGER_COUNT_MAX);
+            if (until_ms != INT64_MAX)
+                add_item(ingest, &item, job);
+            until_ms = MIN_OF(until_ms, item.since_ms);
+            item.is_end_unknown = false; // earlier versions ended when their successor began
+        }
+    }
+}
+
+// --- tracking how far each retired schedule has been handled ---
+
+bool retired_concerns(const struct ingest *ingest, const struct node_id *target)
+{
+    return node_id_is_zero(target) || node_id_equal(target, &ingest->self->id);
+}
+
+// Returns true if a record's `target` fits the retired schedule: this node for a per-node schedule, otherwise
+// zero (any node). A claim of one kind says nothing about due times of the other kind.
+bool retired_matches_target(const struct ingest *ingest, const struct retired_item *item,
+                            const struct node_id *target)
+{
+    return retired_concerns(ingest, target) && node_id_is_zero(target) != item->is_per_node;
+}
+
+// Applies a cursor record to a retired schedule. This node's own cursors are always accepted, but a peer's
+// only if it marks the end of the schedule. Records of individual due times are ignored, as they prove
+// nothing about earlier ones.
+void retired_apply_cursor(struct ingest *ingest, const struct event_row *row)
+{
+    const struct ledger_cursor *cursor = &row->is.cursor;
+    if (row->kind != EVENT_ROW_CURSOR)
+        return;
+    struct retired_item *item =
+        retired_find(&ingest->retired, cursor->job, cursor->incarnation, cursor->schedule_version);
+    bool is_own = node_id_equal(&row->signer, &ingest->self->id);
+    if (!item || !retired_matches_target(ingest, item, &cursor->target) ||
+        cursor->trigger >= item->trigger_count)
+        return;
+    bool is_end = cursor->decided_ms == item->until_ms;
+    if (is_own || is_end)
+        raise_decided(item, cursor->trigger, cursor->decided_ms);
+    item->is_closed[cursor->trigger] |= is_end;
+}

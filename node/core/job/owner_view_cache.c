@@ -1,0 +1,106 @@
+#include "node/core/job/owner_view_cache.h"
+
+#include "crdt/directory_node.h"
+#include "crdt/node_directory.h"
+#include "gossip/gossip.h"
+#include "gossip/members.h"
+#include "node/core/clock/clock_trust.h"
+#include "node/core/event.h"
+#include "node/core/job/jobs.h"
+#include "node/core/job/owner_ranking.h"
+#include "node/core/membership/fleet_membership.h"
+#include "node/core/state/self.h"
+#include "proto/record/member_records.h"
+
+#include <string.h>
+
+// Returns the time from which a node that came back online may own jobs again, or 0 if it may now. Nodes
+// first seen right after our own start are not delayed. This node itself is not delayed here either. If its
+// jobs moved while it was offline, peers refuse its takeover, and it waits at that point
+// (ownership/takeover.c).
+static uint64_t returning_until_ms(const struct jobs *jobs, const struct members_node *member)
+{
+    if (!member || member->confirmed_ms <= jobs->fleet->returned_ms + OWNER_SETTLE_MS)
+        return 0;
+    uint64_t until_ms = member->confirmed_ms + fleet_returning_ms(jobs->fleet);
+    return until_ms > jobs->self->now_ms ? until_ms : 0;
+}
+
+static void add(struct jobs *jobs, struct owner_view *view, const struct directory_node *entry)
+{
+    bool is_self = node_id_equal(&entry->id, &jobs->self->id);
+    const struct members_node *member = is_self ? NULL : gossip_find(jobs->fleet->gossip, &entry->id);
+    uint64_t until_ms = returning_until_ms(jobs, member);
+    struct owner_view_node *node = APPEND(view->nodes, view->count, view->capacity);
+    *node = (struct owner_view_node){.entry = entry,
+                                     .rank = {.id = entry->id, .weight = entry->weight},
+                                     .zones = member ? &member->zones : &jobs->self->zones.announced,
+                                     .clock_error_ms = fleet_clock_error_ms(jobs->fleet, &entry->id),
+                                     .trusts_clock = fleet_trusts_clock(jobs->fleet, &entry->id, 0),
+                                     .takes_work = fleet_may_own(jobs->fleet, &entry->id),
+                                     .can_store = fleet_can_store(jobs->fleet, &entry->id),
+                                     .is_returning = until_ms > 0};
+    memcpy(node->rank.salt, entry->salt, sizeof node->rank.salt);
+    if (until_ms)
+        jobs->fleet->recheck_ms = MIN_OF(jobs->fleet->recheck_ms, until_ms);
+}
+
+static void hash_member(const struct jobs *jobs, const struct members_node *member, struct hasher *hasher)
+{
+    bool is_counted = members_is_counted(member);
+    hasher_add(hasher, member->id.b, sizeof member->id.b);
+    bool can_store = member->storage != MEMBER_STORAGE_FAILED;
+    hasher_add_u64(hasher, (uint64_t)member->clock_error_ms << 5 | (uint64_t)can_store << 4 |
+                               (uint64_t)member->clock_trusted << 3 | (uint64_t)member->accepts_work << 2 |
+                               (uint64_t)is_counted << 1 |
+                               (uint64_t)(!is_counted && fleet_is_offline(jobs->fleet, &member->id)));
+    // This time changes whenever the member comes back, so even a very short absence changes the hash
+    hasher_add_u64(hasher, member->confirmed_ms);
+    hasher_add_u64(hasher, member->zones.knows_none);
+    hasher_add(hasher, (const uint8_t *)member->zones.unknown, sizeof member->zones.unknown);
+    for (size_t i = 0; i < member->capacity.count; i++) {
+        hasher_add_text(hasher, member->capacity.items[i].name);
+        hasher_add_u64(hasher, member->capacity.items[i].amount);
+    }
+}
+
+struct hash owner_view_hash(const struct jobs *jobs)
+{
+    const struct members *members = gossip_members(jobs->fleet->gossip);
+    struct hasher hasher;
+    hasher_start(&hasher, "katydid-owner-view-1");
+    hasher_add_u64(&hasher, jobs->self->directory.generation);
+    hasher_add_u64(&hasher, (uint64_t)clock_error_ms(jobs->self) << 3 |
+                                (uint64_t)(jobs->self->storage != EVENT_STORAGE_FAILED) << 2 |
+                                (uint64_t)clock_is_trusted(jobs->self) << 1 |
+                                (uint64_t)fleet_takes_work(jobs->fleet));
+    for (size_t i = 0; i < members->count; i++)
+        if (!members_is_self(members, members->nodes[i]))
+            hash_member(jobs, members->nodes[i], &hasher);
+    return hasher_finish(&hasher);
+}
+
+const struct owner_view *owner_view_get(struct jobs *jobs)
+{
+    struct owner_view *view = &jobs->owners.view;
+    const struct owner_view_key key = {.now_ms = jobs->self->now_ms,
+                                       .members = gossip_members(jobs->fleet->gossip)->change_count,
+                                       .directory = jobs->self->directory.generation,
+                                       .returned_ms = jobs->fleet->returned_ms,
+                                       .clock_error_ms = clock_error_ms(jobs->self),
+                                       .takes_work = fleet_takes_work(jobs->fleet),
+                                       .trusts_clock = clock_is_trusted(jobs->self),
+                                       .can_store = fleet_can_store(jobs->fleet, &jobs->self->id)};
+    if (view->count && memcmp(&key, &view->key, sizeof key) == 0)
+        return view;
+    view->key = key;
+    view->count = 0;
+    for (const struct directory_node *entry = NULL; (entry = directory_next(&jobs->self->directory, entry));)
+        if (!entry->is_revoked && fleet_is_counted(jobs->fleet, &entry->id))
+            add(jobs, view, entry);
+    view->own = NULL;
+    for (size_t i = 0; i < view->count; i++)
+        if (node_id_equal(&view->nodes[i].rank.id, &jobs->self->id))
+            view->own = &view->nodes[i];
+    return view;
+}

@@ -1,0 +1,43 @@
+// owner_view_cache.h - cached per-node inputs to owner ranking that do not depend on the job.
+//
+// A membership change makes this node re-rank all jobs. The most expensive inputs (whether a node is counted,
+// accepts work, trusts its clock or has just returned) are the same for every job, so they are computed once.
+#ifndef NODE_CORE_JOB_OWNER_VIEW_CACHE_H
+#define NODE_CORE_JOB_OWNER_VIEW_CACHE_H
+
+#include "gossip/rendezvous.h"
+#include "proto/base/ids.h"
+
+struct jobs;
+
+// A node that takes part in the ranking: it has been heard from, is not dead, and has a valid key
+struct owner_view_node {
+    const struct directory_node *entry;
+    struct rendezvous_node rank;
+    const struct member_zones *zones; // the time zones that the node lacks
+    uint32_t clock_error_ms;
+    bool trusts_clock;
+    bool takes_work;
+    bool can_store;    // the node's disk has not failed
+    bool is_returning; // just back online: acts as a replica, and owns jobs only as a last resort
+};
+
+struct owner_view {
+    struct owner_view_node *nodes; // owned, sorted by id; the pointers inside are borrowed
+    size_t count, capacity;
+    // This node's entry, or NULL if this node does not take part in the ranking
+    const struct owner_view_node *own;
+    // Cache key: the view is rebuilt when any of these inputs changes.
+    struct owner_view_key {
+        uint64_t now_ms, members, directory, returned_ms, clock_error_ms;
+        uint64_t takes_work, trusts_clock, can_store;
+    } key;
+};
+
+// Returns a hash of all node state that affects ownership. Membership changes often, but jobs need re-ranking
+// only when this hash changes.
+struct hash owner_view_hash(const struct jobs *jobs);
+// Returns the current view. The next call may invalidate it.
+const struct owner_view *owner_view_get(struct jobs *jobs);
+
+#endif

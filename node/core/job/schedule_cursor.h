@@ -1,0 +1,31 @@
+// schedule_cursor.h - the schedule cursor of one trigger: the time up to which every occurrence has been
+// decided.
+//
+// An occurrence is decided once it has a claim or a skip record. The scheduler only looks for due times
+// after the cursor, so moving it back can run an occurrence twice and moving it too far loses one. All times
+// are wall-clock milliseconds. Other modules read the members, but only schedule_cursor.c writes them.
+#ifndef NODE_CORE_JOB_SCHEDULE_CURSOR_H
+#define NODE_CORE_JOB_SCHEDULE_CURSOR_H
+
+#include <stdint.h>
+
+struct cursor {
+    int64_t decided_ms;    // every occurrence up to and including this time has been claimed or skipped
+    int64_t written_ms;    // the position last written to disk
+    int64_t loaded_ms;     // the position read from disk at startup, or 0 if none
+    int64_t first_skip_ms; // start of the earliest skip record read at startup, or 0 if none
+};
+
+// Moves the cursor forward to a time that this node computed. Asserts that the time is not before the cursor.
+void cursor_advance(struct cursor *cursor, int64_t to_ms);
+// Moves the cursor to the later of its position and `to_ms`. Accepts any value, so use it for peer input.
+void cursor_merge(struct cursor *cursor, int64_t to_ms);
+// Moves the cursor forwards or backwards. Use it only for a new schedule version, after a clock jump, or to
+// replace a skip record with a longer one that has the same start.
+void cursor_reset(struct cursor *cursor, int64_t to_ms);
+
+void cursor_mark_written(struct cursor *cursor); // call after queueing a write of the current position
+void cursor_mark_loaded(struct cursor *cursor);  // call after the position was restored from disk
+void cursor_note_loaded_skip(struct cursor *cursor, int64_t start_ms); // call for each skip record loaded
+
+#endif

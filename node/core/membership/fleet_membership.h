@@ -1,0 +1,160 @@
+// fleet_membership.h - fleet membership as the core sees it: which nodes are online and what each may do.
+//
+// The gossip layer (gossip/gossip.h) detects failures and decides what to send. This module signs and
+// verifies its records (fleet_membership.c) and presents its state to the rest of the core and to users
+// (fleet_view.c). handlers/membership_change.h reacts to membership changes; transport/datagram_peers.h
+// encrypts and decrypts the packets.
+#ifndef NODE_CORE_MEMBERSHIP_FLEET_MEMBERSHIP_H
+#define NODE_CORE_MEMBERSHIP_FLEET_MEMBERSHIP_H
+
+#include "gossip/rumor_queue.h"
+#include "node/core/clone/clone_state.h"
+#include "node/core/effect.h"
+#include "proto/base/address.h"
+#include "proto/base/base.h"
+#include "proto/base/bytes.h"
+#include "proto/base/limits.h"
+#include "proto/record/member_records.h"
+#include "proto/record/signed_envelope.h"
+
+struct directory_node;
+struct gossip_record;
+
+enum {
+    FLEET_CLASS_RECORD = RUMOR_APP, // rumor that carries a complete signed record
+    FLEET_CLASS_ID = RUMOR_APP + 1, // rumor that carries the id of a larger record to fetch
+    // A node that came back online within this time may know of takeovers that we missed
+    FLEET_HOUR_MS = 3600 * 1000,
+};
+
+struct fleet {
+    struct self *self;
+    struct clone clone;
+    struct gossip *gossip; // owned; NULL until the disk is loaded, because gossip starts from the known nodes
+    struct buffer *stored; // owned; membership records from disk, held until gossip starts
+    size_t stored_count, stored_capacity;
+    struct address seeds[LIMIT_ADDRESS_COUNT_MAX];
+    size_t seed_count;
+    // Change counters of the job table, the directory and the events when they were last passed to gossip.
+    uint64_t table_generation, directory_generation, event_generation;
+    uint64_t returned_ms; // monotonic time at which this node started or woke from a suspension
+    // Monotonic time at which a node that just came back online may own jobs again, or UINT64_MAX
+    uint64_t recheck_ms;
+    uint8_t free_slots; // free run slots on this node
+    bool is_dirty;      // the owners of all jobs must be recomputed
+    bool has_changed;   // a member changed, so ownership may need recomputing
+};
+
+enum fleet_state {
+    FLEET_UNHEARD, // in the directory, but not heard from since this node started
+    FLEET_ALIVE,
+    FLEET_SUSPECT,
+    FLEET_DEAD,
+    FLEET_LEFT, // left voluntarily or was expelled
+};
+
+// --- this node ---
+
+// True if this node is expelled or is the inactive copy of a cloned node
+bool fleet_is_out(const struct fleet *fleet);
+// Returns true if this node accepts jobs. It does not if it is drained, has no slots, or its disk is full or
+// failed.
+bool fleet_takes_work(const struct fleet *fleet);
+bool fleet_is_alone(const struct fleet *fleet);    // true if this node knows of no other live member
+bool fleet_is_isolated(const struct fleet *fleet); // true if no peer answers this node
+// Returns true once every node has replied or timed out since this node started or woke up.
+bool fleet_is_settled(const struct fleet *fleet);
+// Returns true while this node is bootstrapping into a large fleet and learns of many nodes at once.
+bool fleet_is_starting(const struct fleet *fleet);
+// Returns how long a node that has just come back online must wait before it may own jobs: twice the failure
+// detector's minimum suspicion time. Meanwhile the node acts only as a replica.
+uint64_t fleet_returning_ms(const struct fleet *fleet);
+
+// --- this node's view of any node ---
+
+enum fleet_state fleet_state_of(const struct fleet *fleet, const struct node_id *id);
+bool fleet_is_expelled(const struct fleet *fleet, const struct node_id *id);
+// Returns true if the node counts as a live member: it has been heard from, is alive or suspect, and has a
+// valid key. Only such a node may be a replica.
+bool fleet_is_counted(const struct fleet *fleet, const struct node_id *id);
+// Returns true if the node is a live member that accepts work. The extra wait for a node that has just come
+// back online is applied separately, in job/owner_view_cache.h.
+bool fleet_may_own(const struct fleet *fleet, const struct node_id *id);
+// Returns true if the node is a live member and its disk is not known to have failed.
+bool fleet_can_store(const struct fleet *fleet, const struct node_id *id);
+// Returns true if there is no need to wait for the node: it is dead, has left, or did not reply in time after
+// this node started or woke up. A node that just restarted is still waited for, because it may know of runs
+// that no other node does.
+bool fleet_is_offline(const struct fleet *fleet, const struct node_id *id);
+// Gets the node's network address. Returns false if none is known.
+bool fleet_address(const struct fleet *fleet, const struct node_id *id, struct address *ret_address);
+// Returns the error of the node's clock, as the node itself reports it
+uint32_t fleet_clock_error_ms(const struct fleet *fleet, const struct node_id *id);
+// Returns true if the node trusts its clock and its error is at most `error_max_ms` (0 for no limit).
+bool fleet_trusts_clock(const struct fleet *fleet, const struct node_id *id, uint64_t error_max_ms);
+// Returns true if the node knows the time zone with this tag (proto/record/member_records.h).
+bool fleet_knows_zone(const struct fleet *fleet, const struct node_id *id, uint32_t tag);
+// Returns the resources that the node last advertised, or NULL if it has advertised none.
+const struct resources *fleet_capacity(const struct fleet *fleet, const struct node_id *id);
+// Returns the node's free run slots. Exact for this node; for a peer it is a hint from its last ping.
+uint8_t fleet_free_slots(const struct fleet *fleet, const struct node_id *id);
+// Returns a peer's generation, which increases each time its agent starts, or 0 if unknown
+uint64_t fleet_generation(const struct fleet *fleet, const struct node_id *id);
+
+// Lists up to `capacity` live peers whose state changed within the last `within_ms`, or all live peers if
+// that is UINT64_MAX. Returns their number.
+size_t fleet_list(const struct fleet *fleet, uint64_t within_ms, struct node_id *ids, size_t capacity);
+
+// --- display ---
+
+// Returns the node's name, "" for the zero id, or "?" for an unknown id.
+const char *fleet_node_name(const struct fleet *fleet, const struct node_id *id);
+// Finds a node by name, preferring one that is present if the name was reused. Returns false if no node ever
+// had it.
+bool fleet_find_node(const struct fleet *fleet, const char *name, struct node_id *ret_id) WARN_UNUSED;
+// Returns true for an absent node that is no longer expected: its name was reused, or it was admitted over a
+// day ago and this node has never heard of it.
+bool fleet_is_obsolete(const struct fleet *fleet, const struct directory_node *node);
+// Fills in a row for the `members` command. The row points into `node` and `address`.
+void fleet_show_member(const struct fleet *fleet, const struct directory_node *node,
+                       struct control_member *ret_member, char address[ADDRESS_TEXT_SIZE]);
+// Adds to the counts of alive, suspect and dead members.
+void fleet_count_members(const struct fleet *fleet, struct control_status *status);
+
+// --- announcements by this node ---
+
+// Announces this node's state to the fleet again; call when the content of its alive record changes
+void fleet_renew(struct fleet *fleet);
+void fleet_renew_later(struct fleet *fleet); // like fleet_renew(), for non-urgent changes
+void fleet_dirty(struct fleet *fleet);       // requests re-ranking of all jobs
+void fleet_set_free_slots(struct fleet *fleet, size_t count);
+void fleet_leave(struct fleet *fleet); // signs and gossips this node's permanent departure
+// Builds this node's current alive record. It points to the node's addresses, so sign it immediately.
+struct member_alive fleet_describe_self(const struct fleet *fleet, uint64_t incarnation);
+// Signs `body`, appends the envelope to `out` and frees `body`. Returns a gossip record that points into
+// `out`.
+struct gossip_record fleet_sign(struct fleet *fleet, enum envelope_kind kind, struct buffer *body,
+                                struct buffer *out);
+// Signs a new alive record, to be sent to a clone, and appends it to `out`.
+void fleet_sign_self(struct fleet *fleet, struct buffer *out);
+// Gossips a record that is new to this node. `from` is the node that sent it, or NULL.
+void fleet_spread(struct fleet *fleet, const struct record_id *id, struct bytes envelope,
+                  const struct node_id *from);
+
+// --- records from other nodes ---
+
+// Verifies a membership record (kinds 0x30-0x32) and passes it to gossip. The caller fills in `from`,
+// `is_repair` and `vouched_ms` of `record`. Returns false if the signer is not in the directory yet; the
+// caller may retry later.
+bool fleet_add_record(struct fleet *fleet, struct bytes bytes, struct gossip_record *record);
+// Reports that a datagram to `to` could not be sent, so that the node at that address is probed indirectly at
+// once.
+void fleet_send_failed(struct fleet *fleet, const struct address *to);
+
+// Each node's latest membership record is persisted, so that its address is known after a restart.
+void fleet_load_member(struct fleet *fleet, struct bytes envelope); // call while loading the disk
+// Persists a node's membership record, or deletes it if `record` is empty.
+void fleet_write_member(struct fleet *fleet, const struct node_id *id, enum effect_write_class class,
+                        struct bytes record);
+
+#endif

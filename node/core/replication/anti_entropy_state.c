@@ -1,0 +1,144 @@
+#include "node/core/replication/anti_entropy.h"
+
+#include "gossip/gossip.h"
+#include "gossip/members.h"
+#include "gossip/random.h"
+#include "node/core/job/jobs.h"
+#include "node/core/membership/fleet_membership.h"
+#include "node/core/replication/ledger.h"
+#include "node/core/state/outbox.h"
+#include "node/core/state/query_id.h"
+#include "node/core/state/self.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+void anti_entropy_scan_deinit(struct anti_entropy_scan *scan)
+{
+    for (size_t i = 0; i < scan->held_count; i++)
+        free((void *)(uintptr_t)scan->held[i].data);
+    free(scan->held);
+}
+
+void anti_entropy_page_clear(struct anti_entropy_page *page)
+{
+    for (size_t i = 0; i < page->peer_count; i++)
+        buffer_deinit(&page->peers[i].ids);
+    page->job_count = page->peer_count = page->reading = 0;
+    page->deadline_ms = 0;
+}
+
+void anti_entropy_deinit(struct anti_entropy *anti_entropy)
+{
+    anti_entropy_page_clear(&anti_entropy->page);
+    free(anti_entropy->page.jobs);
+    free(anti_entropy->page.peers);
+    for (size_t i = 0; i < anti_entropy->scan_count; i++)
+        anti_entropy_scan_deinit(&anti_entropy->scans[i]);
+    free(anti_entropy->scans);
+    for (size_t i = 0; i < anti_entropy->request_count; i++)
+        free(anti_entropy->requests[i].compared);
+    free(anti_entropy->requests);
+    settled_jobs_deinit(&anti_entropy->settled);
+    *anti_entropy = (struct anti_entropy){0};
+}
+
+void anti_entropy_begin(struct ledger *ledger, const struct anti_entropy_scan *shape,
+                        struct effect_query *query)
+{
+    struct anti_entropy *state = &ledger->anti_entropy;
+    struct anti_entropy_scan *scan = APPEND(state->scans, state->scan_count, state->scan_capacity);
+    *scan = *shape;
+    scan->query = query->query = query_id_new(ledger->self, QUERY_ANTI_ENTROPY);
+    outbox_query(&ledger->self->outbox, query);
+}
+
+// Builds the disk query for the part of a job's history that is compared. It covers only the range that both
+// nodes retain, so that records which one node has already pruned do not show up as a difference.
+struct effect_query anti_entropy_query(const struct ledger *ledger, enum effect_query_kind kind,
+                                       const char *name, int64_t from_ms, int64_t moment_ms)
+{
+    struct jobs_retention history = jobs_retention(ledger->jobs, name);
+    return (struct effect_query){.kind = kind,
+                                 .job = name,
+                                 .since_ms = MAX_OF(history.since_ms, from_ms),
+                                 .until_ms = moment_ms,
+                                 .keep_runs = from_ms ? history.drop_runs : history.keep_runs,
+                                 .limit = ANTI_ENTROPY_ITEM_COUNT_MAX};
+}
+
+// --- invalidating sync state ---
+
+bool anti_entropy_is_per_node(const struct ledger *ledger, const char *name)
+{
+    const struct job *job = jobs_find(ledger->jobs, name);
+    return job && job->spec.is_per_node;
+}
+
+// Returns a random delay that grows with the fleet size, because many nodes sync with the same few replicas.
+static uint64_t delay_ms(struct ledger *ledger)
+{
+    size_t live = members_live_count(gossip_members(ledger->fleet->gossip));
+    return ANTI_ENTROPY_SETTLE_MS + random_below(&ledger->self->random, live * ANTI_ENTROPY_SPREAD_MS + 1);
+}
+
+void anti_entropy_recheck(struct ledger *ledger)
+{
+    struct anti_entropy *state = &ledger->anti_entropy;
+    uint64_t start_ms =
+        ledger->self->now_ms + (ledger->fleet->gossip ? delay_ms(ledger) : ANTI_ENTROPY_SETTLE_MS);
+    state->start_ms = state->is_wanted ? MIN_OF(state->start_ms, start_ms) : start_ms;
+    state->is_wanted = true;
+    state->retry_ms = ANTI_ENTROPY_RETRY_MS;
+}
+
+void anti_entropy_forget(struct ledger *ledger)
+{
+    ledger->anti_entropy.serial++;
+    ledger->anti_entropy.settled.count = 0;
+    anti_entropy_recheck(ledger);
+}
+
+void anti_entropy_changed(struct ledger *ledger, const struct node_id *node)
+{
+    ledger->anti_entropy.serial++;
+    settled_jobs_drop_node(&ledger->anti_entropy.settled, &ledger->self->id, node);
+    anti_entropy_recheck(ledger);
+}
+
+static const struct anti_entropy_job *find_job(const struct anti_entropy_page *page, const char *name)
+{
+    for (size_t i = 0; i < page->job_count; i++)
+        if (strcmp(page->jobs[i].name, name) == 0)
+            return &page->jobs[i];
+    return NULL;
+}
+
+void anti_entropy_written(struct ledger *ledger, const char *name, const struct owner_rank *rank)
+{
+    struct anti_entropy *state = &ledger->anti_entropy;
+    const struct settled_replicas replicas =
+        settled_replicas_of(rank, anti_entropy_is_per_node(ledger, name));
+    const struct anti_entropy_job *job = find_job(&state->page, name);
+    bool is_compared = job && !settled_replicas_equal(&job->keys, &replicas);
+    // If the job's replicas changed during the comparison in progress, that comparison must not mark jobs as
+    // synced
+    state->serial += is_compared;
+    if (settled_jobs_drop_moved(&state->settled, name, &replicas) || is_compared)
+        anti_entropy_recheck(ledger);
+}
+
+void anti_entropy_received(struct ledger *ledger, const char *name, const struct node_id *signer)
+{
+    if (fleet_is_offline(ledger->fleet, signer)) { // the signer went offline before this record arrived
+        // An empty replica set makes the job sync again, whatever its replicas are.
+        anti_entropy_written(ledger, name, &(struct owner_rank){0});
+        return;
+    }
+    struct anti_entropy *state = &ledger->anti_entropy;
+    const struct anti_entropy_job *job = find_job(&state->page, name);
+    bool is_compared = job && !settled_replicas_has(&job->keys, signer);
+    state->serial += is_compared;
+    if (settled_jobs_drop_foreign(&state->settled, name, signer) || is_compared)
+        anti_entropy_recheck(ledger);
+}

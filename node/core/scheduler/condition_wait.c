@@ -1,0 +1,98 @@
+#include "node/core/scheduler/condition_wait.h"
+
+#include "node/calendar/due_times.h"
+#include "node/core/job/event_log.h"
+#include "node/core/job/jobs.h"
+#include "node/core/job/start_time_jitter.h"
+#include "node/core/run/coalesce_results.h"
+#include "node/core/run/local_runs.h"
+#include "node/core/scheduler/schedule.h"
+#include "node/core/state/self.h"
+#include "proto/reason/reason.h"
+
+// Returns the wall time from which the attempt's wait for its start conditions is measured. For a backfill
+// run, time spent waiting for earlier backfill runs does not count.
+int64_t condition_ready_ms(const struct schedule *schedule, const struct jobs_pending *pending)
+{
+    if (pending->is_held)
+        return pending->ready_ms;
+    return attempts_is_backfill(&pending->key) ? schedule->self->wall_ms : pending->start_ms;
+}
+
+// Returns when the trigger's next due time supersedes this attempt, or INT64_MAX if it never does.
+static int64_t replaced_ms(const struct schedule *schedule, const struct job *job, const struct run *run)
+{
+    enum definition_busy busy = jobs_definition(schedule->jobs, job)->busy;
+    struct attempts_key next = run->key;
+    bool is_of_calendar = hash_is_zero(&next.cause) && next.schedule_version == job->spec.schedule_version &&
+                          next.trigger < job->trigger_count && job->triggers[next.trigger].compiled;
+    if (!is_of_calendar || busy == DEFINITION_BUSY_QUEUE || busy == DEFINITION_BUSY_ALLOW ||
+        !due_next(job->triggers[next.trigger].compiled, run->key.due_ms, &next.due_ms))
+        return INT64_MAX;
+    int64_t next_ms = start_time_first_ms(schedule->jobs, job, &next, next.due_ms);
+    // A next due time that had already passed when this attempt became ready, as in catch-up, does not
+    // supersede it
+    return next_ms > run->ready_ms ? next_ms : INT64_MAX;
+}
+
+static size_t count_held(const struct job *job)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < job->pending.count; i++)
+        count += job->pending.items[i].is_held;
+    return count;
+}
+
+static uint64_t round_to_seconds(int64_t span_ms)
+{
+    return (uint64_t)MAX_OF(span_ms + 500, 0) / 1000 * 1000;
+}
+
+static void skip(struct schedule *schedule, struct job *job, const struct run *run, const char *reading,
+                 const char *note)
+{
+    struct reason reason = {0};
+    reason_append(&reason, reading);
+    if (run->was_held)
+        reason_append(
+            &reason,
+            reason_make(REASON_WAITED, round_to_seconds(schedule->self->wall_ms - run->ready_ms)).packed);
+    reason_append(&reason, note);
+    schedule_close(schedule, job, &run->key, LEDGER_SKIPPED, reason.packed);
+}
+
+static void schedule_recheck(const struct schedule *schedule, struct job *job, const struct run *run,
+                             int64_t until_ms)
+{
+    int64_t wall_ms = schedule->self->wall_ms;
+    int64_t pause_ms =
+        MIN_OF(MAX_OF((wall_ms - run->ready_ms) / 10, CONDITION_POLL_MS_MIN), CONDITION_POLL_MS_MAX);
+    const struct jobs_pending pending = {.key = run->key,
+                                         .attempt = run->attempt,
+                                         // With any cause other than FRAME_QUEUED, the runner would reject
+                                         // the attempt as late.
+                                         .cause = FRAME_QUEUED,
+                                         .is_held = true,
+                                         .ready_ms = run->ready_ms,
+                                         .start_ms = MIN_OF(wall_ms + pause_ms, until_ms),
+                                         .step_ms = coalesce_step_ms(job, &run->key)};
+    jobs_add_pending(job, &pending);
+}
+
+void condition_hold(struct schedule *schedule, struct job *job, const struct run *run, const char *reading)
+{
+    assert(job->row && owner_state_may_start(&job->ownership));
+    int64_t wall_ms = schedule->self->wall_ms;
+    int64_t limit_ms = run->ready_ms + (int64_t)jobs_definition(schedule->jobs, job)->wait_limit_ms;
+    int64_t until_ms = MIN_OF(limit_ms, replaced_ms(schedule, job, run) - CONDITION_POLL_MS_MIN);
+    if (wall_ms >= until_ms) {
+        skip(schedule, job, run, reading, wall_ms < limit_ms ? REASON_CONST(SUPERSEDED) : "");
+    } else if (count_held(job) >= SCHEDULE_QUEUE_MAX) {
+        skip(schedule, job, run, reading, REASON_CONST(TOO_MANY_WAITING));
+    } else {
+        if (!run->was_held)
+            event_log_add(schedule->self, job, &run->key, REASON_LOG_CONDITION_WAIT,
+                          round_to_seconds(until_ms - wall_ms), reading);
+        schedule_recheck(schedule, job, run, until_ms);
+    }
+}

@@ -1,0 +1,361 @@
+#include "node/core/scheduler/failover_recovery.h"
+
+#include "crdt/hlc_stamp.h"
+#include "crdt/job_table.h"
+#include "gossip/gossip.h"
+#include "node/calendar/due_times.h"
+#include "node/core/job/event_log.h"
+#include "node/core/job/jobs.h"
+#include "node/core/job/owner_ranking.h"
+#include "node/core/job/start_time_jitter.h"
+#include "node/core/membership/fleet_membership.h"
+#include "node/core/run/local_runs.h"
+#include "node/core/scheduler/fanout.h"
+#include "node/core/scheduler/misfire_catch_up.h"
+#include "node/core/scheduler/schedule.h"
+#include "node/core/state/self.h"
+#include "node/core/triggers/sources/run_cause.h"
+#include "node/ledger/attempts.h"
+#include "node/ledger/occurrence_id.h"
+#include "node/ledger/retry_backoff.h"
+#include "proto/base/ids.h"
+#include "proto/local/runner_frame.h"
+#include "proto/reason/reason.h"
+#include "proto/record/change_records.h"
+#include "proto/record/definition.h"
+#include "proto/record/ledger_records.h"
+
+#include <string.h>
+
+void recovery_request_job(const struct run_request *request, char name[NAME_JOB_SIZE])
+{
+    name_join_job(request->namespace_name, request->name, name);
+}
+
+bool recovery_targets_self(const struct schedule *schedule, const struct run_request *request)
+{
+    return !request->target_count ||
+           node_id_is_among(&schedule->self->id, request->targets, request->target_count);
+}
+
+static bool targets_due(const struct run_request *request, const struct attempts_row *due)
+{
+    return run_id_equal(&request->run, &(struct run_id){{0}}) || attempts_find_attempt(due, &request->run);
+}
+
+bool recovery_is_cancelled(const struct schedule *schedule, const struct job *job,
+                           const struct attempts_row *due, int64_t since_ms)
+{
+    for (const struct table_run_request *row = NULL;
+         (row = table_next_run_request(&schedule->self->table, row));) {
+        const struct run_request *request = &row->body;
+        char name[NAME_JOB_SIZE];
+        recovery_request_job(request, name);
+        if (request->action == RUN_REQUEST_CANCEL && !table_run_request_is_denied(row) &&
+            recovery_targets_self(schedule, request) && request->incarnation == job->incarnation &&
+            strcmp(name, job->name) == 0 && targets_due(request, due) &&
+            stamp_wall_ms(request->stamp) >= since_ms)
+            return true;
+    }
+    return false;
+}
+
+struct plan { // how to recover one due time
+    struct attempts_key key;
+    // The claimed attempt that has no result, or NULL if the next attempt is not claimed yet
+    const struct attempt *open;
+    uint32_t attempt;
+    int64_t since_ms, start_ms; // when the wait began, and the earliest start
+    int64_t first_ms;           // earliest start on any node; lateness is measured from here
+    bool is_lost;               // the node that was executing the unfinished attempt is dead
+    bool may_have_run;
+    // Two nodes died while running this due time, so it is not run again (ledger/retry_backoff.h)
+    bool is_quarantined;
+    struct retry_crashes crashed;
+    bool is_after_loss;
+    int64_t queued_ms;    // wall time at which the attempt was first queued here, or 0 if never
+    bool is_beyond_limit; // the next attempt would start after the total time limit
+};
+
+static bool is_reported(const struct schedule *schedule, const struct job *job, const struct attempt *attempt)
+{
+    return ledger_epoch_compare(&attempt->running, &job->ownership.epoch) == 0 &&
+           !fleet_is_offline(schedule->fleet, &attempt->executor);
+}
+
+// Returns true if the due time is in progress: pending or running here, running on a live remote executor, or
+// fanned out.
+static bool is_in_progress(const struct schedule *schedule, const struct job *job,
+                           const struct attempts_row *due)
+{
+    for (size_t i = 0; i < due->attempt_count; i++) {
+        const struct attempt *attempt = &due->attempts[i];
+        bool is_local = node_id_equal(&attempt->executor, &schedule->self->id);
+        if (attempt->status == LEDGER_OPEN &&
+            (is_local ? runs_has(schedule->runs, &attempt->run) : is_reported(schedule, job, attempt)))
+            return true;
+    }
+    return attempts_find_fanout(due) || schedule_is_waiting(job, &due->key);
+}
+
+// Returns true if the executor of an unfinished attempt is dead, so that the attempt may have run. Otherwise
+// the executor abandoned the attempt in a takeover, suspend or restart.
+static bool is_lost(const struct schedule *schedule, const struct attempt *attempt)
+{
+    bool is_local = node_id_equal(&attempt->executor, &schedule->self->id);
+    assert(attempt->status == LEDGER_OPEN);
+    return !is_local && fleet_is_offline(schedule->fleet, &attempt->executor);
+}
+
+static int64_t window_ms(const struct schedule *schedule, const struct job *job, const struct plan *plan)
+{
+    const struct attempts_key *key = &plan->key;
+    bool may_be_missed = (plan->open || plan->is_after_loss) && key->trigger < job->trigger_count &&
+                         job->triggers[key->trigger].compiled;
+    if (attempts_is_event(key)) // boot triggers get a longer window, as the agent may start long after boot
+        return cause_kind(schedule->sources, job, key->trigger) == FRAME_BOOT ? CAUSE_BOOT_MS : CAUSE_LATE_MS;
+    if (attempts_is_backfill(key))
+        return LIMIT_RUN_REQUEST_MS_MAX;
+    return misfire_late_ms(jobs_definition(schedule->jobs, job),
+                           may_be_missed ? &job->triggers[key->trigger] : NULL, key->due_ms);
+}
+
+// Returns true if a later due time of the trigger has passed, even an unclaimed one, and will be caught up
+// instead.
+static bool has_later(const struct schedule *schedule, const struct job *job, const struct plan *plan)
+{
+    const struct due *due =
+        plan->key.trigger < job->trigger_count ? job->triggers[plan->key.trigger].compiled : NULL;
+    int64_t later_ms, end_ms;
+    return due && hash_is_zero(&plan->key.cause) &&
+           plan->key.schedule_version == job->spec.schedule_version &&
+           due_next(due, plan->key.due_ms, &later_ms) && later_ms <= schedule->self->wall_ms &&
+           !due_is_blacked_out(due, later_ms, &end_ms);
+}
+
+// Returns true if a later due time of the same trigger supersedes this one. Only the latest is caught up,
+// unless the job catches up on all.
+static bool is_superseded(const struct schedule *schedule, const struct job *job, const struct plan *plan)
+{
+    const struct definition *definition = jobs_definition(schedule->jobs, job);
+    if (definition->catch_up == DEFINITION_CATCH_UP_ALL || definition->busy == DEFINITION_BUSY_ALLOW ||
+        plan->attempt > 1)
+        return false;
+    for (size_t i = 0; i < job->attempts.count; i++) {
+        const struct attempts_key *other = &job->attempts.items[i].key;
+        if (other->trigger == plan->key.trigger && other->schedule_version == plan->key.schedule_version &&
+            other->due_ms > plan->key.due_ms && other->due_ms <= schedule->self->wall_ms &&
+            hash_is_zero(&other->cause) && hash_is_zero(&plan->key.cause))
+            return true;
+    }
+    return has_later(schedule, job, plan);
+}
+
+// Returns the final status to record for the due time, or LEDGER_OPEN if it should be claimed again.
+static enum ledger_status closing_status(const struct schedule *schedule, const struct job *job,
+                                         const struct attempts_row *due, const struct plan *plan)
+{
+    bool is_current = plan->key.schedule_version == job->spec.schedule_version ||
+                      plan->key.trigger == OCCURRENCE_RUN_REQUEST;
+    const struct definition *definition = jobs_definition(schedule->jobs, job);
+    bool is_too_late =
+        plan->is_beyond_limit ||
+        (!plan->queued_ms && plan->first_ms + window_ms(schedule, job, plan) < schedule->self->wall_ms) ||
+        start_time_is_expired(schedule->jobs, job, &plan->key);
+    enum ledger_status given_up = plan->may_have_run ? LEDGER_LOST : LEDGER_MISSED;
+    if (recovery_is_cancelled(schedule, job, due, plan->since_ms))
+        return LEDGER_CANCELLED;
+    if (plan->is_quarantined)
+        return LEDGER_LOST;
+    if (plan->may_have_run && (is_too_late || definition->on_lost == DEFINITION_ON_LOST_REPORT ||
+                               attempts_last_attempt(due) >= retry_attempts_max(definition)))
+        return LEDGER_LOST;
+    if (!is_current || is_too_late || attempts_last_attempt(due) >= LIMIT_ATTEMPT_MAX)
+        return LEDGER_MISSED;
+    return !plan->queued_ms && is_superseded(schedule, job, plan) ? given_up : LEDGER_OPEN;
+}
+
+static void close_due(struct schedule *schedule, struct job *job, const struct plan *plan,
+                      enum ledger_status status)
+{
+    struct reason reason = {0};
+    assert(plan->open || plan->attempt > 1);
+    if (status == LEDGER_CANCELLED)
+        reason = reason_make(REASON_RETRY_CANCELLED, plan->attempt);
+    else if (plan->is_quarantined)
+        reason =
+            reason_make(REASON_RETRY_QUARANTINED, fleet_node_name(schedule->fleet, &plan->crashed.ids[0]),
+                        fleet_node_name(schedule->fleet, &plan->crashed.ids[1]));
+    else if (status == LEDGER_MISSED && plan->is_beyond_limit)
+        reason = reason_make(REASON_RETRY_AFTER_TOTAL_LIMIT, plan->attempt);
+    else if (status == LEDGER_MISSED && start_time_is_expired(schedule->jobs, job, &plan->key))
+        reason_append(&reason, start_time_why_expired(schedule->jobs, job, &plan->key));
+    else if (!plan->open && plan->key.schedule_version != job->spec.schedule_version)
+        reason = reason_make(REASON_RETRY_SCHEDULE_CHANGED, plan->attempt);
+    else if (plan->attempt > 1 && !plan->is_lost)
+        reason = reason_make(REASON_RETRY_NO_NODE, plan->attempt);
+    else
+        reason = reason_make(plan->is_lost ? REASON_EXECUTOR_DIED : REASON_CLAIM_ABANDONED,
+                             fleet_node_name(schedule->fleet, &plan->open->executor));
+    schedule_close(schedule, job, &plan->key, status, reason.packed);
+}
+
+// Claims the due time again. The attempt number increases only if the previous attempt may have run.
+static void claim_again(struct schedule *schedule, struct job *job, const struct plan *plan)
+{
+    uint32_t attempt = plan->attempt + plan->may_have_run;
+    enum frame_cause cause = plan->key.trigger == OCCURRENCE_RUN_REQUEST ? FRAME_MANUAL
+                             : attempts_is_event(&plan->key)
+                                 ? cause_kind(schedule->sources, job, plan->key.trigger)
+                             : attempt > 1                              ? FRAME_RETRY
+                             : plan->start_ms < schedule->self->wall_ms ? FRAME_CATCH_UP
+                                                                        : FRAME_SCHEDULED;
+    struct jobs_pending pending = {.key = plan->key,
+                                   .attempt = attempt,
+                                   .start_ms = MAX_OF(MAX_OF(plan->start_ms, schedule->self->wall_ms),
+                                                      // Never start before the due time, even if the clock
+                                                      // was set back
+                                                      plan->key.due_ms),
+                                   .cause = (uint8_t)cause};
+    if (plan->queued_ms) {
+        pending.start_ms = MAX_OF(plan->queued_ms, plan->key.due_ms);
+        pending.cause = FRAME_QUEUED;
+    }
+    schedule_attempt(schedule, job, &pending);
+}
+
+static void execute_plan(struct schedule *schedule, struct job *job, const struct attempts_row *due,
+                         const struct plan *plan)
+{
+    enum ledger_status status = closing_status(schedule, job, due, plan);
+    const struct attempt *ended = attempts_last_ended(due);
+    if (plan->is_lost)
+        event_log_add(schedule->self, job, &plan->key, REASON_LOG_EXECUTOR_DIED,
+                      fleet_node_name(schedule->fleet, &plan->open->executor), plan->attempt);
+    if (status != LEDGER_OPEN) {
+        // Write a skip record only if a dependent job, or a task's fan-out run, may be waiting to learn that
+        // no retry will follow. In the other cases the due time already has an outcome.
+        if (plan->open || plan->is_quarantined || plan->is_beyond_limit ||
+            jobs_is_task(job, &plan->key.target))
+            close_due(schedule, job, plan, status);
+        return;
+    }
+    assert(plan->open || ended);
+    if (!plan->open)
+        event_log_add(schedule->self, job, &plan->key, REASON_LOG_RETRY, plan->attempt, ended->number,
+                      ledger_status_text(ended->status));
+    if (due->queued_ms) // clear the saved time of queueing, which applies only to the claim made below
+        attempts_find(&job->attempts, &plan->key)->queued_ms = 0;
+    claim_again(schedule, job, plan);
+}
+
+static int64_t first_claim_ms(const struct attempts_row *due)
+{
+    int64_t first_ms = INT64_MAX;
+    for (size_t i = 0; i < due->attempt_count; i++)
+        first_ms = MIN_OF(first_ms, due->attempts[i].claimed_ms);
+    return first_ms;
+}
+
+// Returns true if the due time lies after its trigger's cursor. Any claim for it arrived after the takeover
+// had fenced off its signer and has no effect, so the scheduler will claim the due time as usual.
+static bool is_undecided(const struct job *job, const struct attempts_key *key)
+{
+    for (size_t i = 0; i < job->trigger_count; i++)
+        if (job->triggers[i].trigger == key->trigger && job->spec.schedule_version == key->schedule_version)
+            return key->due_ms > job->triggers[i].cursor.decided_ms;
+    return false;
+}
+
+static bool is_refuted(const void *context, const struct attempt *attempt)
+{
+    const struct fleet *fleet = context;
+    const struct members_node *member = gossip_find(fleet->gossip, &attempt->executor);
+    bool is_same_process = member && members_is_trusted(member) && member->generation == attempt->generation;
+    return is_same_process || fleet_is_expelled(fleet, &attempt->executor);
+}
+
+struct retry_crashes recovery_crash_context(const struct schedule *schedule)
+{
+    return (struct retry_crashes){.is_refuted = is_refuted, .context = schedule->fleet};
+}
+
+// Adjusts the plan for a task, which is never too late because its fan-out run was already admitted. Returns
+// false if this node is not running that fan-out run.
+static bool plan_task(const struct schedule *schedule, const struct job *job, bool is_retry,
+                      struct plan *plan)
+{
+    const struct attempts_key key = attempts_parent_of(&plan->key);
+    const struct attempts_row *fanout = attempts_find(&job->attempts, &key);
+    if (!is_retry)
+        plan->start_ms = plan->first_ms = schedule->self->wall_ms;
+    plan->queued_ms = MAX_OF(plan->start_ms, schedule->self->wall_ms);
+    return fanout && attempts_find_fanout(fanout);
+}
+
+void recovery_of_due(struct schedule *schedule, struct job *job, const struct attempts_row *due)
+{
+    const struct attempt *open = attempts_open_attempt(due), *ended = attempts_last_ended(due);
+    struct plan plan = {.key = due->key};
+    bool has_time = due->key.due_ms && !attempts_is_backfill(&due->key);
+    struct retry retry;
+    if (retry_find(jobs_definition(schedule->jobs, job), due, &retry)) {
+        plan.open = retry.open;
+        plan.attempt = retry.attempt;
+        plan.since_ms = retry.since_ms;
+        plan.start_ms = plan.first_ms = retry.start_ms;
+        plan.is_beyond_limit = MAX_OF(retry.start_ms, schedule->self->wall_ms) >=
+                               start_time_limit_ms(schedule->jobs, job, &due->key);
+        plan.is_after_loss = has_time && ended && ended->status == LEDGER_LOST;
+        // After a lost attempt, measure lateness from the original due time. A much later rerun could repeat
+        // a run that peers have already forgotten.
+        if (plan.is_after_loss)
+            plan.first_ms =
+                MIN_OF(plan.first_ms, start_time_first_ms(schedule->jobs, job, &due->key, due->key.due_ms));
+    } else if (due->status == LEDGER_OPEN && open) {
+        plan.open = open;
+        plan.attempt = open->number;
+        plan.since_ms = has_time ? due->key.due_ms : due->attempts[0].claimed_ms;
+        plan.start_ms = start_time_ms(schedule->jobs, job, &due->key, first_claim_ms(due));
+        plan.first_ms =
+            MIN_OF(plan.start_ms, start_time_first_ms(schedule->jobs, job, &due->key, plan.since_ms));
+    } else {
+        return;
+    }
+    assert(plan.attempt > 0);
+    bool is_suspended = !plan.open && (job->spec.is_paused || job->spec.is_denied);
+    if (is_suspended || is_undecided(job, &due->key) || is_in_progress(schedule, job, due))
+        return;
+    if (!job->spec.is_per_node && attempts_is_unqueried(&job->attempts, due, &job->ownership.epoch)) {
+        owner_recheck_later(schedule->jobs, job);
+        return;
+    }
+    if (plan.open && fanout_resume(schedule, job, due, plan.attempt))
+        return;
+    if (plan.open)
+        plan.is_lost = is_lost(schedule, plan.open);
+    if (plan.open && node_id_equal(&plan.open->epoch.node, &schedule->self->id))
+        plan.queued_ms = due->queued_ms;
+    if (jobs_is_task(job, &due->key.target) && !plan_task(schedule, job, ended != NULL, &plan))
+        return;
+    plan.may_have_run = plan.is_lost && plan.first_ms <= schedule->self->wall_ms;
+    plan.crashed = recovery_crash_context(schedule);
+    plan.is_quarantined = retry_is_poison(due, plan.may_have_run ? plan.open : NULL, &plan.crashed);
+    execute_plan(schedule, job, due, &plan);
+}
+
+bool recovery_if_claimed(struct schedule *schedule, struct job *job, const struct attempts_key *key)
+{
+    const struct attempts_row *due = attempts_find(&job->attempts, key);
+    if (due && !schedule_is_waiting(job, key))
+        recovery_of_due(schedule, job, due);
+    return due != NULL;
+}
+
+void recovery_after_end(struct schedule *schedule, struct job *job, const struct attempts_key *key)
+{
+    const struct attempts_row *due = attempts_find(&job->attempts, key);
+    struct retry retry;
+    if (due && due->status != LEDGER_OK && retry_find(jobs_definition(schedule->jobs, job), due, &retry))
+        recovery_of_due(schedule, job, due);
+}

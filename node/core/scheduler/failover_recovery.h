@@ -1,0 +1,41 @@
+// failover_recovery.h - failover and retry of individual due times that need a run but have none in progress.
+//
+// This covers claims whose executor died, was suspended, restarted or abandoned them in a takeover, and
+// failed attempts that are due for a retry (ledger/retry_backoff.h). The owner either claims the due time
+// again or closes it with a skip record: too late, superseded, cancelled or lost too often.
+#ifndef NODE_CORE_SCHEDULER_FAILOVER_RECOVERY_H
+#define NODE_CORE_SCHEDULER_FAILOVER_RECOVERY_H
+
+#include "proto/base/name_validation.h"
+
+#include <stdbool.h>
+#include <stdint.h>
+
+struct job;
+struct attempts_row;
+struct attempts_key;
+struct run_request;
+struct retry_crashes;
+struct schedule;
+
+// Recovers a due time that needs a run but has none in progress: claims it again, or records a final outcome
+// for it. This node must own the job.
+void recovery_of_due(struct schedule *schedule, struct job *job, const struct attempts_row *due);
+// Recovers the due time if any node has claimed it. Returns false if it is unclaimed.
+bool recovery_if_claimed(struct schedule *schedule, struct job *job, const struct attempts_key *key);
+// Schedules a retry if one is wanted. Called when a run of the due time has ended.
+void recovery_after_end(struct schedule *schedule, struct job *job, const struct attempts_key *key);
+
+void recovery_request_job(const struct run_request *request,
+                          char name[NAME_JOB_SIZE]); // writes "namespace/name"
+// Returns true if the request targets this node or has no targets.
+bool recovery_targets_self(const struct schedule *schedule, const struct run_request *request);
+
+// Returns the callback used to count the nodes that died while running a job. A node is not counted if its
+// agent turns out to be still running, or if the node was expelled.
+struct retry_crashes recovery_crash_context(const struct schedule *schedule);
+// Returns true if a user has requested cancellation of this due time at or after `since_ms`.
+bool recovery_is_cancelled(const struct schedule *schedule, const struct job *job,
+                           const struct attempts_row *due, int64_t since_ms);
+
+#endif

@@ -1,0 +1,72 @@
+#include "node/core/scheduler/launch_request.h"
+
+#include "node/core/job/jobs.h"
+#include "node/core/run/local_runs.h"
+#include "node/core/scheduler/condition_wait.h"
+#include "node/core/scheduler/exit_policy.h"
+#include "node/core/scheduler/schedule.h"
+#include "node/core/state/outbox.h"
+#include "node/core/state/runner_feed.h"
+#include "node/core/state/self.h"
+#include "node/core/triggers/sources/member_events.h"
+#include "node/core/triggers/sources/run_cause.h"
+#include "node/ledger/attempts.h"
+#include "node/ledger/occurrence_id.h"
+#include "proto/base/ids.h"
+#include "proto/local/runner_frame.h"
+
+void launch_send_definition(struct schedule *schedule, struct job *job)
+{
+    if (!job->is_sent_to_runner)
+        runner_feed_record(schedule->self, &job->spec.definition_id);
+    job->is_sent_to_runner = true;
+}
+
+void launch_resend(struct schedule *schedule, struct run *run)
+{
+    struct frame frame = {.kind = FRAME_START, .run = run->id, .start = run->start};
+    frame.start.sent_boottime_ns = schedule->self->boottime_ns;
+    const struct job *job = jobs_find(schedule->jobs, run->job);
+    if (job && !job->spec.needs_clock)
+        frame.start.clock_offset_ms = schedule->self->clock.correction_ms;
+    exit_policy_prepare(schedule, run);
+    run->sent_ms = schedule->self->now_ms;
+    // For a run triggered by a membership change, send the runner that member's records so it can check its
+    // labels
+    if (run->start.member.change)
+        (void)member_events_feed(schedule->sources, &run->start.cause_record);
+    outbox_frame(&schedule->self->outbox, &frame);
+}
+
+struct run *launch_run(struct schedule *schedule, struct job *job, const struct jobs_pending *pending)
+{
+    assert(job->row && owner_state_may_start(&job->ownership) && !job->spec.is_denied);
+    assert(pending->start_ms <= schedule->self->wall_ms);
+    struct occurrence_id occurrence = jobs_occurrence_id(job, &pending->key);
+    uint64_t generation = schedule_generation(schedule, job, &pending->key);
+    struct run_id id = run_id_of(&occurrence, &schedule->self->id, generation, pending->attempt);
+    if (runs_has(schedule->runs, &id))
+        return NULL;
+    struct run *run = runs_add(schedule->runs, &id, job);
+    run->key = pending->key;
+    run->attempt = pending->attempt;
+    run->was_held = pending->is_held;
+    run->ready_ms = condition_ready_ms(schedule, pending);
+    run->state = RUN_STARTING;
+    run->start = (struct frame_start){.definition = job->spec.definition_id,
+                                      .trigger = pending->key.trigger,
+                                      .targeted = node_id_equal(&pending->key.target, &schedule->self->id),
+                                      .task = spread_task_of(&pending->key.target),
+                                      .due_ms = pending->key.due_ms,
+                                      .cause = (enum frame_cause)pending->cause,
+                                      .cause_record = pending->key.cause,
+                                      .attempt = (uint16_t)pending->attempt,
+                                      .generation = generation};
+    if (attempts_is_backfill(&run->key))
+        run->start.cause = FRAME_BACKFILL;
+    if (attempts_is_event(&run->key))
+        (void)cause_describe(schedule->sources, job, &run->key, &run->start);
+    launch_send_definition(schedule, job);
+    launch_resend(schedule, run);
+    return run;
+}

@@ -1,0 +1,163 @@
+#include "node/core/scheduler/queue_admission.h"
+
+#include "node/core/groups/held_permits.h"
+#include "node/core/job/jobs.h"
+#include "node/core/run/coalesce_results.h"
+#include "node/core/run/local_runs.h"
+#include "node/core/scheduler/condition_wait.h"
+#include "node/core/scheduler/schedule.h"
+#include "node/core/state/self.h"
+#include "node/ledger/occurrence_id.h"
+#include "proto/record/definition.h"
+
+// Adds a run queue entry for the job. If the run was started before the network process restarted, its job
+// may have been deleted since.
+static struct queue_entry *add_entry(struct schedule *schedule, const struct job *job, int64_t due_ms)
+{
+    static const struct definition none = {0};
+    const struct definition *definition = job->row ? jobs_definition(schedule->jobs, job) : &none;
+    bool is_guess = !definition->length_ms && !job->outcomes.estimate.ended_ms;
+    uint64_t estimate_ms = is_guess ? ADMISSION_UNKNOWN_MS : job->outcomes.estimate.mean_ms;
+    const struct queue_params params = {
+        .due_ms = (int64_t)schedule->self->now_ms - (schedule->self->wall_ms - due_ms),
+        .length_ms = definition->length_ms ? definition->length_ms : estimate_ms,
+        .priority = (uint8_t)(definition->priority ? definition->priority - 1 : DEFINITION_PRIORITY_DEFAULT),
+        .is_guess = is_guess,
+        .preemptible = definition->preemptible};
+    return queue_add(&schedule->jobs->queue, &params, &definition->demand, schedule->self->now_ms);
+}
+
+void admission_enter(struct schedule *schedule, struct job *job, struct jobs_pending *pending)
+{
+    assert(!pending->entry && owner_state_may_start(&job->ownership));
+    jobs_enter_queue(job, pending, add_entry(schedule, job, pending->start_ms));
+    permits_add(schedule->permits, job, pending->entry, pending->start_ms);
+    schedule->dispatch.needs_forecast = true;
+}
+
+void admission_adopt(struct schedule *schedule, struct job *job, struct run *run)
+{
+    int64_t started_ms =
+        run->started_ms ? MIN_OF(run->started_ms, schedule->self->wall_ms) : schedule->self->wall_ms;
+    run->entry = add_entry(schedule, job, started_ms);
+    run->entry->owner = run;
+    queue_adopt(&schedule->jobs->queue, run->entry, (uint64_t)(schedule->self->wall_ms - started_ms),
+                schedule->self->now_ms);
+    permits_add(schedule->permits, job, run->entry, started_ms);
+}
+
+// Returns the expiry time of a queued manual run, or INT64_MAX for any other attempt.
+static int64_t request_expiry_ms(const struct schedule *schedule, const struct jobs_pending *pending)
+{
+    bool is_manual = pending->entry && pending->key.trigger == OCCURRENCE_RUN_REQUEST &&
+                     pending->attempt == 1 && !pending->is_held &&
+                     !jobs_is_task(pending->entry->owner, &pending->key.target);
+    const struct table_run_request *row =
+        is_manual ? table_find_run_request(&schedule->self->table, &(struct record_id){pending->key.cause})
+                  : NULL;
+    // An attempt always gets at least JOBS_QUEUED_MS in the queue, even if it spent its time waiting for a
+    // previous run.
+    return row ? MAX_OF(
+                     row->body.not_after_ms,
+                     schedule->self->wall_ms + JOBS_QUEUED_MS -
+                         (int64_t)queue_entry_spent_ms(pending->entry, QUEUE_WAITING, schedule->self->now_ms))
+               : INT64_MAX;
+}
+
+// Returns the wall time at which the attempt gives up waiting. For backfill runs only the time in the run
+// queue is limited, because they may wait for each other for days.
+int64_t admission_limit_ms(const struct schedule *schedule, const struct job *job,
+                           const struct jobs_pending *pending)
+{
+    if (!pending->entry && pending->cause != FRAME_QUEUED)
+        return INT64_MAX;
+    int64_t limit_ms = (int64_t)jobs_definition(schedule->jobs, job)->wait_limit_ms;
+    if (!limit_ms)
+        limit_ms = DEFINITION_WAIT_LIMIT_MS_MAX;
+    if (pending->is_held)
+        return MAX_OF(pending->ready_ms + limit_ms, pending->start_ms + CONDITION_LATE_MS);
+    if (!attempts_is_backfill(&pending->key))
+        return MIN_OF(pending->start_ms + limit_ms, request_expiry_ms(schedule, pending));
+    if (!pending->entry)
+        return INT64_MAX;
+    return schedule->self->wall_ms + limit_ms -
+           (int64_t)queue_entry_spent_ms(pending->entry, QUEUE_WAITING, schedule->self->now_ms);
+}
+
+static struct reason explain_wait_limit(const struct schedule *schedule, const struct job *job,
+                                        const struct jobs_pending *pending)
+{
+    const struct definition *definition = jobs_definition(schedule->jobs, job);
+    uint64_t limit_ms =
+        definition->wait_limit_ms ? definition->wait_limit_ms : (uint64_t)DEFINITION_WAIT_LIMIT_MS_MAX;
+    if (schedule->self->wall_ms > request_expiry_ms(schedule, pending))
+        return reason_make(REASON_REQUEST_EXPIRED_IN_QUEUE);
+    if (pending->entry && pending->entry->is_gated)
+        return reason_make(REASON_WAIT_LIMIT_GROUP, limit_ms, permits_group_name(permits_of(pending->entry)));
+    if (pending->entry)
+        return reason_make(REASON_WAIT_LIMIT_QUEUE, limit_ms);
+    bool is_held = definition->when.count && !job->run_count;
+    return reason_make(is_held ? REASON_WAIT_LIMIT_CONDITIONS : REASON_WAIT_LIMIT_PREVIOUS_RUN, limit_ms);
+}
+
+void admission_give_up(struct schedule *schedule, struct job *job, const struct jobs_pending *pending)
+{
+    schedule_close(schedule, job, &pending->key, LEDGER_MISSED,
+                   explain_wait_limit(schedule, job, pending).packed);
+}
+
+static uint64_t round_to_seconds(uint64_t span_ms)
+{
+    return (span_ms + 500) / 1000 * 1000;
+}
+
+static struct reason explain_queue_wait(const struct run *run, uint64_t waited_ms)
+{
+    return run->waited_for.job[0]
+               ? reason_make(REASON_WAITED_BEHIND, waited_ms, run->waited_for.job, run->waited_for.priority)
+               : reason_make(REASON_WAITED_IN_QUEUE, waited_ms);
+}
+
+// Returns a reason that says how long the run waited or was frozen. For a job with a short period only long
+// waits are reported. Its results can be merged into ranges only if they carry no reason, so an overloaded
+// node would otherwise write even more records.
+struct reason admission_explain(const struct job *job, const struct run *run)
+{
+    uint64_t threshold_ms = job && coalesce_step_ms(job, &run->key) ? COALESCE_BLOCK_MS : JOBS_QUEUED_MS;
+    const struct permit *permit = permits_of(run->entry);
+    uint64_t group_ms = permit ? permit->waited_ms : 0;
+    uint64_t frozen_ms = run->ended.frozen_ms;
+    struct reason reason = {0};
+    if (group_ms >= threshold_ms)
+        reason = reason_make(REASON_WAITED_FOR_GROUP, round_to_seconds(group_ms), permits_group_name(permit),
+                             permit->holder);
+    if (run->entry->waited_ms >= group_ms + threshold_ms)
+        reason_append(&reason,
+                      explain_queue_wait(run, round_to_seconds(run->entry->waited_ms - group_ms)).packed);
+    if (frozen_ms)
+        reason_append(
+            &reason,
+            reason_make(REASON_FROZEN, frozen_ms < 1000 ? frozen_ms : round_to_seconds(frozen_ms)).packed);
+    return reason;
+}
+
+static int64_t wall_of_ms(const struct self *self, uint64_t moment_ms)
+{
+    int64_t wall_ms = self->wall_ms + ((int64_t)moment_ms - (int64_t)self->now_ms);
+    return moment_ms && wall_ms > 0 && wall_ms <= LIMIT_WALL_MS_MAX ? wall_ms : 0;
+}
+
+// Returns the run's resource usage for its result record. The values from the kernel are clamped to the
+// ranges that peers accept.
+struct ledger_usage admission_usage(const struct schedule *schedule, const struct run *run)
+{
+    const struct frame *ended = &run->ended;
+    return (struct ledger_usage){
+        .waited_ms = MIN_OF(run->entry->waited_ms, (uint64_t)LIMIT_PERIOD_MS_MAX),
+        .frozen_ms = MIN_OF(ended->frozen_ms, (uint64_t)LIMIT_PERIOD_MS_MAX),
+        .cpu_ms = MIN_OF(ended->user_ms + ended->system_ms, (uint64_t)INT64_MAX),
+        .memory_bytes = MIN_OF(ended->memory_bytes, (uint64_t)INT64_MAX),
+        .written_bytes = MIN_OF(ended->written_bytes, (uint64_t)INT64_MAX),
+        .predicted_start_ms = wall_of_ms(schedule->self, run->entry->predicted_start_ms),
+        .predicted_end_ms = wall_of_ms(schedule->self, run->entry->predicted_end_ms)};
+}

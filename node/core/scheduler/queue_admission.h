@@ -1,0 +1,39 @@
+// queue_admission.h - admits due attempts to the run queue, limits their wait and reports it.
+//
+// An admitted attempt stays in job.pending, claimed but not started, so a pause, takeover or node failure
+// treats it like any other claim. It holds its queue entry until it starts (queue_dispatch.h), when the run
+// takes over the entry. For a job in a concurrency group, the entry is not eligible until it has a permit
+// (groups/held_permits.h).
+#ifndef NODE_CORE_SCHEDULER_QUEUE_ADMISSION_H
+#define NODE_CORE_SCHEDULER_QUEUE_ADMISSION_H
+
+#include "proto/local/runner_frame.h"
+#include "proto/reason/reason.h"
+
+struct job;
+struct jobs_pending;
+struct run;
+struct schedule;
+
+enum {
+    // Assumed duration of a job with no history; short, so that it is measured soon
+    ADMISSION_UNKNOWN_MS = 1000,
+};
+
+void admission_enter(struct schedule *schedule, struct job *job, struct jobs_pending *pending);
+// Adds a run that is still going after a restart of the network process to the run queue, so that its
+// resources count as used.
+void admission_adopt(struct schedule *schedule, struct job *job, struct run *run);
+
+// Returns the wall time at which the attempt stops waiting for a slot or a previous run, or INT64_MAX if
+// there is no limit.
+int64_t admission_limit_ms(const struct schedule *schedule, const struct job *job,
+                           const struct jobs_pending *pending);
+// Records an attempt that has reached its wait limit as missed.
+void admission_give_up(struct schedule *schedule, struct job *job, const struct jobs_pending *pending);
+
+// Returns how long a finished run waited and was frozen; the empty reason if that is not worth reporting.
+struct reason admission_explain(const struct job *job, const struct run *run);
+struct ledger_usage admission_usage(const struct schedule *schedule, const struct run *run);
+
+#endif

@@ -1,0 +1,241 @@
+#include "node/core/scheduler/suspension_skips.h"
+
+#include "crdt/authority_log.h"
+#include "crdt/hlc_stamp.h"
+#include "crdt/table_job_merge.h"
+#include "crdt/table_record.h"
+#include "node/calendar/due_times.h"
+#include "node/core/event.h"
+#include "node/core/job/event_log.h"
+#include "node/core/job/jobs.h"
+#include "node/core/job/owner_ranking.h"
+#include "node/core/membership/fleet_membership.h"
+#include "node/core/scheduler/misfire_catch_up.h"
+#include "node/core/scheduler/schedule.h"
+#include "node/core/scheduler/self_pause.h"
+#include "node/core/state/self.h"
+#include "proto/base/arena.h"
+#include "proto/base/ids.h"
+#include "proto/reason/reason.h"
+#include "proto/record/change_records.h"
+#include "proto/record/ledger_records.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+enum { NOTE_SIZE_MAX = 100 }; // bytes of a pause's note that are copied into the reason
+
+struct cause { // why a job is suspended
+    enum ledger_status status;
+    int64_t from_ms; // wall time at which the suspension began, or 0 if unknown
+    struct reason reason;
+};
+
+// Returns the oldest active pause, or NULL, and the number of active pauses.
+static const struct table_record *first_pause(const struct table_job *row, int64_t wall_ms, size_t *ret_count)
+{
+    const struct table_record *first = NULL, *pause = NULL;
+    *ret_count = 0;
+    while (row && (pause = table_job_next_pause(row, pause))) {
+        if (pause->until_ms && wall_ms >= pause->until_ms)
+            continue;
+        ++*ret_count;
+        if (!first || pause->stamp < first->stamp)
+            first = pause;
+    }
+    return first;
+}
+
+// Copies the pause's note, truncated at a character boundary if necessary.
+static void copy_note(const struct table_record *record, char out[NOTE_SIZE_MAX + sizeof "..."])
+{
+    CLEANUP(arena_deinit) struct arena arena = {0};
+    struct pause pause;
+    table_record_pause(record, &arena, &pause);
+    reason_copy(out, NOTE_SIZE_MAX + 1, pause.note);
+    if (pause.note && pause.note[strlen(out)])
+        strcat(out, "...");
+}
+
+static struct cause explain_pause(const struct schedule *schedule, const struct job *job)
+{
+    char note[NOTE_SIZE_MAX + sizeof "..."];
+    size_t count;
+    const struct table_record *pause =
+        first_pause(jobs_row(schedule->jobs, job->name), schedule->self->wall_ms, &count);
+    if (!pause)
+        return (struct cause){LEDGER_SKIPPED, 0, reason_make(REASON_PAUSED, "", 0, "", 0)};
+    struct node_id signer = table_record_signer(pause);
+    const struct authority_log_operator *user =
+        authority_log_find_operator(&schedule->self->authority, &signer);
+    copy_note(pause, note);
+    return (struct cause){
+        LEDGER_SKIPPED, stamp_wall_ms(pause->stamp),
+        reason_make(REASON_PAUSED, user ? user->name : "", pause->until_ms, note, count > 1 ? count : 0)};
+}
+
+static void find_cause(const struct schedule *schedule, const struct job *job, struct cause *ret)
+{
+    *ret = (struct cause){0};
+    int64_t failed_ms = self_pause_ms(schedule, job);
+    if (job->spec.is_paused) {
+        *ret = explain_pause(schedule, job);
+    } else if (job->spec.is_denied) {
+        ret->status = LEDGER_DENIED;
+        reason_append(&ret->reason, reason_string(job->problem, "cause").text);
+    } else if (failed_ms) {
+        ret->status = LEDGER_SKIPPED;
+        ret->reason = reason_make(REASON_SELF_PAUSED, failed_ms,
+                                  jobs_definition(schedule->jobs, job)->pause_after, job->name);
+    } else if (job->spec.is_per_node && schedule->self->drained) {
+        ret->status = LEDGER_SKIPPED;
+        ret->reason = reason_make(REASON_DRAINED);
+    } else if (job->spec.is_per_node && schedule->self->is_ready &&
+               !owner_trusts_clock(schedule->jobs, job, &schedule->self->id)) {
+        ret->status = LEDGER_BLOCKED;
+        ret->reason = owner_explain_clock(schedule->jobs, job, &schedule->self->id, "this node");
+    } else if (job->spec.is_per_node && jobs_zone_problem(schedule->jobs, job)) {
+        ret->status = LEDGER_BLOCKED;
+        reason_append(&ret->reason, jobs_zone_problem(schedule->jobs, job));
+    } else if (job->problem && reason_code(job->problem) != REASON_ZONE_LOADING) {
+        ret->status = LEDGER_BLOCKED;
+        reason_append(&ret->reason, job->problem);
+    }
+}
+
+bool suspension_may_settle(const struct schedule *schedule, const struct job *job)
+{
+    return job->suspension && schedule->self->is_ready && schedule->self->storage != EVENT_STORAGE_FAILED &&
+           schedule_clock_is_settled(schedule, job) &&
+           (!job->spec.needs_clock || fleet_trusts_clock(schedule->fleet, &schedule->self->id, 0)) &&
+           (job->ownership.role == OWNER_STATE_OWNER || job->ranking.records_skips);
+}
+
+static void settle(struct schedule *schedule, struct job *job, struct trigger_state *state, int64_t until_ms)
+{
+    const struct ledger_skip skip = {.status = job->suspension->status, .reason = job->suspension->reason};
+    int64_t *range_ms = &job->suspension->range_ms[state->trigger], first_ms;
+    if (!state->compiled)
+        return;
+    if (!*range_ms) // due times from before the suspension count as missed
+        (void)misfire_miss(schedule, job, state, MIN_OF(job->suspension->from_ms, until_ms));
+    if (!due_next(state->compiled, state->cursor.decided_ms, &first_ms) || first_ms > until_ms)
+        return;
+    if (!*range_ms)
+        *range_ms = first_ms;
+    // Move the cursor back, so that the new skip record covers the suspension from its start
+    cursor_reset(&state->cursor, *range_ms - 1);
+    uint64_t *counter = metrics_outcome(&schedule->self->metrics, skip.status, skip.reason),
+             before = *counter;
+    (void)schedule_skip_until(schedule, job, state, until_ms, &skip);
+    uint64_t *counted = &job->suspension->counted[state->trigger];
+    *counter -= MIN_OF(*counter - before, *counted);
+    *counted += *counter - before;
+}
+
+void suspension_flush(struct schedule *schedule, struct job *job)
+{
+    if (!suspension_may_settle(schedule, job))
+        return;
+    for (size_t i = 0; i < job->trigger_count; i++) {
+        struct trigger_state *state = &job->triggers[i];
+        int64_t until_ms = schedule->self->wall_ms, first_ms;
+        if (!state->compiled || !due_next(state->compiled, state->cursor.decided_ms, &first_ms))
+            continue;
+        if (job->suspension->status == LEDGER_BLOCKED)
+            until_ms -= MAX_OF(misfire_window_ms(jobs_definition(schedule->jobs, job), state, first_ms),
+                               (int64_t)SCHEDULE_LATE_MS);
+        settle(schedule, job, state, until_ms);
+    }
+}
+
+static void clear_suspension(struct job *job)
+{
+    free(job->suspension);
+    job->suspension = NULL;
+}
+
+// Returns true if both reasons describe the same cause. A change in the clock's estimated error, which drifts
+// all the time, is not a new cause.
+static bool is_same_cause(const char *old, const char *new)
+{
+    char stored[sizeof((struct job_suspension *)0)->reason];
+    reason_copy(stored, sizeof stored, new);
+    return strcmp(old, stored) == 0 ||
+           (reason_find(old, REASON_NODE_CLOCK_IMPRECISE) && reason_find(new, REASON_NODE_CLOCK_IMPRECISE));
+}
+
+void suspension_update(struct schedule *schedule, struct job *job)
+{
+    struct cause cause;
+    self_pause_update(schedule, job);
+    find_cause(schedule, job, &cause);
+    bool is_same_status = cause.status == (job->suspension ? job->suspension->status : LEDGER_OPEN);
+    if (is_same_status && !job->suspension)
+        return;
+    if (is_same_status && is_same_cause(job->suspension->reason, cause.reason.packed)) {
+        reason_copy(job->suspension->reason, sizeof job->suspension->reason, cause.reason.packed);
+        return;
+    }
+    if (is_same_status) // only the reason has changed, so the suspension keeps its start time
+        cause.from_ms = job->suspension->from_ms;
+    // Record the due times so far under the old reason.
+    suspension_flush(schedule, job);
+    clear_suspension(job);
+    if (cause.status == LEDGER_OPEN)
+        return;
+    job->suspension = base_alloc(1, sizeof *job->suspension);
+    *job->suspension = (struct job_suspension){.status = cause.status,
+                                               .from_ms = cause.from_ms,
+                                               .since_ms = schedule->self->wall_ms,
+                                               .write_ms = schedule->self->wall_ms + SUSPENSION_FIRST_MS};
+    reason_copy(job->suspension->reason, sizeof job->suspension->reason, cause.reason.packed);
+    if (reason_code(cause.reason.packed) == REASON_SELF_PAUSED)
+        event_log_write(schedule->self, job, NULL, cause.reason.packed);
+}
+
+void suspension_end(struct schedule *schedule, struct job *job, int64_t end_ms)
+{
+    bool may_settle = suspension_may_settle(schedule, job);
+    for (size_t i = 0; may_settle && i < job->trigger_count; i++)
+        settle(schedule, job, &job->triggers[i], MIN_OF(end_ms, schedule->self->wall_ms));
+    clear_suspension(job);
+}
+
+// Records an outcome for the attempts that were claimed before the job was suspended and are now due. If the
+// job is only blocked, they keep waiting instead.
+static void close_pending(struct schedule *schedule, struct job *job)
+{
+    size_t kept = 0;
+    assert(job->suspension && job->ownership.role == OWNER_STATE_OWNER);
+    for (size_t i = 0; i < job->pending.count; i++) {
+        struct jobs_pending pending = job->pending.items[i];
+        bool is_over =
+            job->suspension->status != LEDGER_BLOCKED && pending.start_ms <= schedule->self->wall_ms;
+        if (!is_over) {
+            job->pending.items[kept++] = pending;
+            continue;
+        }
+        jobs_leave_queue(schedule->jobs, job, &pending);
+        schedule_close(schedule, job, &pending.key, job->suspension->status, job->suspension->reason);
+    }
+    job->pending.count = kept;
+}
+
+int64_t suspension_next_write_ms(int64_t since_ms, int64_t wall_ms)
+{
+    int64_t length_ms = MAX_OF(wall_ms - since_ms, (int64_t)SUSPENSION_FIRST_MS);
+    return wall_ms + MIN_OF((SUSPENSION_GROWTH - 1) * length_ms, (int64_t)SUSPENSION_LONGEST_MS);
+}
+
+void suspension_tick(struct schedule *schedule, struct job *job)
+{
+    if (!job->row || !suspension_may_settle(schedule, job))
+        return;
+    if (job->ownership.role == OWNER_STATE_OWNER)
+        close_pending(schedule, job);
+    if (schedule->self->wall_ms < job->suspension->write_ms)
+        return;
+    job->suspension->write_ms = suspension_next_write_ms(job->suspension->since_ms, schedule->self->wall_ms);
+    suspension_flush(schedule, job);
+}

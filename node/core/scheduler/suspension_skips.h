@@ -1,0 +1,48 @@
+// suspension_skips.h - suspended jobs: records why their due times did not run.
+//
+//     skipped   paused, by an operator or the circuit breaker (self_pause.h); or a per-node job on a
+//               drained node
+//     denied    the signer is no longer authorized, or the job needs a feature that this build lacks
+//     blocked   no live node is eligible, the time zone cannot be read, or (for a per-node job) the
+//               clock is not trusted
+//
+// All due times of a suspension share one skip record. It is written by the job's owner or, if no node is
+// eligible, by its first replica, which records outcomes but runs nothing. While the suspension lasts, the
+// record is rewritten with a later end: after a minute, then whenever the range has grown eightfold, and at
+// least once a day. A long suspension thus costs few records and reads as one range
+// (ledger/history_range.c). Due times not yet written count as open, with the same reason.
+//
+// When the reason changes, the range ends and a new one starts.
+//
+// A node with an untrusted clock never closes calendar due times. A blocked job may still catch up, so a due
+// time is recorded as blocked only after its catch-up window has passed.
+#ifndef NODE_CORE_SCHEDULER_SUSPENSION_SKIPS_H
+#define NODE_CORE_SCHEDULER_SUSPENSION_SKIPS_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+struct job;
+struct schedule;
+
+enum {
+    SUSPENSION_FIRST_MS = 60000,
+    SUSPENSION_GROWTH = 8,
+    SUSPENSION_LONGEST_MS = 24 * 3600 * 1000,
+};
+
+// Recomputes whether the job is suspended, and why. Call after any change to the job, before claiming.
+void suspension_update(struct schedule *schedule, struct job *job);
+// Returns true if the job is suspended and this node is responsible for recording that.
+bool suspension_may_settle(const struct schedule *schedule, const struct job *job);
+// Records the due times skipped so far. Called before answering another node's takeover.
+void suspension_flush(struct schedule *schedule, struct job *job);
+// Ends the suspension because the job's schedule ended at `end_ms`. The definition may already be gone.
+void suspension_end(struct schedule *schedule, struct job *job, int64_t end_ms);
+// Returns the time at which to next extend the skip record of a suspension that began at `since_ms`, given
+// that the record is written at `wall_ms`.
+int64_t suspension_next_write_ms(int64_t since_ms, int64_t wall_ms);
+// Writes any skip records that are due. Called once per second.
+void suspension_tick(struct schedule *schedule, struct job *job);
+
+#endif

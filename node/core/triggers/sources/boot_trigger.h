@@ -1,0 +1,17 @@
+// boot_trigger.h - boot triggers: the cause hash and due time of a run at boot.
+//
+// A job with a boot trigger runs on each of its nodes once per machine boot (not per agent start). The cause
+// is a hash of the kernel's random boot id and the node id. The runner reads the boot id itself, so it can
+// verify independently that a start request belongs to the current boot.
+#ifndef NODE_CORE_TRIGGERS_SOURCES_BOOT_TRIGGER_H
+#define NODE_CORE_TRIGGERS_SOURCES_BOOT_TRIGGER_H
+
+#include "proto/base/ids.h"
+
+enum { BOOT_ID_SIZE = 16 };
+
+struct hash boot_cause(const uint8_t boot[BOOT_ID_SIZE], const struct node_id *node);
+// Returns the wall time at which a boot job is due: the boot time, rounded to a second, plus `delay_ms`.
+int64_t boot_due_ms(int64_t wall_ms, uint64_t boottime_ns, uint64_t delay_ms);
+
+#endif

@@ -1,0 +1,57 @@
+// upstream_fan_in.h - job dependencies: decides which upstream results trigger a downstream job, and computes
+// the cause.
+//
+// A result here is the outcome of one upstream occurrence, or of a range of due times with the same outcome.
+// The same results always give the same cause, so a downstream occurrence has the same id on every node. The
+// owner selects results with upstream_choose(), and the runner verifies them with upstream_cause().
+//
+// - any: each matching result triggers one occurrence, whose cause is the id of the upstream occurrence.
+// - all, same due time (fan-in): fires once every upstream job has a matching result for one due time.
+//   Occurrences without a due time match if they share a cause, so diamond-shaped graphs work.
+// - all, latest: fires whenever an upstream job finishes and the latest result of every upstream job matches.
+//
+// A job never depends on itself. A hook is a job that depends on all jobs (`*`) or on a whole namespace
+// (`night/*`). These patterns do not match other hooks, so failing alert jobs cannot trigger each other. To
+// depend on a hook, name it explicitly.
+#ifndef NODE_CORE_TRIGGERS_SOURCES_UPSTREAM_FAN_IN_H
+#define NODE_CORE_TRIGGERS_SOURCES_UPSTREAM_FAN_IN_H
+
+#include "proto/record/definition.h"
+#include "proto/record/ledger_records.h"
+
+struct upstream_result {
+    const char *job; // "namespace/name"; borrowed
+    struct occurrence_id occurrence;
+    int64_t due_ms;    // nominal due time (the first, for a range), or 0 if there is none
+    struct hash cause; // zero for a calendar occurrence
+    enum ledger_status status;
+    int64_t ended_ms;
+    bool is_hook; // the upstream job itself depends on `*` or on a whole namespace, as far as this node knows
+};
+
+// Returns true if the job is a hook: one of its triggers depends on all jobs, or on a whole namespace.
+bool upstream_is_hook(const struct definition *definition);
+// Returns true if the pattern matches `job`. The caller must exclude the downstream job itself.
+bool upstream_matches(const char *pattern, const char *job, bool is_hook);
+// Returns true if this trigger makes `downstream` depend on `job`.
+bool upstream_is_named(const struct definition_trigger *trigger, const char *downstream, const char *job,
+                       bool is_hook);
+// Returns true if `status` is an outcome that the trigger waits for.
+bool upstream_fits(const struct definition_trigger *trigger, enum ledger_status status);
+
+struct upstream_trigger { // identifies one trigger of a downstream job
+    const char *downstream;
+    const struct definition_trigger *trigger;
+    uint16_t index; // position of the trigger in the definition
+};
+
+// Selects the results that trigger the downstream job once results[newest] has arrived. Writes one index for
+// `any`, or one per upstream job (in trigger order) for `all`. Returns their number, or 0 if nothing fires.
+size_t upstream_choose(const struct upstream_trigger *of, const struct upstream_result *results, size_t count,
+                       size_t newest, size_t ret_chosen[LIMIT_UPSTREAM_COUNT_MAX]);
+// Computes the cause from the results selected by upstream_choose(). Returns false if they do not satisfy the
+// trigger.
+bool upstream_cause(const struct upstream_trigger *of, const struct upstream_result *chosen, size_t count,
+                    struct hash *ret_cause) WARN_UNUSED;
+
+#endif

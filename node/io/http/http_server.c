@@ -1,0 +1,609 @@
+#include "node/io/http/http_server.h"
+
+#include <llhttp.h>
+#include <stdlib.h>
+#include <string.h>
+#include <strings.h>
+#include <sys/resource.h>
+
+#include "node/io/http/http_status.h"
+#include "node/os/socket_address.h"
+
+enum { READ_SIZE = 16 * 1024, BACKLOG = 1024, SWEEP_MS = 1000, LINGER_MS = 2000 };
+
+// Limit on accepts. Before 1.45, libuv keeps accepting as long as connections arrive, which
+// starves existing clients.
+enum { ACCEPT_COUNT_MAX = 16 }; // per loop iteration
+
+// Socket send buffer sizes. By default the kernel buffers megabytes per stalled client, using memory that
+// peer links also need.
+enum { KERNEL_UNTRUSTED_SIZE = 32 * 1024, KERNEL_TRUSTED_SIZE = 192 * 1024 };
+
+// Security headers: the page may load only resources from this server, and other sites may not frame or read
+// it.
+static const char COMMON_LINES[] =
+    "Content-Security-Policy: default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; "
+    "connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'\r\n"
+    "X-Content-Type-Options: nosniff\r\nReferrer-Policy: no-referrer\r\n"
+    "Cross-Origin-Resource-Policy: same-origin\r\nCache-Control: no-store\r\n";
+
+enum state { READING, ANSWERING, CLOSING };
+
+struct http_client {
+    struct http_client *next;
+    struct http *http;
+    struct http_watcher *watcher;
+    uv_tcp_t tcp;
+    uv_write_t write;
+    uv_shutdown_t shutdown;
+    llhttp_t parser;
+    enum state state;
+    bool is_trusted, is_being_parsed, has_begun, is_in_value, is_complete, keep_alive, is_chunked;
+    uint64_t deadline_ms; // timeout in the states READING and CLOSING
+    uint64_t progress_ms; // last time the client accepted output or had none pending
+    size_t queued_size;   // size of libuv's write queue at the last check for stalled clients
+    struct buffer input;  // unparsed input
+    struct buffer head;   // request target, then header names and values, each NUL-terminated
+    struct buffer body;
+    size_t head_usage, body_usage; // this client's share of `heads_size` and `bodies_size`
+    struct buffer writing;         // output passed to uv_write
+    struct buffer output;          // output queued while a write is in progress
+};
+
+static uint64_t now_ms(const struct http_client *client)
+{
+    return uv_now(client->tcp.loop);
+}
+
+static uv_stream_t *stream_of(struct http_client *client)
+{
+    return (uv_stream_t *)&client->tcp;
+}
+
+static bool is_dropped(const struct http_client *client)
+{
+    return uv_is_closing((const uv_handle_t *)&client->tcp);
+}
+
+size_t http_unsent_size(const struct http_client *client)
+{
+    return client->writing.size + client->output.size;
+}
+
+static void free_body(struct http_client *client)
+{
+    client->http->bodies_size -= client->body_usage;
+    client->body_usage = 0;
+    buffer_deinit(&client->body);
+}
+
+// Updates the accounting of the client's request buffers. Frees them if the connection is closing.
+static void update_usage(struct http_client *client)
+{
+    if (client->state == CLOSING || is_dropped(client)) {
+        buffer_deinit(&client->input);
+        buffer_deinit(&client->head);
+        free_body(client);
+    }
+    client->http->heads_size -= client->head_usage;
+    client->head_usage = client->input.capacity + client->head.capacity;
+    client->http->heads_size += client->head_usage;
+}
+
+static void client_free(uv_handle_t *handle)
+{
+    struct http_client *client = handle->data;
+    if (client->watcher)
+        client->watcher->closed(client->watcher, client);
+    free(client);
+}
+
+// Disconnects the client. Its buffers are freed immediately rather than in the close callback, because a
+// thousand clients may be dropped in one loop iteration.
+void http_drop(struct http_client *client)
+{
+    struct http_client **link = &client->http->clients;
+    if (is_dropped(client))
+        return;
+    while (*link != client)
+        link = &(*link)->next;
+    *link = client->next;
+    client->http->client_count--;
+    client->http->unsent_size -= http_unsent_size(client);
+    uv_close((uv_handle_t *)&client->tcp, client_free);
+    buffer_deinit(&client->writing);
+    buffer_deinit(&client->output);
+    if (!client->is_being_parsed)
+        update_usage(client);
+}
+
+void http_watch(struct http_client *client, struct http_watcher *watcher)
+{
+    client->watcher = watcher;
+}
+
+void http_trust(struct http_client *client)
+{
+    if (!client->is_trusted)
+        uv_send_buffer_size((uv_handle_t *)&client->tcp, &(int){KERNEL_TRUSTED_SIZE});
+    client->is_trusted = true;
+}
+
+// ---- writing ----
+
+static void run_deferred(uv_idle_t *idle);
+static void on_written(uv_write_t *request, int status);
+
+// Once all output is written, moves on to the next request or half-closes the connection. A full close could
+// cause a TCP reset that discards the response.
+static void advance(struct http_client *client)
+{
+    if (is_dropped(client) || http_unsent_size(client))
+        return;
+    client->deadline_ms = now_ms(client) + (client->state == CLOSING ? LINGER_MS : HTTP_KEEP_ALIVE_MS);
+    if (client->state == CLOSING && uv_shutdown(&client->shutdown, stream_of(client), NULL))
+        http_drop(client);
+    else if (client->state == READING && client->input.size)
+        uv_idle_start(&client->http->idle, run_deferred);
+}
+
+static bool evicts_before(const struct http_client *a, const struct http_client *b)
+{
+    return a->is_trusted != b->is_trusted ? b->is_trusted : a->progress_ms <= b->progress_ms;
+}
+
+// Disconnects the client that has been stalled longest, preferring unauthenticated ones. If the largest
+// buffer were chosen instead, many slow readers could force out a well-behaved client.
+static void evict_client(struct http *http, size_t (*held_size)(const struct http_client *client))
+{
+    struct http_client *first = NULL;
+    for (struct http_client *client = http->clients; client; client = client->next)
+        if (held_size(client) && (!first || evicts_before(client, first)))
+            first = client;
+    assert(first);
+    http_drop(first);
+}
+
+// Writes pending output. Tries a direct write first, which usually succeeds and needs no buffering.
+static void flush(struct http_client *client)
+{
+    if (client->writing.size || !client->output.size || is_dropped(client))
+        return;
+    uv_buf_t part = uv_buf_init((char *)client->output.data, (unsigned)client->output.size);
+    int sent = uv_try_write(stream_of(client), &part, 1);
+    if (sent == (int)part.len) {
+        client->http->unsent_size -= part.len;
+        buffer_deinit(&client->output);
+        return;
+    }
+    part.base += MAX_OF(sent, 0);
+    part.len -= (size_t)MAX_OF(sent, 0);
+    client->writing = client->output;
+    client->output = (struct buffer){0};
+    client->progress_ms = now_ms(client);
+    if ((sent < 0 && sent != UV_EAGAIN) || uv_write(&client->write, stream_of(client), &part, 1, on_written))
+        http_drop(client);
+}
+
+static void on_written(uv_write_t *request, int status)
+{
+    struct http_client *client = request->handle->data;
+    if (status < 0)
+        http_drop(client);
+    if (is_dropped(client))
+        return;
+    client->http->unsent_size -= client->writing.size;
+    buffer_deinit(&client->writing);
+    flush(client);
+    advance(client);
+    if (client->watcher && !http_unsent_size(client))
+        client->watcher->drained(client->watcher);
+}
+
+// Accounts for the bytes appended to `output` after offset `size_before`, and sends them.
+static void send_output(struct http_client *client, size_t size_before)
+{
+    struct http *http = client->http;
+    if (is_dropped(client)) {
+        buffer_deinit(&client->output);
+        return;
+    }
+    http->unsent_size += client->output.size - size_before;
+    flush(client);
+    while (http->unsent_size > HTTP_UNSENT_SIZE_MAX)
+        evict_client(http, http_unsent_size);
+}
+
+static void add_head(struct http_client *client, const struct http_head *head)
+{
+    struct buffer *out = &client->output;
+    assert(client->state != CLOSING);
+    client->state = ANSWERING;
+    buffer_add_format(out, "HTTP/1.1 %u %s\r\nContent-Type: %s\r\n", head->status,
+                      http_status_phrase(head->status), head->type);
+    buffer_add_text(out, COMMON_LINES);
+    buffer_add_text(out, head->lines ? head->lines : "");
+    buffer_add_text(out, client->keep_alive ? "" : "Connection: close\r\n");
+}
+
+static void finish(struct http_client *client)
+{
+    client->watcher = NULL;
+    client->state = client->keep_alive ? READING : CLOSING;
+    client->has_begun = client->is_complete = client->keep_alive = false;
+    advance(client);
+}
+
+void http_respond(struct http_client *client, const struct http_head *head, struct bytes body)
+{
+    size_t size = client->output.size;
+    add_head(client, head);
+    buffer_add_format(&client->output, "Content-Length: %zu\r\n\r\n", body.size);
+    buffer_add(&client->output, body.data, client->parser.method == HTTP_HEAD ? 0 : body.size);
+    send_output(client, size);
+    finish(client);
+}
+
+void http_begin(struct http_client *client, const struct http_head *head)
+{
+    size_t size = client->output.size;
+    add_head(client, head);
+    buffer_add_text(&client->output, client->is_chunked ? "Transfer-Encoding: chunked\r\n\r\n" : "\r\n");
+    send_output(client, size);
+}
+
+static void send_chunk(struct http_client *client, struct bytes data)
+{
+    size_t size = client->output.size;
+    if (client->is_chunked)
+        buffer_add_format(&client->output, "%zx\r\n", data.size);
+    buffer_add(&client->output, data.data, data.size);
+    buffer_add_text(&client->output, client->is_chunked ? "\r\n" : "");
+    send_output(client, size);
+}
+
+void http_send(struct http_client *client, struct bytes data)
+{
+    if (data.size && !is_dropped(client))
+        send_chunk(client, data);
+}
+
+void http_end(struct http_client *client)
+{
+    send_chunk(client, (struct bytes){0});
+    finish(client);
+}
+
+void http_refuse(struct http_client *client, unsigned status, const char *format, ...)
+{
+    char text[512];
+    CLEANUP(buffer_deinit) struct buffer body = {0};
+    FORMAT_TEXT(text, format);
+    buffer_add_text(&body, "{\"replies\":[],\"end\":{\"exit_status\":1,\"text\":");
+    buffer_add_quoted(&body, text);
+    buffer_add_text(&body, "}}\n");
+    const char *lines = status == 401   ? "WWW-Authenticate: Bearer\r\n"
+                        : status == 429 ? "Retry-After: 1\r\n"
+                        : status == 405
+                            ? (client->parser.method == HTTP_GET ? "Allow: POST\r\n" : "Allow: GET\r\n")
+                            : NULL;
+    http_respond(client, &(struct http_head){status, "application/json", lines}, buffer_view(&body));
+}
+
+// ---- reading ----
+
+static int add_to_head(llhttp_t *parser, const char *data, size_t size, bool is_value)
+{
+    struct http_client *client = parser->data;
+    if (client->is_in_value != is_value)
+        buffer_add_u8(&client->head, 0);
+    client->is_in_value = is_value;
+    if (client->head.size + size > HTTP_HEAD_SIZE_MAX || memchr(data, 0, size)) {
+        http_refuse(client, 431, "the request headers exceed %d bytes", HTTP_HEAD_SIZE_MAX);
+        return -1;
+    }
+    buffer_add(&client->head, data, size);
+    return 0;
+}
+
+static int on_name(llhttp_t *parser, const char *data, size_t size)
+{
+    return add_to_head(parser, data, size, false);
+}
+
+static int on_value(llhttp_t *parser, const char *data, size_t size)
+{
+    return add_to_head(parser, data, size, true);
+}
+
+static int on_begin(llhttp_t *parser)
+{
+    struct http_client *client = parser->data;
+    client->is_in_value = true; // the request target is stored like a header value
+    buffer_clear(&client->head);
+    return 0;
+}
+
+static const char *next_string(const char *text)
+{
+    return text + strlen(text) + 1;
+}
+
+// Returns the header's value, "" if it is absent, or NULL if it occurs more than once.
+static const char *find_header(const struct http_client *client, const char *wanted)
+{
+    const char *start = (const char *)client->head.data, *end = start + client->head.size, *found = "";
+    size_t count = 0;
+    for (const char *name = next_string(start); name < end && next_string(name) < end;
+         name = next_string(next_string(name))) {
+        bool matches = strcasecmp(name, wanted) == 0;
+        found = matches ? next_string(name) : found;
+        count += matches;
+    }
+    return count > 1 ? NULL : found;
+}
+
+// Builds the request view. `path` must hold HTTP_HEAD_SIZE_MAX + 1 bytes.
+static struct http_request request_of(const struct http_client *client, char *path)
+{
+    const char *target = (const char *)client->head.data, *encodings = find_header(client, "Accept-Encoding");
+    const char *types = find_header(client, "Accept");
+    size_t size = strcspn(target, "?");
+    memcpy(path, target, size);
+    path[size] = 0;
+    return (struct http_request){.method = llhttp_method_name((llhttp_method_t)client->parser.method),
+                                 .path = path,
+                                 .query = target + size + (target[size] == '?'),
+                                 .host = find_header(client, "Host"),
+                                 .origin = find_header(client, "Origin"),
+                                 .authorization = find_header(client, "Authorization"),
+                                 .accept = types ? types : "",
+                                 .accept_encoding = encodings ? encodings : "",
+                                 .body = buffer_view(&client->body)};
+}
+
+static void expect_body(struct http_client *client, uint64_t size)
+{
+    if (size > (client->is_trusted ? HTTP_BODY_SIZE_MAX : 0)) {
+        http_refuse(client, 413, "the request body is limited to %d bytes; send fewer records at once",
+                    HTTP_BODY_SIZE_MAX);
+    } else if (client->http->bodies_size + size > HTTP_BODIES_SIZE_MAX) {
+        http_refuse(client, 429, "this node is receiving too many uploads; try again in a moment");
+    } else {
+        client->body_usage = (size_t)size;
+        client->http->bodies_size += client->body_usage;
+    }
+}
+
+static int on_head(llhttp_t *parser)
+{
+    struct http_client *client = parser->data;
+    char path[HTTP_HEAD_SIZE_MAX + 1];
+    buffer_add_u8(&client->head, 0);
+    const struct http_request request = request_of(client, path);
+    const char *coding = find_header(client, "Transfer-Encoding");
+    if (!request.host || !request.origin || !request.authorization)
+        http_refuse(client, 400, "duplicate Host, Origin or Authorization header");
+    else if (!coding || coding[0] || parser->flags & F_CHUNKED)
+        http_refuse(client, 411,
+                    "a request body requires Content-Length; Transfer-Encoding is not supported");
+    else if (!client->http->admit(client->http, client, &request))
+        return -1;
+    else if (parser->flags & F_CONTENT_LENGTH)
+        expect_body(client, parser->content_length);
+    return client->state == READING ? 0 : -1;
+}
+
+static int on_body(llhttp_t *parser, const char *data, size_t size)
+{
+    struct http_client *client = parser->data;
+    buffer_add(&client->body, data, size);
+    return 0;
+}
+
+// Pauses the parser at the end of the request. An Upgrade header is ignored (RFC 9110, section 7.8).
+static int on_complete(llhttp_t *parser)
+{
+    struct http_client *client = parser->data;
+    client->is_complete = true;
+    client->is_chunked = parser->http_major == 1 && parser->http_minor >= 1;
+    client->keep_alive =
+        client->is_chunked && llhttp_should_keep_alive(parser) && parser->method != HTTP_CONNECT;
+    return HPE_PAUSED;
+}
+
+static void serve(struct http_client *client)
+{
+    char path[HTTP_HEAD_SIZE_MAX + 1];
+    const struct http_request request = request_of(client, path);
+    client->state = ANSWERING;
+    client->http->serve(client->http, client, &request);
+    buffer_deinit(&client->head);
+    free_body(client);
+}
+
+// Initializes the parser for a new request. Resuming it instead would fail with HPE_PAUSED_UPGRADE after a
+// request with an Upgrade header.
+static void begin_request(struct http_client *client)
+{
+    static const llhttp_settings_t SETTINGS = {.on_message_begin = on_begin,
+                                               .on_url = on_value,
+                                               .on_header_field = on_name,
+                                               .on_header_value = on_value,
+                                               .on_headers_complete = on_head,
+                                               .on_body = on_body,
+                                               .on_message_complete = on_complete};
+    llhttp_init(&client->parser, HTTP_REQUEST, &SETTINGS);
+    client->parser.data = client;
+    client->deadline_ms = MIN_OF(client->deadline_ms, now_ms(client) + HTTP_REQUEST_MS);
+    client->has_begun = true;
+}
+
+// Parses at most one request, and none until the previous response has been sent.
+static void parse(struct http_client *client)
+{
+    struct buffer *input = &client->input;
+    const char *start = (const char *)input->data;
+    if (client->state != READING || !input->size || http_unsent_size(client) || is_dropped(client))
+        return;
+    if (!client->has_begun)
+        begin_request(client);
+    const llhttp_errno_t error = llhttp_execute(&client->parser, start, input->size);
+    buffer_drop_front(input, client->is_complete ? (size_t)(llhttp_get_error_pos(&client->parser) - start)
+                                                 : input->size);
+    if (!input->size)
+        buffer_deinit(input);
+    if (client->is_complete)
+        serve(client);
+    else if (client->state == READING && error)
+        http_refuse(client, 400,
+                    "invalid HTTP/1.1 request: %s (lines must end in CRLF and URLs must be percent-encoded)",
+                    llhttp_get_error_reason(&client->parser));
+}
+
+static size_t head_usage_of(const struct http_client *client)
+{
+    return client->head_usage;
+}
+
+static void handle_input(struct http_client *client)
+{
+    client->is_being_parsed = true;
+    parse(client);
+    client->is_being_parsed = false;
+    update_usage(client);
+    while (client->http->heads_size > HTTP_HEADS_SIZE_MAX)
+        evict_client(client->http, head_usage_of);
+}
+
+static void accept_client(struct http *http);
+
+static void run_deferred(uv_idle_t *idle)
+{
+    struct http *http = idle->data;
+    uv_idle_stop(idle);
+    if (http->accept_count > ACCEPT_COUNT_MAX)
+        accept_client(http);
+    http->accept_count = 0;
+    // The `next` pointer of a client dropped in this loop stays valid until its close callback.
+    for (struct http_client *client = http->clients; client; client = client->next)
+        if (client->input.size)
+            handle_input(client);
+}
+
+static void on_alloc(uv_handle_t *handle, size_t wanted, uv_buf_t *ret_memory)
+{
+    struct http_client *client = handle->data;
+    (void)wanted;
+    *ret_memory = uv_buf_init(client->http->read_buffer, READ_SIZE);
+}
+
+// Reads input, also during a response, to detect a disconnect. Drops a client that pipelines too much.
+static void on_read(uv_stream_t *stream, ssize_t size, const uv_buf_t *memory)
+{
+    struct http_client *client = stream->data;
+    if (size < 0 || (client->state != CLOSING && client->input.size > HTTP_HEAD_SIZE_MAX)) {
+        http_drop(client);
+    } else if (client->state != CLOSING) {
+        buffer_add(&client->input, memory->base, (size_t)size);
+        handle_input(client);
+    }
+}
+
+// ---- connections ----
+
+static bool is_overdue(struct http_client *client)
+{
+    size_t queued_size = uv_stream_get_write_queue_size(stream_of(client));
+    if (queued_size != client->queued_size)
+        client->progress_ms = now_ms(client);
+    client->queued_size = queued_size;
+    if (http_unsent_size(client))
+        return now_ms(client) >= client->progress_ms + HTTP_STALL_MS;
+    return client->state != ANSWERING && now_ms(client) >= client->deadline_ms;
+}
+
+static void sweep(uv_timer_t *timer)
+{
+    struct http *http = timer->data;
+    for (struct http_client *client = http->clients; client; client = client->next)
+        if (is_overdue(client))
+            http_drop(client);
+    if (!http->clients)
+        uv_timer_stop(timer);
+}
+
+static void evict_oldest_untrusted(struct http *http)
+{
+    // If all older clients are authenticated, drop the one that was just accepted
+    struct http_client *oldest = http->clients;
+    for (struct http_client *client = oldest; client; client = client->next)
+        oldest = client->is_trusted ? oldest : client;
+    http_drop(oldest);
+}
+
+static void accept_client(struct http *http)
+{
+    uv_stream_t *listener = (uv_stream_t *)&http->listener;
+    struct http_client *client = base_alloc(1, sizeof *client);
+    *client = (struct http_client){
+        .next = http->clients, .http = http, .deadline_ms = uv_now(listener->loop) + HTTP_REQUEST_MS};
+    http->clients = client;
+    http->client_count++;
+    uv_tcp_init(listener->loop, &client->tcp);
+    client->tcp.data = client;
+    if (uv_accept(listener, stream_of(client)) || uv_read_start(stream_of(client), on_alloc, on_read))
+        http_drop(client);
+    else
+        uv_tcp_nodelay(&client->tcp, 1);
+    if (http->client_count > http->client_count_max)
+        evict_oldest_untrusted(http);
+    if (!uv_is_active((uv_handle_t *)&http->sweep))
+        uv_timer_start(&http->sweep, sweep, SWEEP_MS, SWEEP_MS);
+}
+
+// Accepts a connection, or defers it to the next loop iteration. libuv reports no further connection until
+// then.
+static void on_connection(uv_stream_t *listener, int status)
+{
+    struct http *http = listener->data;
+    if (status < 0)
+        return;
+    uv_idle_start(&http->idle, run_deferred);
+    if (++http->accept_count <= ACCEPT_COUNT_MAX)
+        accept_client(http);
+}
+
+int http_open(struct http *http, uv_loop_t *loop, const struct address *address)
+{
+    struct sockaddr_storage system;
+    struct rlimit files = {0};
+    int size = sizeof system;
+    (void)getrlimit(RLIMIT_NOFILE, &files);
+    http->client_count_max = (size_t)MIN_OF(files.rlim_cur / 4, (rlim_t)HTTP_CLIENT_COUNT_MAX);
+    http->read_buffer = base_alloc(1, READ_SIZE);
+    uv_tcp_init(loop, &http->listener);
+    uv_timer_init(loop, &http->sweep);
+    uv_idle_init(loop, &http->idle);
+    http->listener.data = http->sweep.data = http->idle.data = http;
+    socket_from_address(address, &system);
+    int result = uv_tcp_bind(&http->listener, (struct sockaddr *)&system, 0);
+    if (!result) // accepted sockets inherit this buffer size
+        result = uv_send_buffer_size((uv_handle_t *)&http->listener, &(int){KERNEL_UNTRUSTED_SIZE});
+    if (!result)
+        result = uv_listen((uv_stream_t *)&http->listener, BACKLOG, on_connection);
+    if (!result)
+        result = uv_tcp_getsockname(&http->listener, (struct sockaddr *)&system, &size);
+    return result || socket_to_address((struct sockaddr *)&system, &http->address) ? result : UV_EINVAL;
+}
+
+void http_close(struct http *http)
+{
+    while (http->clients)
+        http_drop(http->clients);
+    uv_close((uv_handle_t *)&http->listener, NULL);
+    uv_close((uv_handle_t *)&http->sweep, NULL);
+    uv_close((uv_handle_t *)&http->idle, NULL);
+    free(http->read_buffer);
+    http->read_buffer = NULL;
+}

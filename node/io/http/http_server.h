@@ -1,0 +1,92 @@
+// http_server.h - HTTP/1.1 server on a libuv loop. Each connection handles one request at a time.
+//
+//     accepted --> READING --headers--> admit --body--> serve --> ANSWERING --> READING or CLOSING
+//
+// Limits against denial of service:
+// - A request must arrive completely within HTTP_REQUEST_MS, however slowly it is sent.
+// - A body is read only from an authenticated client and only with a Content-Length, so the end of a request
+//   is unambiguous.
+// - A client that reads nothing for HTTP_STALL_MS is disconnected.
+// - At the connection limit, the oldest unauthenticated client is evicted.
+// - At a buffer limit, unauthenticated clients are evicted first, then the client stalled longest.
+//
+// llhttp does the parsing. Sources: RFC 9110 and 9112.
+#ifndef NODE_IO_HTTP_HTTP_SERVER_H
+#define NODE_IO_HTTP_HTTP_SERVER_H
+
+#include <uv.h>
+
+#include "proto/base/address.h"
+#include "proto/base/bytes.h"
+
+enum {
+    // Maximum number of connections; a quarter of RLIMIT_NOFILE if that is lower
+    HTTP_CLIENT_COUNT_MAX = 1000,
+    HTTP_HEAD_SIZE_MAX = 8 * 1024,
+    HTTP_HEADS_SIZE_MAX = 1024 * 1024, // total size of buffered headers and unparsed input, over all clients
+    HTTP_BODY_SIZE_MAX = 256 * 1024,
+    HTTP_BODIES_SIZE_MAX = 2 * 1024 * 1024, // total size of the bodies being received, over all clients
+    HTTP_UNSENT_SIZE_MAX = 2 * 1024 * 1024, // total size of unsent output, over all clients
+    HTTP_REQUEST_MS = 10000,
+    HTTP_KEEP_ALIVE_MS = 30000,
+    HTTP_STALL_MS = 30000,
+};
+
+struct http;
+struct http_client;
+
+struct http_request { // A parsed request. It is valid only during the callback, and a missing header is "".
+    const char *method, *path, *query;
+    const char *host, *origin, *authorization, *accept, *accept_encoding;
+    struct bytes body; // empty in the `admit` callback
+};
+
+struct http_head {
+    unsigned status;
+    const char *type;
+    const char *lines; // additional header lines, each ending in CRLF; may be NULL
+};
+
+// Callbacks for a handler that responds asynchronously. They run only from the event loop, never from inside
+// an http_* function.
+struct http_watcher {
+    void (*drained)(struct http_watcher *watcher); // all queued output has been written
+    // Called when the client has disconnected. The client is freed after this call.
+    void (*closed)(struct http_watcher *watcher, struct http_client *client);
+};
+
+struct http {
+    // Checks the request headers. Returns false after sending an error response; the connection then closes.
+    bool (*admit)(struct http *http, struct http_client *client, const struct http_request *request);
+    void (*serve)(struct http *http, struct http_client *client, const struct http_request *request);
+    uv_tcp_t listener;
+    uv_timer_t sweep;
+    uv_idle_t idle;              // resumes deferred accepts and pipelined requests
+    struct http_client *clients; // owned; newest first
+    size_t client_count, client_count_max, unsent_size, heads_size, bodies_size;
+    size_t accept_count;    // connections that arrived in this loop iteration
+    struct address address; // the bound address
+    char *read_buffer;      // owned; read buffer shared by all clients
+};
+
+// Starts listening. The caller sets `admit` and `serve` first. Returns 0 or a libuv error; call http_close in
+// both cases.
+int http_open(struct http *http, uv_loop_t *loop, const struct address *address) WARN_UNUSED;
+// Closes the server and its connections. Their memory is freed once the event loop has closed the handles.
+void http_close(struct http *http);
+
+// A response is either one http_respond, or http_begin, any number of http_send, and http_end. All are safe
+// on a disconnected client. Completing the response detaches the watcher.
+void http_respond(struct http_client *client, const struct http_head *head, struct bytes body);
+void http_begin(struct http_client *client, const struct http_head *head);
+void http_send(struct http_client *client, struct bytes data);
+void http_end(struct http_client *client);
+// Sends an error response in the API's JSON format.
+void http_refuse(struct http_client *client, unsigned status, const char *format, ...) PRINTF_LIKE(3, 4);
+
+void http_watch(struct http_client *client, struct http_watcher *watcher);
+void http_trust(struct http_client *client); // marks the client as authenticated
+size_t http_unsent_size(const struct http_client *client);
+void http_drop(struct http_client *client);
+
+#endif

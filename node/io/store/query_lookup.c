@@ -1,0 +1,469 @@
+#include "node/io/store/query_lookup.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "node/io/store/job_records.h"
+#include "node/io/store/series.h"
+#include "node/ledger/row_accessors.h"
+#include "proto/record/spread_settings.h"
+
+static int gather(struct result_set *set, const char *sql, const struct sql_value *values)
+{
+    return result_set_gather(set, database_prepare(set->database, sql, values));
+}
+
+static int load_kinds(struct result_set *set, enum envelope_kind first, enum envelope_kind last)
+{
+    static const char sql[] =
+        "SELECT id, envelope FROM record WHERE kind BETWEEN ?1 AND ?2 ORDER BY kind, number, row";
+    sqlite3_stmt *statement =
+        database_prepare(set->database, sql, SQL_VALUES(SQL_NUMBER(first), SQL_NUMBER(last)));
+    int outcome = 0;
+    while (!set->stopped && database_next(set->database, statement, &outcome)) {
+        struct event_row row = {.kind = EVENT_ROW_RECORD, .envelope = database_column_bytes(statement, 1)};
+        struct envelope envelope;
+        if (!database_column_id(statement, 0, row.record.b, sizeof row.record.b) ||
+            envelope_parse(row.envelope, &envelope))
+            continue;
+        row.signer = envelope.signer;
+        result_set_emit(set, &row, NULL);
+    }
+    sqlite3_reset(statement);
+    return outcome;
+}
+
+// Loads records in dependency order. For example, node records precede the admissions and keys that those
+// nodes sign.
+static int load_records(struct result_set *set)
+{
+    static const struct {
+        enum envelope_kind first, last;
+    } kinds[] = {{ENVELOPE_GENESIS, ENVELOPE_AUTHORITY},
+                 {ENVELOPE_NODE, ENVELOPE_NODE},
+                 {ENVELOPE_INVITE, ENVELOPE_KEYS},
+                 {ENVELOPE_DEFINITION, ENVELOPE_EVENT}};
+    int outcome = 0;
+    for (size_t i = 0; i < COUNT_OF(kinds) && !outcome && !set->stopped; i++)
+        outcome = load_kinds(set, kinds[i].first, kinds[i].last);
+    return outcome;
+}
+
+static int load_meta(struct result_set *set)
+{
+    sqlite3_stmt *statement = database_prepare(set->database, "SELECT key, value FROM meta", NULL);
+    int outcome = 0;
+    while (!set->stopped && database_next(set->database, statement, &outcome)) {
+        struct event_row row = {.kind = EVENT_ROW_META};
+        row.is.meta.key = (const char *)sqlite3_column_text(statement, 0);
+        row.is.meta.value = database_column_bytes(statement, 1);
+        result_set_emit(set, &row, NULL);
+    }
+    sqlite3_reset(statement);
+    return outcome;
+}
+
+// SQL to find claims that still lack a result. One result record can cover a range of due times, and a claim
+// for several due times is finished only when results cover all of them.
+#define RESULT_OF_CLAIM SERIES_SAME(r, i) " AND " SERIES_MEETS(r, i)
+// Selects the recent items and the claims that have no result. For an old claim without a result, also
+// selects the other runs and the tasks of its due time.
+static const char RECENT_OR_OPEN[] =
+    "WITH found AS MATERIALIZED (SELECT ledger, position, job, target, cause, last, at < ?1 AND last < ?1 "
+    "AND count = 1 AS is_old FROM item i WHERE at >= ?1 OR last >= ?1 OR kind = 64 AND ("
+    "count = 1 AND NOT EXISTS (SELECT 1 FROM item r WHERE r.run = i.run AND r.kind = 66) AND NOT EXISTS "
+    "(SELECT 1 FROM item r WHERE r.kind = 66 AND r.count > 1 AND " RESULT_OF_CLAIM
+    ") OR count > 1 AND count > ("
+    "SELECT COALESCE(SUM((MIN(d.last, i.last) - MAX(d.first, i.first)) / i.step + 1), 0) FROM ("
+    "SELECT DISTINCT r.first, r.last FROM item r WHERE r.kind = 66 AND " RESULT_OF_CLAIM ") d)))"
+    "SELECT ledger, position FROM found UNION SELECT b.ledger, b.position FROM found f JOIN item b "
+    "INDEXED BY item_job ON b.job = f.job AND b.last = f.last WHERE f.is_old AND b.cause IS f.cause AND "
+    "b.count = 1 AND (b.kind IN (64, 66) OR b.target != f.target)";
+
+// Loads the recent items and the claims that have no result. "Recent" counts back from now or from the last
+// stored due time, whichever is earlier, so a node that was off for a week still loads its last runs. The
+// newest 512 items are always loaded, in case both times are wrong.
+static int load_items(struct result_set *set, int64_t wall_ms)
+{
+    static const char few[] = "SELECT MIN(last) FROM (SELECT last FROM item ORDER BY last DESC LIMIT 512)";
+    int64_t newest_ms = 0, few_ms = 0;
+    int outcome = database_number(set->database, "SELECT MAX(last) FROM item", NULL, &newest_ms);
+    if (!outcome)
+        outcome = database_number(set->database, few, NULL, &few_ms);
+    int64_t from_ms = MIN_OF(MIN_OF(newest_ms, wall_ms) - LOOKUP_RECENT_MS, few_ms);
+    return outcome ? outcome : gather(set, RECENT_OR_OPEN, SQL_VALUES(SQL_NUMBER(from_ms)));
+}
+
+int lookup_load(struct database *database, int64_t wall_ms, const struct result_set_sink *sink)
+{
+    struct result_set set = {.database = database, .sink = sink};
+    int outcome = load_records(&set);
+    if (!outcome)
+        outcome = load_meta(&set);
+    if (!outcome)
+        outcome = gather(&set, "SELECT ledger, position FROM cursor", NULL);
+    if (!outcome)
+        outcome = load_items(&set, wall_ms);
+    return result_set_finish(&set, outcome);
+}
+
+// Enforces the work limit of a query. A malicious node could otherwise store many overlapping ranges and then
+// query them.
+static int count_work(struct result_set *set, sqlite3_stmt *statement, int outcome)
+{
+    if (outcome)
+        return outcome;
+    set->step_count += (uint64_t)sqlite3_stmt_status(statement, SQLITE_STMTSTATUS_VM_STEP, true);
+    return set->step_count > LOOKUP_STEP_COUNT_MAX || set->count > LOOKUP_ITEM_COUNT_MAX ? STORE_TOO_COSTLY
+                                                                                         : 0;
+}
+
+static sqlite3_stmt *prepare_series(struct result_set *set, const char *sql, const struct series *series)
+{
+    sqlite3_stmt *statement = database_prepare(set->database, sql, SQL_VALUES(SERIES_VALUES(series)));
+    if (statement)
+        // Reset the step counter, which still includes earlier uses of the cached statement.
+        (void)sqlite3_stmt_status(statement, SQLITE_STMTSTATUS_VM_STEP, true);
+    return statement;
+}
+
+static int gather_series(struct result_set *set, const struct series *series)
+{
+    static const char with_tasks[] =
+        "SELECT ledger, position, run FROM item WHERE" SERIES_ANY_TARGET "AND" SERIES_NEAR
+        "UNION ALL SELECT ledger, position, run FROM item INDEXED BY item_long WHERE" SERIES_ANY_TARGET
+        "AND" SERIES_FAR;
+    sqlite3_stmt *statement =
+        prepare_series(set, node_id_is_zero(&series->first.target) ? with_tasks : SERIES_ITEMS, series);
+    return count_work(set, statement, result_set_gather(set, statement));
+}
+
+static int is_ok(struct result_set *set, const struct series *series, bool *ret_ok)
+{
+    static const char sql[] =
+        "SELECT 1 FROM item WHERE" SERIES_IS "AND" SERIES_NEAR
+        "AND status = 9 UNION ALL SELECT 1 FROM item INDEXED BY item_long WHERE" SERIES_IS "AND" SERIES_FAR
+        "AND status = 9 LIMIT 1";
+    sqlite3_stmt *statement = prepare_series(set, sql, series);
+    int outcome;
+    *ret_ok = database_next(set->database, statement, &outcome);
+    sqlite3_reset(statement);
+    return count_work(set, statement, outcome);
+}
+
+// State of a scan over ledger items, newest first, that lists at most `limit` due times. A range of due times
+// counts as one, and an item that overlaps a due time already listed is not counted again.
+struct walk {
+    const struct effect_query *query;
+    bool sees_all; // the scan visits every item in the time range; otherwise items are looked up per due time
+    struct series *open; // owned; listed due times that later items may still overlap
+    size_t open_count, open_capacity;
+    size_t listed_count; // number of due times listed so far; reaches limit + 1 if there are more results
+    // Cache of the last lookup of a task's parent run; `is_found` says whether that run exists
+    struct series fanout;
+    bool is_found;
+};
+
+// If `series` belongs to a task, replaces it with that of the fan-out run that the task is part of. An item
+// that targets a node is a task only if such a run exists; otherwise it belongs to a job that runs on every
+// node.
+static int resolve_fanout(struct result_set *set, struct walk *walk, struct series *series)
+{
+    static const char sql[] = "SELECT 1 FROM item WHERE" SERIES_IS "AND last = ?8 AND kind <> 67 LIMIT 1";
+    struct series parent = *series;
+    bool is_task = spread_task_of(&series->first.target).number;
+    parent.first.target = (struct node_id){{0}};
+    if (!is_task && !node_id_is_zero(&series->first.target)) {
+        if (walk->fanout.last_ms != parent.last_ms || !series_overlap(&walk->fanout, &parent)) {
+            int64_t found = 0;
+            int outcome = database_number(set->database, sql, SQL_VALUES(SERIES_VALUES(&parent)), &found);
+            if (outcome)
+                return outcome;
+            walk->fanout = parent;
+            walk->is_found = found;
+        }
+        is_task = walk->is_found;
+    }
+    if (is_task)
+        *series = parent;
+    return 0;
+}
+
+static bool is_listed(struct walk *walk, const struct series *series)
+{
+    for (size_t i = walk->open_count; i-- > 0;) {
+        if (series_overlap(&walk->open[i], series))
+            return true;
+        if (walk->open[i].first.due_ms > series->last_ms)
+            walk->open[i] = walk->open[--walk->open_count];
+    }
+    return false;
+}
+
+static int64_t since_of(const struct effect_query *query)
+{
+    return query->since_ms ? query->since_ms : INT64_MIN;
+}
+
+static int64_t until_of(const struct effect_query *query)
+{
+    return query->until_ms ? query->until_ms : INT64_MAX;
+}
+
+static int list(struct result_set *set, struct walk *walk, const struct series *series)
+{
+    bool ok = false;
+    int outcome = walk->query->failed ? is_ok(set, series, &ok) : 0;
+    if (outcome || ok || walk->listed_count++ == walk->query->limit)
+        return outcome;
+    *APPEND(walk->open, walk->open_count, walk->open_capacity) = *series;
+    bool is_inside =
+        series->first.due_ms >= since_of(walk->query) && series->last_ms <= until_of(walk->query);
+    return walk->sees_all && is_inside ? 0 : gather_series(set, series);
+}
+
+static int walk_items(struct result_set *set, struct walk *walk, sqlite3_stmt *statement, bool *ret_more)
+{
+    int outcome = 0;
+    while (!outcome && !*ret_more && database_next(set->database, statement, &outcome)) {
+        struct series series;
+        series_read(statement, &series);
+        outcome = resolve_fanout(set, walk, &series);
+        if (!outcome && !is_listed(walk, &series))
+            outcome = list(set, walk, &series);
+        // Count our own comparisons towards the query's work limit, eight as one SQLite step
+        set->step_count += walk->open_count / 8;
+        outcome = count_work(set, statement, outcome);
+        *ret_more = walk->listed_count > walk->query->limit;
+        if (walk->sees_all && !*ret_more)
+            *APPEND(set->references, set->count, set->capacity) = (struct result_set_reference){
+                sqlite3_column_int64(statement, 8), sqlite3_column_int64(statement, 9)};
+    }
+    sqlite3_reset(statement);
+    for (size_t i = 0; walk->sees_all && *ret_more && !outcome && i < walk->open_count; i++)
+        outcome = gather_series(set, &walk->open[i]);
+    free(walk->open);
+    return outcome;
+}
+
+#define OVERLAPPING  "last >= ?2 AND first <= ?3"
+#define NEWEST_FIRST " ORDER BY last DESC, first"
+
+// The index is ordered by last due time. These bounds keep a query for an old period from scanning all newer
+// items.
+#define ENDS_NEAR OVERLAPPING " AND last <= MIN(?3, 1 << 62) + " SERIES_LONG_MS
+#define ENDS_FAR                                                                                             \
+    OVERLAPPING " AND last - first > " SERIES_LONG_MS " AND last > MIN(?3, 1 << 62) + " SERIES_LONG_MS
+#define NEWEST_OF(which)                                                                                     \
+    "SELECT" SERIES_COLUMNS ", ledger, position FROM item WHERE " which ENDS_NEAR                            \
+    " UNION ALL SELECT" SERIES_COLUMNS                                                                       \
+    ", ledger, position FROM item INDEXED BY item_long WHERE " which ENDS_FAR NEWEST_FIRST
+
+static const char *newest_statement(const struct effect_query *query)
+{
+    static const char failed[] =
+        "SELECT" SERIES_COLUMNS
+        "FROM item WHERE status BETWEEN 1 AND 8 AND (?1 = '' OR job = ?1) AND " OVERLAPPING NEWEST_FIRST;
+    return query->failed ? failed : query->job[0] ? NEWEST_OF("job = ?1 AND ") : NEWEST_OF("");
+}
+
+static int answer_runs(struct result_set *set, const struct effect_query *query, bool *ret_more)
+{
+    sqlite3_stmt *statement = database_prepare(
+        set->database, newest_statement(query),
+        SQL_VALUES(SQL_TEXT(query->job), SQL_NUMBER(since_of(query)), SQL_NUMBER(until_of(query))));
+    return walk_items(set, &(struct walk){.query = query, .sees_all = !query->failed}, statement, ret_more);
+}
+
+// Collects the last success and the latest failures of a job. Tasks have their own targets and are excluded.
+static int answer_results(struct result_set *set, const struct effect_query *query)
+{
+#define RESULTS                                                                                              \
+    "SELECT ledger, position FROM item INDEXED BY item_job WHERE job = ?1 AND last <= ?2 AND target IN "     \
+    "(x'', ?3) AND "
+    static const char ok[] = RESULTS "status = 9 ORDER BY last DESC LIMIT MIN(?4, 1)";
+    static const char failed[] = RESULTS "status IN (1, 2, 3, 5, 7, 8) ORDER BY last DESC LIMIT ?4";
+    const struct sql_value *values = SQL_VALUES(SQL_TEXT(query->job), SQL_NUMBER(until_of(query)),
+                                                SQL_NODE(query->target), SQL_NUMBER(query->limit));
+    int outcome = gather(set, ok, values);
+    return outcome ? outcome : gather(set, failed, values);
+}
+
+struct search { // a search for runs with ids from `low` to `high`
+    struct run_id low, high;
+    struct series *found; // distinct due times of the matching runs
+    size_t count, limit;
+};
+
+static void match_run(struct search *search, struct ledger_occurrence due, int64_t due_ms, struct run_id run)
+{
+    if (memcmp(&run, &search->low, sizeof run) < 0 || memcmp(&run, &search->high, sizeof run) > 0)
+        return;
+    due.due_ms = due_ms;
+    const struct series series = series_of(&due, due_ms);
+    for (size_t i = 0; i < search->count; i++)
+        if (series_overlap(&search->found[i], &series))
+            return;
+    if (search->count < search->limit)
+        search->found[search->count++] = series;
+}
+
+static bool search_row(void *context, const struct event_row *row, struct decoded_record *record)
+{
+    struct search *search = context;
+    struct row_run run;
+    (void)record;
+    for (uint32_t i = 1; row_run(row, i, &run); i++)
+        match_run(search, *row_occurrence(row), run.due_ms, run.id);
+    return search->count < search->limit;
+}
+
+// Searches the claims and results that cover several due times for a run id. Only the first run of each is
+// indexed, so the other ids are recomputed from the due times. That is slow, but such queries are rare.
+static int search_ranges(struct database *database, struct search *search)
+{
+    static const char sql[] = "SELECT ledger, position FROM item INDEXED BY item_range WHERE count > 1 AND "
+                              "kind IN (64, 66) ORDER BY last DESC LIMIT ?1";
+    struct result_set set = {.database = database, .sink = &(struct result_set_sink){search_row, search}};
+    int outcome = gather(&set, sql, SQL_VALUES(SQL_NUMBER(LOOKUP_RANGE_COUNT_MAX)));
+    return result_set_finish(&set, outcome);
+}
+
+// Converts a hex prefix to an id range by padding it with 0 and with f. Returns false if the prefix is
+// invalid.
+static bool prefix_bounds(const char *prefix, struct run_id *ret_low, struct run_id *ret_high)
+{
+    char low[2 * RUN_ID_SIZE + 1], high[2 * RUN_ID_SIZE + 1];
+    size_t size = strlen(prefix);
+    if (size == 0 || size > 2 * RUN_ID_SIZE)
+        return false;
+    memset(low, '0', sizeof low);
+    memset(high, 'f', sizeof high);
+    memcpy(low, prefix, size);
+    memcpy(high, prefix, size);
+    low[2 * RUN_ID_SIZE] = high[2 * RUN_ID_SIZE] = '\0';
+    return hex_decode(low, ret_low->b, RUN_ID_SIZE) && hex_decode(high, ret_high->b, RUN_ID_SIZE);
+}
+
+static int answer_run(struct result_set *set, const struct effect_query *query, bool *ret_more)
+{
+    static const char sql[] = "SELECT" SERIES_COLUMNS "FROM item WHERE run >= ?1 AND run <= ?2" NEWEST_FIRST;
+    struct search search = {.limit = query->limit + 1};
+    if (!prefix_bounds(query->run_prefix, &search.low, &search.high))
+        return 0;
+    sqlite3_stmt *statement =
+        database_prepare(set->database, sql, SQL_VALUES(SQL_ID(search.low), SQL_ID(search.high)));
+    struct walk walk = {.query = &(struct effect_query){.limit = query->limit}};
+    int outcome = walk_items(set, &walk, statement, ret_more);
+    if (outcome || walk.listed_count)
+        return outcome;
+    search.found = base_alloc(search.limit, sizeof *search.found);
+    outcome = search_ranges(set->database, &search);
+    *ret_more = !outcome && search.count > query->limit;
+    for (size_t i = 0; i < MIN_OF(search.count, query->limit) && !outcome; i++)
+        outcome = gather_series(set, &search.found[i]);
+    free(search.found);
+    return outcome;
+}
+
+static int answer_segments(struct result_set *set, const struct effect_query *query, bool *ret_more)
+{
+    static const char sql[] = "SELECT ledger, position FROM segment WHERE run = ?1 AND number >= ?2 ORDER BY "
+                              "number, ledger LIMIT ?3";
+    set->is_ordered = true;
+    int outcome = gather(
+        set, sql, SQL_VALUES(SQL_ID(query->run), SQL_NUMBER(query->from), SQL_NUMBER(query->limit + 1)));
+    *ret_more = set->count > query->limit;
+    set->count = MIN_OF(set->count, query->limit);
+    return outcome;
+}
+
+static void read_log_entry(sqlite3_stmt *statement, struct event_row *ret_row)
+{
+    *ret_row = (struct event_row){.kind = EVENT_ROW_LOG_ENTRY};
+    struct event_log_entry *entry = &ret_row->is.log_entry;
+    const char *job = (const char *)sqlite3_column_text(statement, 1);
+    entry->stamp = (uint64_t)sqlite3_column_int64(statement, 0);
+    memcpy(entry->job, job, MIN_OF(strlen(job), sizeof entry->job - 1));
+    database_column_id(statement, 2, entry->occurrence.b, sizeof entry->occurrence.b);
+    database_column_id(statement, 3, entry->node.b, sizeof entry->node.b);
+    entry->what = (const char *)sqlite3_column_text(statement, 4);
+}
+
+// Converts a wall time to a stamp (unix ms << 16 | counter), clamping untrusted input. Returns `none` for
+// time 0.
+static int64_t stamp_bound(int64_t wall_ms, int64_t none, int64_t counter)
+{
+    return wall_ms ? MAX_OF(MIN_OF(wall_ms, INT64_MAX >> 16), 0) << 16 | counter : none;
+}
+
+static int answer_event_log(struct result_set *set, const struct effect_query *query, bool *ret_more)
+{
+    static const char of_all[] = "SELECT stamp, job, occurrence, node, reason FROM event_log WHERE "
+                                 "stamp >= ?2 AND stamp <= ?3 ORDER BY stamp, row LIMIT ?4";
+    static const char of_job[] = "SELECT stamp, job, occurrence, node, reason FROM event_log WHERE job IN "
+                                 "('', ?1) AND stamp >= ?2 AND stamp <= ?3 ORDER BY stamp, row LIMIT ?4";
+    uint32_t count = 0;
+    int outcome = 0;
+    int64_t since = stamp_bound(query->since_ms, 0, 0);
+    int64_t until = stamp_bound(query->until_ms, INT64_MAX, 0xffff);
+    sqlite3_stmt *statement = database_prepare(
+        set->database, query->job[0] ? of_job : of_all,
+        SQL_VALUES(SQL_TEXT(query->job), SQL_NUMBER(since), SQL_NUMBER(until), SQL_NUMBER(query->limit + 1)));
+    while (!set->stopped && !*ret_more && database_next(set->database, statement, &outcome)) {
+        struct event_row row;
+        *ret_more = count++ == query->limit;
+        read_log_entry(statement, &row);
+        if (!*ret_more)
+            result_set_emit(set, &row, NULL);
+    }
+    sqlite3_reset(statement);
+    return outcome;
+}
+
+static int answer_by_kind(struct result_set *set, const struct effect_query *query, bool *ret_more)
+{
+    switch (query->kind) {
+    case EFFECT_QUERY_RUNS:
+        return answer_runs(set, query, ret_more);
+    case EFFECT_QUERY_RUN:
+        return answer_run(set, query, ret_more);
+    case EFFECT_QUERY_DUE:
+        return gather(
+            set, "SELECT ledger, position FROM item WHERE job = ?1 AND " OVERLAPPING,
+            SQL_VALUES(SQL_TEXT(query->job), SQL_NUMBER(since_of(query)), SQL_NUMBER(until_of(query))));
+    case EFFECT_QUERY_SEGMENTS:
+        return answer_segments(set, query, ret_more);
+    case EFFECT_QUERY_EVENT_LOG:
+        return answer_event_log(set, query, ret_more);
+    case EFFECT_QUERY_CAUSE:
+        return gather(set, "SELECT ledger, position FROM item WHERE cause = ?1",
+                      SQL_VALUES(SQL_HASH(query->cause)));
+    case EFFECT_QUERY_JOBS:
+        return job_records_names(set, query, ret_more);
+    case EFFECT_QUERY_IDS:
+        return job_records_ids(set, query);
+    case EFFECT_QUERY_DIGESTS:
+        return job_records_digests(set, query);
+    case EFFECT_QUERY_RECORDS:
+        return job_records_find(set, query);
+    case EFFECT_QUERY_MISSING:
+        return job_records_missing(set, query);
+    case EFFECT_QUERY_LATEST:
+        return answer_results(set, query);
+    case EFFECT_QUERY_SPACE: // handled in store.c
+        return 0;
+    }
+    assert(false && "unknown query kind");
+    return 0;
+}
+
+int lookup_query(struct database *database, const struct effect_query *query,
+                 const struct result_set_sink *sink, bool *ret_more)
+{
+    struct result_set set = {.database = database, .sink = sink};
+    struct effect_query bounded = *query;
+    bounded.limit = MIN_OF(query->limit ? query->limit : LOOKUP_LIMIT_MAX, (uint32_t)LOOKUP_LIMIT_MAX);
+    *ret_more = false;
+    return result_set_finish(&set, answer_by_kind(&set, &bounded, ret_more));
+}

@@ -1,0 +1,360 @@
+#include "node/io/store/row_writer.h"
+
+#include <stdlib.h>
+#include <zstd.h>
+
+#include "node/io/store/decoded_record.h"
+#include "node/io/store/job_records.h"
+#include "node/io/store/result_set.h"
+#include "node/io/store/series.h"
+#include "node/ledger/row_accessors.h"
+#include "proto/record/spread_settings.h"
+
+enum { PACK_LEVEL = 1 };
+
+// The columns of a claim, result or skip record.
+struct item {
+    struct series series;
+    struct run_id run;
+    bool has_run;
+    uint32_t count;
+    uint64_t step_ms;
+    enum ledger_status status;
+    int64_t at_ms;
+};
+
+static void item_of(const struct decoded_record *record, size_t index, struct item *ret_item)
+{
+    struct event_row row;
+    decoded_record_row(record, index, &row);
+    *ret_item = (struct item){.series = series_of(row_occurrence(&row), row_last_due_ms(&row)),
+                              .has_run = row.kind != EVENT_ROW_SKIP,
+                              .status = row_status(&row),
+                              .at_ms = row_written_ms(&row)};
+    if (row.kind == EVENT_ROW_CLAIM) {
+        ret_item->run = row.is.claim.run;
+        ret_item->count = row.is.claim.count;
+        ret_item->step_ms = row.is.claim.step_ms;
+    } else if (row.kind == EVENT_ROW_RESULT) {
+        ret_item->run = row.is.result.run;
+        ret_item->count = row.is.result.count;
+        ret_item->step_ms = row.is.result.step_ms;
+    } else {
+        ret_item->count = (uint32_t)MIN_OF(row.is.skip.count, UINT32_MAX);
+    }
+}
+
+// Assigns a time to an item of a manual or event-triggered run, which has no due time. All items and tasks of
+// the run get the time of the first one stored, so they count as one due time.
+static int assign_due_time(struct database *database, struct item *item)
+{
+    if (hash_is_zero(&item->series.first.cause) || item->series.first.due_ms != 0)
+        return 0;
+    static const char related[] =
+        "SELECT first FROM item WHERE cause = ?6 AND" SERIES_ANY_TARGET "AND (?9 OR target = x'') LIMIT 1";
+    const struct node_id *target = &item->series.first.target;
+    // An item for one node may take its time from a fan-out run (whose target is empty), but not from another
+    // node's independent run.
+    bool is_fanout = node_id_is_zero(target) || spread_task_of(target).number;
+    int64_t moment_ms = INT64_MIN;
+    int outcome = database_number(database, "SELECT first FROM item WHERE cause = ?6 AND" SERIES_IS "LIMIT 1",
+                                  SQL_VALUES(SERIES_VALUES(&item->series)), &moment_ms);
+    if (!outcome && moment_ms == INT64_MIN) {
+        moment_ms = item->at_ms;
+        outcome = database_number(
+            database, related, SQL_VALUES(SERIES_VALUES(&item->series), SQL_NUMBER(is_fanout)), &moment_ms);
+    }
+    item->series.first.due_ms = item->series.last_ms = moment_ms;
+    return outcome;
+}
+
+static int add_item(struct database *database, const struct decoded_record *record, size_t index,
+                    int64_t ledger)
+{
+    static const char sql[] =
+        "INSERT OR IGNORE INTO item (ledger, position, kind, run, count, step, status, at," SERIES_COLUMNS
+        ") VALUES (?9, ?10, ?11, ?12, ?13, ?14, ?15, ?16, ?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8)";
+    struct item item;
+    item_of(record, index, &item);
+    int outcome = assign_due_time(database, &item);
+    if (outcome)
+        return outcome;
+    outcome =
+        database_run(database, sql,
+                     SQL_VALUES(SERIES_VALUES(&item.series), SQL_NUMBER(ledger), SQL_NUMBER(index),
+                                SQL_NUMBER(record->envelope.kind), item.has_run ? SQL_ID(item.run) : SQL_NULL,
+                                SQL_NUMBER(item.count), SQL_NUMBER(MAX_OF(item.step_ms, 1)),
+                                SQL_NUMBER(item.status), SQL_NUMBER(item.at_ms)));
+    if (sqlite3_changes(database->connection))
+        digests_forget(&database->digests, item.series.first.job);
+    return outcome;
+}
+
+#define SAME_CURSOR                                                                                          \
+    "job = ?1 AND incarnation = ?2 AND version = ?3 AND trigger = ?4 AND target = ?5 AND signer = ?6"
+
+// Adds a cursor, and removes the same signer's cursors that are not ahead of it in time or epoch. prune_sweep
+// deletes their records later.
+static int add_cursor(struct database *database, const struct decoded_record *record, size_t index,
+                      int64_t ledger)
+{
+    static const char covered[] = "SELECT 1 FROM cursor WHERE " SAME_CURSOR
+                                  " AND decided >= ?7 AND (epoch, epoch_node) >= (?8, ?9) LIMIT 1";
+    static const char drop[] =
+        "DELETE FROM cursor WHERE " SAME_CURSOR " AND decided <= ?7 AND (epoch, epoch_node) <= (?8, ?9)";
+    static const char add[] =
+        "INSERT OR IGNORE INTO cursor (job, incarnation, version, trigger, target, signer, decided, epoch, "
+        "epoch_node, ledger, position) VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11)";
+    const struct ledger_cursor *cursor = &record->items.cursors[index];
+    const struct sql_value *values = SQL_VALUES(
+        SQL_TEXT(cursor->job), SQL_NUMBER(cursor->incarnation), SQL_NUMBER(cursor->schedule_version),
+        SQL_NUMBER(cursor->trigger), SQL_NODE(cursor->target), SQL_ID(record->envelope.signer),
+        SQL_NUMBER(cursor->decided_ms), SQL_NUMBER(MIN_OF(cursor->epoch.number, (uint64_t)INT64_MAX)),
+        SQL_ID(cursor->epoch.node), SQL_NUMBER(ledger), SQL_NUMBER(index));
+    int64_t is_covered = 0;
+    int outcome = database_number(database, covered, values, &is_covered);
+    if (outcome || is_covered)
+        return outcome;
+    digests_forget(&database->digests, cursor->job);
+    outcome = database_run(database, drop, values);
+    return outcome ? outcome : database_run(database, add, values);
+}
+
+static int add_segment(struct database *database, const struct decoded_record *record, size_t index,
+                       int64_t ledger)
+{
+    const struct ledger_segment *segment = &record->items.segments[index];
+    // Invalidate the cached digests of all jobs, because an output segment does not say which job it belongs
+    // to
+    digests_forget_all(&database->digests);
+    return database_run(
+        database, "INSERT INTO segment (ledger, position, run, number) VALUES (?1, ?2, ?3, ?4)",
+        SQL_VALUES(SQL_NUMBER(ledger), SQL_NUMBER(index), SQL_ID(segment->run), SQL_NUMBER(segment->index)));
+}
+
+static int add_entry(struct database *database, const struct decoded_record *record, size_t index,
+                     int64_t ledger)
+{
+    if (record->envelope.kind == ENVELOPE_CURSOR)
+        return add_cursor(database, record, index, ledger);
+    if (record->envelope.kind == ENVELOPE_SEGMENT)
+        return add_segment(database, record, index, ledger);
+    return add_item(database, record, index, ledger);
+}
+
+// Inserts the record. Sets `*ret_ledger` to the new row, or to 0 if the record already exists.
+static int insert_record(struct database *database, const struct decoded_record *record, int64_t *ret_ledger)
+{
+    struct bytes envelope = record->envelope.raw;
+    size_t bound = ZSTD_compressBound(envelope.size);
+    AUTO_FREE uint8_t *packed = NULL;
+    size_t packed_size = 0;
+    if (record->envelope.kind == ENVELOPE_SEGMENT) {
+        packed = base_alloc(bound, 1);
+        packed_size = ZSTD_compress(packed, bound, envelope.data, envelope.size, PACK_LEVEL);
+    }
+    bool is_packed = packed && !ZSTD_isError(packed_size) && packed_size < envelope.size;
+    int outcome = database_run(
+        database, "INSERT OR IGNORE INTO ledger (id, kind, size, envelope) VALUES (?1, ?2, ?3, ?4)",
+        SQL_VALUES(SQL_HASH(record->id), SQL_NUMBER(record->envelope.kind),
+                   SQL_NUMBER(is_packed ? envelope.size : 0),
+                   SQL_BYTES(is_packed ? bytes_of(packed, packed_size) : envelope)));
+    if (!outcome)
+        *ret_ledger =
+            sqlite3_changes(database->connection) ? sqlite3_last_insert_rowid(database->connection) : 0;
+    return outcome;
+}
+
+static bool has_items(const struct decoded_record *record)
+{
+    return record->envelope.kind != ENVELOPE_CURSOR && record->envelope.kind != ENVELOPE_SEGMENT;
+}
+
+// Returns true if at least one item is within its signer's quota. An item without a due time counts by the
+// time it was written.
+static bool within_quota(struct database *database, const struct decoded_record *record)
+{
+    bool within_quota = !has_items(record);
+    for (size_t i = 0; !within_quota && i < record->items.count; i++) {
+        struct item item;
+        item_of(record, i, &item);
+        if (!item.series.last_ms)
+            item.series.first.due_ms = item.series.last_ms = item.at_ms;
+        within_quota = quota_consume(&database->quota, &record->envelope.signer, &item.series);
+    }
+    return within_quota;
+}
+
+int writer_drop_empty(struct database *database, int64_t ledger)
+{
+    static const char sql[] = "DELETE FROM ledger WHERE row = ?1 AND NOT EXISTS (SELECT 1 FROM item WHERE "
+                              "ledger = ?1) AND NOT EXISTS (SELECT 1 FROM segment WHERE ledger = ?1)";
+    return database_run(database, sql, SQL_VALUES(SQL_NUMBER(ledger)));
+}
+
+// Finds a record that is already stored and clears its `incomplete` mark, so that items which were deleted
+// after a clock jump are inserted again.
+static int find_to_repair(struct database *database, const struct decoded_record *record, int64_t *ret_ledger)
+{
+    int outcome =
+        database_run(database, "DELETE FROM incomplete WHERE id = ?1", SQL_VALUES(SQL_HASH(record->id)));
+    return outcome ? outcome : job_records_row(database, record->id.b, ret_ledger);
+}
+
+// Stores a ledger record and its items. Ignores an undecodable record; the core has already validated it.
+static int add_ledger(struct database *database, const struct effect_write *write)
+{
+    struct buffer copy = {0};
+    buffer_add(&copy, write->envelope.data, write->envelope.size);
+    struct decoded_record *record = decoded_record_new(&copy, &write->record);
+    if (!record)
+        return 0;
+    int64_t ledger = 0;
+    int outcome = insert_record(database, record, &ledger);
+    if (!outcome && ledger && write->is_foreign && !within_quota(database, record)) {
+        // The signer is over its quota, so delete the record that was just inserted
+        outcome = writer_drop_empty(database, ledger);
+        ledger = 0;
+    } else if (!outcome && !ledger && has_items(record)) {
+        outcome = find_to_repair(database, record, &ledger);
+    }
+    for (size_t i = 0; ledger && i < record->items.count && !outcome; i++)
+        outcome = add_entry(database, record, i, ledger);
+    decoded_record_release(record);
+    return outcome;
+}
+
+static uint64_t authority_number_of(struct bytes encoded)
+{
+    struct envelope envelope;
+    struct authority_entry entry = {0};
+    CLEANUP(arena_deinit) struct arena arena = {0};
+    if (envelope_parse(encoded, &envelope) || authority_entry_decode(envelope.body, &arena, &entry))
+        return 0;
+    return entry.number;
+}
+
+static int add_record(struct database *database, const struct effect_write *write)
+{
+    uint64_t number = write->record_kind == ENVELOPE_AUTHORITY ? authority_number_of(write->envelope) : 0;
+    return database_run(
+        database,
+        "INSERT OR IGNORE INTO record (id, stamp, kind, number, envelope) VALUES (?1, ?2, ?3, ?4, ?5)",
+        SQL_VALUES(SQL_HASH(write->record), SQL_NUMBER(write->stamp), SQL_NUMBER(write->record_kind),
+                   SQL_NUMBER(number), SQL_BYTES(write->envelope)));
+}
+
+static int add_log_entry(struct database *database, const struct event_log_entry *entry)
+{
+    return database_run(
+        database, "INSERT INTO event_log (stamp, job, occurrence, node, reason) VALUES (?1, ?2, ?3, ?4, ?5)",
+        SQL_VALUES(SQL_NUMBER(entry->stamp), SQL_TEXT(entry->job), SQL_HASH(entry->occurrence),
+                   SQL_NODE(entry->node), SQL_TEXT(entry->what)));
+}
+
+static int put_meta(struct database *database, const char *key, struct bytes value)
+{
+    static const char put[] = "INSERT INTO meta (key, value) VALUES (?1, ?2) ON CONFLICT (key) DO UPDATE SET "
+                              "value = excluded.value";
+    return database_run(database, value.size ? put : "DELETE FROM meta WHERE key = ?1",
+                        SQL_VALUES(SQL_TEXT(key), SQL_BYTES(value)));
+}
+
+static int run_all(struct database *database, const char *const *statements, size_t count,
+                   const struct sql_value *values)
+{
+    int outcome = 0;
+    digests_forget_all(&database->digests);
+    for (size_t i = 0; i < count && !outcome; i++)
+        if (statements[i])
+            outcome = database_run(database, statements[i], values);
+    return outcome;
+}
+
+// Matches an item whose due time is still in the future at time ?2. Items get two minutes of tolerance,
+// because owners claim early and clocks differ; a skip record written by a clock that is ahead gets none. The
+// first comparison allows an index scan.
+#define IN_FUTURE                                                                                            \
+    " i.last > ?2 AND i.last > ?2 + iif(i.kind = 67 AND i.at > ?2 + 120000, 0, 120000) AND i.cause IS NULL "
+
+static int undo(struct database *database, const struct effect_write *write)
+{
+    // Also delete the cursors that have advanced past the deleted future items, or those due times would
+    // never be scheduled again.
+    static const char cursors[] =
+        "DELETE FROM cursor WHERE (?1 = '' OR job = ?1) AND (decided > ?2 OR EXISTS (SELECT 1 FROM item AS i "
+        "WHERE i.job = cursor.job AND i.incarnation = cursor.incarnation AND i.version = cursor.version "
+        "AND i.trigger = cursor.trigger AND i.target = cursor.target AND i.first <= cursor.decided "
+        "AND " IN_FUTURE "))";
+    // Delete the records that contain only future items. Items of manual and event-triggered runs never count
+    // as future. If the clock did not really jump, other nodes still have these records.
+    static const char ledger[] =
+        "DELETE FROM ledger WHERE row IN (SELECT ledger FROM item AS i WHERE " IN_FUTURE
+        " AND (?1 = '' OR job = ?1)) AND NOT EXISTS (SELECT 1 FROM item AS i WHERE i.ledger = ledger.row AND "
+        "(NOT (" IN_FUTURE ") OR (?1 <> '' AND i.job <> ?1)))";
+    static const char mark[] = "INSERT OR IGNORE INTO incomplete SELECT id FROM ledger WHERE row IN (SELECT "
+                               "ledger FROM item AS i WHERE " IN_FUTURE " AND (?1 = '' OR job = ?1))";
+    static const char items[] = "DELETE FROM item AS i WHERE " IN_FUTURE " AND (?1 = '' OR job = ?1)";
+    // Keep event-log entries that are dated in the future, but change their timestamps to now.
+    static const char event_log[] =
+        "UPDATE event_log SET stamp = ?2 << 16 WHERE stamp > ?2 << 16 AND (?1 = '' OR job = ?1)";
+    const char *const statements[] = {cursors, ledger, write->is_disputable ? mark : NULL, items, event_log};
+    return run_all(database, statements, COUNT_OF(statements),
+                   SQL_VALUES(SQL_TEXT(write->job), SQL_NUMBER(write->after_ms)));
+}
+
+// SQL function signer_of(envelope, size): returns the record's signer, or NULL if the record is unreadable.
+static void signer_of(sqlite3_context *context, int count, sqlite3_value **values)
+{
+    CLEANUP(buffer_deinit) struct buffer unpacked = {0};
+    struct envelope envelope;
+    const void *data = sqlite3_value_blob(values[0]);
+    struct bytes record = bytes_of(data, (size_t)sqlite3_value_bytes(values[0]));
+    size_t size = (size_t)sqlite3_value_int64(values[1]);
+    (void)count;
+    if (size && result_set_unpack(record, size, &unpacked))
+        record = buffer_view(&unpacked);
+    if (envelope_parse(record, &envelope) == 0)
+        sqlite3_result_blob(context, &envelope.signer, sizeof envelope.signer, SQLITE_TRANSIENT);
+}
+
+#define SIGNED_BY " (SELECT row FROM ledger WHERE signer_of(envelope, size) = ?1) "
+
+static int purge(struct database *database, const struct node_id *signer)
+{
+    static const char *const statements[] = {
+        "DELETE FROM item WHERE ledger IN" SIGNED_BY, "DELETE FROM cursor WHERE signer = ?1",
+        "DELETE FROM segment WHERE ledger IN" SIGNED_BY, "DELETE FROM ledger WHERE row IN" SIGNED_BY};
+    int result = sqlite3_create_function(database->connection, "signer_of", 2, SQLITE_UTF8, NULL, signer_of,
+                                         NULL, NULL);
+    // SQLITE_BUSY means that the SQL function is already registered, which is not an error.
+    int outcome = result == SQLITE_BUSY ? 0 : database_outcome(database, result);
+    return outcome ? outcome
+                   : run_all(database, statements, COUNT_OF(statements), SQL_VALUES(SQL_NODE(*signer)));
+}
+
+int writer_perform(struct database *database, const struct effect_write *write)
+{
+    switch (write->kind) {
+    case EFFECT_WRITE_RECORD:
+        return add_record(database, write);
+    case EFFECT_WRITE_RECORD_DROP:
+        return database_run(database, "DELETE FROM record WHERE id = ?1 AND stamp IN (0, ?2)",
+                            SQL_VALUES(SQL_HASH(write->record), SQL_NUMBER(write->stamp)));
+    case EFFECT_WRITE_LEDGER:
+    case EFFECT_WRITE_SEGMENT:
+        return add_ledger(database, write);
+    case EFFECT_WRITE_EVENT_LOG:
+        return add_log_entry(database, &write->log_entry);
+    case EFFECT_WRITE_META:
+        return put_meta(database, write->key, write->value);
+    case EFFECT_WRITE_UNDO:
+        return undo(database, write);
+    case EFFECT_WRITE_PURGE:
+        return purge(database, &write->signer);
+    case EFFECT_WRITE_RETAIN:
+        return 0; // old history is deleted in small steps by commit_batches.c, not here
+    }
+    assert(false && "unknown write kind");
+    return 0;
+}

@@ -1,0 +1,295 @@
+#include "node/ledger/history_merge.h"
+
+#include "node/core/event.h"
+#include "node/ledger/row_accessors.h"
+#include "proto/base/sorted_array.h"
+#include "proto/record/spread_settings.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+void history_deinit(struct history *history)
+{
+    for (size_t i = 0; i < history->count; i++) {
+        struct history_item *due = &history->items[i];
+        for (size_t k = 0; k < due->run_count; k++)
+            free(due->runs[k].reason);
+        free(due->runs);
+        free(due->reason);
+    }
+    free(history->items);
+    *history = (struct history){0};
+}
+
+static struct history_item *due_of(struct history *history, const struct ledger_occurrence *occurrence,
+                                   int64_t due_ms, uint64_t count)
+{
+    struct attempts_key key = attempts_key_of(occurrence, due_ms);
+    assert(count > 0); // a count of 0 is reserved for marking rows to be removed (history_range.c)
+    for (size_t i = history->count; i-- > 0;) {
+        struct history_item *due = &history->items[i];
+        if (due->count == count && due->incarnation == occurrence->incarnation &&
+            attempts_key_compare(&due->key, &key) == 0 && strcmp(due->job, occurrence->job) == 0)
+            return due;
+    }
+    struct history_item *due = APPEND(history->items, history->count, history->capacity);
+    *due = (struct history_item){
+        .incarnation = occurrence->incarnation, .key = key, .count = count, .last_due_ms = due_ms};
+    memcpy(due->job, occurrence->job, sizeof due->job);
+    return due;
+}
+
+static struct history_run *run_of(struct history_item *due, const struct row_run *run)
+{
+    for (size_t i = 0; i < due->run_count; i++)
+        if (run_id_equal(&due->runs[i].run, &run->id))
+            return &due->runs[i];
+    size_t at = due->run_count;
+    while (at > 0 && row_run_is_before(run, due->runs[at - 1].attempt, &due->runs[at - 1].run))
+        at--;
+    struct history_run *added = SORTED_INSERT(due->runs, due->run_count, due->run_capacity, at);
+    *added = (struct history_run){.run = run->id, .attempt = run->attempt, .exit_code = -1};
+    return added;
+}
+
+// Returns the bit that represents node `source` in the masks of which nodes store a record, or 0 if all bits
+// are in use.
+static uint64_t bit_of(struct history *history, const struct node_id *source)
+{
+    size_t at = 0;
+    while (at < history->source_count && !node_id_equal(&history->sources[at], source))
+        at++;
+    if (at == HISTORY_SOURCE_MAX)
+        return 0;
+    if (at == history->source_count)
+        history->sources[history->source_count++] = *source;
+    return UINT64_C(1) << at;
+}
+
+// Applies a claim to a run. The later claim wins, so the result does not depend on the order of replies.
+static void apply_claim(struct history_run *run, const struct event_row *row, uint64_t holder)
+{
+    run->claim_holders |= holder;
+    if (!run->first_claimed_ms || row->is.claim.at_ms < run->first_claimed_ms)
+        run->first_claimed_ms = row->is.claim.at_ms;
+    if (row->is.claim.at_ms < run->claimed_ms)
+        return;
+    run->owner = row->signer;
+    run->executor = row->is.claim.executor;
+    run->claimed_ms = row->is.claim.at_ms;
+}
+
+static void apply_result(struct history_run *run, const struct event_row *row, uint32_t index,
+                         uint64_t holder)
+{
+    const struct ledger_result *result = &row->is.result;
+    if (result->status < run->status)
+        return;
+    run->result_holders = result->status > run->status ? holder : run->result_holders | holder;
+    if (result->status == run->status && ledger_result_ended_ms(result, index) < run->ended_ms)
+        return;
+    run->executor = row->signer;
+    run->started_ms = ledger_result_started_ms(result, index);
+    run->ended_ms = ledger_result_ended_ms(result, index);
+    run->status = result->status;
+    run->exit_code = result->exit_code;
+    run->signal = result->signal;
+    run->output_bytes = result->output_bytes;
+    run->usage = index ? (struct ledger_usage){0} : result->usage;
+    free(run->reason);
+    run->reason = base_copy_text(result->reason);
+}
+
+static void apply_skip(struct history *history, const struct event_row *row, uint64_t holder)
+{
+    const struct ledger_skip *skip = &row->is.skip;
+    struct history_item *due = due_of(history, &skip->occurrence, skip->occurrence.due_ms, skip->count);
+    if (skip->status < due->skip)
+        return;
+    due->skip_holders = skip->status > due->skip ? holder : due->skip_holders | holder;
+    if (skip->status == due->skip && skip->at_ms < due->at_ms)
+        return;
+    due->skip = skip->status;
+    due->skipped_by = row->signer;
+    due->last_due_ms = skip->last_due_ms;
+    due->at_ms = skip->at_ms;
+    free(due->reason);
+    due->reason = base_copy_text(skip->reason);
+}
+
+void history_row(struct history *history, const struct event_row *row, const struct node_id *source)
+{
+    uint64_t holder = bit_of(history, source);
+    struct row_run named;
+    for (uint32_t i = 0; row_run(row, i, &named); i++) {
+        struct history_run *run = run_of(due_of(history, row_occurrence(row), named.due_ms, 1), &named);
+        if (row->kind == EVENT_ROW_CLAIM)
+            apply_claim(run, row, holder);
+        else
+            apply_result(run, row, i, holder);
+    }
+    if (row->kind == EVENT_ROW_SKIP)
+        apply_skip(history, row, holder);
+}
+
+// A run without a due time is listed under the earliest claim of its first attempt. The store indexes it by
+// that time, which must not move when the attempt is claimed again after a restart, takeover or dispatch.
+static int64_t own_time_ms(const struct history_item *due)
+{
+    if (due->key.due_ms || !due->run_count)
+        return due->key.due_ms ? due->key.due_ms : due->at_ms;
+    int64_t first_ms = INT64_MAX;
+    for (size_t i = 0; i < due->run_count && due->runs[i].attempt == due->runs[0].attempt; i++)
+        if (due->runs[i].first_claimed_ms)
+            first_ms = MIN_OF(first_ms, due->runs[i].first_claimed_ms);
+    return first_ms < INT64_MAX ? first_ms : due->runs[0].started_ms;
+}
+
+int64_t history_time_ms(const struct history_item *due)
+{
+    return due->is_task ? due->parent_ms : own_time_ms(due);
+}
+
+// Compares two rows, ignoring their targets, so that a fan-out run and its tasks compare equal.
+static int compare_parent(const struct history_item *left, const struct history_item *right)
+{
+    struct attempts_key key = right->key;
+    int order = strcmp(left->job, right->job);
+    key.target = left->key.target;
+    if (!order)
+        order = (left->incarnation > right->incarnation) - (left->incarnation < right->incarnation);
+    return order ? order : attempts_key_compare(&left->key, &key);
+}
+
+// Groups tasks after their fan-out run, which sorts first because its target is zero.
+static int by_parent(const void *a, const void *b)
+{
+    const struct history_item *left = a, *right = b;
+    int order = compare_parent(left, right);
+    return order ? order : memcmp(&left->key.target, &right->key.target, sizeof left->key.target);
+}
+
+static void group_tasks(struct history *history)
+{
+    struct history_item *parent = NULL;
+    qsort(history->items, history->count, sizeof *history->items, by_parent);
+    for (struct history_item *due = history->items; due < history->items + history->count; due++) {
+        bool has_target = !node_id_is_zero(&due->key.target);
+        due->task_count = 0;
+        due->is_task = has_target && parent && due->count == 1 && compare_parent(parent, due) == 0;
+        if (due->is_task) {
+            due->parent_ms = own_time_ms(parent);
+            parent->task_count++;
+        } else if (!has_target && due->run_count) {
+            parent = due;
+        }
+    }
+}
+
+// Returns the key for sorting the tasks of one fan-out run. The tasks of a rollout sort by claim time. Shards
+// all get the same key, so they sort by target.
+static int64_t task_rank(const struct history_item *due)
+{
+    if (!due->is_task || spread_task_of(&due->key.target).number)
+        return due->task_count ? -1 : 0;
+    return due->run_count ? due->runs[0].claimed_ms : due->at_ms;
+}
+
+static int newest_first(const void *a, const void *b)
+{
+    const struct history_item *left = a, *right = b;
+    int64_t left_ms = history_time_ms(left), right_ms = history_time_ms(right);
+    if (left_ms != right_ms)
+        return left_ms > right_ms ? -1 : 1;
+    int order = compare_parent(left, right);
+    if (!order)
+        order = (left->is_task || left->task_count) - (right->is_task || right->task_count);
+    if (!order)
+        order = (task_rank(left) > task_rank(right)) - (task_rank(left) < task_rank(right));
+    return order ? order : by_parent(a, b);
+}
+
+void history_sort(struct history *history)
+{
+    if (!history->count)
+        return;
+    group_tasks(history);
+    qsort(history->items, history->count, sizeof *history->items, newest_first);
+}
+
+// Returns true if the owner claimed the attempt for itself but then dispatched it, so that this run never
+// started.
+static bool is_superseded(const struct history_item *due, const struct history_run *run)
+{
+    if (run->status != LEDGER_OPEN || run->is_live || !node_id_equal(&run->owner, &run->executor))
+        return false;
+    for (const struct history_run *other = due->runs; other < due->runs + due->run_count; other++)
+        if (other->attempt == run->attempt && node_id_equal(&other->owner, &run->owner) &&
+            !node_id_equal(&other->executor, &run->executor))
+            return true;
+    return false;
+}
+
+bool history_has_open_attempt(const struct history_item *due)
+{
+    for (size_t i = due->run_count; i-- > 0 && due->runs[i].attempt == due->runs[due->run_count - 1].attempt;)
+        if (due->runs[i].status != LEDGER_OPEN)
+            return false;
+    return due->run_count > 0;
+}
+
+// Returns true if `run`, rather than `earlier`, determines the outcome of the due time. A retry replaces an
+// earlier attempt unless its status is lower. For a task the latest attempt always counts, because that is
+// the one that its fan-out run waits for.
+static bool decides_over(const struct history_item *due, const struct history_run *run,
+                         const struct history_run *earlier)
+{
+    bool is_final = run->status == LEDGER_OPEN ? due->is_task && due->skip == LEDGER_OPEN
+                                               : due->is_task || run->status >= earlier->status;
+    if (is_final && earlier->status != LEDGER_OK && run->attempt > earlier->attempt)
+        return true;
+    return run->status > earlier->status || (run->status == earlier->status && run->status == LEDGER_OPEN);
+}
+
+const struct history_run *history_deciding_run(const struct history_item *due)
+{
+    const struct history_run *deciding = NULL;
+    for (size_t i = 0; i < due->run_count; i++) {
+        const struct history_run *run = &due->runs[i];
+        if (!is_superseded(due, run) && (!deciding || decides_over(due, run, deciding)))
+            deciding = run;
+    }
+    return deciding;
+}
+
+enum ledger_status history_status(const struct history_item *due)
+{
+    const struct history_run *run = history_deciding_run(due);
+    return MAX_OF(run ? run->status : LEDGER_OPEN, due->skip);
+}
+
+uint64_t history_holders(const struct history_item *due)
+{
+    const struct history_run *run = history_deciding_run(due);
+    if (!run || run->status < due->skip)
+        return due->skip_holders;
+    return run->status == LEDGER_OPEN ? run->claim_holders : run->result_holders;
+}
+
+uint32_t history_copy_count(const struct history_item *due)
+{
+    return (uint32_t)__builtin_popcountll(history_holders(due));
+}
+
+size_t history_duplicate_count(const struct history_item *due)
+{
+    size_t ran = 0;
+    for (size_t i = 0; i < due->run_count; i++)
+        ran += due->runs[i].status >= LEDGER_TIMEOUT || due->runs[i].is_live;
+    // Retries after a failure are not duplicates.
+    size_t retries = 0;
+    for (size_t i = 1; i < due->run_count; i++)
+        retries += due->runs[i].attempt > due->runs[i - 1].attempt && due->runs[i - 1].status < LEDGER_OK &&
+                   due->runs[i - 1].status >= LEDGER_TIMEOUT;
+    return ran > 1 + retries ? ran - 1 - retries : 0;
+}

@@ -1,0 +1,110 @@
+// history_merge.h - merges claims, results and skip records into a run history with one row per due time, for
+// display.
+//
+// Records may arrive in any order and more than once, from the local disk and from peers. Each row shows the
+// attempt that decides the outcome: the one with the best result, or else the latest. The nodes that store
+// each record are tracked, so that users can see the number of copies.
+//
+// A fan-out run (proto/record/spread_settings.h) has one row for the run and one for each task.
+#ifndef NODE_LEDGER_HISTORY_MERGE_H
+#define NODE_LEDGER_HISTORY_MERGE_H
+
+#include "node/ledger/attempts.h"
+#include "proto/base/ids.h"
+#include "proto/base/name_validation.h"
+#include "proto/record/ledger_records.h"
+
+struct due;
+struct event_row;
+
+struct history_run {
+    struct run_id run;
+    uint32_t attempt;
+    struct node_id owner; // zero if the claim was not found
+    struct node_id executor;
+    int64_t claimed_ms, started_ms, ended_ms;
+    int64_t first_claimed_ms;  // earlier than claimed_ms if a new owner claimed the run again
+    enum ledger_status status; // LEDGER_OPEN if no result was found
+    char *reason;              // owned, or NULL
+    int32_t exit_code, signal;
+    uint64_t output_bytes;
+    struct ledger_usage usage;
+    bool is_live;                           // currently running, on any node
+    uint64_t claim_holders, result_holders; // bit i is set if history.sources[i] stores the record
+};
+
+struct history_item {
+    char job[NAME_JOB_SIZE];
+    uint64_t incarnation;
+    struct attempts_key key;
+    struct history_run *runs; // owned, sorted by attempt, then run id
+    size_t run_count, run_capacity;
+    enum ledger_status skip; // status of the skip record, or LEDGER_OPEN if there is none
+    char *reason;            // owned; the skip record's reason
+    struct node_id skipped_by;
+    int64_t last_due_ms; // last due time of a range
+    uint64_t count;      // number of due times in the range; 1 for a single due time
+    int64_t at_ms;
+    uint64_t skip_holders; // bit i is set if history.sources[i] stores the skip record
+    // Set by history_sort().
+    size_t task_count; // for a fan-out run: number of task rows that directly follow it
+    bool is_task;      // this row is a task, and the fan-out run that it belongs to is also in the history
+    int64_t parent_ms; // if `is_task` is set, the time of the task's fan-out run
+};
+
+enum { HISTORY_SOURCE_MAX = 64 };
+
+struct history {
+    struct history_item *items; // owned; unsorted until history_sort()
+    size_t count, capacity;
+    struct node_id sources[HISTORY_SOURCE_MAX]; // the nodes that supplied records
+    size_t source_count;
+};
+
+void history_deinit(struct history *history);
+// Adds a claim, result or skip record that is stored on node `source`. Other kinds of rows are ignored.
+void history_row(struct history *history, const struct event_row *row, const struct node_id *source);
+// Sorts the rows newest first, with the tasks of a fan-out run directly after that run.
+void history_sort(struct history *history);
+
+// --- ranges: several due times covered by one skip record (history_range.c) ---
+
+// Callback that returns the schedule that produced a range of due times, or NULL if they are to be taken as
+// evenly spaced.
+typedef const struct due *history_find_trigger(const void *context, const struct history_item *range);
+
+// Splits overlapping ranges so that each due time appears once. Overlaps arise when several nodes wrote skip
+// records, or when some of the due times ran elsewhere. A single due time inside a range inherits the range's
+// skip status if that is higher than its own.
+void history_split(struct history *history, history_find_trigger *find_trigger, const void *context);
+// Trims the history to due times in (after_ms, until_ms]; rows without a due time are kept. Call after
+// history_split(). A range whose due times cannot be enumerated is kept entirely if its last one is in the
+// window.
+void history_clip(struct history *history, history_find_trigger *find_trigger, const void *context,
+                  int64_t after_ms, int64_t until_ms);
+typedef bool history_filter(const void *context, const struct history_item *due);
+// Removes the rows for which `is_kept` returns false.
+void history_keep(struct history *history, history_filter *is_kept, const void *context);
+// Merges adjacent due times that were skipped for the same reason into one range, and drops their claims.
+void history_merge(struct history *history, history_find_trigger *find_trigger, const void *context);
+
+// --- one due time ---
+
+// Returns the due time of the row or, if it has none, the time of its first claim.
+int64_t history_time_ms(const struct history_item *due);
+// Returns true if the last attempt is claimed but has no result.
+bool history_has_open_attempt(const struct history_item *due);
+// Returns the attempt that decides the outcome, or NULL if there is only a skip record.
+const struct history_run *history_deciding_run(const struct history_item *due);
+// Returns the row's outcome: the status of history_deciding_run() or of the skip record, whichever is higher.
+// Returns LEDGER_OPEN if neither has one.
+enum ledger_status history_status(const struct history_item *due);
+// Returns the number of duplicate executions: finished or running attempts beyond the first, excluding
+// retries.
+size_t history_duplicate_count(const struct history_item *due);
+// Returns a bit mask over history.sources of the nodes that store the record that determines the row's
+// outcome.
+uint64_t history_holders(const struct history_item *due);
+uint32_t history_copy_count(const struct history_item *due); // number of bits set in history_holders()
+
+#endif

@@ -1,0 +1,91 @@
+#include "node/ledger/rollout_batches.h"
+
+#include "node/ledger/retry_backoff.h"
+#include "proto/record/definition.h"
+
+static bool is_open(const struct definition *definition, const struct attempts_row *task)
+{
+    struct retry retry;
+    return task->status == LEDGER_OPEN || retry_find(definition, task, &retry);
+}
+
+static bool has_failed(const struct attempts_row *task)
+{
+    return ledger_status_is(task->status, LEDGER_IS_FAILURE) || task->status == LEDGER_DENIED;
+}
+
+static int64_t last_claimed_ms(const struct attempts_row *task)
+{
+    int64_t claimed_ms = 0;
+    for (size_t i = 0; i < task->attempt_count; i++)
+        claimed_ms = MAX_OF(claimed_ms, task->attempts[i].claimed_ms);
+    return claimed_ms;
+}
+
+// Returns true if the task's latest claim was made before the rollout was last stopped. Both times come from
+// the clocks of the job's owners.
+static bool is_before_stop(const struct attempts_row *parent, const struct attempts_row *task)
+{
+    const struct attempt *stop = attempts_last_ended(parent);
+    return stop && last_claimed_ms(task) <= stop->ended_ms;
+}
+
+bool rollout_must_repeat(const struct definition *definition, const struct attempts_row *parent,
+                         const struct attempts_row *task)
+{
+    return has_failed(task) && task->skip == LEDGER_OPEN && is_before_stop(parent, task) &&
+           !is_open(definition, task) && attempts_last_attempt(task) < LIMIT_ATTEMPT_MAX;
+}
+
+static void count_end(struct rollout *rollout, const struct attempts_row *parent,
+                      const struct attempts_row *task)
+{
+    bool is_fresh = !is_before_stop(parent, task);
+    if (task->status != LEDGER_OK && !has_failed(task)) {
+        rollout->unrun_count++;
+        rollout->unrun = MAX_OF(rollout->unrun, task->status);
+        return;
+    }
+    rollout->ok_count += task->status == LEDGER_OK;
+    rollout->failed_count += has_failed(task);
+    rollout->fresh_count += has_failed(task) && is_fresh;
+    if (is_fresh)
+        rollout->ended_ms = MAX_OF(rollout->ended_ms, task->settled_ms);
+}
+
+struct rollout rollout_of(const struct attempt_table *table, const struct definition *definition,
+                          const struct attempts_row *parent)
+{
+    struct rollout rollout = {0};
+    for (const struct attempts_row *task = NULL; (task = attempts_next_task(table, &parent->key, task));) {
+        int64_t claimed_ms = last_claimed_ms(task);
+        if (claimed_ms && (!rollout.started_ms || claimed_ms < rollout.started_ms))
+            rollout.started_ms = claimed_ms;
+        rollout.claimed_ms = MAX_OF(rollout.claimed_ms, claimed_ms);
+        if (is_open(definition, task))
+            rollout.open_count++;
+        else
+            count_end(&rollout, parent, task);
+    }
+    return rollout;
+}
+
+bool rollout_is_stopped(const struct attempts_row *parent, int64_t resumed_ms)
+{
+    const struct attempt *stop = attempts_last_ended(parent);
+    return stop && resumed_ms <= stop->ended_ms;
+}
+
+bool rollout_must_stop(const struct rollout *rollout, const struct spread *parts, uint32_t count)
+{
+    uint32_t allowed_count =
+        rollout->ok_count < parts->canary_count ? 0 : count * parts->failed_percent / 100;
+    return rollout->fresh_count > allowed_count;
+}
+
+uint32_t rollout_batch_count(const struct rollout *rollout, const struct spread *parts, uint32_t count)
+{
+    if (rollout->ok_count < parts->canary_count)
+        return parts->canary_count - rollout->ok_count;
+    return MAX_OF(parts->batch_count ? parts->batch_count : count * parts->batch_percent / 100, 1U);
+}

@@ -1,0 +1,44 @@
+// rollout_batches.h - progress of a fan-out run's tasks, and the next step of a rolling run.
+//
+//   canaries --> batch --> wait --> batch --> ... --> finished
+//       |          |
+//       +----------+--> too many failures: stopped --> resumed: failed tasks first, then the rest
+//
+// All state is derived from the ledger, so any owner reaches the same decision. A stop is recorded as a
+// failed attempt of the fan-out run plus a claim for the next attempt, which waits until an operator resumes
+// the job.
+#ifndef NODE_LEDGER_ROLLOUT_BATCHES_H
+#define NODE_LEDGER_ROLLOUT_BATCHES_H
+
+#include "node/ledger/attempts.h"
+
+struct definition;
+struct spread;
+
+struct rollout {         // summary of the tasks in the attempt table
+    uint32_t open_count; // tasks that are running or await a retry
+    uint32_t ok_count;
+    uint32_t failed_count;    // includes timed-out, lost and denied tasks
+    uint32_t fresh_count;     // number of failures since the rollout was last stopped
+    uint32_t unrun_count;     // tasks that were missed, skipped, blocked or cancelled
+    enum ledger_status unrun; // highest status among the tasks that did not run
+    int64_t started_ms;       // wall time of the first task claim, or 0 if none
+    int64_t claimed_ms;       // wall time of the latest task claim
+    int64_t ended_ms; // wall time of the latest task result since the rollout was last stopped, or 0 if none
+};
+
+struct rollout rollout_of(const struct attempt_table *table, const struct definition *definition,
+                          const struct attempts_row *parent);
+// Returns true if the rolling run was stopped and has not been resumed since.
+bool rollout_is_stopped(const struct attempts_row *parent, int64_t resumed_ms);
+// Returns true if the task failed before the rollout was last stopped and has had no attempt since.
+bool rollout_must_repeat(const struct definition *definition, const struct attempts_row *parent,
+                         const struct attempts_row *task);
+
+// Returns true if too many tasks have failed. `count` is the total number of tasks, started or not.
+bool rollout_must_stop(const struct rollout *rollout, const struct spread *parts, uint32_t count);
+// Returns how many tasks the rollout starts next, at least 1: the canary tasks that have not run yet, or else
+// the configured batch size.
+uint32_t rollout_batch_count(const struct rollout *rollout, const struct spread *parts, uint32_t count);
+
+#endif

@@ -1,0 +1,125 @@
+#include "node/ledger/row_accessors.h"
+
+#include "node/ledger/occurrence_id.h"
+#include "proto/record/signed_envelope.h"
+
+#include <string.h>
+
+int row_list_decode(const struct envelope *envelope, struct arena *arena, struct row_list *list)
+{
+    switch (envelope->kind) {
+    case ENVELOPE_CLAIM:
+        *list = (struct row_list){.kind = EVENT_ROW_CLAIM, .item_size = sizeof *list->claims};
+        return ledger_claims_decode(envelope->body, arena, &list->claims, &list->count);
+    case ENVELOPE_RESULT:
+        *list = (struct row_list){.kind = EVENT_ROW_RESULT, .item_size = sizeof *list->results};
+        return ledger_results_decode(envelope->body, arena, &list->results, &list->count);
+    case ENVELOPE_SKIP:
+        *list = (struct row_list){.kind = EVENT_ROW_SKIP, .item_size = sizeof *list->skips};
+        return ledger_skips_decode(envelope->body, arena, &list->skips, &list->count);
+    case ENVELOPE_CURSOR:
+        *list = (struct row_list){.kind = EVENT_ROW_CURSOR, .item_size = sizeof *list->cursors};
+        return ledger_cursors_decode(envelope->body, arena, &list->cursors, &list->count);
+    case ENVELOPE_SEGMENT:
+        *list = (struct row_list){.kind = EVENT_ROW_SEGMENT, .item_size = sizeof *list->segments};
+        return ledger_segments_decode(envelope->body, arena, &list->segments, &list->count);
+    default:
+        return LEDGER_MALFORMED;
+    }
+}
+
+void row_list_get(const struct row_list *list, size_t index, struct event_row *row)
+{
+    assert(index < list->count && list->item_size <= sizeof row->is);
+    row->kind = list->kind;
+    row->index = (uint32_t)index;
+    memcpy(&row->is, (const char *)list->any + index * list->item_size, list->item_size);
+}
+
+const struct ledger_occurrence *row_occurrence(const struct event_row *row)
+{
+    switch (row->kind) {
+    case EVENT_ROW_CLAIM:
+        return &row->is.claim.occurrence;
+    case EVENT_ROW_RESULT:
+        return &row->is.result.occurrence;
+    case EVENT_ROW_SKIP:
+        return &row->is.skip.occurrence;
+    default:
+        return NULL;
+    }
+}
+
+const char *row_job(const struct event_row *row)
+{
+    const struct ledger_occurrence *of = row_occurrence(row);
+    assert(of || row->kind == EVENT_ROW_CURSOR);
+    return of ? of->job : row->is.cursor.job;
+}
+
+int64_t row_last_due_ms(const struct event_row *row)
+{
+    switch (row->kind) {
+    case EVENT_ROW_CLAIM:
+        return ledger_claim_due_ms(&row->is.claim, row->is.claim.count - 1);
+    case EVENT_ROW_RESULT:
+        return ledger_result_due_ms(&row->is.result, row->is.result.count ? row->is.result.count - 1 : 0);
+    case EVENT_ROW_SKIP:
+        return row->is.skip.last_due_ms;
+    case EVENT_ROW_CURSOR:
+        return row->is.cursor.decided_ms;
+    default:
+        return 0;
+    }
+}
+
+int64_t row_written_ms(const struct event_row *row)
+{
+    switch (row->kind) {
+    case EVENT_ROW_CLAIM:
+        return row->is.claim.at_ms;
+    case EVENT_ROW_RESULT:
+        return row->is.result.ended_ms;
+    case EVENT_ROW_SKIP:
+        return row->is.skip.at_ms;
+    case EVENT_ROW_CURSOR:
+        return row->is.cursor.decided_ms;
+    case EVENT_ROW_SEGMENT:
+        return row->is.segment.at_ms;
+    default:
+        return 0;
+    }
+}
+
+enum ledger_status row_status(const struct event_row *row)
+{
+    if (row->kind == EVENT_ROW_RESULT)
+        return row->is.result.status;
+    return row->kind == EVENT_ROW_SKIP ? row->is.skip.status : LEDGER_OPEN;
+}
+
+bool row_run(const struct event_row *row, uint32_t index, struct row_run *ret)
+{
+    const struct ledger_claim *claim = &row->is.claim;
+    const struct ledger_result *result = &row->is.result;
+    if (row->kind == EVENT_ROW_CLAIM && index < claim->count)
+        *ret = (struct row_run){ledger_claim_due_ms(claim, index), claim->attempt, claim->run,
+                                claim->executor, claim->executor_generation};
+    else if (row->kind == EVENT_ROW_RESULT && index < MAX_OF(result->count, 1u))
+        *ret = (struct row_run){ledger_result_due_ms(result, index), result->attempt, result->run,
+                                row->signer, result->generation};
+    else
+        return false;
+    if (index > 0) {
+        struct ledger_occurrence occurrence = *row_occurrence(row);
+        occurrence.due_ms = ret->due_ms;
+        const struct occurrence_id id = occurrence_id_of(&occurrence);
+        ret->id = run_id_of(&id, &ret->executor, ret->generation, ret->attempt);
+    }
+    return true;
+}
+
+bool row_run_is_before(const struct row_run *run, uint32_t attempt, const struct run_id *id)
+{
+    return run->attempt != attempt ? run->attempt < attempt : memcmp(&run->id, id, sizeof *id) < 0;
+}

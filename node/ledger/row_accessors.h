@@ -1,0 +1,59 @@
+// row_accessors.h - uniform accessors for ledger items of any kind.
+//
+// Claims, results, skip records and cursors keep their job, due times and timestamp in different fields. The
+// attempt table (attempts.h), the history (history_merge.h) and the store all read them through these
+// functions.
+#ifndef NODE_LEDGER_ROW_ACCESSORS_H
+#define NODE_LEDGER_ROW_ACCESSORS_H
+
+#include "node/core/event.h"
+
+struct envelope;
+
+struct row_list { // the items of one record
+    enum event_row_kind kind;
+    size_t count, item_size;
+    union {
+        const void *any;
+        struct ledger_claim *claims;
+        struct ledger_result *results;
+        struct ledger_skip *skips;
+        struct ledger_cursor *cursors;
+        struct ledger_segment *segments;
+    };
+};
+
+#define ROW_LIST(row_kind, array, length)                                                                    \
+    ((struct row_list){.kind = (row_kind), .count = (length), .item_size = sizeof *(array), .any = (array)})
+
+struct row_run { // one attempt of one due time, as identified by a claim or result
+    int64_t due_ms;
+    uint32_t attempt;
+    struct run_id id;
+    struct node_id executor;
+    uint64_t generation;
+};
+
+// Decodes a record's items into `arena`. Returns 0, or LEDGER_MALFORMED if it is invalid or not a ledger
+// record.
+int row_list_decode(const struct envelope *envelope, struct arena *arena, struct row_list *list) WARN_UNUSED;
+// Copies item `index` into `row`, leaving the fields that describe the record unchanged.
+void row_list_get(const struct row_list *list, size_t index, struct event_row *row);
+
+// Returns the row's job name. Must not be called for an output segment.
+const char *row_job(const struct event_row *row);
+// Returns the row's occurrence, or NULL if the row is a cursor.
+const struct ledger_occurrence *row_occurrence(const struct event_row *row);
+int64_t row_last_due_ms(const struct event_row *row); // the last due time that the row covers
+// Returns the wall time at which the row was written, by its writer's clock. Also works for output segments.
+int64_t row_written_ms(const struct event_row *row);
+// Returns the status of a result or skip record, and LEDGER_OPEN for other rows.
+enum ledger_status row_status(const struct event_row *row);
+
+// Gets the run for due time number `index` of a claim or result. Only the first run id is stored; the others
+// are derived. Returns false if `index` is out of range or the row is of another kind.
+bool row_run(const struct event_row *row, uint32_t index, struct row_run *ret);
+// Defines the order of an occurrence's runs: by attempt number, then by run id.
+bool row_run_is_before(const struct row_run *run, uint32_t attempt, const struct run_id *id);
+
+#endif

@@ -1,0 +1,71 @@
+#include "node/os/idle_memory.h"
+
+#include <link.h>
+#include <malloc.h>
+#include <stdbool.h>
+#include <stdint.h>
+#include <sys/mman.h>
+#include <unistd.h>
+
+enum {
+    MMAP_THRESHOLD_SIZE = 64 * 1024, // blocks of this size or larger use mmap
+    HEAP_KEPT_SIZE = 64 * 1024,      // free space retained at the top of the heap
+    FIRST_RELEASE_S = 20,            // seconds until code pages are first released; startup is over by then
+    RELEASE_PERIOD_S = 60,
+    STACK_KEPT_SIZE = 4 * 1024, // stack retained for the madvise call itself
+    STACK_RELEASE_SIZE = 64 * 1024,
+};
+
+void memory_prepare(void)
+{
+#ifdef __GLIBC__ // only glibc needs tuning; other C libraries release memory by default
+    mallopt(M_ARENA_MAX, 1);
+    mallopt(M_MMAP_THRESHOLD, MMAP_THRESHOLD_SIZE);
+    mallopt(M_TRIM_THRESHOLD, HEAP_KEPT_SIZE);
+#endif
+}
+
+void memory_trim(void)
+{
+#ifdef __GLIBC__
+    malloc_trim(HEAP_KEPT_SIZE);
+#endif
+}
+
+// Releases the read-only pages of the executable, which is the first object that dl_iterate_phdr lists.
+// Anonymous memory (an executable unpacked into RAM, as on routers) is skipped, because it could not be
+// reloaded. It is detected with MADV_WIPEONFORK, which fails on file mappings.
+static int release_code(struct dl_phdr_info *program, size_t size, void *context)
+{
+    (void)size, (void)context;
+    const uintptr_t page = (uintptr_t)sysconf(_SC_PAGESIZE);
+    // Go through the segments backwards, because the first one contains the program headers being read.
+    for (size_t i = program->dlpi_phnum; i-- > 0;) {
+        const ElfW(Phdr) *segment = &program->dlpi_phdr[i];
+        uintptr_t at = program->dlpi_addr + segment->p_vaddr, start = (at + page - 1) & ~(page - 1),
+                  end = (at + segment->p_filesz) & ~(page - 1);
+        if (segment->p_type != PT_LOAD || segment->p_flags & PF_W || start >= end)
+            continue;
+        bool is_file_backed = madvise((void *)start, end - start, MADV_WIPEONFORK) != 0;
+        (void)madvise((void *)start, end - start, is_file_backed ? MADV_DONTNEED : MADV_KEEPONFORK);
+    }
+    return 1;
+}
+
+// Releases the stack pages that deeper calls have dirtied. The range is always within the area that the
+// kernel reserves for the stack.
+static void release_stack(void)
+{
+    const uintptr_t page = (uintptr_t)sysconf(_SC_PAGESIZE);
+    uintptr_t end = ((uintptr_t)__builtin_frame_address(0) - STACK_KEPT_SIZE) & ~(page - 1);
+    (void)madvise((void *)(end - STACK_RELEASE_SIZE), STACK_RELEASE_SIZE, MADV_DONTNEED);
+}
+
+void memory_tick(void)
+{
+    static unsigned tick_count;
+    if (++tick_count % RELEASE_PERIOD_S != FIRST_RELEASE_S)
+        return;
+    release_stack();
+    (void)dl_iterate_phdr(release_code, NULL);
+}

@@ -1,0 +1,18 @@
+// idle_memory.h - minimizes the resident memory of an idle agent process.
+//
+// By default malloc caches freed memory and keeps one heap per thread. The agent is nearly always idle and
+// may share a small device, so it uses a single heap and trims freed memory. Large blocks, such as I/O
+// buffers, are separate mappings whose pages cost nothing until touched.
+//
+// Most code runs once or rarely, but its pages and their neighbours stay mapped. Code pages are therefore
+// released periodically. They remain in the page cache, where the kernel reclaims them first, and fault back
+// in when used. Packaged builds group the hot code together (tools/check-idle).
+#ifndef NODE_OS_IDLE_MEMORY_H
+#define NODE_OS_IDLE_MEMORY_H
+
+void memory_prepare(void); // tunes malloc; call at startup, before creating threads
+// Returns free heap memory to the kernel. Thread-safe. Call it after a burst of work, not periodically.
+void memory_trim(void);
+void memory_tick(void); // releases unused code and stack pages; call every second on the main thread
+
+#endif

@@ -1,0 +1,77 @@
+// check_run_request.c - runner rule 2 for run requests: checks the signer's permission and applies the
+// request's overrides.
+//
+// The overrides go into the check's own copy of the definition, so the policy checks the same command that is
+// started.
+#include <string.h>
+
+#include "node/runner/authorize/start_check.h"
+
+static bool change_arguments(struct definition *definition, const struct run_request *request,
+                             struct arena *arena)
+{
+    // The second "/bin/sh" becomes the script's $0, so that the request's arguments start at $1.
+    const char *const shell[] = {"/bin/sh", "-c", definition->shell, "/bin/sh"};
+    size_t kept = definition->shell ? COUNT_OF(shell) : 1;
+    const char **argv = arena_alloc(arena, kept + request->argument_count, sizeof *argv);
+    if (!argv)
+        return false;
+    memcpy(argv, definition->shell ? shell : definition->argv, kept * sizeof *argv);
+    for (size_t i = 0; i < request->argument_count; i++)
+        argv[kept + i] = request->arguments[i];
+    definition->shell = NULL;
+    definition->argv = argv;
+    definition->argument_count = kept + request->argument_count;
+    return true;
+}
+
+// Appends the request's environment variables, which override those of the same name in the definition.
+// Returns false if the arena is full.
+static bool add_variables(struct definition *definition, const struct run_request *request,
+                          struct arena *arena)
+{
+    size_t count = definition->environment_count;
+    struct definition_pair *pairs = arena_alloc(arena, count + request->variable_count, sizeof *pairs);
+    if (!pairs)
+        return false;
+    for (size_t i = 0; i < count; i++)
+        pairs[i] = definition->environment[i];
+    for (size_t i = 0; i < request->variable_count; i++) {
+        const char *variable = request->variables[i];
+        size_t name_size = strcspn(variable, "=");
+        const char *name = arena_text(arena, bytes_of(variable, name_size));
+        if (!name)
+            return false;
+        pairs[count++] = (struct definition_pair){name, variable + name_size + 1};
+    }
+    definition->environment = pairs;
+    definition->environment_count = count;
+    return true;
+}
+
+static int change_command(struct check *check, const struct run_request *request)
+{
+    struct definition *definition = &check->definition;
+    if (strcmp(request->user, definition->user) != 0)
+        return check_deny(check, REASON_REQUEST_OTHER_USER, request->user, definition->user);
+    arena_allow(&check->arena, run_request_override_size(request));
+    if ((request->has_arguments && !change_arguments(definition, request, &check->arena)) ||
+        (request->variable_count && !add_variables(definition, request, &check->arena)))
+        return check_deny(check, REASON_REQUEST_TOO_LARGE);
+    return 0;
+}
+
+int check_run_request(struct check *check)
+{
+    if (!check_is_manual(check) && !check_is_backfill(check))
+        return 0;
+    if (!check->request)
+        return check_need(check, &check->start->cause_record);
+    const struct run_request *request = &check->request->request;
+    struct permission_request permission = permission_for_run_request(
+        request->namespace_name, request->user, request->stamp, request->authority_number);
+    permission.record = &check->request->id;
+    permission.labels = &check->self->labels;
+    int outcome = check_permission(check, REASON_REQUEST_NOT_PERMITTED, &check->request->signer, &permission);
+    return outcome || !run_request_changes_command(request) ? outcome : change_command(check, request);
+}

@@ -1,0 +1,66 @@
+#include "node/runner/authorize/start_rate_limit.h"
+
+#include <stdlib.h>
+
+enum { HOUR_MS = 3600 * 1000 };
+
+void rate_limit_deinit(struct rate_limit *limit)
+{
+    free(limit->intervals);
+    free(limit->afters);
+    *limit = (struct rate_limit){0};
+}
+
+struct rate_limit_interval *rate_limit_find_interval(const struct rate_limit *limit, const struct hash *job,
+                                                     uint16_t trigger)
+{
+    for (size_t i = 0; i < limit->interval_count; i++)
+        if (limit->intervals[i].trigger == trigger && hash_equal(&limit->intervals[i].job, job))
+            return &limit->intervals[i];
+    return NULL;
+}
+
+void rate_limit_record_interval(struct rate_limit *limit, const struct rate_limit_interval *started)
+{
+    struct rate_limit_interval *item = rate_limit_find_interval(limit, &started->job, started->trigger);
+    if (!item)
+        item = APPEND(limit->intervals, limit->interval_count, limit->interval_capacity);
+    *item = *started;
+}
+
+uint64_t rate_limit_paid_ns(const struct rate_limit *limit, const struct hash *job, uint16_t trigger,
+                            uint64_t period_ns, uint64_t now_ns)
+{
+    const struct rate_limit_interval *item = rate_limit_find_interval(limit, job, trigger);
+    uint64_t saved_ns = period_ns * (item && item->paid_ns ? RATE_LIMIT_SAVED_MAX : 1);
+    uint64_t from_ns = now_ns > saved_ns ? now_ns - saved_ns : 0;
+    return item ? MAX_OF(item->paid_ns, from_ns) : from_ns;
+}
+
+bool rate_limit_allows_after(const struct rate_limit *limit, const struct rate_limit_after *start)
+{
+    size_t started = 0;
+    for (size_t i = 0; i < limit->after_count; i++) {
+        const struct rate_limit_after *before = &limit->afters[i];
+        if (before->at_ms + HOUR_MS <= start->at_ms || !hash_equal(&before->job, &start->job) ||
+            !hash_equal(&before->upstream, &start->upstream))
+            continue;
+        if (hash_equal(&before->cause, &start->cause))
+            return true;
+        started++;
+    }
+    return started < RATE_LIMIT_AFTER_PER_HOUR;
+}
+
+void rate_limit_add_after(struct rate_limit *limit, const struct rate_limit_after *start)
+{
+    if (!limit->afters)
+        limit->afters = base_alloc(RATE_LIMIT_AFTER_COUNT_MAX, sizeof *limit->afters);
+    for (size_t i = 0; i < limit->after_count; i++)
+        if (hash_equal(&limit->afters[i].cause, &start->cause) &&
+            hash_equal(&limit->afters[i].job, &start->job))
+            return;
+    limit->afters[limit->next_after] = *start;
+    limit->next_after = (limit->next_after + 1) % RATE_LIMIT_AFTER_COUNT_MAX;
+    limit->after_count += limit->after_count < RATE_LIMIT_AFTER_COUNT_MAX;
+}

@@ -1,0 +1,64 @@
+// start_rate_limit.h - rate limits for starts that no calendar bounds: intervals and dependency triggers.
+//
+// An interval that counts from the end of a run has due times that cannot be recomputed from the definition.
+// The runner only enforces that two starts are at least one period apart, measured in time since boot, which
+// cannot be set. Attempts and tasks of one due time are exempt. The state is in memory only: a restarted
+// runner has no running jobs.
+//
+// An anchored interval may start on a machine whose clock is wrong, using the offset that the network process
+// reports. That offset may be forged, so a token bucket applies: each start costs one period of time since
+// boot. The bucket holds up to RATE_LIMIT_SAVED_MAX starts (the most that can queue up) and initially allows
+// two.
+//
+// Dependency-triggered starts of the last hour are counted in a ring buffer, once per occurrence regardless
+// of retries. When the ring is full the oldest entry is overwritten; the global start rate limit in
+// start_check.h still applies.
+#ifndef NODE_RUNNER_AUTHORIZE_START_RATE_LIMIT_H
+#define NODE_RUNNER_AUTHORIZE_START_RATE_LIMIT_H
+
+#include "node/runner/exec/replay_guard.h"
+
+enum {
+    RATE_LIMIT_SAVED_MAX = 256,
+    RATE_LIMIT_AFTER_PER_HOUR = 60,
+    RATE_LIMIT_AFTER_COUNT_MAX = 1024,
+};
+
+struct rate_limit_interval { // the last start of an interval trigger
+    struct hash job;         // identifies the job; same value as job_hash in struct check
+    uint16_t trigger;
+    struct replay_guard_key last;
+    uint64_t started_ns; // time of the start, since boot
+    // Time since boot from which the token bucket allows the next start; 0 if no clock offset was used
+    uint64_t paid_ns;
+};
+
+struct rate_limit_after {      // one start of a dependency (`after`) trigger
+    struct hash job, upstream; // the started job and its upstream job (zero if it waits for several)
+    struct hash cause;
+    uint64_t at_ms; // monotonic
+};
+
+struct rate_limit {
+    // Owned, unordered. There is one entry per operator-signed trigger, which bounds the size.
+    struct rate_limit_interval *intervals;
+    size_t interval_count, interval_capacity;
+    struct rate_limit_after *afters; // owned ring buffer; NULL until first used
+    size_t after_count, next_after;
+};
+
+void rate_limit_deinit(struct rate_limit *limit); // safe on a zeroed struct
+
+// Returns the last start of an interval trigger, or NULL if it has never started.
+struct rate_limit_interval *rate_limit_find_interval(const struct rate_limit *limit, const struct hash *job,
+                                                     uint16_t trigger);
+// Returns the earliest time since boot at which the token bucket allows the trigger's next start.
+uint64_t rate_limit_paid_ns(const struct rate_limit *limit, const struct hash *job, uint16_t trigger,
+                            uint64_t period_ns, uint64_t now_ns);
+void rate_limit_record_interval(struct rate_limit *limit, const struct rate_limit_interval *started);
+
+// Returns false if this upstream job has triggered the job too often in the hour before start->at_ms.
+bool rate_limit_allows_after(const struct rate_limit *limit, const struct rate_limit_after *start);
+void rate_limit_add_after(struct rate_limit *limit, const struct rate_limit_after *start);
+
+#endif

@@ -1,0 +1,407 @@
+#include "node/runner/exec/supervised_processes.h"
+
+#include <poll.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "node/os/file.h"
+#include "node/runner/exec/background_processes.h"
+#include "proto/reason/reason.h"
+
+static const bool ALLOWED[4][4] = {
+    // Valid state transitions, indexed by [from][to].
+    [PROCESSES_RUNNING] = {[PROCESSES_STOPPING] = true, [PROCESSES_KILLED] = true, [PROCESSES_ENDED] = true},
+    [PROCESSES_STOPPING] = {[PROCESSES_KILLED] = true, [PROCESSES_ENDED] = true},
+    [PROCESSES_KILLED] = {[PROCESSES_ENDED] = true},
+};
+
+static void set_state(struct processes_run *run, enum processes_state state)
+{
+    assert(ALLOWED[run->state][state]);
+    run->state = state;
+}
+
+bool processes_keeps_background(const struct processes_run *run)
+{
+    return run->keeps_background && run->cause == PROCESSES_NOT_STOPPED;
+}
+
+static void close_pipes(struct processes_run *run)
+{
+    if (run->keeps_background)
+        background_drain(run->output, run->errors);
+    file_close_fd(&run->output);
+    file_close_fd(&run->errors);
+}
+
+bool processes_close_silent(struct processes_run *run)
+{
+    struct pollfd fds[] = {{.fd = run->output, .events = POLLIN}, {.fd = run->errors, .events = POLLIN}};
+    if (run->consumed[0] || run->consumed[1] || poll(fds, COUNT_OF(fds), 0) != COUNT_OF(fds) ||
+        fds[0].revents != POLLHUP || fds[1].revents != POLLHUP)
+        return false;
+    close_pipes(run);
+    return true;
+}
+
+void processes_deinit(struct processes *processes)
+{
+    for (size_t i = 0; i < processes->count; i++) {
+        close_pipes(processes->items[i]);
+        parent_death_close(&processes->items[i]->parent_death);
+        run_limits_deinit(&processes->items[i]->limits, &processes->shared);
+        free(processes->items[i]);
+    }
+    free(processes->items);
+    run_limits_close_shared(&processes->shared);
+    *processes = (struct processes){0};
+}
+
+static size_t slot_of_pid(pid_t pid)
+{
+    return (size_t)pid % PROCESSES_SLOT_COUNT;
+}
+
+struct processes_run *processes_find(const struct processes *processes, const struct run_id *id)
+{
+    struct processes_run *run = processes->by_id[id->b[0]];
+    while (run && !run_id_equal(&run->id, id))
+        run = run->next_by_id;
+    return run;
+}
+
+struct processes_run *processes_find_pid(const struct processes *processes, pid_t pid)
+{
+    struct processes_run *run = processes->by_pid[slot_of_pid(pid)];
+    while (run && run->pid != pid)
+        run = run->next_by_pid;
+    return run;
+}
+
+size_t processes_count_live(const struct processes *processes, const struct hash *job)
+{
+    size_t count = 0;
+    for (const struct processes_run *run = processes->by_job[job->b[0]]; run; run = run->next_by_job)
+        count += hash_equal(&run->job, job);
+    return count;
+}
+
+static void add_pid(struct processes *processes, struct processes_run *run)
+{
+    struct processes_run **by_pid = &processes->by_pid[slot_of_pid(run->pid)];
+    run->next_by_pid = *by_pid;
+    *by_pid = run;
+}
+
+static void remove_pid(struct processes *processes, const struct processes_run *run)
+{
+    struct processes_run **link = &processes->by_pid[slot_of_pid(run->pid)];
+    while (*link != run)
+        link = &(*link)->next_by_pid;
+    *link = run->next_by_pid;
+}
+
+static void add_live(struct processes *processes, struct processes_run *run)
+{
+    struct processes_run **by_job = &processes->by_job[run->job.b[0]];
+    run->next_by_job = *by_job;
+    *by_job = run;
+    processes->live_count++;
+    processes->next_check_ms = MIN_OF(processes->next_check_ms, run->deadline_ms);
+}
+
+static void remove_live(struct processes *processes, struct processes_run *run)
+{
+    struct processes_run **link = &processes->by_job[run->job.b[0]];
+    while (*link != run)
+        link = &(*link)->next_by_job;
+    *link = run->next_by_job;
+    processes->live_count--;
+    parent_death_close(&run->parent_death);
+}
+
+struct processes_run *processes_add(struct processes *processes, const struct processes_run *run)
+{
+    GROW(processes->items, processes->count + 1, processes->capacity);
+    struct processes_run *copy = base_copy(run, sizeof *run);
+    copy->index = processes->count;
+    copy->next_by_id = processes->by_id[copy->id.b[0]];
+    processes->by_id[copy->id.b[0]] = copy;
+    processes->items[processes->count++] = copy;
+    if (copy->state != PROCESSES_ENDED)
+        add_live(processes, copy);
+    if (copy->pid)
+        add_pid(processes, copy);
+    return copy;
+}
+
+void processes_remove(struct processes *processes, struct processes_run *run)
+{
+    struct processes_run **link = &processes->by_id[run->id.b[0]];
+    assert(run->state == PROCESSES_ENDED);
+    while (*link != run)
+        link = &(*link)->next_by_id;
+    *link = run->next_by_id;
+    struct processes_run *last = processes->items[--processes->count];
+    processes->items[run->index] = last;
+    last->index = run->index;
+    close_pipes(run);
+    free(run);
+}
+
+static void discard_from(int descriptor, uint64_t until, uint64_t *consumed)
+{
+    uint8_t memory[16 * 1024];
+    uint64_t limit = *consumed + PROCESSES_DRAIN_MAX;
+    while (descriptor >= 0 && *consumed < until && *consumed < limit) {
+        ssize_t size = read(descriptor, memory, (size_t)MIN_OF(until - *consumed, (uint64_t)sizeof memory));
+        if (size <= 0)
+            return; // the pipes are non-blocking, so no more data is available
+        *consumed += (uint64_t)size;
+    }
+}
+
+void processes_consume(struct processes_run *run, const uint64_t until[2])
+{
+    discard_from(run->output, until[0], &run->consumed[0]);
+    discard_from(run->errors, until[1], &run->consumed[1]);
+}
+
+// Signals the run's process group, or aborts its pending spawn on SIGKILL. The leader is not yet reaped, so
+// the group id cannot have been reused.
+static void kill_group(const struct processes_run *run, int signal)
+{
+    if (run->pid)
+        kill(-run->pid, signal);
+    else if (signal == SIGKILL)
+        spawn_pool_cancel(run->starting);
+}
+
+static bool is_leader(const void *processes, pid_t pid)
+{
+    return processes_find_pid(processes, pid) != NULL;
+}
+
+static void freeze_now(struct processes *processes, struct processes_run *run, uint64_t now_ms)
+{
+    const struct descendants_filter filter = {.is_tracked = is_leader, .context = processes};
+    const struct descendants_family family = {.leader = run->pid, .run = &run->id, .filter = &filter};
+    run->frozen_at_ms = now_ms;
+    run_limits_freeze(&run->limits, &processes->shared, &family);
+}
+
+static void freeze(struct processes *processes, struct processes_run *run, uint64_t now_ms)
+{
+    if (run->state != PROCESSES_RUNNING || run->is_frozen)
+        return;
+    run->is_frozen = true;
+    if (run->pid)
+        freeze_now(processes, run, now_ms);
+    else
+        spawn_pool_await(run->starting);
+}
+
+static bool is_frozen_now(const struct processes_run *run)
+{
+    return run->is_frozen && run->pid;
+}
+
+static void end_frozen_time(struct processes_run *run, uint64_t now_ms)
+{
+    uint64_t frozen_ms = is_frozen_now(run) ? now_ms - run->frozen_at_ms : 0;
+    run->frame.frozen_ms += frozen_ms;
+    run->deadline_ms += frozen_ms;
+    run->is_frozen = false;
+}
+
+static void thaw(struct processes *processes, struct processes_run *run, uint64_t now_ms)
+{
+    if (is_frozen_now(run))
+        run_limits_thaw(&run->limits, &processes->shared);
+    end_frozen_time(run, now_ms);
+}
+
+static void stop(struct processes *processes, struct processes_run *run, enum processes_cause cause,
+                 uint64_t now_ms)
+{
+    if (run->state != PROCESSES_RUNNING)
+        return;
+    kill_group(run, SIGTERM);
+    thaw(processes, run, now_ms);
+    kill_group(run, SIGCONT); // Resume the processes, because a stopped process cannot handle SIGTERM.
+    run->cause = cause;
+    run->deadline_ms = now_ms + run->grace_ms;
+    set_state(run, PROCESSES_STOPPING);
+}
+
+static void kill_now(struct processes *processes, struct processes_run *run, enum processes_cause cause,
+                     uint64_t now_ms)
+{
+    if (run->state != PROCESSES_RUNNING && run->state != PROCESSES_STOPPING)
+        return;
+    if (run->state == PROCESSES_RUNNING)
+        run->cause = cause;
+    set_state(run, PROCESSES_KILLED);
+    kill_group(run, SIGKILL);
+    run_limits_kill(&run->limits, &processes->shared);
+    thaw(processes, run, now_ms);
+}
+
+void processes_signal(struct processes *processes, struct processes_run *run, enum frame_signal signal,
+                      enum processes_cause cause, uint64_t now_ms)
+{
+    if (run->state == PROCESSES_ENDED)
+        return;
+    processes->next_check_ms = now_ms;
+    switch (signal) {
+    case FRAME_TERM:
+        stop(processes, run, cause, now_ms);
+        break;
+    case FRAME_KILL:
+        kill_now(processes, run, cause, now_ms);
+        break;
+    case FRAME_STOP:
+        freeze(processes, run, now_ms);
+        break;
+    case FRAME_CONTINUE:
+        thaw(processes, run, now_ms);
+        break;
+    }
+}
+
+void processes_thaw_all(struct processes *processes, uint64_t now_ms)
+{
+    for (size_t i = 0; i < processes->count; i++)
+        processes_signal(processes, processes->items[i], FRAME_CONTINUE, PROCESSES_NOT_STOPPED, now_ms);
+}
+
+void processes_tick(struct processes *processes, uint64_t now_ms)
+{
+    if (now_ms < processes->next_check_ms)
+        return;
+    processes->next_check_ms = UINT64_MAX;
+    for (size_t i = 0; i < processes->count; i++) {
+        struct processes_run *run = processes->items[i];
+        if (is_frozen_now(run))
+            continue;
+        if (run->state == PROCESSES_RUNNING && now_ms >= run->deadline_ms)
+            stop(processes, run, PROCESSES_TIME_LIMIT, now_ms);
+        else if (run->state == PROCESSES_STOPPING && now_ms >= run->deadline_ms)
+            kill_now(processes, run, run->cause, now_ms);
+        if (run->state == PROCESSES_RUNNING || run->state == PROCESSES_STOPPING)
+            processes->next_check_ms = MIN_OF(processes->next_check_ms, run->deadline_ms);
+    }
+}
+
+uint64_t processes_deadline_ms(const struct processes *processes)
+{
+    return processes->next_check_ms;
+}
+
+void processes_started(struct processes *processes, struct processes_run *run,
+                       const struct spawn_pool_result *done, uint64_t now_ms)
+{
+    run->starting = NULL;
+    run->pid = run->frame.pid = done->pid;
+    run->script_error = done->exec_problem;
+    add_pid(processes, run);
+    if (run->is_frozen)
+        freeze_now(processes, run, now_ms);
+    // If the run was told to stop before its process existed, send the signal now.
+    if (run->state != PROCESSES_RUNNING)
+        kill_group(run, run->state == PROCESSES_KILLED ? SIGKILL : SIGTERM);
+    if (run->state == PROCESSES_KILLED)
+        reason_copy(run->frame.reason, sizeof run->frame.reason, done->reason.packed);
+}
+
+static const enum ledger_status STATUS_OF[] = {
+    [PROCESSES_NOT_STOPPED] = LEDGER_FAILED,
+    [PROCESSES_TIME_LIMIT] = LEDGER_TIMEOUT,
+    [PROCESSES_CANCELLED] = LEDGER_CANCELLED,
+    [PROCESSES_SHUTDOWN] = LEDGER_LOST,
+};
+
+static bool is_success(const struct processes_run *run, int32_t exit_code)
+{
+    if (!run->has_success_codes)
+        return exit_code == 0;
+    return exit_code >= 0 && number_list_has(&run->success_codes, (unsigned)exit_code);
+}
+
+// Returns the reason for a failing exit code. For the shell's own codes (2, 126, 127) it adds the script
+// diagnosis, because the shell says "not found" even for a script that exists.
+static struct reason explain_exit(const struct processes_run *run, int32_t exit_code)
+{
+    bool is_shell_code = exit_code == 2 || exit_code == 126 || exit_code == 127;
+    return reason_make(REASON_EXIT, exit_code, is_shell_code ? run->script_error.packed : "");
+}
+
+// Sets the outcome and reason of a run from its wait status. A run that was asked to stop never counts as a
+// success.
+static void set_outcome(const struct processes_run *run, int status, struct frame *frame)
+{
+    frame->exit_code = WIFEXITED(status) ? WEXITSTATUS(status) : -1;
+    frame->signal = WIFSIGNALED(status) ? WTERMSIG(status) : 0;
+    bool is_ok = run->cause == PROCESSES_NOT_STOPPED && is_success(run, frame->exit_code);
+    frame->status = is_ok ? LEDGER_OK : STATUS_OF[run->cause];
+    if (frame->reason[0])
+        return; // the command never started, and the reason is already set
+    struct reason reason = {0};
+    if (frame->status == LEDGER_TIMEOUT)
+        reason = reason_make(run->state == PROCESSES_KILLED ? REASON_TIME_LIMIT_KILLED : REASON_TIME_LIMIT);
+    else if (frame->status == LEDGER_LOST)
+        reason = reason_make(REASON_AGENT_STOPPED);
+    else if (frame->status == LEDGER_FAILED && frame->signal)
+        reason = reason_make(REASON_SIGNAL, frame->signal, strsignal(frame->signal));
+    else if (frame->status == LEDGER_FAILED)
+        reason = explain_exit(run, frame->exit_code);
+    reason_copy(frame->reason, sizeof frame->reason, reason.packed);
+}
+
+static uint64_t milliseconds(struct timeval time)
+{
+    return (uint64_t)time.tv_sec * 1000 + (uint64_t)time.tv_usec / 1000;
+}
+
+void processes_add_usage(struct processes_run *run, const struct rusage *usage)
+{
+    run->frame.user_ms += milliseconds(usage->ru_utime);
+    run->frame.system_ms += milliseconds(usage->ru_stime);
+    run->frame.memory_bytes = MAX_OF(run->frame.memory_bytes, (uint64_t)usage->ru_maxrss * 1024);
+    run->frame.written_bytes += (uint64_t)usage->ru_oublock * 512;
+}
+
+void processes_end(struct processes *processes, struct processes_run *run, const struct processes_end *end)
+{
+    run->frame.kind = FRAME_ENDED;
+    run->frame.ended_ms = end->wall_ms;
+    if (processes_keeps_background(run))
+        thaw(processes, run, end->now_ms);
+    end_frozen_time(run, end->now_ms);
+    processes_add_usage(run, &end->usage);
+    set_outcome(run, end->status, &run->frame);
+    run_limits_report(&run->limits, &processes->shared, &run->frame);
+    if (processes_keeps_background(run))
+        run_limits_release(&run->limits, &processes->shared);
+    run_limits_deinit(&run->limits, &processes->shared);
+    set_state(run, PROCESSES_ENDED);
+    remove_live(processes, run);
+    remove_pid(processes, run);
+    run->pid = 0;
+}
+
+void processes_not_started(struct processes *processes, struct processes_run *run,
+                           const struct spawn_pool_result *done, int64_t wall_ms)
+{
+    run->starting = NULL;
+    run->frame.kind = FRAME_ENDED;
+    run->frame.ended_ms = wall_ms;
+    run->frame.status = STATUS_OF[run->cause];
+    reason_copy(run->frame.reason, sizeof run->frame.reason, done->reason.packed);
+    run_limits_deinit(&run->limits, &processes->shared);
+    set_state(run, PROCESSES_ENDED);
+    remove_live(processes, run);
+}

@@ -1,0 +1,240 @@
+// runner_receive_frames.c - handles the frames that the runner receives from the network process.
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "node/os/clock.h"
+#include "node/os/process_log.h"
+#include "node/runner/loop/runner_state.h"
+#include "proto/base/sorted_array.h"
+#include "proto/reason/reason.h"
+
+static void send_answer(struct runner *runner, const struct verified_answer *answer)
+{
+    struct frame frame = {.kind = FRAME_RECORD_ACK, .record = answer->record, .ok = answer->ok};
+    reason_copy(frame.reason, sizeof frame.reason, answer->reason.packed);
+    child_send(&runner->child, &frame);
+}
+
+// Asks the network process for a record that a START needs, and puts the START on a waiting list until the
+// record arrives. If the list is full, drops the oldest START, which the network process will resend.
+static void park(struct runner *runner, const struct frame_start *start, const struct hash *needed)
+{
+    const struct frame frame = {.kind = FRAME_NEED, .record = *needed};
+    if (runner->parked_count == RUNNER_PARKED_COUNT_MAX)
+        SORTED_REMOVE(runner->parked, runner->parked_count, 0);
+    runner->parked[runner->parked_count++] = (struct runner_parked){*start, *needed};
+    child_send(&runner->child, &frame);
+}
+
+struct check_context runner_context(struct runner *runner)
+{
+    return (struct check_context){.verified = &runner->verified,
+                                  .boot = runner->boot,
+                                  .zones = &runner->zones,
+                                  .replay_guard = &runner->journal.guard,
+                                  .rate_limit = &runner->rate_limit,
+                                  .processes = &runner->processes,
+                                  .watchers = &runner->watchers,
+                                  .policies = {&runner->policies[0], &runner->policies[1]},
+                                  .accounts = &runner->accounts,
+                                  .refusal = runner->refusal[0] ? runner->refusal : NULL,
+                                  .wall_ms = clock_wall_ms(),
+                                  .now_ms = clock_now_ms(),
+                                  .boottime_ns = clock_boottime_ns(),
+                                  .tokens = &runner->tokens,
+                                  .tokens_at_ms = &runner->tokens_at_ms};
+}
+
+static void try_start(struct runner *runner, const struct frame_start *start)
+{
+    struct check check;
+    const struct check_context context = runner_context(runner);
+    int outcome = check_start(&check, &context, start);
+    if (outcome == 0)
+        outcome = start_check_conditions(runner, &check);
+    if (outcome == 0)
+        start_run(runner, &check);
+    else if (outcome == CHECK_NEED)
+        park(runner, start, &check.needed);
+    else
+        start_deny(runner, &check, check.rule, check.reason.packed);
+    check_deinit(&check);
+}
+
+// Retries the STARTs that were waiting for this record, and drops those that have become stale.
+static void try_parked(struct runner *runner, const struct verified_answer *answers, size_t count)
+{
+    struct runner_parked parked[RUNNER_PARKED_COUNT_MAX];
+    size_t parked_count = runner->parked_count;
+    memcpy(parked, runner->parked, parked_count * sizeof parked[0]);
+    runner->parked_count = 0;
+    for (size_t i = 0; i < parked_count; i++) {
+        bool has_arrived = false;
+        for (size_t k = 0; k < count; k++)
+            has_arrived |= hash_equal(&answers[k].record, &parked[i].needed);
+        if (has_arrived)
+            try_start(runner, &parked[i].start);
+        else if (clock_boottime_ns() - parked[i].start.sent_boottime_ns < CHECK_FRESH_MS * UINT64_C(1000000))
+            runner->parked[runner->parked_count++] = parked[i];
+    }
+}
+
+// Syncs the received records to disk, acknowledges each one, and retries the STARTs that were waiting for
+// them.
+static void flush_records(struct runner *runner)
+{
+    if (verified_is_unsynced(&runner->verified)) {
+        int r = verified_sync(&runner->verified);
+        if (r != 0)
+            process_log(EFFECT_ERROR, "cannot write verified records to disk: %s", strerror(-r));
+        for (size_t i = 0; r != 0 && i < runner->answer_count; i++) {
+            runner->answers[i].ok = false;
+            runner->answers[i].reason = reason_make(REASON_RECORD_NOT_WRITTEN, strerror(-r));
+        }
+    }
+    for (size_t i = 0; i < runner->answer_count; i++) {
+        send_answer(runner, &runner->answers[i]);
+        if (runner->answers[i].ok)
+            watchers_register(&runner->watchers, &runner->answers[i].record);
+    }
+    if (runner->parked_count)
+        try_parked(runner, runner->answers, runner->answer_count);
+    runner->answer_count = 0;
+}
+
+static void on_record(struct runner *runner, const struct frame *frame)
+{
+    (void)verified_feed(&runner->verified, frame->data,
+                        APPEND(runner->answers, runner->answer_count, runner->answer_capacity));
+}
+
+static void on_upstream(struct runner *runner, const struct frame *frame)
+{
+    verified_add_result(&runner->verified, frame,
+                        APPEND(runner->answers, runner->answer_count, runner->answer_capacity));
+}
+
+static void on_start(struct runner *runner, const struct frame *frame)
+{
+    flush_records(runner); // the records that authorize a start must be on disk first
+    try_start(runner, &frame->start);
+}
+
+static void on_preflight(struct runner *runner, const struct frame *frame)
+{
+    flush_records(runner);
+    const struct check_context context = runner_context(runner);
+    preflight_start(&runner->preflight, &context, &frame->preflight, runner->is_stopping);
+}
+
+static void on_signal(struct runner *runner, const struct frame *frame)
+{
+    struct processes_run *run = processes_find(&runner->processes, &frame->run);
+    if (run)
+        processes_signal(&runner->processes, run, frame->action, PROCESSES_CANCELLED, clock_now_ms());
+}
+
+static void on_ended_ack(struct runner *runner, const struct frame *frame)
+{
+    size_t count;
+    const struct run_id *ids = frame_acknowledged(frame, &count);
+    for (size_t i = 0; i < count; i++) {
+        struct processes_run *run = processes_find(&runner->processes, &ids[i]);
+        if (!run || run->state != PROCESSES_ENDED)
+            continue;
+        processes_remove(&runner->processes, run);
+        journal_acknowledge(&runner->journal, &ids[i]);
+    }
+    start_sync_soon(runner);
+}
+
+static void on_output_saved(struct runner *runner, const struct frame *frame)
+{
+    struct processes_run *run = processes_find(&runner->processes, &frame->run);
+    if (!run)
+        return;
+    processes_consume(run, frame->consumed);
+    struct frame reply = {.kind = FRAME_DRAINED, .run = run->id};
+    memcpy(reply.consumed, run->consumed, sizeof reply.consumed);
+    child_send(&runner->child, &reply);
+}
+
+static void on_zone_request(struct runner *runner, const struct frame *frame)
+{
+    struct zone_file *file = zone_files_get(&runner->zones, frame->zone);
+    struct frame reply = {.kind = FRAME_ZONE};
+    snprintf(reply.zone, sizeof reply.zone, "%s", frame->zone);
+    if (file) {
+        file->is_wanted = true;
+        reply.data = buffer_view(&file->bytes);
+    }
+    child_send(&runner->child, &reply);
+}
+
+static void on_resume(struct runner *runner, const struct frame *frame)
+{
+    if (frame->boottime_ns < runner->resume_after_ns || frame->boottime_ns > clock_boottime_ns() ||
+        runner->is_stopping)
+        return;
+    runner->refusal[0] = '\0';
+    runner_heartbeat(runner);
+}
+
+static void on_heartbeat(struct runner *runner, const struct frame *frame)
+{
+    (void)runner;
+    (void)frame; // a heartbeat has no content
+}
+
+typedef void handler(struct runner *runner, const struct frame *frame);
+static handler *const HANDLERS[FRAME_KIND_COUNT] = {
+    [FRAME_RECORD] = on_record,       [FRAME_PROOF] = on_upstream,
+    [FRAME_START] = on_start,         [FRAME_SIGNAL] = on_signal,
+    [FRAME_ENDED_ACK] = on_ended_ack, [FRAME_ZONE_REQUEST] = on_zone_request,
+    [FRAME_RESUME] = on_resume,       [FRAME_HEARTBEAT] = on_heartbeat,
+    [FRAME_SAVED] = on_output_saved,  [FRAME_PREFLIGHT] = on_preflight,
+};
+
+uint64_t runner_check_gap(struct runner *runner)
+{
+    uint64_t now_ns = clock_boottime_ns();
+    uint64_t gap_ms = gap_wake(&runner->gap, now_ns);
+    if (gap_ms <= RUNNER_GAP_MS)
+        return now_ns;
+    process_log(
+        EFFECT_WARNING,
+        "the runner was suspended for %llu ms; no runs will start until this node has reacquired its jobs",
+        (unsigned long long)gap_ms);
+    child_reset_watchdog(&runner->child, clock_now_ms());
+    runner->resume_after_ns = now_ns;
+    if (!runner->is_stopping)
+        reason_copy(runner->refusal, sizeof runner->refusal,
+                    reason_make(REASON_RUNNER_SUSPENDED, gap_ms).packed);
+    runner_heartbeat(runner);
+    return now_ns;
+}
+
+void runner_listen(struct runner *runner)
+{
+    for (int count = 0; count < RUNNER_FRAME_BATCH && child_is_connected(&runner->child); count++) {
+        struct link_delivery delivery;
+        int outcome = link_receive(&runner->child.link, &delivery);
+        if (outcome == LINK_EMPTY)
+            break;
+        // Check whether the runner was just suspended, because the frame may then be out of date.
+        runner_check_gap(runner);
+        handler *handle = outcome == 0 ? HANDLERS[delivery.frame.kind] : NULL;
+        if (outcome == LINK_CLOSED) {
+            child_closed(&runner->child, clock_now_ms());
+        } else if (!handle) {
+            for (size_t i = 0; outcome == 0 && i < delivery.descriptor_count; i++)
+                close(delivery.descriptors[i]);
+            child_kill(&runner->child, "it sent a malformed frame");
+        } else {
+            child_on_frame(&runner->child, clock_now_ms());
+            handle(runner, &delivery.frame);
+        }
+    }
+    flush_records(runner);
+}

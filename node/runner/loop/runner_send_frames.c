@@ -1,0 +1,113 @@
+// runner_send_frames.c - sends frames from the runner to the network process.
+#include <stdio.h>
+#include <string.h>
+#include <sys/resource.h>
+#include <unistd.h>
+
+#include "node/os/clock.h"
+#include "node/os/process_log.h"
+#include "node/runner/loop/runner_state.h"
+
+enum { OTHER_FILE_COUNT = 128 }; // number of descriptors set aside for everything except runs
+
+void runner_heartbeat(struct runner *runner)
+{
+    const struct frame frame = {.kind = FRAME_HEARTBEAT, .accepts_starts = runner->refusal[0] == '\0'};
+    child_send(&runner->child, &frame);
+}
+
+static void send_run(struct runner *runner, struct processes_run *run)
+{
+    if (run->output >= 0) {
+        struct frame frame = run->frame;
+        frame.kind = FRAME_RUNNING;
+        run->is_reported = true;
+        memcpy(frame.consumed, run->consumed, sizeof frame.consumed);
+        child_send_pipes(&runner->child, &frame, run->output, run->errors);
+    }
+    if (run->state == PROCESSES_ENDED) {
+        run->reported_ms = clock_now_ms();
+        child_send(&runner->child, &run->frame);
+    }
+}
+
+// Returns how many runs the descriptor limit allows, or 0 if the journal has failed. A run needs four
+// descriptors in the runner, plus two while it is being spawned.
+static uint16_t count_slots(const struct runner *runner)
+{
+    struct rlimit limit;
+    if (runner->journal.log.failed || getrlimit(RLIMIT_NOFILE, &limit) != 0)
+        return 0;
+    rlim_t available =
+        limit.rlim_cur > 2 * OTHER_FILE_COUNT ? limit.rlim_cur - OTHER_FILE_COUNT : OTHER_FILE_COUNT;
+    return (uint16_t)MIN_OF(available / 6, (rlim_t)LIMIT_RUNNING_COUNT_MAX);
+}
+
+// Sends HELLO, the first frame to a new network process. It is sent again when the slot count changes.
+static void send_hello(struct runner *runner)
+{
+    bool has_own_user = agent_dir_has_own_network_user(&runner->dir);
+    struct frame hello = {.kind = FRAME_HELLO,
+                          .confined = has_own_user ? MEMBER_CONFINED_FULL : MEMBER_CONFINED_PARTLY,
+                          .is_root = geteuid() == 0,
+                          .slots = count_slots(runner)};
+    snprintf(hello.build, sizeof hello.build, "%s", runner->options->build);
+    memcpy(hello.boot, runner->boot, sizeof hello.boot);
+    child_send(&runner->child, &hello);
+}
+
+void runner_journal_failed(struct runner *runner, int error)
+{
+    process_log(EFFECT_ERROR, "cannot write the journal: %s; no runs will start", strerror(-error));
+    if (runner->journal.log.failed && !runner->has_journal_failed)
+        send_hello(runner);
+    runner->has_journal_failed = runner->journal.log.failed;
+}
+
+void runner_greet(struct runner *runner)
+{
+    send_hello(runner);
+    for (size_t i = 0; i < runner->processes.count; i++)
+        send_run(runner, runner->processes.items[i]);
+    runner_heartbeat(runner);
+}
+
+void runner_report_started(struct runner *runner, struct processes_run *run)
+{
+    if (!run->is_reported)
+        child_send_pipes(&runner->child, &run->frame, run->output, run->errors);
+    run->is_reported = true;
+}
+
+static bool is_unreported(const struct processes_run *run)
+{
+    return !run->is_reported && run->state != PROCESSES_ENDED;
+}
+
+void runner_report_new(struct runner *runner, uint64_t now_ms)
+{
+    uint64_t age_ms = RUNNER_REPORT_MS;
+    if (now_ms < runner->report_at_ms)
+        return;
+    runner->report_at_ms = UINT64_MAX;
+    for (size_t i = 0; i < runner->processes.count; i++)
+        age_ms += is_unreported(runner->processes.items[i]);
+    for (size_t i = 0; i < runner->processes.count; i++) {
+        struct processes_run *run = runner->processes.items[i];
+        if (is_unreported(run) && now_ms >= run->reported_ms + age_ms)
+            runner_report_started(runner, run);
+        else if (is_unreported(run))
+            runner->report_at_ms = MIN_OF(runner->report_at_ms, run->reported_ms + age_ms);
+    }
+}
+
+void runner_resend_results(struct runner *runner, uint64_t now_ms)
+{
+    for (size_t i = 0; i < runner->processes.count; i++) {
+        struct processes_run *run = runner->processes.items[i];
+        if (run->state == PROCESSES_ENDED && now_ms - run->reported_ms >= PROCESSES_RESEND_MS) {
+            run->reported_ms = now_ms;
+            child_send(&runner->child, &run->frame);
+        }
+    }
+}

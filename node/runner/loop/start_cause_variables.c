@@ -1,0 +1,209 @@
+// start_cause_variables.c - sets the environment variables that tell a command why it runs.
+//
+// KATYDID_CAUSE is one of: schedule, catch-up, backfill, order, event, after, boot, member, file, news.
+// KATYDID_TRIGGER is the trigger as written in the job, such as "cron */5 * * * *" or "event deploy"
+// (node/calendar/text/trigger_text.h), or "order" for a manual run.
+// KATYDID_DUE is the due time, the time of the run request, or the time of the trigger event. Some causes set
+// more:
+//
+//     boot    KATYDID_BOOT           the kernel's boot id
+//     event   KATYDID_EVENT          namespace/name
+//             KATYDID_EVENT_FROM     the operator or node that emitted the event
+//             KATYDID_EVENT_DATA     its data, unless it has a zero byte or goes to standard input
+//     member  KATYDID_MEMBER         the node's name
+//             KATYDID_MEMBER_CHANGE  join, leave or dead
+//     file    KATYDID_FILE           the changed files, one path per line; a newline or backslash in a
+//                                    path is written \n or \\, as `printf %b` reads it
+//             KATYDID_FILE_CHANGE    one word per file and line: create, change, remove or move
+//             KATYDID_FILE_MORE      the number of further changed files that did not fit
+//     news    KATYDID_NEWS           the alert, for `katydid notify send` (node/core/alerts/alert_policy.h)
+//     after   KATYDID_UPSTREAM_JOB, _OUTCOME, _RUNS and _DUE: one word per upstream result, in the
+//             order in which the trigger names the jobs; `-` for a missing run id or due time
+//
+// A shard (proto/record/spread_settings.h) also gets KATYDID_SHARD, its index from 0, and KATYDID_SHARDS, the
+// shard count.
+#include <stdio.h>
+#include <string.h>
+
+#include "crdt/hlc_stamp.h"
+#include "node/calendar/instant.h"
+#include "node/calendar/text/trigger_text.h"
+#include "node/core/triggers/sources/member_change_hash.h"
+#include "node/runner/loop/runner_state.h"
+
+// Returns the value of KATYDID_CAUSE. Queued and retried runs keep their original cause.
+static const char *cause_text(const struct check *check)
+{
+    static const char *const texts[] = {
+        [DEFINITION_EVENT] = "event",   [DEFINITION_AFTER] = "after", [DEFINITION_BOOT] = "boot",
+        [DEFINITION_MEMBER] = "member", [DEFINITION_FILE] = "file",   [DEFINITION_ALERT] = "news",
+    };
+    if (check_is_manual(check))
+        return "order";
+    if (check_is_backfill(check))
+        return "backfill";
+    enum definition_trigger_kind kind = check->definition.triggers[check->start->trigger].kind;
+    return TEXT_AT(texts, kind, check->start->cause == FRAME_CATCH_UP ? "catch-up" : "schedule");
+}
+
+static int64_t due_ms(const struct check *check)
+{
+    if (check->event_ms)
+        return check->event_ms;
+    if (check->start->due_ms)
+        return check->start->due_ms;
+    const struct run_request *request = &check->request->request;
+    return request->not_before_ms ? request->not_before_ms : stamp_wall_ms(request->stamp);
+}
+
+// Appends `text` with backslashes and newlines escaped as \\ and \n, so that each path takes one line.
+static void add_escaped(struct buffer *out, const char *text)
+{
+    for (; *text; text++) {
+        if (*text == '\\' || *text == '\n')
+            buffer_add_u8(out, '\\');
+        buffer_add_u8(out, *text == '\n' ? 'n' : (uint8_t)*text);
+    }
+}
+
+static void add_path(struct buffer *out, const char *folder, const char *name)
+{
+    size_t size = strlen(folder);
+    add_escaped(out, folder);
+    if (name[0] && (!size || folder[size - 1] != '/'))
+        buffer_add_u8(out, '/');
+    add_escaped(out, name);
+}
+
+// Sets a variable to the contents of `text`, and frees the buffer.
+static void set_text(struct environment *environment, const char *name, struct buffer *text)
+{
+    buffer_add_u8(text, 0);
+    environment_set(environment, name, (const char *)text->data);
+    buffer_deinit(text);
+}
+
+// Sets the KATYDID_FILE variables. There is no trailing newline, so a single file's value is just its path.
+static void add_files(struct environment *environment, const struct check *check)
+{
+    const struct watch_report *report = &check->file_change->report;
+    const char *path = check->definition.triggers[check->start->trigger].path, *name = NULL;
+    struct buffer files = {0}, changes = {0};
+    char more[16];
+    uint32_t kind, listed = 0;
+    for (; (name = watch_report_next(report, name, &kind)); listed++) {
+        const char *word = definition_file_change_text(kind);
+        size_t before = files.size;
+        if (listed)
+            buffer_add_u8(&files, '\n');
+        add_path(&files, path, name);
+        if (listed && files.size >= LIMIT_CHANGED_PATHS_SIZE_MAX) {
+            files.size = before;
+            break;
+        }
+        if (listed)
+            buffer_add_u8(&changes, '\n');
+        buffer_add_text(&changes, word);
+    }
+    snprintf(more, sizeof more, "%u", report->count - listed);
+    set_text(environment, "KATYDID_FILE", &files);
+    set_text(environment, "KATYDID_FILE_CHANGE", &changes);
+    environment_set(environment, "KATYDID_FILE_MORE", more);
+}
+
+static void add_word(struct buffer *words, const char *word)
+{
+    if (words->size)
+        buffer_add_u8(words, ' ');
+    buffer_add_text(words, word);
+}
+
+static void add_upstream(struct environment *environment, const struct proofs_cause *upstream)
+{
+    struct buffer jobs = {0}, outcomes = {0}, runs = {0}, dues = {0};
+    for (size_t i = 0; i < LIMIT_UPSTREAM_COUNT_MAX && upstream->results[i]; i++) {
+        const struct proofs_result *result = upstream->results[i];
+        char run[2 * RUN_ID_SIZE + 1] = "-", due[INSTANT_TEXT_SIZE] = "-";
+        if (!run_id_equal(&result->run, &(struct run_id){{0}}))
+            hex_encode(result->run.b, RUN_ID_SIZE, run);
+        if (result->upstream.due_ms)
+            instant_print(result->upstream.due_ms, due);
+        add_word(&jobs, result->job);
+        add_word(&outcomes, ledger_status_text(result->upstream.status));
+        add_word(&runs, run);
+        add_word(&dues, due);
+    }
+    set_text(environment, "KATYDID_UPSTREAM_JOB", &jobs);
+    set_text(environment, "KATYDID_UPSTREAM_OUTCOME", &outcomes);
+    set_text(environment, "KATYDID_UPSTREAM_RUNS", &runs);
+    set_text(environment, "KATYDID_UPSTREAM_DUE", &dues);
+}
+
+static const char *signer_of(const struct check *check)
+{
+    const struct verified_records *verified = check->context->verified;
+    const struct authority_log_operator *operator_ =
+        authority_log_find_operator(&verified->authority, &check->event->signer);
+    const struct directory_node *node = verified_node(verified, &check->event->signer);
+    return operator_ ? operator_->name : node ? node->name : "";
+}
+
+static void add_event(struct environment *environment, const struct check *check)
+{
+    const struct event_record *event = &check->event->event;
+    char name[NAME_JOB_SIZE];
+    struct buffer data = {0};
+    name_join_job(event->namespace_name, event->name, name);
+    environment_set(environment, "KATYDID_EVENT", name);
+    environment_set(environment, "KATYDID_EVENT_FROM", signer_of(check));
+    if (check->definition.event_input || (event->data.size && memchr(event->data.data, 0, event->data.size)))
+        return;
+    buffer_add(&data, event->data.data, event->data.size);
+    set_text(environment, "KATYDID_EVENT_DATA", &data);
+}
+
+static void add_shard(struct environment *environment, struct spread_task part)
+{
+    char number[16];
+    snprintf(number, sizeof number, "%u", part.number - 1u);
+    environment_set(environment, "KATYDID_SHARD", number);
+    snprintf(number, sizeof number, "%u", (unsigned)part.count);
+    environment_set(environment, "KATYDID_SHARDS", number);
+}
+
+void start_cause_describe(const struct check *check, struct environment *environment)
+{
+    char trigger[TRIGGER_TEXT_SIZE] = "order", boot[2 * 16 + 1];
+    const struct environment_run run = {.job = check->occurrence.job,
+                                        .run = check->run,
+                                        .due_ms = due_ms(check),
+                                        .attempt = check->start->attempt,
+                                        .node = check->self->name,
+                                        .cause = cause_text(check)};
+    environment_init(environment, &check->definition, &check->user, &run);
+    if (check->start->trigger < check->definition.trigger_count)
+        trigger_text_print(&check->definition.triggers[check->start->trigger], trigger);
+    environment_set(environment, "KATYDID_TRIGGER", trigger);
+    if (check->start->task.number)
+        add_shard(environment, check->start->task);
+    if (check->event)
+        add_event(environment, check);
+    if (check->member) {
+        environment_set(environment, "KATYDID_MEMBER", check->member->name);
+        environment_set(environment, "KATYDID_MEMBER_CHANGE",
+                        member_change_text(check->start->member.change));
+    }
+    if (strcmp(run.cause, "boot") == 0) {
+        hex_encode(check->context->boot, 16, boot);
+        environment_set(environment, "KATYDID_BOOT", boot);
+    }
+    if (strcmp(run.cause, "news") == 0) {
+        char cause[2 * HASH_SIZE + 1];
+        hex_encode(check->start->cause_record.b, HASH_SIZE, cause);
+        environment_set(environment, "KATYDID_NEWS", cause);
+    }
+    if (check->file_change)
+        add_files(environment, check);
+    if (check->upstream)
+        add_upstream(environment, check->upstream);
+}

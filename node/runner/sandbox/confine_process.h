@@ -1,0 +1,34 @@
+// confine_process.h - the sandbox of the network process, entered irreversibly before it creates any thread
+// or socket.
+//
+// The network process parses untrusted input, so it is the most likely to be compromised. After confine_self
+// it has no capabilities, cannot be dumped or traced, gains no privileges by exec, and can access only files
+// under DIR/net (Landlock). A seccomp filter handles system calls as follows:
+// - Killed with SIGSYS, which the runner counts: exec, fork, ptrace, reading other processes, sockets other
+//   than IPv4, IPv6, netlink and stream socket pairs, namespaces, mounts, modules, keyrings, bpf.
+// - EPERM, because libraries may try them: chmod, chown, signals to other processes, terminal input
+//   injection, executable memory.
+// - ENOSYS, so that libraries fall back as on an older kernel: io_uring and clone3. The fallback clone may
+//   create only threads.
+//
+// TCP and UDP remain allowed. Protections that the kernel lacks are skipped and reported. Sources:
+// landlock(7), seccomp(2), capabilities(7).
+#ifndef NODE_RUNNER_SANDBOX_CONFINE_PROCESS_H
+#define NODE_RUNNER_SANDBOX_CONFINE_PROCESS_H
+
+#include "proto/record/member_records.h"
+
+struct confine_report {
+    // How much of the sandbox is in effect. It is at best partial if this process has the runner's uid. The
+    // member list shows the lower of this level and the one that the runner reports in FRAME_HELLO.
+    enum member_confined confined;
+    char missing[256]; // human-readable list of missing protections, or "" if none
+};
+
+// Enters the sandbox irreversibly. `net_directory` is DIR/net. The process must still be single-threaded.
+void confine_self(int net_directory, struct confine_report *ret_report);
+// Installs only the seccomp filter; requires no_new_privs. Returns 0 or -errno, and -ENOSYS on architectures
+// other than x86_64, aarch64, arm and riscv64.
+int confine_filter_install(void) WARN_UNUSED;
+
+#endif

@@ -1,0 +1,318 @@
+#include "node/runner/sandbox/network_child_supervisor.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <grp.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/prctl.h>
+#include <sys/syscall.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "node/os/clock.h"
+#include "node/os/process_log.h"
+#include "proto/base/text.h"
+
+#if defined(__has_feature)
+#if __has_feature(address_sanitizer)
+#define HAS_ADDRESS_SANITIZER
+#endif
+#endif
+#ifdef __SANITIZE_ADDRESS__
+#define HAS_ADDRESS_SANITIZER
+#endif
+
+static const bool ALLOWED[4][4] = {
+    // Valid state transitions, indexed by [from][to].
+    [CHILD_DOWN] = {[CHILD_STARTING] = true},
+    [CHILD_STARTING] = {[CHILD_UP] = true, [CHILD_ENDING] = true},
+    [CHILD_UP] = {[CHILD_ENDING] = true},
+    [CHILD_ENDING] = {[CHILD_DOWN] = true},
+};
+
+static void set_state(struct child *child, enum child_state state)
+{
+    assert(ALLOWED[child->state][state]);
+    child->state = state;
+}
+
+void child_init(struct child *child, const struct agent_dir *dir, int control)
+{
+    *child = (struct child){
+        .dir = dir, .control = control, .link.fd = -1, .exit_status = -1, .retry_ms = CHILD_RETRY_MS_MIN};
+}
+
+bool child_is_connected(const struct child *child)
+{
+    return child->state == CHILD_STARTING || child->state == CHILD_UP;
+}
+
+void child_on_frame(struct child *child, uint64_t now_ms)
+{
+    child->last_frame_ms = now_ms;
+    if (child->state == CHILD_STARTING)
+        set_state(child, CHILD_UP);
+}
+
+void child_reset_watchdog(struct child *child, uint64_t now_ms)
+{
+    child->last_frame_ms = now_ms;
+}
+
+void child_kill(struct child *child, const char *why)
+{
+    if (!child_is_connected(child))
+        return;
+    if (!child->is_stopping)
+        process_log(EFFECT_WARNING, "network process %ld: %s; killing it", (long)child->pid, why);
+    set_state(child, CHILD_ENDING);
+    child->kill_at_ms = UINT64_MAX;
+    // Kill the child before closing the socket, or it would see the socket close and exit normally.
+    kill(child->pid, SIGKILL);
+    link_deinit(&child->link);
+}
+
+void child_closed(struct child *child, uint64_t now_ms)
+{
+    if (!child_is_connected(child))
+        return;
+    set_state(child, CHILD_ENDING);
+    link_deinit(&child->link);
+    child->kill_at_ms = now_ms + CHILD_EXIT_MS;
+}
+
+void child_send_pipes(struct child *child, const struct frame *frame, int output, int errors)
+{
+    if (!child_is_connected(child))
+        return;
+    const int pipes[LINK_DESCRIPTOR_COUNT_MAX] = {output, errors};
+    int outcome = link_send(&child->link, frame, pipes, output >= 0 ? COUNT_OF(pipes) : 0);
+    if (outcome == LINK_FULL)
+        child_kill(child, "not reading its socket");
+    else if (outcome != 0)
+        child_closed(child, clock_now_ms());
+}
+
+void child_send(struct child *child, const struct frame *frame)
+{
+    child_send_pipes(child, frame, -1, -1);
+}
+
+void child_stop(struct child *child, uint64_t now_ms)
+{
+    child->is_stopping = true;
+    child->stop_at_ms = now_ms + CHILD_STOP_MS;
+    if (child_is_connected(child))
+        kill(child->pid, SIGTERM);
+}
+
+void child_resume(struct child *child)
+{
+    child->is_stopping = false;
+    child->retry_at_ms = 0;
+}
+
+static void log_exit(const struct child *child, int status)
+{
+    if (WIFSIGNALED(status) && WTERMSIG(status) == SIGSYS)
+        process_log(EFFECT_ERROR,
+                    "network process %ld was killed for a forbidden system call (%llu times so far); this is "
+                    "a bug or an attack",
+                    (long)child->pid, (unsigned long long)child->violations);
+    else if (WIFSIGNALED(status))
+        process_log(EFFECT_WARNING,
+                    "network process %ld was killed by signal %d; jobs keep running, restarting in %llu ms",
+                    (long)child->pid, WTERMSIG(status), (unsigned long long)child->retry_ms);
+    else if (WEXITSTATUS(status) != CHILD_STATUS_LEFT && WEXITSTATUS(status) != CHILD_STATUS_CLOCK_BACK &&
+             (WEXITSTATUS(status) != CHILD_STATUS_REFUSED || child->starts > 1))
+        process_log(EFFECT_WARNING,
+                    "network process %ld exited with status %d; jobs keep running, restarting in %llu ms",
+                    (long)child->pid, WEXITSTATUS(status), (unsigned long long)child->retry_ms);
+}
+
+void child_ended(struct child *child, int status, uint64_t now_ms)
+{
+    if (WIFSIGNALED(status) && WTERMSIG(status) == SIGSYS)
+        child->violations++;
+    if (now_ms - child->started_ms >= CHILD_RETRY_RESET_MS)
+        child->retry_ms = CHILD_RETRY_MS_MIN;
+    if (!child->is_stopping)
+        log_exit(child, status);
+    child_closed(child, now_ms); // Does nothing if the child's socket was already closed.
+    set_state(child, CHILD_DOWN);
+    child->pid = 0;
+    child->exit_status = WIFEXITED(status) ? WEXITSTATUS(status) : -1;
+    child->retry_at_ms = now_ms + child->retry_ms;
+    child->retry_ms = MIN_OF(child->retry_ms * 2, (uint64_t)CHILD_RETRY_MS_MAX);
+}
+
+// Disables LeakSanitizer, which needs fork and ptrace; the sandbox forbids both. Unit tests check for leaks
+// instead.
+static void set_sanitizer_options(void)
+{
+#ifdef HAS_ADDRESS_SANITIZER
+    char options[1024];
+    const char *given = getenv("ASAN_OPTIONS");
+    snprintf(options, sizeof options, "%s%sdetect_leaks=0:symbolize=0", given ? given : "", given ? ":" : "");
+    setenv("ASAN_OPTIONS", options, 1);
+#endif
+}
+
+static bool place_descriptors(const int fds[3])
+{
+    int high[3];
+    for (int i = 0; i < 3; i++) { // first move the descriptors above the target range, to avoid collisions
+        high[i] = fcntl(fds[i], F_DUPFD, CHILD_NET_FD + 1);
+        if (high[i] < 0)
+            return false;
+    }
+    static const int places[3] = {CHILD_RUNNER_FD, CHILD_CONTROL_FD, CHILD_NET_FD};
+    for (int i = 0; i < 3; i++)
+        if (dup2(high[i], places[i]) < 0)
+            return false;
+    return fchdir(CHILD_NET_FD) == 0 && syscall(SYS_close_range, CHILD_NET_FD + 1, ~0u, 0) == 0;
+}
+
+static bool become_owner(const struct agent_dir *dir)
+{
+    if (!agent_dir_has_own_network_user(dir))
+        return true;
+    return setgroups(0, NULL) == 0 &&
+           setresgid(dir->network_group, dir->network_group, dir->network_group) == 0 &&
+           setresuid(dir->network_user, dir->network_user, dir->network_user) == 0;
+}
+
+static bool is_passed_on(const char *variable)
+{
+    static const char *const PREFIXES[] = {
+        "TZ=",
+        "TZDIR=",
+        "LANG=",
+        "LC_",
+        "JOURNAL_STREAM=",
+#ifdef KATYDID_TESTING
+        "KATYDID_CLOCK_OFFSET_MS=",
+        "KATYDID_SCRAMBLE=",
+#endif
+        "LD_",
+        "MALLOC_",
+        "ASAN_OPTIONS=",
+        // LD_*, MALLOC_* and the *SAN_OPTIONS are read by the loader, malloc and the sanitizers.
+        "UBSAN_OPTIONS=",
+    };
+    for (size_t i = 0; i < COUNT_OF(PREFIXES); i++)
+        if (text_starts_with(variable, PREFIXES[i]))
+            return true;
+    return false;
+}
+
+// Returns true if the environment variable's value is the path of a readable file. Such variables are passed
+// to the child, because an LD_PRELOAD library may need them and a path is not a secret.
+static bool names_file(const char *variable)
+{
+    const char *equals = strchr(variable, '=');
+    return equals && equals[1] == '/' && access(equals + 1, R_OK) == 0;
+}
+
+// Builds the child's environment from an allowlist, because the agent's environment may contain secrets such
+// as a passphrase.
+static char **choose_environment(void)
+{
+    const char *library = getenv("LD_PRELOAD");
+    bool has_library = library && library[0];
+    size_t count = 0, kept = 0;
+    while (environ[count])
+        count++;
+    char **chosen = base_alloc(count + 1, sizeof *chosen);
+    for (size_t i = 0; i < count; i++)
+        if (is_passed_on(environ[i]) || (has_library && names_file(environ[i])))
+            chosen[kept++] = environ[i];
+    return chosen;
+}
+
+// Executes the network process in the forked child and never returns. The child has its own copy of memory,
+// so it may call any function.
+static void become_network_process(const struct child *child, int socket, pid_t runner)
+{
+    const int fds[3] = {socket, child->control, child->dir->net};
+    const char **argv = base_alloc(child->argument_count + 3, sizeof *argv);
+    sigset_t none;
+    argv[0] = "katydid";
+    argv[1] = CHILD_ARGUMENT;
+    for (size_t i = 0; i < child->argument_count; i++)
+        argv[2 + i] = child->arguments[i];
+    set_sanitizer_options();
+    signal(SIGPIPE, SIG_DFL);
+    sigemptyset(&none);
+    sigprocmask(SIG_SETMASK, &none, NULL);
+    if (place_descriptors(fds) && become_owner(child->dir) &&
+        prctl(PR_SET_PDEATHSIG, SIGKILL, 0, 0, 0) == 0 && getppid() == runner)
+        // The cast is safe, because execve does not modify argv.
+        execve("/proc/self/exe", (char *const *)(uintptr_t)argv, choose_environment());
+    fprintf(stderr, "network process: cannot start: %s\n",
+            errno == ENOSYS ? "Linux 5.9 or newer is required" : strerror(errno));
+    _exit(127);
+}
+
+static int start(struct child *child, uint64_t now_ms)
+{
+    int fds[2];
+    pid_t runner = getpid();
+    int r = link_pair(fds);
+    if (r != 0)
+        return r;
+    pid_t pid = fork();
+    if (pid == 0)
+        become_network_process(child, fds[1], runner);
+    int error = errno;
+    close(fds[1]);
+    if (pid < 0) {
+        close(fds[0]);
+        return -error;
+    }
+    link_init(&child->link, fds[0]);
+    child->pid = pid;
+    child->started_ms = child->last_frame_ms = now_ms;
+    child->starts++;
+    set_state(child, CHILD_STARTING);
+    return 0;
+}
+
+static uint64_t silence_ms(const struct child *child)
+{
+    return child->state == CHILD_STARTING ? CHILD_STARTUP_MS : CHILD_SILENCE_MS;
+}
+
+bool child_tick(struct child *child, uint64_t now_ms)
+{
+    if (child_is_connected(child) && now_ms - child->last_frame_ms >= silence_ms(child))
+        child_kill(child, "not responding");
+    if (child->is_stopping && now_ms >= child->stop_at_ms)
+        child_kill(child, "did not stop in time");
+    if (child->state == CHILD_ENDING && now_ms >= child->kill_at_ms) {
+        child->kill_at_ms = UINT64_MAX;
+        kill(child->pid, SIGKILL);
+    }
+    if (child->state != CHILD_DOWN || child->is_stopping || now_ms < child->retry_at_ms)
+        return false;
+    int r = start(child, now_ms);
+    if (r == 0)
+        return true;
+    process_log(EFFECT_ERROR, "cannot start the network process: %s", strerror(-r));
+    child->retry_at_ms = now_ms + child->retry_ms;
+    child->retry_ms = MIN_OF(child->retry_ms * 2, (uint64_t)CHILD_RETRY_MS_MAX);
+    return false;
+}
+
+uint64_t child_deadline_ms(const struct child *child)
+{
+    if (child_is_connected(child))
+        return MIN_OF(child->last_frame_ms + silence_ms(child),
+                      child->is_stopping ? child->stop_at_ms : UINT64_MAX);
+    if (child->state == CHILD_ENDING)
+        return child->kill_at_ms;
+    return child->is_stopping ? UINT64_MAX : child->retry_at_ms;
+}

@@ -1,0 +1,103 @@
+// network_child_supervisor.h - the runner's supervisor for the network process: starts it, monitors it, kills
+// it if it hangs, and restarts it.
+//
+//              start             first frame
+//     DOWN ------------> STARTING ------------> UP
+//      ^                    |                    |   socket closed, protocol error, timeout,
+//      |                    v                    v   or stop requested
+//      +------ reaped ---- ENDING <--------------+
+//
+// The child is this program (/proc/self/exe) with CHILD_ARGUMENT as its first argument, then the forwarded
+// options, and three open descriptors. It starts in DIR/net and, if the runner is root, as the owner of that
+// directory. Restarts back off exponentially from 0.1 s to 30 s; 60 s of uptime resets the delay. The exit
+// status (CHILD_STATUS_*) indicates whether a restart can help. A child that sends nothing for 5 s (20 s at
+// startup) is killed, which loses no state.
+#ifndef NODE_RUNNER_SANDBOX_NETWORK_CHILD_SUPERVISOR_H
+#define NODE_RUNNER_SANDBOX_NETWORK_CHILD_SUPERVISOR_H
+
+#include "node/runner/disk/agent_dir.h"
+#include "node/runner/sandbox/frame_link.h"
+
+#define CHILD_ARGUMENT "network-process"
+
+enum {
+    CHILD_RUNNER_FD = 3,  // SOCK_SEQPACKET socket to the runner (frame_link.h)
+    CHILD_CONTROL_FD = 4, // listening stream socket DIR/control
+    CHILD_NET_FD = 5,     // the directory DIR/net, which is also the working directory
+
+    CHILD_RETRY_MS_MIN = 100,
+    CHILD_RETRY_MS_MAX = 30000,
+    CHILD_RETRY_RESET_MS = 60000,
+    CHILD_SILENCE_MS = 5000,
+    CHILD_STARTUP_MS = 20000,
+    CHILD_STOP_MS = 5000,
+    CHILD_EXIT_MS = 2000, // time that the network process has to exit after it closes its socket
+};
+
+enum { // exit status of the network process
+    CHILD_STATUS_ENDED = 0,
+    CHILD_STATUS_FAILED = 1, // a restart may help
+    // A restart will not help (port in use, no keys, damaged database); the process has logged the cause
+    CHILD_STATUS_REFUSED = 3,
+    CHILD_STATUS_LEFT = 4, // the node has left its fleet: the agent must exit
+    CHILD_STATUS_CLOCK_BACK =
+        5, // the clock was ahead and has been set back: restart, and discard the work done while it was wrong
+};
+
+enum child_state {
+    CHILD_DOWN,
+    CHILD_STARTING,
+    CHILD_UP,
+    CHILD_ENDING,
+};
+
+struct child {
+    const struct agent_dir *dir;  // borrowed
+    int control;                  // borrowed
+    const char *const *arguments; // borrowed; arguments after CHILD_ARGUMENT for the next start
+    size_t argument_count;
+
+    enum child_state state;
+    pid_t pid;        // valid in all states except DOWN
+    struct link link; // valid in STARTING and UP
+    bool is_stopping; // the child will not be restarted
+    uint64_t stop_at_ms;
+    uint64_t kill_at_ms; // SIGKILL deadline in ENDING, or UINT64_MAX if already sent
+    int exit_status;     // exit status of the last child, or -1 if there was none or a signal killed it
+    uint64_t started_ms;
+    uint64_t last_frame_ms;
+    uint64_t retry_at_ms;
+    uint64_t retry_ms;
+    uint64_t starts;
+    uint64_t violations; // number of children killed by the seccomp filter
+};
+
+// Initializes the supervisor of the network process. The first child_tick starts the process.
+void child_init(struct child *child, const struct agent_dir *dir, int control);
+
+// Returns true if a frame can be sent.
+bool child_is_connected(const struct child *child);
+// Sends a frame, or drops it if no network process is connected (the next one receives the current state).
+// Terminates a process that has closed its socket or stopped reading.
+void child_send(struct child *child, const struct frame *frame);
+// Like child_send, and also passes a run's stdout and stderr pipes (borrowed), unless `output` is -1.
+void child_send_pipes(struct child *child, const struct frame *frame, int output, int errors);
+void child_on_frame(struct child *child, uint64_t now_ms); // call for each frame; resets the watchdog
+// Resets the watchdog timeout after the runner itself was suspended.
+void child_reset_watchdog(struct child *child, uint64_t now_ms);
+// Kills a misbehaving child and logs `why`.
+void child_kill(struct child *child, const char *why);
+// Handles the child closing its socket. The child has CHILD_EXIT_MS to exit before it is killed.
+void child_closed(struct child *child, uint64_t now_ms);
+// Sends SIGTERM, then SIGKILL after CHILD_STOP_MS, and disables restarts.
+void child_stop(struct child *child, uint64_t now_ms);
+void child_resume(struct child *child); // enables restarts again
+// Records that the child was reaped with wait status `status`, and schedules a restart.
+void child_ended(struct child *child, int status, uint64_t now_ms);
+
+// Starts the child when due, and kills it on a timeout. Returns true if it was just started; the caller must
+// then send the initial frames.
+bool child_tick(struct child *child, uint64_t now_ms) WARN_UNUSED;
+uint64_t child_deadline_ms(const struct child *child); // time at which child_tick must run next
+
+#endif

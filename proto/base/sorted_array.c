@@ -1,0 +1,53 @@
+#include "proto/base/sorted_array.h"
+
+#include <string.h>
+
+#include "proto/base/ids.h"
+
+int sorted_by_node(const void *element, const void *id)
+{
+    return id_compare(element, id, NODE_ID_SIZE);
+}
+
+int sorted_pointers_by_node(const void *element, const void *id)
+{
+    const void *pointer;
+    memcpy(&pointer, element, sizeof pointer);
+    return sorted_by_node(pointer, id);
+}
+
+int sorted_by_int64(const void *element, const void *key)
+{
+    int64_t left = *(const int64_t *)element, right = *(const int64_t *)key;
+    return (left > right) - (left < right);
+}
+
+bool sorted_find(const struct sorted *sorted, const void *key, size_t *ret_at)
+{
+    const char *elements = sorted->elements;
+    size_t low = 0, high = sorted->count;
+    while (low < high) {
+        size_t middle = low + (high - low) / 2;
+        if (sorted->compare(elements + middle * sorted->size, key) < 0)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    *ret_at = low;
+    return low < sorted->count && sorted->compare(elements + low * sorted->size, key) == 0;
+}
+
+void sorted_open(void *array, size_t count, size_t at, size_t size)
+{
+    assert(at <= count);
+    char *place = (char *)array + at * size;
+    memmove(place + size, place, (count - at) * size);
+    memset(place, 0, size);
+}
+
+void sorted_close(void *array, size_t count, size_t at, size_t size)
+{
+    assert(at < count);
+    char *place = (char *)array + at * size;
+    memmove(place, place + size, (count - at - 1) * size);
+}

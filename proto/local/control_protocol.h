@@ -1,0 +1,460 @@
+// control_protocol.h - the control protocol: requests from the command line and the agent's replies. This is
+// the agent's only API.
+//
+// Messages go over the Unix socket DIR/control as a u32 length and a body of at most
+// LIMIT_CONTROL_FRAME_SIZE_MAX. A request is answered by a sequence of replies; the final one has `last` set
+// and carries the exit status. The agent never signs for an operator: changes arrive as signed records
+// (CONTROL_PUT). Decoding follows proto/record/authority_records.h. Times are Unix milliseconds, with 0 for
+// none; absent texts are "", never NULL.
+#ifndef PROTO_LOCAL_CONTROL_PROTOCOL_H
+#define PROTO_LOCAL_CONTROL_PROTOCOL_H
+
+#include "proto/record/authority_records.h"
+#include "proto/record/ledger_records.h"
+#include "proto/record/member_records.h"
+
+enum {
+    CONTROL_MALFORMED = 1,
+    // Maximum records in one CONTROL_PUT; limited because the agent does nothing else while it verifies them
+    CONTROL_RECORD_COUNT_MAX = 512,
+    CONTROL_NAME_COUNT_MAX = 512,
+    CONTROL_NEXT_TIME_COUNT = 5,
+};
+
+enum control_request_kind {
+    CONTROL_STATUS = 1,
+    CONTROL_MEMBERS,
+    CONTROL_AUTHORITY, // returns genesis, authority entries from from_number on, and node records
+    // Stores signed records and sends one reply.put for each. With `follow` set, the agent replies before
+    // they are on disk. The reply to a later CONTROL_PUT without `follow` confirms that all earlier records
+    // are on disk too.
+    CONTROL_PUT,
+    // Lists jobs in name order, one reply.job each, filtered by `search`, `failed`, `paused`, `conflicts`,
+    // `node` and `after`. With at_ms, lists the jobs due by then, soonest first. With `limit`, ends with the
+    // job counts (reply.tally). With `names`, returns only the signed records of those jobs, in that order.
+    CONTROL_JOBS,
+    CONTROL_JOB, // returns one job; for a deleted job, returns only its incarnation number
+    // Lists runs, newest first, one reply.run each. With until_ms, returns one page of runs that ends at that
+    // time. The page covers all due times after the final reply's next_ms; pass that as until_ms to get the
+    // next page. A row that covers several due times is cut at the page boundary, and `limit` is only an
+    // approximate page size.
+    CONTROL_RUNS,
+    // Returns the output of `run`, or of the last run of `job`. For a run with several tasks, returns one
+    // reply.run per task.
+    CONTROL_LOGS,
+    // Explains what happened at a due time. Sends reply.why, then the run's tasks and event-log entries.
+    CONTROL_WHY,
+    // Returns the node that would own `job` (reply.owner) if the nodes in `names` were dead. Without a job,
+    // does so for each job that those nodes own, and ends with the job counts (reply.tally). That list is
+    // paged by `limit` and `after`; with `failed`, it has only the jobs that no node could take over.
+    CONTROL_OWNER,
+    CONTROL_DRAIN,
+    CONTROL_LEAVE,
+    // Waits for a manual run to end, then returns the run and its tasks. `run` is the record id of the run
+    // request.
+    CONTROL_WAIT,
+    CONTROL_CLOCK_TRUST, // marks this node's clock as trusted; `undo` reverts that
+    // Emits an event signed by this node. `job` holds the event's name, at_ms its expiry time, and records[0]
+    // its data.
+    CONTROL_EMIT,
+    // Lists the records that one key signed and that are still in effect; `run` holds the key's id. Each
+    // reply.record contains a record id followed by the envelope.
+    CONTROL_SIGNED,
+    CONTROL_INVITES, // reply.record for each invite that is still usable
+    CONTROL_REJOIN,  // contacts the fleet at the addresses in `names`
+    // Lists the run queue of every node, or of the nodes in `names`. For each node, sends reply.queue and
+    // then a reply.queue_entry for each of its first `limit` runs (only those of `job`, if set). Running
+    // entries come first, and the rest follow in queue order.
+    CONTROL_QUEUE,
+    // Exports records for a backup, one reply.record each. By default, exports the job table without run
+    // requests. With `job`, exports that job's history for `limit` due times. With `job` and `run`, exports
+    // `limit` segments of the run's output, starting at from_number.
+    CONTROL_BACKUP,
+    // Asks the other nodes that may run `job` whether it could start there. Sends one reply.log_entry per
+    // problem.
+    CONTROL_PREFLIGHT,
+    // Lists up to `limit` event-log entries from since_ms to until_ms as reply.log_entry, oldest first. The
+    // final reply's next_ms is the since_ms of the next page.
+    CONTROL_EVENT_LOG,
+    // Subscribes to changes anywhere in the fleet: sends reply.watch immediately, then reply.run,
+    // reply.member and reply.job until the client disconnects.
+    CONTROL_WATCH,
+    CONTROL_METRICS, // returns reply.metrics per node, then reply.health per job unless `without_jobs`
+};
+
+// Returns true if members of the agent's --group may make this request: it only reads, or only submits signed
+// records. All other requests act as the node and are reserved for the agent's own user.
+bool control_is_unprivileged(enum control_request_kind kind);
+
+struct control_request {
+    enum control_request_kind kind;
+    const char *job; // "namespace/name", or ""
+    const char *run; // hexadecimal id or prefix, or ""
+    const struct bytes *records;
+    size_t record_count;
+    int64_t since_ms, until_ms;
+    int64_t at_ms;
+    uint32_t limit; // 0 selects the default
+    bool failed, duplicates, follow, undo, now, erase, local;
+    const char *const *names;
+    size_t name_count;
+    uint64_t from_number;
+    const char *search, *node, *after; // may be NULL
+    bool conflicts, paused, replicas;
+    bool without_jobs;
+};
+
+enum control_state { CONTROL_ALIVE, CONTROL_SUSPECT, CONTROL_DEAD, CONTROL_LEFT, CONTROL_UNCONFIRMED };
+
+enum control_topic { // the subject of a health finding
+    CONTROL_OF_FLEET,
+    CONTROL_OF_NODE,
+    CONTROL_OF_CLONE,
+    CONTROL_OF_JOB,
+    CONTROL_OF_CHANNEL,
+    CONTROL_OF_OPERATOR,
+    CONTROL_OF_MORE,
+};
+
+struct control_problem {
+    enum control_topic topic;
+    const char *subject;
+    const char *text; // the problem, as an encoded REASON_FINDING_* reason (proto/reason/reason.h)
+};
+
+struct control_status {
+    struct node_id node;
+    const char *node_name;
+    struct fleet_id fleet;
+    const char *fleet_name;
+    const char *version;
+    uint64_t stamp;
+    int64_t wall_ms;
+    uint64_t authority_number;
+    struct hash authority_head;
+    uint32_t members_alive, members_suspect, members_dead;
+    uint32_t jobs, jobs_paused, jobs_owned, running, queued;
+    bool accepts_work, drained, clock_trusted;
+    bool isolated;            // no other node responds to this one
+    bool is_clone;            // this node is a clone of one that runs elsewhere
+    const char *clock_reason; // why the clock is not trusted, as an encoded reason (proto/reason/reason.h)
+    uint32_t clock_error_ms;  // estimated clock error, or 0 if unknown
+    uint32_t clock_peers;     // number of peer clocks compared with ours
+    int64_t clock_offset_ms;  // offset from the median of the peer clocks
+    enum member_confined confined;
+    enum member_storage storage;
+    uint64_t generation;
+    uint64_t up_ms;
+    const char *const *listen; // addresses
+    size_t listen_count;
+    // Everything that needs attention, as encoded reasons (proto/reason/reason.h)
+    const char *const *problems;
+    size_t problem_count;
+    // The same entries as `problems`, each with the topic that it concerns
+    const struct control_problem *findings;
+    size_t finding_count;
+    struct hash table_digest;
+    uint64_t repair_bytes; // bytes of the job table sent by anti-entropy since the agent started
+    uint64_t rejected;     // records and packets rejected since start
+    uint32_t records;
+};
+
+struct control_member {
+    struct node_id node;
+    const char *name;
+    enum control_state state;
+    const char *address;
+    struct labels labels;
+    bool self, accepts_work, clock_trusted, clock_known;
+    bool isolated;    // no other node responds to this node; set only for the local node
+    bool is_tcp_only; // the node answers pings over TCP but no longer over UDP
+    bool lacks_zones; // the node lacks all zone data, or a zone that a job uses
+    int64_t clock_offset_ms;
+    enum member_confined confined;
+    const char *version;
+    uint64_t generation;
+    uint64_t silent_ms;        // time since the node was last heard from
+    struct resources capacity; // empty if the node has not announced any
+    const char *clone_address; // address of a second machine that has this node's key and runs no jobs, or ""
+};
+
+struct control_job {
+    const char *job;
+    uint64_t incarnation, version;
+    bool paused, running;
+    struct bytes definition; // the signed envelope; clients must verify it
+    const char *owner;       // node name, or "" if unknown
+    const char *const *replicas;
+    size_t replica_count;
+    int64_t next_ms;
+    int64_t last_due_ms;
+    enum ledger_status last_status;
+    const struct bytes *conflicts; // envelopes
+    size_t conflict_count;
+    const struct bytes *pauses; // envelopes
+    size_t pause_count;
+    const char *problem; // why the job cannot run, or ""
+    // When and on which nodes the job runs, as text; empty if the request listed jobs in `names`
+    const char *when, *where;
+    // Number of conflicting edits of the job; set even if the `conflicts` list is omitted
+    uint32_t conflict_total;
+    const int64_t *next_times_ms; // the job's next due times; set only in a reply to CONTROL_JOB
+    size_t next_time_count;
+    bool needs_attention; // the last run failed, or the job has a problem other than a blackout
+};
+
+struct control_run { // one row per run, due time or range of due times
+    const char *job;
+    struct run_id run;
+    bool has_run;
+    int64_t due_ms;
+    uint64_t jitter_ms;  // planned delay after the due time, or 0 if none or unknown
+    int64_t last_due_ms; // last due time, if this row covers several
+    uint64_t count;      // number of due times that this row covers
+    uint64_t step_ms;
+    uint32_t attempt;
+    const char *owner;
+    const char *node;
+    enum ledger_status status;
+    const char *reason;
+    int64_t claimed_ms, started_ms, ended_ms;
+    int32_t exit_code, signal;
+    uint32_t copies;
+    uint32_t duplicate_count; // number of extra times that the due time ran
+    bool is_duplicate;
+    struct run_id duplicate_of;
+    uint64_t output_bytes;
+    uint16_t trigger; // index of the trigger in the job's definition, or 0xffff for a manual run
+    // The trigger as text; "" for a manual run, or if the job's schedule has since been replaced
+    const char *trigger_text;
+    struct hash cause;
+    struct ledger_usage usage;
+    // For fan-out runs (proto/record/spread_settings.h):
+    uint32_t task_count;   // number of known tasks of a fan-out run, or 0 for other runs
+    bool is_task;          // this row is one task of the fan-out run listed before it
+    uint32_t task_number;  // task number from 1, or 0 if not numbered
+    const char *task_text; // label of a task, such as "shard 3/8", or "" if not a task
+};
+
+struct control_log {
+    struct run_id run;
+    uint64_t offset;
+    uint8_t stream; // 1 stdout, 2 stderr, 0 a note from the agent
+    int64_t at_ms;
+    struct bytes data;
+};
+
+enum control_event_log_kind {
+    CONTROL_EVENT_LOG_OTHER,
+    CONTROL_EVENT_LOG_TAKEOVER, // `node` took over `job` from an earlier owner
+    CONTROL_EVENT_LOG_STARTED,  // the agent on `node` started
+    CONTROL_EVENT_LOG_LOST,     // `node` declared `about` dead, after a failure or a partition
+    CONTROL_EVENT_LOG_LEFT,     // `node` learned that `about` has left
+    CONTROL_EVENT_LOG_BACK,     // `node` can reach `about` again
+};
+
+struct control_log_entry {
+    int64_t at_ms;
+    uint64_t stamp;
+    const char *node;
+    const char *what; // a packed reason
+    const char *job;
+    enum control_event_log_kind kind;
+    const char *about; // name of the other node that the entry is about
+    bool is_internal;  // the entry is routine, so `why` shows it only with --all
+};
+
+struct control_why {
+    const char *job;
+    // False if the job was not due at due_ms; before_ms and after_ms are then the nearest due times
+    bool is_due;
+    int64_t due_ms, before_ms, after_ms;
+    enum ledger_status status;
+    const char *reason;
+    const char *owner;
+    const char *node;
+    struct run_id run;
+    bool has_run;
+    uint16_t trigger; // index of the trigger in the job's definition, or 0xffff for a manual run
+    const char *trigger_text;
+};
+
+enum control_put_outcome {
+    CONTROL_PUT_ADDED = 1,
+    CONTROL_PUT_KNOWN,
+    CONTROL_PUT_REFUSED, // the record was refused; `text` says why and what to do next
+};
+
+struct control_put {
+    struct hash record;
+    enum control_put_outcome outcome;
+    const char *text;
+};
+
+struct control_owner {
+    const char *job;
+    const char *owner;
+    const char *const *replicas;
+    size_t replica_count;
+    bool is_per_node; // each matching node runs the job itself, so there is no takeover
+};
+
+struct control_tally {
+    uint32_t job_count;    // total number of jobs
+    uint32_t match_count;  // jobs that match the filters, ignoring `limit` and `after`
+    uint32_t orphan_count; // CONTROL_OWNER only: number of jobs that no other node could take over
+};
+
+struct control_watch {
+    int64_t wall_ms;
+    uint64_t dropped_count; // events dropped since the previous reply.watch
+};
+
+struct control_queue { // the run queue of one node
+    const char *node;
+    const char *discipline; // queue discipline as text, such as "round-robin:1s"
+    bool is_own;            // the queue discipline was set for this node rather than for the whole fleet
+    struct resources capacity, used;
+    uint32_t running, frozen, waiting;
+    uint32_t jobs_owned;
+};
+
+enum control_queue_state { CONTROL_WAITING, CONTROL_RUNNING, CONTROL_FROZEN };
+enum control_length { CONTROL_LENGTH_UNKNOWN, CONTROL_LENGTH_STATED, CONTROL_LENGTH_LEARNT };
+
+struct control_queue_entry { // one entry in a node's run queue
+    const char *node;
+    const char *job;
+    struct run_id run;
+    enum control_queue_state state;
+    uint32_t priority;
+    int64_t due_ms;
+    uint64_t waited_ms, ran_ms, frozen_ms; // time that the run has spent waiting, running and frozen so far
+    uint64_t length_ms, spread_ms;         // expected duration and its uncertainty
+    enum control_length length_from;
+    // Predicted start and end, or 0 if too far ahead to predict; once the run has started, start_ms is the
+    // actual time
+    int64_t start_ms, end_ms;
+    bool is_guess; // the predicted times are a guess, because the duration of some run is unknown
+    // Job whose run must end before this one can start; "" if there is none or it cannot be predicted
+    const char *behind;
+    uint32_t behind_priority;
+    // Concurrency group in which the run waits for a permit, or ""; `behind` then names a job that holds one
+    char group[NAME_SIZE];
+    uint32_t group_limit, group_held;
+    // Node that the group's owner must hear from before it grants any permit, or ""
+    char group_awaited[NAME_SIZE];
+};
+
+struct control_count { // see proto/local/metrics_counters.h
+    enum ledger_status outcome;
+    const char *reason;
+    uint64_t count;
+};
+
+struct control_traffic {
+    const char *name; // name of the traffic class
+    uint64_t sent_bytes, received_bytes;
+};
+
+// Metrics of one node. Its counters restart from zero when its network process restarts.
+struct control_metrics {
+    const char *node;
+    enum control_state state; // the node's state, as seen by the node that received the request
+    const char *version;
+    bool answered; // false if the node is offline, slow or does not support the query
+    bool accepts_work, clock_trusted;
+    uint64_t up_ms;
+    int64_t clock_offset_ms; // offset from the median of the other clocks
+    uint32_t members_alive, members_suspect, members_dead;
+    uint32_t jobs_owned, running, waiting;
+    enum member_storage storage;
+    // Storage used, its limit, and free disk space; all 0 if not yet measured
+    uint64_t storage_bytes, storage_max_bytes, disk_free_bytes;
+    uint64_t takeovers, rejected;
+    const struct control_count *outcomes; // counts of the outcomes that have occurred
+    size_t outcome_count;
+    const uint64_t *late_counts; // histogram of start delays, with buckets metrics_bounds_ms
+    size_t late_bucket_count;
+    uint64_t late_sum_ms;
+    const struct control_traffic *traffic;
+    size_t traffic_count;
+};
+
+// Health of one job: whether it is failing, and when it last succeeded and failed.
+struct control_job_health {
+    const char *job;
+    bool paused;
+    // The fields below are valid, because a node that stores the job's history has reported them
+    bool is_reported;
+    // 1 if the job is failing, else 0; for a job that runs on every node, the number of nodes where it is
+    // failing
+    uint32_t failing;
+    // Time of the last success; for a job that runs on every node, that of the node whose last success is
+    // oldest
+    int64_t last_success_ms;
+    int64_t last_failure_ms;
+    enum ledger_status last_failure;
+};
+
+enum control_reply_kind {
+    CONTROL_REPLY_END = 1, // a reply without a payload; only `last`, `exit_status` and `text` are set
+    CONTROL_REPLY_STATUS,
+    CONTROL_REPLY_MEMBER,
+    CONTROL_REPLY_RECORD,
+    CONTROL_REPLY_PUT,
+    CONTROL_REPLY_JOB,
+    CONTROL_REPLY_RUN,
+    CONTROL_REPLY_LOG,
+    CONTROL_REPLY_WHY,
+    CONTROL_REPLY_EVENT_LOG,
+    CONTROL_REPLY_OWNER,
+    CONTROL_REPLY_QUEUE,
+    CONTROL_REPLY_QUEUE_ENTRY,
+    CONTROL_REPLY_TALLY,
+    CONTROL_REPLY_WATCH,
+    CONTROL_REPLY_METRICS,
+    CONTROL_REPLY_HEALTH,
+};
+enum { CONTROL_REPLY_KIND_MAX = CONTROL_REPLY_HEALTH };
+
+struct control_reply {
+    enum control_reply_kind kind;
+    bool last;
+    uint32_t exit_status; // as in node/cli/command.h
+    const char *text;
+    bool complete;
+    const char *const *unreachable; // node names
+    size_t unreachable_count;
+    int64_t next_ms; // start of the next page of a time window
+    union {          // selected by `kind`
+        struct control_status status;
+        struct control_member member;
+        struct bytes record;
+        struct control_put put;
+        struct control_job job;
+        struct control_run run;
+        struct control_log log;
+        struct control_why why;
+        struct control_log_entry log_entry;
+        struct control_owner owner;
+        struct control_queue queue;
+        struct control_queue_entry queue_entry;
+        struct control_tally tally;
+        struct control_watch watch;
+        struct control_metrics metrics;
+        struct control_job_health health;
+    } is;
+};
+
+int control_request_decode(struct bytes message, struct arena *arena,
+                           struct control_request *ret) WARN_UNUSED;
+void control_request_encode(const struct control_request *request, struct buffer *out);
+int control_reply_decode(struct bytes message, struct arena *arena, struct control_reply *ret) WARN_UNUSED;
+void control_reply_encode(const struct control_reply *reply, struct buffer *out);
+
+// Returns how long the command ran, not counting the time it was frozen; -1 if the run has not both started
+// and ended, or if the row is a range of due times.
+int64_t control_run_took_ms(const struct control_run *run);
+
+#endif

@@ -1,0 +1,47 @@
+// join_messages.h - the join protocol between a new node with an invite token and the inviting node, over a
+// STREAM_JOIN stream.
+//
+//   new node -> inviter   REQUEST   node key 32 | name | chosen 1 | token signature 64 | node signature 64
+//   inviter -> new node   RECORDS   a list of envelopes (proto/peer/message.h), repeated as needed
+//                         ADMITTED  the admission's record id 32; ends the inviter's reply
+//                         REFUSED   an error message for the user
+//   new node -> inviter   KEYS      its keys record (kind 0x12), so that the fleet can reach it immediately;
+//                                   otherwise the node introduces itself over a stream later
+// Both signatures cover "katydid-join-1\0" | stream hash | node key | name | chosen, so they cannot be
+// replayed on another connection.
+#ifndef PROTO_PEER_JOIN_MESSAGES_H
+#define PROTO_PEER_JOIN_MESSAGES_H
+
+#include "proto/base/ids.h"
+#include "proto/base/name_validation.h"
+
+enum {
+    JOIN_MALFORMED = 1,
+};
+
+enum join_type {
+    JOIN_REQUEST = 1,
+    JOIN_RECORDS,
+    JOIN_ADMITTED,
+    JOIN_REFUSED,
+    JOIN_KEYS,
+};
+
+struct join_request {
+    struct public_key node_key;
+    char name[NAME_SIZE];
+    bool is_chosen; // the user chose the node's name explicitly, so it may be the name of a dead node
+    struct signature by_token;
+    struct signature by_node;
+};
+
+int join_request_decode(struct bytes body, struct join_request *ret) WARN_UNUSED;
+void join_request_encode(const struct join_request *request, struct buffer *out);
+
+// Signs the request with both the token key and the node key.
+void join_request_sign(struct join_request *request, struct bytes stream_hash, const struct secret_key *token,
+                       const struct secret_key *node);
+bool join_request_verify(const struct join_request *request, struct bytes stream_hash,
+                         const struct public_key *token) WARN_UNUSED;
+
+#endif

@@ -1,0 +1,224 @@
+#include "proto/record/authority_records.h"
+
+#include <string.h>
+
+#include "proto/codec/protobuf_codec.h"
+#include "proto/record/authority_records.pb-c.h"
+
+_Static_assert((int)AUTHORITY_MALFORMED == (int)CODEC_MALFORMED, "error codes must match");
+
+const char *labels_find(const struct labels *labels, const char *key)
+{
+    for (size_t i = 0; i < labels->count; i++)
+        if (strcmp(labels->items[i].key, key) == 0)
+            return labels->items[i].value;
+    return NULL;
+}
+
+bool labels_cover(const struct labels *labels, const struct labels *wanted)
+{
+    for (size_t i = 0; i < wanted->count; i++) {
+        const char *value = labels_find(labels, wanted->items[i].key);
+        if (!value || !name_matches(wanted->items[i].value, value))
+            return false;
+    }
+    return true;
+}
+
+// Trust records reject unknown fields, because ignoring one could grant a permission that the field
+// restricts.
+#define AUTHORITY_RECORD(rows, type, message)                                                                \
+    CODEC_ROWS(rows, type), .descriptor = &katydid__authority__##message##__descriptor, .is_exact = true,    \
+                            .body_max = LIMIT_AUTHORITY_SIZE_MAX
+
+static void genesis_check(struct codec *codec, void *out)
+{
+    const struct genesis *genesis = out;
+    codec_check(codec, genesis->root_key_count > 0);
+}
+
+static const struct codec_field GENESIS_FIELDS[] = {
+    CODEC_ID_SET(1, struct genesis, root_keys, root_key_count, LIMIT_ROOT_COUNT_MAX),
+    CODEC_NUMBER(2, struct genesis, threshold, 1, 1),
+    CODEC_ID(3, struct genesis, random),
+    CODEC_NAME(4, struct genesis, name),
+};
+static const struct codec_record GENESIS = {AUTHORITY_RECORD(GENESIS_FIELDS, struct genesis, genesis),
+                                            .read = genesis_check};
+
+CODEC_FUNCTIONS(genesis, struct genesis, GENESIS);
+
+static void scope_check_list(struct codec *codec, const char *const *texts, size_t count)
+{
+    for (size_t i = 0; i < count; i++)
+        codec_check(codec, strcmp(texts[i], "*") == 0 || name_is_valid(bytes_of_text(texts[i])));
+}
+
+static void scope_check(struct codec *codec, void *out)
+{
+    const struct scope *scope = out;
+    scope_check_list(codec, scope->namespaces, scope->namespace_count);
+    scope_check_list(codec, scope->actions, scope->action_count);
+    scope_check_list(codec, scope->users, scope->user_count);
+}
+
+static const struct codec_field SCOPE_FIELDS[] = {
+    CODEC_TEXTS(1, struct scope, namespaces, namespace_count, LIMIT_SCOPE_COUNT_MAX, LIMIT_NAME_SIZE_MAX),
+    CODEC_LABELS(2, struct scope, labels),
+    CODEC_TEXTS(3, struct scope, actions, action_count, LIMIT_SCOPE_COUNT_MAX, LIMIT_NAME_SIZE_MAX),
+    CODEC_TEXTS(4, struct scope, users, user_count, LIMIT_SCOPE_COUNT_MAX, LIMIT_NAME_SIZE_MAX),
+};
+static const struct codec_record SCOPE = {CODEC_ROWS(SCOPE_FIELDS, struct scope), .read = scope_check};
+
+// The kinds of authority change. Each is a separate protobuf message, but all decode into struct
+// authority_entry.
+static const struct codec_field OPERATOR_FIELDS[] = {
+    CODEC_ID(1, struct authority_entry, operator_.key),
+    CODEC_NAME(2, struct authority_entry, operator_.name),
+    CODEC_PART(3, struct authority_entry, operator_.scope, &SCOPE),
+    CODEC_NUMBER(4, struct authority_entry, operator_.not_after_ms, 0, LIMIT_WALL_MS_MAX),
+    CODEC_NUMBER(5, struct authority_entry, operator_.granted_ms, 0, LIMIT_WALL_MS_MAX),
+};
+static const struct codec_field REVOKE_FIELDS[] = {
+    CODEC_ID(1, struct authority_entry, revoke.key),
+    CODEC_STAMP(2, struct authority_entry, revoke.stamp),
+    CODEC_IDS(3, struct authority_entry, revoke.keep, revoke.keep_count, LIMIT_KEEP_COUNT_MAX),
+    CODEC_ANY(4, struct authority_entry, revoke.more),
+};
+static const struct codec_field VOTERS_FIELDS[] = {
+    CODEC_NAME(1, struct authority_entry, voters.group),
+    CODEC_NUMBER(2, struct authority_entry, voters.epoch, 1, INT64_MAX),
+    CODEC_ID_SET(3, struct authority_entry, voters.nodes, voters.node_count, LIMIT_VOTER_COUNT_MAX),
+};
+static const struct codec_field SETTING_FIELDS[] = {
+    CODEC_NAME(1, struct authority_entry, setting.key),
+    CODEC_TEXT(2, struct authority_entry, setting.value, LIMIT_TEXT_SIZE_MAX),
+};
+static const struct codec_record CHANGES[] = {
+    [AUTHORITY_OPERATOR] = {AUTHORITY_RECORD(OPERATOR_FIELDS, struct authority_entry, operator)},
+    [AUTHORITY_REVOKE] = {AUTHORITY_RECORD(REVOKE_FIELDS, struct authority_entry, revoke)},
+    [AUTHORITY_VOTERS] = {AUTHORITY_RECORD(VOTERS_FIELDS, struct authority_entry, voters)},
+    [AUTHORITY_SETTING] = {AUTHORITY_RECORD(SETTING_FIELDS, struct authority_entry, setting)},
+};
+
+static void entry_read(struct codec *codec, void *out)
+{
+    const Katydid__Authority__Entry *in = codec->message;
+    const void *const parts[] = {
+        [AUTHORITY_OPERATOR] = in->operator_,
+        [AUTHORITY_REVOKE] = in->revoke,
+        [AUTHORITY_VOTERS] = in->voters,
+        [AUTHORITY_SETTING] = in->setting,
+    };
+    struct authority_entry *entry = out;
+    codec_check(codec, !!in->operator_ + !!in->revoke + !!in->voters + !!in->setting == 1);
+    for (unsigned change = AUTHORITY_OPERATOR; change <= AUTHORITY_SETTING; change++) {
+        if (!parts[change])
+            continue;
+        entry->change = (enum authority_change)change;
+        codec_read(codec, &CHANGES[change], parts[change], entry);
+    }
+    codec_check(codec, entry->change != AUTHORITY_VOTERS || entry->voters.node_count > 0);
+}
+
+static void entry_write(const void *in, struct arena *scratch, void *message)
+{
+    const struct authority_entry *entry = in;
+    Katydid__Authority__Entry *out = message;
+    const struct codec_record *change = &CHANGES[entry->change];
+    void *part = codec_write(change, change->descriptor, entry, scratch);
+    out->operator_ = entry->change == AUTHORITY_OPERATOR ? part : NULL;
+    out->revoke = entry->change == AUTHORITY_REVOKE ? part : NULL;
+    out->voters = entry->change == AUTHORITY_VOTERS ? part : NULL;
+    out->setting = entry->change == AUTHORITY_SETTING ? part : NULL;
+}
+
+static const struct codec_field ENTRY_FIELDS[] = {
+    CODEC_NUMBER(1, struct authority_entry, number, 1, LIMIT_AUTHORITY_COUNT_MAX),
+    CODEC_ID(2, struct authority_entry, previous),
+};
+static const struct codec_record ENTRY = {AUTHORITY_RECORD(ENTRY_FIELDS, struct authority_entry, entry),
+                                          .read = entry_read, .write = entry_write};
+
+CODEC_FUNCTIONS(authority_entry, struct authority_entry, ENTRY);
+
+// Returns true if `text` is a valid name, a name prefix followed by "*", or just "*".
+static bool invite_is_pattern(struct bytes text)
+{
+    bool has_star = text.size && text.data[text.size - 1] == '*';
+    struct bytes prefix = bytes_of(text.data, text.size - has_star);
+    return name_is_valid(prefix) || (has_star && prefix.size == 0);
+}
+
+static void invite_check(struct codec *codec, void *out)
+{
+    const struct invite *invite = out;
+    codec_check(codec, invite_is_pattern(bytes_of_text(invite->name_pattern)));
+}
+
+static const struct codec_field INVITE_FIELDS[] = {
+    CODEC_ID(1, struct invite, token_key),
+    CODEC_ID(2, struct invite, inviter),
+    CODEC_LABELS(3, struct invite, labels),
+    CODEC_NUMBER(4, struct invite, uses, 0, LIMIT_MEMBER_COUNT_MAX),
+    CODEC_INSTANT(5, struct invite, expires_ms),
+    CODEC_TEXT(6, struct invite, name_pattern, LIMIT_NAME_SIZE_MAX),
+    CODEC_COUNTER(7, struct invite, authority_number),
+    CODEC_BYTES(8, struct invite, expels, LIMIT_RECORD_SIZE_MAX),
+    CODEC_NUMBER(9, struct invite, made_ms, 0, LIMIT_WALL_MS_MAX),
+};
+static const struct codec_record INVITE = {AUTHORITY_RECORD(INVITE_FIELDS, struct invite, invite),
+                                           .read = invite_check};
+
+CODEC_FUNCTIONS(invite, struct invite, INVITE);
+
+static const struct codec_field ADMISSION_FIELDS[] = {
+    CODEC_ID(1, struct admission, invite),
+    CODEC_NUMBER(2, struct admission, use, 0, LIMIT_MEMBER_COUNT_MAX - 1),
+    CODEC_ID(3, struct admission, node_key),
+    CODEC_NAME(4, struct admission, name),
+    CODEC_ID(5, struct admission, salt),
+    CODEC_NUMBER(6, struct admission, weight, 0, LIMIT_WEIGHT_MAX),
+    CODEC_INSTANT(7, struct admission, at_ms),
+};
+static const struct codec_record ADMISSION = {
+    AUTHORITY_RECORD(ADMISSION_FIELDS, struct admission, admission)};
+
+CODEC_FUNCTIONS(admission, struct admission, ADMISSION);
+
+static const struct codec_field KEYS_FIELDS[] = {
+    CODEC_ID(1, struct node_keys, datagram_key),
+    CODEC_COUNTER(2, struct node_keys, serial),
+    CODEC_ID(3, struct node_keys, admission),
+    CODEC_NAME(4, struct node_keys, version),
+};
+static const struct codec_record KEYS = {AUTHORITY_RECORD(KEYS_FIELDS, struct node_keys, keys)};
+
+CODEC_FUNCTIONS(node_keys, struct node_keys, KEYS);
+
+static void node_record_check(struct codec *codec, void *out)
+{
+    const struct node_record *record = out;
+    for (size_t i = 0; i < record->role_count; i++)
+        codec_check(codec, name_is_valid(bytes_of_text(record->roles[i])));
+    codec_check(codec, record->kept.size % AUTHORITY_KEPT_SIZE == 0);
+    codec_check(codec, record->is_expelled || (!record->kept.size && !record->is_purged));
+}
+
+static const struct codec_field NODE_FIELDS[] = {
+    CODEC_ID(1, struct node_record, node_key),
+    CODEC_NAME(2, struct node_record, name),
+    CODEC_LABELS(3, struct node_record, labels),
+    CODEC_ID(4, struct node_record, salt),
+    CODEC_NUMBER(5, struct node_record, weight, 0, LIMIT_WEIGHT_MAX),
+    CODEC_TEXTS(6, struct node_record, roles, role_count, LIMIT_ROLE_COUNT_MAX, LIMIT_NAME_SIZE_MAX),
+    CODEC_NUMBER(7, struct node_record, serial, 1, INT64_MAX),
+    CODEC_COUNTER(8, struct node_record, authority_number),
+    CODEC_ANY(9, struct node_record, is_expelled),
+    CODEC_BYTES(10, struct node_record, kept, LIMIT_KEPT_COUNT_MAX *AUTHORITY_KEPT_SIZE),
+    CODEC_ANY(11, struct node_record, is_purged),
+};
+static const struct codec_record NODE = {AUTHORITY_RECORD(NODE_FIELDS, struct node_record, node_record),
+                                         .read = node_record_check};
+
+CODEC_FUNCTIONS(node_record, struct node_record, NODE);

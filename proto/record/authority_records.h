@@ -1,0 +1,156 @@
+// authority_records.h - the trust records: genesis, authority entries, invites, admissions, node keys and
+// node records.
+//
+// Decoders take a verified body and an arena; the returned pointers point into the arena. They check every
+// size against proto/base/limits.h, every name and text, and every numeric range, so the result is
+// well-formed. Whether the signer is authorized is checked in crdt/authority_log.h. Encoders append to a
+// buffer and assume valid input. Every decoder returns 0 or AUTHORITY_MALFORMED. These records must not
+// contain unknown fields; other records skip unknown fields, and list required features in `needs`.
+#ifndef PROTO_RECORD_AUTHORITY_RECORDS_H
+#define PROTO_RECORD_AUTHORITY_RECORDS_H
+
+#include "proto/base/arena.h"
+#include "proto/base/ids.h"
+#include "proto/base/name_validation.h"
+
+enum {
+    AUTHORITY_MALFORMED = 1,
+};
+
+struct label {
+    char key[NAME_SIZE];
+    char value[NAME_SIZE];
+};
+
+struct labels {
+    const struct label *items;
+    size_t count; // at most LIMIT_LABEL_COUNT_MAX; keys are distinct
+};
+
+struct genesis { // envelope kind 0x01, signed by root_keys[0]
+    const struct public_key *root_keys;
+    size_t root_key_count; // 1..LIMIT_ROOT_COUNT_MAX
+    uint32_t threshold;    // always 1
+    uint8_t random[16];
+    char name[NAME_SIZE];
+};
+
+// An operator's permissions. "*" in a list means all, and an empty list means none; empty `labels` match any
+// node.
+struct scope {
+    const char *const *namespaces;
+    size_t namespace_count;
+    struct labels labels;       // labels that a node must all have
+    const char *const *actions; // any of: define, pause, trigger, invite
+    size_t action_count;
+    const char *const *users;
+    size_t user_count;
+};
+
+enum authority_change {
+    AUTHORITY_OPERATOR = 1,
+    AUTHORITY_REVOKE,
+    AUTHORITY_VOTERS,
+    AUTHORITY_SETTING,
+};
+
+struct authority_entry {  // envelope kind 0x02, signed by a root key
+    uint64_t number;      // 1, 2, ... LIMIT_AUTHORITY_COUNT_MAX
+    struct hash previous; // record id of the previous entry, or of genesis for entry 1
+    enum authority_change change;
+    struct { // AUTHORITY_OPERATOR
+        struct public_key key;
+        char name[NAME_SIZE];
+        struct scope scope;
+        int64_t not_after_ms; // expiry of the grant, or 0 for never
+        int64_t granted_ms;   // signer's wall time when granting, or 0 if not recorded
+    } operator_;
+    struct { // AUTHORITY_REVOKE
+        struct public_key key;
+        uint64_t stamp; // time of the revocation, for display only
+        // Records signed by the revoked key that stay valid; all its other records become invalid
+        const struct record_prefix *keep;
+        size_t keep_count; // <= LIMIT_KEEP_COUNT_MAX
+        // The `keep` list continues in the next entry, and the revocation takes effect only with the last one
+        bool more;
+    } revoke;
+    struct { // AUTHORITY_VOTERS
+        char group[NAME_SIZE];
+        uint64_t epoch;
+        const struct node_id *nodes;
+        size_t node_count;
+    } voters;
+    struct { // AUTHORITY_SETTING
+        char key[NAME_SIZE];
+        const char *value;
+    } setting;
+};
+
+struct invite { // envelope kind 0x10, signed by an operator
+    struct public_key token_key;
+    struct node_id inviter;
+    struct labels labels;
+    // How many nodes may join, at most LIMIT_MEMBER_COUNT_MAX; 0 revokes the other invites for the same token
+    uint32_t uses;
+    int64_t expires_ms;
+    int64_t made_ms;          // signer's wall time at creation, or 0 if not recorded
+    const char *name_pattern; // allowed node name: a name, a prefix followed by "*", or "*" for any
+    uint64_t authority_number;
+    struct bytes expels; // a signed node record that expels another node when this invite is used, or empty
+};
+
+struct admission { // envelope kind 0x11, signed by the inviting node
+    struct hash invite;
+    uint32_t use; // which use of the invite this is, 0..uses-1
+    struct public_key node_key;
+    char name[NAME_SIZE];
+    uint8_t salt[16];
+    uint32_t weight; // <= LIMIT_WEIGHT_MAX
+    int64_t at_ms;
+};
+
+struct node_keys {                  // envelope kind 0x12, signed by the node
+    struct public_key datagram_key; // X25519
+    uint64_t serial;
+    struct hash admission; // id of the admission or node record that admitted the node
+    char version[NAME_SIZE];
+};
+
+enum { AUTHORITY_KEPT_SIZE = 16 }; // size of a record id prefix
+
+struct node_record { // envelope kind 0x13, signed by an operator
+    struct public_key node_key;
+    char name[NAME_SIZE];
+    struct labels labels;
+    uint8_t salt[16];
+    uint32_t weight;
+    const char *const *roles;
+    size_t role_count;
+    uint64_t serial; // >= 1
+    uint64_t authority_number;
+    bool is_expelled; // the node is expelled from the fleet; no later record can undo this
+    bool is_purged;   // the node is expelled, and the run history that it signed is discarded
+    // Ids of the admissions that this node signed and that stay valid after it is expelled,
+    // AUTHORITY_KEPT_SIZE bytes each
+    struct bytes kept;
+};
+
+int genesis_decode(struct bytes body, struct arena *arena, struct genesis *ret) WARN_UNUSED;
+void genesis_encode(const struct genesis *genesis, struct buffer *out);
+int authority_entry_decode(struct bytes body, struct arena *arena, struct authority_entry *ret) WARN_UNUSED;
+void authority_entry_encode(const struct authority_entry *entry, struct buffer *out);
+int invite_decode(struct bytes body, struct arena *arena, struct invite *ret) WARN_UNUSED;
+void invite_encode(const struct invite *invite, struct buffer *out);
+int admission_decode(struct bytes body, struct arena *arena, struct admission *ret) WARN_UNUSED;
+void admission_encode(const struct admission *admission, struct buffer *out);
+int node_keys_decode(struct bytes body, struct arena *arena, struct node_keys *ret) WARN_UNUSED;
+void node_keys_encode(const struct node_keys *keys, struct buffer *out);
+int node_record_decode(struct bytes body, struct arena *arena, struct node_record *ret) WARN_UNUSED;
+void node_record_encode(const struct node_record *record, struct buffer *out);
+
+// Returns the value of a label, or NULL.
+const char *labels_find(const struct labels *labels, const char *key);
+// Returns true if `labels` contains every pair in `wanted`. A wanted value of "*" matches any value.
+bool labels_cover(const struct labels *labels, const struct labels *wanted);
+
+#endif

@@ -1,0 +1,163 @@
+#include "proto/record/change_records.h"
+
+#include <string.h>
+
+#include "proto/base/text.h"
+#include "proto/codec/protobuf_codec.h"
+#include "proto/record/change_records.pb-c.h"
+
+_Static_assert((int)CHANGE_MALFORMED == (int)CODEC_MALFORMED, "error codes must match");
+
+static void pause_check(struct codec *codec, void *out)
+{
+    const struct pause *pause = out;
+    codec_check(codec, pause->incarnation % 2 == 1);
+}
+
+static const struct codec_field PAUSE_FIELDS[] = {
+    CODEC_NAME(1, struct pause, namespace_name),
+    CODEC_NAME(2, struct pause, name),
+    CODEC_NUMBER(3, struct pause, incarnation, 1, INT64_MAX),
+    CODEC_STAMP(4, struct pause, stamp),
+    CODEC_INSTANT(5, struct pause, until_ms),
+    CODEC_IDS(6, struct pause, lifts, lift_count, LIMIT_LIFTED_PAUSE_COUNT_MAX),
+    CODEC_COUNTER(7, struct pause, authority_number),
+    CODEC_TEXT_OR_NULL(8, struct pause, note, LIMIT_TEXT_SIZE_MAX),
+};
+static const struct codec_record PAUSE = {CODEC_ROWS(PAUSE_FIELDS, struct pause),
+                                          .descriptor = &katydid__change__pause__descriptor,
+                                          .read = pause_check};
+
+CODEC_FUNCTIONS(pause, struct pause, PAUSE);
+
+static void removal_check(struct codec *codec, void *out)
+{
+    const struct removal *removal = out;
+    codec_check(codec, removal->incarnation % 2 == 0);
+}
+
+static const struct codec_field REMOVAL_FIELDS[] = {
+    CODEC_NAME(1, struct removal, namespace_name),
+    CODEC_NAME(2, struct removal, name),
+    CODEC_NUMBER(3, struct removal, incarnation, 1, INT64_MAX),
+    CODEC_STAMP(4, struct removal, stamp),
+    CODEC_COUNTER(5, struct removal, authority_number),
+};
+static const struct codec_record REMOVAL = {CODEC_ROWS(REMOVAL_FIELDS, struct removal),
+                                            .descriptor = &katydid__change__delete__descriptor,
+                                            .read = removal_check};
+
+CODEC_FUNCTIONS(removal, struct removal, REMOVAL);
+
+// Action number for a run that overrides arguments or variables. Older versions skip unknown fields but
+// reject unknown actions, so a separate number stops them from running the request without its overrides.
+enum { WIRE_RUN_CHANGED = RUN_REQUEST_EMIT + 1 };
+
+bool run_request_changes_command(const struct run_request *request)
+{
+    return request->user[0] != 0;
+}
+
+const char *run_request_variable_problem(const struct run_request *request, size_t index)
+{
+    const char *variable = request->variables[index];
+    size_t name_size = strcspn(variable, "=");
+    if (name_size == 0 || !variable[name_size])
+        return "is not of the form NAME=VALUE";
+    if (text_starts_with(variable, "KATYDID_"))
+        return "starts with KATYDID_, which is reserved for the agent";
+    for (size_t i = 0; i < index; i++)
+        if (strncmp(request->variables[i], variable, name_size + 1) == 0)
+            return "is given twice";
+    return NULL;
+}
+
+size_t run_request_override_size(const struct run_request *request)
+{
+    size_t size = 0;
+    for (size_t i = 0; i < request->argument_count; i++)
+        size += strlen(request->arguments[i]);
+    for (size_t i = 0; i < request->variable_count; i++)
+        size += strlen(request->variables[i]);
+    return size;
+}
+
+static void read_overrides(struct codec *codec, struct run_request *request)
+{
+    bool is_changed = (int)request->action == WIRE_RUN_CHANGED;
+    if (is_changed)
+        request->action = RUN_REQUEST_RUN;
+    codec_check(codec, is_changed == run_request_changes_command(request));
+    codec_check(codec, is_changed == (request->has_arguments || request->variable_count > 0));
+    codec_check(codec, request->has_arguments || request->argument_count == 0);
+    codec_check(codec, !is_changed || request->from_ms == 0);
+    codec_check(codec, run_request_override_size(request) <= RUN_REQUEST_OVERRIDE_SIZE_MAX);
+    for (size_t i = 0; i < request->variable_count; i++)
+        codec_check(codec, !run_request_variable_problem(request, i));
+}
+
+static void request_write(const void *in, struct arena *scratch, void *message)
+{
+    const struct run_request *request = in;
+    (void)scratch;
+    if (request->action == RUN_REQUEST_RUN && run_request_changes_command(request))
+        ((Katydid__Change__RunRequest *)message)->action = WIRE_RUN_CHANGED;
+}
+
+static void request_check(struct codec *codec, void *out)
+{
+    const Katydid__Change__RunRequest *in = codec->message;
+    struct run_request *request = out;
+    codec_check(codec, !request->user[0] || name_is_user(bytes_of_text(request->user)));
+    read_overrides(codec, request);
+    bool is_range =
+        request->from_ms > 0 && request->until_ms >= request->from_ms && request->action == RUN_REQUEST_RUN;
+    // A request to emit names an event, and events have no incarnation.
+    codec_check(codec, request->action == RUN_REQUEST_EMIT ? request->incarnation == 0
+                                                           : request->incarnation % 2 == 1);
+    codec_check(codec, request->action == RUN_REQUEST_CANCEL || in->run.len == 0);
+    codec_check(codec, request->not_after_ms >= request->not_before_ms &&
+                           request->not_after_ms - request->not_before_ms <= LIMIT_RUN_REQUEST_MS_MAX);
+    codec_check(codec, is_range || (request->from_ms == 0 && request->until_ms == 0));
+}
+
+static const struct codec_field REQUEST_FIELDS[] = {
+    CODEC_ID(1, struct run_request, random),
+    CODEC_NUMBER(2, struct run_request, action, RUN_REQUEST_RUN, WIRE_RUN_CHANGED),
+    CODEC_NAME(3, struct run_request, namespace_name),
+    CODEC_NAME(4, struct run_request, name),
+    CODEC_ID_OR_ZERO(5, struct run_request, run),
+    CODEC_IDS(6, struct run_request, targets, target_count, LIMIT_TARGET_COUNT_MAX),
+    CODEC_INSTANT(7, struct run_request, not_before_ms),
+    CODEC_INSTANT(8, struct run_request, not_after_ms),
+    CODEC_STAMP(9, struct run_request, stamp),
+    CODEC_COUNTER(10, struct run_request, incarnation),
+    CODEC_COUNTER(11, struct run_request, authority_number),
+    CODEC_INSTANT(12, struct run_request, from_ms),
+    CODEC_INSTANT(13, struct run_request, until_ms),
+    CODEC_WORD(14, struct run_request, user),
+    CODEC_ANY(15, struct run_request, has_arguments),
+    CODEC_TEXTS(16, struct run_request, arguments, argument_count, RUN_REQUEST_ARGUMENT_COUNT_MAX,
+                RUN_REQUEST_OVERRIDE_SIZE_MAX),
+    CODEC_TEXTS(17, struct run_request, variables, variable_count, RUN_REQUEST_VARIABLE_COUNT_MAX,
+                RUN_REQUEST_OVERRIDE_SIZE_MAX),
+};
+static const struct codec_record REQUEST = {CODEC_ROWS(REQUEST_FIELDS, struct run_request),
+                                            .descriptor = &katydid__change__run_request__descriptor,
+                                            .read = request_check, .write = request_write};
+
+CODEC_FUNCTIONS(run_request, struct run_request, REQUEST);
+
+static const struct codec_field EVENT_FIELDS[] = {
+    CODEC_NAME(1, struct event_record, namespace_name),
+    CODEC_NAME(2, struct event_record, name),
+    CODEC_ID(3, struct event_record, random),
+    CODEC_STAMP(4, struct event_record, stamp),
+    CODEC_INSTANT(5, struct event_record, expires_ms),
+    CODEC_BYTES(6, struct event_record, data, LIMIT_EVENT_DATA_SIZE_MAX),
+    CODEC_COUNTER(7, struct event_record, authority_number),
+};
+static const struct codec_record EVENT = {CODEC_ROWS(EVENT_FIELDS, struct event_record),
+                                          .descriptor = &katydid__change__event__descriptor};
+
+CODEC_FUNCTIONS(event_record, struct event_record, EVENT);

@@ -1,0 +1,99 @@
+// change_records.h - records that control jobs without defining them: pause, resume, delete, run request and
+// event.
+//
+// Decoding follows the conventions of proto/record/authority_records.h. Each decoder returns 0 or
+// CHANGE_MALFORMED.
+#ifndef PROTO_RECORD_CHANGE_RECORDS_H
+#define PROTO_RECORD_CHANGE_RECORDS_H
+
+#include "proto/record/authority_records.h"
+
+enum {
+    CHANGE_MALFORMED = 1,
+};
+
+struct pause { // Record kind 0x21. It pauses a job or, if `lifts` lists earlier pauses, ends those pauses.
+    char namespace_name[NAME_SIZE];
+    char name[NAME_SIZE];
+    // The job's incarnation, which is odd while a job exists and even once it is deleted
+    uint64_t incarnation;
+    uint64_t stamp;
+    int64_t until_ms; // when the pause ends, or 0 if it lasts until the job is resumed
+    const struct hash *lifts;
+    size_t lift_count;
+    uint64_t authority_number;
+    const char *note; // optional comment, or NULL
+};
+
+struct removal { // kind 0x22: deletes a job
+    char namespace_name[NAME_SIZE];
+    char name[NAME_SIZE];
+    uint64_t incarnation; // the job's incarnation plus 1; an even number marks the job as deleted
+    uint64_t stamp;
+    uint64_t authority_number;
+};
+
+enum run_request_action {
+    RUN_REQUEST_RUN = 1,
+    RUN_REQUEST_CANCEL,
+    RUN_REQUEST_EMIT,
+};
+
+enum {
+    RUN_REQUEST_ARGUMENT_COUNT_MAX = 64,
+    RUN_REQUEST_VARIABLE_COUNT_MAX = 32,
+    // Maximum total size of the arguments and environment variables in a run request
+    RUN_REQUEST_OVERRIDE_SIZE_MAX = 4096,
+};
+
+struct run_request { // kind 0x23: a request to run or cancel a job, or to emit an event
+    uint8_t random[16];
+    enum run_request_action action;
+    char namespace_name[NAME_SIZE];
+    char name[NAME_SIZE];
+    uint64_t incarnation;          // the job's incarnation (odd), or 0 for an event
+    struct run_id run;             // run to cancel, or zero for all runs of the job
+    const struct node_id *targets; // nodes to run on; if empty, the job's owner decides
+    size_t target_count;
+    int64_t not_before_ms;
+    int64_t not_after_ms; // at most not_before_ms + LIMIT_RUN_REQUEST_MS_MAX
+    // For a backfill, the due times in [from_ms, until_ms] are run; if both are 0, the job runs once now
+    int64_t from_ms;
+    int64_t until_ms;
+    uint64_t stamp;
+    uint64_t authority_number;
+    // A manual run may override the arguments and environment. The signer then controls what runs, and so
+    // must name the user that it runs as.
+    // User that the command runs as; "" if the request overrides nothing, and the fields below are then unset
+    char user[NAME_SIZE];
+    bool has_arguments;           // `arguments`, even if empty, replace the job's arguments
+    const char *const *arguments; // for a shell job these become $1, $2, ...
+    size_t argument_count;
+    const char *const *variables; // "NAME=VALUE" entries that override the definition's
+    size_t variable_count;
+};
+
+struct event_record { // kind 0x50: a custom event
+    char namespace_name[NAME_SIZE];
+    char name[NAME_SIZE];
+    uint8_t random[16];
+    uint64_t stamp;
+    int64_t expires_ms;
+    struct bytes data;         // <= LIMIT_EVENT_DATA_SIZE_MAX
+    uint64_t authority_number; // 0 for an event that a node signed
+};
+
+int pause_decode(struct bytes body, struct arena *arena, struct pause *ret) WARN_UNUSED;
+void pause_encode(const struct pause *pause, struct buffer *out);
+int removal_decode(struct bytes body, struct arena *arena, struct removal *ret) WARN_UNUSED;
+void removal_encode(const struct removal *removal, struct buffer *out);
+int run_request_decode(struct bytes body, struct arena *arena, struct run_request *ret) WARN_UNUSED;
+void run_request_encode(const struct run_request *request, struct buffer *out);
+bool run_request_changes_command(const struct run_request *request);
+// Returns why variable `index` is invalid, as a phrase such as "is given twice", or NULL if it is valid.
+const char *run_request_variable_problem(const struct run_request *request, size_t index);
+size_t run_request_override_size(const struct run_request *request); // total size of arguments and variables
+int event_record_decode(struct bytes body, struct arena *arena, struct event_record *ret) WARN_UNUSED;
+void event_record_encode(const struct event_record *event, struct buffer *out);
+
+#endif

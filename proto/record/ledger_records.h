@@ -1,0 +1,168 @@
+// ledger_records.h - the records of the signed run history: claims, results, skip records, cursors and log
+// segments (kinds 0x40, 0x42-0x45).
+//
+// A record body is a list of items of one kind from one signer, so that one signature covers a whole commit.
+// An item's id is (record id, index). Decoding follows proto/record/authority_records.h; each decoder returns
+// 0 or LEDGER_MALFORMED.
+#ifndef PROTO_RECORD_LEDGER_RECORDS_H
+#define PROTO_RECORD_LEDGER_RECORDS_H
+
+#include "proto/record/authority_records.h"
+
+enum {
+    LEDGER_MALFORMED = 1,
+};
+
+// The order matters: the outcome of an occurrence is the highest status among its runs and skip records.
+enum ledger_status {
+    LEDGER_OPEN = 0,
+    LEDGER_DENIED,
+    LEDGER_BLOCKED,
+    LEDGER_MISSED,
+    LEDGER_SKIPPED,
+    LEDGER_LOST,
+    LEDGER_CANCELLED,
+    LEDGER_TIMEOUT,
+    LEDGER_FAILED,
+    LEDGER_OK,
+};
+const char *ledger_status_text(enum ledger_status status); // "open" ... "ok"
+
+enum ledger_trait {
+    // The command failed or timed out; counts for retries and the circuit breaker
+    LEDGER_IS_COMMAND_FAILURE = 1,
+    LEDGER_IS_FAILURE = 2,       // a command failure, or the run was lost
+    LEDGER_IS_NOT_RUN = 4,       // the occurrence ended without a run
+    LEDGER_IS_PROBLEM = 8,       // needs an operator's attention
+    LEDGER_IS_UNSUCCESSFUL = 16, // the occurrence has ended with any outcome other than ok
+};
+bool ledger_status_is(enum ledger_status status, enum ledger_trait trait);
+
+struct ledger_epoch { // ownership epoch; ordered by number, then node id
+    uint64_t number;
+    struct node_id node;
+};
+int ledger_epoch_compare(const struct ledger_epoch *a, const struct ledger_epoch *b);
+
+struct ledger_occurrence {
+    char job[NAME_JOB_SIZE]; // "namespace/name"
+    uint64_t incarnation;    // distinguishes the job from earlier, deleted jobs of the same name; always odd
+    // version of the job's schedule, or 0 for a manual run, which does not depend on the schedule
+    uint64_t schedule_version;
+    // Index of the trigger in the job's definition, or OCCURRENCE_RUN_REQUEST for a manual run
+    uint16_t trigger;
+    struct node_id target; // target node, or zero for any
+    // Due time before jitter, or 0 if `cause` alone identifies the occurrence; a backfill has both a due time
+    // and a cause
+    int64_t due_ms;
+    struct hash cause; // id of the run request, hash of the trigger event, or zero
+};
+
+struct ledger_claim { // kind 0x40: assigns an attempt of an occurrence to a node
+    struct ledger_occurrence occurrence;
+    struct run_id run; // id of the run for the first due time that this claim covers
+    struct node_id executor;
+    uint64_t executor_generation;
+    uint32_t attempt; // 1..LIMIT_ATTEMPT_MAX
+    struct ledger_epoch epoch;
+    struct ledger_epoch prev_epoch; // the preceding epoch, or zero if none
+    struct hash definition;
+    uint32_t count; // number of due times covered, step_ms apart; 1..LIMIT_CLAIM_COUNT_MAX
+    uint64_t step_ms;
+    int64_t at_ms;
+};
+
+struct ledger_usage {      // timing and resource usage of a run; 0 means none or unknown
+    uint64_t waited_ms;    // time spent in the queue
+    uint64_t frozen_ms;    // time spent frozen, which does not count as run time
+    uint64_t cpu_ms;       // CPU time of all the run's processes
+    uint64_t memory_bytes; // peak memory use
+    uint64_t written_bytes;
+    int64_t predicted_start_ms, predicted_end_ms; // start and end times as first predicted for the run
+};
+// Codec table for struct ledger_usage, shared by several .proto files (proto/codec/protobuf_codec.h).
+extern const struct codec_record ledger_usage_record;
+
+struct ledger_result { // kind 0x42: the result of a run, signed by its executor
+    struct ledger_occurrence occurrence;
+    struct run_id run;
+    uint32_t attempt;
+    enum ledger_status status; // not LEDGER_OPEN
+    const char *reason;        // packed reason (proto/reason/reason.h), or ""
+    int64_t started_ms;        // 0 if the command never started
+    int64_t ended_ms;
+    int32_t exit_code; // -1 if the command did not exit normally
+    int32_t signal;    // signal that ended the command, or 0
+    uint64_t output_bytes;
+    struct hash log; // hash of the last log segment, or zero if there was no output
+    // Number of consecutive runs that this result covers; above 1 only if all exited with 0 and had no output
+    uint32_t count;
+    uint64_t step_ms;
+    // If the result covers several runs, the start delay of each after the first (count - 1 items); otherwise
+    // NULL
+    const uint32_t *late_ms;
+    // If the result covers several runs, the duration of each after the first; otherwise NULL
+    const uint32_t *took_ms;
+    uint64_t generation;
+    struct hash definition;
+    struct ledger_usage usage; // resource usage of the run, or of the first run if the result covers several
+};
+// Returns the claim's index-th due time.
+int64_t ledger_claim_due_ms(const struct ledger_claim *claim, uint32_t index);
+// Return the due, start and end time of the index-th run in a result.
+int64_t ledger_result_due_ms(const struct ledger_result *result, uint32_t index);
+int64_t ledger_result_started_ms(const struct ledger_result *result, uint32_t index);
+int64_t ledger_result_ended_ms(const struct ledger_result *result, uint32_t index);
+
+struct ledger_skip {                     // kind 0x43: a skip record, the outcome of due times that had no run
+    struct ledger_occurrence occurrence; // the first occurrence that this record covers
+    int64_t last_due_ms;
+    uint64_t count; // number of due times; 1 if and only if last_due_ms equals due_ms
+    // One of LEDGER_DENIED..LEDGER_CANCELLED; the other statuses apply only to runs that started
+    enum ledger_status status;
+    const char *reason; // packed (proto/reason/reason.h)
+    int64_t at_ms;
+};
+
+struct ledger_cursor { // kind 0x44: the due time up to which a trigger has been processed
+    char job[NAME_JOB_SIZE];
+    uint64_t incarnation;
+    uint64_t schedule_version;
+    uint16_t trigger;
+    struct node_id target;
+    int64_t decided_ms;
+    struct ledger_epoch epoch;
+};
+
+struct ledger_segment { // kind 0x45: a hash-chained chunk of a run's output
+    struct run_id run;
+    uint32_t index;
+    struct hash previous;
+    struct hash hash; // hash of previous, run, index, offset, stream, time and data; checked by the decoder
+    uint64_t offset;  // position in the run's output, counting dropped bytes
+    // 1 for stdout, 2 for stderr, or 0 for a note from the agent, whose data is an encoded reason
+    uint8_t stream;
+    int64_t at_ms;
+    struct bytes data;
+};
+
+// Decoders write *ret_items (in the arena) and *ret_count (1..LIMIT_LEDGER_ITEM_COUNT_MAX).
+int ledger_claims_decode(struct bytes body, struct arena *arena, struct ledger_claim **ret_items,
+                         size_t *ret_count) WARN_UNUSED;
+void ledger_claims_encode(const struct ledger_claim *items, size_t count, struct buffer *out);
+int ledger_results_decode(struct bytes body, struct arena *arena, struct ledger_result **ret_items,
+                          size_t *ret_count) WARN_UNUSED;
+void ledger_results_encode(const struct ledger_result *items, size_t count, struct buffer *out);
+int ledger_skips_decode(struct bytes body, struct arena *arena, struct ledger_skip **ret_items,
+                        size_t *ret_count) WARN_UNUSED;
+void ledger_skips_encode(const struct ledger_skip *items, size_t count, struct buffer *out);
+int ledger_cursors_decode(struct bytes body, struct arena *arena, struct ledger_cursor **ret_items,
+                          size_t *ret_count) WARN_UNUSED;
+void ledger_cursors_encode(const struct ledger_cursor *items, size_t count, struct buffer *out);
+int ledger_segments_decode(struct bytes body, struct arena *arena, struct ledger_segment **ret_items,
+                           size_t *ret_count) WARN_UNUSED;
+void ledger_segments_encode(const struct ledger_segment *items, size_t count, struct buffer *out);
+
+struct hash ledger_segment_hash(const struct ledger_segment *segment);
+
+#endif

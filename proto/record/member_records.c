@@ -1,0 +1,134 @@
+#include "proto/record/member_records.h"
+
+#include <string.h>
+
+#include "proto/codec/protobuf_codec.h"
+#include "proto/record/member_records.pb-c.h"
+
+_Static_assert((int)MEMBER_MALFORMED == (int)CODEC_MALFORMED, "error codes must match");
+
+uint32_t member_zone_tag(const char *name)
+{
+    struct hasher hasher;
+    hasher_start(&hasher, "katydid-zone-1");
+    hasher_add_text(&hasher, name);
+    struct hash hash = hasher_finish(&hasher);
+    return (uint32_t)bytes_load(hash.b, 4) | 1;
+}
+
+bool member_knows_zone(const struct member_zones *zones, uint32_t tag)
+{
+    bool is_unknown = zones->knows_none;
+    for (size_t i = 0; i < COUNT_OF(zones->unknown); i++)
+        is_unknown |= zones->unknown[i] == tag;
+    return !is_unknown;
+}
+
+static void member_read_address(struct codec *codec, void *out)
+{
+    const Katydid__Member__Address *in = codec->message;
+    struct address *address = out;
+    codec_check(codec, in->ip.len == 4 || in->ip.len == 16);
+    if (codec->failed)
+        return;
+    memcpy(address->ip, in->ip.data, in->ip.len);
+    address->ip_size = (uint8_t)in->ip.len;
+    codec_check(codec, address_is_unicast(address));
+}
+
+static void member_write_address(const void *in, struct arena *scratch, void *message)
+{
+    const struct address *address = in;
+    Katydid__Member__Address *out = message;
+    (void)scratch;
+    // Dropping const is safe, because packing only reads
+    out->ip = (ProtobufCBinaryData){address->ip_size, (uint8_t *)(uintptr_t)address->ip};
+}
+
+static const struct codec_field ADDRESS_FIELDS[] = {
+    CODEC_NUMBER(2, struct address, port, 1, UINT16_MAX),
+};
+static const struct codec_record ADDRESS = {CODEC_ROWS(ADDRESS_FIELDS, struct address),
+                                            .read = member_read_address, .write = member_write_address};
+
+// Returns true if `text` is a valid zone data version: only letters, digits, '-', '.' and '+'.
+static bool member_is_zone_data(const char *text)
+{
+    return strspn(text, "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-.+") == strlen(text);
+}
+
+static void member_read_alive(struct codec *codec, void *out)
+{
+    const Katydid__Member__Alive *in = codec->message;
+    struct member_alive *alive = out;
+    codec_check(codec, alive->address_count > 0 && member_is_zone_data(alive->zone_data));
+    codec_check(codec, in->n_unknown_zones <= COUNT_OF(alive->zones.unknown));
+    for (size_t i = 0; i < in->n_unknown_zones && !codec->failed; i++) {
+        alive->zones.unknown[i] = in->unknown_zones[i];
+        codec_check(codec, in->unknown_zones[i] != 0);
+    }
+}
+
+static void member_write_alive(const void *in, struct arena *scratch, void *message)
+{
+    const struct member_alive *alive = in;
+    Katydid__Member__Alive *out = message;
+    (void)scratch;
+    // Dropping const is safe, because packing only reads
+    out->unknown_zones = (uint32_t *)(uintptr_t)alive->zones.unknown;
+    while (out->n_unknown_zones < COUNT_OF(alive->zones.unknown) &&
+           alive->zones.unknown[out->n_unknown_zones])
+        out->n_unknown_zones++;
+    if (!alive->clone.ip_size)
+        out->copy = NULL;
+}
+
+static const struct codec_field ALIVE_FIELDS[] = {
+    CODEC_COUNTER(1, struct member_alive, generation),
+    CODEC_ID(2, struct member_alive, instance),
+    CODEC_COUNTER(3, struct member_alive, incarnation),
+    CODEC_PARTS(4, struct member_alive, addresses, address_count, LIMIT_ADDRESS_COUNT_MAX, struct address,
+                &ADDRESS),
+    CODEC_NUMBER(5, struct member_alive, probe_interval_ms, LIMIT_PROBE_INTERVAL_MS_MIN,
+                 LIMIT_PROBE_INTERVAL_MS_MAX),
+    CODEC_NUMBER(6, struct member_alive, slots, 0, LIMIT_RUNNING_COUNT_MAX),
+    CODEC_ANY(7, struct member_alive, accepts_work),
+    CODEC_ANY(8, struct member_alive, clock_trusted),
+    CODEC_COUNTER(9, struct member_alive, authority_number),
+    CODEC_ID(10, struct member_alive, authority_head),
+    CODEC_NUMBER(11, struct member_alive, confined, 0, MEMBER_CONFINED_FULL),
+    CODEC_NAME(12, struct member_alive, version),
+    CODEC_ANY(13, struct member_alive, clock_error_ms),
+    CODEC_WORD(14, struct member_alive, zone_data),
+    CODEC_ANY(15, struct member_alive, zones.knows_none),
+    CODEC_COUNTER(17, struct member_alive, active_ms),
+    CODEC_PART_OR_NONE(18, struct member_alive, clone, &ADDRESS),
+    CODEC_NUMBER(19, struct member_alive, storage, 0, MEMBER_STORAGE_FAILED),
+    CODEC_ANY(20, struct member_alive, clock_synced),
+    RESOURCES_ROW(21, struct member_alive, capacity),
+};
+static const struct codec_record ALIVE = {CODEC_ROWS(ALIVE_FIELDS, struct member_alive),
+                                          .descriptor = &katydid__member__alive__descriptor,
+                                          .read = member_read_alive, .write = member_write_alive};
+
+CODEC_FUNCTIONS(member_alive, struct member_alive, ALIVE);
+
+static const struct codec_field LEAVE_FIELDS[] = {
+    CODEC_COUNTER(1, struct member_leave, generation),
+    CODEC_COUNTER(2, struct member_leave, incarnation),
+};
+static const struct codec_record LEAVE = {CODEC_ROWS(LEAVE_FIELDS, struct member_leave),
+                                          .descriptor = &katydid__member__leave__descriptor};
+
+CODEC_FUNCTIONS(member_leave, struct member_leave, LEAVE);
+
+static const struct codec_field SUSPICION_FIELDS[] = {
+    CODEC_ID(1, struct member_suspicion, target),
+    CODEC_COUNTER(2, struct member_suspicion, generation),
+    CODEC_COUNTER(3, struct member_suspicion, incarnation),
+    CODEC_ANY(4, struct member_suspicion, reason),
+};
+static const struct codec_record SUSPICION = {CODEC_ROWS(SUSPICION_FIELDS, struct member_suspicion),
+                                              .descriptor = &katydid__member__suspicion__descriptor};
+
+CODEC_FUNCTIONS(member_suspicion, struct member_suspicion, SUSPICION);

@@ -1,0 +1,95 @@
+// member_records.h - the membership records that a node signs: alive, leave and suspicion (kinds 0x30, 0x31,
+// 0x32).
+//
+// Decoding follows the conventions of proto/record/authority_records.h. Each decoder returns 0 or
+// MEMBER_MALFORMED.
+#ifndef PROTO_RECORD_MEMBER_RECORDS_H
+#define PROTO_RECORD_MEMBER_RECORDS_H
+
+#include "proto/base/address.h"
+#include "proto/record/authority_records.h"
+#include "proto/record/resources.h"
+
+enum {
+    MEMBER_MALFORMED = 1,
+};
+
+enum {
+    MEMBER_ZONE_DATA_SIZE = 16,
+    MEMBER_UNKNOWN_ZONE_COUNT_MAX = 16,
+};
+
+enum member_storage { MEMBER_STORAGE_OK, MEMBER_STORAGE_FULL, MEMBER_STORAGE_FAILED };
+enum member_confined { MEMBER_CONFINED_NO, MEMBER_CONFINED_PARTLY, MEMBER_CONFINED_FULL };
+
+// The time zones that jobs use and for which a node has no usable data. `knows_none` is set if the node has
+// no zone data at all. Unknown zones that do not fit in the array are not reported.
+struct member_zones {
+    bool knows_none;
+    // member_zone_tag of each unknown zone, followed by zeroes
+    uint32_t unknown[MEMBER_UNKNOWN_ZONE_COUNT_MAX];
+};
+
+struct member_alive {
+    // Stored counter that increases each time the agent starts; see member_next_generation
+    uint64_t generation;
+    // Chosen at random on each start; a different value signed with our own key means that this node has been
+    // cloned
+    uint8_t instance[16];
+    uint64_t incarnation;
+    const struct address *addresses;
+    size_t address_count;       // 1..LIMIT_ADDRESS_COUNT_MAX, each unicast with a port
+    uint32_t probe_interval_ms; // LIMIT_PROBE_INTERVAL_MS_MIN..MAX
+    uint32_t slots;             // maximum concurrent runs, at most LIMIT_RUNNING_COUNT_MAX
+    struct resources capacity;
+    bool accepts_work;
+    bool clock_trusted;
+    bool clock_synced;       // the clock is synchronized to a time source
+    uint32_t clock_error_ms; // estimated maximum clock error, or 0 if unknown
+    uint64_t authority_number;
+    struct hash authority_head;
+    enum member_confined confined;
+    enum member_storage storage;
+    char version[NAME_SIZE];
+    char zone_data[MEMBER_ZONE_DATA_SIZE]; // version of the time zone data, such as "2026a", or "" if unknown
+    struct member_zones zones;
+    // How long this process has been the active copy of the node; relevant only if the node was cloned
+    uint64_t active_ms;
+    // Address of a second machine that has this node's key and runs no jobs; ip_size is 0 if none
+    struct address clone;
+};
+
+struct member_leave {
+    uint64_t generation;
+    uint64_t incarnation;
+};
+
+struct member_suspicion {
+    struct node_id target;
+    uint64_t generation;
+    uint64_t incarnation;
+    uint32_t reason;
+};
+
+uint32_t member_zone_tag(const char *name); // hash of a zone name; never 0
+bool member_knows_zone(const struct member_zones *zones, uint32_t tag);
+
+// A generation is a boot count followed by this many random bits, so that clones of one disk do not produce
+// the same run ids. member_next_generation returns a value above `last`.
+#define MEMBER_GENERATION_RANDOM_BITS 24
+#define MEMBER_GENERATION_META        "store.generation" // database key of the stored generation
+static inline uint64_t member_next_generation(uint64_t last, uint32_t random_bits)
+{
+    uint64_t count = (last >> MEMBER_GENERATION_RANDOM_BITS) + 1;
+    return count << MEMBER_GENERATION_RANDOM_BITS |
+           (random_bits & ((1u << MEMBER_GENERATION_RANDOM_BITS) - 1));
+}
+
+int member_alive_decode(struct bytes body, struct arena *arena, struct member_alive *ret) WARN_UNUSED;
+void member_alive_encode(const struct member_alive *alive, struct buffer *out);
+int member_leave_decode(struct bytes body, struct arena *arena, struct member_leave *ret) WARN_UNUSED;
+void member_leave_encode(const struct member_leave *leave, struct buffer *out);
+int member_suspicion_decode(struct bytes body, struct arena *arena, struct member_suspicion *ret) WARN_UNUSED;
+void member_suspicion_encode(const struct member_suspicion *suspicion, struct buffer *out);
+
+#endif

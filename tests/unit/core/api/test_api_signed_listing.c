@@ -1,0 +1,98 @@
+// test_api_signed_listing.c - tests listing a signer's effective records and the open invites.
+#include "tests/unit/support/support_client.h"
+#include "tests/unit/support/support_core.h"
+#include "tests/unit/support/support_nodes.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+static struct support_core *const core = &support_core_fixture;
+
+static const struct support_replies *query_signed_by(const struct envelope_signer *signer)
+{
+    const struct node_id id = node_id_of(&signer->key);
+    char text[2 * NODE_ID_SIZE + 1];
+    hex_encode(id.b, sizeof id.b, text);
+    support_client_send(core, (struct control_request){.kind = CONTROL_SIGNED, .run = text});
+    return support_client_read(core);
+}
+
+static bool has(const struct support_replies *got, const struct record_id *id)
+{
+    for (size_t i = 0; i < got->count; i++)
+        if (memcmp(got->replies[i].is.record.data, id->hash.b, HASH_SIZE) == 0)
+            return true;
+    return false;
+}
+
+static void effective_records_of_a_signer_are_listed(void **state)
+{
+    (void)state;
+    const struct envelope_signer *alice = &core->keys.alice, *bob = &core->keys.bob;
+    struct support_record first = support_define(&core->keys, bob, "backup", 1, 1);
+    struct support_record replaced = support_define(&core->keys, bob, "report", 1, 1);
+    const struct record_id first_id = first.id, replaced_id = replaced.id;
+    support_core_add_record(core, first);
+    support_core_add_record(core, replaced);
+    struct support_record deletion = support_delete(&core->keys, alice, "report", 2, 1000);
+    const struct record_id deletion_id = deletion.id;
+    support_core_add_record(core, deletion);
+    const struct support_replies *got = query_signed_by(bob);
+    assert_int_equal(got->count, 1);
+    assert_true(has(got, &first_id) && !has(got, &replaced_id));
+    got = query_signed_by(alice);
+    assert_true(has(got, &deletion_id) && !has(got, &first_id));
+    assert_int_equal(got->count, 2); // the second is this node's record, which Alice signed
+}
+
+static void malformed_signer_id_is_refused(void **state)
+{
+    (void)state;
+    support_client_send(core, (struct control_request){.kind = CONTROL_SIGNED, .run = "alice"});
+    assert_int_equal(support_client_read(core)->last.exit_status, 1);
+}
+
+static void add_invite(uint8_t token, uint32_t uses, int64_t expires_ms)
+{
+    const struct invite invite = {.token_key = {{token}},
+                                  .inviter = core->self.id,
+                                  .uses = uses,
+                                  .expires_ms = expires_ms,
+                                  .name_pattern = "*",
+                                  .authority_number = authority_log_get_head(&core->self.authority).number};
+    struct support_envelope record = support_sign_invite(&core->keys.alice, &invite);
+    assert_int_equal(directory_add(&core->self.directory, &core->self.authority, buffer_view(&record.bytes)),
+                     0);
+    support_envelope_deinit(&record);
+}
+
+static size_t count_invites(void)
+{
+    support_client_send(core, (struct control_request){.kind = CONTROL_INVITES});
+    return support_client_read(core)->count;
+}
+
+static void invite_is_open_until_expired_or_revoked(void **state)
+{
+    (void)state;
+    add_invite(1, 1, SUPPORT_WALL_MS + 1000);
+    add_invite(2, 1, SUPPORT_WALL_MS + 9000);
+    assert_int_equal(count_invites(), 2);
+    support_core_advance(core, 1000);
+    assert_int_equal(count_invites(), 1);
+    add_invite(2, 0, SUPPORT_WALL_MS + 9000);
+    assert_int_equal(count_invites(), 0);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        SUPPORT_CORE_TEST(effective_records_of_a_signer_are_listed),
+        SUPPORT_CORE_TEST(malformed_signer_id_is_refused),
+        SUPPORT_CORE_TEST(invite_is_open_until_expired_or_revoked),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,38 @@
+// test_watchers_supervisor.c - tests how the runner supervises its file watcher processes.
+#include "node/runner/watch/watchers_supervisor.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include <cmocka.h>
+
+static void a_watcher_whose_pipe_closes_before_it_is_reaped_backs_off(void **state)
+{
+    struct watchers storage, *watches = &storage;
+    int ends[2];
+    (void)state;
+    assert_int_equal(pipe(ends), 0);
+    pid_t pid = fork();
+    assert_true(pid >= 0);
+    if (pid == 0)
+        _exit(1);
+    close(ends[1]);
+    watchers_init(watches, NULL, NULL);
+    *APPEND(watches->items, watches->count, watches->capacity) =
+        (struct watchers_item){.pid = pid, .output = ends[0]};
+    watchers_read(watches);
+    assert_int_equal(waitpid(pid, NULL, 0), pid);
+    watchers_ended(watches, pid, 1);
+    assert_true(watches->items[0].retry_ms >= WATCHERS_RETRY_MS_MIN);
+    watchers_deinit(watches);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_watcher_whose_pipe_closes_before_it_is_reaped_backs_off),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
