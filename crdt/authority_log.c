@@ -252,8 +252,8 @@ static void entry_free(struct authority_log_entry *entry)
     free(entry);
 }
 
-// Updates the chain, operators and revocations for a new entry. The chain is rebuilt only if the entry does
-// not extend the head.
+// Updates the active chain, the operators and the revocations after an entry was added. The chain is rebuilt
+// only if the new entry does not directly follow its last entry.
 static int entry_apply(struct authority_log *log, struct authority_log_entry *entry)
 {
     bool is_fork = has_sibling(log, entry);

@@ -25,8 +25,9 @@ struct authority_log_entry {
     struct record_id id;
     struct buffer envelope; // owned; the signed bytes as received
     struct authority_entry entry;
-    struct arena arena;                         // memory that the pointers in `entry` point into
-    const struct authority_log_entry *previous; // parent entry, or NULL if the parent is genesis
+    struct arena arena; // memory that the pointers in `entry` point into
+    // Parent entry, or NULL if the parent is the genesis record (entry 0)
+    const struct authority_log_entry *previous;
 };
 
 // The permissions that one log entry grants to an operator.
@@ -42,7 +43,8 @@ struct authority_log_revocation {
     struct public_key key;
     uint64_t stamp;  // stamp of the earliest revocation of this key
     uint64_t number; // number of the first entry that revokes this key
-    // Owned; sorted id prefixes of the key's records that stay valid despite the revocation
+    // Owned; sorted id prefixes of the records that this key signed and that stay valid despite the
+    // revocation
     struct record_prefix *kept;
     size_t kept_count;
 };
@@ -79,8 +81,8 @@ struct authority_log {
 
 enum {
     AUTHORITY_LOG_KNOWN = 1, // the entry is already in the log
-    AUTHORITY_LOG_FORK,      // the entry was added and creates a fork
-    AUTHORITY_LOG_GAP,       // the parent entry is missing; *ret_needed is the number to request
+    AUTHORITY_LOG_FORK,      // the entry was added, but another entry has the same parent (a fork)
+    AUTHORITY_LOG_GAP,       // the parent entry is missing; *ret_needed is the entry number to fetch
     // The signer is not a root key, or was revoked on the branch that the entry extends
     AUTHORITY_LOG_NOT_ROOT,
     AUTHORITY_LOG_FORGED,    // the signature is invalid
@@ -90,8 +92,9 @@ enum {
     AUTHORITY_LOG_WRONG_FLEET,
 };
 
-// Starts a log from a genesis record, which must match `pinned`, the fleet id saved by init or join. Returns
-// 0, AUTHORITY_LOG_WRONG_FLEET, _FORGED or _MALFORMED. On failure the log is left zeroed.
+// Starts a log from the fleet's first record (genesis), whose id must equal `pinned`, the fleet id saved by
+// `init` or `join`. Returns 0, AUTHORITY_LOG_WRONG_FLEET, _FORGED or _MALFORMED. On failure the log is left
+// zeroed.
 int authority_log_init(struct authority_log *log, struct bytes genesis,
                        const struct fleet_id *pinned) WARN_UNUSED;
 void authority_log_deinit(struct authority_log *log); // safe on a zeroed struct
@@ -101,8 +104,8 @@ void authority_log_deinit(struct authority_log *log); // safe on a zeroed struct
 int authority_log_add(struct authority_log *log, struct bytes envelope, uint64_t *ret_needed) WARN_UNUSED;
 
 struct authority_log_head authority_log_get_head(const struct authority_log *log);
-// Returns the digest that gossip packets carry to compare logs: the head's record id, or after a fork a hash
-// of all entries.
+// Returns the digest that nodes gossip to compare their authority logs. It is the record id of the last
+// entry, or a hash of all entries if the log has forked.
 struct hash authority_log_summary(const struct authority_log *log);
 // Returns true if the entry is on any branch of the log. Number 0 is genesis.
 bool authority_log_has(const struct authority_log *log, uint64_t number, const struct hash *id);
@@ -110,10 +113,12 @@ bool authority_log_has(const struct authority_log *log, uint64_t number, const s
 // missing.
 size_t authority_log_index_of(const struct authority_log *log, uint64_t number);
 
-// Returns the operator with this id, even if revoked, or NULL if the active chain has none.
+// Returns the operator with this id, even if its key is revoked. Returns NULL if no entry on the log's active
+// branch adds that operator.
 const struct authority_log_operator *authority_log_find_operator(const struct authority_log *log,
                                                                  const struct node_id *id);
-// Returns the operator's grant as of entry `number`, or NULL if the operator was added later.
+// Returns the permissions that the operator had as of log entry `number`, or NULL if the operator was added
+// later.
 const struct authority_log_grant *authority_log_find_grant(const struct authority_log_operator *operator_,
                                                            uint64_t number);
 // Returns the public key of a root or operator, or NULL if `id` is neither.

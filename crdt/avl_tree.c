@@ -1,7 +1,7 @@
 #include "crdt/avl_tree.h"
 
 enum {
-    TREE_HEIGHT_MAX = 64, // AVL height is at most 1.44 log2(n), so this is never reached
+    TREE_HEIGHT_MAX = 64, // an AVL tree is at most 1.44 log2(n) high, so no tree reaches this limit
 };
 
 // The links from the root down to a position in the tree.
@@ -163,7 +163,8 @@ void *tree_remove(struct tree *tree, const void *key)
         successor->right = removed->right;
         successor->height = removed->height;
         *link = successor;
-        path.links[place] = &successor->right; // this link pointed into the removed node
+        // Repair the recorded path, because this link still points into the removed node.
+        path.links[place] = &successor->right;
     } else {
         *link = removed->left ? removed->left : removed->right;
     }

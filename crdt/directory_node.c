@@ -62,12 +62,13 @@ static const struct directory_record *find_admission(const struct directory_node
         node->keys ? directory_node_find_record(node, &node->keys->body.keys.admission) : NULL;
     if (named && named->kind == ENVELOPE_ADMISSION)
         return named;
-    // The list starts with the admission that has the lowest id, if there is any admission.
+    // Fall back to the admission with the lowest id. If the node has any admission, that one is first in its
+    // list of records.
     const struct directory_record *record = node->records;
     return record && record->kind == ENVELOPE_ADMISSION ? record : NULL;
 }
 
-// Returns true if the scope of the record's signer covers a node with these labels.
+// Returns true if the operator who signed `record` is allowed to manage a node that has these labels.
 static bool may_modify(const struct authority_log *log, const struct directory_record *record,
                        const struct labels *labels)
 {
@@ -103,8 +104,10 @@ static void apply_node_record(struct directory_node *node, const struct director
     node->record = record->id;
 }
 
-// Applies node records in serial order, checking each against the labels in effect before its serial. Among
-// equal serials the higher id wins. An expulsion is permanent, so a concurrent relabelling cannot undo it.
+// Applies the operator-signed records about this node in order of their serial numbers. A record is ignored
+// unless its signer may manage a node with the labels that this node had before that serial number. Among
+// equal serial numbers the higher record id wins. An expulsion is permanent, so a concurrent change of labels
+// cannot undo it.
 static void apply_node_records(struct directory_node *node, const struct authority_log *log, bool has_labels)
 {
     struct labels before = node->labels;

@@ -15,16 +15,18 @@ struct directory_node {
     uint32_t weight;
     const char *const *roles;
     size_t role_count;
-    uint64_t serial;         // serial of the node record in effect, or 0 if an admission is in effect instead
+    // Serial number of the operator-signed node record in effect, or 0 if the node has only the record of its
+    // joining (its admission)
+    uint64_t serial;
     struct record_id record; // id of the admission or node record that is in effect
     bool has_keys;           // true if `datagram_key` and `version` are set
     struct public_key datagram_key;
     const char *version; // software version
-    bool is_revoked;     // revoked by the root or expelled by an operator; peers refuse the node
+    bool is_revoked;     // the node's key was revoked or the node was expelled, so peers refuse it
     bool is_expelled;
     bool is_purged;      // the node was expelled, and the run history that it signed is ignored too
     int64_t admitted_ms; // wall time of admission, or 0 if an operator added the node directly
-    bool has_lost_name;  // a newer node has taken over the name and the jobs pinned to it
+    bool has_lost_name;  // a newer node has the same name and runs the jobs pinned to that name
     struct directory_record *records; // valid admissions and node records, sorted by (serial, id)
     struct directory_record *keys;    // current keys record, or NULL
 };
@@ -33,11 +35,13 @@ void directory_node_add(struct directory_node *node, struct directory_record *re
 // Returns the node's valid admission or node record with this id, or NULL.
 const struct directory_record *directory_node_find_record(const struct directory_node *node,
                                                           const struct hash *id);
-// Returns true if the record that expelled `node` lists `admission` as still valid.
+// Returns true if `admission`, a record with which `node` let another node join, stays valid although `node`
+// was expelled. That is the case if the expulsion record lists it.
 bool directory_node_keeps(const struct directory_node *node, const struct record_id *admission);
 // Returns the time of the node's first admission in Unix ms, or 0 if an operator added the node directly.
 int64_t directory_node_joined_ms(const struct directory_node *node);
-// Recomputes all fields except id and key. The node must have at least one admission or node record.
+// Recomputes all fields except `id` and `key` from the signed records about the node. At least one of those
+// records must make it a member (an admission or an operator-signed node record).
 void directory_node_update(struct directory_node *node, const struct authority_log *log);
 int directory_node_compare(const struct tree_node *node, const void *id);
 

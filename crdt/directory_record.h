@@ -1,4 +1,5 @@
-// directory_record.h - a signed directory record: an invite, an admission, a keys record or a node record.
+// directory_record.h - a signed record about fleet membership. It is an invite, an admission (a node joined
+// with an invite), a keys record (a node's public keys) or a node record (an operator's settings for a node).
 #ifndef CRDT_DIRECTORY_RECORD_H
 #define CRDT_DIRECTORY_RECORD_H
 
@@ -9,23 +10,26 @@
 struct directory_record {
     struct tree_node by_id; // must be the first member
     struct record_id id;
-    struct tree_node by_use;               // link in directory.uses; admissions only
-    const struct directory_record *invite; // for a valid admission, the invite that supplies its labels
-    struct directory_record *next;         // next record about the same node
-    struct arena arena;                    // memory that the pointers in `body` point into
+    struct tree_node by_use; // link in directory.uses; admissions only
+    // If this record admits a node, the invite that the node used, which supplies its labels
+    const struct directory_record *invite;
+    struct directory_record *next; // next record about the same node
+    struct arena arena;            // memory that the pointers in `body` point into
     union {
         struct invite invite;
         struct admission admission;
         struct node_keys keys;
         struct node_record node;
     } body;
-    uint64_t stamp; // sort key for anti-entropy, chosen so that prerequisites come first
+    // Sort key used when syncing with peers, chosen so that a record comes after the records that it depends
+    // on
+    uint64_t stamp;
     struct node_id signer;
     struct node_id subject; // node that the record describes; zero for an invite
     uint32_t size;          // size of `envelope` in bytes
     uint8_t kind;           // enum envelope_kind
     bool is_live;           // valid under the current authority log and not superseded
-    bool is_expelling;      // this is a node record that validly expels its subject
+    bool is_expelling;      // this record expels the node `subject`, and its signer was allowed to do so
     uint8_t envelope[];     // the signed bytes as received
 };
 
@@ -34,7 +38,8 @@ struct directory_record *directory_record_new(const struct record_id *id, const 
 void directory_record_free(struct directory_record *record);
 struct bytes directory_record_bytes(const struct directory_record *record);
 int directory_record_compare(const struct tree_node *node, const void *id);
-// Tree comparator for `by_use`: orders admissions by invite, then use number.
+// Tree comparator for `by_use`. Orders the records that admit nodes by their invite, then by which use of
+// that invite (first, second, ...) they consumed.
 int directory_record_compare_use(const struct tree_node *node, const void *admission);
 
 // Returns true if `name` matches the invite's name pattern.

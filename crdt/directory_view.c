@@ -1,5 +1,5 @@
-// directory_view.c - directory queries: lookup, iteration, membership proofs, anti-entropy view and outcome
-// texts.
+// directory_view.c - read-only functions of the node directory. They look up and iterate over nodes, collect
+// the records that prove a node's membership, list records for syncing with peers, and describe error codes.
 #include "crdt/node_directory.h"
 
 #include <stdlib.h>
@@ -64,8 +64,9 @@ static int compare_proof_node(const struct tree_node *node, const void *id)
     return memcmp(&((const struct proof_node *)(const void *)node)->id, id, sizeof(struct node_id));
 }
 
-// A frame of the depth-first search that emits a node's records after those of its inviter. The stack is
-// explicit because an invitation chain can be as long as the fleet is large.
+// A stack frame of the depth-first search that lists the records about a node after those about the node that
+// invited it. The search does not use recursion, because a chain of invitations can include every node of the
+// fleet.
 struct proof_step {
     const struct directory_node *node;
     bool is_expanded;
@@ -165,7 +166,7 @@ const char *directory_outcome_text(int outcome)
     static const char *const texts[] = {
         [0] = "added",
         [DIRECTORY_KNOWN] = "already known",
-        [DIRECTORY_OUTDATED] = "a newer record of the node's keys exists",
+        [DIRECTORY_OUTDATED] = "there is a newer record of the node's keys",
         [DIRECTORY_SIGNER_UNKNOWN] = "unknown signer",
         [DIRECTORY_LOG_BEHIND] = "signed under an authority log entry that this node does not have yet",
         [DIRECTORY_NODE_UNKNOWN] = "signed by an unknown node",
@@ -177,7 +178,7 @@ const char *directory_outcome_text(int outcome)
         [DIRECTORY_MALFORMED] = "malformed record",
         [DIRECTORY_WRONG_KIND] = "not a directory record",
         [DIRECTORY_NOT_INVITER] = "not signed by the node named in the invite",
-        [DIRECTORY_NO_SUCH_USE] = "the invite was used more often than it allows",
+        [DIRECTORY_NO_SUCH_USE] = "the invite was used more times than allowed",
         [DIRECTORY_USE_TAKEN] = "the invite was already used by another node",
         [DIRECTORY_TOO_LATE] = "the invite had expired",
         [DIRECTORY_NAME_REFUSED] = "the invite does not allow this name",

@@ -54,7 +54,7 @@ struct event_set {
 
 enum {
     EVENT_SET_KNOWN = 1,
-    EVENT_SET_SIGNER_UNKNOWN, // unknown signer: fetch the sender's authority log and directory
+    EVENT_SET_SIGNER_UNKNOWN, // unknown signer: fetch the sender's authority log and node directory
     EVENT_SET_LOG_BEHIND,     // signed under a newer authority log: fetch the log, then retry
     EVENT_SET_OUT_OF_SCOPE,
     EVENT_SET_VOID, // the signer is revoked
@@ -68,7 +68,7 @@ enum {
 void event_set_init(struct event_set *set);
 void event_set_deinit(struct event_set *set); // safe on a zeroed struct
 
-// The data used to authorize signers. Both pointers are borrowed.
+// The data needed to check who may sign an event. Both pointers are borrowed.
 struct event_set_trust {
     const struct authority_log *log;
     const struct directory *directory;
@@ -84,7 +84,8 @@ int event_set_submit(struct event_set *set, const struct event_set_trust *trust,
 int event_set_restore(struct event_set *set, const struct event_set_trust *trust,
                       struct bytes envelope) WARN_UNUSED;
 
-// Reauthorizes all events after a key was revoked, a scope was narrowed or a node was relabelled.
+// Checks again whether the signer of each event is authorized. Call after a key was revoked, an operator's
+// permissions were reduced or a node's labels changed.
 void event_set_recheck(struct event_set *set, const struct event_set_trust *trust);
 // Drops expired events. The time is rounded down to the minute so that nodes with slightly different clocks
 // agree.

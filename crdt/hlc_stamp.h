@@ -15,12 +15,13 @@ struct stamp_clock {
     uint64_t last; // highest stamp issued or observed
 };
 
-// Returns a new stamp at or after wall_ms that exceeds all earlier stamps, except those far in the future.
+// Returns a new timestamp that is not before `wall_ms` and is higher than every timestamp that this clock has
+// issued or seen. Timestamps seen from far in the future are disregarded.
 uint64_t stamp_next(struct stamp_clock *clock, int64_t wall_ms);
 // Records a stamp from another node, so that later local stamps are higher.
 void stamp_seen(struct stamp_clock *clock, uint64_t stamp);
 
 int64_t stamp_wall_ms(uint64_t stamp);
-uint64_t stamp_of_wall_ms(int64_t wall_ms); // returns the lowest stamp of that millisecond
+uint64_t stamp_of_wall_ms(int64_t wall_ms); // returns the lowest stamp within the millisecond `wall_ms`
 
 #endif

@@ -151,7 +151,8 @@ static struct table_job *find_or_add_job(struct table *table, const struct table
     return job;
 }
 
-// Appends a new record to the cached view, so that table_live() need not rebuild it during a bulk sync.
+// Appends a new record to the cached list that table_live() returns, so that the list need not be rebuilt
+// while many records arrive from a peer.
 static void append_listed(struct table *table, const struct table_record *record)
 {
     if (!table->listed || table->listed_count >= table->live.count)
@@ -175,8 +176,8 @@ static int add_to_job(struct table *table, struct table_record *record, const st
     update_job(table, job);
     const struct table_record *kept = table_find_record(table, &id);
     if (kept && kept->kind == TABLE_RECORD_DEFINITION)
-        // Report the job as changed even if this definition is superseded, because it may apply to past due
-        // times.
+        // Report the job as changed even if a newer definition already exists, because this older one may
+        // still apply to times in the past at which the job was due.
         mark_job(table, job);
     if (!kept || !kept->is_live)
         return TABLE_SUPERSEDED;
@@ -325,8 +326,8 @@ int table_submit(struct table *table, const struct authority_log *log, struct by
 
 // --- revalidation and pruning ------------------------------------------------
 
-// Returns true if the record needs no recheck because its signer's scope never changed and the key is not
-// revoked.
+// Returns true if the record's authorization need not be checked again, because its signer's permissions have
+// never changed and the signer's key is not revoked.
 static bool is_unaffected(const struct authority_log *log, const struct table_record *record,
                           const struct node_id *signer)
 {
@@ -411,7 +412,8 @@ static void drop_where(struct table *table, struct table_job *job,
 static void prune_job(struct table *table, struct table_job *job)
 {
     const struct table_job_key key = table_job_get_key(job);
-    // Old records go first, so that a lifted pause is dropped before the resume that lifted it.
+    // Drop superseded records before expired ones. Otherwise a resume could be dropped before the pause that
+    // it ended, and that pause would take effect again.
     drop_where(table, job, is_old);
     drop_where(table, job, is_expired);
     if (!job->records && !job->is_changed) {

@@ -46,7 +46,8 @@ struct table {
     struct reconcile_item *listed;   // cached result of table_live()
     size_t listed_count, listed_capacity;
     size_t sorted_count; // length of the sorted prefix of `listed`; the rest was appended since
-    // Fingerprint of the records in `listed`; that cache is stale if this differs from the field `live`
+    // Fingerprint of the records in the cached list `listed`. The list is out of date if this differs from
+    // `live`, the fingerprint of the table.
     struct fingerprint listed_sum;
 };
 
@@ -55,9 +56,9 @@ enum {
     TABLE_SUPERSEDED,     // accepted but already superseded: store the record, but do not gossip it
     TABLE_SIGNER_UNKNOWN, // not stored: fetch the sender's authority log, then retry
     TABLE_LOG_BEHIND,     // not stored: signed under a newer authority log; fetch the log, then retry
-    TABLE_OUT_OF_SCOPE,   // the signer's scope does not cover the record
-    TABLE_VOID,           // the signer is revoked, and the revocation does not list the record
-    TABLE_FORGED,         // the signature is invalid
+    TABLE_OUT_OF_SCOPE,   // the signer does not have permission to sign this record
+    TABLE_VOID,   // The signer's key is revoked, and the revocation does not list this record as still valid
+    TABLE_FORGED, // the signature is invalid
     TABLE_MALFORMED,
     TABLE_WRONG_KIND, // the record is not of a kind that the job table stores
     TABLE_EXPIRED,    // the record has expired and is pruned on all nodes
@@ -66,7 +67,7 @@ enum {
     TABLE_AHEAD,           // the stamp is more than LIMIT_STAMP_AHEAD_MS ahead of the local clock
     TABLE_NO_JOB,          // the job to pause or delete does not exist
     TABLE_STALE,           // the job has changed since the client read it
-    TABLE_TOO_MANY_PAUSES, // the job already has LIMIT_OPEN_PAUSE_COUNT_MAX pauses that were not lifted
+    TABLE_TOO_MANY_PAUSES, // the job already has LIMIT_OPEN_PAUSE_COUNT_MAX pauses that no resume has ended
 };
 
 void table_init(struct table *table);
@@ -83,7 +84,7 @@ int table_restore(struct table *table, const struct authority_log *log, struct b
 int table_submit(struct table *table, const struct authority_log *log, struct bytes envelope, int64_t wall_ms,
                  struct record_id *ret_id) WARN_UNUSED;
 
-// Reauthorizes all records after the authority log changed.
+// Checks again whether the signer of each record is authorized. Call after the authority log changed.
 void table_recheck(struct table *table, const struct authority_log *log);
 // Drops run requests and pauses a day after they end, and superseded records older than 35 days. The time is
 // rounded down to the hour so that nodes with slightly different clocks agree. Call at startup and every few
@@ -95,8 +96,8 @@ void table_prune(struct table *table, int64_t wall_ms);
 
 // Returns the active definition of `job`. See table_job_definition for the pointer's lifetime.
 const struct definition *table_definition(const struct table *table, struct table_job *job);
-// Returns the job with this name, or NULL if the name is unknown. The job may be deleted: it exists only if
-// its incarnation is odd.
+// Returns the job with this name, or NULL if the name is unknown. Deleted jobs are returned too; their
+// `incarnation` counter is even, whereas that of an existing job is odd.
 struct table_job *table_find_job(const struct table *table, const char *namespace_name, const char *name);
 // Iterates over jobs in name order, skipping those that have no record in effect. Pass NULL to get the first.
 struct table_job *table_next_job(const struct table *table, const struct table_job *last);

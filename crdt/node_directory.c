@@ -74,7 +74,8 @@ static int check_expiry(const struct authority_log *log, const struct directory_
         return DIRECTORY_INVITE_UNKNOWN;
     if (at_ms > invite->body.invite.expires_ms || (grant->not_after_ms && at_ms > grant->not_after_ms))
         return DIRECTORY_TOO_LATE;
-    // If the inviting operator or node is revoked, the admission is valid only if the revocation lists it.
+    // If the key of the inviting operator or inviting node is revoked, the record that admits the new node is
+    // valid only if the revocation lists it as still valid.
     if (permission_is_void(log, &invite->signer, &record->id.hash) ||
         permission_is_void(log, &record->signer, &record->id.hash))
         return DIRECTORY_VOID;
@@ -151,7 +152,7 @@ static struct directory_node *node_of(struct directory *directory, const struct 
     return node;
 }
 
-// Discards the node's current keys record, if any, before a newer one is applied.
+// Discards the record that currently declares the node's public keys, if any, before a newer one is applied.
 static void replace_keys(struct directory *directory, struct directory_node *node)
 {
     struct directory_record *old = node->keys;
@@ -191,10 +192,10 @@ static void deactivate(struct directory *directory, struct directory_record *rec
     tree_add(&directory->inactive, &record->by_id, &record->id);
 }
 
-// Collects the records in `inactive` that are now valid, in record id order. Node records come first, because
-// they depend only on the authority log and may expel the signers of other records. No record is applied
-// until all are checked, so that the lower id always wins when two admissions consume the same use of an
-// invite.
+// Collects the records in `inactive` that are now valid, in record id order. Operator-signed node records
+// come first, because they depend only on the authority log and may expel the signers of other records. No
+// record is applied until all are checked, so that the lower record id always wins when two nodes joined with
+// the same use of an invite.
 static size_t collect_ready(const struct directory *directory, const struct authority_log *log,
                             struct directory_record **ready)
 {
@@ -304,15 +305,16 @@ static int add(struct directory *directory, const struct authority_log *log, str
         return outcome;
     }
     if (record->kind == ENVELOPE_ADMISSION && tree_find(&directory->uses, &record->body.admission)) {
-        // Two admissions consume the same use of an invite, and this one wins because its id is lower.
-        // Records that depend on the losing admission must be revalidated.
+        // Two nodes joined with the same use of an invite, and this record wins because its id is lower. The
+        // records that depend on the losing one must be validated again.
         deactivate(directory, record);
         directory_recheck(directory, log);
         return 0;
     }
     apply(directory, log, record);
     if (record->is_expelling)
-        directory_recheck(directory, log); // admissions signed by the expelled node may now be invalid
+        // Records with which the expelled node let other nodes join may now be invalid.
+        directory_recheck(directory, log);
     else
         revive(directory, log);
     return 0;

@@ -33,7 +33,8 @@ struct directory {
     struct tree nodes;    // struct directory_node, by node id
     struct tree records;  // valid records (struct directory_record), by record id
     struct tree inactive; // records that are invalid now but may become valid again
-    struct tree uses;     // valid admissions, by invite and by which use of that invite they consumed
+    // Valid records that admit a node, sorted by invite and by which use of it they consumed
+    struct tree uses;
     struct fingerprint live;
     uint64_t generation; // incremented on every change
     struct record_queue dropped;
@@ -47,17 +48,18 @@ enum {
     DIRECTORY_SIGNER_UNKNOWN, // unknown operator: fetch the sender's authority log, then retry
     DIRECTORY_LOG_BEHIND,     // signed under a newer authority log: fetch the log, then retry
     DIRECTORY_NODE_UNKNOWN,   // the signing node is not in the directory yet
-    DIRECTORY_INVITE_UNKNOWN, // the admission's invite is missing or no longer valid
+    DIRECTORY_INVITE_UNKNOWN, // the invite with which the node joined is missing or no longer valid
     DIRECTORY_ADMISSION_UNKNOWN, // the record that admitted the node is missing or no longer valid
     DIRECTORY_OUT_OF_SCOPE,      // the operator may not invite nodes, or not with these labels
     DIRECTORY_VOID,              // the signer of the record or of its invite is revoked
     DIRECTORY_FORGED,
     DIRECTORY_MALFORMED,
     DIRECTORY_WRONG_KIND,
-    DIRECTORY_NOT_INVITER,  // the admission is not signed by the node named in the invite
-    DIRECTORY_NO_SUCH_USE,  // the use number exceeds the invite's limit
-    DIRECTORY_USE_TAKEN,    // another node was already admitted with the same invite and use number
-    DIRECTORY_TOO_LATE,     // the invite or the operator's key had expired at admission time
+    // The record that admits the node is not signed by the inviter that the invite names
+    DIRECTORY_NOT_INVITER,
+    DIRECTORY_NO_SUCH_USE,  // the record claims more uses of the invite than the invite allows
+    DIRECTORY_USE_TAKEN,    // another node has already consumed this use of the invite
+    DIRECTORY_TOO_LATE,     // the invite or the operator's key had expired when the node joined
     DIRECTORY_NAME_REFUSED, // the invite does not allow this name
     // The record that declares a node's keys refers to the admission of a different node
     DIRECTORY_WRONG_NODE,

@@ -59,7 +59,7 @@ bool permission_has_expired(const struct authority_log *log, const struct node_i
 
 bool permission_term_is_postdated(int64_t begin_ms, int64_t end_ms, int64_t wall_ms)
 {
-    const int64_t skew_ms = 60000; // maximum difference between two trusted clocks
+    const int64_t skew_ms = 60000; // largest assumed difference between two correct clocks
     return end_ms && begin_ms - wall_ms > MAX_OF(end_ms - begin_ms, skew_ms);
 }
 

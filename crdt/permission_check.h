@@ -18,10 +18,11 @@ enum permission {
     // With the next three values, the record is stored but may not start runs.
     PERMISSION_REVOKED,  // the signer was revoked after signing
     PERMISSION_EXPIRED,  // the signer's key has expired; only permission_check_at() returns this
-    PERMISSION_NARROWED, // the signer's current scope no longer covers the record
+    PERMISSION_NARROWED, // the signer's permissions were reduced and no longer allow this record
     // With the remaining values, the record is rejected.
-    PERMISSION_VOID,         // the signer is revoked, and the revocation does not list this record
-    PERMISSION_OUT_OF_SCOPE, // the signer's scope did not cover the record when it was signed
+    // The signer's key is revoked, and the revocation does not list this record as still valid
+    PERMISSION_VOID,
+    PERMISSION_OUT_OF_SCOPE, // the signer did not have permission for this record when signing it
     PERMISSION_UNKNOWN,      // the signer is not a known operator; the sender may have a newer log
     PERMISSION_BEHIND,       // signed under a newer authority log than the local one
 };
@@ -45,23 +46,26 @@ struct permission_request permission_for_run_request(const char *namespace_name,
 enum permission permission_check(const struct authority_log *log, const struct node_id *signer,
                                  const struct permission_request *request);
 
-// Returns true if the signer (operator or node) is revoked and the revocation does not list `record`.
+// Returns true if the key of the signer (an operator or a node) is revoked and the revocation does not list
+// `record` as still valid.
 bool permission_is_void(const struct authority_log *log, const struct node_id *signer,
                         const struct hash *record);
-// Returns true if the signer's key has expired at `wall_ms`. Checked when a client submits a record and by
-// the runner before each start, but never when merging.
+// Returns true if the signer's key has expired at `wall_ms`. Expiry is checked when a client submits a
+// record, and by the runner before it starts a job. It is never checked for records that arrive from peers.
 bool permission_has_expired(const struct authority_log *log, const struct node_id *signer, int64_t wall_ms);
-// Returns true if the validity period of a key or token starts so far in the future that it would last more
-// than twice as long as intended. Such a period is invalid. Call only with a trusted clock.
+// Returns true if the validity period of a key or token starts so far in the future that, counted from
+// `wall_ms`, it would last more than twice its stated length. Such a period is invalid. Call only if the
+// local clock is known to be correct.
 bool permission_term_is_postdated(int64_t begin_ms, int64_t end_ms, int64_t wall_ms);
 bool permission_is_postdated(const struct authority_log *log, const struct node_id *signer, int64_t wall_ms);
 // Like permission_check(), but also checks that the signer's key has not expired at `wall_ms`.
 enum permission permission_check_at(const struct authority_log *log, const struct node_id *signer,
                                     const struct permission_request *request, int64_t wall_ms);
-// The scopes that limit where a signer's jobs may run: the scope at signing time and the current one. Both
-// must cover the node. The pointers are borrowed from the log.
+// The permissions (scopes) that limit on which nodes an operator's jobs may run: those that the operator had
+// when signing, and the current ones. A job runs on a node only if both allow it. The pointers are borrowed
+// from the authority log.
 struct permission_reach {
-    // Scope at signing time and current scope; NULL if the jobs may not run on any node
+    // The operator's permissions when signing and now; NULL if the jobs may not run on any node
     const struct scope *then, *now;
 };
 struct permission_reach permission_reach_of(const struct authority_log *log, const struct node_id *signer,

@@ -17,8 +17,8 @@
 enum reconcile_wire_mode {
     RECONCILE_WIRE_SKIP,
     RECONCILE_WIRE_FINGERPRINT,
-    RECONCILE_WIRE_LIST, // short ids of all the sender's items in the range
-    RECONCILE_WIRE_WANT, // short ids from the peer's list that the sender is missing
+    RECONCILE_WIRE_LIST, // the payload has the shortened ids of all the sender's items in the range
+    RECONCILE_WIRE_WANT, // the payload has the shortened ids of the listed items that the sender lacks
 };
 
 enum {
@@ -43,7 +43,8 @@ struct reconcile_wire_range {
 };
 
 int reconcile_wire_compare(const struct reconcile_wire_bound *a, const struct reconcile_wire_bound *b);
-// Returns the shortest bound b with low < b <= high. Requires low < high.
+// Returns a boundary b that separates two items (low < b <= high) and has the shortest possible encoding.
+// Requires low < high.
 struct reconcile_wire_bound reconcile_wire_between(const struct reconcile_item *low,
                                                    const struct reconcile_item *high);
 
@@ -53,7 +54,8 @@ struct reconcile_wire_writer {
 };
 
 void reconcile_wire_start(struct reconcile_wire_writer *writer, struct buffer *out, uint64_t salt);
-// Writes the range from `lower` to range->upper, preceded by a skip range if there is a gap.
+// Writes the range of items from `lower` to range->upper. If the previous range ended before `lower`, first
+// writes a range that tells the peer to skip the gap.
 void reconcile_wire_write(struct reconcile_wire_writer *writer, const struct reconcile_wire_bound *lower,
                           const struct reconcile_wire_range *range);
 

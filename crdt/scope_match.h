@@ -8,7 +8,7 @@
 
 #include "proto/record/authority_records.h"
 
-#define SCOPE_DEFINE  "define"  // define and delete jobs, and override a run's command
+#define SCOPE_DEFINE  "define"  // permission to define and delete jobs, and to override a run's command
 #define SCOPE_PAUSE   "pause"   // pause and resume jobs
 #define SCOPE_TRIGGER "trigger" // request manual runs
 #define SCOPE_INVITE  "invite"  // sign invites and node records
@@ -16,7 +16,8 @@
 bool scope_has_action(const struct scope *scope, const char *action);
 bool scope_has_namespace(const struct scope *scope, const char *namespace_name);
 bool scope_has_user(const struct scope *scope, const char *user);
-// Returns true if `labels` (of a node or an invite) include all labels of the scope.
+// Returns true if an operator with this scope may use a node that has `labels`, that is, if `labels` include
+// every label that the scope requires.
 bool scope_has_node(const struct scope *scope, const struct labels *labels);
 
 #endif

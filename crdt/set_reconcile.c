@@ -11,7 +11,8 @@ enum {
     PIECE_SIZE_MAX = (RECONCILE_FANOUT + 1) * RECONCILE_WIRE_RANGE_SIZE_MAX + RECONCILE_WIRE_LIST_SIZE_MAX,
 };
 
-// The items of the view with index in [first, last), and the bounds of their range.
+// A range of the sorted set: the items with an index in [first, last), and the lower and upper bound of the
+// range.
 struct slice {
     struct reconcile_wire_bound lower, upper;
     size_t first, last;
@@ -225,7 +226,8 @@ static bool is_well_formed(struct bytes message)
     return true;
 }
 
-// Replies to each range until the reply is nearly full, then covers the remainder with one fingerprint.
+// Replies to each range of items in the peer's message until the reply is nearly full. All remaining items
+// are then summarized by one fingerprint, so that they are compared in the next round.
 static void answer_all(struct answer *answer, struct reconcile_wire_reader *reader, size_t size_max)
 {
     struct slice slice = {0};

@@ -34,7 +34,7 @@ enum {
     RECONCILE_DONE = 1,  // no reply is needed; the exchange is complete
     RECONCILE_MALFORMED, // the message is truncated, out of order or of an unsupported version
     RECONCILE_FANOUT = 16,
-    RECONCILE_LIST_COUNT = 32, // ranges with fewer items than this are sent as a list
+    RECONCILE_LIST_COUNT = 32, // for a range with fewer items, their ids are sent instead of a fingerprint
 };
 
 // Compares two struct reconcile_item, for qsort and proto/base/sorted_array.h.

@@ -130,7 +130,7 @@ struct derived {
     uint64_t incarnation;
     const struct table_record *active;
     const struct table_record *last_delete;
-    struct hash *lifted; // sorted ids of the pauses that were lifted
+    struct hash *lifted; // sorted ids of the pauses that a resume has ended
     size_t lifted_count;
 };
 
@@ -178,8 +178,8 @@ static bool is_lifted(const struct derived *derived, const struct table_record *
                                             sizeof *derived->lifted, compare_hashes);
 }
 
-// Returns true if the author of `active` had seen `record`. A definition that lists no predecessors is
-// assumed to be based on all earlier ones.
+// Returns true if the author of the job's current definition, `active`, knew of the definition `record` when
+// editing. A definition that lists no predecessors is assumed to be based on all earlier ones.
 static bool was_seen(const struct table_record *active, const struct table_record *record)
 {
     for (size_t i = 0; i < active->lift_count; i++)

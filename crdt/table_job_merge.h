@@ -38,7 +38,7 @@ struct table_job {
     struct table_job *next_changed;    // link in the table's list of changed jobs
     uint64_t incarnation;
     uint32_t record_count;
-    uint32_t open_pause_count; // pauses not lifted by a resume, including expired ones
+    uint32_t open_pause_count; // number of pauses that no resume has ended, including expired ones
     uint32_t conflict_count;
     bool is_changed;
     uint8_t name_offset;
@@ -61,25 +61,27 @@ void table_job_remove(struct table_job *job, struct table_record *record);
 // Recomputes the job's state from its records and updates `live`, the table's fingerprint. Returns true if
 // anything changed.
 bool table_job_update(struct table_job *job, struct fingerprint *live);
-// Returns the job's oldest superseded definition if it has more than TABLE_JOB_OLD_DEFINITION_COUNT_MAX of
-// them, else NULL.
+// Returns the job's oldest superseded definition if the job has more than TABLE_JOB_OLD_DEFINITION_COUNT_MAX
+// superseded definitions. Otherwise returns NULL.
 struct table_record *table_job_find_surplus(const struct table_job *job);
 
-// Returns true if the job has a pause that was not lifted and has not expired at `wall_ms`.
+// Returns true if the job has a pause that no resume has ended and that has not expired at `wall_ms`.
 bool table_job_is_paused(const struct table_job *job, int64_t wall_ms);
-// Returns the wall time at which the given incarnation was deleted, or INT64_MAX if no deletion is on record.
+// Returns the wall time at which the job was deleted, or INT64_MAX if no deletion is on record. A job can be
+// deleted and created again, so `incarnation` selects which of its lifetimes is meant.
 int64_t table_job_deleted_ms(const struct table_job *job, uint64_t incarnation);
 // Returns true if the job has an active definition whose signer is still authorized. Does not check pauses.
 bool table_job_is_runnable(const struct table_job *job);
-// Returns the permission status of the active definition, or PERMISSION_GRANTED if there is none.
+// Returns whether the signer of the job's current definition is still authorized, or PERMISSION_GRANTED if
+// the job has no definition.
 enum permission table_job_permission(const struct table_job *job);
 
 // Returns the decoded active definition, or NULL. Do not keep the pointer: it becomes invalid when the
 // definition changes or after TABLE_JOB_DECODED_COUNT_MAX other lookups.
 const struct definition *table_job_definition(struct table_job *job, struct table_job_cache *cache);
 
-// These iterate over the pauses that were not lifted, and over the definitions that lost to a concurrent
-// edit. Pass NULL first, then the previous result.
+// These iterate over the job's pauses that no resume has ended, and over its definitions that lost to a
+// concurrent edit. Pass NULL first, then the previous result.
 const struct table_record *table_job_next_pause(const struct table_job *job, const struct table_record *last);
 const struct table_record *table_job_next_conflict(const struct table_job *job,
                                                    const struct table_record *last);

@@ -7,12 +7,12 @@
 #include <string.h>
 
 #define DAY_MS (24LL * 3600 * 1000)
-// How long a resume is kept. After that, a pause that it lifted could reappear, which at worst pauses the job
-// again.
+// How long a resume record is kept. Once it is dropped, a peer could resend the pause that it ended, which at
+// worst pauses the job again.
 #define RESUME_REMEMBER_MS (400 * DAY_MS)
 
-// Collects the versions that a definition's author had seen: the edited version and the conflicts it
-// resolves.
+// Collects the ids of the versions that the author of a job definition had seen: the version that was edited,
+// and the conflicting versions that the edit resolves.
 static int read_seen(const struct definition *definition, struct arena *arena,
                      struct table_record_fields *fields)
 {

@@ -26,12 +26,13 @@ struct table_record {
     uint64_t incarnation;
     uint64_t version; // version of a definition; 0 for other kinds
     uint64_t authority_number;
-    int64_t until_ms;   // end of a pause, or latest start of a run request; 0 if unlimited
+    // When a pause ends, or the latest time at which a requested run may start; 0 if there is no limit
+    int64_t until_ms;
     int64_t expires_ms; // wall time at which table_prune drops the record, or 0 for never
     struct table_job *job;
     struct table_record *next; // next record of the same job
-    // Owned; in a resume, ids of the pauses that it lifts; in a definition, ids of the versions that its
-    // author had seen
+    // Owned. In a resume record, the ids of the pauses that it ends. In a job definition, the ids of the
+    // earlier versions that its author had seen.
     struct hash *lifts;
     uint32_t lift_count;
     uint32_t size;      // size of `envelope` in bytes
@@ -46,7 +47,7 @@ struct table_record_fields {
     enum table_record_kind kind;
     char namespace_name[NAME_SIZE];
     char name[NAME_SIZE]; // job name, or event name for a request that emits an event
-    char user[NAME_SIZE]; // Unix user of a definition or of a command override; else ""
+    char user[NAME_SIZE]; // Unix user that runs the job or the overriding command; "" in other records
     uint64_t incarnation;
     uint64_t version;
     uint64_t stamp;
@@ -84,7 +85,7 @@ void table_record_run_request(const struct table_record *record, struct arena *a
 // Sets whether the record is in effect and updates `live`, the fingerprint of all such records. Returns true
 // if the flag changed.
 bool table_record_set_live(struct table_record *record, bool is_live, struct fingerprint *live);
-// Returns true if the record is accepted and so takes part in merging.
+// Returns true if the record passed the permission check, so that it counts when the job's state is computed.
 bool table_record_counts(const struct table_record *record);
 // Returns true if the record may not start runs because its signer has lost permission.
 bool table_record_is_denied(const struct table_record *record);

@@ -1,4 +1,5 @@
-// table_view.c - job table queries: lookup, iteration, anti-entropy view, digest and outcome texts.
+// table_view.c - read-only functions of the job table. They look up and iterate over jobs, list records for
+// syncing with peers, hash the table's state, and describe error codes.
 #include "crdt/job_table.h"
 
 #include <stdlib.h>
@@ -82,8 +83,8 @@ static void rebuild_listed(struct table *table)
     table->listed_sum = table->live;
 }
 
-// Sorts the newly appended items and merges them in from the end. They are usually the newest, so few items
-// move.
+// Sorts the items that were appended to the cached record list and merges them into its sorted part, working
+// backwards. The appended items are usually the newest, so few items move.
 static void sort_listed(struct table *table)
 {
     struct reconcile_item *items = table->listed;

@@ -23,7 +23,8 @@ static bool is_mass_start(const struct gossip *gossip)
 static uint64_t startup_end_ms(const struct gossip *gossip)
 {
     uint64_t grace_ms = scaled_ms(gossip, BOOTSTRAP_GRACE_MS);
-    // If no member list has arrived, the introducers are still starting or are down.
+    // If no member list has arrived, the nodes that hand out such lists are still starting or are down, so
+    // stop waiting for one after two grace periods.
     uint64_t since_ms =
         gossip->listed_ms ? gossip->listed_ms : MIN_OF(gossip->now_ms, gossip->started_ms + 2 * grace_ms);
     // If this process was suspended, the wait restarts, because it must hear from all members again.
@@ -63,7 +64,8 @@ static size_t ring_count(const struct gossip *gossip)
     return MAX_OF(MIN_OF(count, members_live_count(&gossip->members)), (size_t)1);
 }
 
-// Returns this node's position in the ring of introducers, or `count` if it is not an introducer.
+// Returns this node's position among the nodes that hand out member lists at startup (the introducers), or
+// `count` if it is not one of them.
 static size_t ring_place(const struct gossip *gossip, size_t count)
 {
     size_t place = 0;
@@ -79,8 +81,8 @@ struct members_node *bootstrap_introducer(const struct gossip *gossip, size_t nu
     size_t place = own < count ? own + 1 : (size_t)id[1] << 8 | id[2];
     struct members_node *inviter = members_find(&gossip->members, &gossip->inviter);
     struct members_node *nearest = find_live(gossip, place % count);
-    // A node that has just joined knows too little to pick its introducers. It asks the node that invited it
-    // instead, which hears from all new nodes and so has the best member list.
+    // A node that has just joined knows too few members to choose whom to ask for a member list. It asks the
+    // node that invited it, which hears from all new nodes and so has the most complete list.
     bool is_early =
         2 * gossip->members.count < gossip->admitted_count || !gossip_was_equal(gossip, GOSSIP_TABLE);
     bool keeps_inviter = own < count
@@ -110,8 +112,8 @@ void bootstrap_listed(struct gossip *gossip, const struct node_id *sender)
         gossip->inviter = *sender;
 }
 
-// Pings an introducer if needed and requests its member list. The request does not wait for the ack, because
-// a busy introducer drops datagrams.
+// Requests the member list from `node`, one of the nodes that hand it out at startup, and pings it if needed.
+// The request does not wait for the ack to that ping, because a busy node drops datagrams.
 static void query_introducer(struct gossip *gossip, struct members_node *node)
 {
     bool is_fresh = node->answered && gossip->now_ms < node->contact_ms + 2 * gossip->interval_ms;

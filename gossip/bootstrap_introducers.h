@@ -25,30 +25,33 @@ enum {
     BOOTSTRAP_INVITER_MAX = 120,
     // Smaller fleets start without introducers (the few nodes that all others contact first).
     BOOTSTRAP_FLEET_MIN = 16,
-    // The fleet is assumed to be starting all together once 1 in this many members has started.
+    // The whole fleet is assumed to be starting at the same time once one in this many members has started.
     BOOTSTRAP_MASS_ONE_IN = 10,
     // A fleet-wide start is considered over when no member has started for this long.
     BOOTSTRAP_QUIET_MS = 1500,
-    BOOTSTRAP_STARTUP_MS = 20000, // maximum length of the bootstrap period
+    BOOTSTRAP_STARTUP_MS = 20000, // longest time for which the special startup rules apply
     // The times below apply to fleets of this size or more, and are scaled down for smaller ones.
     BOOTSTRAP_MEMBER_MAX = 200,
-    // Extra wait after the first member list arrives, or after a fleet-wide start ends
+    // Extra time that a starting node waits before it contacts all members, counted from the first member
+    // list that it receives or from the end of a fleet-wide start
     BOOTSTRAP_GRACE_MS = 2000,
-    BOOTSTRAP_RETRY_MS = 400, // interval between requests to an introducer for its member list
-    // Event loop delay that probe timeouts allow for at startup, when all nodes are busy verifying records
-    // (gossip/probe.h).
+    BOOTSTRAP_RETRY_MS = 400, // interval at which a starting node asks a peer for its member list
+    // Event loop delay that is assumed at startup, when all nodes are busy verifying records. Probe timeouts
+    // are extended accordingly (gossip/probe.h).
     BOOTSTRAP_LAG_MS = 200,
 };
 
-// Returns true during a node's first BOOTSTRAP_STARTUP_MS in a large fleet. In this period, an ack that
-// another member reports may be older than usual and still prove that its sender is alive.
+// Returns true during this node's first BOOTSTRAP_STARTUP_MS in a large fleet. In this period, a peer's
+// report that it heard from a member counts as proof that the member is alive even if the contact is older
+// than usual.
 bool bootstrap_is_startup(const struct gossip *gossip);
 // Returns how much longer this starting node contacts only its introducers (the few nodes that hand out
 // member lists), or 0 if it may contact everyone.
 uint64_t bootstrap_left_ms(const struct gossip *gossip);
-// Returns one of the nodes that this node asks for a member list at startup (its introducers). `number` is
-// below BOOTSTRAP_COUNT. They are neighbours in the ring of all introducers, starting at a position derived
-// from the node id. Different numbers may give the same node, or this node itself.
+// Returns one of the few nodes that this node asks for a member list at startup (its introducers). `number`
+// selects which one and must be below BOOTSTRAP_COUNT. The fleet's introducers form a ring, and each node
+// uses consecutive ones, starting at a position derived from its id. Different numbers may give the same
+// node, or this node itself.
 struct members_node *bootstrap_introducer(const struct gossip *gossip, size_t number);
 bool bootstrap_is_introducer(const struct gossip *gossip, const struct members_node *node);
 // Records that a peer sent its member list.

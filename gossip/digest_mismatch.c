@@ -13,7 +13,8 @@ static bool is_different(enum gossip_what what, const struct packet_summary *our
         return !packet_fingerprint_equal(&ours->members, &theirs->members);
     case GOSSIP_TABLE:
         return !packet_fingerprint_equal(&ours->table, &theirs->table);
-    // A shorter log on the peer does not count as a difference, because that peer starts the sync itself.
+    // If the peer's authority log is shorter than ours, this does not count as a difference, because the peer
+    // starts the sync itself.
     case GOSSIP_AUTHORITY:
         return theirs->authority_number > ours->authority_number ||
                (theirs->authority_number == ours->authority_number &&
@@ -44,7 +45,7 @@ static void mismatch_report(struct gossip *gossip, const struct node_id *peer, e
                         !bootstrap_is_introducer(gossip, members_find(&gossip->members, peer));
     if (gossip->now_ms < mismatch->kinds[what].next_ms || is_too_early)
         return;
-    // There is no backoff at startup, when each sync makes progress.
+    // Do not delay repeated syncs while this node is starting, because each of them brings new records.
     bool is_starting = gossip->now_ms - gossip->started_ms < GOSSIP_STARTING_MS;
     uint64_t backoff_ms = is_starting ? 0 : 2 * mismatch->kinds[what].backoff_ms;
     backoff_ms = MAX_OF(backoff_ms, (uint64_t)MISMATCH_BACKOFF_MS_MIN);
@@ -56,8 +57,8 @@ static void mismatch_report(struct gossip *gossip, const struct node_id *peer, e
                 &(struct gossip_output){.kind = GOSSIP_DIFFERS, .node = *peer, .what = what});
 }
 
-// Returns true if the mismatch with this peer has persisted. Otherwise schedules a second check if none is
-// pending.
+// Returns true if this peer's digest still differs from ours on a second check. Otherwise schedules that
+// second check, unless one is pending.
 static bool has_lasted(struct gossip *gossip, const struct node_id *peer)
 {
     struct mismatch *mismatch = &gossip->mismatch;
@@ -105,8 +106,8 @@ void mismatch_tick(struct gossip *gossip)
         return;
     }
     mismatch->recheck_ms = gossip->now_ms + MISMATCH_RECHECK_MS;
-    // Test the path MTU with the next ping, because the peer may differ from us only because large packets
-    // are lost.
+    // Test the path MTU with the next ping, because lost large packets may be the only reason why the peer's
+    // data differs from ours.
     node->is_mtu_test = !node->small_mtu_ms;
     detector_check(gossip, node, NULL);
 }

@@ -12,7 +12,8 @@
 
 enum {
     MISMATCH_RECHECK_MS = 1500, // delay before a peer whose digest differed is checked again
-    // A mismatch seen this soon after the previous sync started needs no second check.
+    // If digests differ this soon after the previous sync started, the next sync starts without checking them
+    // a second time.
     MISMATCH_RECENT_MS = 3000,
     MISMATCH_BACKOFF_MS_MIN = 500,
     MISMATCH_BACKOFF_MS_MAX = 60000,
@@ -23,7 +24,7 @@ struct mismatch {
         bool was_equal;       // a peer's digest has equalled ours since this process started or resumed
         uint64_t next_ms;     // earliest time at which a mismatch may start another sync
         uint64_t reported_ms; // time at which a mismatch last started a sync, or 0 if never
-        uint64_t backoff_ms;  // current backoff, or 0 if none
+        uint64_t backoff_ms;  // current minimum delay between syncs, or 0 if there is none
     } kinds[GOSSIP_WHAT_COUNT];
     struct node_id holder; // a peer known to have our current job table, or zero
     uint64_t changed_ms;   // time at which our job table last changed
@@ -36,7 +37,7 @@ struct mismatch {
 // Compares a peer's digests with ours and requests a sync if they keep differing. `theirs` is NULL if the
 // peer has already found them equal.
 void mismatch_compare(struct gossip *gossip, const struct node_id *peer, const struct packet_summary *theirs);
-// Probes the mismatched peer again when its second check is due.
+// Pings the peer whose digest differed from ours once it is time to compare the digests again.
 void mismatch_tick(struct gossip *gossip);
 uint64_t mismatch_deadline_ms(const struct mismatch *mismatch);
 void mismatch_restart(struct mismatch *mismatch);

@@ -3,9 +3,9 @@
 #include "gossip/bootstrap_introducers.h"
 #include "gossip/state.h"
 
-// Returns the period over which unscheduled probes are spread. Spreading keeps all nodes from probing a new
-// member simultaneously, and most of these probes become unnecessary when another node reports the member
-// alive first.
+// Returns the period over which the probes outside the regular cycle are spread. Without spreading, all nodes
+// would probe a new member simultaneously. With it, most of these probes are never sent, because another node
+// reports the member alive first.
 static uint64_t spread_ms(const struct gossip *gossip)
 {
     return MIN_OF((uint64_t)DETECTOR_CHECK_SPREAD_MS * members_live_count(&gossip->members),
@@ -158,8 +158,8 @@ void detector_vouched(struct gossip *gossip, struct members_node *node, const st
         return;
     uint64_t at_ms = gossip->now_ms - age_ms;
     if (node->state == MEMBERS_DEAD && (node->accusation_count || at_ms <= node->state_ms))
-        // Only the member itself can refute a suspicion, and an ack from before it was marked dead proves
-        // nothing.
+        // A peer's report cannot revive this dead member. Either the member was suspected, which only the
+        // member itself can refute, or the reported ack is older than the time at which it was marked dead.
         return;
     members_confirm(&gossip->members, node, at_ms, false, gossip->now_ms);
     detector_reset_timer(gossip, node);
@@ -168,8 +168,8 @@ void detector_vouched(struct gossip *gossip, struct members_node *node, const st
 void detector_on_packet(struct gossip *gossip, struct members_node *node)
 {
     if ((node->confirmed && !bootstrap_is_startup(gossip)) || node->state != MEMBERS_ALIVE)
-        // A member that is known to be alive needs no update, except during bootstrap, when its contact time
-        // is passed on to peers.
+        // Only alive members are updated here. One that is already known to be alive needs no update, except
+        // at startup, when the time of our last contact with it is passed on to peers.
         return;
     if (gossip->resumed_ms && gossip->now_ms < gossip->resumed_ms + DETECTOR_UNREAD_MS) {
         detector_check(gossip, node, NULL);
@@ -186,8 +186,8 @@ void detector_sign_suspicion(struct gossip *gossip, const struct members_node *n
                 &(struct gossip_output){.kind = GOSSIP_SIGN_SUSPICION, .node = node->id, .suspicion = body});
 }
 
-// Handles a failed probe: applies the suspicions signed by the members that pinged the target for us, then
-// asks for our own suspicion to be signed.
+// Handles a failed probe of `node`. Applies the signed statements that it may be dead (suspicions) from the
+// members that pinged it for us, then asks for our own suspicion to be signed.
 static void accuse(struct gossip *gossip, struct members_node *node, const struct probe_action *action)
 {
     for (size_t i = 0; i < action->suspicion_count; i++)
@@ -201,8 +201,8 @@ static void accuse(struct gossip *gossip, struct members_node *node, const struc
     detector_sign_suspicion(gossip, node);
 }
 
-// Counts a failed probe of a member that has never answered. Such a member is marked dead locally, without a
-// suspicion.
+// Counts a failed probe of a member that has never answered. After several such failures this node marks the
+// member dead in its own list, without telling other nodes.
 static void count_no_reply(struct gossip *gossip, struct members_node *node)
 {
     if (node->state != MEMBERS_ALIVE)
@@ -263,8 +263,8 @@ static uint64_t renewal_ms(const struct gossip *gossip)
     uint64_t pause_ms = DETECTOR_REFUTE_MS, count = members_live_count(&gossip->members);
     if (!gossip->signed_ms || (!gossip->is_outdated && !gossip->is_inexact))
         return UINT64_MAX;
-    // Only a minor field changed, so wait long. The delay depends on the node id, so that nodes do not all
-    // sign simultaneously.
+    // Only a minor field of our alive record changed, so signing can wait for a long time. The delay depends
+    // on the node id, so that nodes do not all sign simultaneously.
     if (!gossip->is_outdated)
         return gossip->signed_ms + GOSSIP_STARTING_MS +
                GOSSIP_LATER_MEMBER_MS * count * (256 + gossip->members.self.b[0]) / 256;
@@ -367,7 +367,8 @@ static bool awaits_members(const struct gossip *gossip)
 
 static void check_settled(struct gossip *gossip)
 {
-    // Extend the deadline for hearing from all members, because most are not probed until bootstrap ends.
+    // Extend the deadline for hearing from all members, because a starting node does not probe most of them
+    // until its startup phase ends.
     if (bootstrap_left_ms(gossip))
         gossip->settle_ms = MAX_OF(gossip->settle_ms, gossip->now_ms + bootstrap_left_ms(gossip) +
                                                           spread_ms(gossip) + gossip->interval_ms);
@@ -389,8 +390,8 @@ static void check_settled(struct gossip *gossip)
     outputs_add(&gossip->outbox, &(struct gossip_output){.kind = GOSSIP_SETTLED});
 }
 
-// Recomputes how many members must suspect a node for the shortest suspicion timeout to apply. In a small
-// partition that number falls as more members become suspect.
+// Recomputes how many members must suspect a node for the shortest suspicion timeout to apply. When only a
+// few nodes can reach each other, that number falls as the unreachable members become suspect.
 static void recount_accusers(struct gossip *gossip)
 {
     size_t trusted = 0;

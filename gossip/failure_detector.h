@@ -21,8 +21,9 @@ enum {
     DETECTOR_CHECK_SPREAD_MS = 20,
     DETECTOR_CHECK_SPREAD_MS_MAX = 10000,
     DETECTOR_FRESH = 3, // maximum age, in probe intervals, of an ack that is reported to other members
-    DETECTOR_FRESH_STARTUP = 10, // replaces DETECTOR_FRESH during bootstrap, when everything is slower
-    DETECTOR_REFUTE_MS = 200,    // minimum interval between this node's replies to suspicions against it
+    // Used instead of DETECTOR_FRESH at startup, when all nodes respond more slowly
+    DETECTOR_FRESH_STARTUP = 10,
+    DETECTOR_REFUTE_MS = 200, // minimum interval at which this node refutes claims that it may be dead
     // Packets read this soon after this process resumes may have waited in the socket, so they do not prove
     // that the sender is alive.
     DETECTOR_UNREAD_MS = 250,
@@ -43,13 +44,13 @@ struct detector_ack { // an ack received for one of our pings
 void detector_start(struct gossip *gossip);
 // Returns the grace period in which a member that has not been heard from may still answer.
 uint64_t detector_grace_ms(const struct gossip *gossip);
-// Resets a member's timer after its state or claims changed.
+// Reschedules a member's next probe or suspicion timeout after its state or its signed records changed.
 void detector_reset_timer(struct gossip *gossip, struct members_node *node);
 // Probes a member immediately, at address `at`, or at its best known address if `at` is NULL.
 void detector_check(struct gossip *gossip, struct members_node *node, const struct address *at);
 void detector_acked(struct gossip *gossip, struct members_node *node, const struct detector_ack *ack);
-// Handles an ack over a stream for a ping sent at sent_ms. It proves liveness but gives no UDP address or
-// round-trip time.
+// Handles an ack that arrived over a stream connection, for a ping sent at `sent_ms`. Such an ack proves that
+// the member is alive, but gives no UDP address or round-trip time.
 void detector_stream_acked(struct gossip *gossip, struct members_node *node, uint64_t sent_ms);
 // Treats any packet from a member as proof that it is alive, since the packet could only be sent after a
 // handshake with this process. This halves the number of pings when the whole fleet starts at once.
@@ -60,16 +61,17 @@ uint64_t detector_fresh_ms(const struct gossip *gossip);
 // itself known to be alive.
 void detector_vouched(struct gossip *gossip, struct members_node *node, const struct node_id *from,
                       uint64_t age_ms);
-// Emits a request to sign a suspicion of `node`.
+// Asks the caller, through the output queue, to sign a statement that `node` may be dead (a suspicion).
 void detector_sign_suspicion(struct gossip *gossip, const struct members_node *node);
 // Handles a failed probe and frees the action's buffers.
 void detector_failed(struct gossip *gossip, struct probe_action *action);
-// Schedules a new alive record to refute a suspicion received from `sender`.
+// Called when `sender` reports that this node is suspected of being dead. Schedules the signing of a new
+// alive record, which refutes the suspicion.
 void detector_refute(struct gossip *gossip, const struct node_id *sender);
 // Runs expired timers and periodic work.
 void detector_tick(struct gossip *gossip);
 uint64_t detector_deadline_ms(const struct gossip *gossip);
-// Extends the pending probes after the local event loop was late.
+// Extends the timeouts of the pending probes after this process's event loop was delayed.
 void detector_late(struct gossip *gossip);
 // Schedules a probe of every member after this node's address changed.
 void detector_moved(struct gossip *gossip);

@@ -60,7 +60,8 @@ static void handle_lateness(struct gossip *gossip, uint64_t now_ms, uint64_t gap
     uint64_t expected_ms = MAX_OF(gossip_deadline_ms(gossip), gossip->now_ms);
     uint64_t late_ms = MAX_OF(now_ms > expected_ms ? now_ms - expected_ms : 0, gap_ms);
     gossip->now_ms = now_ms;
-    // The lag is capped, because a long suspension does not mean that the machine is slow.
+    // Limit the event loop delay that extends probe timeouts, because a long suspension of this process does
+    // not mean that the machine is slow.
     probe_lag(&gossip->probe, MIN_OF(late_ms, (uint64_t)GOSSIP_GAP_MS), now_ms);
     if (late_ms > GOSSIP_GAP_MS)
         detector_gap(gossip);
@@ -174,8 +175,9 @@ static void on_alive_accepted(struct gossip *gossip, const struct gossip_record 
         detector_check(gossip, node, NULL);
 }
 
-// If the alive record comes from a new process of the member, returns the address of the previous process,
-// which may be a clone that is still running there. Returns an empty address if there is none to warn.
+// If the alive record comes from a new process of the member, returns the address of its previous process.
+// That process may still be running there, on a second machine with the same key, and must be warned. Returns
+// an empty address if there is no such address.
 static struct address former_address(const struct members_node *node, const struct member_alive *alive)
 {
     if (!node || alive->generation == node->generation)
@@ -223,7 +225,8 @@ int gossip_add_alive(struct gossip *gossip, const struct gossip_record *record,
         // list, because that sync corrects it anyway.
         packet_builder_correct(gossip, &record->from, node);
     if (outcome == CLAIMS_KNOWN && record->is_repair)
-        // The sender lists this member as alive, so send it any suspicions that it has missed.
+        // The sender still lists this member as alive, so send the sender any suspicions of the member that
+        // it has missed.
         packet_builder_accuse(gossip, &record->from, node);
     if (node && (outcome == 0 || outcome == CLAIMS_KNOWN))
         apply_sender_info(gossip, node, record);
@@ -272,8 +275,9 @@ int gossip_add_leave(struct gossip *gossip, const struct gossip_record *record,
     return 0;
 }
 
-// Passes our newly signed suspicion to the nodes that asked us to ping the suspect and await our NACK. If our
-// own probe failed too, also gossips the suspicion and sends it to the suspect.
+// Called once our statement that a member may be dead (a suspicion) has been signed. Sends it to the nodes
+// that asked us to ping that member and are waiting for the result. If our own probe of the member failed
+// too, also gossips the suspicion and sends it to the member.
 static void own_suspicion_signed(struct gossip *gossip, const struct gossip_record *record,
                                  const struct member_suspicion *suspicion)
 {
@@ -478,7 +482,7 @@ static void perform_probes(struct gossip *gossip)
     }
 }
 
-// Performs the work made due by the last input, without advancing the time.
+// Performs any work that the last input made necessary, without advancing the time.
 static void run_due_work(struct gossip *gossip)
 {
     detector_tick(gossip);

@@ -36,18 +36,18 @@ enum {
     GOSSIP_FIRST_SIGN_MS = 50,
     GOSSIP_UNREADY_MS = 1000, // maximum time to wait for gossip_renew() before signing the first alive record
     GOSSIP_RENEW_MS = 1000,
-    GOSSIP_RENEW_MEMBER_MS = 50, // added to GOSSIP_RENEW_MS for each member of the fleet
+    GOSSIP_RENEW_MEMBER_MS = 50, // added to the signing delay GOSSIP_RENEW_MS for each member of the fleet
     // Delay before a minor change to the alive record is signed, per member of the fleet. Jitter may double
     // it.
     GOSSIP_LATER_MEMBER_MS = 250,
     GOSSIP_GAP_MS = 1000, // If this process is suspended for longer, it must hear from every member again.
     GOSSIP_LATE_MS = 250, // if the event loop is delayed by more than this, probe timeouts are extended
-    GOSSIP_FIRST_CONTACT_MS = 100, // maximum delay before the first seed is contacted
+    GOSSIP_FIRST_CONTACT_MS = 100, // maximum delay after startup before the first seed address is contacted
     GOSSIP_SEED_COUNT_MAX = 64,
 };
 
 #define GOSSIP_NOT_VOUCHED UINT64_MAX
-#define GOSSIP_FORGET_MS   (UINT64_C(35) * 24 * 3600 * 1000) // how long dead and left members are kept
+#define GOSSIP_FORGET_MS   (UINT64_C(35) * 24 * 3600 * 1000) // how long members that died or left stay listed
 
 struct gossip_options {
     struct node_id self;
@@ -77,8 +77,9 @@ struct gossip_record {
     struct node_id signer;
     struct bytes envelope;
     struct node_id from; // member that sent the record, or zero if it was stored or signed locally
-    bool is_repair;      // came from anti-entropy or storage, not from a fresh rumor
-    // Age of the member's last ack as reported by `from`, or GOSSIP_NOT_VOUCHED if none was reported
+    bool is_repair;      // the record came from a sync with a peer or from disk, not from gossip
+    // How long ago `from` last heard from the member that the record is about, or GOSSIP_NOT_VOUCHED if it
+    // did not say
     uint64_t vouched_ms;
 };
 
@@ -95,8 +96,8 @@ int gossip_add_suspicion(struct gossip *gossip, const struct gossip_record *reco
 
 // Adds a member learned from an admission or invite, with an address to try.
 void gossip_add_contact(struct gossip *gossip, const struct node_id *id, const struct address *address);
-// Sets the number of admitted nodes, including this one. In a new fleet this can far exceed the known
-// members.
+// Sets the number of nodes that have joined the fleet, including this one. In a new fleet this can far exceed
+// the number of members that gossip has discovered.
 void gossip_set_admitted(struct gossip *gossip, size_t count);
 // Adds a seed address. Seeds beyond GOSSIP_SEED_COUNT_MAX are ignored.
 void gossip_add_seed(struct gossip *gossip, const struct address *address);
@@ -112,7 +113,7 @@ void gossip_refute(struct gossip *gossip);
 // Like gossip_refute(), for an address change. Also pings every member soon to announce the new addresses.
 void gossip_moved(struct gossip *gossip);
 
-// Sets how many more runs this node could start now. The value is piggybacked on pings and acks.
+// Sets how many more jobs this node could start now. The value is sent to peers with every ping and ack.
 void gossip_set_free_slots(struct gossip *gossip, size_t count);
 // Records how many more runs a member can start, as learned outside gossip. The member's next ping overwrites
 // the value.
@@ -124,7 +125,8 @@ void gossip_set_authority(struct gossip *gossip, uint64_t number, const struct h
 
 // Queues an application rumor (class RUMOR_APP or above). Returns 0, RUMOR_TOO_LARGE or RUMOR_KNOWN.
 int gossip_spread(struct gossip *gossip, const struct rumor_input *rumor);
-// Switches from rumors to anti-entropy for a few rounds, because too many updates arrived at once.
+// Stops gossiping individual updates for a few rounds and syncs with random peers instead. Call when too many
+// updates arrive at once.
 void gossip_flood(struct gossip *gossip);
 bool gossip_is_flooded(const struct gossip *gossip);
 
@@ -133,11 +135,11 @@ enum gossip_output_kind {
     GOSSIP_CONTACT,        // connect to the seed at `address`; call gossip_add_contact if it answers
     GOSSIP_SIGN_ALIVE,     // sign an alive record with `incarnation` and pass it to gossip_add_alive
     GOSSIP_SIGN_SUSPICION, // sign `suspicion` and pass it to gossip_add_suspicion
-    GOSSIP_DELIVER,        // `node` sent rumor `data` of `class`; verify and add membership records
-    GOSSIP_CHANGED,        // member `node` has changed or was removed
-    GOSSIP_DIFFERS,        // `node` persistently has a different digest: run anti-entropy for `what`
-    GOSSIP_CLONE,          // `data` is a current alive record that another machine signed with our key
-    GOSSIP_SETTLED,        // every member has answered or timed out since this process started or resumed
+    GOSSIP_DELIVER, // `node` gossiped `data` of `class`; if it is a membership record, verify and add it
+    GOSSIP_CHANGED, // member `node` has changed or was removed
+    GOSSIP_DIFFERS, // the digest of `what` on `node` keeps differing from ours; sync with that node
+    GOSSIP_CLONE,   // `data` is a current alive record that another machine signed with our key
+    GOSSIP_SETTLED, // every member has answered or timed out since this process started or resumed
 };
 
 enum gossip_what { GOSSIP_MEMBERS, GOSSIP_TABLE, GOSSIP_AUTHORITY, GOSSIP_WHAT_COUNT };
@@ -169,7 +171,8 @@ bool gossip_is_settled(const struct gossip *gossip);
 bool gossip_was_equal(const struct gossip *gossip, enum gossip_what what);
 // Returns true if a member that has not left is known to have our current job table.
 bool gossip_is_shared(const struct gossip *gossip);
-// Makes the next digest mismatch start a sync immediately, unless a peer already has our job table.
+// If no peer is known to have our job table yet, makes this node sync immediately with the next peer whose
+// digest differs.
 void gossip_share(struct gossip *gossip);
 // Returns true if the member has not been heard from yet but is still within its grace period.
 bool gossip_is_awaited(const struct gossip *gossip, const struct members_node *node);
@@ -186,9 +189,10 @@ struct gossip_clock {
     size_t unmeasured_count; // reachable peers that trust their clocks, but whose offset is not measured yet
 };
 
-// Returns the median clock offset of the peers that are known to be alive and trust their clocks. If any of
-// them has a time source, only those count. This node is included with offset zero, unless `is_outsider` is
-// set or only the peers have a time source. For an even count, the middle value closer to `near_ms` is used.
+// Returns the median clock offset of the peers that are known to be alive and trust their own clocks. If any
+// of these peers is synchronized to a time source, only the synchronized ones count. This node counts too,
+// with offset zero, unless `is_outsider` is set or peers are synchronized and this node is not. For an even
+// count, the middle value closer to `near_ms` is used.
 struct gossip_clock gossip_clock(const struct gossip *gossip, bool is_outsider, int64_t near_ms);
 // Discards all clock offset measurements. Call after the local wall clock was set.
 void gossip_forget_clocks(struct gossip *gossip);

@@ -83,7 +83,8 @@ static void handle_ping(struct gossip *gossip, const struct packet_builder_targe
         detector_on_packet(gossip, node);
     bool is_doubtful = node && (node->is_behind || !members_is_live(node));
     if (is_doubtful && node->state != MEMBERS_LEFT)
-        // The ping suggests that the member is alive and reachable, so verify that now.
+        // We considered this member dead, or it has not answered since our address changed. Its ping suggests
+        // that it is reachable, so probe it now.
         detector_check(gossip, node, peer->over_stream ? NULL : &peer->address);
     if (peer->over_stream)
         probe_stream(&gossip->probe, &peer->node, gossip->now_ms);
@@ -179,7 +180,9 @@ void gossip_receive(struct gossip *gossip, const struct node_id *from, const str
         break;
     case PACKET_NACK:
         handle_nack(gossip, &peer, &packet);
-        return; // A suspicion carried in a NACK is not applied here, but only if the whole probe fails.
+        // A suspicion that arrives in a NACK (the reply that an indirect ping failed) is not applied here. It
+        // is applied later, and only if the whole probe fails.
+        return;
     case PACKET_RUMORS:
         break;
     }

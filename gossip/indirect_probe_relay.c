@@ -25,7 +25,7 @@ static void relay_report(struct gossip *gossip, const struct relay *relay, enum 
 }
 
 // Returns the timeout of a ping sent on behalf of another node. It is never below the target's normal
-// timeout, so that node cannot make us suspect a healthy member by asking for a short one.
+// timeout, so that the requester cannot make us suspect a healthy member by asking for a short timeout.
 static uint64_t timeout_ms(const struct gossip *gossip, const struct members_node *node, uint64_t wait_ms)
 {
     wait_ms = MIN_OF(MAX_OF(wait_ms, (uint64_t)PROBE_INDIRECT_MS_MIN), gossip->interval_ms) * 4 / 5;
@@ -84,7 +84,8 @@ void relay_signed(struct gossip *gossip, const struct node_id *target, struct by
     }
 }
 
-// Returns our own suspicion of the target, else a random one from another member, else empty bytes.
+// Returns a signed statement that the target may be dead (a suspicion): our own if we have one, otherwise a
+// random one from another member. Returns empty bytes if there is none.
 static struct bytes find_accusation(struct gossip *gossip, const struct members_node *node)
 {
     const struct members_accusation *found = members_find_accusation(node, &gossip->members.self);
@@ -93,8 +94,8 @@ static struct bytes find_accusation(struct gossip *gossip, const struct members_
     return found ? buffer_view(&found->envelope) : (struct bytes){0};
 }
 
-// Handles the timeout of an indirect ping. Returns true if the NACK was sent, false if it is waiting for a
-// signature.
+// Handles the timeout of a ping that this node sent on behalf of another node. Returns true if the failure
+// reply (NACK) was sent, or false if it must wait until our suspicion of the target is signed.
 static bool relay_nack(struct gossip *gossip, struct relay *relay)
 {
     const struct members_node *node = members_find(&gossip->members, &relay->target);

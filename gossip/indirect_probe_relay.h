@@ -21,7 +21,7 @@ struct relay {
     uint32_t sequence;         // sequence number of our ping to the target
     struct probe_success ping; // time and destination of our ping to the target
     uint64_t deadline_ms;
-    bool is_signing; // the NACK is waiting for our suspicion to be signed
+    bool is_signing; // our failure reply (NACK) is waiting for our suspicion of the target to be signed
 };
 
 struct relays {
@@ -33,7 +33,8 @@ struct relays {
 void relay_deinit(struct relays *relays);
 void relay_begin(struct gossip *gossip, const struct node_id *requester, const struct address *address,
                  const struct packet *request);
-// Handles an ack. If it answers an indirect ping, notifies the requester, sets *ret_ping and returns true.
+// Handles an ack. If it answers a ping that this node sent on behalf of another node, notifies that node,
+// sets *ret_ping and returns true.
 bool relay_acked(struct gossip *gossip, const struct node_id *from, uint32_t sequence,
                  struct probe_success *ret_ping);
 // Sends the failure replies (NACKs) that were held back until our suspicion of `target` was signed.

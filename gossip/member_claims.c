@@ -12,8 +12,9 @@ int claims_compare(uint64_t generation, uint64_t incarnation, const struct membe
     return (incarnation > node->incarnation) - (incarnation < node->incarnation);
 }
 
-// Returns true if (generation, incarnation) is implausibly far ahead of the member's known version. For an
-// unknown member, and for the incarnation of a new generation, the jump is measured from zero.
+// Returns true if the version (generation, incarnation) of a record is implausibly far ahead of the version
+// that we know for the member. If the member is unknown, both counters are compared with zero. If the member
+// has restarted (a new generation), its incarnation is compared with zero.
 static bool is_leap(uint64_t generation, uint64_t incarnation, const struct members_node *node)
 {
     uint64_t known_generation = node ? node->generation : 0;
@@ -105,7 +106,7 @@ static void apply_alive(struct members *members, struct members_node *node, cons
     members_touch(members, node);
 }
 
-// Returns 0 if the claim is newer than the stored one, else CLAIMS_STALE or CLAIMS_KNOWN.
+// Returns 0 if this alive record is newer than the member's stored record, else CLAIMS_STALE or CLAIMS_KNOWN.
 static int check_alive(const struct members_node *node, const struct claims_claim *claim,
                        const struct member_alive *alive)
 {
@@ -126,7 +127,8 @@ int claims_add_alive(struct members *members, const struct claims_claim *claim,
         return outcome;
     if (!node && !(node = members_add(members, &claim->signer, now_ms)))
         return CLAIMS_FULL;
-    // A new generation is a new process, with which we have had no direct contact yet.
+    // A different generation means that the member has restarted, and we have had no direct contact with its
+    // new process yet.
     if (alive->generation != node->generation && !members_is_self(members, node))
         members_unconfirm(members, node, now_ms);
     apply_alive(members, node, claim, alive, now_ms);

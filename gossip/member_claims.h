@@ -13,15 +13,16 @@
 
 enum {
     CLAIMS_KNOWN = 1, // the claim adds no information
-    CLAIMS_STALE,     // we hold a newer claim, which the sender should be given
+    CLAIMS_STALE,     // we hold a newer record about this member, and should send it to the sender
     CLAIMS_LEAP,      // the version is implausibly far ahead of the one we hold
-    CLAIMS_CLONE,     // the claim is about this node but was signed by another machine with the same key
-    CLAIMS_UNKNOWN,   // the claim refers to an unknown member or version
+    CLAIMS_CLONE,     // the record is about this node but was signed by another machine with the same key
+    CLAIMS_UNKNOWN,   // the record refers to an unknown member, or to an unknown version of its alive record
     CLAIMS_FULL,      // the member list is full
 };
 
 enum { CLAIMS_INCARNATION_STEP_MAX = 1 << 20 };
-// Largest accepted jump in generation: 2^20 boots since the last known claim, or in total for a new member.
+// Largest accepted increase of a member's restart counter (its generation). It allows 2^20 restarts since the
+// member's last known record, or in total for a new member.
 #define CLAIMS_GENERATION_STEP_MAX (UINT64_C(1) << (20 + MEMBER_GENERATION_RANDOM_BITS))
 
 struct claims_claim {
@@ -37,7 +38,8 @@ int claims_add_alive(struct members *members, const struct claims_claim *claim,
 // a CLAIMS_* outcome.
 int claims_add_leave(struct members *members, const struct claims_claim *claim,
                      const struct member_leave *leave, uint64_t now_ms) WARN_UNUSED;
-// Applies a suspicion. Returns 0 if the target became suspect or gained an accuser, else a CLAIMS_* outcome.
+// Applies one member's signed statement that another may be dead. Returns 0 if the target became suspect or
+// is now suspected by one more member, else a CLAIMS_* outcome.
 int claims_add_suspicion(struct members *members, const struct claims_claim *claim,
                          const struct member_suspicion *suspicion, uint64_t now_ms) WARN_UNUSED;
 

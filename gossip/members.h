@@ -45,9 +45,10 @@ struct members_node {
     // The member has not sent an ack since our address changed, so each ping to it carries our alive record
     bool is_behind;
     bool confirmed;
-    uint64_t contact_ms;   // time of the member's last ack, to us or as reported by another member; 0 if none
-    uint64_t confirmed_ms; // time at which `confirmed` last became true
-    uint64_t unconfirmed_ms; // start of the current period in which `confirmed` is false
+    uint64_t contact_ms; // time of the member's last ack, to us or as reported by another member; 0 if none
+    // Time at which the member last went from unheard to known to be alive (`confirmed`)
+    uint64_t confirmed_ms;
+    uint64_t unconfirmed_ms; // time since which this node has been waiting to hear from the member
     uint32_t unanswered;     // consecutive unanswered probes
 
     // The following fields come from the newest alive or leave record that the member signed.
@@ -71,7 +72,8 @@ struct members_node {
     char version[NAME_SIZE];
     char zone_data[MEMBER_ZONE_DATA_SIZE]; // version of the time zone database, or "" if unknown
     struct member_zones zones;
-    struct address clone; // address of a second, passive machine with the member's key; ip_size is 0 if none
+    // Address of a second machine that has the member's key and stays passive; ip_size is 0 if there is none
+    struct address clone;
 
     // Signed suspicions that the member is dead, one per accuser. They refer to its current alive record.
     struct members_accusation accusations[SUSPICION_ACCUSER_COUNT_MAX];
@@ -89,15 +91,15 @@ struct members_node {
     uint64_t clock_since_ms; // pings sent before this time are not used as clock samples
     int64_t clock_before_ms; // last measured clock offset, kept across restarts of the member
     uint8_t free_slots;      // free run slots, from the member's last ping or ack
-    bool clock_doubted;      // the member's last ack reported an untrusted clock
+    bool clock_doubted;      // the member's last ack said that it does not trust its own clock
 
     // Fields private to gossip/.
     struct timers_entry timer;
-    enum members_state timer_state; // the member's state when `timer` was set
+    enum members_state timer_state; // the member's state at the time when `timer` was set
     // Time at which we last answered an outdated record from the member with a newer one
     uint64_t corrected_ms;
     uint32_t attempts; // pings since the last ack, used to rotate through the addresses
-    bool accusing;     // our suspicion of the member is waiting to be signed
+    bool accusing;     // our statement that the member may be dead is waiting to be signed
     bool changed;      // the member is in the `changes` list
     uint64_t digest;   // the member's contribution to the list's fingerprint
 };
@@ -116,7 +118,7 @@ struct members {
     struct timers timers;
 };
 
-// Initializes the list with only this node, alive and confirmed.
+// Initializes the member list with this node as its only member, known to be alive.
 void members_init(struct members *members, const struct node_id *self, uint64_t now_ms);
 void members_deinit(struct members *members);
 
@@ -137,7 +139,8 @@ bool members_is_counted(const struct members_node *node);
 // accepted.
 bool members_is_trusted(const struct members_node *node);
 
-// Returns the suspicion by `accuser` of the member's current version, or NULL.
+// Returns the signed statement by `accuser` that `node` may be dead, or NULL if there is none that refers to
+// the node's current alive record.
 const struct members_accusation *members_find_accusation(const struct members_node *node,
                                                          const struct node_id *accuser);
 void members_drop_accusations(struct members_node *node);
@@ -149,17 +152,18 @@ void members_move(struct members *members, struct members_node *node, enum membe
 // Records that the member sent an ack at `at_ms`, either to this node (`direct`) or to a trusted member.
 void members_confirm(struct members *members, struct members_node *node, uint64_t at_ms, bool direct,
                      uint64_t now_ms);
-// Clears `confirmed` and `answered`, after the member restarted or this node was suspended.
+// Forgets that the member has been heard from (clears `confirmed` and `answered`). Called after the member
+// restarted or this process was suspended.
 void members_unconfirm(struct members *members, struct members_node *node, uint64_t now_ms);
-// Updates the fingerprint and queues a change notification. Call after changing a field that affects digests
-// or ownership.
+// Updates the member list's fingerprint and queues a notification that `node` changed. Call after changing a
+// field that is part of the fingerprint or affects which node owns a job.
 void members_touch(struct members *members, struct members_node *node);
 
 // Pops the id of a changed member. Returns false if there is none.
 bool members_next_change(struct members *members, struct node_id *ret_id);
-// Returns a digest of the alive and suspect members: their ids, generations, addresses and the fields that
-// decide job ownership. The incarnation is left out, so that a missed refutation does not trigger
-// anti-entropy.
+// Returns a digest of the alive and suspect members: their ids, restart counters (generations), addresses and
+// the fields that decide job ownership. It leaves out the incarnation, the counter that a member raises to
+// refute a suspicion, so that missing such a refutation does not cause a sync.
 struct packet_fingerprint members_fingerprint(const struct members *members);
 
 // Returns the member's advertised probe interval, capped at MEMBERS_INTERVAL_MS_MAX.

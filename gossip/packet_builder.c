@@ -7,8 +7,10 @@
 #include <string.h>
 
 enum {
-    CORRECTION_MS = 200, // minimum interval between replies that give one member a newer record than it sent
-    WARNER_COUNT = 8,    // approximate number of nodes that warn a possible clone at a member's old address
+    CORRECTION_MS = 200, // minimum interval between our replies to outdated records from one member
+    // About this many nodes send a member's new record to its old address, in case a second machine with the
+    // same key is still running there
+    WARNER_COUNT = 8,
 };
 
 struct draft {
@@ -134,8 +136,9 @@ static bool accepts_rumors(const struct members *members, const struct members_n
            (node->reached.ip_size || (node->confirmed && !node->answered));
 }
 
-// Adds rumors to the packet, and any suspicion against the receiver so that the receiver can refute it. A
-// peer authenticated over a stream needs no verified address.
+// Adds queued gossip messages (rumors) to the packet. If the receiver is suspected of being dead, also adds
+// the suspicion so that the receiver can refute it. Rumors normally go only to verified addresses, but a peer
+// that is authenticated over a stream needs none.
 static void draft_piggyback(struct draft *draft, const struct members_node *node)
 {
     if (node->accusation_count)
@@ -233,7 +236,8 @@ void packet_builder_send_item(struct gossip *gossip, struct members_node *node, 
 }
 
 // Sends the newest record of member `about` to peer `to`. A peer that holds an outdated record about itself
-// may be a clone, so in that case the record goes to the address that its packet came from.
+// may be a second machine with the same key, so in that case the record goes to the address that the peer's
+// packet came from.
 void packet_builder_correct(struct gossip *gossip, const struct node_id *to, const struct members_node *about)
 {
     struct members_node *node = members_find(&gossip->members, to);

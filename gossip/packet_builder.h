@@ -11,7 +11,8 @@ enum {
     PACKET_BUILDER_PACKET_COUNT_MAX = 4, // maximum number of packets sent to one member in a row
     PACKET_BUILDER_FLOOD_ROUNDS =
         4, // extra sync rounds after a bulk update, to reach members that were missed
-    // The rounds of syncing start again if this many new records arrive within one round.
+    // While updates spread by syncing instead of gossip, the count of sync rounds restarts if this many new
+    // records arrive within one round.
     PACKET_BUILDER_FLOOD_COUNT = 16,
     PACKET_BUILDER_VOUCH_UNIT_MS = 100,
     // In a packet, a byte before each alive record says how long ago the sender heard from that member.
@@ -38,20 +39,22 @@ void packet_builder_send(struct gossip *gossip, const struct packet_builder_targ
 // Sends one item directly to a member, if its address is known.
 void packet_builder_send_item(struct gossip *gossip, struct members_node *node, uint8_t class,
                               struct bytes envelope);
-// Sends the newest claim of member `about` to the peer `to`, which has shown that it holds an older one.
+// Sends the newest signed record of member `about` to the peer `to`, which has shown that it holds an older
+// one.
 void packet_builder_correct(struct gossip *gossip, const struct node_id *to,
                             const struct members_node *about);
 // Sends a member's newest alive record to its previous address, so that a clone still running there learns
 // that another machine uses the same key.
 void packet_builder_warn(struct gossip *gossip, const struct members_node *node,
                          const struct address *before);
-// Sends all suspicions of a member that we consider dead to a peer that considers it alive.
+// Sends the signed suspicions against a member that we consider dead to the peer `to`, which still considers
+// that member alive.
 void packet_builder_accuse(struct gossip *gossip, const struct node_id *to, const struct members_node *about);
 // Sends queued rumors to random members. Returns true if some did not fit and there are members to send them
 // to.
 bool packet_builder_round(struct gossip *gossip);
-// Spreads a bulk update by anti-entropy with random members, which do the same in turn. Each node then
-// receives each record about once, whereas rumors would deliver it many times.
+// Spreads a large batch of updates by syncing with random members, which then do the same. Each node thus
+// receives each record about once, whereas gossip would deliver it many times.
 void packet_builder_flood(struct gossip *gossip);
 
 #endif

@@ -296,8 +296,8 @@ static void probe_one(struct probe *probe, struct probe_time time)
             continue;
         }
         struct members_node *node = members_find(probe->members, &probe->order[probe->order_next++]);
-        // Members that have not been heard from yet are skipped here. They are probed on a separate schedule
-        // (gossip/failure_detector.h).
+        // Members that have not been heard from yet are skipped here, because the failure detector probes
+        // them on a separate schedule (gossip/failure_detector.h).
         if (node && members_is_counted(node) && !members_is_self(probe->members, node) &&
             !probe_is_pending(probe, &node->id)) {
             probe_start(probe, node, PROBE_ROUND, time, NULL);

@@ -24,11 +24,14 @@ enum {
     PROBE_TIMEOUT_MS_MIN = 100, // lower bound of the direct ping timeout
     PROBE_INDIRECT_MS_MIN = 300,
     PROBE_PENDING_COUNT_MAX = 4096,
-    // Number of pings over a stream whose acks are still accepted after the probe has failed
+    // A ping sent over a stream may be answered after its probe has failed. This many such pings are
+    // remembered, so that their late acks still count.
     PROBE_LATE_COUNT_MAX = 16,
     PROBE_LAG_FACTOR = 8,     // timeouts are extended by this multiple of the local event loop lag
     PROBE_LAG_HALF_MS = 1000, // the recorded event loop lag is halved after this time
-    PROBE_EXTEND_MS = 10000,  // older probes are not extended, so a lagging node still detects failures
+    // Probes older than this get no extra time when our event loop lags, so that a lagging node still detects
+    // failures
+    PROBE_EXTEND_MS = 10000,
 };
 
 enum probe_kind { PROBE_ROUND, PROBE_CHECK, PROBE_CONTACT };
@@ -60,7 +63,7 @@ struct probe_action {
     uint32_t sequence;      // for PROBE_PING, PROBE_PING_REQ and PROBE_STREAM
     uint16_t wait_ms;       // for PROBE_PING_REQ: how long we wait for the member that pings on our behalf
     struct address address; // for PROBE_PING
-    bool is_retry;          // for PROBE_PING: this is the retry and must be small
+    bool is_retry;          // for PROBE_PING: this ping is a retry and must be sent as a small packet
     enum probe_kind probe;  // for PROBE_FAILED: kind of the failed probe
     struct buffer suspicions[PROBE_HELPER_COUNT]; // for PROBE_FAILED; the caller must free them
     size_t suspicion_count;
@@ -117,7 +120,8 @@ void probe_cancel(struct probe *probe, const struct node_id *target);
 // Cancels the pending probe of `target` unless it was sent to `address`.
 void probe_cancel_elsewhere(struct probe *probe, const struct node_id *target, const struct address *address);
 bool probe_is_pending(const struct probe *probe, const struct node_id *target);
-// Inserts a new member at a random position in the rest of the current round.
+// Inserts a new member at a random position among the members that are still to be probed in the current
+// round.
 void probe_insert(struct probe *probe, const struct node_id *id);
 // Records that the local event loop was `lag_ms` late.
 void probe_lag(struct probe *probe, uint64_t lag_ms, uint64_t now_ms);
@@ -126,7 +130,7 @@ void probe_lag(struct probe *probe, uint64_t lag_ms, uint64_t now_ms);
 void probe_extend(struct probe *probe, uint64_t now_ms);
 // Cancels all pending probes without reporting failures, for example after a suspension.
 void probe_cancel_all(struct probe *probe, uint64_t now_ms);
-// Reports that a ping could not be sent, so that the indirect phase starts immediately.
+// Reports that a ping to `target` could not be sent, so that other members are asked to ping it immediately.
 void probe_send_failed(struct probe *probe, const struct node_id *target, uint64_t now_ms);
 
 // Repeats the pending probe of `target`, if any, over a stream. Called when the member pings us that way.
@@ -137,7 +141,7 @@ struct probe_success {
     int64_t sent_wall_ms;
     struct address pinged; // the address that the answered ping was sent to
     bool was_large;        // the first ping was large
-    bool is_large_lost;    // only the small retry was answered
+    bool is_large_lost;    // the large ping was lost, and only its small retry was answered
 };
 
 // Records that the ping with this sequence number was sent as a large packet.

@@ -27,7 +27,7 @@ struct rendezvous_place {
 };
 
 struct rendezvous_place rendezvous_draw(const struct hash *job, const struct rendezvous_node *node);
-// Returns the weighted score. Higher scores rank first.
+// Returns the weighted hash score of one node for one job. The node with the highest score ranks first.
 uint64_t rendezvous_score(const struct rendezvous_place *place);
 // Compares two nodes for one job. Returns <0 if `left` ranks first. Equal scores are decided by the higher
 // hash value, then by the lower node id.

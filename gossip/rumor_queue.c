@@ -24,9 +24,9 @@ static bool is_unsent_urgent(const struct rumor *rumor)
     return rumor->urgent && !rumor->sends;
 }
 
-// Finds where to insert `rumor`: returns the next newer entry, or NULL if it is the newest. The search starts
-// at the last insertion because rumors are usually relinked in order; starting at the head could pass
-// thousands of entries.
+// Finds where to insert `rumor` in a list sorted by age: returns the next newer entry, or NULL if `rumor` is
+// the newest. The search starts at the previous insertion, because rumors usually move between lists in
+// order, and a search from the head could visit thousands of entries.
 static struct rumor *find_newer(const struct rumor_list *list, const struct rumor *rumor)
 {
     struct rumor *newest = list->newest, *newer = list->last;
@@ -270,7 +270,8 @@ static void pick_group(struct pick *pick, enum rumor_group group, size_t reserve
     }
 }
 
-// Drops the rumors that have reached the retransmit limit, which falls when the fleet shrinks.
+// Drops the rumors that have been sent at least `sends_needed` times. That limit falls when the fleet
+// shrinks.
 static void drop_exhausted(struct rumors *rumors, unsigned sends_needed)
 {
     for (size_t group = 0; group < RUMOR_GROUP_COUNT; group++)

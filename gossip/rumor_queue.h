@@ -11,7 +11,8 @@
 
 #include "proto/peer/gossip_packet.h"
 
-// Classes below RUMOR_APP belong to membership. Application classes start at RUMOR_APP.
+// Types of gossip messages (rumors). Values below RUMOR_APP are for the membership protocol; the application
+// uses RUMOR_APP and above.
 enum rumor_class { RUMOR_ALIVE = 1, RUMOR_LEAVE, RUMOR_SUSPICION, RUMOR_APP = 16 };
 
 enum {
@@ -20,10 +21,11 @@ enum {
 };
 
 enum {
-    // One byte is reserved for the age that precedes an alive record in a packet
+    // Largest rumor. One byte of a packet item is reserved, because an alive record is prefixed with how long
+    // ago the sender heard from that member.
     RUMOR_SIZE_MAX = PACKET_ITEM_SIZE_MAX - 1,
-    // With more application rumors than this queued, updates spread by anti-entropy instead
-    // (packet_builder_flood).
+    // If more application rumors than this are queued, updates are spread by syncing with peers instead of by
+    // gossip (packet_builder_flood).
     RUMOR_FLOOD_COUNT = 256,
     RUMOR_COUNT_MAX = 8192, // when the queue is full, the most-sent rumor is evicted
     RUMOR_SENDS_MAX = 32,
@@ -38,8 +40,8 @@ struct rumor {
     struct buffer data;    // owned
     uint64_t added_ms;
     unsigned sends;
-    uint64_t serial;             // sequence number in order of insertion
-    uint64_t pick;               // value of rumors.picks when the rumor was last selected
+    uint64_t serial; // sequence number in order of insertion
+    uint64_t pick;   // value of the counter rumors.picks when this rumor was last put into a packet
     struct rumor *newer, *older; // links in its rumor_list
 };
 
@@ -47,7 +49,7 @@ enum rumor_group { RUMOR_GROUP_URGENT, RUMOR_GROUP_ALIVE, RUMOR_GROUP_APP, RUMOR
 
 struct rumor_list { // list of the rumors that have the same priority group and the same send count
     struct rumor *newest, *oldest;
-    struct rumor *last; // most recently linked rumor, used as an insertion hint; may be NULL
+    struct rumor *last; // the rumor inserted last, where the search for the next position starts; may be NULL
 };
 
 struct rumors {
@@ -68,7 +70,8 @@ struct rumor_input {
     struct bytes data;   // copied; at most RUMOR_SIZE_MAX
     struct node_id from; // peer that sent us the rumor, or zero if it originated here
     bool urgent;         // send the rumor immediately instead of waiting for the next gossip round
-    bool is_vital; // gossip the rumor even during a bulk sync, because anti-entropy would not deliver it
+    // Gossip this rumor even while other updates are spread by syncing, because a sync would not deliver it
+    bool is_vital;
 };
 
 void rumor_deinit(struct rumors *rumors);
@@ -76,9 +79,11 @@ void rumor_deinit(struct rumors *rumors);
 // RUMOR_KNOWN.
 int rumor_add(struct rumors *rumors, const struct rumor_input *input, uint64_t now_ms);
 void rumor_remove(struct rumors *rumors, uint8_t class, const struct hash *key);
-// Removes all suspicions of `target`, after a newer claim has made them obsolete.
+// Removes all queued suspicions of `target`, after a newer record signed by that member has made them
+// obsolete.
 void rumor_remove_suspicions(struct rumors *rumors, const struct node_id *target);
-// Counts the receipt of a queued rumor as one send, since it shows that the rumor is already spreading.
+// Called when a peer sends us a rumor that is already queued here. Counts this as one of our own sends,
+// because it shows that the rumor is already spreading.
 void rumor_received(struct rumors *rumors, uint8_t class, const struct hash *key);
 void rumor_drop_app(struct rumors *rumors); // Drops all application rumors except those marked `is_vital`.
 void rumor_expire(struct rumors *rumors, uint64_t now_ms);
@@ -86,8 +91,9 @@ struct rumor *rumor_find(const struct rumors *rumors, uint8_t class, const struc
 // Builds the key of a membership rumor: the member's id, followed by the accuser's id for a suspicion.
 struct hash rumor_key(const struct node_id *about, const struct node_id *by);
 
-// Returns the retransmit limit: 4 * ceil(log10(live_count + 1)), at least 8 (a member is missed with
-// probability e^-sends), but at most three per other member.
+// Returns how many times each rumor is sent before it is dropped: 4 * ceil(log10(live_count + 1)), but at
+// least 8, because a member misses the rumor with probability e^-sends. In a small fleet the result is
+// limited to three sends per other member.
 unsigned rumor_sends_needed(size_t live_count);
 
 struct rumor_plan {

@@ -32,12 +32,14 @@ struct gossip {
 
     // How many more runs this node can start, encoded as in proto/peer/gossip_packet.h; 0 if not sent
     uint8_t load;
-    struct packet_summary summary; // local digests, except the member digest, which is read on demand
-    uint64_t round_ms;             // time of the next gossip round
-    uint64_t pushed_ms;            // time at which urgent rumors were last sent outside a regular round
-    uint64_t pushed_serial;        // value of rumors.urgent_serial when urgent rumors were last sent
-    unsigned flood_rounds;         // remaining rounds in which anti-entropy replaces rumors
-    // Updates since the last round that were not gossiped, because anti-entropy spreads them
+    // Digests of this node's data that peers compare with theirs. The digest of the member list is computed
+    // when needed instead.
+    struct packet_summary summary;
+    uint64_t round_ms;      // time of the next gossip round
+    uint64_t pushed_ms;     // time at which urgent rumors were last sent outside a regular round
+    uint64_t pushed_serial; // value of rumors.urgent_serial when urgent rumors were last sent
+    unsigned flood_rounds;  // remaining rounds in which updates spread by syncing instead of gossip
+    // Number of updates since the last round that were not gossiped, because syncing with peers spreads them
     size_t unsent_count;
     bool has_more;       // some urgent rumors did not fit into the last packets
     uint64_t contact_ms; // next time to contact a dead member and a seed
@@ -47,8 +49,10 @@ struct gossip {
 
     uint64_t
         introducer_ms; // next time to ask for a member list during startup (gossip/bootstrap_introducers.h)
-    struct node_id inviter; // first peer to send a member list while we knew few members, or zero
-    size_t admitted_count;  // number of admitted nodes, including those never seen
+    // First peer that sent us a member list while we knew few members (normally the node that invited us), or
+    // zero
+    struct node_id inviter;
+    size_t admitted_count;  // number of nodes that have joined the fleet, including those never seen
     size_t start_count;     // members that joined or restarted since this process started
     uint64_t last_start_ms; // time at which we last learned that a member joined or restarted
     uint64_t listed_ms;     // time at which the first member list arrived, or 0 if none has
@@ -66,7 +70,8 @@ struct gossip {
     bool is_signing;    // an alive record is being signed
     uint64_t sign_ms;   // time to sign the next alive record, or UINT64_MAX if none is needed
     uint64_t signed_ms; // time at which signing was last requested
-    // Peers that told us that we are suspected. They are sent our refutation directly.
+    // Peers that told us that this node is suspected of being dead. Our new alive record, which refutes this,
+    // is sent to them directly.
     struct node_id accusers[STATE_ACCUSER_COUNT_MAX];
     size_t accuser_count;
 };

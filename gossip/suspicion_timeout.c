@@ -25,7 +25,8 @@ size_t suspicion_accusers_needed(size_t live_others)
 
 uint64_t suspicion_timeout_ms(uint64_t minimum_ms, size_t accusers, size_t needed)
 {
-    // Fraction of the way from maximum to minimum, in thousandths: ln(accusers) / ln(needed).
+    // How far the timeout has fallen from its maximum towards its minimum, in thousandths. It is ln(accusers)
+    // / ln(needed), where `accusers` members suspect the node and `needed` of them give the minimum.
     static const uint64_t fallen[SUSPICION_ACCUSER_COUNT_MAX + 1][SUSPICION_ACCUSER_COUNT_MAX + 1] = {
         [1] = {0, 1000, 1000, 1000},
         [2] = {0, 0, 1000, 1000},

@@ -11,15 +11,16 @@
 #include "proto/base/base.h"
 
 enum {
-    SUSPICION_ACCUSER_COUNT_MAX = 3, // further accusers do not shorten the timeout
+    SUSPICION_ACCUSER_COUNT_MAX = 3, // suspicions by more members do not shorten the timeout further
     SUSPICION_MAX_FACTOR = 6,        // ratio of the longest suspicion timeout to the shortest
 };
 
-// Returns the minimum timeout: 2 s for up to 8 live members, 4.4 s for 100, 6.5 s for 1,000 and 8.5 s for
-// 10,000.
+// Returns the shortest time that a suspected member gets to prove that it is alive: 2 s for up to 8 live
+// members, 4.4 s for 100, 6.5 s for 1,000 and 8.5 s for 10,000.
 uint64_t suspicion_minimum_ms(size_t member_count);
 size_t suspicion_accusers_needed(size_t live_others);
-// Returns the timeout, measured from the first suspicion. Requires accusers >= 1.
+// Returns how long after the first suspicion a member is declared dead. `accusers` is the number of members
+// that suspect it and must be at least 1.
 uint64_t suspicion_timeout_ms(uint64_t minimum_ms, size_t accusers, size_t needed);
 
 #endif

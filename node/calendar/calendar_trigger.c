@@ -106,7 +106,8 @@ uint64_t trigger_count_between(const struct trigger *trigger, int64_t after_ms, 
     uint64_t count = MIN_OF(count_between(trigger, low_ms, high_ms), max);
     if (!count)
         return 0;
-    // Binary search for the last counted due time, which is where the count first reaches `count`.
+    // Find the last of the counted due times by binary search. It is the earliest time by which `count` due
+    // times have passed.
     int64_t start_ms = low_ms;
     while (high_ms - low_ms > 1) {
         int64_t middle_ms = low_ms + (high_ms - low_ms) / 2;

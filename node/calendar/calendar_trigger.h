@@ -26,7 +26,8 @@ enum trigger_outcome {
 struct trigger_source {
     enum trigger_kind kind;
     const char *expression; // for cron triggers: the expression; column numbers in errors refer to it
-    // For cron triggers: "namespace/name", which is hashed to choose the values of H; may be NULL
+    // For cron triggers: the job's "namespace/name", whose hash chooses the value of each H in the
+    // expression; may be NULL
     const char *job_name;
     uint64_t period_ms; // for `every` triggers: the interval
     int64_t anchor_ms;  // for `every` triggers: any one due time; the others are whole intervals away from it

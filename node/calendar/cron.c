@@ -9,9 +9,9 @@ enum {
     MINUTE_S = 60,
 };
 
-// State of a search for an expression's due times in a time zone. It caches the last match: no local time in
-// [from_s, found_s) matches. The search visits the periods between UTC offset changes one by one, and most of
-// them would otherwise find the same match again.
+// State of a search for the times at which a cron expression fires in a time zone. The search looks
+// separately at each period between two changes of the UTC offset. The last match is cached (no local time in
+// [from_s, found_s) matches), because most periods would otherwise find the same match again.
 struct walk {
     const struct cron *cron;
     const struct zone *zone;
@@ -125,8 +125,8 @@ static bool next_match(struct walk *walk, int64_t local_s, int64_t *ret)
     return true;
 }
 
-// Returns true if the job fires at the start of the period because the DST jump there skips a matching local
-// time.
+// Returns true if `period` begins with a DST jump that skips a local time matching the expression, so that
+// the job fires at the moment of the jump instead.
 static bool gap_fires(struct walk *walk, const struct zone_period *period)
 {
     int64_t local_s;
@@ -136,8 +136,8 @@ static bool gap_fires(struct walk *walk, const struct zone_period *period)
            local_s < period->start_s + period->utc_offset_s;
 }
 
-// Returns the local time at which to start searching from `at_s`, excluding repeated times that must not fire
-// again.
+// Returns the local time at which a search from the instant `at_s` should start. If the clock was just set
+// back, this skips the repeated local times at which the job must not fire a second time.
 static int64_t first_local(const struct walk *walk, const struct zone_period *period, int64_t at_s)
 {
     int64_t local_s = at_s + period->utc_offset_s;
@@ -176,8 +176,8 @@ bool cron_next(const struct cron *cron, const struct zone *zone, struct trigger_
     int64_t match_s, due_s;
     struct zone_period period = zone_period_at(zone, at_s);
     while (at_s <= LIMIT_WALL_MS_MAX / 1000) {
-        // UTC offsets are bounded, so nothing is due long before the next matching local time. For 29
-        // February this skips years of zone transitions.
+        // Skip ahead to shortly before the next matching local time. The job cannot be due earlier, because a
+        // UTC offset is at most ZONE_OFFSET_S_MAX. For 29 February this skips years of DST changes.
         if (!next_match(&walk, at_s - ZONE_OFFSET_S_MAX, &match_s))
             return false;
         at_s = MAX_OF(at_s, match_s - ZONE_OFFSET_S_MAX);
@@ -259,8 +259,8 @@ uint64_t cron_count(const struct cron *cron, const struct zone *zone, struct tri
         int64_t stop_s = MIN_OF(end_s, period.end_s);
         int64_t local_s = first_local(&walk, &period, at_s);
         if (at_s == period.start_s && gap_fires(&walk, &period)) {
-            // Count the run at the DST jump once, even if the time right after the jump also matches the
-            // expression.
+            // Count the run that DST moved to the moment of the jump. Then skip that second, so that it is
+            // not counted again if it also matches the expression.
             count++;
             local_s++;
         }

@@ -34,13 +34,15 @@ struct cron {
     uint64_t minutes;
     uint32_t hours;
     struct cron_days days;
-    bool is_real_time; // the hour field is a wildcard, so the DST rules do not apply
-    bool is_hashed;    // contains an H, which stands for a value hashed from the job name
-    bool has_tilde;    // a hashed value was written as ~ (OpenBSD syntax) instead of H
+    // The hour field is a wildcard, so the job fires whenever the clock shows a matching time, even around a
+    // DST change
+    bool is_real_time;
+    bool is_hashed; // contains an H, which stands for a value hashed from the job name
+    bool has_tilde; // a hashed value was written as ~ (OpenBSD syntax) instead of H
 };
 
-// Parses a cron expression. `job_name` ("namespace/name") is hashed to choose the values of H. Returns false
-// and fills *ret_error if the text is invalid or can never match.
+// Parses a cron expression. The hash of `job_name` ("namespace/name") chooses the value of each H in the
+// expression. Returns false and fills *ret_error if the text is invalid or can never match.
 bool cron_parse(const char *text, const char *job_name, struct cron *ret,
                 struct trigger_error *ret_error) WARN_UNUSED;
 

@@ -44,7 +44,8 @@ struct cron_days {
 uint32_t cron_days_of_month(const struct cron_days *days, int32_t length, int32_t first_weekday);
 // Returns true if some month of some year has a matching day.
 bool cron_days_can_match(const struct cron_days *days);
-// Returns true if the two day fields are combined with OR (Vixie's rule).
+// Returns true if a day needs to match only one of the day-of-month and day-of-week fields, as in Vixie cron
+// when both are restricted.
 bool cron_days_is_either(const struct cron_days *days);
 
 #endif

@@ -227,7 +227,7 @@ static bool choose(struct parser *parser, int32_t first, int32_t last, bool has_
     return true;
 }
 
-// Parses the text after an H.
+// Parses the rest of a hashed value, such as H(0-29)/10, after its H.
 static bool read_hashed(struct parser *parser, struct cron_field *field)
 {
     int32_t first = parser->rules->low, last = first + parser->rules->count - 1;
@@ -236,7 +236,8 @@ static bool read_hashed(struct parser *parser, struct cron_field *field)
            choose(parser, first, last, has_range, field);
 }
 
-// Parses the text after a ~. `has_first` is true if `first` was written before it.
+// Parses the rest of a hashed value in OpenBSD syntax, such as 0~29, after its ~. `has_first` is true if the
+// number `first` was written before the ~.
 static bool read_tilde(struct parser *parser, int32_t first, bool has_first, struct cron_field *field)
 {
     int32_t last = parser->rules->low + parser->rules->count - 1;
@@ -247,7 +248,7 @@ static bool read_tilde(struct parser *parser, int32_t first, bool has_first, str
     return choose(parser, first, last, has_first || has_last, field);
 }
 
-// Parses the text after an L in the day-of-month field.
+// Parses the rest of a day counted from the end of the month, such as L-3 or LW, after its L.
 static bool read_from_end(struct parser *parser, struct cron_field *field)
 {
     int32_t before = 0;
@@ -261,7 +262,8 @@ static bool read_from_end(struct parser *parser, struct cron_field *field)
     return true;
 }
 
-// Parses an optional W, L or # after a value. Sets *ret_done if there was one.
+// Parses an optional suffix after a day value, as in 15W (nearest workday), 5L (last Friday) or 5#3 (third
+// Friday). Sets *ret_done if there was one.
 static bool read_suffix(struct parser *parser, int32_t value, struct cron_field *field, bool *ret_done)
 {
     int32_t nth;

@@ -45,7 +45,7 @@ struct cron_field {
     uint8_t nth_weekdays[CRON_DAYS_NTH_MAX];
     bool has_star;        // contains * or ?
     bool is_hashed;       // contains H or ~
-    bool has_hashed_step; // contains H/n without a range, which acts like a shifted */n
+    bool has_hashed_step; // contains H/n without a range, which means every nth value from a hashed start
     bool has_tilde;
     bool has_plus;
 };

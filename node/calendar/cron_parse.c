@@ -78,7 +78,8 @@ static bool fail_never(const struct cron_days *days, size_t column, struct trigg
             ret_error, column, "never fires: the given %s %s at most %d days, so there is no day %d",
             is_one ? "month" : "months", is_one ? "has" : "have", (int)length, __builtin_ctz(numbers));
     return trigger_error_set(
-        ret_error, column, "never fires: the given %s %s at most %d days, so no day is %d before the last",
+        ret_error, column,
+        "never fires: the given %s %s at most %d days, so no day is %d days before the last",
         is_one ? "month" : "months", is_one ? "has" : "have", (int)length, __builtin_ctz(before));
 }
 
@@ -88,8 +89,8 @@ static bool check_count(const char *text, const struct cron_field_text *spans, s
     bool is_over = count == SPAN_COUNT_MAX;
     if (is_over || count < CRON_FIELD_COUNT - 1)
         return trigger_error_set(ret_error, is_over ? spans[count - 1].start + 1 : strlen(text) + 1,
-                                 "%s fields; expected 5 (minute, hour, day of month, month, day of week), "
-                                 "6 (second first) or 7 (then * for the year)",
+                                 "%s fields; expected 5 (minute, hour, day of month, month, day of week), 6 "
+                                 "(with seconds first) or 7 (with * for the year last)",
                                  is_over ? "too many" : "too few");
     if (count <= YEAR_INDEX)
         return true;

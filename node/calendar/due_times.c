@@ -6,7 +6,8 @@
 #include "proto/reason/reason.h"
 
 struct blackout {
-    struct trigger *starts; // owned; recurring start times, or NULL for a single blackout at from_ms
+    // Owned; when a recurring blackout starts, or NULL for a one-time blackout that starts at from_ms
+    struct trigger *starts;
     int64_t from_ms;
     int64_t length_ms;
 };
@@ -203,7 +204,8 @@ const struct trigger *due_trigger(const struct due *due)
     return due->trigger;
 }
 
-// Finds the latest start of this blackout whose window contains `at_ms`. Returns false if there is none.
+// Finds the latest start of this blackout, which may recur, such that the blackout is still in effect at
+// `at_ms`. Returns false if there is none.
 static bool last_start_ms(const struct blackout *blackout, int64_t at_ms, int64_t *ret_start_ms)
 {
     int64_t start_ms = blackout->from_ms;

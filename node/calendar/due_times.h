@@ -40,8 +40,9 @@ bool due_needs_zone(const struct definition *definition);
 // Finds the first due time after `after_ms`. Returns false if there is none.
 bool due_next(const struct due *due, int64_t after_ms, int64_t *ret_due_ms);
 bool due_is(const struct due *due, int64_t due_ms);
-// These work like trigger_period_ms() and trigger_count_between(), but the count leaves out due times beyond
-// the job's `not_before`, `not_after` and `count` limits.
+// These return the interval between the job's due times and the number of due times in a span, like
+// trigger_period_ms() and trigger_count_between(). The count leaves out due times beyond the job's
+// `not_before`, `not_after` and `count` limits.
 int64_t due_period_ms(const struct due *due, int64_t around_ms);
 uint64_t due_count_between(const struct due *due, int64_t after_ms, int64_t until_ms, uint64_t max,
                            int64_t *ret_last_ms);
@@ -49,12 +50,12 @@ uint64_t due_count_between(const struct due *due, int64_t after_ms, int64_t unti
 // limits.
 const struct trigger *due_trigger(const struct due *due);
 
-// Returns true if `at_ms` is in a blackout, and sets *ret_end_ms to the latest end of the blackouts that
-// contain it.
+// Returns true if `at_ms` is in a blackout (a period in which the job must not start). Sets *ret_end_ms to
+// the latest end of the blackouts that contain that time.
 bool due_is_blacked_out(const struct due *due, int64_t at_ms, int64_t *ret_end_ms);
 
-// Returns true if `at_ms` is in a blackout, and sets *ret_start_ms to the earliest start of the blackouts
-// that contain it.
+// Returns true if `at_ms` is in a blackout (a period in which the job must not start). Sets *ret_start_ms to
+// the earliest start of the blackouts that contain that time.
 bool due_blackout_start(const struct due *due, int64_t at_ms, int64_t *ret_start_ms);
 // Finds the next start of a blackout after `after_ms`. Returns false if there is none.
 bool due_next_blackout(const struct due *due, int64_t after_ms, int64_t *ret_start_ms);

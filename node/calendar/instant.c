@@ -89,7 +89,7 @@ static bool read_time(struct parser *parser, int64_t *ret_ms)
     if (consume(parser, ':')) {
         if (strncmp(parser->text + parser->at, "60", 2) == 0)
             return trigger_error_set(parser->error, parser->at + 1,
-                                     "leap seconds are not supported; write 59");
+                                     "leap seconds are not supported; use 59 for the seconds");
         if (!read_number(parser, 2, 0, 59, &second))
             return false;
         if (consume(parser, '.') && !read_fraction(parser, &ms))

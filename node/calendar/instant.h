@@ -12,11 +12,13 @@
 #include "proto/base/time_text.h"
 
 struct instant {
-    // Unix time; if DST skips the local time, the end of the jump; if DST repeats it, the first occurrence
+    // Unix time in ms. For a local time that DST skips, this is the moment of the jump; for one that DST
+    // repeats, the first occurrence.
     int64_t ms;
-    int64_t other_ms;          // the second occurrence in a DST overlap; otherwise equal to `ms`
-    enum zone_local_kind kind; // always ZONE_UNIQUE for a text with an offset
-    int64_t local_s;           // the local time as written, in seconds since 1970-01-01T00:00:00
+    int64_t other_ms; // if DST repeats the local time, its second occurrence; otherwise equal to `ms`
+    // Whether DST skips or repeats the local time; ZONE_UNIQUE if the text has an offset
+    enum zone_local_kind kind;
+    int64_t local_s; // the local time as written, in seconds since 1970-01-01T00:00:00
 };
 
 bool instant_parse(const char *text, const struct zone *zone, struct instant *ret,

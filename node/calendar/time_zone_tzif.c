@@ -14,7 +14,8 @@ enum {
     TYPE_SIZE = 6,
     // Transitions to scan linearly before using a binary search; about 18 months in most zones
     FORWARD_STEPS = 3,
-    // First year for which transitions are generated if a zone has a rule but no table
+    // First year for which DST transitions are generated if the zone file has only a POSIX TZ rule and lists
+    // no transitions
     UNROLLED_YEAR_MIN = 1968,
     UNROLLED_YEAR_MAX = 2500,
     UNROLLED_COUNT_MAX = 2 * (UNROLLED_YEAR_MAX - UNROLLED_YEAR_MIN + 2),
@@ -191,7 +192,8 @@ static void rule_unroll(const struct zone_rule *rule, int64_t last_s, struct zon
             transition_add(zone, boundaries[i].at_s, boundaries[i].type);
 }
 
-// Reads the footer, a POSIX TZ rule between two newlines. If the rule is empty, the table is not extended.
+// Reads the footer of a TZif file, a POSIX TZ rule between two newlines, and adds the future transitions that
+// the rule defines. An empty rule adds none.
 static int footer_read(struct reader *reader, int64_t last_s, struct zone *zone)
 {
     struct bytes rest = reader->rest;
@@ -252,7 +254,7 @@ const char *zone_outcome_text(int outcome)
         [ZONE_TRUNCATED] = "the zone file is truncated",
         [ZONE_MALFORMED] = "the zone file is corrupt",
         [ZONE_LEAP_SECONDS] =
-            "the zone file counts leap seconds, which unix time does not (use the name without right/)",
+            "the zone file counts leap seconds, but Unix time does not (omit the right/ prefix)",
         [ZONE_BAD_RULE] = "the TZ rule at the end of the zone file is invalid",
     };
     return TEXT_AT(TEXTS, outcome, "the zone file is fine");
@@ -314,7 +316,8 @@ static size_t count_until(const struct zone *zone, int64_t unix_s)
     return low;
 }
 
-// Returns the time type of a period. Period 0 precedes the first transition; each transition starts the next.
+// Returns the UTC offset, DST flag and abbreviation of the period with this index. Period 0 precedes the
+// zone's first transition, and each transition starts the next period.
 static const struct zone_offset *period_type(const struct zone *zone, size_t index)
 {
     return &zone->types[index ? zone->transitions[index - 1].type : zone->first_type];

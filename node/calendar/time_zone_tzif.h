@@ -55,9 +55,10 @@ enum zone_local_kind {
     ZONE_OVERLAP, // the local time occurs twice because the clock was set back
 };
 
-// The Unix times that correspond to a local time. `first_s` uses the UTC offset before the transition and
-// `second_s` the offset after it. If the local time occurs twice, they are the two occurrences, in order. If
-// it is skipped, first_s is after the jump and second_s before it. Otherwise they are equal.
+// The Unix times that correspond to a local time near a clock change. `first_s` uses the UTC offset before
+// the change and `second_s` the offset after it. If the local time occurs twice, they are its two
+// occurrences, in order. If the local time is skipped, `first_s` is after the jump and `second_s` before it.
+// Otherwise they are equal.
 struct zone_local {
     enum zone_local_kind kind;
     int64_t first_s;

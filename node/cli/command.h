@@ -75,8 +75,9 @@ const char *command_find_heading(const struct command_table *table, const struct
 const struct command_option *command_option_at(const struct command *command, size_t index);
 // Returns true if `name` is the option's name or alias.
 bool command_option_is_named(const struct command_option *option, struct bytes name);
-// Finds "--name" or "--name=value" among the options of `command` (may be NULL) and the global ones. Prefixes
-// are not accepted, because a new option could change what a prefix in a script means.
+// Finds "--name" or "--name=value" among the options of `command` (may be NULL) and the global ones.
+// Abbreviated names are not accepted, because adding an option could change what an abbreviation in a script
+// means.
 const struct command_option *command_find_option(const struct command *command, const char *word);
 // Returns the help line with the default and the alias added. The caller frees it.
 char *command_option_describe(const struct command_option *option);

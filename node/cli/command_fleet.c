@@ -1,4 +1,4 @@
-// The command table: nodes, keys and the agent.
+// The part of the command table with the commands that manage nodes, keys and the agent.
 #include "node/cli/command_group.h"
 #include "node/cli/commands.h"
 #include "proto/base/limits.h"
@@ -24,7 +24,7 @@ static const struct command_option AGENT[] = {
     {"advertise", "HOST:PORT", .help = "the address at which other nodes can reach this one",
      .default_text = "the listen addresses", .is_repeatable = true},
     {"seed", "HOST:PORT",
-     .help = "a node to contact when the known addresses no longer work; a host name is best",
+     .help = "a node to contact when the known addresses no longer work; preferably a host name",
      .is_repeatable = true},
     {"no-beacon", NULL, .help = "never search the local network for other nodes when they are unreachable"},
     {"http", "[ADDR:]PORT",
@@ -37,8 +37,8 @@ static const struct command_option AGENT[] = {
      .help = "a policy file that restricts what jobs may do on this node, in addition to "
              "/etc/katydid/policy"},
     {"group", "NAME",
-     .help = "let the users of this Unix group read from this agent and make the changes that their own "
-             "keys allow"},
+     .help =
+         "let members of this Unix group query this agent and make the changes that their own keys allow"},
     {"slots", "N", .help = "maximum number of concurrent runs on this node",
      .default_text = "4 per CPU core"},
     {"resource", "K=V",
@@ -55,7 +55,7 @@ static const struct command_option INVITE[] = {
     {"uses", "N", .help = "how many nodes may join with the token", .default_text = "1"},
     {"expires", "DUR", .help = "how long the token is valid", .default_text = "24h"},
     {"replace", "NODE",
-     .help = "the new node replaces this one and inherits its name, labels and pinned jobs"},
+     .help = "make the new node replace NODE and inherit its name, labels and pinned jobs"},
     {"list", NULL, .help = "list the tokens that are still valid instead of creating one"},
     {"revoke", NULL, .help = "revoke all valid tokens instead of creating one"},
 };
@@ -70,7 +70,7 @@ static const struct command_option JOIN[] = {
 };
 
 static const struct command_option DRAIN[] = {
-    {"undo", NULL, .help = "accept work again"},
+    {"undo", NULL, .help = "let the node accept work again"},
     {"now", NULL,
      .help = "return immediately instead of waiting until the node has handed over its jobs and finished its "
              "runs"},
@@ -114,14 +114,14 @@ static const struct command_option KEY[] = {
      .is_repeatable = true},
     {"label", "K=V", .help = "grant: allow only nodes with this label", .default_text = "all",
      .is_repeatable = true},
-    {"expires", "TIME", .help = "grant: when the permission ends", .default_text = "never"},
+    {"expires", "TIME", .help = "grant: when the permission expires", .default_text = "never"},
     {"adopt", NULL, .help = "revoke: re-sign the operator's jobs with your key so that they keep running"},
     {"root", "FILE", .help = "grant, revoke: the root key", .default_text = "root.key in your key directory"},
 };
 
 static const struct command_option BACKUP[] = {
     {"history", NULL, .help = "include run history and output"},
-    {"no-key", NULL, .help = "leave out your operator key; `init --from` will then need one"},
+    {"no-key", NULL, .help = "leave out your operator key; `init --from` will then need a separate key file"},
     {"passphrase-file", "FILE",
      .help = "read the passphrase from the first line of this file instead of prompting"},
 };
@@ -167,11 +167,11 @@ static const struct command COMMANDS[] = {
     COMMAND("drain", commands_drain, "", 0, 0, "move this node's jobs to other nodes and accept no new work",
             .example = "drain", COMMAND_OPTIONS(DRAIN),
             .details = "Waits until the node owns no jobs and its runs have finished."),
-    COMMAND("clock", commands_clock, "[trust]", 0, 1, "show the accuracy of this node's clock, or trust it",
-            .example = "clock trust", COMMAND_OPTIONS(CLOCK),
-            .details =
-                "Use `clock trust` on a machine that has no time source but whose clock you know to be "
-                "correct."),
+    COMMAND(
+        "clock", commands_clock, "[trust]", 0, 1, "show this node's clock accuracy, or mark it as trusted",
+        .example = "clock trust", COMMAND_OPTIONS(CLOCK),
+        .details = "Use `clock trust` on a machine that has no time source but whose clock you know to be "
+                   "correct."),
     COMMAND("leave", commands_leave, "", 0, 0, "remove this node from the fleet for good and stop its agent",
             .example = "leave --erase", COMMAND_OPTIONS(LEAVE)),
     COMMAND("expel", commands_expel, "NODE", 1, 1, "remove a lost or stolen node from the fleet for good",
@@ -186,7 +186,7 @@ static const struct command COMMANDS[] = {
         COMMAND_OPTIONS(KEY),
         .details =
             "A new operator runs `key request NAME`, which creates a key and a request. The holder of the "
-            "root key approves the request with `key grant`, optionally with limits."),
+            "root key approves the request with `key grant`, optionally with restricted permissions."),
     COMMAND("backup", commands_backup, "[FILE]", 0, 1, "write an encrypted backup of the fleet",
             .example = "backup home.katydid --history", COMMAND_OPTIONS(BACKUP),
             .details =

@@ -1,9 +1,9 @@
-// The command table: run history, queues, alerts and upcoming runs.
+// The part of the command table with the commands for run history, queues, alerts and upcoming runs.
 #include "node/cli/command_group.h"
 #include "node/cli/commands.h"
 
 static const struct command_option RUNS[] = {
-    {"zone", "ZONE", .help = "the time zone for the times that you enter and that are shown",
+    {"zone", "ZONE", .help = "the time zone in which times are entered and displayed",
      .default_text = "the job's zone, otherwise this machine's", .alias = "timezone"},
     {"since", "TIME", .help = "show only runs that were due since this time, like 2h or yesterday 12:00"},
     {"limit", "N", .help = "maximum number of rows", .default_text = "20"},
@@ -38,7 +38,7 @@ static const struct command_option LOGS[] = {
 };
 
 static const struct command_option WHY[] = {
-    {"zone", "ZONE", .help = "the time zone for the times that you enter and that are shown",
+    {"zone", "ZONE", .help = "the time zone in which times are entered and displayed",
      .default_text = "the job's zone", .alias = "timezone"},
     {"all", NULL, .help = "also show internal events: ownership, claims and replication"},
 };
@@ -48,7 +48,8 @@ static const struct command_option NEXT[] = {
      .help = "for an expression: its time zone, by default this machine's; for a job: show times in this "
              "zone",
      .alias = "timezone"},
-    {"from", "TIME", .help = "start at this time, which is in the same zone unless it has an offset",
+    {"from", "TIME",
+     .help = "start at this time, interpreted in the --zone time zone unless it has a UTC offset",
      .default_text = "now"},
     {"count", "N", .help = "how many due times to show", .default_text = "10"},
 };

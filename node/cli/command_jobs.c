@@ -1,4 +1,4 @@
-// The command table: commands that define, change and start jobs.
+// The part of the command table with the commands that define, change and start jobs.
 #include "node/cli/command_group.h"
 #include "node/cli/commands.h"
 #include "node/cli/import/cron/crontab_dialect.h"
@@ -12,12 +12,14 @@
 
 static const struct command_option APPLY[] = {
     {"dry-run", NULL, .help = "show what would change without changing anything"},
-    {"prune", NULL, .help = "also delete jobs in the files' namespaces that no file defines"},
+    {"prune", NULL,
+     .help = "also delete jobs that are in the same namespaces but are not defined in the files"},
     {"yes", NULL, .help = "with --prune: delete without asking"},
-    {"user", "NAME", .help = "the user for jobs that do not name one"},
+    {"user", "NAME", .help = "the user to run jobs as if they do not specify one"},
     {"replaces", "RECORDS",
-     .help = "apply a single job only if it is unchanged: give the comma-separated ids of its current record "
-             "and conflicts (see `show --json`), or `none` if the job must not exist yet"},
+     .help =
+         "apply a single job only if nobody else has changed it: give the comma-separated ids of its current "
+         "record and any conflicting records (see `show --json`), or `none` if the job must not exist yet"},
     PRINT_RECORDS,
 };
 
@@ -55,7 +57,7 @@ static const struct command_option RESUME[] = {PRINT_RECORDS};
 
 static const struct command_option RUN[] = {
     {"wait", NULL, .help = "wait for the run to finish; exit with 0 only if it succeeded"},
-    {"on", "NODE", .help = "run only on this node, which must be one that the job is allowed to run on"},
+    {"on", "NODE", .help = "run only on this node; the job must be allowed to run there"},
     {"env", "NAME=VALUE",
      .help = "set an environment variable for this run; requires permission to define the job",
      .is_repeatable = true},
@@ -75,11 +77,12 @@ static const struct command_option SET[] = {
 static const struct command_option EMIT[] = {
     {"data", "TEXT", .help = "data for the job, passed in KATYDID_EVENT_DATA; at most 4 KiB"},
     {"data-file", "FILE",
-     .help = "read the data from this file; a - after the event name reads standard input"},
+     .help = "read the data from this file; to read standard input, put - after the event name"},
     {"namespace", "NAME", .help = "the namespace of the event", .default_text = "main"},
     {"expires", "DUR", .help = "how long the event can still start a job; at most 24h", .default_text = "1h"},
     {"as-node", NULL,
-     .help = "sign with this node's key instead of yours, for jobs with --event-from nodes or any"},
+     .help = "sign with this node's key instead of yours; this starts only jobs whose --event-from is "
+             "`nodes` or `any`"},
 };
 
 static const struct command COMMANDS[] = {

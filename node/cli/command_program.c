@@ -1,4 +1,4 @@
-// The command table: version, help and shell completion.
+// The part of the command table with the commands for the version, help and shell completion.
 #include "node/cli/command_group.h"
 #include "node/cli/commands.h"
 

@@ -131,8 +131,8 @@ static bool wait_briefly(void *context, int socket)
     return poll(&(struct pollfd){.fd = socket, .events = POLLIN}, 1, TIMEOUT_MS) > 0;
 }
 
-// Offers `text` only if it is a valid name. Names need no quoting, so an agent cannot inject text into the
-// shell's command line.
+// Offers `text` as a completion only if it is a valid name. Valid names contain no special characters, so a
+// malicious agent cannot inject text into the shell's command line.
 static void offer_name(const struct completion *completion, const char *text)
 {
     char namespace_name[NAME_SIZE], name[NAME_SIZE];

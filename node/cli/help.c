@@ -110,8 +110,8 @@ static void print_command(const struct command *command)
     print_example(command->example);
 }
 
-// Prints the list of job-file keys. A key that has a command-line option only refers to that option, which
-// `katydid help add` describes.
+// Prints the list of job-file keys. If a key has an equivalent command-line option, only the name of that
+// option is shown, because `katydid help add` describes it.
 static void print_job_keys(void)
 {
     for (const struct job_key *row = job_keys; row->name; row++) {

@@ -11,7 +11,8 @@ static const struct command_option TRIGGERS[] = {
              "require both",
      .heading = "Triggers"},
     {"--daily, --weekly", .help = "simpler ways to write common cron schedules"},
-    {"--every DUR", .help = "a fixed interval; with --every-from end, a pause between runs"},
+    {"--every DUR",
+     .help = "a fixed interval; with --every-from end, it is measured from the end of the previous run"},
     {"--at TIME", .help = "once"},
     {"--event NAME",
      .help = "`katydid emit NAME` was run; at most 60 starts an hour unless --throttle sets the rate"},
@@ -32,9 +33,8 @@ static const struct command_option DISCIPLINES[] = {
     {"srtf", .help = "shortest remaining time first; preempts unless a job has --preemptible no"},
     {"round-robin",
      .help = "runs take turns in slices of 1s; round-robin:2s changes the slice. Preempts like srtf"},
-    {"weighted",
-     .help =
-         "the run with the smallest ratio of its share of the node's resources to its priority goes first"},
+    {"weighted", .help = "the next run is the one with the lowest value of (its share of the node's "
+                         "resources) / (its priority)"},
     {0},
 };
 
@@ -78,7 +78,7 @@ static const struct command_option VARIABLES[] = {
      .help = "the event's data; not set with --stdin event or if the data contains a zero byte"},
     {"KATYDID_FILE", .help = "the changed files, one path per line, escaped for `printf %b`"},
     {"KATYDID_FILE_CHANGE", .help = "create, change, remove or move, one line per file"},
-    {"KATYDID_FILE_MORE", .help = "how many more files changed than fit in the list"},
+    {"KATYDID_FILE_MORE", .help = "the number of changed files that did not fit in KATYDID_FILE"},
     {"KATYDID_MEMBER", .help = "the node that joined, left or died"},
     {"KATYDID_MEMBER_CHANGE", .help = "join, leave or dead"},
     {"KATYDID_BOOT", .help = "with a boot trigger: the kernel's boot id"},

@@ -4,8 +4,8 @@
 
 #include "proto/base/base.h"
 
-// Terms from other programs, each with katydid's equivalent. The first pair whose `ours` is among the known
-// words is used.
+// Terms from other programs, each with katydid's equivalent. If a term appears more than once, the first
+// equivalent that is valid in the current context is suggested.
 static const struct {
     const char *theirs, *ours;
 } SYNONYMS[] = {

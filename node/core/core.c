@@ -105,8 +105,8 @@ static void load_row(struct core *core, const struct event_row *row)
         fleet_load_member(&core->fleet, row->is.meta.value);
 }
 
-// Marks the node ready to own jobs once the database is loaded and the runner has reported its running
-// processes.
+// Allows this node to start scheduling jobs, once the database is loaded and the runner has reported its
+// running processes.
 static void become_ready(struct core *core)
 {
     if (core->self.is_ready || !core->self.is_loaded || !core->self.is_runner_ready)
@@ -150,9 +150,9 @@ static void warn_if_rejected(struct core *core, const struct frame *frame)
                   reason_text(frame->reason).text);
 }
 
-// Converts a timestamp from the runner, which reads the system clock, to this node's corrected time. The
-// correction is applied only if it brings the timestamp closer to now, because the timestamp may date from
-// before the system clock went wrong.
+// Converts a timestamp from the runner to the time that the scheduler uses. The runner reads the system
+// clock, whereas the scheduler adds a correction if that clock is wrong. The correction is added only if it
+// brings the timestamp closer to now, because the timestamp may date from before the clock went wrong.
 static int64_t corrected_ms(const struct core *core, int64_t reported_ms)
 {
     int64_t corrected_ms = reported_ms + (clock_is_trusted(&core->self) ? 0 : core->self.clock.correction_ms);
@@ -168,8 +168,8 @@ static void run_frame(struct core *core, const struct frame *frame)
     run_events_frame(&core->schedule, &corrected);
 }
 
-// Updates the slot count. A node without slots cannot own jobs, so changes to or from zero are announced to
-// the fleet.
+// Updates the number of runs that this node can execute at once. A node that can execute none cannot own
+// jobs, so a change to or from zero is announced to the fleet.
 static void slots_changed(struct core *core, uint16_t slots)
 {
     bool has_changed = !core->self.slots != !slots;
@@ -191,7 +191,7 @@ static void runner_frame(struct core *core, const struct frame *frame)
         core->runs.needs_resume = true;
         return;
     case FRAME_HEARTBEAT:
-        // The runner reports all running processes before its first heartbeat
+        // A heartbeat means that the runner has reported all running processes, because it sends those first
         core->self.is_runner_ready = true;
         become_ready(core);
         return;

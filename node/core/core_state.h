@@ -40,7 +40,8 @@ struct core {
     uint64_t housekeeping_ms; // monotonic time of the next maintenance round
     struct core_round {
         size_t left_count; // number of jobs that the current maintenance round has yet to process
-        size_t due_count;  // due times in memory, summed over the jobs processed so far
+        // Number of due times held in memory by the jobs that this maintenance round has processed so far
+        size_t due_count;
     } round;
 };
 

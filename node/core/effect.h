@@ -26,18 +26,19 @@ enum effect_write_kind {
     EFFECT_WRITE_RECORD,      // store a signed record about the fleet or a job (kinds 0x01-0x23) under its id
     EFFECT_WRITE_RECORD_DROP, // delete a record by id
     EFFECT_WRITE_LEDGER,      // store a signed record of the run history (kinds 0x40-0x44) under its id
-    EFFECT_WRITE_SEGMENT,     // store an output segment (envelope kind 0x45)
+    EFFECT_WRITE_SEGMENT,     // store a chunk of a run's output (record kind 0x45)
     EFFECT_WRITE_EVENT_LOG,
     EFFECT_WRITE_META,   // set a metadata key; an empty value deletes it
     EFFECT_WRITE_RETAIN, // delete a job's finished history older than before_ms or beyond keep_runs
-    // Undoes a clock jump: deletes the history and trigger positions dated after after_ms, for one job or for
-    // all (""). In the first two minutes after after_ms, only the skip records caused by the wrong clock are
-    // deleted.
+    // Cleans up after a clock that ran ahead: deletes the run history and scheduling progress dated after
+    // after_ms, for one job or for all (""). Within the first two minutes after after_ms, it deletes only the
+    // records of runs that were skipped because of the wrong clock.
     EFFECT_WRITE_UNDO,
     EFFECT_WRITE_PURGE, // delete all ledger records signed by `signer`
 };
 
-// On a full disk a MAY write is refused immediately; a MUST write uses the reserved space, or waits.
+// What happens to a write when the disk is full: EFFECT_WRITE_MAY is refused immediately, while
+// EFFECT_WRITE_MUST uses the reserved space or waits.
 enum effect_write_class { EFFECT_WRITE_MAY, EFFECT_WRITE_MUST };
 
 struct effect_write {
@@ -47,7 +48,8 @@ struct effect_write {
     enum effect_write_kind kind;
     enum effect_write_class class;
     struct hash record;
-    // When storing or deleting a job table record, its timestamp, which is part of its key; otherwise 0
+    // The timestamp of the job table record to store or delete, which is part of its database key; 0 for
+    // other writes
     uint64_t stamp;
     uint8_t record_kind; // enum envelope_kind
     struct node_id signer;
@@ -60,28 +62,34 @@ struct effect_write {
     struct bytes value;
     const char *job; // job name, for EFFECT_WRITE_RETAIN and EFFECT_WRITE_UNDO
     int64_t before_ms, after_ms;
-    // For EFFECT_WRITE_UNDO: true if peers may still have the deleted data. A record that is only partly
-    // deleted then counts as missing until it is received again.
+    // For EFFECT_WRITE_UNDO: true if peers may still have the deleted history. One record can hold several
+    // entries. If only some of them are deleted, the record is then treated as missing, so that it can be
+    // fetched again.
     bool is_disputable;
     uint32_t keep_runs;
 };
 
 enum effect_query_kind {
-    EFFECT_QUERY_RUNS,      // claims, results and skip records of the newest `limit` matching due times
+    EFFECT_QUERY_RUNS,      // returns the run history of the newest `limit` due times that match the query
     EFFECT_QUERY_RUN,       // like EFFECT_QUERY_RUNS, but for the run whose id starts with run_prefix
     EFFECT_QUERY_DUE,       // like EFFECT_QUERY_RUNS, but for the due times of `job` in [since_ms, until_ms]
     EFFECT_QUERY_SEGMENTS,  // up to `limit` output segments of `run`, starting at index `from`
     EFFECT_QUERY_EVENT_LOG, // event-log entries of `job` and the node in [since_ms, until_ms], oldest first
-    EFFECT_QUERY_CAUSE,     // claims, results and skip records of occurrences with this `cause`
-    EFFECT_QUERY_JOBS,      // one row with the next `limit` job names in the ledger after `job`
-    EFFECT_QUERY_IDS,       // one row with the ids of the newest ledger records and output segments of `job`
-    // One row with hashes of the ids of `job`'s records, per time window (struct message_windows)
+    // Returns the history of the runs that were triggered by `cause`, such as a manual run request
+    EFFECT_QUERY_CAUSE,
+    // Returns one row with the next `limit` names after `job` of jobs that have run history
+    EFFECT_QUERY_JOBS,
+    EFFECT_QUERY_IDS, // returns one row with the ids of the newest history records and output chunks of `job`
+    // Returns one row with a hash of `job`'s record ids for each time window, for comparison with a peer
+    // (struct message_windows)
     EFFECT_QUERY_DIGESTS,
-    EFFECT_QUERY_RECORDS, // one row for each stored ledger record in `ids`, in the given order
-    EFFECT_QUERY_MISSING, // one row with those of `ids` that are not stored
-    // The newest success and `limit` failures of `job` up to until_ms, for any node or `target`
+    // Returns one row for each history record in `ids` that is stored, in the given order
+    EFFECT_QUERY_RECORDS,
+    EFFECT_QUERY_MISSING, // returns one row that lists the ids in `ids` for which no record is stored
+    // Returns the newest success and the newest `limit` failures of `job` up to until_ms, either on any node
+    // or only on the node `target`
     EFFECT_QUERY_LATEST,
-    EFFECT_QUERY_SPACE, // one row of three u64: database size, size limit and free disk space
+    EFFECT_QUERY_SPACE, // returns one row of three u64: database size, size limit and free disk space
 };
 
 struct effect_query {
@@ -97,10 +105,11 @@ struct effect_query {
     // Time range of the query, where 0 means unbounded. EFFECT_QUERY_IDS and EFFECT_QUERY_DIGESTS count their
     // time windows back from until_ms.
     int64_t since_ms, until_ms;
-    // Maximum number of results: due times, output segments, log entries or names. EFFECT_QUERY_IDS counts
-    // history items, and may exceed the limit to return all items of the last due time.
+    // Maximum number of results: due times, output chunks, log entries or names, depending on the query.
+    // EFFECT_QUERY_IDS counts history entries, and may exceed the limit so that the entries of the last due
+    // time are complete.
     uint32_t limit;
-    // Limits a query for ids or digests to this many of the newest due times; 0 for no limit
+    // Limits EFFECT_QUERY_IDS and EFFECT_QUERY_DIGESTS to this many of the newest due times; 0 for no limit
     uint32_t keep_runs;
     uint8_t windows; // how many of the newest time windows EFFECT_QUERY_IDS covers (proto/peer/message.h)
     bool failed;     // return only finished due times that never succeeded
@@ -113,7 +122,8 @@ struct effect {
     union {
         struct effect_write write;
         struct effect_query query;
-        struct frame frame; // message for the runner; in a START frame, the core fills in sent_boottime_ns
+        // Message for the runner; when it starts a run, the core fills in sent_boottime_ns
+        struct frame frame;
         struct {
             uint64_t client;
             struct bytes message; // an encoded control_reply, without its length

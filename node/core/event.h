@@ -13,22 +13,23 @@
 #include "proto/record/member_records.h"
 
 enum event_kind {
-    EVENT_BOOT,            // the first event; gives the node its identity
-    EVENT_ROW,             // a stored row, from the initial load (query 0) or an EFFECT_QUERY
-    EVENT_ROWS_DONE,       // the query has no more rows; for query 0, loading is complete
-    EVENT_DEADLINE,        // the time requested by core_deadline has come; may be spurious
-    EVENT_STORED,          // all disk writes up to the given sequence number (ticket) are complete
-    EVENT_STORAGE,         // the state of the disk changed
-    EVENT_FRAME,           // a frame from the runner
-    EVENT_OUTPUT,          // output from a run
-    EVENT_CLOCK,           // periodic report of the kernel's clock synchronization status
-    EVENT_CONTROL,         // a request on the control socket
-    EVENT_CONTROL_CLOSED,  // a control client disconnected
-    EVENT_CONTROL_DRAINED, // a control client has read all replies sent so far to a long request
-    EVENT_DATAGRAM,        // an encrypted datagram from another node
-    EVENT_ADDRESSES,       // this node's own addresses have changed
-    EVENT_UNSENT,          // a datagram to this address could not be sent
-    EVENT_STREAM_OPENED,   // a connection was accepted, or EFFECT_STREAM_OPEN succeeded
+    EVENT_BOOT,           // the first event; gives the node its identity
+    EVENT_ROW,            // a stored row, from the initial load (query 0) or an EFFECT_QUERY
+    EVENT_ROWS_DONE,      // the query has no more rows; for query 0, loading is complete
+    EVENT_DEADLINE,       // the time requested by core_deadline has come; may be spurious
+    EVENT_STORED,         // all disk writes up to the given sequence number (ticket) are complete
+    EVENT_STORAGE,        // the state of the disk changed
+    EVENT_FRAME,          // a frame from the runner
+    EVENT_OUTPUT,         // output from a run
+    EVENT_CLOCK,          // periodic report of the kernel's clock synchronization status
+    EVENT_CONTROL,        // a request on the control socket
+    EVENT_CONTROL_CLOSED, // a control client disconnected
+    // A local client has read all replies sent to it so far, so a long listing can continue
+    EVENT_CONTROL_DRAINED,
+    EVENT_DATAGRAM,      // an encrypted datagram from another node
+    EVENT_ADDRESSES,     // this node's own addresses have changed
+    EVENT_UNSENT,        // a datagram to this address could not be sent
+    EVENT_STREAM_OPENED, // a connection was accepted, or EFFECT_STREAM_OPEN succeeded
     EVENT_STREAM_BYTES,
     EVENT_STREAM_DRAINED, // the send buffer is empty after at least LIMIT_STREAM_BURST_SIZE bytes were sent
     EVENT_STREAM_CLOSED,
@@ -50,7 +51,7 @@ enum event_row_kind {
 
 struct event_log_entry {
     char job[NAME_JOB_SIZE]; // job name, or "" if the entry concerns the node
-    struct hash occurrence;  // zero if the entry concerns no single occurrence
+    struct hash occurrence;  // id of the job firing that the log entry is about, or zero if there is none
     uint64_t stamp;
     struct node_id node;
     const char *what; // a packed reason
@@ -60,7 +61,7 @@ struct event_row {
     enum event_row_kind kind;
     struct bytes envelope; // the complete signed record; not set for log entries, metadata and lists
     struct hash record;    // id of the envelope
-    uint32_t index;        // index of the item within the record
+    uint32_t index;        // position of this entry within the signed record, which may hold several
     struct node_id signer;
     union {
         struct ledger_claim claim;
@@ -73,9 +74,10 @@ struct event_row {
             const char *key;
             struct bytes value;
         } meta;
-        // NUL-terminated job names, or record ids of HASH_SIZE bytes each. Ids are in a canonical order: a
-        // claim comes after the record that gives its outcome, and a cursor comes after the records of the
-        // due times up to it.
+        // NUL-terminated job names, or record ids of HASH_SIZE bytes each. Ids are in a fixed order. The
+        // record that assigns a run to a node comes after the record of that run's outcome. A record of how
+        // far a trigger has been processed (a cursor) comes after the records of all due times that it
+        // covers.
         struct bytes list;
     } is;
 };
@@ -92,7 +94,7 @@ struct event_output {
     uint8_t stream;    // 1 stdout, 2 stderr
     uint64_t position; // offset of the first byte within this output stream
     struct bytes data;
-    bool end; // both streams are closed and no more output follows
+    bool end; // the run's stdout and stderr are both closed, and no more output follows
 };
 
 struct event_boot {
@@ -106,13 +108,14 @@ struct event_boot {
     const struct address *addresses; // addresses at which peers reach this node
     size_t address_count;
     enum member_confined confined;
-    const char *confined_text; // confinement features that the kernel lacks, or ""
+    const char *confined_text; // sandboxing features that the kernel lacks, or ""
     const char *version;
     int64_t built_ms;            // wall time at which this program was built, or 0 if unknown
     const struct address *seeds; // last known addresses of peers
     size_t seed_count;
     struct resources capacity;
-    // This node's queue discipline in discipline_parse syntax, or NULL for the fleet default
+    // The order in which this node starts queued runs, as text for discipline_parse(), or NULL for the fleet
+    // default
     const char *discipline;
 };
 

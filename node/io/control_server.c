@@ -17,7 +17,7 @@ struct control_client {
     struct control_server *server;
     uint64_t id;
     uv_pipe_t pipe;
-    uv_idle_t idle;      // dispatches input that arrived during the previous request
+    uv_idle_t idle;      // dispatches input that arrived while the previous request was being handled
     struct buffer input; // unparsed input; at most one frame plus one read
     uv_write_t write;
     struct buffer writing; // frames passed to uv_write
@@ -150,7 +150,8 @@ static void on_read(uv_stream_t *stream, ssize_t size, const uv_buf_t *memory)
     dispatch_next(client);
 }
 
-// Starts reading. Reading continues during a request, to detect a disconnect.
+// Starts reading from the client. Reading continues while a request is being handled, so that a disconnect is
+// detected.
 static void start_reading(struct control_client *client)
 {
     uv_read_start((uv_stream_t *)&client->pipe, on_alloc, on_read);
@@ -217,8 +218,8 @@ static void on_connection(uv_stream_t *listener, int status)
     struct control_server *server = listener->data;
     if (status < 0)
         return;
-    // Before the server is started, leave the connection unaccepted. libuv reports no further ones until
-    // uv_accept is called.
+    // Until the server is started, leave the connection unaccepted. libuv reports no further connections
+    // until uv_accept is called.
     server->is_waiting = !server->is_started;
     if (server->is_waiting)
         return;

@@ -29,10 +29,12 @@
 #include "node/runner/sandbox/network_child_supervisor.h"
 
 enum {
-    STORE_BATCH_COUNT = 64,              // store replies processed per loop iteration
-    PENDING_BYTES_MAX = 8 * 1024 * 1024, // uncommitted store bytes above which reading of job output pauses
+    STORE_BATCH_COUNT = 64, // store replies processed per loop iteration
+    // Reading of job output pauses while the store has more uncommitted bytes than this
+    PENDING_BYTES_MAX = 8 * 1024 * 1024,
     PENDING_BYTES_LOW = 4 * 1024 * 1024,
-    // If the event loop was stalled this long, the core is told even when there is no other event
+    // A stall of the event loop that lasts this long is reported to the core, even if there is no other event
+    // to deliver
     GAP_REPORT_MS = 200,
     CPU_SAMPLE_MS = 5,  // minimum interval between CPU time samples, which cost a system call
     DRAIN_POLL_MS = 20, // poll interval while waiting for the last replies at shutdown
@@ -97,8 +99,8 @@ static void sample_cpu_time(struct daemon *daemon)
     daemon->cpu_sampled_ms = now_ms;
 }
 
-// Sends a frame to the runner. Once a run's result is acknowledged, its output pipes are closed, even if a
-// child process still holds them.
+// Sends a frame to the runner. If the frame acknowledges a run's result, also closes that run's output pipes,
+// even if a child process still holds them open.
 static void send_frame(struct daemon *daemon, const struct frame *frame)
 {
     runner_peer_send(&daemon->runner, frame);
@@ -401,8 +403,8 @@ static void boot(struct daemon *daemon, uint64_t generation)
     sodium_memzero(&event, sizeof event);
 }
 
-// Opens the database. Returns 0 or an exit status. The status asks for a restart only if the disk is full,
-// because other errors need an operator.
+// Opens the database. Returns 0, or the status with which this process should exit. That status tells the
+// runner to restart the process only if the disk is full, because other errors need an operator.
 static int open_store(struct daemon *daemon, uint64_t *ret_generation)
 {
     uint32_t random_bits;
@@ -429,8 +431,8 @@ static bool load_keys(struct agent_keys *ret_keys)
     return !result;
 }
 
-// Enters the sandbox. Reports it as partial if the network process runs as the same user as the runner,
-// because the kernel then barely isolates the two.
+// Enters the sandbox. The sandbox is reported as only partly effective if the network process runs as the
+// same user as the runner, because the kernel then barely isolates the two processes.
 static void confine(struct confine_report *report)
 {
     confine_self(CHILD_NET_FD, report);

@@ -29,8 +29,8 @@ static bool add(const struct list *list, const char *text, struct daemon_options
     return true;
 }
 
-// Parses an option other than an address list. Returns false if it is unknown or invalid. The `agent` command
-// has already validated user input.
+// Parses an option that is not a list of addresses. Returns false if it is unknown or invalid, which should
+// not happen because `katydid agent` has already validated the user's input.
 static bool read_other(const char *option, const char *text, struct daemon_options *options)
 {
     if (strcmp(option, "--beacon") == 0)

@@ -35,7 +35,8 @@ static int bind_both(const struct address *address, struct tcp *tcp, struct udp 
     return error;
 }
 
-// For a listen address with port 0, tries the port of the previous process. Returns true on success.
+// If a listen address has port 0 (any port), tries to bind the port that was used before the restart. Returns
+// true on success.
 static bool bind_again(const struct listen_config *config, size_t index, struct tcp *tcp, struct udp *udp,
                        struct listen_result *result)
 {
@@ -57,7 +58,7 @@ static const char *reason_of(int error)
     case UV_EACCES:
         return "permission denied for this port";
     case UV_EAFNOSUPPORT:
-        return "this machine has no IPv6";
+        return "IPv6 is not available on this machine";
     default:
         return uv_strerror(error);
     }

@@ -106,8 +106,8 @@ static void deliver(struct output_pipe *pipe)
     feed_event(output->feed, &event);
 }
 
-// Delivers new data from the pipe. Data beyond OUTPUT_READ_SIZE is delivered after the runner has consumed
-// the start.
+// Passes new output from the pipe to the core. Only the first OUTPUT_READ_SIZE bytes in the pipe are
+// examined, so the rest is delivered once the runner has removed earlier data from the pipe.
 static void check_pipe(struct output_pipe *pipe)
 {
     int size = 0;

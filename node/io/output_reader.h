@@ -39,7 +39,8 @@ void output_open(struct output *output, uv_loop_t *loop, struct feed *feed);
 // of bytes already consumed from each. Replaces any earlier pipes of the run.
 void output_add(struct output *output, const struct run_id *run, const int descriptors[2],
                 const uint64_t consumed[2]);
-// Suspends reading while the runner consumes data; output_consumed resumes it. Both ignore unknown runs.
+// output_hold suspends reading a run's pipes while the runner removes the saved output from them;
+// output_consumed resumes reading. Both ignore unknown runs.
 void output_hold(struct output *output, const struct run_id *run);
 void output_consumed(struct output *output, const struct run_id *run, const uint64_t consumed[2]);
 // Closes a run's pipes without emitting an event. Ignores unknown runs.

@@ -16,7 +16,8 @@ static void mark_lost(struct runner_peer *peer, const char *why)
     peer->lost(peer, why);
 }
 
-// Passes a frame to the core. Registers its pipes first, so that no output is missed.
+// Passes a frame from the runner to the core. Any output pipes that came with the frame are registered first,
+// so that no output is missed.
 static void deliver(struct runner_peer *peer, const struct link_delivery *delivery)
 {
     struct event event = {.kind = EVENT_FRAME, .is.frame = delivery->frame};

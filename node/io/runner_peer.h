@@ -20,8 +20,9 @@ enum {
 
 struct runner_peer {
     struct feed *feed;
-    struct output *output; // receives the pipes that arrive with STARTED and RUNNING
-    void (*lost)(struct runner_peer *peer, const char *why); // called once, from the event loop
+    struct output *output; // takes the jobs' output pipes, which arrive with STARTED and RUNNING frames
+    // Called once, from the event loop, when the connection to the runner is lost
+    void (*lost)(struct runner_peer *peer, const char *why);
     struct link link;
     uv_poll_t poll;
     int events; // poll events currently requested

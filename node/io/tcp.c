@@ -152,8 +152,8 @@ static void start_stream(struct tcp_stream *stream)
     stream->deadline_ms = 0;
     uv_tcp_nodelay(&stream->handle, 1);
     uv_tcp_keepalive(&stream->handle, 1, TCP_KEEP_ALIVE_S);
-    // By default the kernel retransmits for 15 minutes, up to two minutes apart. Reconnecting recovers faster
-    // after a partition.
+    // Give up early on unacknowledged data. By default the kernel retransmits for 15 minutes, at intervals of
+    // up to two minutes, so a new connection recovers faster after a network partition.
     set_option(&stream->handle, TCP_USER_TIMEOUT, TCP_UNANSWERED_MS);
     if (uv_read_start((uv_stream_t *)&stream->handle, on_alloc, on_read)) {
         fail_stream(stream);
@@ -250,8 +250,8 @@ static void connected(uv_connect_t *request, int status)
         start_stream(stream);
 }
 
-// Binds an outgoing stream to a specific listen address, if there is one, so that peers see a consistent
-// source address.
+// If this node listens on a specific address rather than a wildcard, binds the outgoing stream to it, so that
+// peers see a consistent source address.
 static int bind_source(const struct tcp *tcp, struct tcp_stream *stream)
 {
     for (size_t i = 0; i < tcp->listener_count; i++) {

@@ -235,8 +235,8 @@ static int find_socket(const struct udp *udp, const struct address *source)
     return -1;
 }
 
-// Returns true for an active multicast interface address that peers can reply to. IPv6 link-local addresses
-// are excluded, because they are meaningless without an interface.
+// Returns true if `item` is an address of an active, multicast-capable interface and peers can reply to it.
+// IPv6 link-local addresses are excluded, because they are meaningless without an interface.
 static bool is_answerable(const struct ifaddrs *item, struct address *ret_address)
 {
     const unsigned wanted = IFF_UP | IFF_RUNNING | IFF_MULTICAST;

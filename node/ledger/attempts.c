@@ -257,7 +257,8 @@ void attempts_mark_running(struct attempt_table *table, const struct run_id *run
 {
     for (size_t i = 0; i < table->count; i++) {
         struct attempt *attempt = attempts_find_attempt(&table->items[i], run);
-        // Runs on the new owner itself are not marked, because it tracks them as local runs.
+        // Mark only runs on other nodes. The job's new owner (epoch->node) already tracks its own runs as
+        // local processes.
         if (attempt && !node_id_equal(&attempt->executor, &epoch->node))
             attempt->running = *epoch;
     }
@@ -337,9 +338,9 @@ const struct attempt *attempts_last_ended(const struct attempts_row *due)
     return NULL;
 }
 
-// Returns true if the occurrence is finished, even if an abandoned attempt has no result. It is not finished
-// while a retry may still start, or while this node schedules its tasks, which would start again if it were
-// evicted.
+// Returns true if the occurrence is finished; an abandoned attempt needs no result for that.
+// An occurrence is not finished while a retry may still start, or while this node is scheduling its tasks,
+// because they would start again if it were removed from memory.
 static bool is_settled(const struct attempts_row *due, int64_t before_ms)
 {
     const struct attempt *ended = attempts_last_ended(due);
@@ -374,9 +375,9 @@ const struct attempt *attempts_find_assigned(const struct attempts_row *due)
     return NULL;
 }
 
-// Evicts the tasks of fan-out runs that have finished. A run sorts before its tasks, so it is already in
-// `kept` when they are examined. A task that another node sent here is kept longer, because it may still be
-// queued and its owner may not consider the run finished.
+// Removes the tasks of finished fan-out runs from memory. A run sorts before its tasks, so whether it stays
+// is already known when they are examined. A task that another node sent here is kept longer, because it may
+// still be queued and the job's owner may not consider the run finished.
 static void evict_tasks(struct attempt_table *table, int64_t before_ms)
 {
     struct attempt_table kept = {.items = table->items};

@@ -26,14 +26,15 @@ struct attempt {
     struct ledger_epoch epoch;
     int64_t claimed_ms;
     int64_t ended_ms; // wall time of the result, or 0 if there is none
-    // Nonzero if the attempt is known to be running without a process on this node; the value is the
-    // ownership epoch in which we learned that. Set when the executor reports the attempt during a takeover,
-    // when we send it to another node, or when we start its tasks.
+    // Nonzero if the job's owner knows that the attempt is running although it has no local process for it.
+    // The value is the ownership epoch in which the owner learned this. It is set when the executing node
+    // reports the attempt during a takeover, when the owner sends the attempt to another node, or when the
+    // owner starts the attempt's tasks.
     struct ledger_epoch running;
-    uint32_t takeover; // value of the table's takeover counter when this attempt was added
+    uint32_t takeover; // number of takeovers of the job that this node had started when the attempt was added
     bool has_started;  // the result shows that the command was started
-    bool is_assigned;  // the latest attempt of this occurrence that was dispatched to this node
-    bool is_cancelled; // cancelled by this node as the owner
+    bool is_assigned;  // this is the occurrence's latest attempt that was sent to this node for execution
+    bool is_cancelled; // this node, as the job's owner, has cancelled the attempt
 };
 
 struct attempts_key { // identifies an occurrence within a job
@@ -47,9 +48,10 @@ struct attempts_key { // identifies an occurrence within a job
 struct attempts_row { // one occurrence and its attempts
     struct attempts_key key;
     enum ledger_status status; // highest status of any result or skip record, or LEDGER_OPEN
-    enum ledger_status skip;   // highest status of any skip record; if set, no attempt follows
+    enum ledger_status skip;   // highest status of any skip record; if set, no further attempt starts
     int64_t settled_ms;        // wall time of the latest result or skip record
-    // Wall time at which the occurrence entered our run queue; kept if the takeover is repeated
+    // Wall time at which the occurrence entered this node's run queue; unchanged if this node takes over the
+    // job again
     int64_t queued_ms;
     struct attempt *attempts; // owned, sorted by attempt number, then run id
     size_t attempt_count, attempt_capacity;
@@ -66,11 +68,12 @@ struct ledger_occurrence attempts_occurrence(const char *job, uint64_t incarnati
                                              const struct attempts_key *key);
 int attempts_key_compare(const struct attempts_key *a,
                          const struct attempts_key *b); // Compares two keys for sorting, by due time first.
-// Compares keys by series: schedule version, trigger and target. Returns 0 for the same series.
+// Compares two keys by schedule version, trigger and target only. Returns 0 if all three are equal.
 int attempts_key_compare_series(const struct attempts_key *a, const struct attempts_key *b);
 int attempts_series_compare(const struct ledger_occurrence *a,
                             const struct ledger_occurrence *b); // also compares jobs
-// Returns true if two ranges of due times overlap and have the same series and cause.
+// Returns true if two spans of due times overlap and have the same schedule version, trigger, target and
+// triggering event or request.
 bool attempts_series_overlap(const struct ledger_occurrence *a, int64_t a_last_ms,
                              const struct ledger_occurrence *b, int64_t b_last_ms);
 // Returns true if the occurrence was created by a backfill request (triggers/backfill.h).
@@ -83,7 +86,7 @@ void attempts_deinit(struct attempt_table *table);
 // changes.
 struct attempts_row *attempts_find(const struct attempt_table *table, const struct attempts_key *key);
 
-// Adds an attempt for each due time that the claim covers.
+// Applies a claim, the record that assigns runs to a node: adds an attempt for each due time that it covers.
 void attempts_claim(struct attempt_table *table, const struct ledger_claim *claim);
 // Applies a result to each due time that it covers. `signer` is the executor.
 void attempts_result(struct attempt_table *table, const struct ledger_result *result,
@@ -104,7 +107,7 @@ struct attempts_key attempts_parent_of(const struct attempts_key *key); // the k
 // Iterates over the tasks of a fan-out run. Pass NULL as `last` to start; returns NULL at the end.
 struct attempts_row *attempts_next_task(const struct attempt_table *table, const struct attempts_key *parent,
                                         const struct attempts_row *last);
-// Returns true if the attempt's executor is not the owner that claimed it.
+// Returns true if the job's owner assigned the attempt to another node rather than to itself.
 bool attempts_is_remote(const struct attempt *attempt);
 // Returns true if `attempt` was abandoned in favor of `by`, another claim for the same occurrence.
 bool attempts_is_superseded(const struct attempt *attempt, const struct attempt *by);
@@ -120,22 +123,25 @@ const struct attempt *attempts_last_ended(const struct attempts_row *due);
 // Returns the unfinished attempt that was dispatched to this node, or NULL if there is none.
 const struct attempt *attempts_find_assigned(const struct attempts_row *due);
 uint32_t attempts_last_attempt(const struct attempts_row *due); // highest attempt number, or 0 if none
-// Counts the attempts that `node` claimed, plus those that it executed and whose claim is unknown.
+// Counts the attempts that `node` scheduled as the job's owner, plus those that it executed and for which no
+// claim record is known.
 size_t attempts_count_of(const struct attempt_table *table, const struct node_id *node);
 
-// Records that the run's executor reported it as running during the takeover with this epoch.
+// Marks the run as running. Called on the job's new owner when the executing node reports the run during the
+// takeover with this epoch.
 void attempts_mark_running(struct attempt_table *table, const struct run_id *run,
                            const struct ledger_epoch *epoch);
 void attempts_begin_takeover(struct attempt_table *table); // see attempts_is_unqueried()
 // Clears the `running` mark of all attempts. Call when this node stops being the job's owner.
 void attempts_clear_running(struct attempt_table *table);
-// Returns the attempt of a fan-out run whose tasks this node is scheduling, or NULL. Any node may have
-// claimed it.
+// Returns the occurrence's attempt if it is a fan-out run whose tasks this node is scheduling, or NULL. The
+// attempt may have been started by an earlier owner of the job.
 struct attempt *attempts_find_fanout(const struct attempts_row *due);
 bool attempts_was_running(const struct attempt_table *table, const struct run_id *run,
                           const struct ledger_epoch *epoch);
-// Returns true if the occurrence has an attempt from before `epoch` that we learned of only after the current
-// takeover started. No peer was asked about that attempt, so it may have a result that we do not know.
+// Returns true if the occurrence has an attempt from before `epoch` that this node learned of only after it
+// began taking over the job. The takeover did not ask any peer about that attempt, so it may have a result
+// that this node does not know.
 bool attempts_is_unqueried(const struct attempt_table *table, const struct attempts_row *due,
                            const struct ledger_epoch *epoch);
 

@@ -16,7 +16,9 @@
 struct definition;
 
 enum {
-    BREAKER_COUNT_MAX = 128, // maximum number of failures kept, and of due times read or sent to rebuild them
+    // Maximum number of failures kept; also limits the due times that are read from disk or sent to a peer to
+    // rebuild the list of failures
+    BREAKER_COUNT_MAX = 128,
 };
 
 struct breaker_failure {
@@ -24,7 +26,7 @@ struct breaker_failure {
     int64_t at_ms; // wall time at which the last attempt started
 };
 
-struct breaker {                      // all zero if nothing has failed
+struct breaker {                      // a job's recent consecutive failures; all zero if nothing has failed
     int64_t since_ms;                 // wall time at which an operator last saved or resumed the job
     int64_t cleared_ms;               // wall time at which the latest successful run started
     int64_t recorded_ms;              // wall time of the last failure according to a skip record

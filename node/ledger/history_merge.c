@@ -66,7 +66,8 @@ static uint64_t bit_of(struct history *history, const struct node_id *source)
     return UINT64_C(1) << at;
 }
 
-// Applies a claim to a run. The later claim wins, so the result does not depend on the order of replies.
+// Updates a run from a claim, the record that assigns it to a node. Of several claims the latest wins, so the
+// outcome does not depend on the order in which peers reply.
 static void apply_claim(struct history_run *run, const struct event_row *row, uint64_t holder)
 {
     run->claim_holders |= holder;
@@ -132,8 +133,9 @@ void history_row(struct history *history, const struct event_row *row, const str
         apply_skip(history, row, holder);
 }
 
-// A run without a due time is listed under the earliest claim of its first attempt. The store indexes it by
-// that time, which must not move when the attempt is claimed again after a restart, takeover or dispatch.
+// Returns the time under which the row is listed. For a run without a due time, this is when its first
+// attempt was first assigned to a node. The store indexes the run by that time, so it must not change when
+// the attempt is assigned again after a restart, takeover or dispatch.
 static int64_t own_time_ms(const struct history_item *due)
 {
     if (due->key.due_ms || !due->run_count)
@@ -217,8 +219,8 @@ void history_sort(struct history *history)
     qsort(history->items, history->count, sizeof *history->items, newest_first);
 }
 
-// Returns true if the owner claimed the attempt for itself but then dispatched it, so that this run never
-// started.
+// Returns true if the job's owner first assigned the attempt to itself but then sent it to another node, so
+// that this run never started.
 static bool is_superseded(const struct history_item *due, const struct history_run *run)
 {
     if (run->status != LEDGER_OPEN || run->is_live || !node_id_equal(&run->owner, &run->executor))

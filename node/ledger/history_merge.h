@@ -20,10 +20,11 @@ struct event_row;
 struct history_run {
     struct run_id run;
     uint32_t attempt;
-    struct node_id owner; // zero if the claim was not found
+    struct node_id owner; // the job's owner that scheduled the run, or zero if unknown
     struct node_id executor;
     int64_t claimed_ms, started_ms, ended_ms;
-    int64_t first_claimed_ms;  // earlier than claimed_ms if a new owner claimed the run again
+    // When the run was first scheduled; before claimed_ms if a new owner scheduled it again
+    int64_t first_claimed_ms;
     enum ledger_status status; // LEDGER_OPEN if no result was found
     char *reason;              // owned, or NULL
     int32_t exit_code, signal;
@@ -42,8 +43,8 @@ struct history_item {
     enum ledger_status skip; // status of the skip record, or LEDGER_OPEN if there is none
     char *reason;            // owned; the skip record's reason
     struct node_id skipped_by;
-    int64_t last_due_ms; // last due time of a range
-    uint64_t count;      // number of due times in the range; 1 for a single due time
+    int64_t last_due_ms; // last due time, if the row covers several
+    uint64_t count;      // number of due times that the row covers
     int64_t at_ms;
     uint64_t skip_holders; // bit i is set if history.sources[i] stores the skip record
     // Set by history_sort().
@@ -69,30 +70,31 @@ void history_sort(struct history *history);
 
 // --- ranges: several due times covered by one skip record (history_range.c) ---
 
-// Callback that returns the schedule that produced a range of due times, or NULL if they are to be taken as
-// evenly spaced.
+// Callback that returns the schedule behind a row that covers several due times, so that they can be
+// enumerated. If it returns NULL, the due times are assumed to be evenly spaced.
 typedef const struct due *history_find_trigger(const void *context, const struct history_item *range);
 
-// Splits overlapping ranges so that each due time appears once. Overlaps arise when several nodes wrote skip
-// records, or when some of the due times ran elsewhere. A single due time inside a range inherits the range's
-// skip status if that is higher than its own.
+// Splits rows that cover overlapping spans of due times, so that each due time appears once. Overlaps arise
+// when several nodes wrote skip records, or when some of the skipped due times ran on another node. A row for
+// a single due time inside such a span inherits the span's skip status if that is higher than its own.
 void history_split(struct history *history, history_find_trigger *find_trigger, const void *context);
 // Trims the history to due times in (after_ms, until_ms]; rows without a due time are kept. Call after
-// history_split(). A range whose due times cannot be enumerated is kept entirely if its last one is in the
-// window.
+// history_split(). A row that covers several due times which cannot be enumerated is kept entirely if the
+// last of them is in the window.
 void history_clip(struct history *history, history_find_trigger *find_trigger, const void *context,
                   int64_t after_ms, int64_t until_ms);
 typedef bool history_filter(const void *context, const struct history_item *due);
 // Removes the rows for which `is_kept` returns false.
 void history_keep(struct history *history, history_filter *is_kept, const void *context);
-// Merges adjacent due times that were skipped for the same reason into one range, and drops their claims.
+// Merges the rows of adjacent due times that were skipped for the same reason into one row, and discards
+// their attempts.
 void history_merge(struct history *history, history_find_trigger *find_trigger, const void *context);
 
 // --- one due time ---
 
 // Returns the due time of the row or, if it has none, the time of its first claim.
 int64_t history_time_ms(const struct history_item *due);
-// Returns true if the last attempt is claimed but has no result.
+// Returns true if the row's last attempt was assigned to a node but has no result.
 bool history_has_open_attempt(const struct history_item *due);
 // Returns the attempt that decides the outcome, or NULL if there is only a skip record.
 const struct history_run *history_deciding_run(const struct history_item *due);

@@ -27,8 +27,8 @@ void history_page_free(struct history_page *page)
     free(page);
 }
 
-// Adds `data` to an FNV-1a hash. Collisions are harmless: they can only hide rows that a node could withhold
-// anyway.
+// Adds `data` to an FNV-1a hash. A cryptographic hash is not needed: by forging a collision, a malicious node
+// could only hide rows that it could withhold anyway.
 static uint64_t mix(uint64_t hash, const void *data, size_t size)
 {
     for (const uint8_t *at = data; size--; at++)

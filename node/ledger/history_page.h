@@ -1,10 +1,11 @@
 // history_page.h - pagination of run history: finds the newest part of a time window that is known to be
 // complete.
 //
-// Each node returns its newest `limit` records in the window, without saying whether there are more. A
-// truncated reply has `limit` records that end no earlier than those omitted. So everything after the
-// `limit`-th newest end time is complete and forms the page; the next page starts at that boundary. A page
-// never splits a millisecond: if all end times are equal, the nodes are queried again with a higher limit.
+// Each node returns its newest `limit` records in the window, without saying whether there are more. Records
+// are ordered by end time, the last due time that they cover. Any record that a node omitted ends no later
+// than the `limit` records that it sent. So no record is missing after the `limit`-th newest end time of all
+// replies. That part forms the page, and the next page starts at its boundary. A page never splits a
+// millisecond: if all end times are equal, the nodes are queried again with a higher limit.
 //
 // Jobs are independent, so rows are hashed by job into buckets that can be processed in separate steps.
 #ifndef NODE_LEDGER_HISTORY_PAGE_H
@@ -16,7 +17,8 @@ enum { HISTORY_PAGE_BUCKETS = 64 };
 
 struct history_page_end { // the last due time of a record
     int64_t at_ms;
-    uint64_t series; // hash under which a claim, its result and their copies from other nodes count only once
+    // Identifies the run, so that its claim, its result and their copies from other nodes count only once
+    uint64_t series;
 };
 
 struct history_page_bucket {

@@ -23,7 +23,8 @@ static const char *reason_of(const struct history_item *due)
 
 // --- splitting ---
 
-// Enumerates the due times of a range, from its trigger if known, otherwise with even spacing.
+// The due times that one history row covers. They are computed from the trigger if it is known, and otherwise
+// assumed to be evenly spaced.
 struct series {
     const struct due *trigger; // the schedule that produced the due times, or NULL if they are evenly spaced
     int64_t first_ms, step_ms;
@@ -68,8 +69,8 @@ static bool overlap(const struct history_item *a, const struct history_item *b)
     return a->key.due_ms <= b->last_due_ms && b->key.due_ms <= a->last_due_ms && compare_series(a, b) == 0;
 }
 
-// Returns true if row `a` takes precedence over the overlapping row `b`. A single due time beats a range;
-// then the higher status wins, then the earlier start, then the later end.
+// Returns true if row `a` takes precedence over the overlapping row `b`. A row for one due time beats a row
+// for several; then the higher status wins, then the earlier start, then the later end.
 static bool takes_precedence(const struct history_item *a, const struct history_item *b)
 {
     if ((a->count == 1) != (b->count == 1))
@@ -99,8 +100,8 @@ struct span {
     int64_t first_ms, last_ms; // first_ms must come first, for sorted_by_int64()
 };
 
-// Returns the parts of a range of skipped due times that rows of higher precedence also cover, sorted by
-// start. Any of those rows that is a single due time inherits the range's skip status.
+// For a row that covers several skipped due times, returns the time spans that rows of higher precedence also
+// cover, sorted by start. Each of those rows that is for a single due time inherits this row's skip status.
 static struct span *find_covered(struct history *history, size_t original_count,
                                  const struct history_item *range, size_t *ret_count)
 {
@@ -132,7 +133,7 @@ static void add_piece(struct history *history, const struct history_item *range,
     piece->count = count;
 }
 
-// Adds a row for each part of the range that lies between the covered spans.
+// Adds a row for each part of `range`, a row of skipped due times, that no row of higher precedence covers.
 static void add_pieces(struct history *history, const struct history_item *range, const struct series *series,
                        const struct span *covered, size_t covered_count)
 {
@@ -160,7 +161,8 @@ static void remove_marked(struct history *history)
     history->count = kept;
 }
 
-// Returns true if a longer skip record contains this one, which happens when a growing range is rewritten.
+// Returns true if a longer skip record covers all due times of this one. That happens because a skip record
+// is rewritten as more due times are skipped.
 static bool is_contained(const struct history *history, const struct history_item *due)
 {
     for (size_t i = 0; !due->run_count && i < history->count; i++) {
@@ -173,8 +175,9 @@ static bool is_contained(const struct history *history, const struct history_ite
     return false;
 }
 
-// Removes each skip row that lies entirely within a longer one. Rows can be marked during the scan, because
-// whatever a removed row contains is also within the longer row.
+// Removes each row of skipped due times that lies entirely within a longer one. It is safe to mark rows as
+// removed during the scan: any row contained in a removed row is also contained in the longer row, which
+// remains.
 static void remove_contained(struct history *history)
 {
     for (size_t i = 0; i < history->count; i++)

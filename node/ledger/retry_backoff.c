@@ -23,15 +23,16 @@ bool retry_is_wanted(const struct definition *definition, uint32_t attempt, enum
         return false;
     if (status == LEDGER_LOST)
         return definition->on_lost == DEFINITION_ON_LOST_RERUN && attempt < retry_attempts_max(definition);
-    // An alert that one node's runner denied is retried, because another node's runner may allow it.
+    // Retry a run of an alert job that one node's runner refused to start, because another node's runner may
+    // allow it.
     bool is_denied_alert = status == LEDGER_DENIED && definition->retry_on == DEFINITION_RETRY_ON_OTHER &&
                            strcmp(definition->namespace_name, DEFINITION_CHANNELS) == 0;
     return (ledger_status_is(status, LEDGER_IS_COMMAND_FAILURE) || is_denied_alert) &&
            attempt < 1 + definition->retry_times;
 }
 
-// Returns true if this is the last claim for its attempt number. Earlier claims were abandoned without
-// starting.
+// Returns true if this is the most recent assignment of its attempt number to a node. Earlier assignments
+// were abandoned without starting.
 static bool is_last_claim(const struct attempts_row *due, const struct attempt *attempt)
 {
     for (size_t i = 0; i < due->attempt_count; i++)
@@ -119,9 +120,9 @@ int64_t retry_wait_ms(const struct definition *definition, const struct attempts
     return MIN_OF(wait_ms, DAY_MS);
 }
 
-// Finds a retry that is already claimed but whose preceding attempt was evicted from memory. The claim time
-// is used as the end time of the preceding attempt. That attempt cannot have been lost, because lost attempts
-// are not evicted.
+// Finds a retry that is already assigned to a node but whose preceding attempt is no longer in memory. The
+// time of the assignment stands in for the end time of that attempt. Its outcome cannot have been `lost`,
+// because lost attempts stay in memory.
 static bool find_orphan_retry(const struct definition *definition, const struct attempts_row *due,
                               struct retry *ret)
 {
@@ -153,7 +154,8 @@ bool retry_find(const struct definition *definition, const struct attempts_row *
     const struct attempt *open = attempts_open_above(due, ended->number);
     // A fan-out run is never retried as a whole; only its tasks are
     bool is_fanout = definition->fanout.kind && node_id_is_zero(&due->key.target);
-    // A retry that is already claimed stands, even if the failure is older than definition->retry_since
+    // A retry that is already assigned to a node goes ahead, even if the failure is older than
+    // definition->retry_since.
     int64_t ended_ms = open ? INT64_MAX : ended->ended_ms;
     bool is_wanted = !is_fanout && retry_is_wanted(definition, ended->number, ended->status, ended_ms);
     if (!is_wanted && !(open && definition->fanout.kind == SPREAD_ROLLING))

@@ -20,7 +20,7 @@ struct retry {
     uint32_t attempt;           // number of the next attempt
     int64_t since_ms;           // wall time at which the backoff started
     int64_t start_ms;           // earliest wall time at which the attempt may start
-    const struct attempt *open; // the attempt if it is already claimed, otherwise NULL
+    const struct attempt *open; // the retry's attempt if it is already assigned to a node, otherwise NULL
 };
 
 // Returns the maximum number of attempts per occurrence, including reruns of lost attempts.
@@ -36,8 +36,8 @@ int64_t retry_delay_ms(const struct definition *definition, uint32_t attempt, en
 int64_t retry_wait_ms(const struct definition *definition, const struct attempts_key *key, uint32_t attempt,
                       enum ledger_status status);
 // Finds the occurrence's next retry. Returns false if there is none; a first attempt is not a retry. For a
-// rollout that was stopped or resumed (rollout_batches.h), an attempt that is already claimed is returned
-// even if the retry policy allows none.
+// rollout that was stopped or resumed (rollout_batches.h), an attempt that is already assigned to a node is
+// returned even if the retry policy allows none.
 bool retry_find(const struct definition *definition, const struct attempts_row *due, struct retry *ret);
 
 struct retry_crashes {
@@ -52,8 +52,8 @@ struct retry_crashes {
 // and no third node should try. `lost` is an unfinished attempt that should be treated as lost, or NULL.
 bool retry_is_poison(const struct attempts_row *due, const struct attempt *lost,
                      struct retry_crashes *crashes);
-// Like retry_is_poison(), but considers all occurrences that finished since `since_ms` and after the last
-// success.
+// Returns true if two nodes died while running this job, so that the job may be crashing them. Considers all
+// occurrences that finished since `since_ms` and after the last success.
 bool retry_is_poison_job(const struct attempt_table *table, int64_t since_ms, struct retry_crashes *crashes);
 
 #endif

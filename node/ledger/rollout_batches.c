@@ -22,8 +22,8 @@ static int64_t last_claimed_ms(const struct attempts_row *task)
     return claimed_ms;
 }
 
-// Returns true if the task's latest claim was made before the rollout was last stopped. Both times come from
-// the clocks of the job's owners.
+// Returns true if the task was last assigned to a node before the rollout was last stopped. Both times were
+// recorded by whichever node owned the job at that moment.
 static bool is_before_stop(const struct attempts_row *parent, const struct attempts_row *task)
 {
     const struct attempt *stop = attempts_last_ended(parent);

@@ -22,8 +22,8 @@ struct rollout {         // summary of the tasks in the attempt table
     uint32_t fresh_count;     // number of failures since the rollout was last stopped
     uint32_t unrun_count;     // tasks that were missed, skipped, blocked or cancelled
     enum ledger_status unrun; // highest status among the tasks that did not run
-    int64_t started_ms;       // wall time of the first task claim, or 0 if none
-    int64_t claimed_ms;       // wall time of the latest task claim
+    int64_t started_ms;       // wall time at which the first task was assigned to a node, or 0 if none
+    int64_t claimed_ms;       // wall time at which a task was last assigned to a node
     int64_t ended_ms; // wall time of the latest task result since the rollout was last stopped, or 0 if none
 };
 

@@ -6,8 +6,9 @@
 
 enum { CAPACITY_SLOTS_PER_CORE = 4 };
 
-// Appends slots, cpu and memory to `items` unless they are already listed. The amounts come from the CPU
-// affinity mask and the physical memory. `items` must have space for three more entries.
+// Adds this machine's default capacity for slots (concurrent runs), cpu and memory to `items`, unless they
+// are already listed. The amounts come from the CPU affinity mask and the physical memory. `items` must have
+// space for three more entries.
 void capacity_fill(struct resources_item *items, size_t *count);
 
 #endif

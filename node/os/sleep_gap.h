@@ -16,8 +16,9 @@ struct gap {
     bool is_set;
 };
 
-// Returns the time until the heartbeat timer fires, which bounds the loop's sleep. uv_backend_timeout is
-// unsuitable: since libuv 1.43 it returns 0 if a descriptor was started or stopped since the last sleep.
+// Returns the time until the heartbeat timer fires, which is the longest that the event loop can sleep.
+// uv_backend_timeout cannot be used for this: since libuv 1.43 it returns 0 if polling of a descriptor was
+// started or stopped since the last sleep.
 uint64_t gap_until_ms(const uv_timer_t *heartbeat);
 // Records that the loop is about to sleep until `wake_ns` at the latest.
 void gap_sleep(struct gap *gap, uint64_t wake_ns);

@@ -22,8 +22,8 @@ static unsigned address_group(const uint8_t ip[16], size_t index)
     return (unsigned)ip[2 * index] << 8 | ip[2 * index + 1];
 }
 
-// Returns the start of the first longest run of zero groups. *ret_length is 0 if no run has at least two
-// groups.
+// Finds the longest run of zero groups in an IPv6 address, which is printed as "::", and returns its start.
+// The first run wins a tie. *ret_length is 0 if no run has at least two groups.
 static size_t address_zero_run(const uint8_t ip[16], size_t count, size_t *ret_length)
 {
     size_t best = 0, best_length = 0;

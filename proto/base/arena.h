@@ -15,8 +15,8 @@ struct arena {
     size_t ceiling;             // maximum bytes that may be allocated
 };
 
-// Raises the limit by the allowance for decoding `input_size` bytes. Decoders call this themselves. A zeroed
-// arena is valid.
+// Raises the arena's allocation limit by the amount allowed for decoding `input_size` bytes. Decoders call
+// this themselves, so their callers can pass a zeroed arena.
 void arena_allow(struct arena *arena, size_t input_size);
 void arena_deinit(struct arena *arena);
 

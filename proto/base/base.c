@@ -39,8 +39,8 @@ char *base_copy_text(const char *text)
     return base_copy(text, strlen(text) + 1);
 }
 
-// Returns an array's initial capacity. It is 1 for large elements, because many per-job arrays never hold
-// more.
+// Returns the initial capacity of a dynamic array whose elements have `size` bytes. It is 1 for large
+// elements, because many per-job arrays never hold more than one.
 static size_t first_capacity(size_t size)
 {
     const size_t first_bytes = 128, count_max = size == 1 ? first_bytes : 8;

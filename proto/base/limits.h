@@ -16,7 +16,7 @@ enum {
     LIMIT_DEFINITION_SIZE_MAX = 32 * 1024,
     LIMIT_AUTHORITY_SIZE_MAX = 8 * 1024,
     LIMIT_AUTHORITY_COUNT_MAX = 4096,
-    LIMIT_KEEP_COUNT_MAX = 400, // records of a revoked key that one revocation entry can list as still valid
+    LIMIT_KEEP_COUNT_MAX = 400, // maximum records of a revoked key that one revocation can keep valid
     // Largest record sent in gossip; larger ones are announced, then fetched over a stream
     LIMIT_RUMOR_RECORD_SIZE_MAX = 900,
     LIMIT_ARENA_BASE_SIZE = 64 * 1024, // extra memory that decoding may use, besides 8 bytes per input byte
@@ -25,13 +25,13 @@ enum {
     LIMIT_ROOT_COUNT_MAX = 8,
     LIMIT_SCOPE_COUNT_MAX = 64,
     LIMIT_ROLE_COUNT_MAX = 16,
-    // When a node is expelled, the maximum number of nodes that it admitted which may stay in the fleet
+    // Maximum number of nodes that may stay in the fleet when the node that admitted them is expelled
     LIMIT_KEPT_COUNT_MAX = 3500,
     LIMIT_LABEL_COUNT_MAX = 32,
     LIMIT_ADDRESS_COUNT_MAX = 16,
     LIMIT_TRIGGER_COUNT_MAX = 16,
     LIMIT_INSTANT_COUNT_MAX = 64,
-    LIMIT_UPSTREAM_COUNT_MAX = 16, // jobs that one job can depend on
+    LIMIT_UPSTREAM_COUNT_MAX = 16, // maximum number of jobs that one job can depend on
     LIMIT_BLACKOUT_COUNT_MAX = 16,
     LIMIT_NOT_NODE_COUNT_MAX = 32,
     LIMIT_ARGUMENT_COUNT_MAX = 256,
@@ -42,15 +42,15 @@ enum {
     LIMIT_OPEN_PAUSE_COUNT_MAX = 16,
     LIMIT_TARGET_COUNT_MAX = 256,
     LIMIT_VOTER_COUNT_MAX = 15,
-    LIMIT_CRON_SIZE_MAX = 1024,    // a cron expression; typical ones are under 100 bytes
-    LIMIT_TIME_TEXT_SIZE_MAX = 64, // a duration or time as typed by a user
+    LIMIT_CRON_SIZE_MAX = 1024,    // maximum size of a cron expression; most are under 100 bytes
+    LIMIT_TIME_TEXT_SIZE_MAX = 64, // maximum size of a duration or time typed by a user
     LIMIT_LEDGER_ITEM_COUNT_MAX = 64,
     LIMIT_CLAIM_COUNT_MAX = 60, // due times in one claim
     LIMIT_COMPARED_JOB_COUNT_MAX = 64,
     LIMIT_EVENT_DATA_SIZE_MAX = 4096,
     LIMIT_EVENT_COUNT_MAX = 8192,             // unexpired events
-    LIMIT_CHANGED_NAMES_SIZE_MAX = 4080,      // file names in one watcher report
-    LIMIT_CHANGED_PATHS_SIZE_MAX = 64 * 1024, // file paths passed to a job in KATYDID_FILE
+    LIMIT_CHANGED_NAMES_SIZE_MAX = 4080,      // total size of the file names in one watcher report
+    LIMIT_CHANGED_PATHS_SIZE_MAX = 64 * 1024, // total size of the file paths in KATYDID_FILE
 
     // Wire.
     LIMIT_DATAGRAM_SIZE_MAX = 1200,
@@ -59,7 +59,7 @@ enum {
     LIMIT_RUNNER_FRAME_SIZE_MAX = 80 * 1024,
     LIMIT_CONTROL_CLIENT_COUNT_MAX = 64,
     LIMIT_STREAM_COUNT_MAX = 256,
-    // Incoming streams; the rest of LIMIT_STREAM_COUNT_MAX is reserved for outgoing ones
+    // Maximum incoming streams; the rest of LIMIT_STREAM_COUNT_MAX is reserved for outgoing ones
     LIMIT_ACCEPTED_STREAM_COUNT_MAX = 208,
     // Once this many bytes are queued on a stream, further replies wait until the peer has read them
     LIMIT_STREAM_BURST_SIZE = 256 * 1024,
@@ -75,12 +75,14 @@ enum {
     LIMIT_OUTPUT_SIZE_DEFAULT = 1024 * 1024,
     LIMIT_LOG_SEGMENT_SIZE_MAX = 16 * 1024,
     LIMIT_RUNNING_COUNT_MAX = 1024,
-    LIMIT_OPEN_COUNT_MAX = 8 * LIMIT_RUNNING_COUNT_MAX, // active runs plus results that are not yet durable
-    LIMIT_PARALLEL_COUNT_MAX = 64,                      // runs of one job on one node
-    LIMIT_GROUP_COUNT_MAX = 10000,                      // largest concurrency limit of a group
-    LIMIT_PERMIT_COUNT_MAX = 256, // permits of one group that one node holds or requests
+    // Maximum number of active runs plus ended runs whose results are not yet on disk
+    LIMIT_OPEN_COUNT_MAX = 8 * LIMIT_RUNNING_COUNT_MAX,
+    LIMIT_PARALLEL_COUNT_MAX = 64, // maximum concurrent runs of one job on one node
+    LIMIT_GROUP_COUNT_MAX = 10000, // largest concurrency limit of a group
+    LIMIT_PERMIT_COUNT_MAX = 256,  // maximum permits of a concurrency group that one node holds or requests
     LIMIT_ATTEMPT_MAX = 64,
-    // Retries per due time; three attempts are set aside for the first attempt and two reruns
+    // Maximum retries of one due time. Three attempts are reserved: the first one, and two reruns of a lost
+    // run.
     LIMIT_RETRY_COUNT_MAX = LIMIT_ATTEMPT_MAX - 3,
 
     // The fleet.

@@ -27,7 +27,7 @@ static void put(struct heap *heap, size_t position, struct heap_entry entry)
     heap->positions[entry.index] = (uint32_t)position + 1;
 }
 
-// Stores `entry` at `position`, or above it as far as the heap order requires.
+// Stores `entry` at `position`, then moves it toward the root until the heap order is restored.
 static void sift_up(struct heap *heap, size_t position, struct heap_entry entry)
 {
     while (position > 0) {

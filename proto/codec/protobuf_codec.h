@@ -29,7 +29,7 @@ struct codec {
 
 enum codec_rule {
     CODEC_IS_NUMBER,   // any integer, enumeration or bool
-    CODEC_IS_COUNT,    // a count of at least 1; the value 1 is omitted on the wire
+    CODEC_IS_COUNT,    // a count of at least 1; a count of 1 is encoded by omitting the field
     CODEC_IS_NAME,     // char[NAME_SIZE], checked by name_is_valid
     CODEC_IS_JOB,      // char[NAME_JOB_SIZE], "namespace/name"
     CODEC_IS_WORD,     // text in a fixed-size char array
@@ -56,11 +56,12 @@ struct codec_field {
 struct codec_record {
     const struct codec_field *fields;
     size_t field_count;
-    size_t size;                                  // size of the struct
-    const ProtobufCMessageDescriptor *descriptor; // needed only for a top-level record
+    size_t size; // size of the struct
+    // protobuf-c descriptor; needed only for a message that is not nested
+    const ProtobufCMessageDescriptor *descriptor;
     size_t body_max;                              // maximum encoded size, or 0 for no limit
-    void (*read)(struct codec *codec, void *out); // optional hook, called after the rows are decoded
-    // Optional hook, called after the rows are encoded
+    void (*read)(struct codec *codec, void *out); // optional hook, called after all fields are decoded
+    // Optional hook, called after all fields are encoded
     void (*write)(const void *in, struct arena *scratch, void *message);
     bool is_exact; // reject unknown fields, including nested ones, instead of skipping them
 };
@@ -88,7 +89,7 @@ struct codec_record {
     {                                                                                                        \
         CODEC_ROW(field, CODEC_IS_COUNT, type, member)                                                       \
     }
-// Row for a number from 0 to INT64_MAX, the largest integer that SQLite can store.
+// Defines a codec table row for a number from 0 to INT64_MAX, the largest integer that SQLite can store.
 #define CODEC_COUNTER(field, type, member) CODEC_NUMBER(field, type, member, 0, INT64_MAX)
 #define CODEC_SPAN(field, type, member)    CODEC_NUMBER(field, type, member, 0, LIMIT_PERIOD_MS_MAX)
 #define CODEC_STAMP(field, type, member)                                                                     \
@@ -146,7 +147,8 @@ struct codec_record {
         CODEC_ROW(field, CODEC_IS_PART, type, member), .is_optional = true, .part = (table)                  \
     }
 
-// Rows for repeated fields. Each decodes to an array in the arena and a size_t count.
+// These macros define codec table rows for repeated fields. Each field decodes to an array in the arena and a
+// size_t count.
 #define CODEC_NUMBERS(field, type, member, count, max, min_value, max_value)                                 \
     {                                                                                                        \
         CODEC_ROW_LIST(field, CODEC_IS_NUMBER, type, member, count, max),                                    \

@@ -297,8 +297,8 @@ static const struct codec_field QUEUE_ENTRY_FIELDS[] = {
     CODEC_NAME_OR_EMPTY(33, struct control_queue_entry, group_awaited),
 };
 
-// Limit on the counters in metrics received from another node. It leaves space for later versions to add
-// more.
+// Maximum number of counters in the metrics received from another node. It leaves space for later versions to
+// add counters.
 enum { METRICS_ROW_COUNT_MAX = 64 };
 
 static const struct codec_field OUTCOME_FIELDS[] = {

@@ -24,19 +24,23 @@ enum {
 enum control_request_kind {
     CONTROL_STATUS = 1,
     CONTROL_MEMBERS,
-    CONTROL_AUTHORITY, // returns genesis, authority entries from from_number on, and node records
+    // Returns the genesis record, the authority log from entry from_number on, and the node records.
+    CONTROL_AUTHORITY,
     // Stores signed records and sends one reply.put for each. With `follow` set, the agent replies before
     // they are on disk. The reply to a later CONTROL_PUT without `follow` confirms that all earlier records
     // are on disk too.
     CONTROL_PUT,
     // Lists jobs in name order, one reply.job each, filtered by `search`, `failed`, `paused`, `conflicts`,
-    // `node` and `after`. With at_ms, lists the jobs due by then, soonest first. With `limit`, ends with the
-    // job counts (reply.tally). With `names`, returns only the signed records of those jobs, in that order.
+    // `node` and `after`. If at_ms is set, lists the jobs due by then, soonest first. If `limit` is set, also
+    // reports how many jobs match in total (reply.tally). If `names` is set, returns only the signed records
+    // of those jobs, in that order.
     CONTROL_JOBS,
-    CONTROL_JOB, // returns one job; for a deleted job, returns only its incarnation number
-    // Lists runs, newest first, one reply.run each. With until_ms, returns one page of runs that ends at that
-    // time. The page covers all due times after the final reply's next_ms; pass that as until_ms to get the
-    // next page. A row that covers several due times is cut at the page boundary, and `limit` is only an
+    // Returns one job. For a deleted job, returns only the counter that tells jobs of that name apart
+    // (`incarnation`).
+    CONTROL_JOB,
+    // Lists runs, newest first, one reply.run each. If until_ms is set, the list is paged: it covers the due
+    // times after the final reply's next_ms, up to until_ms. To get the next page, pass next_ms as until_ms.
+    // A row that covers several due times is split between pages if necessary, and `limit` is only an
     // approximate page size.
     CONTROL_RUNS,
     // Returns the output of `run`, or of the last run of `job`. For a run with several tasks, returns one
@@ -44,9 +48,10 @@ enum control_request_kind {
     CONTROL_LOGS,
     // Explains what happened at a due time. Sends reply.why, then the run's tasks and event-log entries.
     CONTROL_WHY,
-    // Returns the node that would own `job` (reply.owner) if the nodes in `names` were dead. Without a job,
-    // does so for each job that those nodes own, and ends with the job counts (reply.tally). That list is
-    // paged by `limit` and `after`; with `failed`, it has only the jobs that no node could take over.
+    // Returns the node that would schedule `job` (reply.owner) if the nodes in `names` were dead. If `job` is
+    // empty, answers this for every job that those nodes schedule now, and then sends the number of such jobs
+    // (reply.tally). `limit` and `after` page through that list, and `failed` restricts it to the jobs that
+    // no other node could take over.
     CONTROL_OWNER,
     CONTROL_DRAIN,
     CONTROL_LEAVE,
@@ -60,11 +65,11 @@ enum control_request_kind {
     // Lists the records that one key signed and that are still in effect; `run` holds the key's id. Each
     // reply.record contains a record id followed by the envelope.
     CONTROL_SIGNED,
-    CONTROL_INVITES, // reply.record for each invite that is still usable
+    CONTROL_INVITES, // lists the invites that are still usable, one reply.record each
     CONTROL_REJOIN,  // contacts the fleet at the addresses in `names`
     // Lists the run queue of every node, or of the nodes in `names`. For each node, sends reply.queue and
-    // then a reply.queue_entry for each of its first `limit` runs (only those of `job`, if set). Running
-    // entries come first, and the rest follow in queue order.
+    // then one reply.queue_entry for each of its first `limit` runs. If `job` is set, only that job's runs
+    // are listed. Runs in progress come first, and the rest follow in queue order.
     CONTROL_QUEUE,
     // Exports records for a backup, one reply.record each. By default, exports the job table without run
     // requests. With `job`, exports that job's history for `limit` due times. With `job` and `run`, exports
@@ -79,17 +84,19 @@ enum control_request_kind {
     // Subscribes to changes anywhere in the fleet: sends reply.watch immediately, then reply.run,
     // reply.member and reply.job until the client disconnects.
     CONTROL_WATCH,
-    CONTROL_METRICS, // returns reply.metrics per node, then reply.health per job unless `without_jobs`
+    // Returns one reply.metrics per node, then one reply.health per job unless `without_jobs` is set.
+    CONTROL_METRICS,
 };
 
-// Returns true if members of the agent's --group may make this request: it only reads, or only submits signed
-// records. All other requests act as the node and are reserved for the agent's own user.
+// Returns true if users in the Unix group given by the agent's --group option may make this request. They may
+// read, and may submit records that are already signed. All other requests use the node's own authority, so
+// only the agent's user may make them.
 bool control_is_unprivileged(enum control_request_kind kind);
 
 struct control_request {
     enum control_request_kind kind;
     const char *job; // "namespace/name", or ""
-    const char *run; // hexadecimal id or prefix, or ""
+    const char *run; // a run id or a prefix of one, in hexadecimal, or ""
     const struct bytes *records;
     size_t record_count;
     int64_t since_ms, until_ms;
@@ -106,7 +113,7 @@ struct control_request {
 
 enum control_state { CONTROL_ALIVE, CONTROL_SUSPECT, CONTROL_DEAD, CONTROL_LEFT, CONTROL_UNCONFIRMED };
 
-enum control_topic { // the subject of a health finding
+enum control_topic { // what a problem reported by `katydid status` is about
     CONTROL_OF_FLEET,
     CONTROL_OF_NODE,
     CONTROL_OF_CLONE,
@@ -155,7 +162,7 @@ struct control_status {
     size_t finding_count;
     struct hash table_digest;
     uint64_t repair_bytes; // bytes of the job table sent by anti-entropy since the agent started
-    uint64_t rejected;     // records and packets rejected since start
+    uint64_t rejected;     // number of records and packets rejected since the agent started
     uint32_t records;
 };
 
@@ -174,7 +181,7 @@ struct control_member {
     const char *version;
     uint64_t generation;
     uint64_t silent_ms;        // time since the node was last heard from
-    struct resources capacity; // empty if the node has not announced any
+    struct resources capacity; // resources that the node offers; empty if it has announced none
     const char *clone_address; // address of a second machine that has this node's key and runs no jobs, or ""
 };
 
@@ -203,7 +210,8 @@ struct control_job {
     bool needs_attention; // the last run failed, or the job has a problem other than a blackout
 };
 
-struct control_run { // one row per run, due time or range of due times
+// One row of a job's history: a run, a due time without a run, or several consecutive due times.
+struct control_run {
     const char *job;
     struct run_id run;
     bool has_run;
@@ -230,8 +238,8 @@ struct control_run { // one row per run, due time or range of due times
     struct hash cause;
     struct ledger_usage usage;
     // For fan-out runs (proto/record/spread_settings.h):
-    uint32_t task_count;   // number of known tasks of a fan-out run, or 0 for other runs
-    bool is_task;          // this row is one task of the fan-out run listed before it
+    uint32_t task_count;   // number of known tasks if the run is split into shards or over nodes, otherwise 0
+    bool is_task;          // this row is one task (a shard, or one node's part) of the run listed before it
     uint32_t task_number;  // task number from 1, or 0 if not numbered
     const char *task_text; // label of a task, such as "shard 3/8", or "" if not a task
 };
@@ -248,9 +256,9 @@ enum control_event_log_kind {
     CONTROL_EVENT_LOG_OTHER,
     CONTROL_EVENT_LOG_TAKEOVER, // `node` took over `job` from an earlier owner
     CONTROL_EVENT_LOG_STARTED,  // the agent on `node` started
-    CONTROL_EVENT_LOG_LOST,     // `node` declared `about` dead, after a failure or a partition
-    CONTROL_EVENT_LOG_LEFT,     // `node` learned that `about` has left
-    CONTROL_EVENT_LOG_BACK,     // `node` can reach `about` again
+    CONTROL_EVENT_LOG_LOST, // `node` declared the node named in `about` dead, after a failure or a partition
+    CONTROL_EVENT_LOG_LEFT, // `node` learned that the node named in `about` has left the fleet
+    CONTROL_EVENT_LOG_BACK, // `node` can reach `about` again
 };
 
 struct control_log_entry {
@@ -261,7 +269,7 @@ struct control_log_entry {
     const char *job;
     enum control_event_log_kind kind;
     const char *about; // name of the other node that the entry is about
-    bool is_internal;  // the entry is routine, so `why` shows it only with --all
+    bool is_internal;  // the entry is routine, so `katydid why` shows it only with --all
 };
 
 struct control_why {
@@ -312,8 +320,8 @@ struct control_watch {
 
 struct control_queue { // the run queue of one node
     const char *node;
-    const char *discipline; // queue discipline as text, such as "round-robin:1s"
-    bool is_own;            // the queue discipline was set for this node rather than for the whole fleet
+    const char *discipline; // the queue's scheduling policy as text, such as "round-robin:1s"
+    bool is_own;            // the scheduling policy was set for this node, not for the whole fleet
     struct resources capacity, used;
     uint32_t running, frozen, waiting;
     uint32_t jobs_owned;
@@ -339,10 +347,11 @@ struct control_queue_entry { // one entry in a node's run queue
     // Job whose run must end before this one can start; "" if there is none or it cannot be predicted
     const char *behind;
     uint32_t behind_priority;
-    // Concurrency group in which the run waits for a permit, or ""; `behind` then names a job that holds one
+    // Concurrency group whose limit the run is waiting for, or ""; `behind` then names a job that is running
+    // in that group
     char group[NAME_SIZE];
     uint32_t group_limit, group_held;
-    // Node that the group's owner must hear from before it grants any permit, or ""
+    // Node whose reply the concurrency group's owner needs before it lets any run of the group start, or ""
     char group_awaited[NAME_SIZE];
 };
 
@@ -372,9 +381,9 @@ struct control_metrics {
     // Storage used, its limit, and free disk space; all 0 if not yet measured
     uint64_t storage_bytes, storage_max_bytes, disk_free_bytes;
     uint64_t takeovers, rejected;
-    const struct control_count *outcomes; // counts of the outcomes that have occurred
+    const struct control_count *outcomes; // number of times that each outcome has occurred
     size_t outcome_count;
-    const uint64_t *late_counts; // histogram of start delays, with buckets metrics_bounds_ms
+    const uint64_t *late_counts; // histogram of start delays; the bucket bounds are in metrics_bounds_ms
     size_t late_bucket_count;
     uint64_t late_sum_ms;
     const struct control_traffic *traffic;
@@ -385,13 +394,13 @@ struct control_metrics {
 struct control_job_health {
     const char *job;
     bool paused;
-    // The fields below are valid, because a node that stores the job's history has reported them
+    // True if a node that stores the job's history has replied; the fields below are valid only then
     bool is_reported;
     // 1 if the job is failing, else 0; for a job that runs on every node, the number of nodes where it is
     // failing
     uint32_t failing;
-    // Time of the last success; for a job that runs on every node, that of the node whose last success is
-    // oldest
+    // Time of the job's last success. For a job that runs on every node, the oldest of the nodes' last
+    // successes.
     int64_t last_success_ms;
     int64_t last_failure_ms;
     enum ledger_status last_failure;
@@ -426,7 +435,7 @@ struct control_reply {
     bool complete;
     const char *const *unreachable; // node names
     size_t unreachable_count;
-    int64_t next_ms; // start of the next page of a time window
+    int64_t next_ms; // if results are paged by time, the time at which the next page starts
     union {          // selected by `kind`
         struct control_status status;
         struct control_member member;

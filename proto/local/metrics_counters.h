@@ -47,8 +47,8 @@ struct metrics {
 // Returns the counter for runs with this outcome and encoded reason. The outcome must be final (not
 // LEDGER_OPEN).
 uint64_t *metrics_outcome(struct metrics *metrics, enum ledger_status outcome, const char *packed);
-// Returns the counter index for an outcome and reason name. Unknown names, as from a later version, count as
-// the outcome's default reason.
+// Returns the index of the counter for an outcome and the name of its reason. An unknown name, such as one
+// from a later version, is counted under the outcome's default reason.
 size_t metrics_reason_index(enum ledger_status outcome, const char *name);
 enum metrics_class metrics_class_named(const char *name);
 

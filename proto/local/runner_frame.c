@@ -34,7 +34,8 @@ static void run(struct wire *wire, struct frame *frame)
     WIRE_BYTES(wire, frame->run.b);
 }
 
-// Encodes or decodes a start's target: one byte for its kind, then the number and count of a numbered task.
+// Encodes or decodes whether a start is for any node, for this node, or for one numbered task such as a
+// shard. This takes one byte; a numbered task adds its number and the task count.
 static void target(struct wire *wire, struct frame_start *start)
 {
     enum { ANY_NODE, THIS_NODE, NUMBERED };

@@ -43,26 +43,26 @@ enum frame_kind {
     FRAME_DRAINED, // reply to FRAME_SAVED
     // network process -> runner
     FRAME_RECORD,
-    FRAME_PROOF, // an upstream result that justifies a dependency-triggered start
+    FRAME_PROOF, // the result of a job that another job depends on, as proof that the other may start
     FRAME_START,
     FRAME_SIGNAL,
     FRAME_ENDED_ACK, // acknowledges up to FRAME_ACK_COUNT_MAX results
-    FRAME_SAVED,     // output up to these offsets is on disk and can be drained from the pipes
+    FRAME_SAVED, // the run's output up to `consumed` is on disk, so the runner may discard it from the pipes
     FRAME_ZONE_REQUEST,
     // The network process has retaken ownership of its jobs after the machine was suspended, so the runner
     // may start runs again
     FRAME_RESUME,
     // Sent in both directions every second; the runner also sends one whenever accepts_starts changes.
     FRAME_HEARTBEAT,
-    // From the network process, asks whether a job could start on this node. The runner's reply repeats
-    // `preflight`, and its `reason` is empty if the job could start.
+    // The network process sends this to ask whether a job could start on this node. The runner replies with a
+    // frame of the same kind and the same `preflight`, whose `reason` is empty if the job could start.
     FRAME_PREFLIGHT,
     FRAME_KIND_COUNT,
 };
 
 enum frame_cause {
     FRAME_SCHEDULED = 1,
-    FRAME_QUEUED, // was due earlier, and waited for a slot or a previous run
+    FRAME_QUEUED, // the run was due earlier, but waited for a free slot or for a previous run
     FRAME_MANUAL,
     FRAME_EVENT,
     FRAME_UPSTREAM,
@@ -75,7 +75,7 @@ enum frame_cause {
     FRAME_CAUSE_COUNT,
 };
 
-// A membership change, as observed by the job's owner.
+// A node's joining, leaving or death, as observed by the node that schedules the job.
 struct frame_member {
     uint8_t change; // enum definition_member_change, or 0 for none
     struct node_id node;
@@ -100,11 +100,12 @@ enum {
 struct frame_start {
     struct hash definition;  // record id
     uint16_t trigger;        // index of the trigger in the job's definition, or FRAME_TRIGGER_MANUAL
-    bool targeted;           // the occurrence targets this specific node
+    bool targeted;           // the run is meant for this particular node, not for any node
     struct spread_task task; // shard to run; its number is 0 if the job has no shards
     int64_t due_ms;          // nominal due time, or 0 for a manual run
     enum frame_cause cause;
-    // What triggered the run: the id of a run request or event, a hash of any other cause, or zero if none
+    // What triggered the run: the id of a run request or event, a hash that identifies another kind of
+    // trigger (such as a boot or a file change), or zero for a scheduled run
     struct hash cause_record;
     // For a membership trigger, the change that fired it; `cause_record` is its hash
     struct frame_member member;
@@ -115,7 +116,8 @@ struct frame_start {
     int64_t clock_offset_ms; // true time minus local time, or 0 if the clock is right
 };
 
-// A preflight check that another node requested. The runner returns it unchanged with the result.
+// Identifies another node's request to check whether a job could start here. The runner returns it unchanged
+// with the result.
 struct frame_preflight {
     struct hash definition; // record id
     struct node_id requester;
@@ -139,16 +141,16 @@ enum {
 
 struct frame {
     enum frame_kind kind;
-    // Run id, in STARTED, DENIED, ENDED, RUNNING, DRAINED, SIGNAL and SAVED. It is zero in a DENIED if the
-    // definition is unknown.
+    // Id of the run, in STARTED, DENIED, ENDED, RUNNING, DRAINED, SIGNAL and SAVED frames. In a DENIED frame
+    // it is zero if the runner does not know the job's definition.
     struct run_id run;
     // What to start; set in a START frame and echoed in STARTED, DENIED, ENDED and RUNNING
     struct frame_start start;
     struct frame_preflight preflight; // PREFLIGHT: the requested check
     struct hash record; // in RECORD_ACK and NEED frames: id of the record acknowledged or requested
-    // In a PROOF frame: hash that identifies the set of upstream results to which this one belongs
+    // In a PROOF frame: hash that identifies the set of upstream results that together trigger one start
     struct hash cause;
-    uint8_t upstream_index; // PROOF: index of the upstream job in the trigger
+    uint8_t upstream_index; // in a PROOF frame: position of the upstream job in the trigger's list of jobs
     uint16_t index; // in a PROOF frame: position of the upstream result among the items of the signed record
     bool ok;        // RECORD_ACK: the record was accepted
     bool accepts_starts; // in the runner's HEARTBEAT: false while it refuses all starts
@@ -158,30 +160,29 @@ struct frame {
     // In RECORD_ACK, DENIED, ENDED, WATCH and PREFLIGHT frames: an encoded reason (proto/reason/reason.h), or
     // ""
     char reason[FRAME_REASON_SIZE];
-    int32_t pid;        // STARTED, RUNNING: process id of the command
+    int32_t pid;        // in STARTED and RUNNING frames: process id of the command
     int64_t started_ms; // in STARTED, RUNNING and ENDED frames: wall time of the start
     // In RUNNING, DRAINED and SAVED frames: bytes consumed from stdout and stderr so far
     uint64_t consumed[2];
-    int64_t ended_ms;                          // ENDED: wall time of the end
-    enum ledger_status status;                 // ENDED: ok, failed, timeout, cancelled or lost
-    int32_t exit_code;                         // ENDED: exit code, or -1 if none
-    int32_t signal;                            // ENDED: signal that ended the command, or 0
-    uint64_t user_ms, system_ms, memory_bytes; // ENDED: CPU times and peak memory use
-    uint64_t written_bytes, frozen_ms;         // ENDED: bytes written and time spent frozen
-    enum frame_signal action;                  // SIGNAL: what to do to the run
+    int64_t ended_ms;                          // in an ENDED frame: wall time at which the run ended
+    enum ledger_status status;                 // in an ENDED frame: ok, failed, timeout, cancelled or lost
+    int32_t exit_code;                         // in an ENDED frame: exit code, or -1 if none
+    int32_t signal;                            // in an ENDED frame: signal that ended the command, or 0
+    uint64_t user_ms, system_ms, memory_bytes; // in an ENDED frame: CPU times and peak memory use
+    uint64_t written_bytes, frozen_ms;         // in an ENDED frame: bytes written and time spent frozen
+    enum frame_signal action;                  // in a SIGNAL frame: what to do to the run
     union {                          // a frame carries at most one of these texts, depending on its kind
         char zone[FRAME_NAME_SIZE];  // in ZONE and ZONE_REQUEST frames: name of the time zone
         char build[FRAME_NAME_SIZE]; // HELLO: version of the runner
-        char file_change[FRAME_NAME_SIZE]; // FILE_CHANGED: description of the change, for the event log
+        char file_change[FRAME_NAME_SIZE]; // in a FILE_CHANGED frame: the change as text, for the event log
     };
-    uint8_t boot[16];     // HELLO: the kernel's boot id
-    uint64_t boottime_ns; // RESUME: clock_boottime_ns() when sent
-    enum member_confined
-        // in a HELLO frame: the best sandbox level that the network process can reach; partial if it has the
-        // runner's uid
-        confined;
-    bool is_root;   // HELLO: the runner can switch users
-    uint16_t slots; // HELLO: maximum concurrent runs, or 0 if the journal cannot be written
+    uint8_t boot[16];     // in a HELLO frame: the kernel's boot id
+    uint64_t boottime_ns; // in a RESUME frame: clock_boottime_ns() when sent
+    // In a HELLO frame: the best sandbox level that the network process can reach; partial if it has the
+    // runner's uid
+    enum member_confined confined;
+    bool is_root;   // in a HELLO frame: the runner can run jobs as other users
+    uint16_t slots; // in a HELLO frame: maximum concurrent runs, or 0 if the journal cannot be written
     // The payload, which points into the encoded frame. For RECORD and PROOF it is a signed record. For ZONE
     // it is the zone file, or empty if there is none. For ENDED_ACK it is a list of run ids (see
     // frame_acknowledged).

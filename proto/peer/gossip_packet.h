@@ -65,12 +65,13 @@ struct packet_summary {
 struct packet {
     enum packet_type type;
     uint32_t sequence;
-    bool is_full; // PING, ACK: the packet carries the full `summary` instead of `digest`
-    // in a PING: hash of the sender's summary; an ACK without a summary means that the receiver's is the same
+    bool is_full; // in a PING or ACK: the packet carries the full `summary` instead of `digest`
+    // In a PING: hash of the sender's `summary` of its state. If the receiver's summary has the same hash,
+    // the ACK omits it.
     struct packet_fingerprint digest;
     struct packet_summary summary;
-    uint64_t wall_ms;      // ACK: the sender's wall clock, 47 bits
-    bool is_doubted;       // ACK: the sender does not trust its wall clock
+    uint64_t wall_ms;      // in an ACK: the sender's wall clock, 47 bits
+    bool is_doubted;       // in an ACK: the sender does not trust its wall clock
     struct node_id target; // PING_REQ: the member to ping
     uint16_t wait_ms;      // PING_REQ: the requester's timeout
     struct bytes items;    // encoded items; iterate with packet_next_item

@@ -144,7 +144,7 @@ static enum shape read_contents(struct bytes data, struct token *token)
     return reader.rest.size ? SHAPE_LONG : SHAPE_RIGHT;
 }
 
-// Returns the most likely cause of a checksum mismatch.
+// Guesses why an invite token's checksum does not match, and returns the corresponding TOKEN_* error.
 static int guess_damage(uint8_t version, enum shape shape)
 {
     if (version != TOKEN_VERSION)

@@ -30,7 +30,7 @@ enum join_type {
 struct join_request {
     struct public_key node_key;
     char name[NAME_SIZE];
-    bool is_chosen; // the user chose the node's name explicitly, so it may be the name of a dead node
+    bool is_chosen; // the user chose the name explicitly, so the new node may reuse a dead node's name
     struct signature by_token;
     struct signature by_node;
 };

@@ -26,33 +26,34 @@ enum message_type {
     MESSAGE_AUTHORITY, // requests the authority log from an entry number on
     // One step of finding the differences between two nodes' record sets: a topic byte, then the step's data
     MESSAGE_RECONCILE,
-    MESSAGE_STORE,    // ledger envelopes (kinds 0x40-0x45) for the receiver to store
-    MESSAGE_STORED,   // ids of the ledger records that are now durable
+    MESSAGE_STORE,    // signed run history records (kinds 0x40-0x45) for the receiver to store
+    MESSAGE_STORED,   // ids of the run history records that the sender has now stored on disk
     MESSAGE_OFFER,    // ids of ledger records that the receiver should have; answered by MESSAGE_MISSING
     MESSAGE_MISSING,  // reply to MESSAGE_OFFER: the offered ids that the replying node lacks, possibly none
-    MESSAGE_TAKEOVER, // announces that the sender takes over jobs under new epochs
+    MESSAGE_TAKEOVER, // announces that the sender is taking over jobs, each with a higher ownership epoch
     // Reply to MESSAGE_TAKEOVER: what the sender knows about each job, or a refusal that names a higher epoch
     MESSAGE_TAKEOVER_REPLY,
     MESSAGE_UNSUPPORTED, // reply to a message of an unknown type; never answered itself
     MESSAGE_REPLY,       // reply to any MESSAGE_QUERY_*
     MESSAGE_PROBE,       // a gossip packet, sent over the link because UDP failed
-    // Individual results, which a replica keeps in memory until a record that combines several of them
-    // arrives
+    // Results of single runs. The receiver keeps them in memory only, until a record arrives that combines
+    // several of them.
     MESSAGE_PROVISIONAL,
-    MESSAGE_COMPARE,  // ledger digests of jobs that the receiver replicates
+    MESSAGE_COMPARE,  // digests of the run history of jobs that the receiver also stores
     MESSAGE_COMPARED, // reply to MESSAGE_COMPARE: the jobs whose run history differs between the two nodes
     MESSAGE_DETOUR,   // data of a link that is relayed through a third node
-    // Exchanged by two machines that have the same node key: u8 (1 query, 0 reply) | the sender's alive
-    // record
+    // Lets two machines that have the same node key detect each other. Body: u8 (1 for a query, 0 for a
+    // reply) | the sender's signed alive record.
     MESSAGE_CLONE,
     // List of members; each entry is: u16 record size | u16 ms since last contact, or 0xffff if never | alive
     // record
     MESSAGE_MEMBERS,
-    MESSAGE_DISPATCH,  // remote dispatch of one attempt, between a job's owner and its executor
-    MESSAGE_PERMITS,   // all permits of a group that the sender holds or wants
-                       // (proto/peer/permit_list_message.h)
-    MESSAGE_PERMITTED, // the group owner's reply to MESSAGE_PERMITS
-    MESSAGE_HEALTH,    // health of the sender's jobs, for the receiver's alert channels
+    MESSAGE_DISPATCH, // sent between a job's owner and another node that is to run one attempt of the job
+    // All permits (rights to run a job) of a concurrency group that the sender holds or wants
+    // (proto/peer/permit_list_message.h)
+    MESSAGE_PERMITS,
+    MESSAGE_PERMITTED, // reply to MESSAGE_PERMITS from the node that grants the group's permits
+    MESSAGE_HEALTH,    // health of the sender's jobs, from which the receiver decides on alerts
     // Requests MESSAGE_HEALTH for the jobs that it lists; has the same layout as MESSAGE_HEALTH
     MESSAGE_HEALTH_WANT,
     MESSAGE_WATCH,        // starts, renews or ends a subscription to the receiver's runs
@@ -60,17 +61,17 @@ enum message_type {
     // Requests MESSAGE_MEMBERS. Body: u8 (1 if sent in response to the peer's own request) | u16 count | u64
     // fingerprint of each member record that the sender already has.
     MESSAGE_MEMBERS_WANT,
-    // Queries (struct message_query) start here. The first six are answered from the database (enum
-    // effect_query_kind).
+    // This and the following types are queries (struct message_query). The receiver answers the first six
+    // from its database (enum effect_query_kind).
     MESSAGE_QUERY_RUNS,
     MESSAGE_QUERY_RUN,
     MESSAGE_QUERY_DUE,
     MESSAGE_QUERY_OUTPUT,
     MESSAGE_QUERY_EVENT_LOG,
     MESSAGE_QUERY_CAUSE,
-    MESSAGE_QUERY_STATUS,    // last outcome of the jobs that the receiver owns
-    MESSAGE_QUERY_QUEUE,     // running and waiting runs on the receiver
-    MESSAGE_QUERY_PREFLIGHT, // what would prevent a definition from starting on the receiver
+    MESSAGE_QUERY_STATUS,    // asks for the last outcome of each job that the receiver owns
+    MESSAGE_QUERY_QUEUE,     // asks for the receiver's running and waiting runs
+    MESSAGE_QUERY_PREFLIGHT, // asks what would prevent a job from starting on the receiver
     MESSAGE_QUERY_METRICS,   // requests one page of the receiver's metrics
     MESSAGE_TYPE_COUNT,
 };
@@ -115,23 +116,25 @@ int message_watch_decode(struct bytes body, uint32_t *ret_lease_ms) WARN_UNUSED;
 void message_watch_encode(uint32_t lease_ms, struct buffer *out);
 
 enum {
-    // A short digest is enough. Records are hashed in groups by age, so a forged collision lasts only until
-    // they move to another group.
+    // Size of the digests with which two nodes compare run history. Eight bytes suffice: records are hashed
+    // in groups by age, so a forged collision hides a difference only until the records grow older and change
+    // groups.
     MESSAGE_DIGEST_SIZE = 8,
     MESSAGE_WINDOW_COUNT = 8,
-    // Ledger records are compared in windows by age. This is the age limit of the first window; each later
-    // one is four times larger, and the last is unbounded.
+    // Two nodes compare a job's run history in groups of records by age, called windows. This is the age
+    // limit of the first window; each later limit is four times larger, and the last window has none.
     MESSAGE_WINDOW_MS = 16 * 1024,
 };
 
 // Digests of a job's ledger records, bucketed by age, because most differences between nodes are recent.
 struct message_windows {
     int64_t from_ms; // records with earlier due times are ignored
-    // Digest of each window's sorted record ids, or zero if empty
+    // For each age group, the digest of its sorted record ids, or zero if it has no records
     uint8_t digests[MESSAGE_WINDOW_COUNT][MESSAGE_DIGEST_SIZE];
 };
 
-// Returns the index of the window that contains `at_ms`, with ages measured from `moment_ms`.
+// Returns the index of the age group (window) to which a run history record for time `at_ms` belongs. Ages
+// are measured back from `moment_ms`.
 unsigned message_window(int64_t moment_ms, int64_t at_ms);
 void message_digest(struct bytes ids, uint8_t out[MESSAGE_DIGEST_SIZE]);
 
@@ -194,7 +197,7 @@ struct message_range { // an inclusive range of due times
 struct message_takeover_job {
     char job[NAME_JOB_SIZE];
     uint64_t incarnation;
-    uint64_t epoch_number; // number of the new ownership epoch, in which the sender is the owner
+    uint64_t epoch_number; // the new ownership epoch: a number that increases with each takeover of the job
     // The sender knows the outcome of every due time up to this one, except those in the `open` ranges
     int64_t decided_ms;
     size_t open_count;
@@ -215,7 +218,8 @@ struct message_cursor {
     int64_t decided_ms;
 };
 
-// One job in MESSAGE_TAKEOVER_REPLY: a promise to respect the new epoch, or a refusal.
+// A node's answer about one job in MESSAGE_TAKEOVER_REPLY: it either accepts the requester as the job's new
+// owner or refuses.
 struct message_promise_job {
     char job[NAME_JOB_SIZE];
     uint64_t incarnation;
@@ -224,8 +228,10 @@ struct message_promise_job {
     // refused
     uint64_t epoch_number;
     struct node_id epoch_node;
-    struct node_id previous_owner; // owner of the highest earlier epoch seen, or zero if none
-    // In the arena; how far each trigger has been processed, if that is further than the requester knows
+    // The job's latest earlier owner that the replying node knows of, or zero if none
+    struct node_id previous_owner;
+    // For each trigger on which the replying node is ahead of the requester, the time up to which its due
+    // times have been handled; in the arena
     struct message_cursor *cursors;
     size_t cursor_count;
     const struct run_id *running; // in the arena; attempts that the sender is running now
@@ -240,23 +246,26 @@ int message_promise_decode(struct bytes body, struct arena *arena, struct messag
 size_t message_promise_encode(const struct message_promise_job *jobs, size_t count, struct buffer *out);
 
 enum message_dispatch_kind {
-    MESSAGE_DISPATCH_OFFER = 1, // owner asks whether the node could start the run now; nothing is claimed yet
+    // The job's owner asks whether the receiver could start the run now; the run is not yet assigned to it.
+    MESSAGE_DISPATCH_OFFER = 1,
     MESSAGE_DISPATCH_ACCEPT,
     MESSAGE_DISPATCH_FULL,
-    // The owner has claimed the run for the receiver and replicated the claim. Repeated until the run ends.
+    // The job's owner has assigned the run to the receiver and replicated that decision. The owner repeats
+    // this message until the run ends.
     MESSAGE_DISPATCH_START,
     MESSAGE_DISPATCH_CANCEL, // like MESSAGE_DISPATCH_START, but tells the executing node to cancel the run
-    // The executing node refuses, because the sender no longer owns the job or this node has restarted since
-    // the claim
+    // The node asked to run the attempt refuses, because the requester no longer owns the job, or because the
+    // node has restarted since the run was assigned to it.
     MESSAGE_DISPATCH_REFUSED,
 };
 
 struct message_dispatch {
     enum message_dispatch_kind kind;
-    // The owner has sent this several times, so the receiver must stop waiting for records that it lacks
+    // The job's owner has already sent this message several times, so the receiver must decide now instead of
+    // waiting for records that it lacks
     bool is_overdue;
     int64_t since_ms;          // wall time since which the run has been ready to start
-    struct ledger_claim claim; // the claim, which covers a single due time
+    struct ledger_claim claim; // the assignment of the run to a node, for a single due time
 };
 int message_dispatch_decode(struct bytes body, struct message_dispatch *ret) WARN_UNUSED;
 void message_dispatch_encode(const struct message_dispatch *dispatch, struct buffer *out);
@@ -269,15 +278,16 @@ struct message_query {
     char job[NAME_JOB_SIZE]; // all queries except METRICS: the job to report on, or "" for all jobs
     uint32_t limit;          // history and QUEUE queries: maximum number of rows to return
     bool failed;             // history and STATUS queries: return only failures
-    // The fields of history queries, with the same meanings as in struct effect_query.
+    // This and the following fields belong to queries of the run history, and mean the same as in struct
+    // effect_query.
     char run_prefix[2 * RUN_ID_SIZE + 1];
     struct run_id run;
     struct hash cause;
     uint32_t first_segment;
     int64_t since_ms, until_ms;
-    struct hash definition;        // PREFLIGHT: record id of the definition to check
-    bool wants_jobs;               // METRICS: false requests the node's own metrics only
-    char after_job[NAME_JOB_SIZE]; // METRICS: the page starts after this job; "" for the first page
+    struct hash definition;        // in a PREFLIGHT query: record id of the job definition to check
+    bool wants_jobs;               // in a METRICS query: also return the metrics of each job
+    char after_job[NAME_JOB_SIZE]; // in a METRICS query: start after this job; "" for the first page
 };
 // Decodes the body of a query. `type` must be one of MESSAGE_QUERY_*.
 int message_query_decode(enum message_type type, struct bytes body, struct message_query *ret) WARN_UNUSED;
@@ -295,7 +305,7 @@ struct message_latest { // the last outcome of a job
     char job[NAME_JOB_SIZE];
     int64_t due_ms;
     enum ledger_status status;
-    const char *problem; // in the arena; a problem that only the owner can see, or ""
+    const char *problem; // a problem with the job that only its owner can see, or ""; in the arena
 };
 
 struct message_health { // Health of one job, as reported for alerts (node/core/alerts/job_health.h).
@@ -317,8 +327,8 @@ size_t message_health_encode(const struct message_health *items, size_t count, s
 struct message_metrics {
     struct message_health_list jobs;
     char last_job[NAME_JOB_SIZE]; // the next page starts after this job
-    struct bytes
-        metrics; // on the last page only: an encoded CONTROL_REPLY_METRICS (proto/local/control_protocol.h)
+    // The node's own metrics, on the last page only: an encoded CONTROL_REPLY_METRICS
+    struct bytes metrics;
 };
 
 // A reply to a query. The sections that do not belong to the query's type are empty.
@@ -337,8 +347,8 @@ struct message_reply {
     size_t offline_count;
     // For a QUEUE query: encoded control replies, one for the node's queue and then one per entry
     struct message_list queue;
-    const char *preflight_problem;  // PREFLIGHT: why the job could not start, or ""; in the arena
-    struct message_metrics metrics; // METRICS: the requested page
+    const char *preflight_problem;  // for a PREFLIGHT query: why the job could not start, or ""; in the arena
+    struct message_metrics metrics; // for a METRICS query: the requested page
 };
 int message_reply_decode(struct bytes body, struct arena *arena, struct message_reply *ret) WARN_UNUSED;
 void message_reply_encode(const struct message_reply *reply, struct buffer *out);

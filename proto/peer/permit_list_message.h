@@ -18,11 +18,11 @@ struct permit_list_item {
     uint64_t scope; // permits with the same scope share one limit
     int64_t due_ms;
     uint16_t limit; // 1 to LIMIT_GROUP_COUNT_MAX
-    // In the group owner's reply, for a permit not yet granted: how many permits under the same limit are in
-    // use
+    // Set in the group owner's reply if this permit is not yet granted: the number of permits in use that
+    // count against the same limit
     uint16_t held_count;
     uint8_t priority;
-    bool is_held; // the node holds the permit; in the group owner's reply, the permit is granted
+    bool is_held; // in a node's list: it holds the permit; in the group owner's reply: granted
     // The job that the permit is for; in the group owner's reply with a non-zero held_count, a job that is
     // using a permit
     char job[NAME_JOB_SIZE];
@@ -30,8 +30,9 @@ struct permit_list_item {
 
 struct permit_list {
     char group[NAME_JOB_SIZE]; // "namespace/name"
-    // These order a node's lists: `generation` increases when the node restarts, and `serial` with each list.
-    // The group's owner echoes the values of the last list that it accepted.
+    // These two numbers tell which of a node's permit lists is newer: `generation` increases when the node
+    // restarts, and `serial` with each list. In its reply, the group's owner echoes those of the last list
+    // that it accepted.
     uint64_t generation, serial;
     // If not 0, a nonce with which the group's owner asks for a fresh list; the node echoes it in that list
     uint64_t challenge;

@@ -12,13 +12,15 @@ enum {
     ARGUMENT_START = 0x1f,
     // Maximum depth of nested reasons. Deeper ones, which only a malicious peer sends, are rendered as "".
     NESTING_MAX = 6,
-    // Arguments are never shortened below this size, which is more than any number needs
+    // When a reason is shortened to fit a buffer, each argument keeps at least this many bytes, so numbers
+    // are never cut
     SHORTENED_SIZE_MIN = 24,
 };
 
 // ---- the table ----
 
-// Each row is "NAME\0template". Offsets instead of pointers keep the table in shared read-only pages.
+// The names and message templates of all reason codes, each stored as "NAME\0template". The table uses
+// offsets instead of pointers, so that it needs no relocation and stays in shared read-only pages.
 static const struct rows {
 #define ROW(name, class, template) char row_##name[sizeof #name "\0" template];
     REASON_TABLE(ROW)
@@ -38,7 +40,7 @@ static const struct {
     REASON_TABLE(ROW)
 #undef ROW
 };
-_Static_assert(sizeof ROWS <= UINT16_MAX, "offsets have 16 bits");
+_Static_assert(sizeof ROWS <= UINT16_MAX, "offsets must fit in 16 bits");
 
 static const char *name_of(enum reason_code code)
 {
@@ -310,8 +312,8 @@ static void render_argument(struct rendering *rendering, struct argument argumen
     buffer_add_text(&rendering->out, argument.type == JOB ? name_short_job(value.text) : value.text);
 }
 
-// Renders one clause of a reason from its message template. The number 0 is encoded as an empty argument, so
-// a single test omits the template's optional parts for both "" and 0.
+// Renders one clause of a reason from its message template. An optional part of the template is omitted if
+// its argument is empty. This also covers the number 0, which is encoded as an empty argument.
 static void render_clause(struct rendering *rendering, const char *clause)
 {
     const char *at = template_of(reason_code(clause));
@@ -352,7 +354,7 @@ void reason_scramble(bool is_on)
     is_scrambled = is_on;
 }
 
-// Rotates letters by 13 and digits by 5.
+// Garbles text for tests, by rotating letters by 13 and digits by 5.
 static void scramble(char *text)
 {
     for (char *at = text; is_scrambled && *at; at++) {

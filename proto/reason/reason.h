@@ -51,14 +51,15 @@ struct reason_text {
 
 // ---- building ----
 
-// Returns a struct reason: reason_make(REASON_WAIT_LIMIT_GROUP, limit_ms, group). Takes up to 8 arguments,
-// each an integer or a string (NULL counts as ""). Their number and types must match the template.
+// Builds a struct reason from a code and its arguments, as in reason_make(REASON_WAIT_LIMIT_GROUP, limit_ms,
+// group). Takes up to 8 arguments, each an integer or a string (NULL counts as ""). Their number and types
+// must match the code's message template.
 #define reason_make(...) REASON_PICK_(__VA_ARGS__, 8, 7, 6, 5, 4, 3, 2, 1, 0, 0)(__VA_ARGS__)
 // Expands to the encoded form of a reason without arguments, as a string constant. Example:
 // REASON_CONST(DRAINED).
 #define REASON_CONST(name) (&("\2" #name "\3")[0 * REASON_##name])
 
-// Appends the clauses of `packed` to `reason`.
+// Appends the encoded reason `packed` to `reason`, as further detail.
 void reason_append(struct reason *reason, const char *packed);
 // Copies an encoded reason into an array of `size` bytes. If it does not fit, long text arguments are
 // shortened with "...", so that the codes and numbers survive. If that is not enough, the end is cut off at a
@@ -88,7 +89,8 @@ struct reason_clock { // A callback that appends a time to `out` in the format t
 // Render a reason as English text. Times are RFC 3339 in UTC unless `clock` is given.
 struct reason_text reason_text(const char *packed);
 struct reason_text reason_text_local(const char *packed, const struct reason_clock *clock);
-// Like reason_text_local(), but omits advice, for callers that suggest the same command themselves.
+// Like reason_text_local(), but omits the part of the text that advises what to do next. For callers that
+// give that advice themselves.
 struct reason_text reason_text_brief(const char *packed, const struct reason_clock *clock);
 // Returns the stable lower-case name of the first clause's code, such as "paused"; "" for no reason.
 struct reason_text reason_name(const char *packed);

@@ -19,7 +19,8 @@
     /* Job problems */ \
     ROW(JOB_DENIED, DENIED, "denied: {cause:reason}") \
     ROW(ZONE_LOADING, OTHER, "waiting for time zone data") \
-    ROW(SIGNER_REVOKED, OTHER, "signer revoked; `katydid key revoke {signer} --adopt` takes over its jobs") \
+    ROW(SIGNER_REVOKED, OTHER, \
+        "signer revoked; run `katydid key revoke {signer} --adopt` to take over its jobs") \
     ROW(SIGNER_INVALID, OTHER, "the key that signed it is no longer valid") \
     ROW(SIGNER_EXPIRED, OTHER, \
         "the signer's key has expired; renew it with `katydid key grant {signer} --expires TIME`") \
@@ -59,15 +60,15 @@
     ROW(NODE_DISK_FULL, OTHER, "{node} has a full disk") \
     ROW(NODE_NOT_SEEN, OTHER, "{node} has not been seen yet") \
     ROW(NODE_LACKS_ZONE, OTHER, "{node} does not know the time zone") \
-    ROW(NODE_UNAVAILABLE, OTHER, "{node} accepts no work") \
+    ROW(NODE_UNAVAILABLE, OTHER, "{node} is not accepting work") \
     ROW(NODE_NOT_ALLOWED, OTHER, "{node} may not run the job") \
-    ROW(NODE_CLOCK_UNTRUSTED, OTHER, "{node} has a clock that is not trusted") \
+    ROW(NODE_CLOCK_UNTRUSTED, OTHER, "the clock on {node} is not trusted") \
     ROW(NODE_CLOCK_ERROR_UNKNOWN, OTHER, \
         "the clock error of {node} is unknown, and the job allows at most {limit:duration}") \
     ROW(NODE_CLOCK_FAR_OFF, OTHER, \
-        "{node} has a clock that may be wrong by more than a minute; the job allows {limit:duration}") \
+        "the clock on {node} may be off by more than a minute; the job allows {limit:duration}") \
     ROW(NODE_CLOCK_IMPRECISE, OTHER, \
-        "{node} has a clock that may be wrong by {error:duration}; the job allows {limit:duration}") \
+        "the clock on {node} may be off by {error:duration}; the job allows {limit:duration}") \
     ROW(MORE_NODES, OTHER, "and {count:number} more") \
     ROW(DID_YOU_MEAN, OTHER, "did you mean {guess}?") \
     ROW(NO_NODE_LEFT, NO_NODE, "no eligible node is left for the run") \
@@ -100,7 +101,8 @@
     ROW(EXECUTOR_DIED, OTHER, "{node} died after claiming the run") \
     ROW(CLAIM_ABANDONED, OTHER, "{node} claimed the run but did not start it") \
     ROW(RETRY_CANCELLED, OTHER, "cancelled before attempt {attempt:number} started") \
-    ROW(RETRY_QUARANTINED, OTHER, "{node} and {other} went down while the job ran: not retried elsewhere") \
+    ROW(RETRY_QUARANTINED, OTHER, \
+        "{node} and {other} went down while running the job, so it is not retried elsewhere") \
     ROW(RETRY_AFTER_TOTAL_LIMIT, TOTAL_LIMIT, \
         "attempt {attempt:number} would begin after the total time limit") \
     ROW(RETRY_SCHEDULE_CHANGED, OTHER, "the schedule was changed before attempt {attempt:number}") \

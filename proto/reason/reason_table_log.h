@@ -37,7 +37,7 @@
     ROW(LOG_CLOCK_VOUCHED, OTHER, "an operator marked the clock as trusted") \
     ROW(LOG_CLOCK_UNVOUCHED, OTHER, "an operator stopped marking the clock as trusted")
 
-// Entries about a job or one of its occurrences.
+// Event-log entries about a job or one of its due times.
 #define REASON_TABLE_LOG_JOB(ROW) \
     ROW(LOG_FIRST_OWNER, OTHER, "became the job's first owner (nodes asked: {asked:number})") \
     ROW(LOG_TOOK_OVER, OTHER, "took over the job (epoch {epoch:number}, nodes asked: {asked:number})") \
@@ -65,7 +65,8 @@
     ROW(LOG_RETRY, OTHER, "retrying as attempt {attempt:number} (attempt {previous:number}: {outcome})") \
     ROW(LOG_WRONG_CLOCK_RUN_ENDED, OTHER, "a run that started while the clock was wrong has ended: {outcome}")
 
-// Entries that `why` derives from the ledger, and its explanations for a time without any record.
+// Entries that `katydid why` derives from the run history, and its explanations for a due time that has no
+// record.
 #define REASON_TABLE_WHY(ROW) \
     ROW(LOG_CLAIMED, OTHER, "claimed attempt {attempt:number}") \
     ROW(LOG_FANOUT_CLAIMED, OTHER, "claimed the run to coordinate its tasks") \
@@ -89,11 +90,11 @@
 // Why a node does not trust its clock.
 #define REASON_TABLE_CLOCK(ROW) \
     ROW(CLOCK_BEFORE_BUILD, OTHER, "it shows a time before this program was built") \
-    ROW(CLOCK_BEFORE_STORED, OTHER, "it shows a time before the last one saved on this node") \
+    ROW(CLOCK_BEFORE_STORED, OTHER, "it is earlier than the last time saved on this node") \
     ROW(CLOCK_BEHIND, OTHER, "it is {offset:duration} behind the other nodes ({count:number} compared)") \
     ROW(CLOCK_AHEAD, OTHER, "it is {offset:duration} ahead of the other nodes ({count:number} compared)")
 
-// What `status` lists as needing attention.
+// Problems that `katydid status` lists as needing attention.
 #define REASON_TABLE_FINDING(ROW) \
     ROW(FINDING_EXPELLED, OTHER, \
         "this node was expelled from its fleet and runs no jobs; to rejoin, run `katydid invite` on " \
@@ -151,7 +152,7 @@
         "copy of it") \
     ROW(FINDING_LONG_WAIT, OTHER, \
         "job {job:job} has been queued on this node for more than an hour; `katydid queue` shows what is " \
-        "ahead of it, and `agent --slots` adds capacity") \
+        "ahead of it, and `katydid agent --slots` adds capacity") \
     ROW(FINDING_JOB_FAILED, OTHER, "job {job:job}: {outcome}; see `katydid why {job}`") \
     ROW(FINDING_CHANNEL_FAILED, OTHER, \
         "channel {channel} cannot send: {outcome}; try `katydid notify test {channel}`") \

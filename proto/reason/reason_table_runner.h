@@ -10,7 +10,7 @@
     ROW(REQUEST_NOT_PERMITTED, OTHER, "run request: {error}") \
     ROW(START_STALE, OTHER, "stale: the start request was sent too long ago") \
     ROW(DEFINITION_MISSING, OTHER, "this node has no active definition of {job}") \
-    ROW(DEFINITION_DELETED, OTHER, "{job} is deleted") \
+    ROW(DEFINITION_DELETED, OTHER, "{job} has been deleted") \
     ROW(DEFINITION_DIFFERS, OTHER, "another definition of {job} is active") \
     ROW(DEFINITION_PAUSED, OTHER, "{job} is paused") \
     ROW(FEATURE_MISSING, OTHER, "needs {feature}") \
@@ -18,7 +18,7 @@
     ROW(AT_MOST_ONCE_UNSUPPORTED, OTHER, "this version does not support at-most-once") \
     ROW(VARIABLE_RESERVED, OTHER, "a definition may not set {variable}") \
     ROW(USER_NEEDS_ROOT, OTHER, \
-        "user {user}: this agent was not started by root and cannot become another user") \
+        "user {user}: this agent was not started as root, so it cannot switch users") \
     ROW(LABELS_UNVERIFIED, OTHER, "this node's labels are not verified yet") \
     ROW(NODE_REVOKED, OTHER, "this node is revoked") \
     ROW(SELECTOR_MISMATCH, OTHER, "this node's labels do not match the selector") \
@@ -32,10 +32,10 @@
     ROW(OLDER_THAN_JOURNAL, OTHER, "the run is older than the journal's entries for this trigger") \
     ROW(CONCURRENCY_LIMIT, OTHER, \
         "busy: this node already has {count:number} active runs of the job (limit {limit:number})") \
-    ROW(TRIGGER_RATE_LIMIT, OTHER, "more than {limit:number} starts of this trigger within an hour") \
+    ROW(TRIGGER_RATE_LIMIT, OTHER, "this trigger started more than {limit:number} runs within an hour") \
     ROW(RUN_COUNT_LIMIT, OTHER, "{limit:number} runs are already active on this node") \
     ROW(RESULT_BACKLOG, OTHER, "too many results are waiting to be stored") \
-    ROW(START_RATE_LIMIT, OTHER, "more than {limit:number} starts a second") \
+    ROW(START_RATE_LIMIT, OTHER, "more than {limit:number} runs started per second") \
     /* Denials: due times */ \
     ROW(CLOCK_WRONG_FOR_JOB, OTHER, "this node's clock is reported to be wrong, and the job depends on it") \
     ROW(CLOCK_WRONG_TOO_OFTEN, OTHER, "while the clock is wrong, the job may start only once per period") \
@@ -54,7 +54,7 @@
     ROW(TRIGGER_MISSING, OTHER, "the definition has no trigger {trigger:number}") \
     ROW(CALENDAR_WITH_CAUSE, OTHER, "a scheduled run cannot also have a trigger event") \
     ROW(INTERVAL_WITH_CAUSE, OTHER, "an interval run cannot also have a trigger event") \
-    ROW(INTERVAL_INACTIVE, OTHER, "the interval has not begun at that time, or is over") \
+    ROW(INTERVAL_INACTIVE, OTHER, "that time is before the interval schedule starts or after it ends") \
     ROW(INTERVAL_TOO_SOON, OTHER, \
         "the job started {passed_ms:number} ms ago, and its period is {period_ms:number} ms") \
     /* Denials: run requests */ \
@@ -69,25 +69,25 @@
     ROW(REQUEST_OTHER_USER, OTHER, "the run request is for user {wanted}, but the job runs as {user}") \
     ROW(REQUEST_TOO_LARGE, OTHER, "the command is too large with the requested arguments and variables") \
     /* Denials: trigger events */ \
-    ROW(OTHER_BOOT, OTHER, "the run is not for this boot of this node") \
+    ROW(OTHER_BOOT, OTHER, "the run was requested for a different node or boot") \
     ROW(BOOT_TOO_SOON, OTHER, \
         "the run is due {delay_ms:number} ms after boot, {early_ms:number} ms from now") \
     ROW(BOOT_NEEDS_NODE, OTHER, "a boot trigger needs a job that runs on one named node or on every node") \
     ROW(FILE_CHANGE_UNSEEN, OTHER, "this node has not seen that file change") \
-    ROW(EVENT_NOT_FROM_OPERATOR, OTHER, "the job listens to events from operators only") \
-    ROW(EVENT_NOT_FROM_NODE, OTHER, "the job listens to events from nodes only") \
+    ROW(EVENT_NOT_FROM_OPERATOR, OTHER, "the job accepts events from operators only") \
+    ROW(EVENT_NOT_FROM_NODE, OTHER, "the job accepts events from nodes only") \
     ROW(EVENT_SOURCE_REVOKED, OTHER, "the node that emitted the event is revoked") \
-    ROW(EVENT_OTHER_SOURCE, OTHER, "the job does not listen to events from {node}") \
-    ROW(EVENT_OTHER_NAME, OTHER, "the job does not listen to {event}") \
+    ROW(EVENT_OTHER_SOURCE, OTHER, "the job does not accept events from {node}") \
+    ROW(EVENT_OTHER_NAME, OTHER, "the job is not triggered by event {event}") \
     ROW(EVENT_LIFETIME, OTHER, "the event's lifetime is more than a day") \
     ROW(EVENT_BEFORE_SCHEDULE, OTHER, "the event came before this schedule began") \
     ROW(EVENT_IN_FUTURE, OTHER, "the event is in the future by this node's clock") \
     ROW(EVENT_EXPIRED, OTHER, "the event has expired") \
     ROW(MEMBER_EVENT_MISMATCH, OTHER, "the membership event does not match its id") \
-    ROW(MEMBER_EVENT_OTHER_KIND, OTHER, "the job does not listen to this kind of membership event") \
+    ROW(MEMBER_EVENT_OTHER_KIND, OTHER, "the job is not triggered by this kind of membership event") \
     ROW(MEMBER_UNVERIFIED, OTHER, "the member's identity is not verified") \
-    ROW(MEMBER_EVENT_OTHER_NODE, OTHER, "the job does not listen to membership events of {node}") \
-    ROW(ALERT_INVALID, OTHER, "the run's cause is not an alert") \
+    ROW(MEMBER_EVENT_OTHER_NODE, OTHER, "the job is not triggered by membership events for {node}") \
+    ROW(ALERT_INVALID, OTHER, "the run was not triggered by an alert") \
     ROW(UPSTREAM_BEFORE_SCHEDULE, OTHER, "the upstream run ended before this schedule began") \
     ROW(UPSTREAM_TOO_OLD, OTHER, "the upstream run ended too long ago") \
     ROW(UPSTREAM_SIGNER_GONE, OTHER, "the node that signed the upstream result is no longer in the fleet") \
@@ -102,10 +102,10 @@
     ROW(TARGET_UNEXPECTED, OTHER, \
         "the job runs on one node, so the start request cannot name a target node") \
     /* Denials: the runner's own state and policy */ \
-    ROW(POLICY_SYNTAX, OTHER, "policy: line {line:number} of {path} is invalid, so no job starts") \
-    ROW(POLICY_UNREADABLE, OTHER, "policy: {path}: {error}, so no job starts") \
-    ROW(POLICY_NOT_TEXT, OTHER, "policy: {path} is too long or not text, so no job starts") \
-    ROW(POLICY_WRITABLE, OTHER, "policy: {path} is writable by other users, so no job starts") \
+    ROW(POLICY_SYNTAX, OTHER, "policy: line {line:number} of {path} is invalid, so no job can start") \
+    ROW(POLICY_UNREADABLE, OTHER, "policy: {path}: {error}, so no job can start") \
+    ROW(POLICY_NOT_TEXT, OTHER, "policy: {path} is too long or not a text file, so no job can start") \
+    ROW(POLICY_WRITABLE, OTHER, "policy: {path} is writable by other users, so no job can start") \
     ROW(POLICY_DENIED, OTHER, "policy: denied by line {line:number} of {path}") \
     ROW(RUNNER_SUSPENDED, OTHER, "the runner was suspended for {gap_ms:number} ms") \
     ROW(AGENT_STOPPING, OTHER, "the agent is being stopped") \
@@ -121,7 +121,7 @@
     ROW(JOURNAL_ERROR, OTHER, "journal: {error}") \
     /* Conditions */ \
     ROW(ON_BATTERY, OTHER, "on battery, but the job needs mains power") \
-    ROW(LINK_MISSING, OTHER, "there is no link {link}") \
+    ROW(LINK_MISSING, OTHER, "there is no network interface {link}") \
     ROW(LINK_DOWN, OTHER, "link {link} is down") \
     ROW(NO_DEFAULT_ROUTE, OTHER, "there is no default route") \
     ROW(LINK_METERED, OTHER, "link {link} is metered") \
@@ -129,36 +129,37 @@
     ROW(SENSOR_TOO_LOW, OTHER, "{sensor} at {value}{unit}, needs {limit}{unit}") \
     ROW(SENSOR_MISSING, OTHER, \
         "when {condition}: this machine has no {sensor}; drop the condition, or run the job elsewhere") \
-    ROW(SENSOR_TIMEOUT, OTHER, "the sensor for {condition} does not answer") \
+    ROW(SENSOR_TIMEOUT, OTHER, "the sensor for {condition} is not responding") \
     ROW(CONDITION_TIMEOUT, OTHER, "the condition command did not finish within {limit:duration}") \
     ROW(CONDITION_NOT_STARTED, OTHER, "the condition command did not start: {cause:reason}") \
     ROW(CONDITION_SIGNAL, OTHER, "the condition command was killed by signal {signal:number}") \
     ROW(CONDITION_EXIT, OTHER, "the condition command exited with status {exit_code:number}") \
     /* Failures to start the command */ \
     ROW(USER_UNKNOWN, OTHER, "unknown user {user}") \
-    ROW(USER_LOOKUP_TIMEOUT, OTHER, "the name service does not answer for user {user}") \
+    ROW(USER_LOOKUP_TIMEOUT, OTHER, "the lookup of user {user} timed out") \
     ROW(EXEC_OTHER_PROCESSOR, OTHER, "exec: built for another processor architecture: {command}") \
-    ROW(EXEC_NO_SHEBANG, OTHER, "exec: a script needs a first line like #!/bin/sh: {command}") \
+    ROW(EXEC_NO_SHEBANG, OTHER, "exec: the script has no shebang line (such as #!/bin/sh): {command}") \
     ROW(EXEC_EMPTY_SHEBANG, OTHER, "exec: the #! line names no interpreter: {command}") \
-    ROW(EXEC_LOADER_MISSING, OTHER, "exec: built for another system, its loader is missing: {command}") \
+    ROW(EXEC_LOADER_MISSING, OTHER, \
+        "exec: built for another system (its dynamic loader is missing): {command}") \
     ROW(EXEC_CRLF, OTHER, \
         "exec: Windows line endings, so interpreter \"{interpreter}\\r\" is not found: {command}") \
     ROW(EXEC_INTERPRETER_MISSING, OTHER, "exec: interpreter \"{interpreter}\" not found: {command}") \
     ROW(EXEC_NOT_FOUND, OTHER, "exec: not found: {command}") \
     ROW(EXEC_NOT_EXECUTABLE, OTHER, "exec: not executable: {command}") \
     ROW(EXEC_ERROR, OTHER, "exec: {error}: {command}") \
-    ROW(DIRECTORY_HANGS, OTHER, "access to the working directory hangs: {directory}") \
-    ROW(COMMAND_HANGS, OTHER, "access to the command hangs: {command}") \
-    ROW(HOME_ERROR, OTHER, "home: {error}: {directory}; create it, or give the job a directory") \
+    ROW(DIRECTORY_HANGS, OTHER, "timed out accessing the working directory: {directory}") \
+    ROW(COMMAND_HANGS, OTHER, "timed out accessing the command: {command}") \
+    ROW(HOME_ERROR, OTHER, "home: {error}: {directory}; create it, or set the job's working directory") \
     ROW(DIRECTORY_ERROR, OTHER, "directory: {error}: {directory}") \
     ROW(CGROUP_ERROR, OTHER, "cgroup: {error}: {path}") \
-    ROW(CPUS_UNAVAILABLE, OTHER, "cpus: this machine offers none of {cpus}") \
+    ROW(CPUS_UNAVAILABLE, OTHER, "cpus: none of the CPUs {cpus} is available on this machine") \
     ROW(USER_ERROR, OTHER, "user: {error}: {user}") \
     ROW(STDIN_ERROR, OTHER, "stdin: {error}") \
     ROW(START_ERROR, OTHER, "start: {error}") \
     ROW(STOPPED_BEFORE_START, OTHER, "stopped before the command started") \
     /* Preflight checks and file watches */ \
-    ROW(PROGRAM_MISSING, OTHER, "there is no {path} on {node}") \
+    ROW(PROGRAM_MISSING, OTHER, "{path} does not exist on {node}") \
     ROW(PROGRAM_NOT_IN_PATH, OTHER, \
         "there is no command {path} on {node} in the job's PATH; use its full path") \
     ROW(PROGRAM_FORBIDDEN, OTHER, "the job's user may not run {path} on {node}") \
@@ -166,17 +167,18 @@
     ROW(PROGRAM_NOT_EXECUTABLE, OTHER, "{path} is not executable on {node}; fix it with chmod +x") \
     ROW(PROGRAM_CRLF, OTHER, \
         "{path} on {node} has Windows line endings (CRLF); fix it with sed -i 's/\\r$//'") \
-    ROW(PROGRAM_INTERPRETER_MISSING, OTHER, "{path} is written for {interpreter}, which is not on {node}") \
+    ROW(PROGRAM_INTERPRETER_MISSING, OTHER, \
+        "{path} needs the interpreter {interpreter}, which is not installed on {node}") \
     ROW(PROGRAM_READ_BY_SHELL, OTHER, \
-        "{path} on {node} has no first line like #!/bin/sh, so it will run as a shell script") \
-    ROW(PROGRAM_NO_SHEBANG, OTHER, "{path} on {node} has no first line like #!/bin/sh, so it cannot start") \
+        "{path} on {node} has no shebang line (#!), so it will run as a shell script") \
+    ROW(PROGRAM_NO_SHEBANG, OTHER, "{path} on {node} has no shebang line (#!), so it cannot start") \
     ROW(PREFLIGHT_DENIED, OTHER, "{node} will deny the job: {cause:reason}") \
     ROW(PREFLIGHT_USER_UNKNOWN, OTHER, "there is no user {user} on {node}") \
     ROW(PREFLIGHT_FAILED, OTHER, "on {node}: {cause:reason}") \
     ROW(WATCH_FAILED, OTHER, "cannot watch[ {path}]: {cause:reason}") \
     ROW(WATCH_NO_FILE, OTHER, "waiting for {path}: no such file or directory") \
     ROW(WATCH_NO_DIRECTORY, OTHER, "waiting for {path}: no such directory") \
-    ROW(WATCH_UNREADABLE, OTHER, "waiting for {path}: not readable for user {user}") \
+    ROW(WATCH_UNREADABLE, OTHER, "waiting for {path}: not readable by user {user}") \
     ROW(WATCH_ERROR, OTHER, "waiting for {path}: {error}") \
     /* How a command ended */ \
     ROW(EXIT, OTHER, "exit {exit_code:number}[: {cause:reason}]") \

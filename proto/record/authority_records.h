@@ -40,7 +40,7 @@ struct genesis { // envelope kind 0x01, signed by root_keys[0]
 struct scope {
     const char *const *namespaces;
     size_t namespace_count;
-    struct labels labels;       // labels that a node must all have
+    struct labels labels;       // the permissions apply only to nodes that have all of these labels
     const char *const *actions; // any of: define, pause, trigger, invite
     size_t action_count;
     const char *const *users;
@@ -71,7 +71,8 @@ struct authority_entry {  // envelope kind 0x02, signed by a root key
         // Records signed by the revoked key that stay valid; all its other records become invalid
         const struct record_prefix *keep;
         size_t keep_count; // <= LIMIT_KEEP_COUNT_MAX
-        // The `keep` list continues in the next entry, and the revocation takes effect only with the last one
+        // The `keep` list continues in the next entry of the authority log; the revocation takes effect only
+        // with its last entry
         bool more;
     } revoke;
     struct { // AUTHORITY_VOTERS
@@ -90,7 +91,8 @@ struct invite { // envelope kind 0x10, signed by an operator
     struct public_key token_key;
     struct node_id inviter;
     struct labels labels;
-    // How many nodes may join, at most LIMIT_MEMBER_COUNT_MAX; 0 revokes the other invites for the same token
+    // How many nodes may join with this invite, at most LIMIT_MEMBER_COUNT_MAX. An invite with 0 uses revokes
+    // the others for the same token.
     uint32_t uses;
     int64_t expires_ms;
     int64_t made_ms;          // signer's wall time at creation, or 0 if not recorded
@@ -130,8 +132,8 @@ struct node_record { // envelope kind 0x13, signed by an operator
     uint64_t authority_number;
     bool is_expelled; // the node is expelled from the fleet; no later record can undo this
     bool is_purged;   // the node is expelled, and the run history that it signed is discarded
-    // Ids of the admissions that this node signed and that stay valid after it is expelled,
-    // AUTHORITY_KEPT_SIZE bytes each
+    // If this node is expelled: the nodes admitted by it that stay in the fleet, as the first
+    // AUTHORITY_KEPT_SIZE bytes of each admission record's id
     struct bytes kept;
 };
 

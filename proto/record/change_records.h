@@ -15,7 +15,7 @@ enum {
 struct pause { // Record kind 0x21. It pauses a job or, if `lifts` lists earlier pauses, ends those pauses.
     char namespace_name[NAME_SIZE];
     char name[NAME_SIZE];
-    // The job's incarnation, which is odd while a job exists and even once it is deleted
+    // Distinguishes the job from earlier, deleted jobs of the same name; always odd
     uint64_t incarnation;
     uint64_t stamp;
     int64_t until_ms; // when the pause ends, or 0 if it lasts until the job is resumed
@@ -51,7 +51,7 @@ struct run_request { // kind 0x23: a request to run or cancel a job, or to emit 
     enum run_request_action action;
     char namespace_name[NAME_SIZE];
     char name[NAME_SIZE];
-    uint64_t incarnation;          // the job's incarnation (odd), or 0 for an event
+    uint64_t incarnation;          // tells the job from deleted jobs of the same name; odd, or 0 for an event
     struct run_id run;             // run to cancel, or zero for all runs of the job
     const struct node_id *targets; // nodes to run on; if empty, the job's owner decides
     size_t target_count;
@@ -62,9 +62,9 @@ struct run_request { // kind 0x23: a request to run or cancel a job, or to emit 
     int64_t until_ms;
     uint64_t stamp;
     uint64_t authority_number;
-    // A manual run may override the arguments and environment. The signer then controls what runs, and so
-    // must name the user that it runs as.
-    // User that the command runs as; "" if the request overrides nothing, and the fields below are then unset
+    // User that the command runs as, if the request overrides the job's arguments or environment. The signer
+    // then controls what runs, and so must name the user. Otherwise this is "", and the fields below are
+    // unset.
     char user[NAME_SIZE];
     bool has_arguments;           // `arguments`, even if empty, replace the job's arguments
     const char *const *arguments; // for a shell job these become $1, $2, ...

@@ -15,11 +15,11 @@ static const struct {
     const char *expected;
 } KINDS[] = {
     [CONDITIONS_MAINS] = {0, "", "must be yes; leave it out if not required"},
-    [CONDITIONS_BATTERY] = {100, "%", "must be a percentage above 0 and up to 100"},
-    [CONDITIONS_LOAD] = {100000, "", "must be a load above 0, like 2 or 0.75"},
-    [CONDITIONS_TEMPERATURE] = {200, "C", "must be degrees Celsius, above 0 and up to 200"},
-    [CONDITIONS_MEMORY_PRESSURE] = {100, "%", "must be a percentage above 0 and up to 100"},
-    [CONDITIONS_IO_PRESSURE] = {100, "%", "must be a percentage above 0 and up to 100"},
+    [CONDITIONS_BATTERY] = {100, "%", "must be a percentage above 0 and at most 100"},
+    [CONDITIONS_LOAD] = {100000, "", "must be a load average above 0, like 2 or 0.75"},
+    [CONDITIONS_TEMPERATURE] = {200, "C", "must be a temperature in Celsius, above 0 and at most 200"},
+    [CONDITIONS_MEMORY_PRESSURE] = {100, "%", "must be a percentage above 0 and at most 100"},
+    [CONDITIONS_IO_PRESSURE] = {100, "%", "must be a percentage above 0 and at most 100"},
     [CONDITIONS_LINK] = {0, "", "must be an interface name, like eth0, or any"},
     [CONDITIONS_UNMETERED] = {0, "", "must be yes; leave it out if not required"},
     [CONDITIONS_COMMAND] = {0, "", "must be a shell command of 1 to 1024 bytes"},

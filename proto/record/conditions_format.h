@@ -14,7 +14,8 @@
 enum conditions_kind {
     CONDITIONS_MAINS = 1,
     CONDITIONS_BATTERY, // on mains power, or charged to at least `limit` percent
-    CONDITIONS_LOAD,    // load, like temperature and the two pressures that follow, must be below `limit`
+    // The load must be below `limit`. The next three kinds compare their values with `limit` in the same way.
+    CONDITIONS_LOAD,
     CONDITIONS_TEMPERATURE,
     CONDITIONS_MEMORY_PRESSURE,
     CONDITIONS_IO_PRESSURE,

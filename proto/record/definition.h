@@ -68,7 +68,8 @@ const char *definition_file_change_text(enum definition_file_change change);
 #define DEFINITION_KEEP_MS_DEFAULT    (30LL * 24 * 3600 * 1000)
 #define DEFINITION_KEEP_RUNS_DEFAULT  100
 #define DEFINITION_PRIORITY_DEFAULT   50
-// Longest wait limit. It is below one day because the runner denies a start that has waited that long.
+// Maximum time that a due run may be configured to wait. It is below one day, because the runner refuses to
+// start a run that has waited a day.
 #define DEFINITION_WAIT_LIMIT_MS_MAX (23LL * 3600 * 1000)
 
 struct definition_trigger {
@@ -93,7 +94,7 @@ struct definition_trigger {
     uint64_t quiet_ms;
     uint64_t throttle_ms; // for event and file triggers: minimum interval between runs
     const char *path;     // for file triggers: absolute path to watch
-    // For file, membership and alert triggers: bit set of the changes to react to; never empty
+    // For file, membership and alert triggers: bit set of the kinds of change to react to; never empty
     uint32_t changes;
     // For `after` and alert triggers: the jobs to react to, as distinct "namespace/name" patterns
     const char *const *jobs;
@@ -124,7 +125,8 @@ struct definition_group { // a concurrency limit shared by jobs of one namespace
                           // (node/core/groups/concurrency_groups.h)
     char name[NAME_SIZE]; // "" if the job is in no group; the other fields are then unset
     uint32_t limit;       // concurrent runs, 1 to LIMIT_GROUP_COUNT_MAX
-    // Key of a node label; the limit applies separately to each of its values, or to the whole fleet if ""
+    // Key of a node label, such as "rack": the limit then applies separately to each set of nodes with the
+    // same value. If "", the limit applies to the whole fleet.
     char per[NAME_SIZE];
 };
 
@@ -150,7 +152,7 @@ struct definition {
     struct hash edited_from;    // record id of the previous version, or zero for the first
     const struct hash *settles; // record ids of conflicting versions that this one deliberately overrides
     size_t settle_count;
-    uint64_t schedule_version; // starts at 1 in each incarnation and increases with each schedule change
+    uint64_t schedule_version; // version of the schedule: 1 for a new job, increased by each schedule change
     uint64_t since;            // timestamp from which this version of the schedule applies
     uint64_t retry_since;      // attempts that ended before this timestamp are not retried
     uint64_t authority_number;
@@ -164,7 +166,8 @@ struct definition {
     const char *zone;
     enum definition_catch_up catch_up;
     uint64_t catch_up_within_ms;
-    // Runs that catch up on missed due times are delayed by up to this long, by a hash of job and node
+    // Maximum delay of a run that catches up on a missed due time. The actual delay comes from a hash of the
+    // job and node, so that such runs do not all start together.
     uint64_t catch_up_spread_ms;
     int64_t not_before_ms; // earliest due time, or 0 for no limit
     int64_t not_after_ms;  // latest due time, or 0 for no limit
@@ -188,7 +191,7 @@ struct definition {
     struct resources demand;
     struct definition_group group;
     enum definition_spread spread;
-    struct spread fanout; // fan-out settings; if set, `spread` is DEFINITION_SPREAD_ONE
+    struct spread fanout; // how a run is split into tasks; if set, `spread` is DEFINITION_SPREAD_ONE
     enum definition_guarantee guarantee;
     uint32_t retry_times; // <= LIMIT_RETRY_COUNT_MAX
     uint64_t retry_delay_ms;
@@ -199,7 +202,8 @@ struct definition {
     uint64_t keep_ms;
     uint32_t keep_runs;
 
-    // The single-valued options. 0, NULL or "" selects the default.
+    // Declares a member for each job option that has a single value (definition_options.h). A value of 0,
+    // NULL or "" selects the default.
     DEFINITION_OPTIONS(DEFINITION_MEMBER)
 };
 
@@ -210,9 +214,10 @@ enum {
 int definition_decode(struct bytes body, struct arena *arena, struct definition *ret) WARN_UNUSED;
 void definition_encode(const struct definition *definition, struct buffer *out);
 
-// Returns a feature that the definition requires and this version lacks, or NULL. Unknown fields are skipped,
-// so a later version lists a feature in `needs` if ignoring it would run the job incorrectly. This version
-// writes no `needs` and provides none, except `test-feature` as the first entry in KATYDID_TESTING builds.
+// Returns a feature that the definition lists in `needs` and that this version of katydid lacks, or NULL.
+// Decoders skip unknown fields, so a later version lists a feature there if ignoring it would run the job
+// incorrectly. This version lists no features and supports none, except that KATYDID_TESTING builds accept
+// `test-feature` as the first entry.
 const char *definition_find_unmet_need(const struct definition *definition);
 // Returns the maximum number of concurrent runs of the job on one node.
 uint32_t definition_parallel_count(const struct definition *definition);
@@ -222,8 +227,8 @@ bool definition_allows_name(const struct definition *definition, const char *nod
 // Returns true if the job restricts or prefers nodes by name or label.
 bool definition_chooses_nodes(const struct definition *definition);
 
-// Prefix that marks a zone as a POSIX TZ rule, which needs no file. Without a required prefix, `UTC+2` would
-// parse as a rule meaning two hours west of UTC.
+// Prefix that marks a time zone as a POSIX TZ rule, which needs no zone file. The prefix is required because
+// a user who writes `UTC+2` means two hours ahead of UTC, whereas as a POSIX rule it means two hours behind.
 #define DEFINITION_ZONE_RULE "TZ="
 const char *definition_zone_rule(const char *zone); // returns the rule within `zone`, or NULL for a zone name
 
@@ -233,11 +238,12 @@ const char *definition_channel_name(const char *job);
 // Copies the version metadata (incarnation, versions, stamps, edit history) from `of`, leaving the job's
 // settings unchanged.
 void definition_set_version(struct definition *definition, const struct definition *of);
-// Returns a hash of the job's settings, without the version metadata. `apply` skips a job whose hash is
-// unchanged.
+// Returns a hash of the job's settings, without the version metadata. `katydid apply` skips a job whose hash
+// is unchanged.
 struct hash definition_content(const struct definition *definition);
-// Returns a hash of everything that determines due times: triggers, zone, calendar modifiers and spread. The
-// schedule version increases when it changes. Jitter is excluded, because it moves starts and not due times.
+// Returns a hash of the settings that determine due times: triggers, zone, calendar modifiers and spread.
+// When this hash changes, the job's schedule_version increases. Jitter is excluded, because it delays starts
+// without changing due times.
 struct hash definition_schedule(const struct definition *definition);
 
 #endif

@@ -134,7 +134,8 @@ static void ledger_check_occurrence(struct codec *codec, void *out)
 {
     const struct ledger_occurrence *occurrence = out;
     codec_check(codec, occurrence->incarnation % 2 == 1);
-    // A manual run must have no due time, so that each occurrence has exactly one id.
+    // A manual run must have no due time. The due time is hashed into the occurrence id, so one request could
+    // otherwise have several ids.
     codec_check(codec, occurrence->trigger != UINT16_MAX || occurrence->due_ms == 0);
 }
 
@@ -150,8 +151,8 @@ static const struct codec_field OCCURRENCE_FIELDS[] = {
 static const struct codec_record OCCURRENCE = {CODEC_ROWS(OCCURRENCE_FIELDS, struct ledger_occurrence),
                                                .read = ledger_check_occurrence};
 
-// Validates a claim or result that covers several due times. It must give the interval between them, and must
-// not stem from an event or run request.
+// Validates a record that assigns or reports the runs of several due times at once. It must give the interval
+// between them, and must not stem from an event or a run request.
 static void ledger_check_range(struct codec *codec, const struct ledger_occurrence *first, uint32_t count,
                                uint64_t step_ms)
 {
@@ -197,8 +198,8 @@ static const struct codec_record CLAIM = {CODEC_ROWS(CLAIM_FIELDS, struct ledger
 
 LEDGER_LIST(claim, CLAIM);
 
-// Checks that a result which covers several runs describes only plain successes. Any other run needs a result
-// of its own.
+// Checks that a result which covers several runs describes only runs that succeeded without output. Any other
+// run needs a result of its own.
 static void ledger_check_uneventful(struct codec *codec, const struct ledger_result *result)
 {
     codec_check(codec, result->status == LEDGER_OK && result->exit_code == 0 && result->signal == 0);
@@ -278,7 +279,8 @@ static const struct codec_record RESULT = {CODEC_ROWS(RESULT_FIELDS, struct ledg
 
 LEDGER_LIST(result, RESULT);
 
-// Validates a skip record. Its range can hold at most one due time per millisecond.
+// Validates a record of skipped due times. Their count must fit between the first and the last, at one per
+// millisecond at most.
 static void ledger_check_skip(struct codec *codec, void *out)
 {
     const struct ledger_skip *skip = out;

@@ -13,7 +13,8 @@ enum {
     LEDGER_MALFORMED = 1,
 };
 
-// The order matters: the outcome of an occurrence is the highest status among its runs and skip records.
+// The status of a run or of a skipped due time. The order matters: if one firing of a trigger has several
+// runs or skip records, its outcome is the highest of their statuses.
 enum ledger_status {
     LEDGER_OPEN = 0,
     LEDGER_DENIED,
@@ -38,7 +39,7 @@ enum ledger_trait {
 };
 bool ledger_status_is(enum ledger_status status, enum ledger_trait trait);
 
-struct ledger_epoch { // ownership epoch; ordered by number, then node id
+struct ledger_epoch { // One node's term as the owner of a job. Epochs are ordered by number, then by node id.
     uint64_t number;
     struct node_id node;
 };
@@ -52,20 +53,20 @@ struct ledger_occurrence {
     // Index of the trigger in the job's definition, or OCCURRENCE_RUN_REQUEST for a manual run
     uint16_t trigger;
     struct node_id target; // target node, or zero for any
-    // Due time before jitter, or 0 if `cause` alone identifies the occurrence; a backfill has both a due time
-    // and a cause
+    // Due time before jitter, or 0 if the run was triggered by something else, which `cause` then identifies.
+    // A backfill sets both fields.
     int64_t due_ms;
     struct hash cause; // id of the run request, hash of the trigger event, or zero
 };
 
 struct ledger_claim { // kind 0x40: assigns an attempt of an occurrence to a node
     struct ledger_occurrence occurrence;
-    struct run_id run; // id of the run for the first due time that this claim covers
+    struct run_id run; // id of the run; if the claim covers several due times, of the first run
     struct node_id executor;
     uint64_t executor_generation;
     uint32_t attempt; // 1..LIMIT_ATTEMPT_MAX
     struct ledger_epoch epoch;
-    struct ledger_epoch prev_epoch; // the preceding epoch, or zero if none
+    struct ledger_epoch prev_epoch; // the previous ownership term of the job, or zero if none
     struct hash definition;
     uint32_t count; // number of due times covered, step_ms apart; 1..LIMIT_CLAIM_COUNT_MAX
     uint64_t step_ms;
@@ -114,7 +115,8 @@ int64_t ledger_result_due_ms(const struct ledger_result *result, uint32_t index)
 int64_t ledger_result_started_ms(const struct ledger_result *result, uint32_t index);
 int64_t ledger_result_ended_ms(const struct ledger_result *result, uint32_t index);
 
-struct ledger_skip {                     // kind 0x43: a skip record, the outcome of due times that had no run
+// Record kind 0x43: a skip record, which gives an outcome to one or more due times that had no run.
+struct ledger_skip {
     struct ledger_occurrence occurrence; // the first occurrence that this record covers
     int64_t last_due_ms;
     uint64_t count; // number of due times; 1 if and only if last_due_ms equals due_ms
@@ -124,7 +126,9 @@ struct ledger_skip {                     // kind 0x43: a skip record, the outcom
     int64_t at_ms;
 };
 
-struct ledger_cursor { // kind 0x44: the due time up to which a trigger has been processed
+// Record kind 0x44: states that all due times of a trigger up to a given time have been assigned to a node or
+// skipped.
+struct ledger_cursor {
     char job[NAME_JOB_SIZE];
     uint64_t incarnation;
     uint64_t schedule_version;

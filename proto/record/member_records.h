@@ -22,8 +22,8 @@ enum {
 enum member_storage { MEMBER_STORAGE_OK, MEMBER_STORAGE_FULL, MEMBER_STORAGE_FAILED };
 enum member_confined { MEMBER_CONFINED_NO, MEMBER_CONFINED_PARTLY, MEMBER_CONFINED_FULL };
 
-// The time zones that jobs use and for which a node has no usable data. `knows_none` is set if the node has
-// no zone data at all. Unknown zones that do not fit in the array are not reported.
+// Lists the time zones that jobs use but for which a node has no usable data; any that do not fit in the
+// array are omitted. `knows_none` is set if the node has no zone data at all.
 struct member_zones {
     bool knows_none;
     // member_zone_tag of each unknown zone, followed by zeroes
@@ -33,8 +33,8 @@ struct member_zones {
 struct member_alive {
     // Stored counter that increases each time the agent starts; see member_next_generation
     uint64_t generation;
-    // Chosen at random on each start; a different value signed with our own key means that this node has been
-    // cloned
+    // Chosen at random each time the agent starts. A record that has this node's signature but another value
+    // reveals a second machine with the same key.
     uint8_t instance[16];
     uint64_t incarnation;
     const struct address *addresses;
@@ -53,7 +53,8 @@ struct member_alive {
     char version[NAME_SIZE];
     char zone_data[MEMBER_ZONE_DATA_SIZE]; // version of the time zone data, such as "2026a", or "" if unknown
     struct member_zones zones;
-    // How long this process has been the active copy of the node; relevant only if the node was cloned
+    // How long this process has been acting as the node; if two machines share the node's key, the one with
+    // the larger value continues
     uint64_t active_ms;
     // Address of a second machine that has this node's key and runs no jobs; ip_size is 0 if none
     struct address clone;
@@ -74,8 +75,9 @@ struct member_suspicion {
 uint32_t member_zone_tag(const char *name); // hash of a zone name; never 0
 bool member_knows_zone(const struct member_zones *zones, uint32_t tag);
 
-// A generation is a boot count followed by this many random bits, so that clones of one disk do not produce
-// the same run ids. member_next_generation returns a value above `last`.
+// A generation identifies one start of a node's agent. It is a count of starts followed by this many random
+// bits, so that machines cloned from one disk do not produce the same run ids. member_next_generation returns
+// a generation above `last`.
 #define MEMBER_GENERATION_RANDOM_BITS 24
 #define MEMBER_GENERATION_META        "store.generation" // database key of the stored generation
 static inline uint64_t member_next_generation(uint64_t last, uint32_t random_bits)

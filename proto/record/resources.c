@@ -100,7 +100,7 @@ const char *resources_parse(const char *name, const char *amount, struct resourc
 {
     struct resources_item item = {0};
     if (strlen(name) >= sizeof item.name || !name_is_valid(bytes_of_text(name)))
-        return "a resource name is slots, cpu, memory, or up to 15 letters and digits, like gpu";
+        return "a resource name must be slots, cpu, memory, or up to 15 letters and digits, like gpu";
     memcpy(item.name, name, strlen(name));
     item.amount = read_amount(&item, amount);
     if (item.amount && item.amount <= max_amount(&item)) {

@@ -14,10 +14,11 @@
 #define RESOURCES_MEMORY_BYTES_MAX (UINT64_C(1) << 46)
 
 enum {
-    // Small enough that the record in which a node announces its resources fits in one datagram
+    // Maximum number of resources in a list; small, so that the record in which a node announces them fits in
+    // one datagram
     RESOURCES_COUNT_MAX = 10,
     RESOURCES_NAME_SIZE = 16,
-    RESOURCES_AMOUNT_MAX = 10000000, // limit for all resources except memory and slots
+    RESOURCES_AMOUNT_MAX = 10000000, // largest amount of any resource except memory and slots
     RESOURCES_TEXT_SIZE = 48,
 };
 
@@ -42,7 +43,8 @@ extern const struct codec_record resources_record;
     }
 
 uint64_t resources_amount(const struct resources *resources, const char *name); // returns 0 if not listed
-// Like resources_amount(), but returns LIMIT_RUNNING_COUNT_MAX for slots if they are not listed.
+// Returns a node's amount of the resource `name`, like resources_amount(). If the node does not list `slots`,
+// their amount is LIMIT_RUNNING_COUNT_MAX.
 uint64_t resources_capacity(const struct resources *capacity, const char *name);
 // Returns the first item of `demand` that exceeds the capacity, or NULL if everything fits.
 const struct resources_item *resources_find_shortage(const struct resources *capacity,

@@ -106,12 +106,13 @@ struct record_id envelope_sign(const struct envelope_signer *signer, enum envelo
                                struct bytes body, struct buffer *out);
 
 struct envelope_draft {
-    enum envelope_kind kind; // must be a job table kind
+    enum envelope_kind kind; // must be a kind of record that the job table holds
     struct buffer *record;   // holds the body on input and the envelope on output
     struct record_id id;     // output
 };
 
-// Signs all drafts. Each group of eight shares one signature, and any left over are signed individually.
+// Signs all the records in `drafts`. Each group of eight shares one signature, and any left over are signed
+// individually.
 void envelope_sign_all(const struct envelope_signer *signer, struct envelope_draft *drafts, size_t count);
 
 // Derives a signing key pair from a random 32-byte seed.

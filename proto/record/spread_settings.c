@@ -11,8 +11,9 @@ bool spread_is_valid(const struct spread *spread)
     return !has_rolling && (spread->kind == SPREAD_NONE ? !spread->count : spread->count >= 2);
 }
 
-// Offsets within the pseudo node id of a task, which consists of zeroes, the task count and the task number.
-// No real node id has this form, and these ids sort by task number.
+// A numbered task, such as a shard, is encoded as a pseudo node id: zeroes, the task count, then the task
+// number. These are the offsets of the two numbers. No real node id has this form, and such ids sort by task
+// number.
 enum { COUNT_AT = NODE_ID_SIZE - 4, NUMBER_AT = NODE_ID_SIZE - 2 };
 
 struct node_id spread_target(struct spread_task task)

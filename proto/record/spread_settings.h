@@ -23,7 +23,7 @@ struct spread {
     enum spread_kind kind;
     uint32_t count; // number of nodes or shards (at least 2), or 0 for other kinds
     // Only for rolling jobs:
-    uint32_t canary_count;   // nodes that run first; any failure among them stops the rollout
+    uint32_t canary_count;   // number of nodes that run first; any failure among them stops the rollout
     uint32_t batch_count;    // nodes per batch; 1 if this and batch_percent are both 0
     uint32_t batch_percent;  // batch size as a percentage of the nodes, at least one node
     uint64_t wait_ms;        // pause between batches
@@ -36,9 +36,11 @@ struct spread_task {
 };
 
 bool spread_is_valid(const struct spread *spread);
-// Encodes a task's number as a pseudo node id, for use as an occurrence's target. Returns zero for number 0.
+// Encodes a task's number as a pseudo node id, so that it can be stored in the field that otherwise names a
+// run's target node. Returns the zero id for task number 0.
 struct node_id spread_target(struct spread_task task);
-// Decodes the task number from a target. The number is 0 if the target is zero or a real node id.
+// Decodes a task's number from a pseudo node id made by spread_target. The number is 0 if `target` is zero or
+// a real node id.
 struct spread_task spread_task_of(const struct node_id *target);
 
 #endif

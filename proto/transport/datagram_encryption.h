@@ -76,8 +76,8 @@ enum {
     DATAGRAM_MALFORMED = 1, // unknown packet kind or wrong size
     DATAGRAM_UNKNOWN_PEER,  // unknown peer index or sender id
     DATAGRAM_NO_SESSION,    // the peer's session is unknown; call datagram_ask first
-    // Decryption failed: the packet was modified, is our own sent back to us, or belongs to another session
-    // or fleet
+    // Decryption failed: the packet was modified, is one of our own packets sent back to us, or belongs to
+    // another session or fleet
     DATAGRAM_FORGED,
     DATAGRAM_REPLAYED,      // a duplicate, or older than the replay window
     DATAGRAM_OLD_SESSION,   // the packet tries to open a session that is older than the current one
@@ -101,8 +101,8 @@ size_t datagram_payload_max(const struct datagram_peer *peer);
 int datagram_seal(struct datagram_local *local, struct datagram_peer *peer, struct bytes payload,
                   struct buffer *out) WARN_UNUSED;
 
-// Appends a handshake request (a question) to `out`. If an earlier question is still unanswered, that one is
-// repeated and `question` is ignored, so that a late answer is still accepted.
+// Appends a handshake request to `out`, with the random challenge `question`. If an earlier request is still
+// unanswered, its challenge is repeated instead, so that a late reply to it is still accepted.
 void datagram_ask(struct datagram_local *local, struct datagram_peer *peer,
                   const struct datagram_question *question, const struct datagram_nonce *nonce,
                   struct buffer *out);

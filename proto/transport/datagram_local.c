@@ -8,8 +8,9 @@
 
 _Static_assert((int)DATAGRAM_KEY_SIZE == (int)DH_SIZE, "the pairwise secret is used as a hash key");
 
-// Computes the pairwise secret. This is done lazily because most nodes are never contacted. A low-order peer
-// key would give a public secret, so our own secret is used instead and nobody can decrypt the packets.
+// Computes the secret shared with a peer. This is done on first use, because most nodes are never contacted.
+// If the peer's key is a low-order point, anyone could compute the result. Our own secret key is then used
+// instead, so that no one else can decrypt the packets.
 static void agree(const struct datagram_local *local, struct datagram_peer *peer)
 {
     peer->has_secret = true;

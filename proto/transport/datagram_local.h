@@ -29,11 +29,12 @@ enum datagram_direction { DATAGRAM_SENDING, DATAGRAM_RECEIVING };
 struct datagram_peer {
     struct node_id id; // must be the first member
     struct public_key key;
-    uint32_t index; // our index for the peer, which its packets to us carry
+    uint32_t index; // number that we assigned to the peer; its packets carry it so that we can find the peer
     enum datagram_state state;
     bool has_secret;
     uint8_t secret[DATAGRAM_KEY_SIZE]; // pairwise secret, computed on first use
-    // Replay protection: our handshake replies numbered up to this can no longer be used to open a session
+    // Replay protection: the peer cannot open a session with any of our handshake replies whose sequence
+    // number is at or below this
     uint64_t settled;
     bool is_pending; // we sent the handshake request in `question` and have had no reply yet
     struct datagram_question question;

@@ -40,8 +40,8 @@ enum {
 };
 
 enum stream_purpose {
-    STREAM_JOIN = 1, // a joining node; the tag identifies its invite
-    STREAM_PEER = 2, // a fleet member; the tag is zero
+    STREAM_JOIN = 1, // opened by a node that wants to join; the stream's tag identifies its invite
+    STREAM_PEER = 2, // opened by a member of the fleet; the stream's tag is zero
 };
 
 enum stream_state {
@@ -59,7 +59,7 @@ enum {
     STREAM_BAD_LENGTH = 1,  // the length is invalid for the expected message
     STREAM_OTHER_VERSION,   // message 1 has an unsupported version
     STREAM_UNKNOWN_PURPOSE, // the purpose is neither STREAM_JOIN nor STREAM_PEER
-    STREAM_FORGED,          // decryption failed: another fleet, or modified in transit
+    STREAM_FORGED,          // decryption failed: the peer is in another fleet, or the data was modified
     STREAM_OUT_OF_TURN,     // the peer sent data when it was not its turn
     STREAM_EXHAUSTED,       // the 64-bit frame counter is exhausted
     STREAM_NOT_OPEN,        // local error: the stream is not open; its state is unchanged
@@ -96,8 +96,8 @@ enum stream_event_kind {
     // The peer answered our connection request; check its key in `remote`, then call stream_confirm or
     // stream_deinit
     STREAM_EVENT_ANSWERED,
-    // An incoming stream has completed its handshake; check the peer's key in `remote`; `payload` is from the
-    // last handshake message
+    // An incoming stream has completed its handshake. The caller must check the peer's key in `remote`.
+    // `payload` holds the data of the last handshake message.
     STREAM_EVENT_OPEN,
     STREAM_EVENT_FRAME,  // a frame arrived; see `type` and `payload`
     STREAM_EVENT_BROKEN, // the stream failed with `outcome`; no events follow
@@ -135,8 +135,8 @@ int stream_send(struct stream *stream, uint8_t type, struct bytes payload) WARN_
 // front, or takes over the whole buffer and leaves a zeroed one in its place.
 struct buffer *stream_output(struct stream *stream);
 
-// Returns a hash that identifies this connection and is the same on both sides; all zeros until the second
-// handshake message. Sign it to bind a signature to this connection.
+// Returns a hash that identifies this connection and is the same on both sides. It is all zeros until the
+// second handshake message. Including it in signed data makes the signature useless on any other connection.
 struct bytes stream_hash(const struct stream *stream);
 
 const char *stream_outcome_text(int outcome);

@@ -132,16 +132,17 @@ static void mix_shared(struct noise_handshake *handshake)
     sodium_memzero(keys, sizeof keys);
 }
 
-// Mixes an ephemeral key into both the hash and the cipher key. Otherwise all handshakes would start with the
-// same key and nonce.
+// Mixes an ephemeral public key into both the transcript hash and the cipher key. Without the latter, the
+// cipher key would at first depend only on the pre-shared key, so all handshakes would start with the same
+// key and nonce.
 static void mix_ephemeral(struct noise_handshake *handshake, const struct public_key *key)
 {
     mix_hash(handshake, bytes_of(key->b, PUBLIC_KEY_SIZE));
     mix_key(handshake, key->b);
 }
 
-// Performs the Diffie-Hellman step of ee, es or se. The first letter is the initiator's key, the second the
-// responder's.
+// Performs the Diffie-Hellman step for the Noise token ee, es or se (e = ephemeral key, s = static key). The
+// first letter selects the initiator's key, the second the responder's.
 static int mix_token(struct noise_handshake *handshake, enum token token)
 {
     bool ours_is_identity = handshake->initiator ? token == TOKEN_SE : token == TOKEN_ES;

@@ -26,7 +26,7 @@ enum {
 enum {
     NOISE_MALFORMED = 1, // too short, or longer than NOISE_MESSAGE_SIZE_MAX
     NOISE_BAD_KEY,       // the peer's key is a low-order point
-    NOISE_FORGED,        // decryption failed: modified, or a different prologue or handshake
+    NOISE_FORGED,        // decryption failed: the message was modified or belongs to another handshake
     NOISE_OUT_OF_TURN,   // it is the other side's turn, or the handshake has failed or finished
     NOISE_EXHAUSTED,     // the 64-bit nonce is exhausted
 };
@@ -52,7 +52,7 @@ struct noise_options {
     struct dh_secret identity;      // static (long-term) key
     struct dh_secret ephemeral;     // ephemeral key, fresh for this handshake
     uint8_t shared[NOISE_KEY_SIZE]; // pre-shared key
-    struct bytes prologue;          // must be equal on both sides; hashed, not stored
+    struct bytes prologue;          // data that must be equal on both sides; it is hashed, not stored
 };
 
 struct noise_handshake {

@@ -33,7 +33,8 @@ static bool is_whole_minutes(const struct times *times) // true if only second 0
     return times->seconds == 1;
 }
 
-// Returns true if the values are evenly spaced modulo 60, including across the wrap-around.
+// Returns true if the minutes or seconds in `bits` are evenly spaced, including the gap from the last one to
+// the first one of the next cycle of 60.
 static bool find_even(uint64_t bits, struct phrase_steps *ret)
 {
     struct phrase_steps steps;
@@ -324,7 +325,8 @@ static void write_months(struct phrase *phrase, const struct cron_days *days, bo
     phrase_add_values(phrase, days->months, month_names);
 }
 
-// Describes the day and month fields, with a leading space. If every day matches, appends `all` instead.
+// Describes the day and month fields of a cron expression, with a leading space. If every day matches,
+// appends the text in `all` instead.
 static void add_day_fields(const struct cron_days *days, const char *all, struct phrase *phrase)
 {
     bool left_all = days->days == all_days, right_all = days->weekdays == ALL_WEEKDAYS;

@@ -23,7 +23,8 @@ void job_text_where(const struct definition *definition, struct buffer *out);
 struct job_text_word {
     char text[24];
 };
-// Returns the value of the job-file key `spread`: "one", "all", "3" or "shards 8".
+// Returns how many nodes or shards each run of the job uses, written as for the job-file key `spread`: "one",
+// "all", "3" or "shards 8".
 struct job_text_word job_text_spread(const struct definition *definition);
 
 #endif

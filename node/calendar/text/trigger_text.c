@@ -80,6 +80,7 @@ void trigger_text_print(const struct definition_trigger *trigger, char *out)
         phrase_add(&phrase, "news");
         break;
     }
-    // Truncation may have left invalid text at the end, and the label must be valid to be sent in a message.
+    // Truncation may have cut a character in half. Remove any invalid text at the end, because messages
+    // accept only valid labels.
     name_trim(out);
 }

@@ -176,7 +176,7 @@ static bool reconnect(struct client *client)
         return fail_request(client, "the agent disconnected in the middle of its response; try again");
     if (client->reconnect_count++ >= RECONNECT_COUNT_MAX)
         return fail_request(client, "the agent keeps closing the connection, perhaps because too many "
-                                    "commands are connected; see its log");
+                                    "clients are connected; see its log");
     poll(NULL, 0, 100);
     close(client->socket);
     client->socket = -1;

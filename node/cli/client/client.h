@@ -20,8 +20,8 @@ struct client {
     char *directory; // owned; the node's state directory (DIR)
     int socket;
     bool no_timeout;     // disables the reply timeout, for commands that stream output or wait for a run
-    const char *awaited; // text for the "waiting for ..." notice, or NULL to name the agent
-    client_wait *wait;   // optional replacement for the built-in wait and its notices
+    const char *awaited; // what the "waiting for ..." notice names, or NULL to name the agent
+    client_wait *wait;   // optional callback that waits for a reply instead of the built-in wait
     void *wait_context;
     struct buffer input;   // owned
     size_t decoded_size;   // number of bytes of `input` that are already decoded
@@ -46,8 +46,8 @@ int client_connect(const char *directory, const char *name, int type, int *ret_s
 void client_close(struct client *client); // safe on a zeroed struct
 
 void client_send(struct client *client, const struct control_request *request);
-// Reads the next reply of the given kind (any kind for CONTROL_REPLY_END). The reply is valid until the next
-// call. Returns false at the end of the response.
+// Reads the next reply of the given kind; pass CONTROL_REPLY_END to accept any kind. The reply is valid until
+// the next call. Returns false at the end of the response.
 bool client_next(struct client *client, enum control_reply_kind kind, struct control_reply *ret_reply);
 // Keeps the reply that client_next() returned last valid until the next client_send().
 void client_keep(struct client *client);

@@ -88,8 +88,9 @@ struct walk { // state of an iteration over a batch of names, or over all jobs
     void *context;
 };
 
-// Calls the visitor with an empty view for each requested name before `job`, because the agent returned no
-// job for those names. If `job` is NULL, does so for all remaining names.
+// Reports requested jobs that do not exist. The agent answers in the order of the requested names, so each
+// name still unanswered before `job` gets a call of the visitor with an empty view. If `job` is NULL, all
+// remaining names do.
 static int skip_to(struct walk *walk, const char *job)
 {
     for (; walk->next < walk->end; walk->next++) {

@@ -12,7 +12,8 @@ struct job_view {
     const struct control_job *row;   // the agent's unverified data, or NULL if there is no such job
     struct control_reply reply;      // the reply that `row` points into; valid until the next request
     struct trust_definition signed_; // the verified definition, as signed by an operator
-    // If the job was deleted, its last incarnation number (always even); 0 if it never existed
+    // The counter that increases whenever a job of this name is created or deleted: an even number if the job
+    // was deleted, 0 if it never existed
     uint64_t dead_incarnation;
 };
 

@@ -7,7 +7,7 @@
 #include "node/os/clock.h"
 #include "proto/reason/reason.h"
 
-enum { READ_SIZE_MIN = 64 * 1024 }; // number of log bytes that are read even after the deadline
+enum { READ_SIZE_MIN = 64 * 1024 }; // this many bytes of a log are read even if the deadline has passed
 
 bool last_run_failed(const struct control_job *row)
 {
@@ -22,7 +22,8 @@ static void copy_newest(struct last_run *last, const struct control_run *row)
     snprintf(last->reason, sizeof last->reason, "%s", reason_text(row->reason).text);
 }
 
-// A due time at which several nodes failed counts as one failure.
+// Fetches details of the job's latest failure. When counting failures, runs that were due at the same time
+// and failed on several nodes count as one.
 struct last_run last_run_fetch(struct client *client, const char *job, uint64_t until_ms)
 {
     struct last_run last = {0};

@@ -19,17 +19,18 @@ struct last_run {
     uint64_t output_bytes;
     char node[NAME_SIZE];
     char reason[LIMIT_TEXT_SIZE_MAX + 1];
-    uint64_t count; // number of consecutive failed due times, or 0 if unknown
+    uint64_t count; // how many scheduled runs in a row have failed, or 0 if unknown
     bool has_more;  // true if there may be more failures than `count`
 };
 
-// Returns true if the job's last run counts as failed, by the same rule as `status`.
+// Returns true if the job's last run counts as failed, by the same rule that `katydid status` uses.
 bool last_run_failed(const struct control_job *row);
 
-// Fetches details of the job's most recent failed due time. `until_ms` is a deadline on clock_now_ms().
+// Fetches details of the job's most recent failure. `until_ms` is a deadline on clock_now_ms().
 struct last_run last_run_fetch(struct client *client, const char *job, uint64_t until_ms);
-// Returns the run's last non-blank line of output, truncated to fit. Reads the log from its start over a
-// second connection to the agent of `origin`. Returns an empty text if the deadline passes first.
+// Returns the run's last non-blank line of output, truncated to fit. Reads the log from its start, over a
+// second connection to the agent that the client `origin` is connected to. Returns an empty text if the
+// deadline passes first.
 struct print_text last_run_fetch_line(const struct client *origin, const struct run_id *run,
                                       uint64_t until_ms);
 

@@ -9,7 +9,8 @@ struct recent {
     struct control_run *runs; // owned; newest first; the only strings kept are job and node
     size_t count, capacity;
     struct arena arena;
-    // Due time before which runs may be missing because of the row limit, or 0 if the list is complete.
+    // Runs that were due before this time may be missing because the query hit its row limit; 0 if the list
+    // is complete.
     int64_t complete_since_ms;
 };
 

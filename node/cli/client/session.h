@@ -32,7 +32,7 @@ void session_close(struct session *session); // safe on a zeroed struct
 // Fetches the job ("namespace/name") into session->view. A missing job is not an error and leaves view.row
 // NULL.
 int session_find_job(struct session *session, const char *job) WARN_UNUSED;
-// Fetches the job again and prints a notice if a problem prevents it from running.
+// Fetches the job from the agent again, and prints a notice if a problem prevents the job from running.
 void session_notice_problem(struct session *session, const char *job);
 
 // Returns an empty buffer for the next signed record. The pointer is valid until the next call.

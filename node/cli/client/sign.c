@@ -14,7 +14,9 @@
 enum {
     // Maximum record bytes per request, which leaves space for framing.
     BATCH_SIZE_MAX = LIMIT_CONTROL_FRAME_SIZE_MAX - 8 * CONTROL_RECORD_COUNT_MAX - 1024,
-    BATCH_DURABLE_COUNT = 16, // every Nth request waits for the disk; the agent buffers the others in memory
+    // Every Nth request waits until the agent has written the records to disk; for the others, the agent only
+    // buffers them in memory
+    BATCH_DURABLE_COUNT = 16,
 };
 
 static int load_key(const struct command_line *line, const struct trust *trust, struct keystore_key *ret_key)
@@ -52,8 +54,8 @@ static int check_operator(struct signer *signer)
     struct node_id id = node_id_of(&signer->key.key);
     const struct authority_log_operator *operator_ = authority_log_find_operator(&signer->trust->log, &id);
     if (!operator_)
-        return print_failure("this node does not know this key as an operator yet; the holder of the root "
-                             "key can authorize it with `katydid key grant`");
+        return print_failure("this key is not registered as an operator key on this node yet; the holder of "
+                             "the root key can authorize it with `katydid key grant`");
     if (operator_->is_revoked)
         return print_failure("the key of operator %s was revoked and can no longer sign", operator_->name);
     signer->operator_ = operator_;
@@ -70,9 +72,9 @@ static int sync_clock(struct client *client, struct signer *signer)
     RETURN_IF_ERROR(client_query_self(client, &reply));
     int64_t ahead_ms = reply.is.status.wall_ms - own_ms;
     if (llabs(ahead_ms) > LIMIT_STAMP_AHEAD_MS)
-        return print_failure("the agent's clock is %s %s the clock that this command sees, so nothing was "
-                             "signed; correct the clock first",
-                             print_duration(llabs(ahead_ms)).text, ahead_ms > 0 ? "ahead of" : "behind");
+        return print_failure(
+            "the agent's clock is %s %s this command's clock, so nothing was signed; correct the clock first",
+            print_duration(llabs(ahead_ms)).text, ahead_ms > 0 ? "ahead of" : "behind");
     stamp_seen(&signer->stamps, reply.is.status.stamp);
     return COMMAND_DONE;
 }

@@ -24,21 +24,21 @@ struct signer {
 // to stderr. With --dry-run, no passphrase is requested and the signer must not be used to sign.
 int sign_open(const struct command_line *line, struct client *client, const struct trust *trust,
               struct signer *ret_signer) WARN_UNUSED;
-// Creates a signer from `key` without contacting an agent. Its clock is not synchronized with the fleet's, so
-// it must not sign records that carry a timestamp. Call sign_close() even after a failure.
+// Creates a signer from `key` without contacting an agent. The signer's clock is not synchronized with the
+// fleet's, so it must not sign records that carry a timestamp. Call sign_close() even after a failure.
 int sign_open_with(const struct keystore_key *key, const struct trust *trust,
                    struct signer *ret_signer) WARN_UNUSED;
 void sign_close(struct signer *signer);
 
-// Checks that the operator's grant allows the action, and prints which permission is missing. A NULL
-// namespace or user is not checked.
+// Checks that the operator has permission for the action, and otherwise prints which permission is missing. A
+// NULL namespace or user is not checked.
 int sign_check(const struct signer *signer, const char *action, const char *namespace_name,
                const char *user) WARN_UNUSED;
 
 uint64_t sign_stamp(struct signer *signer);
 
-// Each function fills in the record's position in the authority log, signs the record and appends the
-// envelope to `out`. The caller sets the timestamp and the names.
+// Each function stores in the record the number of the newest authority log entry, signs the record and
+// appends the result to `out`. The caller sets the timestamp and the names.
 struct record_id sign_definition(const struct signer *signer, struct definition *definition,
                                  struct buffer *out);
 struct record_id sign_pause(const struct signer *signer, struct pause *pause, struct buffer *out);

@@ -26,7 +26,7 @@ static struct record_prefix *find_slot(const struct signature_cache *cache,
                                        const struct record_prefix *prefix)
 {
     static const struct record_prefix free_slot;
-    // The prefix is a hash, so it serves as the index
+    // The prefix is already part of a hash, so its first bytes serve as the index into the table.
     for (uint64_t at = bytes_load(prefix->b, sizeof at);; at++) {
         struct record_prefix *slot = &cache->slots[at & (cache->slot_count - 1)];
         if (memcmp(slot, prefix, sizeof *slot) == 0 || memcmp(slot, &free_slot, sizeof *slot) == 0)

@@ -25,8 +25,8 @@ int trust_read_pin(const char *directory, struct pin *ret_pin)
 {
     AUTO_FREE char *path = keystore_path(directory, "runner");
     int error = read_pin_in(path, ret_pin);
-    // A user who cannot read the runner/ subdirectory uses the copy of the file at the top of the data
-    // directory.
+    // If the user may not read the pin file (the fleet and node ids) in runner/, read its copy at the top of
+    // the data directory.
     return error == -EACCES && read_pin_in(directory, ret_pin) == 0 ? 0 : error;
 }
 
@@ -230,7 +230,7 @@ int trust_open_pause(const struct trust *trust, const char *job, struct bytes en
     ret->id = record.id;
     if (pause_decode(record.envelope.body, &ret->arena, &ret->pause)) {
         arena_deinit(&ret->arena);
-        return print_failure("a pause of %s cannot be read by this version", job);
+        return print_failure("a pause record for %s cannot be read by this version", job);
     }
     struct permission_request request = {
         .record = &record.id.hash,

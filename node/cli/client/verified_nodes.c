@@ -9,7 +9,7 @@
 #include "proto/base/typo_suggestion.h"
 #include "proto/record/record_batch.h"
 
-// How often add_all() goes through the records at most; once or twice is normally enough
+// Maximum number of times that add_all() iterates over the records; once or twice is normally enough
 enum { PASS_COUNT_MAX = 64 };
 
 static bool is_node_record(struct bytes record)
@@ -18,8 +18,9 @@ static bool is_node_record(struct bytes record)
            record.data[0] <= ENVELOPE_NODE;
 }
 
-// Adds the records to the directory in several passes, because a record may depend on a later one (an
-// admission on its invite, keys on their admission). Returns false if a record is forged or malformed.
+// Adds the records to the node directory. Iterates over them several times, because a record may depend on a
+// later one: for example, the record that admits a node depends on its invite. Returns false if a record is
+// forged or malformed.
 static bool add_all(struct bytes *records, size_t count, const struct authority_log *log,
                     struct directory *directory)
 {
@@ -129,7 +130,7 @@ static int fail_unknown(const struct directory *directory, const char *text)
     for (const struct directory_node *node = NULL; (node = directory_next(directory, node));)
         if (!node->is_revoked)
             typo_offer(&typo, node->name);
-    return print_status(COMMAND_NOT_FOUND, "no node is called %s; %s", text,
+    return print_status(COMMAND_NOT_FOUND, "there is no node named %s; %s", text,
                         typo_hint(&typo, "`katydid members` lists them").text);
 }
 

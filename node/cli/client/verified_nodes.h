@@ -7,8 +7,9 @@
 #include "crdt/node_directory.h"
 #include "node/cli/client/session.h"
 
-// Adds the node records in `batch` (proto/record/record_batch.h) to the directory if they are valid under
-// `log`. The records may be in any order. Returns false if one is forged or malformed.
+// Adds the signed membership records in `batch` (proto/record/record_batch.h) to the node directory if the
+// authority log `log` authorizes them. The records may be in any order. Returns false if one is forged or
+// malformed.
 bool nodes_fill(struct bytes batch, const struct authority_log *log, struct directory *directory) WARN_UNUSED;
 
 // Returns true if `record` is a run history record with a valid signature from a known node. Records of a
@@ -23,13 +24,14 @@ int nodes_load(struct session *session) WARN_UNUSED;
 // Finds a node by name or by id prefix. Current members take precedence over former ones.
 int nodes_find(struct session *session, const char *text, const struct directory_node **ret_node) WARN_UNUSED;
 
-// Checks that the operator may invite or change a node with these labels.
+// Checks that the operator has permission to invite or change a node that has these labels.
 int nodes_check_scope(const struct session *session, const struct labels *labels) WARN_UNUSED;
 
 // Returns a copy of the node's current record with the next serial number, ready to be modified and signed.
 // The copy points into `node`.
 struct node_record nodes_record(const struct session *session, const struct directory_node *node);
-// Fails if `text` also matches a node other than `node`, including a former node that had the same name.
+// Fails if the name or id prefix `text` also matches a node other than `node`, including a former node that
+// had the same name.
 int nodes_check_unique(const struct directory *directory, const char *text,
                        const struct directory_node *node) WARN_UNUSED;
 // Signs a record that expels the node and appends it to `out`. Other nodes that joined through the expelled

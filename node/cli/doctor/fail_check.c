@@ -12,8 +12,8 @@ struct failures {
     const struct control_run *newest;
     const struct control_run *first; // oldest of the consecutive failures that end with `newest`
     const struct control_run *good;  // last successful run before `first`, or NULL if none is recorded
-    uint64_t row_count;              // number of consecutive failed due times, from `first` to `newest`
-    uint64_t count;                  // number of failed due times in the examined period
+    uint64_t row_count; // number of scheduled runs in a row that failed, from `first` to `newest`
+    uint64_t count;     // number of scheduled runs that failed in the examined period
 };
 
 // Returns true if the history row is a command that ran and failed. The summary row of a run with several
@@ -66,7 +66,8 @@ static struct failures count_failures(const struct doctor_context *doctor, const
 static struct print_text describe_where(const struct job_facts *facts, const struct failures *failures)
 {
     const char *node = failures->newest->node, *other_node = NULL, *ok_node = NULL;
-    // Each shard does different work, so the success of other shards says nothing about their nodes.
+    // For a sharded job, name only the failed shard and its node. Each shard does different work, so the
+    // success of other shards does not show that the job works on their nodes.
     if (facts->has_shards && failures->newest->is_task)
         return print_format(" in %s%s%s", failures->newest->task_text, node[0] ? " on " : "", node);
     for (const struct control_run *row = facts->rows; node[0] && row < facts->rows + facts->row_count;

@@ -17,8 +17,8 @@
 #include "proto/base/text.h"
 
 enum {
-    // The disk is reported as low if free space is below both 256 MiB (the most that a node stores) and 1/20
-    // of its size.
+    // Disk space is reported as low if the free space is below both 256 MiB (the most that a node stores) and
+    // 1/20 of the disk's size.
     FREE_BYTES_MIN = 256 * 1024 * 1024,
     FREE_SHARE_MIN = 20,
 };
@@ -38,7 +38,7 @@ static const struct manager *find_service(const struct doctor_context *doctor)
 static bool is_port_in_use(int type)
 {
     const struct sockaddr_in any = {.sin_family = AF_INET, .sin_port = htons(SOCKET_PORT_DEFAULT)};
-    // For TCP, set SO_REUSEADDR so that connections in TIME_WAIT do not count as use
+    // For TCP, set SO_REUSEADDR so that connections in TIME_WAIT do not make the port appear to be in use.
     const int reuse = type == SOCK_STREAM;
     int probe = socket(AF_INET, type | SOCK_CLOEXEC, 0);
     if (probe < 0)

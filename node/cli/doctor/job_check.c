@@ -54,7 +54,8 @@ static void find_absent_upstreams(const struct survey *survey, struct job_facts 
     }
 }
 
-// Sets facts->blocker to an upstream job that failed or is stuck. Returns true if this call set it.
+// Sets facts->blocker to a job that this job depends on and that has failed or cannot run until a user
+// intervenes. Returns true if this call set it.
 static bool find_blocker(const struct survey *survey, struct job_facts *facts)
 {
     for (size_t i = 0; !facts->blocker && i < facts->upstream_count; i++) {

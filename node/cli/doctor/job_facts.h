@@ -8,7 +8,7 @@
 #include "node/cli/doctor/doctor_context.h"
 
 enum {
-    FACTS_ROW_COUNT_MAX = 500, // maximum number of due times examined per job
+    FACTS_ROW_COUNT_MAX = 500, // at most this many scheduled runs are examined per job
     FACTS_LATE_MS = 2000,      // a start delayed by more than this is reported
 };
 
@@ -19,16 +19,16 @@ struct job_facts {
     bool is_paused;
     bool has_failed;   // true if the job's last run failed and the job is not paused
     bool is_each;      // true if every node schedules and runs the job itself
-    bool is_spread;    // true if each due time runs on several nodes
+    bool is_spread;    // true if each run of the job is spread over several nodes
     bool has_shards;   // true if the job is sharded, so that its tasks do different work
-    bool replaces;     // true if a new due time replaces a run still in progress
+    bool replaces;     // true if a run that is still in progress is stopped when the job is due again
     bool has_conflict; // true if another version was saved concurrently
     enum ledger_status last_status;
     int64_t last_due_ms, next_ms;
     uint64_t version, output_limit_bytes;
     int64_t changed_ms; // when the job's current definition was signed
     uint32_t keep_runs;
-    const char **upstreams; // owned; jobs that must all succeed before this job becomes due
+    const char **upstreams; // owned; names of the jobs that must all succeed before this job runs
     size_t upstream_count, upstream_capacity;
 
     const struct job_facts *blocker;          // an upstream job that did not succeed, or NULL
@@ -49,8 +49,8 @@ void facts_fetch_rows(struct job_facts *facts, struct doctor_context *doctor);
 // Returns true if the row is within the examined period, or is the job's latest failure, however old.
 bool facts_is_of_interest(const struct job_facts *facts, const struct doctor_context *doctor,
                           const struct control_run *row);
-// Returns the run's start delay in ms beyond its due time and jitter, up to now if it has not started.
-// Returns 0 if lateness does not apply to this row.
+// Returns how many ms later than planned (its due time plus jitter) the run started. If it has not started,
+// returns the delay so far. Returns 0 for kinds of run that are never reported as late.
 int64_t facts_late_ms(const struct control_run *row, int64_t now_ms);
 
 // These add a suggested `katydid why` or `katydid logs` command for the row to the most recent finding.

@@ -15,9 +15,9 @@ enum {
 // consequences.
 static const struct {
     enum reason_code code;
-    bool is_of_its_node; // true if the entry is a cause only when it was logged by the node that ran the job
-    // The explanation is `before`, the name of the node that logged the entry, and `after`. If `after` is
-    // NULL, it is `before` and the condition that the job waited for.
+    bool is_of_its_node; // True if the entry explains a delay only when the node that ran the job logged it
+    // Text of the explanation. The name of the node that logged the entry goes between `before` and `after`.
+    // If `after` is NULL, `before` is followed by the condition that the job waited for instead.
     const char *before, *after;
 } CAUSES[] = {
     {REASON_LOG_CONDITION_WAIT, false, "it waited for a condition: ", NULL},
@@ -75,9 +75,9 @@ static bool waited_for_previous(const struct job_facts *facts, const struct cont
     return false;
 }
 
-// Returns the name of a node whose going offline may have delayed the run, or NULL if there is none or the
-// run was assigned to a node on time. This is needed when only one node is left, because that node logs no
-// takeover that would explain the delay.
+// Returns the name of a node that went offline shortly before the run was assigned, and so may have delayed
+// it. Returns NULL if there is none, or if the run was assigned on time. The event log normally explains such
+// a delay, but a node that is the only one left does not log that it took over the job.
 static const char *find_dead_node(const struct doctor_context *doctor, const struct control_run *row)
 {
     for (size_t i = 0; row->claimed_ms > row->due_ms && i < doctor->member_count; i++) {
@@ -147,13 +147,13 @@ static void add_late(struct doctor_context *doctor, const struct job_facts *fact
     }
 }
 
-// Reports a run whose node went offline before it reported a start. Behind a network partition, the run may
-// still have started on time.
+// Reports a run whose node went offline before confirming that the run had started. If the node was only cut
+// off by a network partition, the run may still have started on time.
 static void add_unconfirmed(struct doctor_context *doctor, const struct job_facts *facts,
                             const struct control_run *row)
 {
     report_add(&doctor->report, &(struct report_finding){.kind = "late", .job = facts->job},
-               "%s may not have started at %s: it was assigned to %s, which has been offline since",
+               "%s may not have started at %s: it was assigned to %s, which has been offline since then",
                facts->name, doctor_time(doctor, row->due_ms).text, row->node);
     facts_advise_why(facts, doctor, row);
 }

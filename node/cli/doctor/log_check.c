@@ -90,7 +90,8 @@ static void check_bytes(struct doctor_context *doctor, const struct job_facts *f
     add_gap(doctor, facts, row, why);
 }
 
-// Warns if only one node stores the run. Skipped in a single-node fleet, where this is obvious.
+// Warns if only one node stores the run's records. The warning is skipped in a single-node fleet, where this
+// is obvious.
 static void check_copies(struct doctor_context *doctor, const struct job_facts *facts,
                          const struct control_run *row)
 {

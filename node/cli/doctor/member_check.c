@@ -112,8 +112,8 @@ static void add_port_findings(struct doctor_context *doctor, const struct probe 
                        print_count(doctor->member_count - 1 - dead - blocked - open, "node").text);
 }
 
-// Appends a probe for each other node in the given state, up to TCP_CLIENT_TRY_COUNT_MAX. Returns the new
-// count.
+// Adds a TCP reachability test for each other node in the given state, up to TCP_CLIENT_TRY_COUNT_MAX tests.
+// Returns the new number of tests.
 static size_t add_probes(const struct doctor_context *doctor, enum control_state state, struct probe *probes,
                          size_t count)
 {
@@ -219,7 +219,7 @@ static void add_clock(struct doctor_context *doctor, const struct control_member
         report_add(&doctor->report, &finding, "%s does not trust its clock, so %s", member->name, so);
     else
         report_add(&doctor->report, &finding,
-                   "the clock of %s is %s %s %s, so %s; set up time synchronization (NTP) there",
+                   "the clock on %s is %s %s %s, so %s; set up time synchronization (NTP) there",
                    member->name, print_duration((llabs(apart_ms) + 500) / 1000 * 1000).text,
                    apart_ms < 0 ? "behind" : "ahead of", from, so);
     report_command(&doctor->report, "katydid clock");
@@ -311,8 +311,8 @@ static bool is_degraded(const struct doctor_context *doctor, const struct contro
     return false;
 }
 
-// Reports other nodes that accept no work. This node and degraded nodes are left out, because `doctor`
-// already reports them among the problems from `katydid status`.
+// Reports other nodes that accept no work. This node and nodes that have a fault (degraded nodes) are left
+// out, because `doctor` already reports them among the problems from `katydid status`.
 static void check_drained(struct doctor_context *doctor)
 {
     struct report_finding finding = {.kind = "node"};

@@ -30,8 +30,8 @@ static bool has_any(const char *problem, const enum reason_code *codes, size_t c
     return false;
 }
 
-// Suggests the command that helps with the job's problem. Key and node problems point to `key list` and
-// `members`. Any other problem is assumed to be in the job's definition.
+// Suggests a command that helps with the job's problem: `katydid key list` for a problem with a key, or
+// `katydid members` for a problem with a node. Any other problem is assumed to be in the job's definition.
 static void advise_problem(struct doctor_context *doctor, const struct job_facts *facts)
 {
     static const enum reason_code KEY_REASONS[] = {REASON_SIGNER_INVALID, REASON_SIGNER_REVOKED,
@@ -143,7 +143,7 @@ static enum obstacle obstacle_of(const struct control_run *row)
     return class == REASON_CLASS_BUSY ? BUSY : class == REASON_CLASS_BLACKOUT ? BLACKOUT : SKIPPED;
 }
 
-struct tally { // number of due times that did not run for one kind of reason, and the newest of them
+struct tally { // how many scheduled runs did not happen for one kind of reason, and the newest one
     const struct control_run *newest;
     uint64_t count;
 };
@@ -166,7 +166,7 @@ static char *explain_busy(const struct doctor_context *doctor, const struct cont
                      is_running ? "has been running for" : "took", print_duration(MAX_OF(span_ms, 0)).text);
 }
 
-// Returns why the occurrence did not run, in a new string.
+// Returns a newly allocated string that explains why a scheduled run did not happen.
 static char *explain(const struct doctor_context *doctor, const struct job_facts *facts,
                      const struct control_run *row, enum obstacle obstacle)
 {
@@ -176,7 +176,7 @@ static char *explain(const struct doctor_context *doctor, const struct job_facts
     if (obstacle == ALL_OFF)
         return print_new("all eligible nodes were offline until it was too late to catch up");
     if (reason_code(row->reason) == REASON_CLAIM_ABANDONED)
-        return print_new("the agent of %s was down or suspended until it was too late",
+        return print_new("the agent on %s was down or suspended until it was too late",
                          reason_string(row->reason, "node").text);
     return print_new("%s%s%s%s", node[0] ? "on " : "", node, node[0] ? ", " : "",
                      doctor_text(doctor, row->reason).text);
@@ -204,8 +204,9 @@ static void add_tally(struct doctor_context *doctor, const struct job_facts *fac
         facts_advise_why(facts, doctor, row);
 }
 
-// Returns true if `obstacle` (a pause, a blackout, ...) still keeps the job from running. It has then been
-// reported as a current problem and need not be reported again for past due times.
+// Returns true if `obstacle` (such as a pause or a blackout) still keeps the job from running. In that case
+// `doctor` has already reported it as a current problem and need not report it again for the runs that it
+// prevented in the past.
 static bool is_covered(const struct job_facts *facts, enum obstacle obstacle)
 {
     if (obstacle == PAUSED)

@@ -16,7 +16,8 @@
 #include "proto/base/name_validation.h"
 #include "proto/base/text.h"
 
-// 2023-01-01, the base time for interval triggers; fixed so that imports are reproducible
+// 2023-01-01, the time from which imported interval triggers count. It is fixed so that importing twice gives
+// the same jobs.
 #define ANCHOR_MS 1672531200000LL
 
 enum { NOTE_SIZE = 1024, NAME_ATTEMPT_COUNT_MAX = 100 };
@@ -84,7 +85,8 @@ static void report_line(struct import_result *imported, const char *indent, cons
 
 // ---- job fields ----
 
-// Returns a copy of the array with space for one more item. Copying keeps snapshots of the job valid.
+// Returns a copy of the array with space for one more item. The original is left unchanged, because a saved
+// copy of the job may still point to it.
 static void *copy_with_spare(struct arena *arena, const void *items, size_t count, size_t size)
 {
     void *copy = arena_alloc(arena, count + 1, size);
@@ -224,8 +226,8 @@ void import_result_append(struct import_result *imported, const struct definitio
            NAME_SIZE);
 }
 
-// Fills in the fields that the importer left open. Interval triggers get the time from which they count, and
-// a boot job that names no node is set to run on all nodes.
+// Fills in the fields that the importer left unset. Interval triggers get the time from which they count, and
+// a job that runs at boot and is not restricted to a node is set to run on all nodes.
 static void complete(struct import_result_job *job)
 {
     static const struct node_id everywhere;

@@ -17,7 +17,7 @@
 
 struct import_result_machine {
     const char *name; // prefix of the job names
-    const char *node; // node that the jobs are pinned to, or NULL for any node
+    const char *node; // the only node on which the imported jobs may run, or NULL for any node
     const char *zone;
     bool is_local; // true if the jobs are for this machine, so that their users and files can be checked
 };
@@ -34,7 +34,7 @@ struct import_result {
     size_t dropped_count; // number of settings dropped from imported jobs
 };
 
-// A job under construction. Copying the struct takes a snapshot that can be restored later.
+// A job that is being imported. Copying the struct takes a snapshot that can be restored later.
 struct import_result_job {
     const struct import_result_machine *machine;
     struct arena *arena;
@@ -68,8 +68,8 @@ struct import_result_job import_result_begin(struct import_result *imported, con
 bool import_result_end(struct import_result *imported, struct import_result_job *job, const char *hint,
                        const char *why);
 
-// Add a note to the job: the first for a setting that is dropped, the second for one that is imported but
-// behaves slightly differently.
+// These two functions add a note for the user to an imported job. The first is for a setting that is dropped,
+// the second for one that is imported but behaves slightly differently.
 void import_result_note_dropped(struct import_result_job *job, const char *format, ...) PRINTF_LIKE(2, 3);
 void import_result_note(struct import_result_job *job, const char *format, ...) PRINTF_LIKE(2, 3);
 
@@ -81,7 +81,7 @@ const char *import_result_set_user(struct import_result_job *job, const char *us
 // Sets the job's command to `shell -c command`.
 void import_result_set_shell(struct import_result_job *job, const char *shell, const char *command);
 void import_result_set_condition(struct import_result_job *job, enum conditions_kind kind, const char *text);
-// Returns false if a job is not allowed to set this variable
+// Sets an environment variable of the job. Returns false if jobs may not set this variable.
 bool import_result_set_variable(struct import_result_job *job, const char *name, const char *value);
 const char *import_result_find_variable(const struct import_result_job *job, const char *name);
 

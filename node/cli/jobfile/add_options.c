@@ -154,7 +154,7 @@ static int add_key(const struct command_line *line, const struct job_key *key, s
             node = node ? job_keys_expand(key, node, arena) : job_file_map(arena);
             job_file_set(arena, node, row->subkey, value);
         } else if (value) {
-            node = value; // this option is an alternative way to set the whole key
+            node = value; // this option sets the key itself rather than one of its nested keys
         }
     }
     if (node)

@@ -9,9 +9,9 @@
 #include "node/cli/command_line_parser.h"
 #include "node/cli/jobfile/job_file_parser.h"
 
-// Fills `map` with the keys of one job. When an existing job is changed, `before` is its current map and
-// required options may be omitted; otherwise `before` is NULL. Returns a command_status and prints errors to
-// stderr.
+// Converts the command-line options to the job-file keys of one job and stores them in `map`. When an
+// existing job is changed, `before` holds its current keys and required options may be omitted; otherwise
+// `before` is NULL. Returns a command_status and prints errors to stderr.
 int add_options_read(const struct command_line *line, const struct job_file_node *before, struct arena *arena,
                      struct job_file_node *map) WARN_UNUSED;
 
@@ -26,7 +26,7 @@ struct add_options_key {
 };
 struct add_options_key add_options_key_of(const char *option);
 
-// Prints a schema error in terms of options. Returns COMMAND_USAGE.
+// Prints a job validation error, naming command-line options instead of job-file keys. Returns COMMAND_USAGE.
 int add_options_print_error(const struct job_file_error *error);
 
 enum {

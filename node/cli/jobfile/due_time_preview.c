@@ -29,7 +29,7 @@ int preview_open_cron(const char *expression, const char *zone, struct preview *
         break;
     case SHORTHAND_BOOT:
         (void)trigger_error_set(&ret_error->error, 0,
-                                "@reboot runs when a machine boots, so it has no times");
+                                "@reboot runs when a machine boots, so it has no scheduled times");
         return PREVIEW_BAD_TRIGGER;
     case SHORTHAND_REFUSED:
         return PREVIEW_BAD_TRIGGER;
@@ -46,7 +46,7 @@ int preview_open_definition(const struct definition *definition, const char *zon
     char why[ZONE_FILE_WHY_SIZE];
     *ret = (struct preview){0};
     *ret_error = (struct preview_error){0};
-    // A job with a run limit that is not saved yet counts its runs from now
+    // If the job has a limit on its number of runs and is not saved yet, count the runs from now
     if (copy.due_count && !copy.since)
         copy.since = stamp_of_wall_ms(clock_wall_ms());
     if (!zone_file_open_typed(zone ? zone : definition->zone, &ret->zone, why)) {
@@ -89,8 +89,8 @@ bool preview_next(const struct preview *preview, int64_t after_ms, int64_t *ret_
     return is_found;
 }
 
-// Returns the end of the chain of blackouts that contains at_ms, following at most `max` of them, or 0 if
-// there is none.
+// Returns the end of the blackout (a period in which the job must not start) that contains at_ms, or 0 if
+// there is none. Up to `max` adjoining blackouts are treated as one.
 static int64_t blackout_end_ms(const struct preview *preview, int64_t at_ms, size_t max, size_t *ret_steps)
 {
     int64_t end_ms = 0;
@@ -135,7 +135,7 @@ const char *preview_why_never(const struct preview *preview, const struct defini
     char until[INSTANT_TEXT_SIZE];
     int64_t due_ms, until_ms;
     if (definition->not_after_ms && definition->not_after_ms <= now_ms)
-        return "the time of `not_after` has passed";
+        return "the `not_after` time has passed";
     // The job also has triggers without a schedule, such as events, so it may still run
     if (preview->due_count < definition->trigger_count)
         return NULL;

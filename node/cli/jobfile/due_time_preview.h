@@ -13,7 +13,7 @@
 
 struct preview {
     struct zone_file zone; // owned
-    struct due **dues;     // one schedule per calendar trigger; owned
+    struct due **dues;     // owned; the compiled schedule of each time-based trigger
     size_t due_count;
 };
 
@@ -27,12 +27,12 @@ struct preview_error {
     struct trigger_error error; // what is wrong; its column is 0 if the time zone is at fault
 };
 
-// Opens a preview of `expression` in `zone`, or in the local zone if that is NULL. Returns 0,
-// PREVIEW_BAD_TRIGGER or PREVIEW_BAD_ZONE.
+// Prepares to list the due times of the cron `expression` in `zone`, or in the local zone if that is NULL.
+// Returns 0, PREVIEW_BAD_TRIGGER or PREVIEW_BAD_ZONE.
 int preview_open_cron(const char *expression, const char *zone, struct preview *ret,
                       struct preview_error *ret_error) WARN_UNUSED;
-// Opens a preview of a job in `zone`, or in the job's zone if that is NULL; "local" means this machine's.
-// Event-driven triggers have no due times and are ignored.
+// Prepares to list a job's due times in `zone`, or in the job's zone if that is NULL; "local" means this
+// machine's zone. Triggers that react to events have no due times and are ignored.
 int preview_open_definition(const struct definition *definition, const char *zone, struct preview *ret,
                             struct preview_error *ret_error) WARN_UNUSED;
 void preview_close(struct preview *preview);

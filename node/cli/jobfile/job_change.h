@@ -1,8 +1,9 @@
 // job_change.h - turns a user's job definition into the next version of the job.
 //
-// A first version starts a new incarnation, whose number is odd and one above that of the deletion. A later
-// version follows the one it was edited from. The schedule version changes only with triggers, time zone and
-// calendar modifiers, so that other edits never make a due time fire again.
+// The first version of a job starts a new incarnation, a number that distinguishes it from deleted jobs of
+// the same name. That number is odd, and one higher than the number in the last deletion. A later version
+// refers to the version that it was edited from. The schedule has a version of its own, which changes only
+// with the triggers, time zone and calendar modifiers, so that other edits never make a due time fire again.
 #ifndef NODE_CLI_JOBFILE_JOB_CHANGE_H
 #define NODE_CLI_JOBFILE_JOB_CHANGE_H
 
@@ -19,8 +20,8 @@ bool job_change_is_signed(const struct definition *definition, const struct defi
                           struct bytes body);
 
 void job_change_set_first(struct definition *definition, uint64_t incarnation, uint64_t stamp);
-// The state that the user edited: the previous version, and the conflicting versions that the new one
-// resolves.
+// What an edit is based on: the job's previous version, and any conflicting versions that the new version
+// replaces.
 struct job_change_base {
     const struct definition *definition;
     struct hash id;

@@ -88,8 +88,8 @@ static void extract_default(struct blocks *blocks, const char *key, struct buffe
     }
 }
 
-// Moves common values to `defaults`. Only the first job's keys are tried, because a default must appear in
-// every job.
+// Moves the values that most jobs share to `defaults`. Only the first job's keys are tried, because a key can
+// become a default only if every job has it.
 static void extract_defaults(struct blocks *blocks, struct buffer *defaults)
 {
     size_t i = 0;

@@ -85,7 +85,8 @@ static bool read_span(struct job_reading *reading, const struct job_field *field
         return true;
     duration_print(field->max, max);
     return job_value_duration(&reading->value, node, ret_ms) &&
-           (*ret_ms <= field->max || job_reading_fail(reading, node, "`%.40s`: at most %s", node->text, max));
+           (*ret_ms <= field->max ||
+            job_reading_fail(reading, node, "`%.40s`: must be at most %s", node->text, max));
 }
 
 static bool read_text(struct job_reading *reading, const struct job_field *field,
@@ -339,7 +340,7 @@ static void print_condition(struct buffer *out, const struct conditions *when, e
 
 static void print_list(struct buffer *out, const struct job_field *field, const void *record)
 {
-    // `record` is a definition or a trigger, depending on field->kind
+    // `record` points to a struct definition or a struct definition_trigger, depending on field->kind
     const struct definition *definition = record;
     const struct definition_trigger *trigger = record;
     if (field->kind == JOB_FIELD_PATTERNS)

@@ -6,8 +6,8 @@
 
 enum job_field_kind {
     JOB_FIELD_MAP, // has no value of its own, only nested keys
-    // Value types that are stored in a single struct member. The first eleven are also the types of the wire
-    // format (proto/record/definition_options.h).
+    // The following value types are each stored in a single struct member. The first eleven are also used to
+    // encode job definitions (proto/record/definition_options.h).
     JOB_FIELD_SPAN,
     JOB_FIELD_SIZE,
     JOB_FIELD_NAME,
@@ -26,7 +26,8 @@ enum job_field_kind {
     JOB_FIELD_PATTERN, // a job or event name with wildcards
     JOB_FIELD_LABELS,
     JOB_FIELD_RESOURCES,
-    // Lists with at most `max` items, each stored in the members named here.
+    // The following value types are lists of at most `max` items. The comment beside each one names the
+    // struct member that stores the list.
     JOB_FIELD_INSTANTS,    // the trigger's instants_ms
     JOB_FIELD_PATTERNS,    // the trigger's jobs
     JOB_FIELD_ARGUMENTS,   // the definition's argv
@@ -35,11 +36,11 @@ enum job_field_kind {
     JOB_FIELD_CONDITION,   // one condition under `when:`; the field's `max` holds its enum conditions_kind
 };
 
-// Where a value is stored in its record, which is a struct definition or a struct definition_trigger.
+// The type of a job-file value and its position in a struct definition or a struct definition_trigger.
 struct job_field {
     enum job_field_kind kind;
     uint64_t max;        // largest number, longest text in bytes, or last enumerator
-    size_t offset, size; // position of the member in the record
+    size_t offset, size; // offset and size of the struct member that stores the value
 };
 
 // Parses the job-file value `node` and stores it in the definition or trigger being read. For an enumerated

@@ -67,7 +67,8 @@ struct job_file_node *job_file_map(struct arena *arena)
 // Makes space for one more item by doubling. Old arrays stay in the arena, which at most doubles memory use.
 static void *grow(struct arena *arena, void *array, size_t count, size_t size)
 {
-    if (count & (count - 1)) // the array is full only if count is 0 or a power of two
+    // The capacity doubles each time, so the array is full only if count is 0 or a power of two
+    if (count & (count - 1))
         return array;
     void *larger = allocate(arena, count ? 2 * count : 1, size);
     if (count)
@@ -150,7 +151,7 @@ static bool refuse_syntax(struct parse *parse)
     const char *context = parser->context ? parser->context : "";
     const char *problem = parser->problem ? parser->problem : "not YAML";
     char found = char_at(parse->text, parser->problem_mark);
-    // For a scanner error, the context mark is the start of the token that failed.
+    // For a scanner error, libyaml's context_mark points to the start of the token that failed.
     bool is_in_token = parser->error == YAML_SCANNER_ERROR && parser->context;
     bool is_bad_start = is_in_token && parser->context_mark.index == parser->problem_mark.index;
     if (is_in_token && char_at(parse->text, parser->context_mark) == '*')
@@ -213,7 +214,8 @@ static bool open_level(struct parse *parse, enum job_file_kind kind, yaml_mark_t
     if (!add_value(parse, node))
         return false;
     if (parse->depth == LIMIT_JOB_FILE_DEPTH_MAX)
-        return job_file_fail(parse->error, node->place, "nested more than %d deep", LIMIT_JOB_FILE_DEPTH_MAX);
+        return job_file_fail(parse->error, node->place, "nested more than %d levels deep",
+                             LIMIT_JOB_FILE_DEPTH_MAX);
     parse->levels[parse->depth++] = (struct level){.node = node};
     return true;
 }

@@ -22,7 +22,7 @@ enum job_file_kind {
 };
 
 struct job_file_position {
-    size_t line, column; // starting at 1, or 0 if not from a file
+    size_t line, column; // position in the file, counted from 1; 0 if the value is not from a file
 };
 
 struct job_file_entry { // one key and value of a map
@@ -63,7 +63,8 @@ void job_file_set(struct arena *arena, struct job_file_node *map, const char *ke
 // Returns the value of `key` in `map`, or NULL if there is none.
 const struct job_file_node *job_file_find(const struct job_file_node *map, const char *key);
 
-// Returns the item at `index` of a list, or NULL past the last. Any other node counts as a list of itself.
+// Returns the item at `index` of a list, or NULL past the last. A node that is not a list is treated as a
+// list with one item.
 const struct job_file_node *job_file_item(const struct job_file_node *node, size_t index);
 // Returns a copy of `items` in `arena` with `item` appended, and increments *count. The original is
 // unchanged.

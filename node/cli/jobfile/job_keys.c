@@ -9,7 +9,7 @@
 
 enum { KEEP_RUNS_MAX = 100000, GROWTH_MILLI_MIN = 1000, GROWTH_MILLI_MAX = 100000 };
 
-// ---- keys that need more than their value type ----
+// ---- keys that need custom parsing or checks ----
 
 static bool check_zone(struct job_reading *reading, const struct job_file_node *node)
 {
@@ -125,7 +125,7 @@ const struct job_key job_keys[] = {
      OPTION("every", "DUR", "run at this interval, like 90s, 5m or 1d; at least 1s"),
      JOB_KEY_REPEATS | JOB_KEY_REQUIRED | JOB_KEY_SHORT, DEFINITION_EVERY, .check = job_trigger_check_every},
     {"every", "anchor", TRIGGER(INSTANT, anchor_ms, 0),
-     NO_OPTION("the time from which intervals are counted", .default_text = "about when the job was added"),
+     NO_OPTION("the time from which intervals are counted", .default_text = "roughly the time the job was added"),
      .print = job_trigger_print_anchor},
     {"every", "from", TRIGGER(WORD, from_end, true),
      OPTION("every-from", "anchor|end", "count the interval from a fixed time or from the end of "
@@ -184,7 +184,7 @@ const struct job_key job_keys[] = {
     {"boot", NULL, TYPE(TEXT, 0),
      OPTION("boot", NULL, "run when the machine has booted", .heading = "Node triggers"),
      .trigger = DEFINITION_BOOT, .read = job_trigger_read_boot, .print = job_trigger_print_boot},
-    {"boot", "delay", TRIGGER(SPAN, delay_ms, ANY_SPAN), NO_OPTION("wait this long after the boot")},
+    {"boot", "delay", TRIGGER(SPAN, delay_ms, ANY_SPAN), NO_OPTION("wait this long after booting")},
     {"member", "on", TRIGGER(WORDS, changes, DEFINITION_MEMBER_ALL),
      OPTION("member", "join|leave|dead", "run when a node joins, leaves or is declared dead", REPEATABLE),
      JOB_KEY_REPLACES, DEFINITION_MEMBER},
@@ -255,7 +255,7 @@ const struct job_key job_keys[] = {
      JOB_KEY_PER_JOB},
     {"user", NULL, PLAIN(user),
      OPTION("user", "NAME", "the user to run the command as",
-            .default_text = "your own user; root must name a user")},
+            .default_text = "your own user; root must specify one")},
     {"directory", NULL, PLAIN(directory),
      OPTION("directory", "PATH", "the working directory", .default_text = "the user's home directory")},
     {"env", NULL, TYPE(ENVIRONMENT, LIMIT_ENVIRONMENT_COUNT_MAX),
@@ -282,12 +282,12 @@ const struct job_key job_keys[] = {
     CONDITION("mains", MAINS, "yes", "the machine is on mains power"),
     CONDITION("battery", BATTERY, "PERCENT", "the machine is on mains power or has at least this charge"),
     CONDITION("load_below", LOAD, "NUMBER", "the load average is below this"),
-    CONDITION("temperature_below", TEMPERATURE, "CELSIUS", "the temperature is below this, at most 200"),
+    CONDITION("temperature_below", TEMPERATURE, "CELSIUS", "the temperature is below this many degrees Celsius (up to 200)"),
     CONDITION("memory_pressure_below", MEMORY_PRESSURE, "PERCENT", "memory pressure (PSI) is below this"),
     CONDITION("io_pressure_below", IO_PRESSURE, "PERCENT", "I/O pressure (PSI) is below this"),
     CONDITION("link", LINK, "INTERFACE|any", "this network interface, or any with a default route, is up"),
     CONDITION("unmetered", UNMETERED, "yes", "the network is not metered; see `katydid agent --metered`"),
-    CONDITION("command", COMMAND, "LINE", "this /bin/sh command line exits with 0"),
+    CONDITION("command", COMMAND, "LINE", "this /bin/sh command line exits with status 0"),
 
     {"spread", NULL, TYPE(TEXT, 0),
      OPTION("spread", "one|all|N", "run on one matching node, on all of them or on N of them (up to 256); a "
@@ -410,7 +410,7 @@ const struct job_key job_keys[] = {
 
 const struct command_option job_keys_top_level[] = {
     {"katydid", .help = "the format version; required, and must be 1", .heading = "Top-level keys"},
-    {"namespace", .help = "the namespace of jobs not named NAMESPACE/NAME", .default_text = "main"},
+    {"namespace", .help = "the namespace for jobs whose names do not include one", .default_text = "main"},
     {"defaults", .help = "default settings for the jobs in the file; a job can override them"},
     {"jobs", .help = "a map from job names to jobs; required"},
 };

@@ -11,11 +11,13 @@
 #include "node/cli/jobfile/job_field.h"
 
 enum job_key_flag {
-    // Flags for the first row of a key:
-    JOB_KEY_PER_JOB = 1,  // not allowed under `defaults:`; implied for triggers
-    JOB_KEY_REPEATS = 2,  // accepts a list of values
-    JOB_KEY_SHORT = 4,    // print `key: value` instead of a map if only the key's main subkey is set
-    JOB_KEY_REPLACES = 8, // giving the key's main option to `katydid set` discards the key's other subkeys
+    // The next four flags apply to a job-file key as a whole, and are set in its first table row.
+    JOB_KEY_PER_JOB = 1, // the key is not allowed under `defaults:`; trigger keys never are
+    JOB_KEY_REPEATS = 2, // accepts a list of values
+    // Print the shorthand `retry: 3` instead of `retry: {times: 3}` if no other nested key is set
+    JOB_KEY_SHORT = 4,
+    // When `katydid set` changes this key's main value, its other nested keys are removed
+    JOB_KEY_REPLACES = 8,
     // Flags for any row:
     JOB_KEY_REQUIRED = 16,       // the map must have this subkey
     JOB_KEY_STORES_DEFAULT = 32, // if the subkey is missing, option.default_text is read in its place
@@ -30,15 +32,17 @@ struct job_key {
     const struct job_field *field;
     struct command_option option; // the equivalent command-line option; its name is NULL if there is none
     unsigned flags;
-    // Kind of trigger that each value of this key adds, or 0; set in the key's first row only
+    // The kind of trigger that this job-file key adds, or 0 if none. Only the key's first table row sets it.
     enum definition_trigger_kind trigger;
-    // If set, the shorthand "A<separator>B" is accepted: A is the previous row's value and B is this row's.
+    // If not NULL, users may write two nested keys as one value, "A<separator>B". A is the value of the key
+    // in the previous table row, and B is the value of this one.
     const char *separator;
     // Optional replacements for job_field_read and job_field_print. `record` is the trigger or the
     // definition.
     job_reading_key *read;
     void (*print)(struct buffer *out, const void *record);
-    // Validates the key after all its subkeys are read; optional, and set in the key's first row only
+    // Optional function that validates the key after all its nested keys are read. Only the key's first table
+    // row sets it.
     job_reading_key *check;
 };
 

@@ -18,7 +18,8 @@ struct job_reading {
     bool has_spread;       // the `spread` key was given explicitly
 };
 
-// Stores the meaning of `node` in the definition. Returns false with the error filled in if it is invalid.
+// Parses the job-file value `node` and stores it in the job's definition. If the value is invalid, records an
+// error and returns false.
 typedef bool job_reading_key(struct job_reading *reading, const struct job_file_node *node);
 
 // Records an error at the position of `node`. Always returns false.

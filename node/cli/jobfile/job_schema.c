@@ -12,7 +12,7 @@
 
 enum { KEY_COUNT_MAX = 96 };
 
-// ---- reading by the table of keys ----
+// ---- reading the keys listed in job_keys.h ----
 
 static bool read_row(struct job_reading *reading, const struct job_key *row, const struct job_file_node *node)
 {
@@ -38,7 +38,7 @@ static bool read_nested(struct job_reading *reading, const struct job_key *key,
         if (!node && row->flags & JOB_KEY_STORES_DEFAULT)
             node = job_file_scalar(reading->value.arena, row->option.default_text);
         if (!node && row->field->kind == JOB_FIELD_WORDS)
-            // If no kinds of change are listed, the trigger fires on all
+            // If the user lists no kinds of change for the trigger to watch, it fires on all of them
             reading->trigger->changes = (uint32_t)row->field->max;
         if (node && !read_row(reading, row, node))
             return false;
@@ -159,14 +159,14 @@ static const char *find_conflict(const struct definition *definition)
     if (job_spread_find_conflict(definition))
         return job_spread_find_conflict(definition);
     if (strcmp(definition->zone, "local") == 0 && is_anywhere)
-        return "zone local needs `spread: all` or `node`, to determine which node's zone applies";
+        return "`zone: local` needs `spread: all` or `node`, to determine which node's zone applies";
     if (definition->event_input && !due_count_kind(definition, DEFINITION_EVENT))
         return "`stdin: event` requires an event trigger";
     if ((due_count_kind(definition, DEFINITION_BOOT) || due_count_kind(definition, DEFINITION_FILE)) &&
         is_anywhere)
         return "a boot or file trigger needs `spread: all` or `node`, because it is local to a node";
-    // `count` limits the number of runs, which requires a time-based trigger: nodes do not agree on the order
-    // of events, so they could not count those.
+    // A limit on the number of runs (`count`) requires a time-based trigger. Runs triggered by events cannot
+    // be counted, because nodes do not agree on the order of events.
     if (definition->due_count && !due_count_calendars(definition))
         return "`count` counts due times, so it requires a `cron` or `at` trigger, or `every` without `from: "
                "end`";
@@ -184,8 +184,8 @@ static bool check_job(struct job_reading *reading, const struct job_file_node *m
         definition_encode(definition, &encoded);
     // Leave 1024 bytes for the ids, timestamps and signature added later
     if (encoded.size > LIMIT_DEFINITION_SIZE_MAX - 1024)
-        return job_reading_fail(reading, map, "the job takes %zu bytes; the maximum is %d", encoded.size,
-                                LIMIT_DEFINITION_SIZE_MAX - 1024);
+        return job_reading_fail(reading, map, "the job definition is %zu bytes; the maximum is %d",
+                                encoded.size, LIMIT_DEFINITION_SIZE_MAX - 1024);
     return true;
 }
 

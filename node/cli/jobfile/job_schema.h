@@ -16,8 +16,8 @@ struct job_schema_job {
     struct job_file_position place;      // position of the job's name
     bool has_zone;   // true if the job sets its time zone explicitly instead of using a default
     bool needs_zone; // a trigger depends on local time
-    // Note about the first time in the job that a daylight saving change skips or repeats, and how it was
-    // resolved. Empty if there is no such time.
+    // A note for the user if a daylight saving change skips or repeats a time given in the job. It says how
+    // the first such time was interpreted. Empty if there is no such time.
     char dst_note[TYPED_TIME_NOTE_SIZE];
     struct job_file_position dst_place;
     // Bit i is set if the user gave trigger i an anchor, the time from which intervals count

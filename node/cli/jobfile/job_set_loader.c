@@ -60,8 +60,8 @@ static bool read_name(const struct job_file_entry *entry, const char *namespace_
     char prefix[NAME_SIZE];
     if (!name_split_job(entry->key, prefix, definition->name))
         return job_file_fail(error, entry->place,
-                             "`%.80s` is not a valid job name: use letters, digits, `.`, `_` and `-`, at "
-                             "most %d, starting with a letter or digit",
+                             "`%.80s` is not a valid job name: use at most %d letters, digits, `.`, `_` and "
+                             "`-`, starting with a letter or digit",
                              entry->key, LIMIT_NAME_SIZE_MAX);
     snprintf(definition->namespace_name, NAME_SIZE, "%s", strchr(entry->key, '/') ? prefix : namespace_name);
     return true;
@@ -196,13 +196,13 @@ static int compare_grouped(const void *left, const void *right)
     return order ? order : strcmp(a->name, b->name);
 }
 
-// Prints a warning and returns true if two jobs disagree on the settings of their group.
+// Prints a warning and returns true if two jobs give different settings for the same concurrency group.
 static bool warn_of_pair(const struct definition *a, const struct definition *b)
 {
     if (strcmp(a->group.per, b->group.per) != 0)
-        print_notice(
-            "group %s: %s and %s differ in `per`, so they are counted separately; use the same value",
-            a->group.name, a->name, b->name);
+        print_notice("group %s: %s and %s have different `per` values, so they are counted separately; use "
+                     "the same value",
+                     a->group.name, a->name, b->name);
     else if (a->group.limit != b->group.limit)
         print_notice("group %s: %s allows %u at a time but %s allows %u; the lower limit applies while the "
                      "job that sets it is running",

@@ -25,7 +25,7 @@ static bool parse(const char *text, const char *unit, uint32_t max, uint32_t *re
 bool job_spread_read(struct job_reading *reading, const struct job_file_node *node)
 {
     uint32_t count;
-    if (!job_value_is(&reading->value, node, JOB_FILE_SCALAR, "one, all, a number of nodes or shards 8"))
+    if (!job_value_is(&reading->value, node, JOB_FILE_SCALAR, "one, all, a number of nodes, or shards N"))
         return false;
     reading->has_spread = true;
     if (strcmp(node->text, "all") == 0)
@@ -51,7 +51,7 @@ bool job_spread_read_batch(struct job_reading *reading, const struct job_file_no
     if (!parse(node->text, "%", 100, &spread->batch_percent))
         (void)parse(node->text, "", SPREAD_COUNT_MAX, &spread->batch_count);
     return spread->batch_count || spread->batch_percent ||
-           job_reading_fail(reading, node, "`%.40s`: a batch is 1 to %d nodes, or 1%% to 100%% of them",
+           job_reading_fail(reading, node, "`%.40s`: a batch must be 1 to %d nodes, or 1%% to 100%% of them",
                             node->text, SPREAD_COUNT_MAX);
 }
 
@@ -85,11 +85,11 @@ static const char *check_node_names(const struct definition *definition)
     bool has_choice = !definition->node[0] && definition->spread != DEFINITION_SPREAD_ALL &&
                       definition->fanout.kind != SPREAD_ROLLING;
     if (definition->node[0] && !definition_allows_name(definition, definition->node))
-        return "`node` names a node that `not_node` rules out; remove one of them";
+        return "`node` names a node that `not_node` excludes; remove one of them";
     if (definition->prefer[0] && !has_choice)
         return "`prefer` has no effect with `node`, `spread: all` or `rolling`; remove it";
     if (definition->prefer[0] && !definition_allows_name(definition, definition->prefer))
-        return "`prefer` names a node that `not_node` rules out; remove one of them";
+        return "`prefer` names a node that `not_node` excludes; remove one of them";
     return NULL;
 }
 
@@ -105,8 +105,8 @@ const char *job_spread_find_conflict(const struct definition *definition)
         return "a boot, file or member trigger cannot start a sharded, multi-node or rolling run; move the "
                "trigger to another job and depend on that job";
     if (kind && strcmp(definition->zone, "local") == 0)
-        return "zone local gives each node its own due times, but a sharded, multi-node or rolling run needs "
-               "the same times on all nodes; name a zone";
+        return "`zone: local` gives each node its own due times, but a sharded, multi-node or rolling run "
+               "needs the same times on all nodes; name a zone";
     return definition->retry_on ? check_retry_on(definition) : NULL;
 }
 

@@ -1,11 +1,13 @@
 // job_spread_syntax.h - parses, prints and explains the keys `spread` and `rolling`, which distribute a run
 // over several nodes.
 //
+// The keys accept these forms:
+//
 //   spread: one | all | 3 | shards 8
 //   rolling: 2 | 25% | {canary: 1, batch: 25%, wait: 30s, max_failures: 10%}
 //
-// `spread: 1` and `shards 1` are the same as `one`. A rolling job covers all nodes even without `spread:
-// all`, but has a single owner (proto/record/spread_settings.h).
+// `spread: 1` and `shards 1` are the same as `one`. A rolling job runs on all nodes even without `spread:
+// all`, but a single node schedules it (proto/record/spread_settings.h).
 #ifndef NODE_CLI_JOBFILE_JOB_SPREAD_SYNTAX_H
 #define NODE_CLI_JOBFILE_JOB_SPREAD_SYNTAX_H
 
@@ -24,7 +26,8 @@ const char *job_spread_find_conflict(const struct definition *definition);
 
 enum { JOB_SPREAD_TEXT_SIZE = 256 };
 
-// Describes the fan-out in plain words. The text is empty if the job has no fan-out.
+// Describes in plain words how a run is distributed over nodes. The text is empty for a job that runs on one
+// node.
 void job_spread_explain(const struct spread *spread, char ret_text[JOB_SPREAD_TEXT_SIZE]);
 
 #endif

@@ -19,7 +19,8 @@ bool job_time_has_zone(const struct definition *definition)
 
 const char *job_time_zone_name(const struct definition *definition)
 {
-    static struct zone_file own; // cached, because a file may have thousands of jobs
+    // This machine's time zone; cached, because a file may have thousands of jobs
+    static struct zone_file own;
     if (job_time_has_zone(definition))
         return definition->zone;
     if (!own.zone)
@@ -71,8 +72,8 @@ static enum fit fit_of_overlap(const struct trigger *trigger, int64_t first_ms, 
     return is_second ? FIT_SECOND : FIT_NONE;
 }
 
-// Classifies `time` for the first cron trigger that matches it. Each expression is also evaluated in UTC, to
-// see whether it would match without daylight saving.
+// Returns how a daylight saving change affects the first cron trigger that matches `time`. Each expression is
+// also evaluated in UTC, to see whether it would match without daylight saving.
 static enum fit find_fit(const struct definition *definition, const struct zone *zone,
                          const struct typed_time *time)
 {
@@ -98,8 +99,9 @@ static const char *describe(const struct definition *definition, const struct zo
     case FIT_MOVED:
         return "it is due right after the jump (gap: run-after)";
     case FIT_DROPPED:
-        return definition->gap == DEFINITION_GAP_SKIP ? "that run is skipped (gap: skip)"
-                                                      : "it is due every elapsed hour, so no run is skipped";
+        return definition->gap == DEFINITION_GAP_SKIP
+                   ? "that run is skipped (gap: skip)"
+                   : "it runs hourly by elapsed time, so no run is skipped";
     case FIT_FIRST:
         return "it is due the first time only (overlap: once)";
     case FIT_SECOND:

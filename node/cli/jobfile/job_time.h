@@ -25,8 +25,9 @@ const char *job_time_zone_name(const struct definition *definition); // the job'
 int job_time_open_zone(const struct command_line *line, const struct definition *definition,
                        struct zone_file *ret_zone) WARN_UNUSED;
 
-// Explains how a time that daylight saving skips or repeats in `zone` was resolved and, if that is the job's
-// zone, whether the job runs then. The text is empty for any other time. `definition` may be NULL.
+// Writes a note for the user if a daylight saving change in `zone` skips or repeats the given time, and ""
+// otherwise. The note says how the time was interpreted and, if `zone` is the job's zone, whether the job
+// runs then. `definition` may be NULL.
 void job_time_note(const struct definition *definition, const struct zone_file *zone,
                    const struct typed_time *time, char ret_text[JOB_TIME_NOTE_SIZE]);
 

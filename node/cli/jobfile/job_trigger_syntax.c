@@ -18,8 +18,8 @@
 enum {
     SIGNING_MS = 30 * 1000, // the longest expected time between reading a job and signing it
     PHASE_SPAN_MS = 60 * 1000,
-    // The start offsets of interval jobs are rounded to this step so that jobs can share timer wake-ups. One
-    // wake-up costs about a fifth as much as a run.
+    // The start offsets of interval jobs are rounded to this step, so that the agent can start several jobs
+    // in one timer wake-up. A wake-up costs about a fifth as much as a run.
     PHASE_STEP_MS = 10,
     TIME_OF_DAY_SIZE_MAX = 80,
 };
@@ -148,8 +148,8 @@ bool job_trigger_read_weekly(struct job_reading *reading, const struct job_file_
     return set_time_of_day(reading, second, days);
 }
 
-// Parses the `expires` key. It applies to the trigger added last, because the key table lists `expires`
-// directly after `at`.
+// Parses the `expires` key of an `at` trigger. That trigger is the one added last, because keys are read in
+// table order and `expires` directly follows `at`.
 bool job_trigger_read_expires(struct job_reading *reading, const struct job_file_node *node)
 {
     size_t count = reading->definition->trigger_count;

@@ -6,8 +6,9 @@
 #include "node/cli/jobfile/job_reading_state.h"
 
 // Allowed senders of an event, in the order of enum definition_from
-#define JOB_TRIGGER_SOURCES   "operators|nodes|any"
-#define JOB_TRIGGER_NO_ANCHOR INT64_MIN // value of anchor_ms that omits the anchor from YAML output
+#define JOB_TRIGGER_SOURCES "operators|nodes|any"
+// If an `every` trigger's start time (anchor_ms) has this value, it is omitted from YAML output
+#define JOB_TRIGGER_NO_ANCHOR INT64_MIN
 
 job_reading_key job_trigger_read_cron, job_trigger_read_daily, job_trigger_read_weekly,
     job_trigger_read_expires, job_trigger_read_source, job_trigger_read_boot, job_trigger_check_every,
@@ -26,7 +27,8 @@ void job_trigger_print_blackouts(struct buffer *out, const void *record);
 // came from the command line and so has no file position, the column is put into the message instead.
 bool job_trigger_fail(struct job_reading *reading, struct job_file_position place,
                       const struct trigger_error *error);
-// Returns true if the anchor of a signed `every` trigger was chosen automatically, not written by the user.
+// Returns true if the anchor of an `every` trigger, the time from which its intervals count, was chosen
+// automatically rather than written by the user. The definition must already be signed.
 bool job_trigger_has_chosen_anchor(const struct definition *definition,
                                    const struct definition_trigger *trigger);
 

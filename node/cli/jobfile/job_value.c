@@ -39,8 +39,8 @@ bool job_value_name(const struct job_value *reader, const struct job_file_node *
         return false;
     if (!name_is_valid(bytes_of_text(text)))
         return job_file_fail(reader->error, node->place,
-                             "`%.70s` is not a valid name: use letters, digits, `.`, `_` and `-`, at most "
-                             "%d, starting with a letter or digit",
+                             "`%.70s` is not a valid name: use at most %d letters, digits, `.`, `_` and `-`, "
+                             "starting with a letter or digit",
                              text, LIMIT_NAME_SIZE_MAX);
     snprintf(ret_name, NAME_SIZE, "%s", text);
     return true;

@@ -40,7 +40,8 @@ static void print_record(struct buffer *out, const struct job_key *key, const vo
                           (int)nested.size, nested.size ? (const char *)nested.data : "");
 }
 
-// Appends all triggers of the key's kind, as a list if there are several.
+// Appends all of the job's triggers that are written with `key` (such as `cron`), as a list if there are
+// several.
 static void print_triggers(struct buffer *out, const struct job_key *key, const struct definition *definition)
 {
     size_t count = key->flags & JOB_KEY_INPUT_ONLY ? 0 : due_count_kind(definition, key->trigger);
@@ -90,8 +91,8 @@ void job_yaml_print_brief(const struct definition *definition, const char *name,
     brief.triggers = triggers;
     for (size_t i = 0; i < definition->trigger_count; i++) {
         triggers[i] = definition->triggers[i];
-        // Never omit the anchor of a job that has `count` (a limit on its runs), because the anchor
-        // determines which due times are counted.
+        // If the job has a limit on its number of runs, always print the time from which its intervals count
+        // (the anchor), because that time determines which runs count toward the limit.
         if (triggers[i].kind == DEFINITION_EVERY && !definition->due_count &&
             job_trigger_has_chosen_anchor(definition, &triggers[i]))
             triggers[i].anchor_ms = JOB_TRIGGER_NO_ANCHOR;

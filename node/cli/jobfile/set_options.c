@@ -11,7 +11,7 @@
 #include "node/cli/output/print.h"
 #include "node/os/clock.h"
 
-// Groups of keys in which setting one key removes the others.
+// Each list holds mutually exclusive job keys: setting one of them removes the others from the job.
 static const char *const TIMES[] = {"cron", "daily", "weekly", "every", "at", NULL};
 static const char *const COMMANDS[] = {"run", "shell", NULL};
 
@@ -45,8 +45,8 @@ static int refuse_unset(const struct command_line *line, const char *typed)
     const char *near = command_line_nearest_option(line->command, typed);
     if (near && strcmp(near, typed) != 0)
         return print_usage("--unset %.60s: there is no such option; did you mean %s?", typed, near);
-    return print_usage(
-        "--unset %.60s: name an option of a job, like time-limit; `katydid help set` lists them", typed);
+    return print_usage("--unset %.60s: expected a job option, like time-limit; `katydid help set` lists them",
+                       typed);
 }
 
 static int unset(const struct command_line *line, const char *typed, struct job_file_node *job)
@@ -59,7 +59,7 @@ static int unset(const struct command_line *line, const char *typed, struct job_
     if (strcmp(of.key, "daily") == 0 || strcmp(of.key, "weekly") == 0)
         of.key = "cron";
     if (strcmp(of.key, "event") == 0 && of.subkey && !find_entry(job, "event"))
-        of.key = "file"; // the job has no event trigger, so this shared option refers to its file trigger
+        of.key = "file"; // the option applies to event and file triggers, and this job has no event trigger
     const char *subkey = dot ? dot + 1 : of.subkey;
     struct job_file_entry *entry = find_entry(job, of.key);
     if (!entry || (subkey && !remove_key(entry->value, subkey)))
@@ -75,8 +75,8 @@ static void remove_replaced(struct job_file_node *job, const struct job_file_nod
                             const char *const *keys)
 {
     bool is_named = false;
-    // An `every` map without a period only modifies the existing interval, so it does not replace other
-    // triggers.
+    // Check whether the user set one of `keys`. An `every` map without a period does not count, because it
+    // only modifies the existing interval trigger.
     for (const char *const *key = keys; *key; key++) {
         const struct job_file_node *value = job_file_find(changes, *key);
         is_named |= value && (value->kind != JOB_FILE_MAP || job_file_find(value, "period"));

@@ -10,7 +10,8 @@
 void yaml_writer_value(struct buffer *out, const char *text);
 // Like yaml_writer_value(), but appends nothing for NULL or ""
 void yaml_writer_text(struct buffer *out, const char *text);
-// Like yaml_writer_text, but several lines become a literal block, indented for a key of a job.
+// Like yaml_writer_text(), but text with several lines is written as a YAML literal block, indented to fit
+// under a job's key.
 void yaml_writer_lines(struct buffer *out, const char *text);
 // Appends comment text, with unsafe characters replaced by ?
 void yaml_writer_comment(struct buffer *out, const char *text);
@@ -18,7 +19,7 @@ void yaml_writer_duration(struct buffer *out, uint64_t ms);
 void yaml_writer_instant(struct buffer *out, int64_t at_ms);
 void yaml_writer_values(struct buffer *out, const char *const *texts, size_t count); // appends "[a, b]"
 void yaml_writer_labels(struct buffer *out, const struct labels *labels);            // appends "{a: b}"
-// Appends a block map, each pair on a new line, indented for a key of a job.
+// Appends the pairs as a YAML map with one pair per line, indented to fit under a job's key.
 void yaml_writer_pairs(struct buffer *out, const struct definition_pair *pairs, size_t count);
 
 #endif

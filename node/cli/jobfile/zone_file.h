@@ -25,9 +25,10 @@ bool zone_file_open(const char *name, struct zone_file *ret_zone,
 // Like zone_file_open, but NULL and "local" mean this machine's zone.
 bool zone_file_open_typed(const char *name, struct zone_file *ret_zone,
                           char ret_why[ZONE_FILE_WHY_SIZE]) WARN_UNUSED;
-// Finds this machine's zone from `variable` ($TZ or NULL), else /etc/localtime, else OpenWrt's /etc/TZ, else
-// UTC. A copied zone file gets the name of the identical installed zone, or "local" if there is none. Returns
-// false if the zone cannot be read.
+// Finds this machine's time zone. Tries `variable` (the value of $TZ, or NULL), /etc/localtime and OpenWrt's
+// /etc/TZ in that order, and falls back to UTC. If /etc/localtime is a copy rather than a symlink, the zone
+// is named after the identical installed zone, or "local" if there is none. Returns false if the zone cannot
+// be read.
 bool zone_file_find_own(const char *variable, struct zone_file *ret_zone,
                         char ret_why[ZONE_FILE_WHY_SIZE]) WARN_UNUSED;
 // Returns this machine's zone, honoring $TZ. Falls back to UTC on any error.

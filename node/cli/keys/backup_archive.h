@@ -16,10 +16,12 @@
 #include "proto/base/ids.h"
 
 enum archive_kind {
-    ARCHIVE_HEAD = 1, // fleet id, id of the node that was backed up, creation time (u64)
-    ARCHIVE_KEY,      // an unmodified copy of an operator's key file
-    ARCHIVE_RECORD,   // a signed record; those of the authority log come first, then nodes, jobs and history
-    ARCHIVE_MEMBER,   // the id of a node that had not left the fleet at backup time
+    // Header item: the fleet id, the id of the node that was backed up, and the creation time (u64)
+    ARCHIVE_HEAD = 1,
+    ARCHIVE_KEY, // an unmodified copy of an operator's key file
+    // One signed record. Records are stored in this order: authority log, nodes, jobs, run history.
+    ARCHIVE_RECORD,
+    ARCHIVE_MEMBER, // the id of a node that had not left the fleet at backup time
 };
 
 struct archive_writer {

@@ -181,7 +181,7 @@ static int open_seed(const char *path, const char *text, struct keystore_key *ke
     if (find_hex(text, "seed", key->seed, sizeof key->seed))
         return COMMAND_DONE;
     if (!find_hex(text, "sealed", sealed, sizeof sealed))
-        return print_failure("%s: not a key file of this version", path);
+        return print_failure("%s: not a key file that this version can read", path);
     RETURN_IF_ERROR(passphrase_ask("the key", false, &passphrase));
     bool is_open = passphrase_open(passphrase, sealed, key->seed);
     passphrase_wipe(passphrase);
@@ -205,8 +205,9 @@ static bool parse_key(const char *text, struct keystore_key *key)
 static int parse(const char *name, const struct keystore_text *file, struct keystore_key *ret_key)
 {
     *ret_key = (struct keystore_key){0};
-    return parse_key(file->text, ret_key) ? COMMAND_DONE
-                                          : print_failure("%s: not a key file of this version", name);
+    return parse_key(file->text, ret_key)
+               ? COMMAND_DONE
+               : print_failure("%s: not a key file that this version can read", name);
 }
 
 int keystore_read(const char *path, struct keystore_text *ret_file, struct keystore_key *ret_key)

@@ -68,9 +68,9 @@ bool keystore_exists(const char *directory);
 // is stored unencrypted.
 int keystore_save(const char *path, const struct keystore_key *key, const char *passphrase) WARN_UNUSED;
 int keystore_load(const char *path, struct keystore_key *ret_key) WARN_UNUSED;
-// The separate steps of loading and saving, for callers that copy a key file unchanged. keystore_read()
-// parses the public fields only and needs no passphrase. keystore_open() also decrypts the seed, and uses
-// `name` in error messages.
+// These functions are the individual steps of loading and saving a key, for callers that copy a key file
+// unchanged. keystore_read() parses the public fields only and needs no passphrase. keystore_open() also
+// decrypts the private key, and uses `name` in error messages.
 int keystore_read(const char *path, struct keystore_text *ret_file, struct keystore_key *ret_key) WARN_UNUSED;
 int keystore_open(const char *name, const struct keystore_text *file,
                   struct keystore_key *ret_key) WARN_UNUSED;

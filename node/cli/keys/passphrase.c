@@ -36,8 +36,8 @@ static void restore_echo(void)
         sigaction(SIGNALS[i], &saved.actions[i], NULL);
 }
 
-// Restores terminal echo before a signal ends the process. A shell would restore it after its own child, but
-// not after a command that `katydid web` started.
+// Restores terminal echo before a signal ends the process. We cannot rely on a shell to do so, because this
+// command may have been started by `katydid web`.
 static void on_signal(int number)
 {
     restore_echo();

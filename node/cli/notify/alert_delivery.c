@@ -128,8 +128,8 @@ static bool post_text(struct delivery *delivery)
     return request(delivery);
 }
 
-// Escapes text for a Slack code block. The block keeps <...> and @name from becoming links and mentions, so
-// backticks that could close it are replaced.
+// Escapes text for a Slack code block. Backticks are replaced, because they could end the block, and Slack
+// would then turn <...> and @name into links and mentions.
 static void add_for_chat(struct buffer *out, struct bytes text)
 {
     for (size_t i = 0; i < text.size; i++) {

@@ -117,10 +117,11 @@ struct findings {
     char job[NAME_JOB_SIZE];
     const char *problem;        // why the job cannot run, or ""
     struct control_run failed;  // the run that the alert is about; status is LEDGER_OPEN if not found
-    struct control_run task;    // the first failed task of `failed`, if that is a fan-out run
+    struct control_run task;    // the first failed task, if the failed run consists of several tasks
     struct control_run success; // the newest successful run
-    uint64_t failures;          // consecutive failures up to `failed`, within the fetched rows
-    bool is_count_exact;        // true if `failures` is exact rather than a lower bound
+    // Number of consecutive failed runs up to and including `failed`, as far as they were fetched
+    uint64_t failures;
+    bool is_count_exact; // true if `failures` is exact rather than a lower bound
 };
 
 static struct control_run copy_row(struct findings *found, const struct control_run *row)
@@ -294,11 +295,11 @@ static void format_node_alert(const struct alert *alert, struct alert_message *m
                             span = print_duration((alert->at_ms - alert->bad_ms) / 1000 * 1000);
     if (alert->kind == ALERT_RECOVERED) {
         set_title(message, "%s is back", name);
-        add_line(message, "it had been offline since %s, for %s", since.text, span.text);
+        add_line(message, "it had been offline since %s (%s in total)", since.text, span.text);
         return;
     }
     set_title(message, "%s%s is offline", alert->kind == ALERT_REMINDER ? "still: " : "", name);
-    add_line(message, "it has not responded since %s, for %s", since.text, span.text);
+    add_line(message, "it has not responded since %s (%s ago)", since.text, span.text);
     add_line(message, "to remove it permanently: katydid expel %s", name);
     buffer_add_text(&message->text, "\nkatydid status\n");
 }

@@ -12,7 +12,8 @@
 enum {
     ALERT_MESSAGE_TITLE_SIZE = 256,
     ALERT_MESSAGE_LINE_COUNT = 5, // number of log lines to quote
-    // Maximum bytes per line. This keeps a message below 4096 bytes, above which ntfy sends an attachment.
+    // Maximum bytes per quoted log line. This keeps a message below 4096 bytes; the ntfy service turns larger
+    // messages into attachments.
     ALERT_MESSAGE_LINE_SIZE = 300,
 };
 
@@ -21,8 +22,9 @@ struct alert_message {
     char title[ALERT_MESSAGE_TITLE_SIZE];
     struct buffer text;          // owned; the body as newline-terminated lines of valid UTF-8
     char subject[NAME_JOB_SIZE]; // name of the job or node that the alert is about
-    const char *kind;            // "bad", "reminder", "well", "passed" or "test"
-    char node[NAME_SIZE];        // name of the sending node
+    // Kind of alert: "bad", "reminder", "well" (recovered), "passed" (brief failure) or "test"
+    const char *kind;
+    char node[NAME_SIZE]; // name of the sending node
 };
 
 // Composes the message for an alert with details from the agent, or a test message if `alert` is NULL.

@@ -14,8 +14,9 @@
 
 #define COMMAND "exec \"$KATYDID_PROGRAM\" notify send"
 
-// Job settings of every channel. Delivery is retried a few times in quick succession, each time on another
-// node, and an undelivered alert becomes due again later. The history is large enough for one day of alerts.
+// Job settings shared by all alert channels. A failed delivery is retried a few times in quick succession,
+// each time on another node. If all of these fail, the alert is sent again later. Enough runs are kept to
+// cover one day of alerts.
 static const char SETTINGS[] =
     "{retry: {times: 3, delay: 1s, growth: 2}, time_limit: 2m, busy: queue, priority: 100,"
     " output_limit: 16K, keep: {runs: 2000}}";
@@ -77,8 +78,8 @@ static int set_alert(const struct command_line *line, struct arena *arena, struc
     return option_duration(line, "after", &delay_ms);
 }
 
-// Sets the channel's command and input. An exec: program is also named in the command, so that a node's
-// policy can check it.
+// Sets the command and standard input of an alert channel's job. For an `exec:` destination, the program's
+// path also appears in the command, so that a node's policy on allowed commands can check it.
 static void set_command(const struct destination *destination, const char *to, struct arena *arena,
                         struct job_file_node *map)
 {
@@ -94,8 +95,8 @@ static void set_command(const struct destination *destination, const char *to, s
     set_text(arena, map, "background", "keep");
 }
 
-// Returns the user that the channel runs as: the owner of the data directory, who can query the agent even
-// without --group.
+// Returns the user that an alert channel's job runs as: the owner of the data directory. That user can query
+// the agent even if it was started without --group.
 static const char *find_user(const struct command_line *line)
 {
     struct stat status;

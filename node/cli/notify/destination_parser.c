@@ -21,7 +21,7 @@ static const char *read_mailbox(const char *text, size_t size, char out[DESTINAT
 {
     if (!size || size >= DESTINATION_MAILBOX_SIZE || strspn(text, LETTERS "@._+=-") < size ||
         strchr("@-", *text) || text[size - 1] == '@')
-        return "expected one mail address, like me@example.org";
+        return "expected one email address, like me@example.org";
     snprintf(out, DESTINATION_MAILBOX_SIZE, "%.*s", (int)size, text);
     return NULL;
 }
@@ -110,7 +110,7 @@ const char *destination_parse(const char *text, struct destination *ret_destinat
         return FORMS[i].read(FORMS[i].has_prefix ? text : rest, ret_destination);
     }
     return strchr(text, '@') && !strchr(text, ':')
-               ? "for mail, write mailto: in front of it"
+               ? "to send email, put mailto: in front of it"
                : "it must begin with https://, mailto:, smtp://, slack:, heartbeat:, exec: or file:";
 }
 

@@ -1,5 +1,7 @@
 // destination_parser.h - parses the destination of an alert channel.
 //
+// A destination has one of these forms, which determines how alerts are delivered:
+//
 //   https://ntfy.sh/topic                  POST of plain text with a Title header, as ntfy expects
 //   slack:URL                              POST of {"text": ...}; hooks.slack.com needs no prefix
 //   mailto:me@example.org                  mail through sendmail on the sending node
@@ -27,7 +29,8 @@ enum destination_kind {
     DESTINATION_FILE,
 };
 
-struct destination { // all strings are printable ASCII without spaces, quotes or backslashes
+// A parsed alert destination. All strings are printable ASCII without spaces, quotes or backslashes.
+struct destination {
     enum destination_kind kind;
     bool is_in_file;
     char target[DESTINATION_SIZE]; // a URL or a path; for SMTP, the server's URL

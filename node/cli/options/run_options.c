@@ -88,7 +88,7 @@ static int check_node(const struct session *session, const struct directory_node
         return print_failure("--on %s: %s must run on %u nodes to succeed; omit --on", node->name, job,
                              (unsigned)definition->fanout.count);
     if (!scope_has_node(&by->grants[by->grant_count - 1].scope, &node->labels))
-        return print_failure("--on %s: operator %s may only use nodes with the labels of its scope",
+        return print_failure("--on %s: operator %s may only use nodes whose labels match its scope",
                              node->name, by->name);
     return COMMAND_DONE;
 }
@@ -112,8 +112,8 @@ static int check_alive(struct session *session, const struct directory_node *nod
     return COMMAND_DONE;
 }
 
-// Looks up the node named by --on and makes it the request's target. If the job is pinned to that node
-// anyway, the target stays unset, so that other nodes can record a missed run while the node is offline.
+// Looks up the node named by --on and makes it the target of the run request. If the job can only run on that
+// node anyway, no target is set. Other nodes can then still record the run as missed if that node is offline.
 static int read_target(const char *text, struct session *session, struct run_options *storage,
                        struct run_request *request)
 {

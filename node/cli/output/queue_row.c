@@ -16,8 +16,8 @@ enum terminal_colour queue_row_colour(const struct control_queue_entry *run)
                                           : TERMINAL_YELLOW;
 }
 
-// Formats a predicted time. A prediction that has already passed is shown as "any moment", because the event
-// has not happened yet.
+// Formats the predicted start or end of a run, like "in about 12s". If the predicted time is less than a
+// second away or has passed, returns "any moment".
 static struct print_text describe_ahead(const struct control_queue_entry *run, int64_t at_ms, int64_t now_ms)
 {
     if (at_ms < now_ms + 1000)
@@ -44,11 +44,11 @@ static struct queue_row_sentence describe_group(const struct control_queue_entry
     struct queue_row_sentence sentence;
     struct print_text why = {""};
     if (run->group_awaited[0])
-        why = print_format(" (until %s has answered)", run->group_awaited);
+        why = print_format(" (until %s responds)", run->group_awaited);
     else if (run->behind[0])
         why = print_format(" (%u of %u held, %sby %s)", run->group_held, run->group_limit,
                            run->group_held > 1 ? "one " : "", name_short_job(run->behind));
-    snprintf(sentence.text, sizeof sentence.text, "waiting for %s for group %s%s",
+    snprintf(sentence.text, sizeof sentence.text, "waiting %s so far for group %s%s",
              print_duration((int64_t)run->waited_ms).text, run->group, why.text);
     return sentence;
 }

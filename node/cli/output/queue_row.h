@@ -20,14 +20,16 @@ enum terminal_colour queue_row_colour(const struct control_queue_entry *run);
 // end in 20s".
 struct queue_row_sentence queue_row_sentence(const struct control_queue_entry *run, int64_t now_ms);
 
-// These functions format table cells, with "-" for an absent value.
+// These functions format the cells of the run queue table, with "-" for an absent value.
 struct print_text queue_row_span(uint64_t span_ms);
-// Formats the expected run length, like "8s stated" or "8s +-1s learnt".
+// Formats the expected run duration: "8s stated" if the job specifies it, or "8s +-1s learnt" if it is
+// estimated from earlier runs.
 struct print_text queue_row_length(const struct control_queue_entry *run);
 // Formats the start time, like "in 12s", "~in 12s" or "3s ago".
 struct print_text queue_row_start(const struct control_queue_entry *run, int64_t now_ms);
 struct print_text queue_row_end(const struct control_queue_entry *run, int64_t now_ms);
-// Names the job or group that the run waits for, like "backup (80)", or "" if none.
+// Names the job or concurrency group that the run waits for, like "backup (80)" with its priority, or "" if
+// none.
 struct print_text queue_row_behind(const struct control_queue_entry *run);
 
 // Appends the node's resource usage as a NUL-terminated string, like "slots 1/8, gpu 1/1, cpu 0/2, memory

@@ -8,7 +8,7 @@
 enum {
     GAP_WIDTH = 2,
     CUT_WIDTH_MIN = 14,
-    // If less width than this is left for the last column, long text goes below its row
+    // If fewer characters than this are left for the last column, its text is printed below the row
     BESIDE_WIDTH_MIN = 32,
     BELOW_INDENT = 2,
 };

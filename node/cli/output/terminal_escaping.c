@@ -177,7 +177,7 @@ enum terminal_colour terminal_colour_of(enum ledger_status status)
 {
     if (!ledger_status_is(status, LEDGER_IS_UNSUCCESSFUL))
         return status == LEDGER_OK ? TERMINAL_GREEN : TERMINAL_BLUE;
-    // A blocked job is yellow rather than red, because it may still catch up.
+    // A blocked run is shown in yellow rather than red, because it may still run once it is unblocked.
     return ledger_status_is(status, LEDGER_IS_PROBLEM) && status != LEDGER_BLOCKED ? TERMINAL_RED
                                                                                    : TERMINAL_YELLOW;
 }

@@ -32,8 +32,8 @@ void timeline_deinit(struct timeline *timeline)
     *timeline = (struct timeline){0};
 }
 
-// Adds a span if it overlaps the time range. Times are clamped to now, because another node's clock may be
-// ahead of ours.
+// Adds a bar to the chart if it overlaps the displayed time range. Times are clamped to now, because another
+// node's clock may be ahead of ours.
 static void add(struct timeline *timeline, struct timeline_span span)
 {
     span.until_ms = MIN_OF(span.until_ms, timeline->until_ms);

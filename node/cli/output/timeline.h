@@ -13,7 +13,8 @@
 #include "node/cli/output/text_page.h"
 #include "proto/local/control_protocol.h"
 
-// If several spans fall into one column, the kind that comes later in this list is drawn.
+// The states of a run in the chart. If several fall into one character cell, the one that is later in this
+// list is drawn.
 enum timeline_kind { TIMELINE_WAITED, TIMELINE_RAN, TIMELINE_FROZEN, TIMELINE_RUNNING, TIMELINE_FAILED };
 
 struct timeline_span {

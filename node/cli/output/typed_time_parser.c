@@ -43,8 +43,8 @@ static int64_t today(const struct typed_time_context *context)
     return calendar_floor_divide(unix_s + zone_offset_at(context->zone, unix_s).utc_offset_s, CALENDAR_DAY_S);
 }
 
-// Returns the time of day `second` on `day`. If that lies on the wrong side of now, moves it by `stride` days
-// in the requested direction.
+// Returns the time that is `second` seconds after midnight on `day`. If that is in the past although a future
+// time is wanted, or the reverse, moves it by `stride` days.
 static struct typed_time nearest(const struct typed_time_context *context, int64_t day, int64_t stride,
                                  int64_t second)
 {
@@ -129,7 +129,8 @@ bool typed_time_parse_duration(const char *text, uint64_t *ret_ms, struct trigge
     return duration_parse(is_shortened ? brief : text, ret_ms, ret_error);
 }
 
-// Parses a relative time: "in 5m", "5m ago", or a bare "5m", which uses the context's direction.
+// Parses a relative time: "in 5m", "5m ago", or just "5m". For the last form, `context` says whether it means
+// the past or the future.
 static bool parse_distance(const char *text, const struct typed_time_context *context, struct typed_time *ret)
 {
     char duration[LIMIT_TIME_TEXT_SIZE_MAX + 1];

@@ -25,7 +25,7 @@ static size_t line_size(const char *text, size_t space, bool *is_quoted)
 
 void wrap_print(const char *text, struct wrap wrap, FILE *out)
 {
-    const size_t space_min = 8; // minimum line width, so that every line takes some of the text
+    const size_t space_min = 8; // minimum columns of text per line, so that the loop always advances
     AUTO_FREE char *escaped = terminal_escape_text(text);
     bool is_quoted = false;
     for (const char *rest = escaped; *rest; wrap.column = wrap.indent) {

@@ -36,10 +36,11 @@ struct join_client_options {
 struct join_client {
     struct join_client_options options;
     struct stream stream;
-    int outcome;                // one of JOIN_CLIENT_*, or 0 while the join is in progress
-    int stream_outcome;         // the stream's error, if `outcome` is JOIN_CLIENT_BROKEN
-    struct buffer records;      // owned; the received records (proto/record/record_batch.h)
-    struct record_id admission; // id of our admission record (unverified), after JOIN_CLIENT_ADMITTED
+    int outcome;           // one of JOIN_CLIENT_*, or 0 while the join is in progress
+    int stream_outcome;    // the stream's error, if `outcome` is JOIN_CLIENT_BROKEN
+    struct buffer records; // owned; the received records (proto/record/record_batch.h)
+    // After JOIN_CLIENT_ADMITTED, the id of the record that admits this node; not verified yet
+    struct record_id admission;
     char refusal[LIMIT_TEXT_SIZE_MAX + 1];
 };
 
@@ -52,8 +53,8 @@ int join_client_receive(struct join_client *client, struct bytes bytes);
 // Returns the buffer of bytes to send. The caller removes what it has sent from the front.
 struct buffer *join_client_output(struct join_client *client);
 
-// Sends our keys record after JOIN_CLIENT_ADMITTED, so that the fleet knows this node before its agent
-// starts.
+// Sends the signed record with this node's public keys, so that the fleet knows the node before its agent
+// starts. Call it after JOIN_CLIENT_ADMITTED.
 void join_client_send_keys(struct join_client *client, struct bytes envelope);
 
 #endif

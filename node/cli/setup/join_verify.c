@@ -45,7 +45,8 @@ static int load_log(struct join_verify *verify, const struct join_verify_claim *
     return has_entry ? 0 : JOIN_VERIFY_OLD_LOG;
 }
 
-// Verifies our admission record, the invite that it refers to, and the signers of both.
+// Verifies the record that admits this node to the fleet, the invite that it refers to, and the signers of
+// both.
 static int check_admission(struct join_verify *verify, const struct join_verify_claim *claim)
 {
     const struct directory_record *admission = directory_find_record(&verify->directory, &claim->admission);
@@ -68,8 +69,8 @@ static int check_admission(struct join_verify *verify, const struct join_verify_
     return verify->self && !verify->self->is_revoked ? 0 : JOIN_VERIFY_NOT_ADMITTED;
 }
 
-// Returns true if `record` is a valid alive record of another known node. Sets *ret_forged if the record
-// names such a node but has an invalid signature.
+// Returns true if `record` is a valid announcement that another known node is alive. Sets *ret_forged if it
+// claims to come from such a node but its signature is invalid.
 static bool is_member(const struct join_verify *verify, struct bytes record, bool *ret_forged)
 {
     struct envelope envelope;

@@ -12,14 +12,16 @@
 #include "proto/peer/invite_token.h"
 
 enum {
-    JOIN_VERIFY_MALFORMED = 1,  // the records are unreadable or too many
-    JOIN_VERIFY_OTHER_FLEET,    // the genesis record is missing or belongs to another fleet
-    JOIN_VERIFY_BAD_LOG,        // an authority log entry is not signed by the root key
-    JOIN_VERIFY_OLD_LOG,        // the log does not contain the entry that the token names
-    JOIN_VERIFY_FORGED,         // a node or member record has an invalid signature
-    JOIN_VERIFY_OTHER_INVITER,  // the admission is not signed by the node that the token names
-    JOIN_VERIFY_NOT_OUR_INVITE, // the admission refers to the invite of another token
-    JOIN_VERIFY_NOT_ADMITTED,   // our admission record is invalid or names another key
+    JOIN_VERIFY_MALFORMED = 1, // the records are unreadable or too many
+    JOIN_VERIFY_OTHER_FLEET,   // the genesis record is missing or belongs to another fleet
+    JOIN_VERIFY_BAD_LOG,       // an authority log entry is not signed by the root key
+    JOIN_VERIFY_OLD_LOG,       // the authority log lacks the entry that the invite token refers to
+    JOIN_VERIFY_FORGED,        // a node or member record has an invalid signature
+    // The record that admits this node is not signed by the inviting node given in the token
+    JOIN_VERIFY_OTHER_INVITER,
+    // The record that admits this node refers to a different invite than our token
+    JOIN_VERIFY_NOT_OUR_INVITE,
+    JOIN_VERIFY_NOT_ADMITTED, // the record that admits this node is invalid or is for another key
 };
 
 enum {

@@ -71,7 +71,8 @@ void node_setup_records_deinit(struct node_setup_records *records)
     arena_deinit(&records->arena);
 }
 
-// Creates the store in runner/, where no other user can plant a file or symlink for SQLite to open.
+// Creates the node's database. It is built in the runner/ directory, because no other user can plant a file
+// or symlink there for SQLite to open.
 static int make_store(const struct agent_dir *dir, const struct node_setup_records *records)
 {
     char path[PATH_MAX];
@@ -96,7 +97,8 @@ static int move_to_net(const struct agent_dir *dir, const char *name)
     return is_done ? 0 : -errno;
 }
 
-// Creates the reserve files, which set disk space aside. If the disk is too full, the agent retries later.
+// Creates the files that reserve disk space for use when the disk fills up. If there is not enough space now,
+// the agent tries again later.
 static void make_reserves(const struct agent_dir *dir)
 {
     if (reserve_file_make(dir->runner) && move_to_net(dir, RESERVE_FILE_NAME) == 0)
@@ -108,8 +110,8 @@ static int rename_if_exists(int directory, const char *from, const char *to)
     return renameat(directory, from, directory, to) == 0 || errno == ENOENT ? 0 : -errno;
 }
 
-// Renames an existing store to former-N.db. It belongs to a node whose runner/ was removed, and the user may
-// still want its history.
+// Renames an existing database to former-N.db instead of deleting it. It is left over from an earlier node in
+// this directory, and the user may still want its run history.
 static int rename_old_store(int directory)
 {
     char file[32], log[sizeof file + 4];

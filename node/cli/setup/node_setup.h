@@ -7,11 +7,12 @@
 #include "node/runner/disk/agent_keys.h"
 #include "node/runner/trust/verified_records.h"
 
-// A new node's relative share of job ownership, if an operator adds it directly
+// Weight of a new node that an operator adds directly. A node's share of the jobs to schedule is proportional
+// to its weight.
 enum { NODE_SETUP_WEIGHT = 100 };
 
-// Signs the node's keys record (ENVELOPE_KEYS), which refers to the node's admission record, and appends it
-// to `out`. Returns the id of the new record.
+// Signs the record that publishes a new node's public keys (ENVELOPE_KEYS) and appends it to `out`. It refers
+// to the record that admitted the node to the fleet. Returns the id of the new record.
 struct record_id node_setup_sign_keys(const struct agent_keys *keys, const struct record_id *admission,
                                       struct buffer *out);
 
@@ -22,9 +23,10 @@ struct node_setup_records {
     struct arena arena;
 };
 
-// node_setup_add_record() adds a verified record for the store's `record` table (node/io/store/schema.h), and
-// node_setup_add_member() adds another node's alive record. The bytes are borrowed. The returned write may be
-// modified until the next one is added.
+// These two functions add rows to a new node's initial database. node_setup_add_record() adds a verified
+// record to the `record` table (node/io/store/schema.h), and node_setup_add_member() adds another node's
+// signed announcement of itself. The bytes are borrowed. The returned write may be modified until the next
+// one is added.
 struct effect_write *node_setup_add_record(struct node_setup_records *records, const struct hash *id,
                                            struct bytes envelope);
 void node_setup_add_member(struct node_setup_records *records, struct bytes envelope);

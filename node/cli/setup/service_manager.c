@@ -14,9 +14,10 @@ enum { FILE_SIZE_MAX = 64 * 1024 };
 #define READ_OPTIONS "[ -r " MANAGER_OPTIONS_FILE " ] && . " MANAGER_OPTIONS_FILE
 #define RELOAD       "@PROGRAM@ restart --dir @DIR@ -- $KATYDID_OPTIONS"
 
-// Template of the systemd unit. Running jobs cannot survive `systemctl restart`: systemd waits for the main
-// process, which is the jobs' parent, to exit, and version 252 accepts no new MAINPID during that time.
-// systemd also cannot start a process in a cgroup that delegates controllers to its children.
+// Template of the systemd unit. Running jobs survive a reload, but they cannot survive `systemctl restart`,
+// for two reasons. First, systemd waits for the main process, which is the jobs' parent, to exit, and version
+// 252 does not let another process become the main one meanwhile. Second, systemd cannot start the new agent
+// in a cgroup that has delegated its controllers to the jobs' cgroups.
 static const char SYSTEMD[] =
     HEAD "[Unit]\n"
          "Description=katydid, one schedule on many machines\n"

@@ -74,7 +74,8 @@ void cycle_remove(struct cycle *cycle, const char *job)
         job_free(removed);
 }
 
-// Returns the upstream pattern after `last` (the first pattern if `last` is NULL), or NULL at the end.
+// Iterates over the name patterns of the jobs that `job` depends on. Returns the pattern after `last` (the
+// first if `last` is NULL), or NULL at the end.
 static const char *next_pattern(const struct cycle_job *job, const char *last)
 {
     const char *first = (const char *)job->patterns.data;

@@ -15,7 +15,8 @@ enum { CYCLE_TEXT_SIZE = 1024 };
 struct cycle_job {
     struct tree_node by_name; // must be first: tree nodes are cast to jobs
     char name[NAME_JOB_SIZE];
-    struct buffer patterns; // owned; the job's upstream patterns as consecutive C strings
+    // Owned; name patterns of the jobs that this job depends on, as consecutive C strings
+    struct buffer patterns;
     bool is_hook;
     uint64_t search;          // number of the last search that visited this job
     struct cycle_job *back;   // the job from which the last cycle search reached this one
@@ -46,7 +47,7 @@ int cycle_add_table(struct cycle *cycle, struct session *session) WARN_UNUSED;
 int cycle_check(struct session *session, const struct definition *definition) WARN_UNUSED;
 // Prints the dependency cycle error and returns COMMAND_FAILED.
 int cycle_refuse(const char *job, const char *path);
-// Warns about each upstream job of `job` that does not exist. Otherwise a typo in the name would go
+// Warns about each job that `job` depends on but that does not exist. Otherwise a typo in the name would go
 // unnoticed.
 void cycle_notice_missing(const struct cycle *cycle, const char *job);
 

@@ -42,7 +42,8 @@ static void check_program(const struct check *check)
         print_warning(check, "%s", reason_text(exec_check_explain(&subject, &exec_check).packed).text);
 }
 
-// Warns only if the directory is known to be missing. A permission error proves nothing.
+// Warns if a directory that the job needs does not exist on this machine. A permission error causes no
+// warning, because the directory may exist.
 static void check_directory(const struct check *check, const char *path)
 {
     if (path && path[0] == '/' && access(path, F_OK) != 0 && (errno == ENOENT || errno == ENOTDIR))

@@ -48,8 +48,8 @@ bool demand_may_run(const struct signer *signer, const struct definition *defini
            definition_allows_name(definition, member->name);
 }
 
-// Returns how far the node falls short of the demand: the sum of the missing fraction of each resource.
-// Fractions make bytes and cores comparable.
+// Returns how far the node falls short of the resources that a job needs. For each resource, the missing
+// amount is divided by the needed amount, so that bytes and cores can be added up.
 static double distance_of(const struct control_member *member, const struct resources *demand)
 {
     double distance = 0;
@@ -99,7 +99,7 @@ static int refuse(const struct definition *definition, const struct survey *surv
     name_join_job(definition->namespace_name, definition->name, job);
     for (size_t i = 0; i < demand->count; i++)
         buffer_add_format(&text, "%s%s", i ? " with " : "", describe(&demand->items[i], false).text);
-    buffer_add_format(&text, " fits no node%s; the nearest is %s with ",
+    buffer_add_format(&text, " does not fit on any node%s; the closest match is %s with ",
                       survey->is_narrowed ? " that the job may run on" : "", survey->nearest->name);
     describe_missing(survey->nearest, demand, &text);
     if (survey->silent)
@@ -205,8 +205,8 @@ int demand_check_among(struct session *session, const struct definition *definit
 int demand_check(struct session *session, const struct definition *definition)
 {
     CLEANUP(demand_nodes_deinit) struct demand_nodes nodes = {0};
-    // Suppress our warning if the job is pinned to an unknown node, because the agent gives the same warning
-    // when a single job is saved.
+    // If the job is restricted to a node that does not exist, mark that name as already warned about. The
+    // agent gives the same warning when the job is saved.
     memcpy(nodes.last_unknown, definition->node, sizeof nodes.last_unknown);
     return demand_check_among(session, definition, &nodes);
 }

@@ -27,8 +27,8 @@ int demand_check_among(struct session *session, const struct definition *definit
 // Fetches the node list from the agent, unless `nodes` is already filled.
 int demand_nodes_load(struct client *client, struct demand_nodes *nodes) WARN_UNUSED;
 void demand_nodes_deinit(struct demand_nodes *nodes);
-// Returns true if the node's name and labels and the signer's scope allow the job to run there. Ignores
-// capacity.
+// Returns true if the job may run on this node, judging by the node's name and labels and by the nodes that
+// the signer is allowed to use. Ignores capacity.
 bool demand_may_run(const struct signer *signer, const struct definition *definition,
                     const struct control_member *member);
 

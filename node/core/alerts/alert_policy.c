@@ -16,7 +16,8 @@ enum { // byte offsets within an encoded alert
     AT_BAD = AT_CREATED + TIME_SIZE,
     MARK = 'N',
     TRIES_MAX = 16,
-    // Alerts per job and day before a job that keeps failing and recovering is rate-limited
+    // Number of alerts per day about a job that keeps failing and recovering, after which its alerts are
+    // rate-limited
     UNDAMPED_COUNT = 2,
 };
 _Static_assert((int)AT_BAD + (int)TIME_SIZE == (int)HASH_SIZE,
@@ -86,9 +87,9 @@ void alert_add(struct alert_history *history, const struct alert *alert, enum al
     history->delivered_count += delivery == ALERT_DELIVERED;
 }
 
-// Returns the alert for a failure that users were told about and still believe to be unresolved, or NULL if
-// there is none. The history forgets delivered alerts after a day. After that, an undelivered reminder or
-// recovery notice is returned instead, because it implies that a failure was reported.
+// Returns the earlier alert that reported a failure, if no recovery has been reported since; otherwise NULL.
+// Delivered alerts are forgotten after a day, so that alert may be gone. An undelivered reminder or recovery
+// notice is then returned instead, because it shows that a failure was reported.
 static const struct alert *find_open_alert(const struct alert_history *history)
 {
     if (history->delivered.kind)
@@ -99,8 +100,8 @@ static const struct alert *find_open_alert(const struct alert_history *history)
                                                                                          : NULL;
 }
 
-// Returns true if `status` stands for an offline node or a blocked job. No alert is sent about these once
-// they are over, because this node may have been the one that was cut off from the network.
+// Returns true if `status` stands for an offline node or a blocked job. These cause an alert only while they
+// last, never afterwards, because the real cause may have been that this node was cut off from the network.
 static bool is_absence(enum ledger_status status)
 {
     return status == LEDGER_OPEN || status == LEDGER_BLOCKED;
@@ -151,7 +152,7 @@ static enum alert_kind next_when_ok(const struct alert_history *history, const s
 static enum alert_kind next_when_failing(const struct alert_history *history, const struct alert *open_alert,
                                          const struct alert_state *state, int64_t wall_ms)
 {
-    // The reported success is older than the failure, so it is no recovery
+    // The job's last success is older than the failure that we alerted about, so the job has not recovered
     if (!state->is_bad && state->good_ms < open_alert->bad_ms)
         return 0;
     if (!state->is_bad && !is_flapping(history, state, UNDAMPED_COUNT + 1, wall_ms))

@@ -24,8 +24,9 @@
 enum {
     // How long a node must be offline, or a job blocked, before an alert; longer than a reboot
     ALERT_GRACE_MS_DEFAULT = 600 * 1000,
-    // Interval between reminders about a lasting failure. It must be shorter than the time for which
-    // ledger/attempts.h keeps past runs in memory, because those runs show which alerts were sent.
+    // Interval between reminders about a lasting failure. Each alert is sent by a run of the channel's job,
+    // and those runs are the only record of what was sent. The interval must therefore be shorter than the
+    // time for which past runs stay in memory (ledger/attempts.h).
     ALERT_REMINDER_MS = 24 * 3600 * 1000,
     // A failure older than this is not reported if the job has recovered since
     ALERT_FRESH_MS = 12 * 3600 * 1000,
@@ -43,19 +44,20 @@ struct alert {
     enum alert_kind kind;
     enum ledger_status status; // status of the job's failure, or LEDGER_OPEN for an alert about a node
     uint8_t tries;             // number of earlier failed delivery attempts
-    int64_t at_ms;  // wall time of creation; a later alert supersedes earlier ones on the same subject
+    int64_t at_ms;  // wall time of creation; a later alert supersedes earlier ones about the same job or node
     int64_t bad_ms; // wall time of the failure being reported
 };
 
 struct node_id alert_subject(const char *job, uint64_t incarnation);
 struct hash alert_encode(const struct alert *alert);
 bool alert_decode(const struct hash *cause, struct alert *ret_alert) WARN_UNUSED;
-// Returns the trigger reason for the run that sends this alert
+// Returns the reason code that explains why the alert encoded in `cause` is being sent
 enum reason_code alert_reason(const struct hash *cause);
 
 enum alert_delivery { ALERT_IN_FLIGHT, ALERT_DELIVERED, ALERT_UNDELIVERED };
 
-struct alert_history {            // a channel's past alerts about one subject; all zero if there are none
+// The alerts that one channel has sent about one job or node; all zero if there are none
+struct alert_history {
     struct alert last;            // the latest alert; its kind is 0 if there is none
     struct alert delivered;       // the latest delivered alert
     enum alert_delivery delivery; // delivery state of `last`
@@ -64,13 +66,14 @@ struct alert_history {            // a channel's past alerts about one subject; 
 
 // Adds a past alert to the history. Alerts may be added in any order.
 void alert_add(struct alert_history *history, const struct alert *alert, enum alert_delivery delivery);
-// Returns true if an alert is outstanding: a reported failure has not recovered, or delivery failed.
+// Returns true if more alerts must follow: a reported failure is still unresolved, or an alert could not be
+// delivered.
 bool alert_is_pending(const struct alert_history *history);
 
 struct alert_state { // the current health of a job or node
     struct node_id subject;
     bool is_bad;
-    enum ledger_status status; // status of the job's failure, or LEDGER_OPEN if the subject is a node
+    enum ledger_status status; // status of the job's failure, or LEDGER_OPEN if this is the state of a node
     int64_t bad_ms;            // wall time of the latest failure, or 0 if none is known
     int64_t good_ms;           // failures up to this wall time are resolved
 };
@@ -81,7 +84,7 @@ struct alert_rules {
     int64_t grace_ms;
 };
 
-// Computes the next alert about a subject. Returns false if none is due now.
+// Computes the next alert that a channel should send about one job or node. Returns false if none is due now.
 bool alert_next(const struct alert_history *history, const struct alert_state *state,
                 const struct alert_rules *rules, struct alert *ret_alert);
 

@@ -102,8 +102,8 @@ static bool is_wanted(const struct scan *scan, const struct job *job)
     return is_named;
 }
 
-// Merges one health report. A per-node job is failing while it fails on any node, and recovers only when that
-// node reports success.
+// Updates a job's alert state from one node's health report. A job that runs on every node counts as failing
+// while it fails on any of them, and recovers only when the failing node reports success.
 static void add_report(struct subject *subject, const struct job *job, const struct message_health *report)
 {
     struct alert_state *state = &subject->state;
@@ -128,8 +128,8 @@ static void add_jobs(struct scan *scan)
     }
 }
 
-// Records whether a node is offline. Nodes that left, were expelled or were replaced raise no alert. Time
-// during which this node was suspended does not count.
+// Records whether a node is offline, for use in alerts. Nodes that left the fleet, were expelled or were
+// replaced raise no alert. Time during which our own node was suspended does not count as time offline.
 static void add_node(struct scan *scan, const struct members_node *member)
 {
     const struct fleet *fleet = scan->schedule->fleet;

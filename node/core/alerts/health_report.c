@@ -22,9 +22,10 @@
 
 enum {
     READ_COUNT = 16, // number of recent due times read from disk to determine a job's health
-    // Number of failures read per job; more than one, because the latest may still be retried
+    // Number of recent failures to read from disk per job. One is not enough, because the latest failure does
+    // not count if it will be retried.
     RECALL_COUNT = 4,
-    READ_CHANNEL_COUNT = 2048, // due times read per alert channel
+    READ_CHANNEL_COUNT = 2048, // number of past alerts read from disk per alert channel
     READ_CHANNEL_MS = ALERT_REMINDER_MS + 3600 * 1000,
 };
 
@@ -152,7 +153,8 @@ static struct hash find_recipients(struct schedule *schedule)
     return hasher_finish(&hasher);
 }
 
-// Reports to a new recipient are repeated after this delay, as it may not have been listening yet
+// A node that has just begun to receive health reports gets them again after this delay, in case it was not
+// ready the first time
 enum { SOON_MS = 5000 };
 
 void health_report_tick(struct schedule *schedule)
@@ -210,7 +212,8 @@ void health_report_tick_job(struct schedule *schedule, struct job *job)
     if (own->wait_s)
         own->wait_s--;
     if (!is_responsible(job))
-        // If this node takes the job over later, it must report the failure
+        // Another node reports on this job now. Remember any failure, so that we report it if we take the job
+        // over.
         own->is_unreported = own->bad_ms != 0;
     if (!health->channel_count || !is_responsible(job))
         return;
@@ -245,7 +248,8 @@ void health_report_request(struct schedule *schedule, const struct job *job)
         send_to(schedule, &rank.nodes[0], MESSAGE_HEALTH_WANT, &(struct message_health_list){&wanted, 1});
 }
 
-// Replies with the requested reports, reusing the request's list.
+// Replies to a peer that asked for the health of some jobs. The reports overwrite the items of the request's
+// `list`.
 static void reply_reports(struct schedule *schedule, const struct node_id *to,
                           struct message_health_list *list)
 {

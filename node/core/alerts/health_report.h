@@ -28,7 +28,7 @@ void health_report_send(struct schedule *schedule);
 bool health_report_load(struct schedule *schedule, struct job *job);
 
 void health_report_request(struct schedule *schedule,
-                           const struct job *job); // requests a report from the job's owner
+                           const struct job *job); // asks the job's owner for a report on its health
 // Handles MESSAGE_HEALTH and MESSAGE_HEALTH_WANT. Returns false if the message is malformed.
 bool health_report_received(struct schedule *schedule, const struct node_id *from, enum message_type type,
                             struct bytes body);

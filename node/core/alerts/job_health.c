@@ -16,7 +16,8 @@
 enum {
     AHEAD_MS = 60 * 1000, // maximum skew between trusted clocks
     MISSED_WAIT_S = 10,   // delay before reporting a missed run, so that a catch-up run can clear it first
-    // A record older than this was fetched to fill a gap in the history, so more may follow
+    // A failure that arrives this long after it was recorded is part of older history that is being fetched.
+    // Reporting it is delayed, because a later success may still arrive.
     OLD_MS = 60 * 1000,
     OLD_WAIT_S = 30,
 };
@@ -37,7 +38,8 @@ void health_set_channel(struct trigger_sources *sources, struct job *job, bool i
     if (job->health.is_channel == is_channel)
         return;
     job->health.is_channel = is_channel;
-    // Read the job's history from disk again, because an alert channel needs more of it than an ordinary job.
+    // The job has become an alert channel or stopped being one. Read its history from disk again, because a
+    // channel needs more history than an ordinary job.
     job->health.is_queried = job->health.is_read = false;
     for (size_t i = health->channel_count; i-- > 0;)
         if (health->channels[i] == job)
@@ -87,7 +89,8 @@ static int64_t time_of(const struct event_row *row)
     return skip->status == LEDGER_BLOCKED ? skip->occurrence.due_ms : skip->last_due_ms;
 }
 
-// Returns true if the failed run will be retried. A fan-out run never is: only its tasks are retried.
+// Returns true if the failed run will be retried. A run that consists of several tasks is never retried as a
+// whole, only task by task.
 static bool will_retry(const struct trigger_sources *sources, const struct job *job,
                        const struct event_row *row)
 {

@@ -24,8 +24,9 @@ enum {
 
 struct health_report {
     struct node_id subject; // id of the job, from alert_subject(); must be the first field
-    // The sender, if the job runs on every node and so has one report per node. Otherwise zero, so that a new
-    // report replaces the last one, whichever node sent it.
+    // The node that sent this report, if the job runs on every node and each node's report is kept
+    // separately. For other jobs it is zero, so that a new report replaces the last one, whichever node sent
+    // it.
     struct node_id from;
     struct message_health message;
     uint64_t received_ms; // monotonic time of receipt
@@ -48,7 +49,8 @@ struct health {
     size_t query_count, query_capacity;
     struct node_id *recipients; // owned; the nodes that own alert channels
     size_t recipient_count, recipient_capacity;
-    struct hash recipients_digest; // hash of the recipients; changes when one is added, removed or restarted
+    // Hash of the nodes that receive health reports; changes when one is added, removed or restarted
+    struct hash recipients_digest;
     struct message_health *unsent; // owned
     size_t unsent_count, unsent_capacity;
     uint64_t repeat_ms; // monotonic time at which all reports are sent again
@@ -64,7 +66,8 @@ void health_reset_job(struct job *job);
 
 // Updates a job's health from the record of a finished or skipped run
 void health_apply(struct trigger_sources *sources, const struct event_row *row);
-// Records a failure with `status` at `due_ms`. The ledger need not contain a record of it yet.
+// Marks the job as having failed with `status` at `due_ms`, even if its run history does not show that
+// failure yet.
 void health_set_failed(struct job *job, enum ledger_status status, int64_t due_ms);
 struct message_health health_of(const struct job *job);
 

@@ -65,8 +65,8 @@ void api_request(struct api *api, uint64_t client, const struct control_request 
                     "this agent version does not support the request; update the agent");
 }
 
-// Returns true if the row matches the request. Record batches from peers also contain other jobs and due
-// times.
+// Returns true if the row is one that the client asked for. This check is needed because peers send whole
+// records, which may also cover other jobs and due times.
 static bool matches_request(const struct answer *answer, const struct event_row *row)
 {
     const struct ledger_occurrence *occurrence = row_occurrence(row);
@@ -88,7 +88,8 @@ void api_row(struct api *api, uint64_t query, const struct event_row *row, const
         api_backup_row(api, answer, row);
         return;
     }
-    // A batch can mix valid rows with rows written during a clock jump, so each row is checked.
+    // Ignore rows dated in the future. Each row is checked separately, because one record can hold both valid
+    // rows and rows written while the clock was wrong.
     if (!answer || !matches_request(answer, row) || ledger_apply_is_from_future(api->ingest, row))
         return;
     if (answer->stage == ANSWER_SEGMENTS)
@@ -103,8 +104,8 @@ void api_row(struct api *api, uint64_t query, const struct event_row *row, const
         history_row(&answer->history, row, source);
 }
 
-// Caches a peer's report of a job's latest result. For a per-node job, a failure on any node takes
-// precedence.
+// Caches a peer's report of a job's latest result. For a job that runs on every node, a failure on any node
+// takes precedence over successes.
 void api_latest(struct api *api, uint64_t query, const struct message_latest *latest)
 {
     const struct answer *answer = answer_find(api->answers, query);

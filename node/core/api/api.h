@@ -47,10 +47,10 @@ void api_drained(struct api *api, uint64_t client); // called when the client ha
 // Continues the requests whose poll timer has expired; called after every event
 void api_tick(struct api *api);
 void api_settled(struct api *api);     // called when more writes have become durable
-void api_disk_failed(struct api *api); // called when the disk has failed for good
+void api_disk_failed(struct api *api); // called when the disk has failed permanently
 
-// Handle one result of `query` from the local disk or from a peer. Results are ignored if the query is no
-// longer pending. `source` is the node that stored the row.
+// These two functions each handle one result of `query`, from the local disk or from a peer. Results are
+// ignored if the query is no longer pending. `source` is the node that stored the row.
 void api_row(struct api *api, uint64_t query, const struct event_row *row, const struct node_id *source);
 void api_latest(struct api *api, uint64_t query, const struct message_latest *latest);
 void api_rows_done(struct api *api, uint64_t query, bool failed); // the local disk has returned all rows
@@ -62,8 +62,9 @@ void api_query_latest(struct api *api, struct answer *answer);
 
 // --- handlers by request kind ---
 //
-// The function named after the request starts the answer. Functions that take `answer` continue it: *_done
-// runs when all queried nodes have replied, the others when the answer's poll timer expires.
+// For each kind of client request, the function named after it starts the work. If the reply cannot be sent
+// immediately, other functions continue it later. Those named *_done are called when all queried nodes have
+// replied, and the others when the request's poll timer expires.
 
 // api_status.c
 void api_status(struct api *api, uint64_t client, const struct control_request *request);
@@ -84,14 +85,14 @@ void api_job(struct api *api, uint64_t client, const struct control_request *req
 void api_job_done(struct api *api, struct answer *answer);
 void api_owner(struct api *api, uint64_t client, const struct control_request *request);
 struct api_job_state {   // a job's state, from local data and the owner's latest reply
-    const char *problem; // the job's current problem, or NULL
+    const char *problem; // packed error or warning about the job (proto/reason/reason.h), or NULL
     bool is_paused, needs_attention;
 };
 struct api_job_state api_job_state(const struct api *api, const struct job *job);
 int64_t api_job_next_ms(const struct api *api, const struct job *job); // next due time, or 0 if unknown
 // Each of these functions sends one row of a job listing to the client.
 void api_job_reply(struct api *api, uint64_t client, const struct job *job);
-// This row omits the job's owner and status
+// Sends a row for a changed job, without its owner and status
 void api_job_changed_reply(struct api *api, uint64_t client, const char *name);
 void api_owner_reply(struct api *api, uint64_t client, const struct job *job, const struct owner_rank *rank);
 
@@ -102,7 +103,8 @@ void api_list_more(struct api *api, struct answer *answer);
 
 // api_preflight.c
 void api_preflight(struct api *api, uint64_t client, const struct control_request *request);
-// Forwards a node's preflight result to the client. An empty `problem` is not forwarded.
+// Forwards to the client a problem that another node found when checking whether it could start a job. Does
+// nothing if `problem` is empty.
 void api_preflight_received(struct api *api, const struct answer *answer, const char *problem,
                             const struct node_id *from);
 
@@ -111,15 +113,18 @@ void api_runs(struct api *api, uint64_t client, const struct control_request *re
 void api_runs_done(struct api *api, struct answer *answer);
 void api_wait(struct api *api, uint64_t client, const struct control_request *request);
 void api_wait_done(struct api *api, struct answer *answer);
-void api_wait_poll(struct api *api, struct answer *answer); // polls the status of the awaited run request
+// Checks whether the manual run that a client is waiting for has finished
+void api_wait_poll(struct api *api, struct answer *answer);
 // Builds the history row for one due time. The row points into `trigger_text`, which receives the trigger's
 // description.
 struct control_run api_run_row(struct api *api, const struct history_item *due,
                                char trigger_text[TRIGGER_TEXT_SIZE]);
-// Sends one row for each task of a fan-out run. The answer's history must be sorted.
+// Sends the client one row for each task of a run that consists of several tasks. The history in `answer`
+// must be sorted.
 void api_reply_tasks(struct api *api, const struct answer *answer, const struct history_item *fanout);
-// Splits overlapping ranges in the collected history so that each due time appears once. A single due time
-// inherits the skip status of the range that contained it.
+// Removes overlaps from the history collected for a client. One entry can cover a series of skipped due
+// times; such entries are split so that each due time appears only once. A due time that also has its own
+// entry keeps the skip status of the series.
 void api_split_history(const struct api *api, struct answer *answer);
 // Like api_split_history, but also drops entries whose due time is outside (`after_ms`, `until_ms`].
 void api_clip_history(const struct api *api, struct history *history, int64_t after_ms, int64_t until_ms);
@@ -128,7 +133,8 @@ void api_sort_history(struct api *api, const struct answer *answer,
 // Sends the rows for one due time of the sorted history. Returns false if the client's filter excludes it.
 bool api_reply_if_match(struct api *api, const struct answer *answer, const struct history_item *due);
 
-// api_window_paging.c: paged listing of the runs and event-log entries in a time window.
+// Lists the runs in a time window, page by page. The api_event_log functions below do the same for event-log
+// entries (api_window_paging.c).
 void api_window(struct api *api, struct answer *answer, const struct control_request *request);
 void api_window_done(struct api *api, struct answer *answer);
 void api_window_more(struct api *api, struct answer *answer);
@@ -136,8 +142,8 @@ void api_event_log(struct api *api, uint64_t client, const struct control_reques
 void api_event_log_row(struct answer *answer, const struct event_log_entry *entry);
 void api_event_log_done(struct api *api, struct answer *answer);
 
-// api_logs.c
-// Finds the collected run whose id has the requested prefix. Returns its due time entry, or NULL.
+// Searches the history collected in `answer` for the run whose id starts with the prefix that the client
+// gave. Returns the history entry that contains the run, or NULL (api_logs.c).
 const struct history_item *api_find_run(const struct answer *answer, const struct history_run **ret_run);
 void api_logs(struct api *api, uint64_t client, const struct control_request *request);
 void api_logs_more(struct api *api, struct answer *answer);
@@ -145,21 +151,22 @@ void api_logs_done(struct api *api, struct answer *answer);
 
 // api_queue.c
 void api_queue(struct api *api, uint64_t client, const struct control_request *request);
-// Forwards a node's queue to the client.
+// Forwards a peer's list of running and waiting runs to the client.
 void api_queue_received(struct api *api, const struct answer *answer, const struct message_list *replies,
                         const struct node_id *from);
 void api_queue_done(struct api *api, struct answer *answer);
 
 // api_watch.c
 void api_watch(struct api *api, uint64_t client, const struct control_request *request);
-// Handle MESSAGE_WATCH and MESSAGE_WATCH_EVENTS. Both return false if the message is malformed.
+// These two functions handle a peer's subscription to our live events (MESSAGE_WATCH) and the events that a
+// peer sends us (MESSAGE_WATCH_EVENTS). Both return false if the message is malformed.
 bool api_watch_subscribe(struct api *api, const struct node_id *from, struct bytes body);
 bool api_watch_receive(struct api *api, const struct node_id *from, struct bytes body);
 void api_watch_forward(struct api *api, const struct message_list *updates, const struct node_id *from);
-// Notifies watchers of a record that a local client submitted
+// Sends a record that a local client submitted to the peers that subscribe to our live events
 void api_watch_record(struct api *api, struct bytes record);
 void api_watch_tick(struct api *api); // sends pending notifications to watchers; called after every event
-// Returns when the next notification is due, or UINT64_MAX
+// Returns when live events must next be sent to subscribers, or UINT64_MAX for never
 uint64_t api_watch_deadline_ms(const struct api *api);
 
 // api_metrics.c
@@ -176,7 +183,8 @@ void api_why(struct api *api, uint64_t client, const struct control_request *req
 void api_why_row(struct answer *answer, const struct event_row *row);
 void api_why_done(struct api *api, struct answer *answer);
 
-// api_put_records.c: records and events submitted by clients. The reply is sent once they are durable.
+// Accepts signed records from a client, and replies once they are on disk. Events that a client submits are
+// handled in the same way (api_put_records.c).
 void api_put(struct api *api, uint64_t client, const struct control_request *request);
 void api_put_done(struct api *api, struct answer *answer);
 void api_emit(struct api *api, uint64_t client, const struct control_request *request);
@@ -186,8 +194,8 @@ void api_authority(struct api *api, uint64_t client, const struct control_reques
 void api_signed(struct api *api, uint64_t client, const struct control_request *request);
 void api_invites(struct api *api, uint64_t client, const struct control_request *request);
 
-// api_leave.c: draining this node, and leaving the fleet. Before leaving, the node waits until it has reached
-// a peer and its records are replicated.
+// These functions drain this node, which moves its jobs to other nodes, or make it leave the fleet. Before
+// leaving, the node waits until it has reached a peer and its records are replicated (api_leave.c).
 void api_drain(struct api *api, uint64_t client, const struct control_request *request);
 void api_drain_more(struct api *api, struct answer *answer);
 void api_leave(struct api *api, uint64_t client, const struct control_request *request);
@@ -196,7 +204,7 @@ void api_leave_replicate(struct api *api, struct answer *answer);
 // Replies and stops the agent, once gossip has had time to spread the departure.
 void api_leave_more(struct api *api, struct answer *answer);
 
-// api_rejoin.c: reconnects to the fleet at addresses given by the operator.
+// Reconnects to the fleet at the addresses that the operator gives (api_rejoin.c).
 void api_rejoin(struct api *api, uint64_t client, const struct control_request *request);
 void api_rejoin_more(struct api *api, struct answer *answer);
 

@@ -34,9 +34,9 @@ static bool next_trigger_due(const struct trigger_state *trigger, int64_t after_
     return false;
 }
 
-// Returns the job's earliest due time after `after_ms`, or 0 if there is none. A trigger that counts from the
-// end of the previous run has only one known due time. If `is_first` is true, that time is used even if it is
-// not after `after_ms`.
+// Returns the job's earliest due time after `after_ms`, or 0 if there is none. For a trigger that counts from
+// the end of the previous run, only the next due time is known. If `is_first` is true, that due time counts
+// even if it is not after `after_ms`.
 static int64_t due_after_ms(const struct api *api, const struct job *job, int64_t after_ms, bool is_first)
 {
     int64_t next_ms = 0;
@@ -57,7 +57,8 @@ int64_t api_job_next_ms(const struct api *api, const struct job *job)
     return due_after_ms(api, job, api->self->wall_ms, true);
 }
 
-// Fills in the names of the replicas. Returns the owner's name, or "" if no node is eligible.
+// Fills in the names of the nodes that store the job's history. Returns the name of the job's owner, or "" if
+// no node can own the job.
 static const char *name_replicas(struct api *api, const struct owner_rank *rank,
                                  const char *replicas[OWNER_REPLICA_COUNT])
 {
@@ -104,8 +105,8 @@ static struct control_reply build_signed_reply(const struct job *job, struct sig
     return reply;
 }
 
-// Returns the job's problem as recently reported by its owner, or else as known locally; NULL if there is
-// none.
+// Returns the current error or warning about the job, or NULL if there is none. A recent report from the
+// job's owner takes precedence over what this node knows.
 static const char *owner_problem(const struct api *api, const struct job *job)
 {
     bool is_fresh = job->reported.received_ms + QUERY_TIMEOUT_MS >= api->self->now_ms &&
@@ -115,8 +116,8 @@ static const char *owner_problem(const struct api *api, const struct job *job)
 
 struct api_job_state api_job_state(const struct api *api, const struct job *job)
 {
-    // Only the owner knows whether the circuit breaker paused the job, or whether the owner's version is too
-    // old to run it.
+    // Use the report from the job's owner, because only that node knows whether the job was paused
+    // automatically after repeated failures, or whether its katydid version is too old for the job.
     const char *reported = owner_problem(api, job),
                *pause = reason_code(reported) == REASON_SELF_PAUSED ? reported : NULL;
     const char *problem = pause ? pause : jobs_diagnostic(api->jobs, job);
@@ -200,8 +201,8 @@ static struct job *find_or_refuse(struct api *api, uint64_t client, const char *
     return NULL;
 }
 
-// Tells the client that the job was deleted, and sends the incarnation number of the deletion (always even).
-// A new job of the same name must use a higher number.
+// Tells the client that the job was deleted. The reply includes the deletion's incarnation number, which
+// distinguishes jobs that reuse a name. A new job of the same name must use a higher number.
 static void reply_deleted(struct api *api, uint64_t client, const char *name)
 {
     const struct table_job *row = jobs_row(api->jobs, name);

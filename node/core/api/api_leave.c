@@ -33,7 +33,7 @@ static void set_drained(struct api *api, bool drained)
     fleet_dirty(api->fleet);
 }
 
-// Returns true if this drained node still owns a job that another node will take over.
+// Returns true if this node, which is being drained, still owns a job that another node will take over.
 static bool may_move(struct api *api)
 {
     for (size_t i = 0; i < api->jobs->count; i++) {
@@ -90,8 +90,8 @@ void api_leave(struct api *api, uint64_t client, const struct control_request *r
     gossip_share(api->fleet->gossip);
 }
 
-// Returns true if the fleet has other nodes. Uses the directory, because a node that just joined may not have
-// heard from any peer yet.
+// Returns true if the fleet has other nodes. This checks the list of admitted nodes rather than gossip,
+// because a node that just joined may not have heard from any peer yet.
 static bool has_others(const struct api *api)
 {
     for (const struct directory_node *node = NULL; (node = directory_next(&api->self->directory, node));)
@@ -114,8 +114,8 @@ void api_leave_find_peer(struct api *api, struct answer *answer)
     api_leave_replicate(api, answer);
 }
 
-// Waits until the history is replicated, then leaves. This node may hold the only record of runs made while
-// it was isolated.
+// Waits until other nodes have copies of this node's run history, then leaves the fleet. This node may hold
+// the only record of runs that it made while disconnected.
 void api_leave_replicate(struct api *api, struct answer *answer)
 {
     bool is_done = anti_entropy_is_synced(api->ledger) && !replication_is_pending(api->ledger);

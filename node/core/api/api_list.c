@@ -14,8 +14,8 @@
 #include <stdio.h>
 #include <string.h>
 
-// Estimated CPU costs, used to limit the work per step. The unit is one rendezvous hash score
-// (job/owner_ranking.h).
+// Estimated CPU costs, used to limit the work per event-loop step. The unit is the cost of computing one hash
+// when choosing a job's owner (job/owner_ranking.h).
 enum {
     LIST_NEXT_SCORES = 8,   // cost of computing a due time
     LIST_REPLY_SCORES = 24, // cost of decoding, describing and encoding a job
@@ -25,7 +25,7 @@ struct step {
     struct api *api;
     struct answer *answer;
     struct answer_list *list;
-    // The nodes that the client filters by owner, reduced to those that can currently own jobs.
+    // The nodes whose jobs the client asked for, without those that cannot own jobs at present.
     const struct owner_view_node *owners[CONTROL_NAME_COUNT_MAX];
     size_t owner_count;
 };
@@ -41,8 +41,8 @@ static struct answer *list_new(struct api *api, uint64_t client, const struct co
                              .paused = request->paused,
                              .owners = owner_count ? base_copy(owners, owner_count * sizeof *owners) : NULL,
                              .owner_count = owner_count};
-    // Do not pass the client's "failed only" filter on to peers. They would omit a job that has recovered,
-    // and it would still appear failed here.
+    // Ask peers for the results of all jobs, even if the client wants only failed ones. Otherwise peers would
+    // omit a job that has recovered, and our cached result would still show it as failed.
     answer->failed = false;
     snprintf(list->after, sizeof list->after, "%s", request->after ? request->after : "");
     for (size_t i = 0; request->search && request->search[i] && i + 1 < sizeof list->search; i++)

@@ -59,14 +59,14 @@ void api_metrics(struct api *api, uint64_t client, const struct control_request 
     }
     answer->stage = ANSWER_METRICS_QUERY;
     answer->query = query_id_new(api->self, QUERY_API);
-    answer->waiting = 1; // one extra awaited reply keeps the request open until api_metrics_more() ends it
+    answer->waiting = 1; // count one extra pending reply, so that only api_metrics_more() can end the request
     answer->poll_ms = api->self->now_ms;
 }
 
 // --- replies from nodes ---
 
-// Returns a nonzero FNV-1a hash of the job's name and incarnation, to detect that a deleted job's index was
-// reused.
+// Returns a nonzero FNV-1a hash that identifies the job. Metrics are stored by job index, and this hash
+// reveals when a new job has reused the index of a deleted one.
 static uint32_t tag_of(const struct job *job)
 {
     uint32_t tag = 2166136261u ^ (uint32_t)job->incarnation;
@@ -138,7 +138,8 @@ static void reply_metrics(struct api *api, const struct answer *answer, const st
     answer_reply(api->answers, answer->client, &reply);
 }
 
-// Schedules the request for the next page. A node whose pages do not advance is not queried again.
+// Schedules the request for a node's next page of metrics. If the node's reply made no progress through its
+// list, the node is not queried again.
 static void request_next_page(struct api *api, struct answer_source *source, const char *last_job)
 {
     if (last_job[0] && strcmp(last_job, source->after) <= 0)

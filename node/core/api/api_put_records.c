@@ -20,8 +20,8 @@ static bool is_run_request(const struct envelope *envelope)
            request.action == RUN_REQUEST_RUN;
 }
 
-// Returns why this node cannot accept the record, or NULL. A full disk rejects records that start runs,
-// because those runs could not be recorded.
+// Returns why this node cannot accept a client's record, or NULL if it can. While the disk is full, records
+// that would start runs are refused, because those runs could not be recorded.
 static const char *refuse_record(const struct api *api, struct bytes record)
 {
     if (answer_is_leaving(api->answers))
@@ -49,9 +49,9 @@ static void ingest_one(struct api *api, struct answer *answer, struct bytes reco
         fleet_spread(api->fleet, &result.id, record, NULL);
         api_watch_record(api, record);
     }
-    // A client's record with an unknown signer counts as rejected, whereas a peer's would be kept until the
-    // signer is known. If the record is a duplicate, the first copy may not be on disk yet, so the reply
-    // waits for pending writes.
+    // Count the client's record as rejected if its signer is unknown; only records from peers are kept until
+    // the signer becomes known. If we already have the record, it may not be on disk yet, so delay the reply
+    // until all pending writes are done.
     api->self->rejected += outcome == INGEST_SIGNER_UNKNOWN;
     if (outcome == INGEST_KNOWN)
         result.ticket = api->self->outbox.ticket;
@@ -93,7 +93,8 @@ void api_put_done(struct api *api, struct answer *answer)
 
 // --- events ---
 
-// Signs an event with this node's key and ingests it. Returns the same values as custom_events_add.
+// Signs an event with this node's key, stores it and gossips it to the fleet. Returns the same values as
+// custom_events_add().
 static int emit(struct api *api, struct event_record *event, struct ingest_result *result)
 {
     CLEANUP(buffer_deinit) struct buffer body = {0}, envelope = {0};

@@ -39,8 +39,8 @@ void api_queue(struct api *api, uint64_t client, const struct control_request *r
         api_queue_done(api, answer);
 }
 
-// Forwards one reply from a peer. The first must be the node's summary and the rest queue entries; returns
-// false otherwise.
+// Forwards one message of a peer's queue listing to the client. The first message must be the node's summary
+// and the others must be queue entries; returns false otherwise.
 static bool forward_peer_reply(struct listener *listener, struct bytes message, bool is_first,
                                const char *node)
 {

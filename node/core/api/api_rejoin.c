@@ -27,7 +27,7 @@ void api_rejoin(struct api *api, uint64_t client, const struct control_request *
         return;
     }
     for (size_t i = 0; i < discovery->wanted_count; i++)
-        // As a seed, the address is retried if it does not respond now
+        // Add the address to the gossip seeds, so that it is retried if it does not respond now
         gossip_add_seed(api->fleet->gossip, &discovery->wanted[i]);
     struct answer *answer = answer_new(api->answers, client, request);
     answer->stage = ANSWER_REJOINING;

@@ -23,13 +23,14 @@
 enum {
     ANSWER_RUNS_LIMIT_DEFAULT = 20,
     ANSWER_RUNS_LIMIT_MAX = 10000,
-    // A search for duplicate runs fetches at least this many due times. Nodes cannot filter for duplicates
-    // themselves, because each may know of only one of the runs.
+    // To find due times that ran more than once, at least this many due times are fetched and examined here.
+    // The queried nodes cannot do the filtering, because each may know of only one of the runs.
     DUPLICATE_SEARCH_MIN = 2000,
     ANSWER_SETTLED_MS = 60000, // an expelled node's unfinished run counts as abandoned after this long
 };
 
-// Adds the state of runs in progress, here or on peers, which is not on disk yet.
+// Adds the start time and current state to the runs that are still in progress, on this node or on peers. The
+// history on disk does not have this information yet.
 static void add_live(struct api *api, const struct answer *answer, struct history_item *due)
 {
     for (size_t i = 0; i < due->run_count; i++) {
@@ -65,7 +66,8 @@ static const struct due *find_trigger(const void *api, const struct history_item
     return job && due->key.trigger < job->trigger_count ? job->triggers[due->key.trigger].compiled : NULL;
 }
 
-// Returns the interval between the due times of a range, or 0 if they are not evenly spaced.
+// For a history entry that covers several consecutive due times, returns the interval between them, or 0 if
+// they are not evenly spaced.
 static uint64_t step_ms(const struct api *api, const struct history_item *due)
 {
     if (due->count <= 1 || !find_trigger(api, due))
@@ -95,8 +97,8 @@ static const char *open_reason(const struct history_run *run)
     return REASON_CONST(CLAIMED);
 }
 
-// Returns the start delay due to jitter. Uses the current definition, because jitter is not versioned with
-// the schedule.
+// Returns the random delay (jitter) between the due time and the start. It is computed from the job's current
+// definition, because the history does not record which jitter setting applied at the time.
 static uint64_t jitter_ms(const struct api *api, const struct history_item *due)
 {
     const struct job *job = due->key.due_ms ? find_job(api, due) : NULL;
@@ -105,7 +107,8 @@ static uint64_t jitter_ms(const struct api *api, const struct history_item *due)
 }
 
 // Returns true if an unfinished run will never get a result, because the node that ran it was expelled from
-// the fleet. If the job's owner had known of the run, it would have started a retry within ANSWER_SETTLED_MS.
+// the fleet. We first wait ANSWER_SETTLED_MS, during which the job's owner would start a retry if it knew of
+// the run.
 static bool is_abandoned(const struct api *api, const struct history_item *due, const struct history_run *run)
 {
     return !run->is_live && fleet_is_expelled(api->fleet, &run->executor) &&
@@ -129,8 +132,9 @@ static const char *limit_reason(const struct history_item *due)
     return is_total_limit(due->reason) ? due->reason : "";
 }
 
-// Returns true if a failed rolling run was resumed, meaning that tasks were claimed after it ended. Other
-// fan-out runs never resume, even if tasks were claimed during a partition (ledger/retry_backoff.c).
+// Returns true if a rolling run, which proceeds through the nodes in batches, failed and was later resumed.
+// The evidence is a task that was assigned to a node after the run ended. Other kinds of runs are never
+// resumed, although a network partition can leave the same evidence (ledger/retry_backoff.c).
 static bool was_resumed(const struct api *api, const struct history_item *fanout,
                         const struct history_run *run)
 {
@@ -144,8 +148,8 @@ static bool was_resumed(const struct api *api, const struct history_item *fanout
     return false;
 }
 
-// Completes the row of a fan-out run from its tasks: no node, the earliest start time and the total output
-// size.
+// Completes the history row of a run that consists of several tasks. The row shows no node, the start time of
+// the earliest task and the total output size of all tasks.
 static void fill_fanout_row(const struct api *api, const struct history_item *fanout,
                             const struct history_run *run, struct control_run *row)
 {
@@ -402,11 +406,14 @@ void api_wait(struct api *api, uint64_t client, const struct control_request *re
 enum {
     ANSWER_WAIT_POLL_MS = 500,
     ANSWER_WAIT_CLAIM_MS = 5000,
-    ANSWER_WAIT_EACH_MS = 10000,    // per-node jobs: how long to wait for each node to accept the request
-    ANSWER_WAIT_LONGEST_MS = 15000, // how long to wait for any record after the request has expired
+    // For a job that runs on every node, how long to wait for each node to accept a manual run
+    ANSWER_WAIT_EACH_MS = 10000,
+    // How long to keep waiting for news of a manual run after its request has expired
+    ANSWER_WAIT_LONGEST_MS = 15000,
 };
 
-// Returns true if the run request has expired without any node recording a claim or skip for it.
+// Returns true if the request for a manual run has expired before any node recorded that it would run or skip
+// it.
 static bool has_expired(const struct api *api, const struct answer *answer, const struct history_item *due)
 {
     const struct table_run_request *row =
@@ -414,8 +421,8 @@ static bool has_expired(const struct api *api, const struct answer *answer, cons
     return !due && row && api->self->wall_ms - row->body.not_after_ms > ANSWER_WAIT_LONGEST_MS;
 }
 
-// Returns true if a retry is expected but not yet claimed. A remote attempt's result can arrive before the
-// owner's next claim.
+// Returns true if the last attempt failed and the job's owner is about to start a retry. If the attempt ran
+// on another node, its result can reach us before the owner's record of the retry.
 static bool is_retry_expected(const struct api *api, const struct definition *definition,
                               const struct history_item *due)
 {
@@ -424,9 +431,9 @@ static bool is_retry_expected(const struct api *api, const struct definition *de
            llabs(api->self->wall_ms - last->ended_ms) < ANSWER_WAIT_CLAIM_MS;
 }
 
-// Returns true if the due time has its final outcome, with no retry to come. A stopped rollout counts as
-// final, because only an operator can resume it. A task is not final until the record of the run that it
-// belongs to has arrived.
+// Returns true if the due time has its final outcome, with no retry to come. A rolling run that has stopped
+// counts as final, because only an operator can resume it. One task of a larger run is not final until the
+// record of that larger run has arrived.
 static bool is_settled(struct api *api, const struct history_item *due)
 {
     const struct job *job = jobs_find(api->jobs, due->job);
@@ -457,8 +464,8 @@ static bool awaits_node(const struct api *api, const struct answer *answer, cons
     return false;
 }
 
-// Returns the number of finished occurrences of the run request (one, or one per node), or 0 while any is
-// pending. Dead nodes are not waited for.
+// Returns how many runs a manual run request produced (one, or one per node) once all have finished, or 0
+// while any is pending. Nodes that are considered dead are not waited for.
 static size_t count_ended(struct api *api, const struct answer *answer)
 {
     const struct history *history = &answer->history;

@@ -83,8 +83,8 @@ void api_status_done(struct api *api, struct answer *answer)
         .repair_bytes = api->net->sync.repair_bytes,
         .records = (uint32_t)api->self->table.records.count,
     };
-    // Hashing the job table is slow, so skip it for the quick local status query that commands make before
-    // signing.
+    // Hashing the job table is slow, so skip it if the client asked only for local status, as CLI commands do
+    // before they sign a change.
     if (!answer->local)
         reply.is.status.table_digest = table_digest(&api->self->table);
     fleet_count_members(api->fleet, &reply.is.status);
@@ -136,6 +136,5 @@ void api_clock_trusted(struct api *api, struct answer *answer)
                      "nodes' clocks",
                      name);
     else
-        answer_close(api->answers, answer, 0, "the clock of %s is subject to all the usual checks again",
-                     name);
+        answer_close(api->answers, answer, 0, "the usual checks apply to the clock of %s again", name);
 }

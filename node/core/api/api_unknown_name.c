@@ -24,7 +24,7 @@ static void refuse_node(struct api *api, uint64_t client, const char *name)
     for (const struct directory_node *node = NULL; (node = directory_next(&api->self->directory, node));)
         if (!node->is_revoked)
             typo_offer(&typo, node->name);
-    answer_last(api->answers, client, 4, "no node is called %s; %s", name,
+    answer_last(api->answers, client, 4, "there is no node named %s; %s", name,
                 typo_hint(&typo, "`katydid members` lists them").text);
 }
 

@@ -60,8 +60,8 @@ static void send_leases(struct api *api, uint32_t lease_ms)
     watch->renew_ms = api->self->now_ms + SUBSCRIPTIONS_RENEW_MS;
 }
 
-// Returns a fingerprint of the member state worth reporting. Clock offsets and last-heard times are left out,
-// as they change constantly.
+// Returns a hash of a node's state, so that changes can be detected and sent to watching clients. Clock
+// offsets and last-heard times are left out, because they change constantly.
 static uint64_t fingerprint_of(const struct api *api, const struct directory_node *node)
 {
     static const uint8_t key[16];
@@ -273,7 +273,8 @@ static void begin_second(struct api *api)
     watch->second_ms = api->self->now_ms;
     watch->queued_count = watch->received_count = watch->record_count = 0;
     if (watch->is_watched)
-        // Check every second, because the change counter misses changes to this node itself
+        // Look for node state changes every second, because the membership change counter does not count
+        // changes to our own node
         report_members(api, false);
     if (watch->is_watched && api->self->now_ms >= watch->renew_ms)
         send_leases(api, SUBSCRIPTIONS_LEASE_MS);

@@ -83,8 +83,8 @@ static void query_event_log(struct api *api, struct answer *answer)
     peer_query_fleet(api->ingest, answer, &query);
 }
 
-// Returns how far past `at_ms` to search. Event-triggered runs have millisecond times, but users give a whole
-// second or minute.
+// Returns how far past `at_ms` to search for a run. Runs triggered by events are recorded to the millisecond,
+// but users type only a whole second or minute.
 static int64_t precision_ms(int64_t at_ms)
 {
     return at_ms % 60000 == 0 ? 59999 : at_ms % 1000 == 0 ? 999 : 0;
@@ -136,7 +136,8 @@ static void add_fanout_lines(struct answer *answer, const struct history_run *ru
         add_line(answer, &ended, outcome_entry(run->status, run->reason).packed);
 }
 
-// Builds the entry for the end of a run. The exit code is added unless the run's reason already gives it.
+// Builds the line that `katydid why` shows for the end of a run. The exit code is added unless the run's
+// reason already gives it.
 static struct reason end_entry(const struct history_run *run, const char *id)
 {
     const char *outcome = ledger_status_text(run->status);
@@ -157,8 +158,8 @@ static void add_run_lines(struct api *api, struct answer *answer, const struct h
     char id[2 * RUN_ID_SIZE + 1];
     hex_encode(run->run.b, RUN_ID_SIZE, id);
     id[8] = 0;
-    // Entries of the same millisecond are sorted by stamp. A very high stamp puts this run's entries after
-    // the others, such as the entry that explains why the run was claimed.
+    // Lines of the same millisecond are sorted by their logical timestamp. A very high value puts this run's
+    // lines after the others, such as the line that explains why the run was started.
     const uint64_t stamp = UINT64_MAX - 1;
     const struct answer_line claimed = {.at_ms = run->claimed_ms, .stamp = stamp, .node = run->owner};
     const struct answer_line started = {.at_ms = run->started_ms, .stamp = stamp, .node = run->executor};
@@ -175,7 +176,8 @@ static void add_run_lines(struct api *api, struct answer *answer, const struct h
         add_line(answer, &ended, end_entry(run, id).packed);
 }
 
-// Adds an entry that lists the queried nodes storing this run, and the expected number of replicas.
+// Adds a line to the output of `katydid why` that lists the queried nodes that store this run, and how many
+// copies there should be.
 static void add_replica_line(struct api *api, struct answer *answer, const struct history_item *due)
 {
     const struct job *job = jobs_find(api->jobs, answer->job);
@@ -193,8 +195,8 @@ static void add_replica_line(struct api *api, struct answer *answer, const struc
     add_line(answer, &now, reason_make(REASON_LOG_REPLICAS, count, MAX_OF(rank.count, count), names).packed);
 }
 
-// Adds an entry for the run request if the event log has none, as happens after a long wait or when no owner
-// accepted the request.
+// Adds a line about the request for a manual run to the output of `katydid why`, unless the event log
+// supplied one. The log has none if the request waited for a long time or no node accepted it.
 static void add_request_line(struct api *api, struct answer *answer, const struct history_item *due)
 {
     const struct table_run_request *row =
@@ -311,7 +313,7 @@ static void reply_why(struct api *api, struct answer *answer, const struct histo
     answer_reply(api->answers, answer->client, &reply);
 }
 
-// Returns true if `node` claimed, ran, skipped or logged this due time, or owns the job.
+// Returns true if `node` owns the job, or if it scheduled, ran, skipped or logged anything for this due time.
 static bool is_involved(struct api *api, const struct answer *answer, const struct history_item *due,
                         const struct node_id *node)
 {
@@ -319,7 +321,7 @@ static bool is_involved(struct api *api, const struct answer *answer, const stru
     struct owner_rank rank;
     for (size_t i = 0; i < answer->line_count; i++)
         if (!answer->lines[i].is_node_wide && node_id_equal(&answer->lines[i].node, node))
-            return true; // the node wrote one of the entries, which include claims, runs and skips
+            return true; // the node wrote one of the lines that will be shown
     if (due && node_id_equal(&due->key.target, node))
         return true;
     if (!job || !job->row)
@@ -387,8 +389,8 @@ static void reply_lines(struct api *api, struct answer *answer, const struct his
     }
 }
 
-// Finds the occurrence of the requested run id, which distinguishes occurrences with the same due time.
-// Returns NULL if there is none.
+// Finds the history entry that contains the run whose id the client gave. An id is unambiguous even if
+// several entries have the same due time. Returns NULL if there is none.
 static const struct history_item *find_named(const struct answer *answer)
 {
     const struct history_item *due =
@@ -398,8 +400,9 @@ static const struct history_item *find_named(const struct answer *answer)
     return due;
 }
 
-// Selects the occurrence to explain: an exact match, else the range containing the time, else the first
-// within the given second or minute. If no time was given, selects the newest past one.
+// Selects the history entry that `katydid why` explains. It prefers an entry at exactly the requested time,
+// then an entry for a series of skipped due times that includes it, then the first entry within the requested
+// second or minute. If no time was given, selects the newest entry in the past.
 static const struct history_item *choose_due(const struct api *api, const struct answer *answer)
 {
     const struct history_item *range = NULL, *closest = NULL; // `closest` is the earliest approximate match

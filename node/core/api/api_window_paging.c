@@ -51,8 +51,8 @@ void api_window_done(struct api *api, struct answer *answer)
         query_page(api, answer, history_page_new(page->since_ms, page->until_ms, limit));
         return;
     }
-    // If one millisecond has more records than even the raised limit, the page is marked as truncated and the
-    // next page skips the rest.
+    // If a single millisecond has more records than the largest page can hold, mark the page as truncated.
+    // The next page then skips the remaining records of that millisecond.
     answer->is_truncated = history_page_is_crowded(page);
     answer->at_ms = history_page_cutoff_ms(page) - answer->is_truncated;
     answer->next_ms = answer->at_ms >= page->since_ms ? answer->at_ms : 0;
@@ -108,8 +108,8 @@ static int by_stamp(const void *element, const void *key)
     return (stamp > other) - (stamp < other);
 }
 
-// Inserts an entry in stamp order. Keeps the oldest `limit` entries, plus one that marks the start of the
-// next page.
+// Adds an event-log entry to the page being built, in timestamp order. Keeps the oldest `limit` entries, plus
+// one that marks the start of the next page.
 void api_event_log_row(struct answer *answer, const struct event_log_entry *entry)
 {
     size_t at;

@@ -59,7 +59,8 @@ static void add_line(struct problems *problems, struct control_problem finding, 
 
 static void add_problem(struct found *found, struct control_problem finding, struct reason reason)
 {
-    // The hash key need not be secret: a forced collision only lowers the N in "and N more"
+    // The hash is used only to count the problems that are not listed, so its key need not be secret: a
+    // collision merely lowers that count
     static const uint8_t key[16];
     struct problems *problems = found->problems;
     for (size_t i = 0; i < problems->count; i++)
@@ -217,7 +218,8 @@ static void find_dead(const struct api *api, struct found *found)
     }
 }
 
-// Returns the fault that another node reports about itself, or REASON_NONE. Its own `status` has the details.
+// Returns the fault that another node announces about itself, or REASON_NONE. Running `katydid status` on
+// that node shows the details.
 static enum reason_code degradation_of(const struct members_node *node)
 {
     if (node->storage)
@@ -288,7 +290,8 @@ static bool has_next_step(const char *problem)
     return false;
 }
 
-// Reports jobs that cannot run. A problem that another node reported is marked, because it may be forged.
+// Reports jobs that cannot run. If the information comes from another node, the message says so, because this
+// node cannot verify it.
 static void find_job_problems(const struct api *api, uint64_t since_ms, struct found *found)
 {
     for (size_t i = 0; i < api->jobs->count; i++) {

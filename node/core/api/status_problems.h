@@ -24,7 +24,7 @@ struct problems {
     size_t count;
 };
 
-// Collects all current problems. Results reported by other owners count only if they were received at or
+// Collects all current problems. Job results that other nodes reported count only if they were received at or
 // after the monotonic time `since_ms`.
 void problems_find(const struct api *api, uint64_t since_ms, struct problems *ret);
 

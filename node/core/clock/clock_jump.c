@@ -39,7 +39,8 @@ static uint32_t measure_error_ms(const struct ingest *ingest)
 }
 
 // Updates the clock error estimate that this node announces to its peers. A lower estimate is adopted only
-// after CLOCK_BETTER_MS, because measurements fluctuate and every peer must verify each new announcement.
+// after it has held for CLOCK_BETTER_MS. Measurements fluctuate, and each new announcement costs every peer a
+// signature check.
 static void update_error(struct ingest *ingest)
 {
     struct clock *clock = &ingest->self->clock;
@@ -71,8 +72,8 @@ static bool is_too_early(const struct ingest *ingest, char *reason, size_t size)
 {
     const struct clock *clock = &ingest->self->clock;
     bool is_before_build = clock->system_ms < clock->built_ms;
-    // A clock that was far behind the last time stored on disk is still wrong when it later reaches that
-    // time, so keep distrusting it.
+    // If the clock was found to be far behind the last time stored on disk, keep distrusting it even after it
+    // has ticked past that time, because it is still off by the same amount.
     bool is_still_behind =
         clock->is_distrusted && !clock->follows_peers && clock->correction_ms > CLOCK_FAR_MS;
     bool is_before_stored = is_still_behind || clock->system_ms < MAX_OF(clock->stored_ms, clock->certain_ms);
@@ -157,8 +158,8 @@ static void set_correction(struct ingest *ingest, int64_t correction_ms)
 }
 
 // Returns the median offset of the peers' clocks from ours. With an even number of peers there are two middle
-// values. If our clock is distrusted and far off, the one closer to our corrected time is chosen, because
-// that time continues from the last time stored on disk.
+// values. If our clock is distrusted and far from both, we use the value closer to the correction that we
+// already apply, because that correction is based on the last time stored on disk.
 static struct gossip_clock peer_clocks(const struct ingest *ingest)
 {
     const struct clock *clock = &ingest->self->clock;
@@ -167,8 +168,8 @@ static struct gossip_clock peer_clocks(const struct ingest *ingest)
     return is_lost ? gossip_clock(ingest->fleet->gossip, true, clock->correction_ms) : others;
 }
 
-// Returns true while startup waits for the job table to match a peer's. With a stale table, this node might
-// start catch-up runs of a job that was paused in the meantime.
+// Returns true if this node is starting up and should wait until its job table matches a peer's. With a stale
+// table, it might make up missed runs of a job that was paused in the meantime.
 static bool awaits_table(const struct ingest *ingest, const struct gossip_clock *others)
 {
     const struct clock *clock = &ingest->self->clock;
@@ -183,7 +184,8 @@ static bool has_enough_peers(const struct ingest *ingest, const struct gossip_cl
         return false;
     struct node_id other;
     bool is_alone = !fleet_list(ingest->fleet, UINT64_MAX, &other, 1);
-    // If this clock and the peer's disagree, wait longer: the peer may yet report that it is synchronized.
+    // If our clock is far from the peers' clocks, keep waiting, because a peer may yet report that its clock
+    // is synchronized, which would show which side is right.
     bool is_far = llabs(gossip_clock(ingest->fleet->gossip, true, 0).offset_ms) > CLOCK_FAR_MS;
     bool has_all =
         fleet_is_settled(ingest->fleet) && !others->unmeasured_count && (!is_far || others->offset_ms);
@@ -199,8 +201,8 @@ static void end_peer_wait(struct ingest *ingest)
         schedule_job(ingest->schedule, ingest->jobs->items[i]);
 }
 
-// Returns the offset to add to a distrusted clock when no peer is reachable. Keeps the current offset if
-// there is one, and otherwise moves the clock forward to the latest time stored on disk.
+// Returns the offset to add to our distrusted clock when no peer is reachable. Keeps the current offset if
+// there is one, and otherwise returns an offset that advances the clock to the latest time stored on disk.
 static int64_t correction_alone_ms(const struct ingest *ingest)
 {
     const struct clock *clock = &ingest->self->clock;
@@ -246,8 +248,8 @@ static void undo(struct ingest *ingest, const char *job, int64_t after_ms)
     outbox_write(&ingest->self->outbox, &write);
 }
 
-// Deletes stored records dated in the future, once the clock is confirmed. They were never applied in memory,
-// so no restart is needed.
+// Deletes stored records dated in the future, once our clock is known to be right. These records were never
+// loaded into memory, so the process need not restart.
 static void undo_future(struct ingest *ingest)
 {
     struct clock *clock = &ingest->self->clock;
@@ -272,7 +274,8 @@ void clock_evaluate(struct ingest *ingest)
     clock->apart_ms = gossip_clock(ingest->fleet->gossip, true, 0).offset_ms;
     clock->peer_count = others.peer_count;
     evaluate(ingest, &others);
-    if (clock->was_checked) // track the highest time used; before the first clock check, no job has used it
+    // Track the highest time that scheduling has used, which begins after the first clock check
+    if (clock->was_checked)
         clock->reached_ms = MAX_OF(clock->reached_ms, ingest->self->wall_ms);
     advance_age(ingest);
     undo_future(ingest);
@@ -297,7 +300,8 @@ void clock_tick(struct ingest *ingest)
 void clock_begin(struct ingest *ingest)
 {
     struct clock *clock = &ingest->self->clock;
-    // Start from the last stored time, in case there are no jobs to give a later one
+    // Find the latest time on disk. Begin with the saved clock reading, and raise it below if a job's records
+    // are later.
     clock->written_ms = clock->aging_stored_ms;
     clock->certain_ms = MAX_OF(clock->aging_stored_ms - CLOCK_BACK_MS, 0);
     for (size_t i = 0; i < ingest->jobs->count; i++) {
@@ -313,10 +317,10 @@ void clock_begin(struct ingest *ingest)
     clock->set_ms = clock->aged_ms = ingest->self->now_ms;
 }
 
-// Returns true if the job has runs assigned for due times after `back_ms`. Checking the triggers' positions
-// is not enough, because an earlier version of the schedule may have left such runs. Runs in progress on this
-// node are ignored, because the runner reports them again after their records are deleted
-// (scheduler/run_events.c).
+// Returns true if runs of the job have been assigned to nodes for due times after `back_ms`. The runs are
+// examined directly, because they may come from an earlier version of the schedule that the current triggers
+// know nothing about. Runs in progress on this node are ignored, because the runner reports them again after
+// their records are deleted (scheduler/run_events.c).
 static bool has_claims_ahead(const struct ingest *ingest, const struct attempt_table *table, int64_t back_ms)
 {
     for (size_t i = table->count; i > 0 && table->items[i - 1].key.due_ms > back_ms; i--)
@@ -360,10 +364,10 @@ void clock_handle_jump(struct ingest *ingest)
         jobs_on_time_jump(ingest);
 }
 
-// Returns the time up to which the trigger had been processed before the clock jump. If that is unknown,
-// returns a time early enough for the restarted process to work it out from the history on disk. That time is
-// also before the first due time that the jump caused to be skipped, because the current time may be wrong
-// too.
+// Returns the time from which a trigger should resume after the clock jumped back. Normally this is how far
+// the trigger had been processed when this process started. If that time is in the future too, returns an
+// earlier time, so that the restarted process can rebuild its position from the history on disk. The result
+// is then also before the first due time that the wrong clock caused to be skipped.
 static int64_t certain_ms(const struct ingest *ingest, const struct trigger_state *state)
 {
     int64_t reload_ms = ingest->self->wall_ms - CLOCK_LOADED_MS;

@@ -18,9 +18,11 @@ void clock_advance(struct ingest *ingest, int64_t system_ms);
 void clock_kernel(struct ingest *ingest, const struct event_clock *kernel);
 // Decides whether the clock can be trusted; called each second and on new evidence
 void clock_evaluate(struct ingest *ingest);
-// Stops waiting for peers' clock readings when it is time; called after every event
+// Ends the wait for peers' clock readings once enough have arrived or the wait has timed out. Called after
+// every event.
 void clock_tick(struct ingest *ingest);
-// Reacts to a time jump before any run starts: reschedules the jobs, or marks this process for a restart.
+// Reacts to a jump of the wall clock by rescheduling the jobs, or by marking this process for a restart if
+// time went far back. Must be called before any run is started.
 void clock_handle_jump(struct ingest *ingest);
 // After a large backward jump, deletes future-dated records and restarts this process
 void clock_end(struct ingest *ingest);

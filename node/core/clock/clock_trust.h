@@ -53,20 +53,21 @@ enum {
     // jumping.
     CLOCK_PROVEN_MS = 1800 * 1000,
     CLOCK_SURE_MS = 600 * 1000,
-    CLOCK_LOADED_MS = 5400 * 1000, // minimum span of recent history that a new process loads
+    CLOCK_LOADED_MS = 5400 * 1000, // a restarted process loads at least this much recent run history
     CLOCK_BACK_MS = 1800 * 1000,
     // Runs are assigned at most this far ahead of their due time, including clock skew
     CLOCK_AHEAD_MS = 120 * 1000,
-    // Without time sync, clock_aging_ms(), the time used for expiry, advances at most this many times faster
-    // than real time
+    // If the clock is not synchronized, the time used to expire old data (clock_aging_ms()) follows a forward
+    // jump only gradually: it advances at most this many times faster than real time.
     CLOCK_AGING_SPEED = 24,
-    CLOCK_AGING_MS = 6 * 3600 * 1000, // interval for saving clock_aging_ms(), the time used for expiry
+    // Interval for saving the time used to expire old data, clock_aging_ms()
+    CLOCK_AGING_MS = 6 * 3600 * 1000,
     CLOCK_QUERY_MS = 6000,
     CLOCK_TABLE_MS = 2000, // at startup, wait at most this long for our job table to match a peer's
-    CLOCK_REPLY_COUNT = 3, // a query of the peers' clocks may end after this many replies
+    CLOCK_REPLY_COUNT = 3, // stop waiting for the peers' clock readings once this many have replied
     // The offset applied to a wrong clock is updated when it is off by more than this
     CLOCK_CORRECT_MS = 1000,
-    CLOCK_BETTER_MS = 10000, // a lower error estimate is adopted after holding for this long
+    CLOCK_BETTER_MS = 10000, // a lower estimate of the clock error is adopted after it has held for this long
     CLOCK_ERROR_UNKNOWN = 0,
 };
 
@@ -79,18 +80,18 @@ struct clock {
     int64_t built_ms;        // build time of this program, or 0 if unknown
     int64_t stored_ms;       // latest persisted time from a stable or synchronized clock
     int64_t written_ms;      // latest time mentioned in local records at startup
-    int64_t certain_ms;      // lower bound for a correct clock: written_ms minus a safety margin
+    int64_t certain_ms;      // a correct clock cannot be earlier than this: written_ms minus a safety margin
     int64_t vouched_ms;      // clock reading when an operator ran `clock trust`, or 0 if never
     uint64_t vouched_ticket; // sequence number of the disk write that stores vouched_ms
     bool is_synchronised;    // the kernel reports that the clock is synchronized
     uint32_t kernel_error_ms;
     uint32_t error_ms;  // see clock_error_ms
-    uint64_t better_ms; // monotonic time at which a lower error estimate is adopted
+    uint64_t better_ms; // monotonic time at which a lower estimate of the clock error is adopted
     bool is_distrusted;
     char reason[160];      // packed reason (proto/reason/reason.h) why the clock is not trusted, or ""
     int64_t offset_ms;     // fleet median minus our clock
     int64_t apart_ms;      // median of the other nodes' clocks minus our clock
-    size_t peer_count;     // number of peers in the median, or 0 if none was measured
+    size_t peer_count;     // number of peers whose clocks were compared with ours, or 0 if none
     bool has_future;       // the disk may contain records for future times
     int64_t system_ms;     // the uncorrected system clock
     int64_t correction_ms; // added to the system clock to get self.wall_ms
@@ -98,12 +99,13 @@ struct clock {
     bool was_set;       // the clock was stepped while this process ran
     uint64_t set_ms;    // monotonic time of the last step, or of the process start
     int64_t reached_ms; // highest wall time that this process has used
-    // The time used for expiry (see clock_aging_ms()) and its value on disk; 0 if unknown
+    // The time used to expire old data (see clock_aging_ms()), and its last value saved to disk; 0 if unknown
     int64_t aging_ms, aging_stored_ms;
     uint64_t aged_ms; // monotonic time at which aging_ms was last updated
     // Wall time minus monotonic time when jobs were last scheduled, or 0; used to detect jumps
     int64_t followed_ms;
-    bool must_restart;       // time has gone back permanently, so this process must restart
+    // The clock was set back for good, so this process must restart to discard future times
+    bool must_restart;
     bool is_restarting;      // the restart has been requested
     uint64_t query_until_ms; // monotonic deadline for querying the peers' clocks, or 0 if not querying
     bool was_checked;        // the first round of clock queries has finished
@@ -112,8 +114,8 @@ struct clock {
     int64_t step_ms; // size of a clock step that has not been logged yet
 };
 
-// How far in the future a peer's timestamp may be: runs are claimed 2 s early, and clocks may differ by 1
-// min.
+// How far in the future a peer's timestamp may be. Runs are assigned to nodes 2 s before they are due, and
+// clocks may differ by 1 min.
 enum { CLOCK_HORIZON_MS = 62000 };
 
 void clock_load(struct self *self, const char *key, struct bytes value); // restores a "clock/..." meta row
@@ -122,7 +124,8 @@ void clock_load(struct self *self, const char *key, struct bytes value); // rest
 uint64_t clock_store(struct self *self, const char *key, int64_t value_ms);
 
 bool clock_is_trusted(const struct self *self);
-bool clock_is_known(const struct self *self); // true if our clock is trusted, or corrected from the peers'
+// True if our clock is trusted, or has been corrected to match the peers' clocks
+bool clock_is_known(const struct self *self);
 // Returns true while peers are being queried to confirm the clock, after startup or a clock step.
 bool clock_is_in_doubt(const struct self *self);
 // Returns true if the clock is trusted but far from all peers, so that it is unclear which side is right.
@@ -133,8 +136,8 @@ uint32_t clock_error_ms(const struct self *self);
 
 // Returns the latest plausible timestamp for a record from a peer.
 int64_t clock_horizon_ms(const struct self *self);
-// Returns the time to use for expiry and pruning. It lags behind forward jumps, so that a briefly wrong clock
-// deletes nothing.
+// Returns the time to use when deciding whether stored data has expired. It follows a forward jump of the
+// clock only gradually, so that a briefly wrong clock does not cause data to be deleted.
 int64_t clock_aging_ms(const struct self *self);
 
 #endif

@@ -75,7 +75,8 @@ void clone_on_signed(struct core *core, struct bytes envelope)
 static bool is_older(const struct core *core, const struct member_alive *other)
 {
     const struct clone *clone = &core->fleet.clone;
-    // Estimate how long this process had been active when the other one signed its record.
+    // Estimate how long this process had been running as the node when its clone signed `other`. The clone
+    // signed it between our last announcement and now, so use the midpoint.
     uint64_t own_ms = (clone->refuted_ms + core->self.now_ms) / 2 - clone->active_ms;
     bool is_tie = own_ms < other->active_ms + CLONE_TIE_MS && other->active_ms < own_ms + CLONE_TIE_MS;
     if (is_tie || clone->round_count > CLONE_ROUNDS_MAX)
@@ -106,7 +107,8 @@ static void become_passive(struct core *core, const struct member_alive *other)
     // Contact the original node immediately, to report this clone and its runs
     clone->probe_ms = core->self.now_ms;
     address_print(&clone->address, address);
-    // Persist the passive state, or a restarted clone would run due jobs before it hears from the original.
+    // Store on disk that this process is an inactive clone. Otherwise it would run jobs after a restart,
+    // before it hears from the original node.
     outbox_write_meta(&core->self.outbox, CLONE_META, bytes_of_text(address));
     outbox_notice(&core->self.outbox, EFFECT_ERROR,
                   "this node is a clone of %s, which is running at %s; it stays passive and runs no jobs",
@@ -114,7 +116,8 @@ static void become_passive(struct core *core, const struct member_alive *other)
     event_log_add(&core->self, NULL, NULL, REASON_LOG_CLONE_PASSIVE, address);
     takeover_drop_all(&core->takeovers);
     links_drop_all(core);
-    // Compare histories afresh, because the original may lack records that only this disk has
+    // Compare our run history with the original node's from scratch, because it may lack records that only
+    // this disk has
     anti_entropy_forget(&core->ledger);
     fleet_dirty(&core->fleet);
 }
@@ -142,7 +145,7 @@ static void record_clone(struct core *core, const struct member_alive *copy)
     if (!is_new)
         return;
     fleet_renew(&core->fleet);
-    // Reassert ownership of our jobs, because the clone may have let other nodes take them over
+    // Repeat the takeover of our jobs, because the clone may have let other nodes take them in our name
     takeover_repeat_all(&core->takeovers);
 }
 
@@ -176,7 +179,8 @@ void clone_on_record(struct core *core, struct bytes bytes)
     else if (envelope_parse(bytes, &envelope) == 0 && envelope.kind == ENVELOPE_LEAVE &&
              member_leave_decode(envelope.body, &arena, &leave) == 0 &&
              leave.generation >= core->self.announced)
-        // Override the leave record: its signer has stopped, but this process is running
+        // A clone announced that this node left the fleet. Override that, because this process is still
+        // running.
         refute(core, leave.generation);
 }
 
@@ -195,8 +199,8 @@ static bool handle_poll(struct core *core, const struct member_alive *other, boo
     }
     if (core->fleet.clone.is_passive) {
         core->fleet.clone.seen_ms = core->self.now_ms;
-        // The reply proves that the original node received the records that we sent before asking, so stop
-        // trying to replicate them.
+        // We are the inactive clone. This reply proves that the original node received the records that we
+        // sent before our check, so stop trying to replicate them.
         replication_deinit(&core->ledger.replication);
     } else if (is_question) {
         record_clone(core, other);
@@ -206,9 +210,9 @@ static bool handle_poll(struct core *core, const struct member_alive *other, boo
     return is_question;
 }
 
-// Handles a message from another process that claims to be this node. If the sender's alive record is older
-// than ours, replies with ours so that the sender can contest it. If we are the inactive clone, only updates
-// the stored address of the active node.
+// Handles a message from another process that has our key and says that it is the active node. If its
+// announcement is older than ours, we reply with ours, so that both processes can work out which one stays
+// active. If we are already the inactive clone, we only update the stored address of the active node.
 static bool handle_claim(struct core *core, const struct member_alive *other, struct bytes envelope)
 {
     struct clone *clone = &core->fleet.clone;

@@ -30,16 +30,18 @@
 struct address;
 struct core;
 
-// Restores the state of an inactive clone from the stored CLONE_META value
+// At startup, restores the fact that this process is an inactive copy of another node. `value` is the stored
+// CLONE_META entry.
 void clone_load(struct core *core, struct bytes value);
 void clone_tick(struct core *core); // called once per second
 
-// Called with each alive record (the node's announcement of itself) that this process signs. If the record
-// overrides a clone's, it is also sent to a few peers over TCP, because two processes with the same key break
-// each other's UDP sessions.
+// Called whenever this process signs an alive record, the node's announcement of itself. If the record
+// overrides one from a clone (another process with our key), it is also sent to a few peers over TCP. UDP is
+// not reliable then, because two processes with the same key break each other's sessions.
 void clone_on_signed(struct core *core, struct bytes envelope);
-// Handles a record with this node's key that this process did not sign: an alive record at least as new as
-// its own, or a leave record.
+// Handles a record that was signed with this node's key but not by this process, which suggests that the node
+// was cloned. The record either announces the node and is at least as new as our own announcement, or says
+// that the node has left.
 void clone_on_record(struct core *core, struct bytes envelope);
 // Handles a discovery broadcast that has this node's key but comes from another address. It may be from a
 // clone, or be an echo of our own broadcast.

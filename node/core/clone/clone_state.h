@@ -14,25 +14,28 @@ enum {
     CLONE_OFFLINE_MS = 10 * 60 * 1000,    // a clone takes over after the original is silent for this long
     // If the uptimes of two clones differ by less than this, their instance ids decide which stays active
     CLONE_TIE_MS = 5000,
-    // After this many rounds of two clones overriding each other, their instance ids decide
+    // Two processes with the same key keep overriding each other's announcements. After this many rounds,
+    // their random instance ids decide which stays active.
     CLONE_ROUNDS_MAX = 4,
     // Number of peers that are told directly when this node overrides a clone's announcement
     CLONE_NOTIFY_COUNT = 3,
 };
 
-#define CLONE_META "aside" // meta key for the original's address; absent unless this is a passive clone
+// Database key under which an inactive clone stores the original node's address; absent on other nodes
+#define CLONE_META "aside"
 
 struct clone {
-    uint64_t active_ms; // time since which this process has acted as the node
+    // Monotonic time since which this process has been the active holder of the node's key
+    uint64_t active_ms;
     // Time at which this process last overrode the announcement of another process with its key
     uint64_t refuted_ms;
     bool is_unsent;    // true if our announcement that overrides a clone's has not been sent yet
-    uint8_t other[16]; // instance id of the other process last heard from
+    uint8_t other[16]; // random id of the last process that was seen using this node's key
     unsigned round_count;
     bool is_passive;
-    struct address address; // address of the other process: the original or the passive clone
-    uint64_t seen_ms;       // time at which the other process was last heard from, or 0 if none
-    uint64_t probe_ms;      // time of the next attempt to contact the other process
+    struct address address; // address of the other process that has this node's key
+    uint64_t seen_ms;       // time at which the other process with our key was last heard from, or 0 if never
+    uint64_t probe_ms;      // time of the next attempt to contact the other process with our key
 };
 
 #endif

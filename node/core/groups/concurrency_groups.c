@@ -86,8 +86,9 @@ static bool is_same_array(const void *a, size_t a_count, const void *b, size_t b
     return a_count == b_count && (!a_count || memcmp(a, b, a_count * size) == 0);
 }
 
-// Updates the permit tables after a membership change. If another node is now the owner of a group, our table
-// for it is closed here, so that it is always closed before we reply to the new owner.
+// Updates the concurrency groups after a membership change. If another node now owns a group that we owned,
+// we discard our permit table for it. This must happen before we reply to the new owner, so that two nodes
+// never grant permits at once.
 static void view_changed(struct groups *groups)
 {
     for (size_t i = groups->count; i-- > 0;) {
@@ -150,8 +151,8 @@ static int compare_table(const void *element, const void *group)
     return strcmp((*table)->group, group);
 }
 
-// Returns true if the list has a waiting request for a job that belongs to the group according to our job
-// table.
+// Returns true if a node's permit list requests a permit for a job that really belongs to the concurrency
+// group, according to our job table.
 static bool is_wanted(const struct groups *groups, const struct permit_list *list)
 {
     const struct jobs *jobs = groups->permits.jobs;
@@ -168,8 +169,8 @@ static bool is_wanted(const struct groups *groups, const struct permit_list *lis
     return false;
 }
 
-// Returns the group's permit table, opening one if this node is the owner and a run is waiting; otherwise
-// NULL.
+// Returns this node's table of permits for the concurrency group. If there is none, creates it if this node
+// owns the group and a run is waiting for a permit; otherwise returns NULL.
 static struct permit_table *find_table(struct groups *groups, const struct permit_list *list)
 {
     struct self *self = groups->net->self;
@@ -187,8 +188,8 @@ static struct permit_table *find_table(struct groups *groups, const struct permi
     return table;
 }
 
-// Closes a link that was opened only for a query. A node can keep a few dozen links but may query thousands
-// of peers.
+// Closes a connection that was opened only to ask a peer which permits it holds. A node can keep a few dozen
+// connections open, but may have to ask thousands of peers.
 static void close_query_link(struct groups *groups, struct permit_table_row *row)
 {
     struct link *link = links_find_node(groups->net, &row->node);
@@ -262,8 +263,8 @@ static void send_to_member(struct groups *groups, const struct permit_table *tab
     }
 }
 
-// Grants the permits that are available, and sends each affected node its row of the table. This node's own
-// row is handled last, because handling it modifies the table.
+// Runs on a concurrency group's owner. Grants the permits that are available, and tells each affected node
+// the state of its requests. Our own requests are handled last, because handling them modifies the table.
 static void process_table(struct groups *groups, struct permit_table *table)
 {
     struct permit_table_row *own = permit_table_find(table, &groups->net->self->id);
@@ -301,7 +302,8 @@ static void send_to_owners(struct groups *groups, uint64_t now_ms)
             continue;
         }
         const struct node_id *first = find_owner(&groups->view, group->name);
-        // If the group has no owner, send the list to this node, which ignores it.
+        // If no node can own the concurrency group, address the permit list to ourselves, where it is
+        // ignored.
         const struct node_id owner = first ? *first : groups->net->self->id;
         if (!node_id_equal(&owner, &group->owner))
             group->silent_ms = 0;

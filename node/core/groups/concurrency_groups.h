@@ -21,11 +21,15 @@
 #include "proto/peer/message.h"
 
 enum {
-    GROUPS_VIEW_MS = 1000, // maximum age of the cached list of member nodes, which can change with time alone
-    GROUPS_OPEN_MAX = 16,  // maximum unanswered queries per permit table; each may need its own connection
-    // If this node has more links than this, a link opened only for a query is closed after the reply
+    // The cached list of nodes is rebuilt at least this often, because it can change without any event
+    GROUPS_VIEW_MS = 1000,
+    // Maximum unanswered queries to other nodes per concurrency group; each may need its own connection
+    GROUPS_OPEN_MAX = 16,
+    // If this node has more connections than this, one that was opened only to ask a peer for its permits is
+    // closed after the reply
     GROUPS_LINK_COUNT = 32,
-    GROUPS_IDLE_MS = 25 * 3600 * 1000, // lifetime of an empty permit table; long enough for daily jobs
+    // How long a group's owner keeps its permit table while it is empty; long enough for daily jobs
+    GROUPS_IDLE_MS = 25 * 3600 * 1000,
 };
 
 struct groups_view {
@@ -33,7 +37,8 @@ struct groups_view {
     size_t member_count, member_capacity;
     struct rendezvous_node *owners; // owned; the members that are eligible to own a group
     size_t owner_count, owner_capacity;
-    // The cached view is valid until one of the two counters changes or the time until_ms passes
+    // The cached node lists are valid until the membership counter or the node directory's counter changes,
+    // or until the time until_ms
     uint64_t change_count, directory_generation, until_ms;
 };
 
@@ -48,15 +53,17 @@ struct groups {
 
 void groups_init(struct groups *groups, struct net *net, struct jobs *jobs);
 void groups_deinit(struct groups *groups);
-void groups_forget(struct groups *groups); // drops all permit tables, which are stale after being offline
+// Forgets who holds permits in the groups that we own; call after being offline
+void groups_forget(struct groups *groups);
 
-// Returns the group's owner in this node's view, or NULL if none. The pointer is valid until the view
-// changes.
+// Returns the node that grants the concurrency group's permits according to our membership list, or NULL if
+// there is none. The pointer is valid until that list changes.
 const struct node_id *groups_find_owner(struct groups *groups, const char *group);
 // Handles a permit message from a peer. Returns false if the message is malformed.
 bool groups_received(struct groups *groups, const struct node_id *from, enum message_type type,
                      struct bytes body);
-// Processes the permit tables and sends the permit lists that are due; call before starting queued runs
+// Grants permits in the concurrency groups that this node owns, and sends this node's own permit requests.
+// Call it before starting queued runs.
 void groups_tick(struct groups *groups);
 uint64_t groups_deadline_ms(const struct groups *groups);
 

@@ -193,9 +193,9 @@ static void apply_item(struct permits *permits, struct permit *permit, const str
     queue_open_gate(&permits->jobs->queue, permit->gate.entry, now_ms);
 }
 
-// Fills `out` with the permits that are not granted yet and were in the last list sent to the owner, and
-// returns their number. Only the first LIMIT_PERMIT_COUNT_MAX permits are examined; any others wait for a
-// later reply.
+// Fills `out` with this node's permit requests that are still waiting and were included in its last message
+// to the concurrency group's owner. Returns their number. Only the first LIMIT_PERMIT_COUNT_MAX permits are
+// examined; the others are handled after a later reply from the owner.
 static size_t collect_listed(const struct permits_group *group, struct permit *out[LIMIT_PERMIT_COUNT_MAX])
 {
     struct permit *permit = tree_find_first(&group->permits);

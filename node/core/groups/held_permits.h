@@ -19,8 +19,10 @@
 struct job;
 
 enum {
-    PERMITS_RETRY_MS = 1000, // resend interval for an unconfirmed list with waiting requests
-    // Resend interval for all other permit lists, in case the group's owner lost its permit table
+    // Interval for resending our permit requests until the concurrency group's owner confirms them
+    PERMITS_RETRY_MS = 1000,
+    // Interval for resending our list of permits when no request awaits confirmation, in case the concurrency
+    // group's owner has lost it
     PERMITS_REPEAT_MS = 5000,
     PERMITS_SILENT_MS = 3000,
 };
@@ -31,10 +33,11 @@ struct permit {
     struct permits_group *group;
     uint64_t id, scope;
     int64_t due_ms;
-    // Serial numbers of the first and last consecutive lists sent to the owner with this permit, or 0 if none
+    // This node sends its permits to the group's owner in numbered lists. These are the numbers of the first
+    // and last list in the unbroken series that included this permit, or 0 if none did.
     uint64_t first_serial, last_serial;
     uint64_t waited_ms; // time spent waiting for the grant
-    char *holder;       // owned; name of the job last reported as a holder, or NULL
+    char *holder; // owned; name of a job that holds one of the group's permits, as last reported, or NULL
     // The group's concurrency limit, and the number of permit holders that its owner last reported
     uint16_t limit, held_count;
     uint8_t priority;
@@ -46,11 +49,12 @@ struct permits_group {
     char name[NAME_JOB_SIZE]; // "namespace/name"
     struct tree permits;      // owned
     size_t waiting_count;
-    uint64_t serial;        // serial number of the last list sent
-    uint64_t send_ms;       // time at which the next list is due
-    uint64_t silent_ms;     // start of the current wait for a reply from the owner, or 0 if not waiting
-    struct node_id owner;   // recipient of the last list
-    struct node_id awaited; // node whose missing reply blocks the group, or zero if none
+    uint64_t serial;      // serial number of the last permit list sent to the group's owner
+    uint64_t send_ms;     // time at which the permit list must next be sent to the group's owner
+    uint64_t silent_ms;   // start of the current wait for a reply from the owner, or 0 if not waiting
+    struct node_id owner; // recipient of the last list
+    // Node that the group's owner must hear from before it grants permits, or zero if none
+    struct node_id awaited;
 };
 
 struct permits {
@@ -58,7 +62,7 @@ struct permits {
     struct permits_group **groups; // owned, sorted by name
     size_t count, capacity;
     uint64_t serial;  // last serial number assigned to a permit or a list
-    uint64_t send_ms; // earliest time at which any group's list is due
+    uint64_t send_ms; // earliest time at which a permit list must be sent for any group
 };
 
 void permits_deinit(struct permits *permits);
@@ -71,8 +75,9 @@ const char *permits_group_name(const struct permit *permit); // without the name
 bool permits_is_unanswered(const struct permits_group *group, uint64_t now_ms);
 void permits_sweep(struct permits *permits); // releases the permits whose queue entries were removed
 
-// Builds the group's next list, as the reply to `query` or unsolicited if that is 0. Removes the group if
-// it has no permits left. Free the list with permit_list_deinit().
+// Builds the list of permits that this node holds or wants in a concurrency group, to be sent to the group's
+// owner. `query` is the id of the query being answered, or 0 if there is none. Forgets the group if no
+// permits are left. Free the list with permit_list_deinit().
 struct permit_list permits_list(struct permits *permits, const char *name, uint64_t query);
 void permits_receive(struct permits *permits, const struct permit_list *list); // applies the owner's reply
 

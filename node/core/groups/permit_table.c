@@ -37,8 +37,9 @@ void permit_table_set_members(struct permit_table *table, const struct node_id *
 
 // --- lists from nodes ---
 
-// Replaces a row's entries with `list`. A granted permit stays granted while it is listed, because the node
-// may not have received the grant yet.
+// Replaces the permits recorded for one node with those in the `list` that it sent. A permit that we have
+// granted stays granted even if the list still shows it as requested, because the node may not have received
+// the grant yet.
 static void replace_entries(struct permit_table_row *row, const struct permit_list *list, uint64_t now_ms)
 {
     struct permit_table_entry *entries = list->count ? base_alloc(list->count, sizeof *entries) : NULL;
@@ -60,9 +61,10 @@ static void replace_entries(struct permit_table_row *row, const struct permit_li
     row->serial = list->serial;
 }
 
-// Stores a permit list that a node sent. A list from another process (generation) of that node is accepted
-// only as the reply to our query. Generation numbers alone do not show which process is newer, because a disk
-// may have been restored from a backup.
+// Stores the list of permits that a node holds or wants. If the list comes from a different agent process on
+// that node than the previous one, it is accepted only as the reply to our query. The processes' start
+// counters (generations) do not show which is newer, because the node's disk may have been restored from a
+// backup.
 void permit_table_receive(struct permit_table_row *row, const struct permit_list *list, uint64_t now_ms)
 {
     bool is_answer = row->query && list->challenge == row->query;
@@ -96,7 +98,7 @@ static bool has_waiting(const struct permit_table *table)
 {
     for (size_t i = 0; i < table->count; i++) {
         if (table->rows[i].is_suspect)
-            // We do not have this node's current list, so assume that it contains a waiting request
+            // We do not have this node's current list of permits, so assume that it is waiting for one
             return true;
         for (size_t k = 0; k < table->rows[i].count; k++)
             if (!table->rows[i].entries[k].item.is_held)
@@ -105,8 +107,9 @@ static bool has_waiting(const struct permit_table *table)
     return false;
 }
 
-// Returns when to query the node next, or UINT64_MAX for never. `surveyed` is the stage whose nodes are being
-// queried in this round, or PERMIT_TABLE_SYNCED if no round is in progress.
+// Returns when to next ask a node which permits it holds, or UINT64_MAX for never. A new table queries all
+// nodes in two rounds. `surveyed` is the stage of the nodes that the current round queries, or
+// PERMIT_TABLE_SYNCED if no round is in progress.
 static uint64_t query_time_ms(const struct permit_table_row *row, enum permit_table_stage surveyed)
 {
     if (row->stage != PERMIT_TABLE_SYNCED && row->stage != surveyed)
@@ -115,8 +118,8 @@ static uint64_t query_time_ms(const struct permit_table_row *row, enum permit_ta
         return row->queried_ms + PERMIT_TABLE_RETRY_MS;
     if (row->stage != PERMIT_TABLE_SYNCED || row->is_suspect)
         return 0;
-    // A node that has entries in the table is queried again after a period of silence, because the message in
-    // which it released those entries may have been lost.
+    // If a node holds or awaits permits and has been silent for a while, query it again, because a message
+    // that released its permits may have been lost.
     return row->count ? row->received_ms + PERMIT_TABLE_SILENT_MS : UINT64_MAX;
 }
 
@@ -168,7 +171,8 @@ int permit_table_compare(const struct permit_list_item *a, const struct permit_l
     return strcmp(a->job, b->job);
 }
 
-// Sorts by scope, then service order. Ties are broken by node id, then by position in the node's list.
+// Orders permit requests by scope (the set of nodes that share one limit), then in the order in which they
+// should be granted. Ties are broken by node id, then by position in the node's list.
 static int compare_places(const void *left, const void *right)
 {
     const struct place *a = left, *b = right;
@@ -189,7 +193,8 @@ static uint64_t gathered_ms(const struct place *places, size_t count)
     return at_ms;
 }
 
-// Grants permits within one scope. `places` must be sorted in service order.
+// Grants permits to the requests in `places`, which all share one concurrency limit. They must be sorted in
+// the order in which they should be granted.
 static void grant_scope(const struct place *places, size_t count, bool may_grant)
 {
     size_t held_count = 0, limit = SIZE_MAX;

@@ -22,31 +22,36 @@
 #include "proto/peer/permit_list_message.h"
 
 enum {
-    PERMIT_TABLE_GATHER_MS = 200,  // delay before granting, to collect simultaneous requests from other nodes
-    PERMIT_TABLE_RETRY_MS = 1000,  // retry interval for an unanswered query
-    PERMIT_TABLE_SILENT_MS = 7000, // a node with entries in the table is queried after this much silence
+    // Delay before granting a permit, to collect simultaneous requests from other nodes
+    PERMIT_TABLE_GATHER_MS = 200,
+    PERMIT_TABLE_RETRY_MS = 1000, // retry interval for an unanswered query
+    // A node that holds or awaits permits is queried if it has been silent for this long
+    PERMIT_TABLE_SILENT_MS = 7000,
 };
 
 enum permit_table_stage { PERMIT_TABLE_NEW, PERMIT_TABLE_YIELDED, PERMIT_TABLE_SYNCED };
 
 struct permit_table_entry {
-    struct permit_list_item item; // item.is_held is also set once the permit is granted
-    uint64_t since_ms;            // time at which the entry was added to this table
-    uint16_t held_count;          // for a waiting entry: number of permits held in its scope
-    // For a waiting entry: another entry that holds one of the permits that it waits for. The pointer is
-    // valid from permit_table_decide() until the table next changes.
+    // The request as the node sent it, except that is_held is also set when we grant the permit
+    struct permit_list_item item;
+    uint64_t since_ms;   // time at which the entry was added to this table
+    uint16_t held_count; // for a waiting request: number of held permits that count against the same limit
+    // For a waiting request: one of the permit holders that it is waiting for. The pointer is valid from
+    // permit_table_decide() until the table next changes.
     const struct permit_table_entry *holder;
 };
 
 struct permit_table_row {
     struct node_id node; // must be the first member, for sorted_by_node()
     enum permit_table_stage stage;
-    // A permit list arrived from another process (generation) of this node, so the node must be queried again
+    // True if a permit list came from a different agent process on this node than before, as after a restart.
+    // The node must then be queried again.
     bool is_suspect;
-    bool must_send;   // the row must be sent to the node
+    bool must_send;   // the node must be told the current state of its permit requests
     bool opened_link; // set by the caller: a link was opened only to query this node
     uint8_t tries;    // number of times the current query was repeated
-    // The sender's process generation and the serial number of its latest permit list; 0 if none was received
+    // The start counter of the agent that sent the latest permit list, and the serial number of that list;
+    // both 0 if no list was received
     uint64_t generation, serial;
     uint64_t query; // id of the outstanding query, or 0 if none
     uint64_t queried_ms, received_ms;
@@ -72,13 +77,15 @@ void permit_table_set_members(struct permit_table *table, const struct node_id *
 struct permit_table_row *permit_table_find(const struct permit_table *table, const struct node_id *node);
 void permit_table_receive(struct permit_table_row *row, const struct permit_list *list, uint64_t now_ms);
 
-// Starts the queries that are due, up to `open_max` outstanding, and grants permits where possible. Marks the
-// rows that must be sent. Returns the time of the next call, unless a list arrives earlier.
+// Runs on a concurrency group's owner. Starts the due queries that ask nodes for their permits, with at most
+// `open_max` unanswered at a time, and grants permits where possible. Sets must_send in the row of each node
+// that needs a message. Returns when to call it again; also call it whenever a permit list arrives.
 uint64_t permit_table_decide(struct permit_table *table, size_t open_max, uint64_t now_ms);
 // Returns the row of a node that the table must still hear from before it grants any permit, or NULL if there
 // is none.
 const struct permit_table_row *permit_table_find_awaited(const struct permit_table *table);
-// Builds the list to send to a node. Call right after permit_table_decide(); free with permit_list_deinit().
+// Builds the message that tells a node which of its permit requests are granted. Call it right after
+// permit_table_decide(), and free the result with permit_list_deinit().
 struct permit_list permit_table_reply(const struct permit_table *table, const struct permit_table_row *row);
 
 // Orders permit requests. Returns < 0 if `a` is served first, or 0 for a tie that the caller must break.

@@ -13,8 +13,8 @@
 
 #include <string.h>
 
-// Returns true if the beacon needs a reply. A live member at its known address needs none unless it is
-// isolated.
+// Returns true if this node should reply to a discovery beacon. No reply is needed if the sender is a live
+// member at its known address, unless the beacon says that the sender can reach no peer.
 static bool needs_reply(const struct core *core, const struct beacon *beacon, const struct address *from)
 {
     struct address address;
@@ -22,8 +22,9 @@ static bool needs_reply(const struct core *core, const struct beacon *beacon, co
            !fleet_address(&core->fleet, &beacon->sender, &address) || !address_equal(&address, from);
 }
 
-// Sends a rate-limited beacon to a node missing from the directory, so that the node connects and introduces
-// itself. The node may have joined while this one was offline.
+// Replies with our own discovery beacon to a sender that is not in our node directory, so that the sender
+// connects and proves its membership. It may have joined the fleet while this node was offline. Replies are
+// rate-limited.
 static void call_back(struct core *core, const struct address *from)
 {
     struct discovery *discovery = &core->net.discovery;

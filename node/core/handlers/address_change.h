@@ -7,9 +7,10 @@
 struct address;
 struct core;
 
-// Handles a discovery beacon; drops it if it cannot be decrypted. A known sender gets a session request,
-// which authenticates it and gives it this node's address. An unknown sender gets a beacon in return. A
-// beacon with this node's own key comes from a clone or is an echo (clone_detection.h).
+// Handles a discovery beacon, the datagram with which a node announces its address. A beacon that cannot be
+// decrypted is dropped. If the sender is known, this node replies with a session request, which authenticates
+// the sender and tells it our address. An unknown sender gets a beacon in return. A beacon with this
+// node's own key comes from a clone or is an echo of our own (clone_detection.h).
 void discovery_on_beacon(struct core *core, const struct address *from, struct bytes packet);
 // Handles a change of this node's addresses: closes all links if an old address is gone, and announces the
 // new addresses.

@@ -15,7 +15,7 @@
 enum { EXPELLED_PROOF_BYTES_MAX = 48 * 1024 };
 
 struct proof {
-    // The records of the proof; this array is filled backwards, starting at its last element
+    // The records that prove the expulsion. The array is filled backwards, starting at its last element.
     struct bytes items[MESSAGE_LIST_MAX];
     size_t count, bytes;
 };
@@ -28,8 +28,8 @@ static void add_record(struct proof *proof, struct bytes record)
     proof->bytes += record.size + 4;
 }
 
-// Encodes the node's expulsion records and the newest authority log entries, in case the node does not know
-// the signing operator yet.
+// Builds the proof of expulsion that is sent to an expelled node. Besides the expulsion records it contains
+// the newest authority log entries, because that node may not know the operator who signed them yet.
 static struct buffer build_proof(const struct core *core, const struct directory_node *node)
 {
     struct proof proof = {0};

@@ -64,7 +64,8 @@ static void maintain_job(struct core *core, struct job *job)
         jobs_update(&core->ingest, row);
 }
 
-// Processes the next batch of this round's jobs. Thousands of jobs in one step would delay all other events.
+// Runs periodic maintenance on the next batch of jobs. The jobs are split into batches because handling
+// thousands in one step of the event loop would delay all other events.
 static void maintain_jobs(struct core *core)
 {
     size_t left = MIN_OF(core->round.left_count, core->jobs.count);

@@ -4,8 +4,9 @@
 
 struct core;
 
-// Called in every step. Starts a round of maintenance once per second and prunes the job table once per
-// minute. Between rounds it continues, in bounded batches, the work that did not fit into earlier steps.
+// Runs periodic maintenance; called in every step of the event loop. Starts a round of maintenance once per
+// second and prunes the job table once per minute. A round that is too large for one step is continued in
+// batches in the following steps.
 void housekeeping_tick(struct core *core);
 
 #endif

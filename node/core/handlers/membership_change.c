@@ -71,7 +71,7 @@ static void update_digests(struct core *core)
 void fleet_advance(struct core *core, uint64_t gap_ms)
 {
     struct fleet *fleet = &core->fleet;
-    // A node that was expelled, or is the inactive copy of a cloned node, does not gossip. If it becomes
+    // This node does not gossip while it is expelled or is the inactive copy of a cloned node. If it becomes
     // active again, it behaves as if it had been offline.
     if (fleet->gossip && !fleet_is_out(&core->fleet))
         gossip_advance(fleet->gossip, core->self.now_ms, core->self.clock.system_ms, gap_ms);
@@ -190,7 +190,8 @@ static void member_changed(struct core *core, const struct node_id *id)
         return;
     peer->was_counted = is_counted;
     if (core->self.storage == EVENT_STORAGE_FULL)
-        // A node with a full disk accepts work only if it is alone, so announce our state again
+        // If our disk is full, we accept jobs only while we have no live peer. That may just have changed, so
+        // announce our state again.
         fleet_renew(&core->fleet);
     anti_entropy_changed(&core->ledger, id);
     if (is_counted) {

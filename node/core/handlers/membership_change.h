@@ -1,8 +1,9 @@
 // membership_change.h - drives the gossip module and reacts to membership changes.
 //
-// Gossip output is processed at the start and end of every step. When a node returns, owned jobs are taken
-// over again, since that node may hold newer promises. When a node joins, leaves or restarts, anti-entropy
-// runs with it (replication/anti_entropy.h). Ownership is recomputed whenever it may have changed
+// Gossip output is processed at the start and end of every step of the event loop. When a peer comes back
+// online, this node repeats the takeover of every job that it owns, since the peer may have acknowledged a
+// newer owner. When a peer joins, leaves or restarts, this node compares records with it
+// (replication/anti_entropy.h). Job owners are recomputed whenever they may have changed
 // (ownership/owner_update.h).
 #ifndef NODE_CORE_HANDLERS_MEMBERSHIP_CHANGE_H
 #define NODE_CORE_HANDLERS_MEMBERSHIP_CHANGE_H

@@ -101,8 +101,9 @@ static void detour_arrived(struct core *core, const struct node_id *via, const s
         peer_input_bytes(core, link->id, detour->bytes);
 }
 
-// Delivers relayed bytes to a local link, or forwards them one hop to a live member. Returns false if the
-// message is malformed or the relay is itself an endpoint.
+// Handles data of a link that is relayed through a third node. If this node is the destination, the data goes
+// to the local end of the link; otherwise it is forwarded to the destination, which must be a live member.
+// Returns false if the message is malformed or names the relay as its source or destination.
 static bool handle_detour(struct core *core, const struct node_id *from, struct bytes body)
 {
     struct message_detour detour;
@@ -275,8 +276,9 @@ static void finish_open(struct core *core, struct link *link)
         replication_connected(&core->ledger, &link->node);
 }
 
-// Builds the payload of handshake message 3: this node's id and the records that prove its membership,
-// inviters first. If the invitation chain is too long, its start is left out, as every node knows it.
+// Builds the payload of the third handshake message: this node's id and the chain of records that proves its
+// membership (who invited whom), oldest first. If the chain is too long, its oldest records are left out, as
+// every node has them.
 static struct buffer build_hello(struct core *core, const struct link *link)
 {
     CLEANUP(record_queue_deinit) struct record_queue proof = {0};
@@ -300,8 +302,9 @@ static struct buffer build_hello(struct core *core, const struct link *link)
     return payload;
 }
 
-// Returns the node if `key` is its registered datagram key, otherwise NULL. The lookup is by id, so a node
-// that registers another node's key can neither impersonate nor displace it.
+// Looks up a node by id, and returns it only if `key` is the datagram key that it registered; otherwise
+// returns NULL. Looking up by key instead would let a node impersonate another by registering a copy of its
+// key.
 static const struct directory_node *find_with_key(const struct core *core, const struct node_id *id,
                                                   const struct public_key *key)
 {
@@ -359,7 +362,8 @@ static bool receive_message(struct core *core, struct link *link, uint8_t type, 
         return link->requests.size <= PEER_INPUT_WAITING_SIZE_MAX;
     }
     if (type == MESSAGE_DETOUR && links_is_detour(link))
-        // A relayed link must not carry another one, as that could re-enter a link that is being processed
+        // Refuse a relayed link nested inside another: handling it could re-enter the code for a link that is
+        // still being processed
         return false;
     return route_message(core, &link->node, type, body);
 }

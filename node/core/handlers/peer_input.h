@@ -31,7 +31,8 @@ void peer_input_datagram(struct core *core, const struct address *from, struct b
 void peer_input_opened(struct core *core, uint64_t id, const struct address *peer, bool accepted);
 // Handles bytes received on a direct or relayed link. The link may be freed by this call.
 void peer_input_bytes(struct core *core, uint64_t id, struct bytes data);
-// Serves queued requests that no longer have to wait. Called in every step.
+// Handles the peers' requests that were queued while their link was congested and can now be answered. Called
+// in every step of the event loop.
 void peer_input_serve(struct core *core);
 
 #endif

@@ -24,17 +24,18 @@
 #include "proto/peer/message.h"
 #include "proto/record/signed_envelope.h"
 
-// Returns true for record kinds that the runner needs at once. Other nodes' membership proofs are sent only
-// along with their records (runner_feed_node).
+// Returns true if records of this kind must be forwarded to the runner process as soon as they arrive.
+// Another node's proof of membership need not be: runner_feed_node() sends it when the runner has to verify a
+// record from that node.
 static bool concerns_runner(uint8_t kind)
 {
     return kind == ENVELOPE_AUTHORITY || kind == ENVELOPE_NODE || kind == ENVELOPE_DEFINITION ||
            kind == ENVELOPE_PAUSE || kind == ENVELOPE_DELETE || kind == ENVELOPE_RUN_REQUEST;
 }
 
-// Returns true if the record need not be sent to the runner now, because the runner can request it later.
-// This applies to a job's first definition: thousands may arrive together, and there is no older version that
-// an attacker could substitute.
+// Returns true for the very first definition of a job, which is not forwarded to the runner until the runner
+// asks for it. Thousands of new jobs may arrive together. The delay is safe because there is no older
+// definition that an attacker could pass off as current.
 static bool is_fetched_on_demand(const struct ingest *ingest, const struct envelope *envelope,
                                  const struct record_id *id)
 {
@@ -43,10 +44,10 @@ static bool is_fetched_on_demand(const struct ingest *ingest, const struct envel
     return record && record->incarnation == 1 && record->version == 1;
 }
 
-// Queues the record for writing to disk, and returns the ticket that identifies the write. On a full disk,
-// definitions, run requests and events from a peer may be dropped, since that peer still has them. A record
-// from a local client is already in effect, so it is written to the reserved disk space;
-// api/api_put_records.c refuses any further client records.
+// Queues the record for writing to disk, and returns the ticket that identifies the write. If the disk is
+// full, definitions, run requests and events from a peer may be dropped, since that peer still has them. A
+// record from a local client has already taken effect and must be kept, so it is written to the reserved disk
+// space. Further records from clients are then refused (api/api_put_records.c).
 static uint64_t store_record(struct ingest *ingest, const struct envelope *envelope,
                              enum ingest_origin origin, const struct ingest_result *result)
 {
@@ -105,15 +106,17 @@ static int add_authority(struct ingest *ingest, const struct envelope *envelope,
     return 0;
 }
 
-// Deletes a purged node's ledger records. Runs before the purge record is stored, so that a power loss in
-// between causes the purge to be repeated.
+// If the record says that an expelled node's history is to be purged, deletes the ledger records signed by
+// that node. Call this before storing the record itself, so that a power loss in between causes the purge to
+// be repeated.
 static void apply_purge(struct ingest *ingest, const struct record_id *id)
 {
     const struct directory_record *record = directory_find_record(&ingest->self->directory, id);
     if (!record || record->kind != ENVELOPE_NODE)
         return;
-    // Check the node's current state rather than this record. After a label change, the signer of an earlier
-    // purge record may have gained authority over the node.
+    // Ask the directory whether the node is purged, rather than looking at this record alone. A record that
+    // only changes the node's labels can bring the node into the scope of an operator who ordered a purge
+    // earlier.
     const struct directory_node *node = directory_find(&ingest->self->directory, &record->subject);
     if (!node || !node->is_purged)
         return;
@@ -225,8 +228,8 @@ int ingest_record(struct ingest *ingest, struct bytes bytes, enum ingest_origin 
     if (concerns_runner(envelope.kind) && !is_fetched_on_demand(ingest, &envelope, &ret_result->id))
         runner_feed_bytes(ingest->self, bytes);
     if (envelope.kind == ENVELOPE_AUTHORITY)
-        // Send the runner the jobs' pause and deletion records again. Revoking a key may have invalidated the
-        // records that had overridden them.
+        // Send the runner the jobs' pause and deletion records again. If a key was revoked, a resume or a new
+        // definition signed with it is now void, so an earlier pause or deletion may be in force again.
         runner_feed_stops(ingest->self);
     return 0;
 }
@@ -343,9 +346,9 @@ void ingest_peer_introduction(struct ingest *ingest, struct bytes payload)
         }
 }
 
-// Ingests a list of records from a peer. New records are gossiped onward only once this node's table has been
-// in sync with a peer's. Otherwise 100 nodes starting together would resend the whole directory a dozen
-// times.
+// Ingests a list of records from a peer. New records are gossiped to other nodes only after this node has
+// caught up with a peer for the first time. Otherwise 100 nodes starting together would resend the whole node
+// directory a dozen times.
 bool ingest_peer_list(struct ingest *ingest, const struct node_id *from, struct bytes body)
 {
     bool should_gossip = gossip_was_equal(ingest->fleet->gossip, GOSSIP_TABLE), has_new = false;

@@ -29,12 +29,12 @@ struct ingest {
     size_t query_count, query_capacity;
 };
 
-// Ingests one record. Returns 0 if it is new and accepted; otherwise an ingest_outcome, with the reason in
-// *ret_result.
+// Verifies, stores and applies one signed record. Returns 0 if the record is new and accepted; otherwise an
+// ingest_outcome, with the reason in *ret_result.
 int ingest_record(struct ingest *ingest, struct bytes envelope, enum ingest_origin origin,
                   struct ingest_result *ret_result);
-// Applies table changes to jobs and run requests, and deletes dropped records from disk. Call after a batch
-// of records.
+// Updates the in-memory jobs and run requests to match the job table, and deletes from disk the records that
+// the table has dropped. Call after ingesting a batch of records.
 void ingest_apply_changes(struct ingest *ingest);
 // Retries records that were waiting for a missing dependency (transport/table_sync.h), then calls
 // ingest_apply_changes.
@@ -43,7 +43,7 @@ void ingest_retry(struct ingest *ingest);
 // Ingests one record from a peer, for the authority log, the node directory or the job table, and gossips it
 // if it is new.
 void ingest_peer_record(struct ingest *ingest, const struct node_id *from, struct bytes envelope);
-// Ingests a list of records from a peer, such as a reply or a repair. Returns false if it is malformed.
+// Verifies, stores and applies a list of signed records from a peer. Returns false if the list is malformed.
 bool ingest_peer_list(struct ingest *ingest, const struct node_id *from, struct bytes body);
 // Ingests the membership proof that an unknown peer presents in its handshake.
 void ingest_peer_introduction(struct ingest *ingest, struct bytes payload);

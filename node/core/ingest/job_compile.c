@@ -114,9 +114,10 @@ static int64_t own_join_ms(const struct ingest *ingest, const struct job *job)
     return joined_ms > ingest->self->wall_ms + CLOCK_AHEAD_MS ? 0 : MIN_OF(joined_ms, ingest->self->wall_ms);
 }
 
-// Recreates the job's trigger states for a new schedule, with each cursor at the schedule's start time. While
-// the database is loading, a start time in the future cannot be verified, so the cursors start at 0 and the
-// stored cursors advance them.
+// Recreates the job's trigger states for a new schedule. Each trigger's cursor (the time up to which its due
+// times are handled) is set to the schedule's start. The exception is a start in the future while the
+// database is loading, when the clock cannot be trusted: the cursors then start at 0 and are advanced by the
+// values stored on disk.
 static void reset_triggers(const struct ingest *ingest, struct job *job, const struct definition *definition)
 {
     int64_t decided_ms =
@@ -132,8 +133,9 @@ static void reset_triggers(const struct ingest *ingest, struct job *job, const s
     }
 }
 
-// Returns true if the definition limits its number of runs (`count`) but has no calendar trigger. Events have
-// no fleet-wide order, so the nodes could not agree on the count.
+// Returns true if the definition limits its number of runs (`count`) but has no calendar trigger. Such a
+// limit cannot be enforced: nodes see events in different orders, so they would disagree on which runs are
+// within it.
 static bool cannot_be_counted(const struct definition *definition)
 {
     return definition->due_count && !due_count_calendars(definition);
@@ -211,8 +213,8 @@ static void update_dependencies(struct ingest *ingest, struct job *job, const st
     health_set_channel(ingest->sources, job, definition && due_count_kind(definition, DEFINITION_ALERT));
 }
 
-// Drops ownership if the job switches between per-node and single-owner, since the ownership state of one is
-// invalid for the other.
+// If the new definition switches the job between running on every node and having a single owner, gives up
+// this node's ownership and its unstarted attempts. Ownership acquired in one mode is not valid in the other.
 static void update_spread(struct ingest *ingest, struct job *job, const struct definition *definition)
 {
     if (!job->row || job->spec.is_per_node == (definition->spread == DEFINITION_SPREAD_ALL))
@@ -261,7 +263,7 @@ static void apply_definition(struct ingest *ingest, struct job *job, struct tabl
         job->spec.since = effective_since(ingest, definition->since);
         reset_triggers(ingest, job, definition);
     }
-    // A denied job is compiled again, because the reason for denying it may no longer apply
+    // A job that was not allowed to run is compiled again, because the reason may no longer apply
     if (is_new || job->spec.is_denied)
         compile_all(ingest, job);
     check_runnable(ingest, job);

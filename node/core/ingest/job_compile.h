@@ -1,8 +1,8 @@
 // job_compile.h - keeps the in-memory jobs in step with the job table, the time zones and the clock.
 //
-// Turns a definition into a schedulable job: compiles its triggers, records any problem that prevents it from
-// running, and passes the due times of its previous schedule to the modules that settle them
-// (retired_schedules.h, scheduler/suspension_skips.h).
+// This module turns a definition into a schedulable job. It compiles the triggers and records any problem
+// that prevents the job from running. If the schedule has changed, the old schedule's remaining due times are
+// passed to the modules that record an outcome for them (retired_schedules.h, scheduler/suspension_skips.h).
 #ifndef NODE_CORE_INGEST_JOB_COMPILE_H
 #define NODE_CORE_INGEST_JOB_COMPILE_H
 
@@ -11,16 +11,18 @@ struct ingest;
 struct job;
 struct table_job;
 
-// Creates, rebuilds or retires the job to match its table row. Must be the first call after the row changes.
+// Creates, rebuilds or removes the in-memory job to match its row in the job table. After a row changes, call
+// this before anything else uses the job.
 void jobs_update(struct ingest *ingest, struct table_job *row);
-// Rechecks whether the signer's grant has expired, which can happen without any new record. Called
-// periodically.
+// Rechecks whether the operator who signed the job is still authorized. Called periodically, because the
+// operator's grant can expire without any new record arriving.
 void jobs_tick(struct ingest *ingest, struct job *job);
-// Reschedules all jobs after a time jump. A schedule dated far in the future starts now instead; this is
-// reverted if the local clock turns out to have been wrong.
+// Reschedules all jobs after the local clock has jumped. If a schedule's start time now lies far in the
+// future, the schedule starts now instead. That change is reverted if the local clock turns out to have been
+// wrong.
 void jobs_on_time_jump(struct ingest *ingest);
-// Handles FRAME_ZONE, which carries a zone file or the version of the zone database. Recompiles the jobs in
-// that zone and announces unknown zones to peers (state/time_zones.h).
+// Handles FRAME_ZONE, which carries a time zone file or the version of the time zone database. Recompiles the
+// jobs that use that time zone, and tells peers which time zones this node lacks (state/time_zones.h).
 void jobs_on_zone(struct ingest *ingest, const struct frame *frame);
 
 #endif

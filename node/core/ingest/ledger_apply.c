@@ -28,8 +28,9 @@
 
 #include <string.h>
 
-// Returns true if this node tracks the occurrence: only its own for a per-node job, and all for other jobs.
-// Occurrences of an earlier schedule may be of either kind.
+// Returns true if this node keeps the occurrence in memory. For a job that runs on every node, it keeps only
+// its own occurrences; for any other job, it keeps all. Both kinds are kept for an earlier schedule, since
+// the job may have been of the other kind then.
 static bool is_tracked(const struct ingest *ingest, const struct job *job,
                        const struct ledger_occurrence *subject, const struct node_id *signer)
 {
@@ -58,15 +59,16 @@ static bool is_self(const struct ingest *ingest, const struct node_id *id)
     return node_id_equal(id, &ingest->self->id);
 }
 
-// Returns true if the signer is a node in the directory and not expelled. It need not be the owner.
+// Returns true if the record's signer is in the node directory and not expelled. The signer need not be the
+// job's owner.
 static bool is_valid_signer(const struct ingest *ingest, const struct node_id *signer)
 {
     const struct directory_node *node = directory_find(&ingest->self->directory, signer);
     return node && !node->is_revoked;
 }
 
-// Returns true for an expelled node's record of a past due time. Most expelled nodes were merely replaced,
-// and their runs must not be repeated.
+// Returns true if an expelled node signed the row and its due time is in the past. Such rows are still
+// applied: most expelled nodes were simply replaced, and the runs that they made must not be repeated.
 static bool is_expelled_history(const struct ingest *ingest, const struct event_row *row)
 {
     const struct directory_node *node = directory_find(&ingest->self->directory, &row->signer);
@@ -96,8 +98,8 @@ static int64_t clamp_to_now(const struct ingest *ingest, int64_t due_ms)
     return ingest->self->is_ready ? MIN_OF(due_ms, ingest->self->wall_ms) : due_ms;
 }
 
-// Returns true if the claim names a real due time, as far as the schedule is known here. A block claim must
-// cover consecutive due times.
+// Returns true if the claim is for a time at which the job really is due, as far as this node knows the
+// schedule. A claim that covers several due times must cover consecutive ones.
 static bool is_due(const struct job *job, const struct ledger_claim *claim)
 {
     const struct ledger_occurrence *subject = &claim->occurrence;
@@ -110,7 +112,7 @@ static bool is_due(const struct job *job, const struct ledger_claim *claim)
            due_next(state->compiled, subject->due_ms - 1, &due_ms) && due_ms == subject->due_ms;
 }
 
-// Returns true if the claim was not written further ahead of its due time than an owner would write it.
+// Returns false if the claim was written longer before its due time than an honest owner would write it.
 // Without this check a node could claim due times far in advance, and have those claims accepted once it
 // became the owner.
 static bool is_in_time(const struct ledger_claim *claim)
@@ -130,8 +132,8 @@ static bool names_its_run(const struct ledger_claim *claim)
     return run_id_equal(&run, &claim->run);
 }
 
-// Validates a claim. The signer must use its own epoch, and may claim for another executor only one due time
-// at a time.
+// Returns true if the claim is valid. Among other things, its epoch must come from the signer's own takeover,
+// and a claim that assigns the run to another node must cover only a single due time.
 static bool is_valid_claim(const struct job *job, const struct ledger_claim *claim,
                            const struct node_id *signer)
 {
@@ -149,7 +151,7 @@ static bool reserve_quota(struct ingest *ingest, const struct job *job, const st
     quota += job->spec.fanout_kind ? 2 * SPREAD_COUNT_MAX : 0;
     if (!is_self(ingest, signer) && attempts_count_of(&job->attempts, signer) + count > quota)
         return false;
-    // The total is only increased here; it is recomputed exactly once per second
+    // This total is only ever increased here. A recount once per second accounts for removed attempts.
     ingest->jobs->attempt_rows += count;
     return true;
 }
@@ -166,9 +168,10 @@ static int64_t ahead_ms(const struct ingest *ingest, const struct node_id *id)
            (int64_t)clock_offset_uncertainty_ms(&node->clock, ingest->self->now_ms);
 }
 
-// Returns the latest due time for which `signer` may report an outcome. That is the current time, plus an
-// allowance for clock skew if the signer is the owner or is being queried in a takeover. This node's own
-// records get no allowance, because peers may send back records that it wrote while its clock was wrong.
+// Returns the latest due time for which this node accepts an outcome from `signer`. That is the current time,
+// plus an allowance for clock skew if the signer is the job's owner or a node that our takeover is querying.
+// This node's own records get no allowance, because peers may send back records that it wrote while its clock
+// was wrong.
 static int64_t outcome_limit_ms(const struct ingest *ingest, const struct job *job,
                                 const struct node_id *signer)
 {
@@ -179,7 +182,8 @@ static int64_t outcome_limit_ms(const struct ingest *ingest, const struct job *j
     return ingest->self->wall_ms + (is_queried ? ahead_ms(ingest, signer) : 0);
 }
 
-// Returns how many due times of the claim to accept. Only the owner may claim future due times.
+// Returns how many of the claim's due times to accept, counted from its first. Future due times are accepted
+// only if the signer is the job's owner.
 static uint32_t claimed_count(const struct ingest *ingest, const struct job *job,
                               const struct ledger_claim *claim, const struct node_id *signer)
 {
@@ -198,15 +202,16 @@ static uint32_t claimed_count(const struct ingest *ingest, const struct job *job
 static bool follows_cursor(const struct job *job, const struct trigger_state *state, int64_t first_ms)
 {
     int64_t next_ms;
-    // The trigger has no compiled calendar; if its time zone is missing, it may have due times in between
+    // Without a compiled calendar the next due time is unknown. If the cause is a missing time zone, assume
+    // that there are other due times between the cursor and `first_ms`.
     if (!state->compiled)
         return state->end_period_ms || !job->spec.zone_tag;
     return !due_next(state->compiled, state->cursor.decided_ms, &next_ms) || next_ms >= first_ms;
 }
 
-// Returns true if the signer's record implies that all earlier due times have been claimed or skipped too.
-// That holds for the owner's records of past due times, and for this node's own records during loading. Any
-// other record moves the cursor only if it is for the very next due time.
+// Returns true if a record from `signer` proves that all earlier due times of the trigger were claimed or
+// skipped too. This is assumed for the owner's records of past due times, and for this node's own records
+// while they are loaded from disk. Any other record says nothing about earlier due times.
 static bool covers_earlier(const struct ingest *ingest, const struct job *job, const struct node_id *signer,
                            int64_t decided_ms)
 {
@@ -233,8 +238,9 @@ static struct trigger_state *trigger_of(struct job *job, const struct ledger_occ
                : NULL;
 }
 
-// Advances the trigger's cursor if the record is for the next due time after it, or if the record implies
-// that all earlier due times were handled (`covers_all`). On the job's owner, records never move the cursor.
+// Advances the trigger's cursor, the time up to which all due times are handled, to account for a ledger
+// record. The cursor moves only if no due time is passed over: the record must be for the very next due time,
+// or imply that all earlier ones were handled (`covers_all`). Does nothing if this node owns the job.
 static void raise_cursor(const struct ingest *ingest, struct job *job,
                          const struct ledger_occurrence *subject, int64_t decided_ms, bool covers_all)
 {
@@ -246,8 +252,8 @@ static void raise_cursor(const struct ingest *ingest, struct job *job,
         cursor_merge(&state->cursor, decided_ms);
 }
 
-// Clamps stored timestamps to now if a record is dated far ahead, since start times and retry delays are
-// computed from them.
+// If a record is dated far in the future, lowers the timestamps kept for it to the current time. Start times
+// and retry delays are computed from them, and would otherwise lie far in the future too.
 static void correct_times(const struct ingest *ingest, struct job *job, int64_t written_ms)
 {
     if (written_ms > ingest->self->wall_ms + CLOCK_FAR_MS && clock_is_known(ingest->self))
@@ -264,9 +270,9 @@ static void apply_claim(struct ingest *ingest, struct job *job, const struct eve
         return;
     if (ingest->self->is_ready && job->ownership.role == OWNER_STATE_OWNER)
         owner_recheck_later(ingest->jobs, job);
-    // Decide whether the claim implies that all earlier due times were handled. Do so before recording its
-    // epoch, because a claim does not make its signer the owner. The epoch must match the owner's too, as the
-    // claim may date from before the signer became the owner.
+    // Decide whether the claim implies that all earlier due times were handled, which is true only of the
+    // owner's claims. Decide this before noting the claim's epoch, which could make its signer look like the
+    // owner. The epochs must match too, as the claim may date from before the signer became the owner.
     bool covers_all = !is_long_after(row) && is_in_time(&claim) &&
                       covers_earlier(ingest, job, &row->signer, row_last_due_ms(row)) &&
                       (is_own || ledger_epoch_compare(&claim.epoch, &job->ownership.promised) == 0);
@@ -283,8 +289,8 @@ static void apply_result(struct ingest *ingest, struct job *job, const struct ev
 {
     const struct ledger_result *result = &row->is.result;
     const struct attempts_key key = attempts_key_of(&result->occurrence, result->occurrence.due_ms);
-    // Ignore a clone's result (clone/clone_detection.h) for a run that is still going here. A clone reports
-    // the runs that it inherited as lost.
+    // Ignore a result signed with our own key while that run is still in progress here. It comes from a clone
+    // of this node (clone/clone_detection.h), which reports the runs in its copy of our database as lost.
     if (ingest->self->is_ready && is_self(ingest, &row->signer) && runs_has(ingest->runs, &result->run))
         return;
     bool is_owned =
@@ -297,8 +303,8 @@ static void apply_result(struct ingest *ingest, struct job *job, const struct ev
         return;
     ledger_writer_apply_result(job, result, &row->signer);
     correct_times(ingest, job, ledger_result_ended_ms(result, 0));
-    // A result never implies that earlier due times were handled. After a disk failure, a runner may report a
-    // run although the claims before it were lost.
+    // Pass false, because a result does not prove that earlier due times were handled. After a disk failure,
+    // a node may report a run although its claims for earlier due times were lost.
     raise_cursor(ingest, job, &result->occurrence, clamp_to_now(ingest, row_last_due_ms(row)), false);
     if (is_owned)
         schedule_run_ended(ingest->schedule, job, &key);
@@ -319,8 +325,9 @@ static void apply_skip(struct ingest *ingest, struct job *job, const struct even
     raise_cursor(ingest, job, subject, skip->last_due_ms, covers_all);
 }
 
-// Returns true if the cursor was written by the current owner in its current epoch. For old cursors the epoch
-// is not checked, since their due times have records of their own.
+// Returns true if the cursor record was written by the job's current owner in its current epoch. The epoch is
+// not checked if the cursor lies far in the past, since the due times before it have records of their own by
+// now.
 static bool is_from_owner(const struct ingest *ingest, const struct job *job, const struct event_row *row)
 {
     return node_id_equal(&row->signer, &job->ownership.promised.node) &&
@@ -328,9 +335,10 @@ static bool is_from_owner(const struct ingest *ingest, const struct job *job, co
             row->is.cursor.decided_ms < ingest->self->wall_ms - LEDGER_APPLY_OLD_CURSOR_MS);
 }
 
-// Applies a cursor record. A cursor marks due times as handled without listing them, so it is trusted only if
-// it comes from this node's disk or from the job's owner. The owner's cursor is moved back by
-// CLOCK_HORIZON_MS, so that recent due times need records of their own.
+// Applies a cursor record, which says that all of a trigger's due times up to some time were handled. Since
+// it offers no evidence, it is trusted only if this node wrote it and is loading it from disk, or if it comes
+// from the job's owner. The owner's time is reduced by CLOCK_HORIZON_MS, so that a recent due time counts as
+// handled only once its own record arrives.
 static void apply_cursor(struct ingest *ingest, const struct event_row *row)
 {
     const struct ledger_cursor *cursor = &row->is.cursor;
@@ -351,8 +359,8 @@ static void apply_cursor(struct ingest *ingest, const struct event_row *row)
 void ledger_apply_row(struct ingest *ingest, const struct event_row *row)
 {
     ingest->self->clock.has_future |= !is_near(ingest, row_last_due_ms(row));
-    // This node's own records are trusted only when loaded from disk. Copies from peers may date from a clock
-    // jump that was undone.
+    // Treat a record as our own only if it is being loaded from our disk. A peer may send back a record that
+    // we wrote while our clock was wrong and have since withdrawn.
     bool is_from_disk = !ingest->self->is_ready && is_self(ingest, &row->signer);
     bool is_member = is_from_disk || is_valid_signer(ingest, &row->signer);
     if (!is_from_disk &&

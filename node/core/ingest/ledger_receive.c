@@ -61,8 +61,8 @@ static bool is_void(const struct batch *batch)
     return revocation && batch->at_ms > stamp_wall_ms(revocation->stamp);
 }
 
-// Returns true if the row's job is in the table. Allows a few newer incarnations, whose definitions may still
-// be in transit.
+// Returns true if the row's job is in the job table. The row may be up to 8 incarnations ahead of the table:
+// the job may have been deleted and recreated, with the new definition still on its way here.
 static bool is_job_known(const struct ingest *ingest, const struct event_row *row)
 {
     const uint64_t max_ahead = 8;
@@ -72,8 +72,8 @@ static bool is_job_known(const struct ingest *ingest, const struct event_row *ro
     return job && incarnation <= job->incarnation + max_ahead;
 }
 
-// Queues a clone's record for replication if the local disk has failed. The clone's disk will be erased, so
-// this node is now responsible for the record.
+// If our disk has failed and the record came from a clone of this node, queues the record to be sent to other
+// nodes. The clone's disk will be erased and ours cannot store the record, so it would otherwise be lost.
 static void replicate_for_clone(const struct batch *batch, const struct event_row *row)
 {
     const struct self *self = batch->ingest->self;
@@ -141,7 +141,8 @@ bool ledger_receive(struct ingest *ingest, const struct node_id *from, struct by
     bool is_well_formed = message_list_decode(body, &arena, &list) == 0;
     bool can_store = ingest->self->storage != EVENT_STORAGE_FAILED && has_capacity(ingest, from);
     if (!can_store)
-        // Send pending acknowledgements now, as no write will trigger them
+        // Nothing will be written, so no write completion will send the pending acknowledgements. Send them
+        // now.
         replication_settled(ingest->ledger);
     for (size_t i = 0; is_well_formed && i < list.count; i++) {
         struct batch batch = {.ingest = ingest, .from = from};

@@ -19,10 +19,12 @@ struct self;
 bool ledger_receive_read(struct self *self, struct bytes envelope,
                          void (*each)(void *context, const struct event_row *row), void *context);
 
-// Handles MESSAGE_STORE. Returns false if it is malformed.
+// Handles MESSAGE_STORE, in which a peer sends ledger records for this node to store. Returns false if the
+// message is malformed.
 bool ledger_receive(struct ingest *ingest, const struct node_id *from, struct bytes body);
-// Handles results that their executor has not written to disk yet (replication/provisional_results.h). They
-// are applied in memory but not stored. Returns false if the message is malformed.
+// Handles a message with run results that the sending node has not written to its disk yet
+// (replication/provisional_results.h). This node applies them in memory but does not store them. Returns
+// false if the message is malformed.
 bool ledger_receive_provisional(struct ingest *ingest, const struct node_id *from, struct bytes body);
 
 #endif

@@ -58,7 +58,8 @@ void retired_remove(struct retired_schedules *retired, struct retired_item *item
     SORTED_REMOVE(retired->items, retired->count, (size_t)(item - retired->items));
 }
 
-// Returns the time of the earliest record of a later incarnation, an upper bound for the end of this one.
+// Returns the time of the job's earliest record from an incarnation after `incarnation`. The given
+// incarnation must have ended by that time.
 static int64_t later_incarnation_ms(const struct table_job *row, uint64_t incarnation)
 {
     int64_t later_ms = INT64_MAX;
@@ -78,8 +79,8 @@ static int64_t last_end_ms(const struct table_job *row, uint64_t incarnation, bo
     return *ret_is_unknown ? later_incarnation_ms(row, incarnation) : end_ms;
 }
 
-// Advances the time up to which a trigger of the retired schedule is known to be handled. A time far past the
-// schedule's end comes from a clock jump and is ignored.
+// Advances the time up to which all due times of a trigger in a replaced or deleted schedule are known to be
+// claimed or skipped. A time far past the schedule's end comes from a clock jump and is ignored.
 static void raise_decided(struct retired_item *item, size_t trigger, int64_t decided_ms)
 {
     if (decided_ms - CLOCK_BACK_MS <= item->until_ms)
@@ -135,7 +136,8 @@ bool retired_has_definition(const struct ingest *ingest, const char *job, uint64
                           key->trigger == OCCURRENCE_RUN_REQUEST ? ANY_VERSION : key->schedule_version);
 }
 
-// Returns true if the row has a new schedule or was deleted, and the preceding definition is missing here.
+// Returns true if this node missed a version of the job: the job has a new schedule or was deleted, but the
+// definition that preceded the change is not in our job table.
 static bool has_gap(struct ingest *ingest, struct table_job *row, const struct job *job)
 {
     uint64_t version = row->active ? table_definition(&ingest->self->table, row)->schedule_version : 0;
@@ -148,8 +150,8 @@ static bool has_gap(struct ingest *ingest, struct table_job *row, const struct j
     return row->incarnation > back && !has_definition(row, row->incarnation - back, ANY_VERSION);
 }
 
-// Adds one item that stands for all earlier schedules of the job that this node never saw. Does nothing if
-// this node joined after the job's last change.
+// Adds a placeholder to the list of retired schedules that stands for all earlier schedules of the job that
+// this node never saw. Does nothing if this node joined the fleet after the job's last change.
 static void add_unknown(struct ingest *ingest, const struct table_job *row, const char *name)
 {
     const struct directory_node *self = directory_find(&ingest->self->directory, &ingest->self->id);
@@ -201,7 +203,8 @@ void retired_update(struct ingest *ingest, struct table_job *row, const struct j
             if (until_ms != INT64_MAX)
                 add_item(ingest, &item, job);
             until_ms = MIN_OF(until_ms, item.since_ms);
-            item.is_end_unknown = false; // earlier versions ended when their successor began
+            // The end of an older schedule is known: it is the start of the next one
+            item.is_end_unknown = false;
         }
     }
 }
@@ -213,17 +216,17 @@ bool retired_concerns(const struct ingest *ingest, const struct node_id *target)
     return node_id_is_zero(target) || node_id_equal(target, &ingest->self->id);
 }
 
-// Returns true if a record's `target` fits the retired schedule: this node for a per-node schedule, otherwise
-// zero (any node). A claim of one kind says nothing about due times of the other kind.
+// Returns true if a ledger record with this `target` belongs to the retired schedule. If the schedule ran on
+// every node, the target must be this node; otherwise it must be zero, which means any node.
 bool retired_matches_target(const struct ingest *ingest, const struct retired_item *item,
                             const struct node_id *target)
 {
     return retired_concerns(ingest, target) && node_id_is_zero(target) != item->is_per_node;
 }
 
-// Applies a cursor record to a retired schedule. This node's own cursors are always accepted, but a peer's
-// only if it marks the end of the schedule. Records of individual due times are ignored, as they prove
-// nothing about earlier ones.
+// Updates how far a replaced or deleted schedule has been handled, if `row` is a cursor record for it. This
+// node's own cursor records are always accepted, but a peer's only if it marks the end of the schedule.
+// Claims and results are ignored, as they prove nothing about earlier due times.
 void retired_apply_cursor(struct ingest *ingest, const struct event_row *row)
 {
     const struct ledger_cursor *cursor = &row->is.cursor;

@@ -95,9 +95,10 @@ static void rank_candidates(struct ingest *ingest, const struct item_view *view,
     owner_rank(ingest->jobs, &view->job, late, count, ret_rank);
 }
 
-// Returns true if this node should now record the missing outcomes of the retired schedule. The top-ranked
-// node goes first. The others follow after a delay, because that node may lack the old definition. A node
-// that has seen a claim without an outcome always proceeds.
+// Returns true if this node should now record the missing outcomes of a replaced or deleted schedule. The
+// node that ranks first for the job does so at once. Each lower-ranked node steps in after a delay, because
+// the nodes above it may lack the old definition. A node that has seen a claim without an outcome does not
+// wait.
 static bool is_responsible(struct ingest *ingest, const struct item_view *view)
 {
     struct owner_rank rank;
@@ -128,7 +129,8 @@ static bool is_done(const struct item_view *view)
         is_undecided_here |= is_undecided(view, i);
     }
     // If the job still exists, its owner records the outcome of unfinished claims
-    // (scheduler/failover_recovery.h). Only the claims that the owner never accepted are left to this module.
+    // (scheduler/failover_recovery.h). This module then handles only the claims that were rejected on
+    // arrival, which the owner does not track.
     return !view->item->has_claims && (is_closed || (!view->item->is_deleted && !is_undecided_here));
 }
 
@@ -196,9 +198,9 @@ static bool belongs_to(const struct retired_item *item, const struct history_ite
            hash_is_zero(&due->key.cause);
 }
 
-// Returns true for a range of due times that reaches so far ahead that its writer's clock must have jumped.
-// The writer will withdraw the whole range. If our own clock is the wrong one, a missed due time is merely
-// recorded twice.
+// Returns true if the history item covers several due times and ends so far in the future that its writer's
+// clock must have jumped. The writer will withdraw that record, so the caller ignores it. If our own clock is
+// the wrong one, the only harm is that a missed due time is recorded twice.
 static bool may_be_undone(const struct ingest *ingest, const struct retired_item *item,
                           const struct history_item *due)
 {
@@ -213,7 +215,8 @@ static bool is_usable(const struct ingest *ingest, const struct retired_item *it
            !may_be_undone(ingest, item, due);
 }
 
-// Advances the cursors over collected records that directly follow them. The history must be sorted.
+// Advances each trigger's cursor (the time up to which all due times are handled) over the records in the
+// query result, stopping at the first due time without a record. The history must be sorted.
 static void advance_cursors(struct ingest *ingest, const struct item_view *view, const struct answer *answer)
 {
     struct retired_item *item = view->item;
@@ -229,7 +232,8 @@ static void advance_cursors(struct ingest *ingest, const struct item_view *view,
     }
 }
 
-// Returns the time just before the first recorded due time after `after`, or the end of the schedule.
+// Returns the end of the gap without records that follows `after`: 1 ms before the next due time that has a
+// record, or the end of the schedule if there is none.
 static int64_t gap_end_ms(const struct ingest *ingest, const struct item_view *view,
                           const struct answer *answer, const struct attempts_key *after)
 {
@@ -276,8 +280,8 @@ static bool is_waiting(const struct ingest *ingest, const struct history_item *d
     return job && job->incarnation == due->incarnation && schedule_is_waiting(job, &due->key);
 }
 
-// Returns true if the claim is within its grace period. A claim time far in the future is ignored, or the
-// grace period would last until then.
+// Returns true if the claim is too recent to count as abandoned (RETIRED_GRACE_MS). If the claim is dated far
+// in the future, its age is counted from the due time instead.
 static bool is_fresh(const struct ingest *ingest, const struct history_item *due,
                      const struct history_run *run)
 {
@@ -375,8 +379,8 @@ static bool has_open_claims(const struct ingest *ingest, const struct retired_it
     return false;
 }
 
-// Writes one skip record for the next range of due times that were neither claimed nor skipped and share a
-// reason. Returns false if none remain.
+// Writes one skip record for the next consecutive due times that have no record yet and were missed for the
+// same reason. Returns false if no such due times remain.
 static bool settle_range(struct ingest *ingest, const struct item_view *view, const struct answer *answer,
                          size_t trigger)
 {
@@ -418,7 +422,8 @@ static void write_end(struct ingest *ingest, const struct item_view *view, size_
     ledger_writer_cursor(ingest->ledger, &cursor);
 }
 
-// Returns the last due time of the schedule that any node has reported, for any target.
+// Returns the retired schedule's latest due time that appears in any node's reply, whichever node it was to
+// run on.
 static int64_t last_reported_ms(const struct retired_item *item, const struct answer *answer)
 {
     int64_t last_ms = item->since_ms;

@@ -1,18 +1,20 @@
 // retired_schedules.h - retired schedules: makes sure that every due time of a replaced or deleted schedule
-// gets an outcome, even if its owner was dead.
+// gets an outcome, even if the job's owner was dead.
 //
-// A due time belongs to the schedule version with the latest stamp before it. When a job gets a new schedule
-// or is deleted, the old schedule ends at that stamp. A live owner will have claimed its due times in time.
-// Otherwise the first live node in the old definition's ranking queries its disk, then all nodes, to find how
-// far the old schedule was decided. It records the remaining due times as missed and closes abandoned claims.
-// A cursor at the very end of the schedule marks this work as done.
+// When a job gets a new schedule or is deleted, the old schedule ends at the timestamp of that change.
+// Earlier due times still belong to the old schedule, and a live owner will have claimed them in time.
+// Otherwise the live node that ranks first for the old definition cleans up. It queries its own disk, then
+// all nodes, to find out which due times were claimed or skipped. It records the others as missed, and
+// records an outcome for each abandoned claim. Finally it writes a cursor record for the very end of the
+// schedule, which marks the work as done.
 //
 // A node that was offline while a job was deleted or edited twice learns only of the last change
 // (crdt/table_job_merge.h). It assumes that the schedule it knew lasted as long as peers report due times for
 // it.
 //
 // Replaced definitions are not replicated. A node that finds one missing was offline or restored from a
-// backup, so it asks its peers once whether it has open claims under a schedule that it does not know.
+// backup, so it asks its peers once whether it left any claims without an outcome under a schedule that it
+// does not know.
 //
 // No run of a retired schedule is ever started; the runner would refuse it.
 #ifndef NODE_CORE_INGEST_RETIRED_SCHEDULES_H
@@ -31,14 +33,16 @@ struct table_job;
 
 enum {
     RETIRED_DAYS = 35, // a schedule that ended more than this many days ago is ignored
-    // Delay before the first check, so that a live owner can record the schedule's last due times itself
+    // Delay between a schedule's replacement or deletion and the first check for due times without an
+    // outcome. It gives a live owner time to record them itself.
     RETIRED_FIRST_MS = 10000,
     RETIRED_RECHECK_MS = 15000, // recheck interval while another node is responsible or a run is in progress
-    // Each node waits this much longer than the node ranked before it until it does the work itself
+    // Extra delay per position in the node ranking before a node records the missing outcomes itself
     RETIRED_NEXT_MS = 60000,
     RETIRED_CHECK_COUNT = 20,  // schedules checked per second
     RETIRED_OPEN_MS = 7200000, // how far before the schedule's end to search for claims that have no outcome
-    // After this long, a live node's claim whose run is neither running nor waiting counts as abandoned
+    // A live node's claim counts as abandoned if, after this long, its run is neither in progress nor waiting
+    // to start
     RETIRED_GRACE_MS = 180000,
     RETIRED_UNKNOWN = 0, // special incarnation that stands for all schedules of the job unknown to this node
 };
@@ -54,7 +58,8 @@ struct retired_item { // one schedule version of one incarnation of a job
     bool has_claims;             // some of the schedule's claims still have no outcome
     size_t trigger_count;
     int64_t decided_ms[LIMIT_TRIGGER_COUNT_MAX];
-    // Per trigger: true once a cursor at the very end of the schedule has been seen
+    // Per trigger: true once a cursor record has shown that all due times up to the schedule's end were
+    // handled
     bool is_closed[LIMIT_TRIGGER_COUNT_MAX];
     uint64_t added_ms, check_ms; // monotonic times: when the item was added, and its next check
 };
@@ -64,15 +69,17 @@ struct retired_schedules {
     size_t count, capacity;
     size_t next;                 // index of the next item to check
     struct retired_item queried; // the item being queried
-    uint64_t client;             // pseudo client id of the query in progress, or 0 if none
+    // Client id under which this module's history query runs, or 0 if no query is in progress
+    uint64_t client;
 };
 
 void retired_deinit(struct retired_schedules *retired);
 
-// Records the schedules that a changed table row has retired. Call while `job` (may be NULL) still has its
-// old schedule.
+// Remembers the schedules that a change to the job's table row has replaced or deleted. Call while `job` (may
+// be NULL) still has its old schedule.
 void retired_update(struct ingest *ingest, struct table_job *row, const struct job *job);
-// Applies a cursor row to the retired schedule that it belongs to. Other rows are ignored.
+// Updates how far a replaced or deleted schedule has been handled, if `row` is a cursor record for it. Other
+// rows are ignored.
 void retired_apply_cursor(struct ingest *ingest, const struct event_row *row);
 void retired_tick(struct ingest *ingest); // called once per second
 // Continues the check of a retired schedule once all queried nodes have replied.
@@ -87,7 +94,8 @@ bool retired_has_definition(const struct ingest *ingest, const char *job, uint64
                             const struct attempts_key *key);
 // Returns true if `target` is zero (any node) or this node.
 bool retired_concerns(const struct ingest *ingest, const struct node_id *target);
-// Like retired_concerns, but `target` must also match the schedule's kind: per-node or any node.
+// Returns true if a ledger record's `target` fits the schedule: this node if the schedule ran on every node,
+// otherwise zero (any node).
 bool retired_matches_target(const struct ingest *ingest, const struct retired_item *item,
                             const struct node_id *target);
 

@@ -2,8 +2,8 @@
 //
 // Blackouts and the bounds `not_before` and `not_after` are part of the definition. For calendar triggers the
 // affected due times are known in advance (calendar/due_times.h, scheduler/misfire_catch_up.h). Other
-// triggers can fire at any time, so each gets its own compiled limits here. scheduler/blackout_skip.h handles
-// events that fall in a blackout.
+// triggers can fire at any time, so this module compiles the blackouts and bounds for each of them, to be
+// checked when it fires. scheduler/blackout_skip.h handles events that fall in a blackout.
 #ifndef NODE_CORE_JOB_BLACKOUT_H
 #define NODE_CORE_JOB_BLACKOUT_H
 
@@ -18,10 +18,12 @@ struct zone;
 
 struct blackout {       // blackout state of one non-calendar trigger
     struct due *limits; // owned
-    // Why the current range of consecutive events is being skipped. Maintained by scheduler/blackout_skip.c.
+    // Why the latest events are being skipped. Consecutive events skipped for this reason are recorded
+    // together (scheduler/blackout_skip.c).
     const char *reason;
     int64_t first_ms, last_ms, write_ms;
-    // Number of skipped events in the current range, and how many of them are already in the ledger
+    // Number of consecutive events skipped for `reason`, and how many of them are already recorded in the
+    // ledger
     uint64_t count, written;
 };
 

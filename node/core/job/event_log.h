@@ -26,7 +26,8 @@ void event_log_add_member(struct self *self, enum reason_code code, const struct
 
 // Returns the category under which the timeline shows an entry.
 enum control_event_log_kind event_log_kind(const char *entry);
-// Returns the other node of an entry from event_log_add_member, and zero for any other entry.
+// Returns the node that an entry written by event_log_add_member() is about, or the zero id for any other
+// entry.
 struct node_id event_log_about(const struct event_log_entry *entry);
 
 #endif

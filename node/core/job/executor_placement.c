@@ -76,7 +76,8 @@ struct choice { // inputs shared by all candidates
     const struct job *job;
     const struct jobs_reach *reach;
     const struct placement_request *request;
-    // The occurrence's earlier attempts if a retry should avoid the nodes where they failed, otherwise NULL
+    // The occurrence's earlier attempts, used to steer a retry away from the nodes where they failed. NULL if
+    // the job does not ask for that.
     const struct attempts_row *due;
     bool can_dispatch;
     struct hash key;

@@ -1,10 +1,17 @@
-// executor_placement.h - placement: the owner's choice of the node that executes an attempt.
+// executor_placement.h - placement: how a job's owner chooses the node that executes an attempt.
 //
-// Candidates are the nodes that may run the job, restricted to any that a run request or a rolling task
-// names. They are ranked by these criteria, in order: not suspected; has not failed this run (`retry_on:
-// other`); has a free slot; has the fewest other tasks of this run; is the job's preferred node; is the owner
-// (except for tasks); rendezvous hash. With `spread: N` a node gets at most one task. The preferred node
-// never counts as full, and only tasks are moved away from its queue.
+// The candidates are the nodes that may run the job. If a run request or a task of a rollout names specific
+// nodes, only those are candidates. The owner prefers, in this order, a node that:
+// - is not suspected of having failed;
+// - has not already failed this run (with `retry_on: other`);
+// - has a free slot;
+// - has the fewest other tasks of this run;
+// - is the job's preferred node;
+// - is the owner itself (except for tasks).
+//
+// Ties are broken by rendezvous hash. With `spread: N` a node gets at most one task. The job's preferred node
+// is treated as having a free slot even when it is busy, and only tasks are moved from its queue to other
+// nodes.
 #ifndef NODE_CORE_JOB_EXECUTOR_PLACEMENT_H
 #define NODE_CORE_JOB_EXECUTOR_PLACEMENT_H
 
@@ -29,7 +36,7 @@ bool placement_is_needed(const struct jobs *jobs, const struct job *job, const s
 // Chooses the best node for the attempt. Returns false if no node qualifies.
 bool placement_choose(struct jobs *jobs, const struct job *job, const struct placement_request *request,
                       struct node_id *ret_node);
-// Returns why the occurrence cannot be placed on any node.
+// Returns the reason why no node can be chosen to execute the occurrence.
 struct reason placement_explain(const struct jobs *jobs, const struct job *job,
                                 const struct attempts_key *key);
 // Returns false if the occurrence comes from a run request that names specific nodes and `node` is not one of

@@ -1,9 +1,10 @@
 // jobs.h - this node's in-memory state of each job, and the collection of all jobs.
 //
 // A struct job exists while its name is in the job table; a deleted job is freed once none of its runs is
-// left on this node. It is updated in place when its definition changes (ingest/job_compile.h). Claimed due
-// times are kept, so an edit that leaves the schedule alone moves nothing. There may be 100,000 jobs: rarely
-// used data is decoded on demand, and state that is usually empty is allocated separately.
+// left on this node. The struct is updated in place when the definition changes (ingest/job_compile.h). Due
+// times that are already claimed are kept, so an edit that does not change the schedule does not shift or
+// drop any run. There may be 100,000 jobs, so rarely used data is decoded on demand, and state that is
+// usually empty is allocated separately.
 //
 // Any module may read a job, but each part is written by one module only. tests/check/check_writers.py lists
 // the writers and enforces this.
@@ -29,10 +30,12 @@ struct directory_node;
 // Events that a trigger dropped because of a throttle or rate limit. Written by the trigger modules.
 struct trigger_drops {
     uint64_t reported_ms; // monotonic time of the last report of drops, or 0 if none; limits the report rate
-    int64_t first_ms; // wall time of the first event in the current dropped range (sources/custom_events.h)
+    // Wall time of the first of the consecutive dropped events that are recorded together
+    // (sources/custom_events.h)
+    int64_t first_ms;
     // Wall time of the last dropped event; if it is after the trigger's cursor, no skip record covers it yet
     int64_t last_ms;
-    uint64_t count; // number of dropped events in the current range
+    uint64_t count; // number of events dropped since first_ms
 };
 
 // Run-time state of one trigger of a job.
@@ -64,7 +67,7 @@ struct jobs_pending {
 };
 
 struct job_suspension {        // state of a suspended job (scheduler/suspension_skips.h)
-    enum ledger_status status; // status recorded for due times during the suspension
+    enum ledger_status status; // outcome recorded for due times that pass while the job is suspended
     char reason[256];
     int64_t from_ms;  // wall time at which an operator stopped the job, or 0 for other suspensions
     int64_t since_ms; // wall time at which this node noticed the suspension
@@ -81,14 +84,18 @@ struct job_takeover_peer { // a node that is queried during a takeover
     bool sent;
     bool answered;
     uint8_t tries; // requests that got no answer
-    // Lower epoch requested from a peer that is too far behind to accept the takeover's epoch at once, else 0
+    // Intermediate epoch number requested from this peer, or 0 if none is needed. A peer accepts only a
+    // limited increase, so one that is far behind is raised in steps.
     uint64_t step;
-    bool is_executor; // queried only because it executes a run; does not count towards JOBS_QUERIED_MAX
+    // True if the node is queried only because it was assigned a run of the job. Such nodes do not count
+    // towards JOBS_QUERIED_MAX.
+    bool is_executor;
 };
 
 enum { JOBS_EARLY_MAX = 8 };
 
-// A node that took the job over although another node ranked first (ownership/takeover.h)
+// Counts the takeovers of a job by one node that did not rank first for it in our view. Only a few are
+// tolerated (ownership/takeover.h).
 struct job_early_takeover {
     struct node_id id;
     uint64_t since_ms; // monotonic time of the node's first takeover while it did not rank first
@@ -111,10 +118,14 @@ struct job_spec {
     struct hash definition_id;
     struct node_id signer;
     uint64_t schedule_version;
-    uint64_t since; // stamp of the schedule's start; earlier due times never run (see jobs_on_time_jump())
-    uint64_t signed_since;       // `since` as it was signed; differs if the signer's clock was far ahead
+    // Timestamp at which the schedule starts; earlier due times never run (see jobs_on_time_jump())
+    uint64_t since;
+    // The schedule's start as written in the definition. Differs from `since` if the signer's clock was far
+    // ahead.
+    uint64_t signed_since;
     uint64_t max_clock_error_ms; // maximum tolerated clock error, or 0 for no limit
-    uint64_t zone_requested_ms;  // monotonic time since which the job waits for its time zone, or 0
+    // Monotonic time at which the job began waiting for its time zone to load, or 0
+    uint64_t zone_requested_ms;
     uint32_t zone_tag;   // tag of the time zone that an owner must know (proto/record/member_records.h), or 0
     uint8_t fanout_kind; // enum spread_kind
     bool is_paused;      // paused by an operator
@@ -142,8 +153,8 @@ struct job_pending_list {
 struct job_ranking {
     uint64_t recheck_ms; // monotonic time at which to check if a new owner has given the job up, or 0
     bool is_queued;      // waiting in jobs.owners to be ranked again
-    // True if this node writes the job's skip records even without being its owner. That is the case on the
-    // first replica of a job that no node may own, and on each node that matches a per-node job.
+    // True if this node writes the job's skip records without having taken the job over. If no node may own
+    // the job, its first replica does so. If the job runs on every node, each matching node does so.
     bool records_skips;
 };
 
@@ -153,18 +164,20 @@ struct job_takeover {
     size_t peer_count, peer_capacity;
     struct job_early_takeover *early; // owned array of JOBS_EARLY_MAX entries, or NULL
     uint64_t retry_ms;                // monotonic time at which to retry a refused takeover, or 0
-    // Number of times the takeover requests were repeated because replies revealed unknown claims
+    // Number of times that this takeover was repeated because the replies revealed claims that this node did
+    // not know
     uint8_t round;
     uint8_t repeat_reason;    // enum takeover_repeat: why the owner repeats its takeover
-    bool has_unsent;          // some peer's request has not been sent yet
+    bool has_unsent;          // a takeover request has yet to be sent to some peer
     bool was_owned_elsewhere; // another node has owned the job since this node last did
 };
 
 // Progress of the triggers that are not calendar triggers. Written by the trigger modules.
 struct job_events {
-    uint64_t upstream_serial; // upstream results up to this serial number are processed
-                              // (sources/job_completions.h)
-    bool awaits_boot;         // a boot trigger has not fired yet for this boot of the machine
+    // Serial number of the last processed result of the jobs that this job depends on
+    // (sources/job_completions.h)
+    uint64_t upstream_serial;
+    bool awaits_boot; // a boot trigger has not fired yet for this boot of the machine
 };
 
 // Summary of the results and skip records that this node has seen. Written by replication/ledger_writer.c.
@@ -201,8 +214,8 @@ struct job {
     // Borrowed. Set only in a temporary job that represents a retired schedule (ingest/retired_schedules.h).
     const struct definition *former;
     uint32_t index;         // position in jobs.by_index and id in the timer heap
-    uint32_t run_count;     // runs of this incarnation on this node (run/local_runs.h)
-    bool has_open_fanout;   // a fan-out run may be in progress (scheduler/fanout.h)
+    uint32_t run_count;     // number of this job incarnation's runs on this node (run/local_runs.h)
+    bool has_open_fanout;   // a run made of several tasks may be in progress (scheduler/fanout.h)
     bool is_sent_to_runner; // the runner has been sent a definition of this job (scheduler/launch_request.h)
     char *problem;          // owned; why the job cannot be scheduled on this node, or NULL
 
@@ -236,14 +249,17 @@ struct jobs {
     struct heap due;     // timer heap: wall time of each job's next schedule_wake()
     size_t attempt_rows; // approximate total size of all jobs' attempt tables
     struct owners owners;
-    struct queue queue; // run queue; an entry belongs to its job while waiting, then to its struct run
+    // Queue of attempts that wait to start. An entry is owned by its job while it waits, and by its struct
+    // run afterwards.
+    struct queue queue;
 };
 
-struct jobs_retention { // a job's retention policy: keep the newest keep_runs due times since since_ms
+// A job's retention policy: keep the history of its newest `keep_runs` due times, but none before `since_ms`
+struct jobs_retention {
     int64_t since_ms;
     uint32_t keep_runs; // 0 means unlimited, which is used for deleted jobs
-    // History is pruned beyond this many due times; above keep_runs so that replicas with gaps can still
-    // compare
+    // History is deleted only beyond this many due times. It is 25% more than keep_runs, so that a replica
+    // that lacks some records can still compare its newest keep_runs due times with ours.
     uint32_t drop_runs;
 };
 
@@ -253,7 +269,9 @@ struct jobs_reach {
     bool is_nowhere;
     // This node's id if it is expelled or an inactive clone and so may run nothing, otherwise NULL
     const struct node_id *excluded;
-    bool is_beyond_scope;                // the key that signed the job is revoked, so `scope` is not checked
+    // The job's signing key is revoked, so `scope` is not checked. The job still needs an owner to report
+    // that it may not run.
+    bool is_beyond_scope;
     struct permission_reach scope;       // the nodes on which the signer may run jobs
     const struct definition *definition; // NULL unless the job has a node selector or resource demand
     const struct fleet *fleet;
@@ -285,8 +303,8 @@ bool jobs_is_fanout(const struct job *job, const struct node_id *target);
 // Returns the ledger occurrence that an attempt table key refers to.
 struct ledger_occurrence jobs_occurrence(const struct job *job, const struct attempts_key *key);
 struct occurrence_id jobs_occurrence_id(const struct job *job, const struct attempts_key *key);
-// Builds the ledger's cursor record, which says that the trigger's due times up to `decided_ms` are claimed
-// or skipped.
+// Builds a cursor record for the ledger. It says that all of the trigger's due times up to `decided_ms` have
+// been claimed or skipped.
 struct ledger_cursor jobs_cursor(const struct jobs *jobs, const struct job *job, uint16_t trigger,
                                  int64_t decided_ms);
 
@@ -331,8 +349,8 @@ void jobs_add_pending(struct job *job, const struct jobs_pending *pending);
 struct jobs_pending jobs_remove_pending(struct jobs *jobs, struct job *job, size_t index);
 // Attaches a new run queue entry to a pending attempt that has none. The job then owns the entry.
 void jobs_enter_queue(struct job *job, struct jobs_pending *pending, struct queue_entry *entry);
-// Returns the start cause to send to the runner. For an attempt that waited in the run queue this is
-// FRAME_QUEUED, so that the runner accepts the late start.
+// Returns the reason for starting the attempt, as reported to the runner process. If the attempt waited in
+// the run queue this is FRAME_QUEUED, which makes the runner accept a start long after the due time.
 uint8_t jobs_pending_cause(const struct jobs *jobs, const struct jobs_pending *pending);
 // Removes a pending attempt from the run queue. Must be called before the attempt is removed from `pending`;
 // an attempt that stays pending may be queued again.

@@ -17,7 +17,9 @@
 
 enum {
     EXPLAIN_NODE_MAX = 4,
-    EXPLAIN_GUESS_MAX = 64, // limit on "did you mean" comparisons, which are made for every job
+    // Limit on the names compared for a "did you mean" suggestion, because the search is repeated for every
+    // job
+    EXPLAIN_GUESS_MAX = 64,
 };
 
 struct explainer {
@@ -67,8 +69,8 @@ struct reason owner_explain_clock(const struct jobs *jobs, const struct job *job
     return reason_make(REASON_NODE_CLOCK_IMPRECISE, name, error_ms, job->spec.max_clock_error_ms);
 }
 
-// Returns true if there are eligible nodes but none knows the job's time zone, so that one reason covers them
-// all.
+// Returns true if some nodes may run the job, but none of them has the job's time zone. The explanation can
+// then give this one reason instead of one per node.
 static bool is_zone_unknown(const struct jobs *jobs, const struct job *job)
 {
     size_t unknown_count = 0;
@@ -142,7 +144,8 @@ static void explain_name(struct explainer *state)
     add_guess(state, &typo);
 }
 
-// Explains a label that no node has, with a suggestion. Returns false if some node does have it.
+// If no node has the label that the job requires, adds that to the explanation and suggests a similar label.
+// Returns false if some node does have it.
 static bool explain_label(struct explainer *state, const struct label *wanted)
 {
     const struct jobs *jobs = state->jobs;

@@ -25,8 +25,8 @@ bool owner_knows_zone(const struct jobs *jobs, const struct job *job, const stru
 }
 
 // How suitable a node is to own a job, best class first. A node with an untrusted clock owns a job only as a
-// last resort, and never a job with a calendar schedule. A node that lacks the job's time zone cannot even
-// record missed due times. A node with a failed disk stores nothing.
+// last resort, and never a job with a calendar schedule. A node that lacks the job's time zone is worse, as
+// it cannot even record which due times were missed. A node with a failed disk cannot store any records.
 enum owner_class {
     CLASS_OWNER,
     CLASS_RETURNING,
@@ -70,7 +70,8 @@ struct candidate {
     struct rendezvous_place place;
 };
 
-// Builds a candidate without its rendezvous score, which is more expensive to compute.
+// Builds a node's entry for ranking the job's possible owners. The rendezvous score is left unset, because it
+// is expensive and not always needed.
 static struct candidate candidate_of(const struct job *job, const struct jobs_reach *reach,
                                      const struct owner_view_node *node)
 {

@@ -1,9 +1,10 @@
 // owner_ranking.h - owner selection: ranks nodes to choose a job's owner and the replicas of its records.
 //
 // The owner is chosen by rendezvous hashing among the nodes that may run the job, so all nodes with the same
-// view agree. Ranking first is not enough: a node acts only after a takeover (ownership/takeover.h). An owner
-// keeps the job until another node takes it over, so planned moves lose nothing. A job's preferred node ranks
-// ahead of all equally eligible nodes, but after being offline it waits like any other.
+// view of the membership agree. The node that ranks first must still complete a takeover before it acts
+// (ownership/takeover.h). Until then the previous owner keeps the job, so no due time is lost in a planned
+// move. A job's preferred node ranks ahead of all equally eligible nodes. When it comes back online, though,
+// it must wait as long as any other node before it may own jobs again.
 #ifndef NODE_CORE_JOB_OWNER_RANKING_H
 #define NODE_CORE_JOB_OWNER_RANKING_H
 
@@ -17,13 +18,14 @@ struct jobs_reach;
 
 enum {
     OWNER_REPLICA_COUNT = 3, // replication factor R: the owner and the next two nodes store the records
-    // A node first seen this soon after our own start is not treated as having just come back online
+    // A peer that is first seen within this time after our own start is assumed to have been online all
+    // along, so it need not wait before it may own jobs
     OWNER_SETTLE_MS = 5000,
     // Maximum (job, node) rendezvous scores computed per event loop step; a few ms on a small machine
     OWNER_STEP_SCORES = 4096,
     // Fixed cost of ranking one job, expressed as a number of rendezvous score computations
     OWNER_JOB_SCORES = 4,
-    // Rendezvous scores that may be computed per ms; about a tenth of a machine's speed
+    // Budget of rendezvous score computations per ms, which takes about a tenth of a machine's CPU time
     OWNER_SCORES_PER_MS = 250,
     // Cost per node of hashing the membership view, expressed as a number of score computations
     OWNER_HASH_SCORES = 100,
@@ -66,7 +68,8 @@ bool owner_may_store(const struct jobs *jobs, const struct job *job, const struc
 bool owner_trusts_clock(const struct jobs *jobs, const struct job *job, const struct node_id *id);
 // Returns true if the node knows the job's time zone, which is required to own the job.
 bool owner_knows_zone(const struct jobs *jobs, const struct job *job, const struct node_id *id);
-// Returns why the clock of node `id`, called `name` in the reason, keeps the node from owning the job.
+// Returns the reason why the clock on node `id` disqualifies that node from owning the job. `name` is the
+// node name to show in the text.
 struct reason owner_explain_clock(const struct jobs *jobs, const struct job *job, const struct node_id *id,
                                   const char *name);
 // Returns why no node may run the job: one clause per node, for the first four nodes.
@@ -77,7 +80,8 @@ void owners_deinit(struct owners *owners);
 // for all jobs and also processes the queue.
 void owner_enqueue(struct jobs *jobs, struct job *job);
 bool owner_has_work(const struct jobs *jobs); // true if any job is queued for re-ranking
-// Schedules re-ranking in a few seconds, after another node took the job over or reported unknown records.
+// Schedules the job's owner to be recomputed in a few seconds. Called after another node has taken the job
+// over, or has reported records that this node did not have.
 void owner_recheck_later(struct jobs *jobs, struct job *job);
 void owner_cancel_recheck(struct job *job); // undoes owner_recheck_later()
 

@@ -18,7 +18,7 @@
 
 enum owner_state_role {
     OWNER_STATE_NONE,
-    OWNER_STATE_TAKING, // querying the replicas; no run may start yet
+    OWNER_STATE_TAKING, // taking the job over: waiting for the replicas' replies; no run may start yet
     OWNER_STATE_OWNER,
 };
 
@@ -33,8 +33,8 @@ struct owner_state {
 void owner_state_init(struct owner_state *state, const struct ledger_epoch *promised);
 void owner_state_acquire(struct owner_state *state, const struct node_id *self);
 void owner_state_complete(struct owner_state *state); // call once all required peers have replied
-// Takes ownership of a per-node job without asking peers, with an epoch above all earlier ones and at least
-// `min`.
+// Makes this node the owner of a job that runs on every node, which needs no agreement from peers. The new
+// epoch number is above all earlier ones and at least `min`.
 void owner_state_own_local(struct owner_state *state, const struct node_id *self, uint64_t min);
 void owner_state_end(struct owner_state *state);
 void owner_state_dispatched(struct owner_state *state);      // call when the owner dispatches an attempt here
@@ -42,9 +42,11 @@ bool owner_state_may_start(const struct owner_state *state); // true for the own
 // Records this node's promise to accept another node's takeover and to refuse lower epochs. This node must
 // not be the owner or be taking the job over.
 void owner_state_promise(struct owner_state *state, const struct ledger_epoch *epoch);
-// Raises the promised epoch to one that a peer reported. A lower epoch is ignored.
+// Raises `promised`, the highest epoch that this node knows for the job, to an epoch that a peer reported. A
+// lower epoch is ignored.
 void owner_state_observe(struct owner_state *state, const struct ledger_epoch *epoch);
-// Cancels the promise to a node that was expelled, and skips an epoch number so that it is never reused.
+// Stops recognizing an expelled node as the job's owner. Also skips one epoch number, so that the expelled
+// node's epoch is never reused.
 void owner_state_revoke(struct owner_state *state);
 
 #endif

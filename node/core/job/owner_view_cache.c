@@ -14,9 +14,9 @@
 
 #include <string.h>
 
-// Returns the time from which a node that came back online may own jobs again, or 0 if it may now. Nodes
-// first seen right after our own start are not delayed. This node itself is not delayed here either. If its
-// jobs moved while it was offline, peers refuse its takeover, and it waits at that point
+// Returns the time from which a member that came back online may own jobs again, or 0 if it may now. There is
+// no delay for a peer first seen right after our own start. There is none for this node itself either: if its
+// jobs moved while it was offline, peers refuse its takeover, and it waits after that refusal
 // (ownership/takeover.c).
 static uint64_t returning_until_ms(const struct jobs *jobs, const struct members_node *member)
 {

@@ -1,7 +1,8 @@
 // owner_view_cache.h - cached per-node inputs to owner ranking that do not depend on the job.
 //
-// A membership change makes this node re-rank all jobs. The most expensive inputs (whether a node is counted,
-// accepts work, trusts its clock or has just returned) are the same for every job, so they are computed once.
+// A membership change makes this node recompute the owners of all jobs. The most expensive inputs are the
+// same for every job, so they are computed once: whether a node is a live member, accepts work, trusts its
+// clock or has just come back online.
 #ifndef NODE_CORE_JOB_OWNER_VIEW_CACHE_H
 #define NODE_CORE_JOB_OWNER_VIEW_CACHE_H
 
@@ -37,7 +38,8 @@ struct owner_view {
 // Returns a hash of all node state that affects ownership. Membership changes often, but jobs need re-ranking
 // only when this hash changes.
 struct hash owner_view_hash(const struct jobs *jobs);
-// Returns the current view. The next call may invalidate it.
+// Returns the cached list of the nodes that take part in owner ranking, rebuilding it if it is out of date.
+// The next call may invalidate the result.
 const struct owner_view *owner_view_get(struct jobs *jobs);
 
 #endif

@@ -10,18 +10,20 @@
 #include <stdint.h>
 
 struct cursor {
-    int64_t decided_ms;    // every occurrence up to and including this time has been claimed or skipped
-    int64_t written_ms;    // the position last written to disk
-    int64_t loaded_ms;     // the position read from disk at startup, or 0 if none
-    int64_t first_skip_ms; // start of the earliest skip record read at startup, or 0 if none
+    int64_t decided_ms; // every occurrence up to and including this time has been claimed or skipped
+    int64_t written_ms; // the position last written to disk
+    int64_t loaded_ms;  // the position read from disk at startup, or 0 if none
+    // First due time of the earliest skip record read from disk at startup, or 0 if none
+    int64_t first_skip_ms;
 };
 
 // Moves the cursor forward to a time that this node computed. Asserts that the time is not before the cursor.
 void cursor_advance(struct cursor *cursor, int64_t to_ms);
 // Moves the cursor to the later of its position and `to_ms`. Accepts any value, so use it for peer input.
 void cursor_merge(struct cursor *cursor, int64_t to_ms);
-// Moves the cursor forwards or backwards. Use it only for a new schedule version, after a clock jump, or to
-// replace a skip record with a longer one that has the same start.
+// Sets the cursor, even to an earlier time. Moving it back can run a due time twice, so use this only for a
+// new schedule version, after a clock jump, or to replace a skip record with a longer one that has the same
+// start.
 void cursor_reset(struct cursor *cursor, int64_t to_ms);
 
 void cursor_mark_written(struct cursor *cursor); // call after queueing a write of the current position

@@ -78,7 +78,7 @@ const char *start_time_why_expired(const struct jobs *jobs, const struct job *jo
                                                                      : REASON_CONST(DEADLINE_PASSED);
 }
 
-// Limits `span_ms` to half of the time between `from_ms` and the deadline.
+// Caps a start delay, `span_ms`, at half of the time between `from_ms` and the occurrence's start deadline.
 static uint64_t bounded_ms(const struct jobs *jobs, const struct job *job, const struct attempts_key *key,
                            int64_t from_ms, uint64_t span_ms)
 {

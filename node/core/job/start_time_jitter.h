@@ -26,8 +26,8 @@ enum {
 // `claimed_ms`.
 int64_t start_time_ms(const struct jobs *jobs, const struct job *job, const struct attempts_key *key,
                       int64_t claimed_ms);
-// Returns the earliest possible start on any node: due time plus jitter, or `claimed_ms` for a non-calendar
-// run.
+// Returns the earliest time at which any node could start the occurrence. That is the due time plus jitter
+// for a calendar trigger, and `claimed_ms` otherwise.
 int64_t start_time_first_ms(const struct jobs *jobs, const struct job *job, const struct attempts_key *key,
                             int64_t claimed_ms);
 // Returns the wall time after which the occurrence may no longer start, or INT64_MAX if there is no deadline.

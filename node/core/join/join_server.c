@@ -102,9 +102,9 @@ static bool refuse_used(struct ingest *ingest, struct link *link, const struct i
                   uses->last->body.admission.name, when);
 }
 
-// Refuses the request if its name is taken. Names of nodes that left or were expelled are free. A dead node's
-// name is given out only if requested explicitly; the new node then keeps the name and its pinned jobs even
-// if the old one returns.
+// Refuses the join request if the node name that it asks for is taken. Names of nodes that left or were
+// expelled are free. A dead node's name is reused only if explicitly requested. The new node then keeps the
+// name, and the jobs pinned to that name, even if the old node comes back online.
 static bool is_name_refused(struct ingest *ingest, struct link *link, const struct join_request *request)
 {
     struct node_id by = node_id_of(&request->node_key);
@@ -126,8 +126,8 @@ static bool is_name_refused(struct ingest *ingest, struct link *link, const stru
     return false;
 }
 
-// Applies the invite's terms. A fixed name overrides the requested one, and a replacement invite expels the
-// old node, which frees its name.
+// Applies the invite's options to a join request. A node name set in the invite overrides the requested one.
+// An invite to replace a node expels that node, which frees its name.
 static void apply_invite(struct ingest *ingest, const struct invite *invite, struct join_request *request)
 {
     struct ingest_result result;

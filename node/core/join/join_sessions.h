@@ -1,7 +1,8 @@
-// join_sessions.h - join sessions in progress (join/join_server.h), and queries about open invites.
+// join_sessions.h - join sessions in progress (join/join_server.h), and queries about invites that can still
+// be used.
 //
-// An invite's use count is derived from the admissions in the directory, so every node computes the same
-// number without extra state.
+// An invite's use count is derived from the admission records in the node directory, so every node computes
+// the same number without extra state.
 #ifndef NODE_CORE_JOIN_JOIN_SESSIONS_H
 #define NODE_CORE_JOIN_JOIN_SESSIONS_H
 
@@ -11,7 +12,8 @@
 struct invite;
 struct net;
 
-// A node that is joining: it waits for its admission to reach our disk, then sends its keys record
+// State of a node that is joining through this one. It waits until we have written its admission to disk,
+// then sends us its public keys.
 struct join_session {
     uint64_t link;
     uint64_t ticket;

@@ -71,7 +71,7 @@ void fleet_spread(struct fleet *fleet, const struct record_id *id, struct bytes 
     rumor.data = fits ? envelope : bytes_of(id->hash.b, sizeof id->hash.b);
     if (from)
         rumor.from = *from;
-    // Without peers there is no need to gossip: a node that joins later requests the whole table.
+    // Gossip the record only if this node has peers. A node that joins later requests all records anyway.
     if (gossip_members(fleet->gossip)->count > 1)
         (void)gossip_spread(fleet->gossip, &rumor);
 }
@@ -156,8 +156,9 @@ static bool is_stale(const struct members_node *member, const struct envelope *e
            claims_compare(alive.generation, alive.incarnation, member) < 0;
 }
 
-// Returns true if signature verification can be skipped: the record is from our disk, identical to ours, or
-// stale. Verification dominates the cost of a fleet start, when nodes exchange full member lists.
+// Returns true if a membership record's signature need not be verified: the record comes from our disk, or is
+// identical to or older than the one we hold. This matters when a whole fleet starts, as nodes then exchange
+// full member lists and verifying them would take most of the CPU time.
 static bool is_verified(const struct gossip_record *record, const struct members_node *member,
                         const struct envelope *envelope)
 {
@@ -166,9 +167,9 @@ static bool is_verified(const struct gossip_record *record, const struct members
             (bytes_equal(buffer_view(&member->record), envelope->raw) || is_stale(member, envelope)));
 }
 
-// Returns true if a record received while syncing member lists is one that we have already replaced, and so
-// can be ignored. Returns false if the sender is the record's own signer, because that node must be sent the
-// newer record.
+// Returns true if a record received while syncing member lists can be ignored because we already hold a newer
+// one. Returns false if the outdated record came from the very node that it describes, because that node must
+// be sent the newer one.
 static bool is_former(const struct gossip_record *record, const struct members_node *member,
                       const struct envelope *envelope)
 {

@@ -21,9 +21,11 @@ struct directory_node;
 struct gossip_record;
 
 enum {
-    FLEET_CLASS_RECORD = RUMOR_APP, // rumor that carries a complete signed record
-    FLEET_CLASS_ID = RUMOR_APP + 1, // rumor that carries the id of a larger record to fetch
-    // A node that came back online within this time may know of takeovers that we missed
+    FLEET_CLASS_RECORD = RUMOR_APP, // type of gossip message that carries a complete signed record
+    // Type of gossip message that carries only the id of a large record, which the receiver then fetches
+    FLEET_CLASS_ID = RUMOR_APP + 1,
+    // A takeover also queries the nodes that came back online within this time, since they may know of
+    // takeovers that we missed
     FLEET_HOUR_MS = 3600 * 1000,
 };
 
@@ -62,9 +64,10 @@ bool fleet_is_out(const struct fleet *fleet);
 bool fleet_takes_work(const struct fleet *fleet);
 bool fleet_is_alone(const struct fleet *fleet);    // true if this node knows of no other live member
 bool fleet_is_isolated(const struct fleet *fleet); // true if no peer answers this node
-// Returns true once every node has replied or timed out since this node started or woke up.
+// Returns true once every known peer has either replied or timed out since this node started or woke from
+// suspend.
 bool fleet_is_settled(const struct fleet *fleet);
-// Returns true while this node is bootstrapping into a large fleet and learns of many nodes at once.
+// Returns true during this node's startup phase in a large fleet, when it learns of many nodes at once.
 bool fleet_is_starting(const struct fleet *fleet);
 // Returns how long a node that has just come back online must wait before it may own jobs: twice the failure
 // detector's minimum suspicion time. Meanwhile the node acts only as a replica.
@@ -82,9 +85,9 @@ bool fleet_is_counted(const struct fleet *fleet, const struct node_id *id);
 bool fleet_may_own(const struct fleet *fleet, const struct node_id *id);
 // Returns true if the node is a live member and its disk is not known to have failed.
 bool fleet_can_store(const struct fleet *fleet, const struct node_id *id);
-// Returns true if there is no need to wait for the node: it is dead, has left, or did not reply in time after
-// this node started or woke up. A node that just restarted is still waited for, because it may know of runs
-// that no other node does.
+// Returns true if the node is offline, so that there is no point in waiting for its replies: it is dead, has
+// left, or did not reply in time after this node started or woke up. A node that has just restarted does not
+// count as offline, because it may know of runs that no other node does.
 bool fleet_is_offline(const struct fleet *fleet, const struct node_id *id);
 // Gets the node's network address. Returns false if none is known.
 bool fleet_address(const struct fleet *fleet, const struct node_id *id, struct address *ret_address);
@@ -109,11 +112,11 @@ size_t fleet_list(const struct fleet *fleet, uint64_t within_ms, struct node_id 
 
 // Returns the node's name, "" for the zero id, or "?" for an unknown id.
 const char *fleet_node_name(const struct fleet *fleet, const struct node_id *id);
-// Finds a node by name, preferring one that is present if the name was reused. Returns false if no node ever
-// had it.
+// Finds a node by name. If several nodes have had the name, a current member is preferred. Returns false if
+// no node ever had it.
 bool fleet_find_node(const struct fleet *fleet, const char *name, struct node_id *ret_id) WARN_UNUSED;
-// Returns true for an absent node that is no longer expected: its name was reused, or it was admitted over a
-// day ago and this node has never heard of it.
+// Returns true for an offline node that is not expected to come online: another node has taken its name, or
+// it was admitted over a day ago and this node has never heard from it.
 bool fleet_is_obsolete(const struct fleet *fleet, const struct directory_node *node);
 // Fills in a row for the `members` command. The row points into `node` and `address`.
 void fleet_show_member(const struct fleet *fleet, const struct directory_node *node,
@@ -129,7 +132,8 @@ void fleet_renew_later(struct fleet *fleet); // like fleet_renew(), for non-urge
 void fleet_dirty(struct fleet *fleet);       // requests re-ranking of all jobs
 void fleet_set_free_slots(struct fleet *fleet, size_t count);
 void fleet_leave(struct fleet *fleet); // signs and gossips this node's permanent departure
-// Builds this node's current alive record. It points to the node's addresses, so sign it immediately.
+// Builds the alive record with which this node announces its current state. The result points to the node's
+// address list, so sign it before that list can change.
 struct member_alive fleet_describe_self(const struct fleet *fleet, uint64_t incarnation);
 // Signs `body`, appends the envelope to `out` and frees `body`. Returns a gossip record that points into
 // `out`.

@@ -18,7 +18,8 @@
 
 #include <string.h>
 
-// Acquires or releases a per-node job, which needs no ranking and no takeover.
+// Starts or stops scheduling, on this node, a job that runs on every matching node. Each node owns its own
+// copy of such a job, so no ranking or takeover is needed.
 static void own_per_node(struct takeovers *takeovers, struct job *job)
 {
     assert(job->row && job->spec.is_per_node);
@@ -65,9 +66,9 @@ static bool must_wait(struct takeovers *takeovers, const struct job *job)
     return true;
 }
 
-// Returns true if this node should keep a job although another node ranks first. That is the case if this
-// node released the job only to repeat its takeover, and the first-ranked node has just come back online and
-// must wait before it may own jobs (job/owner_view_cache.c).
+// Returns true if this node should take the job back although another node ranks first. This happens when
+// this node gave the job up only to repeat its takeover, and the first-ranked node has just come back online
+// and may not own jobs yet (job/owner_view_cache.c).
 static bool keeps_job(const struct takeovers *takeovers, const struct job *job, const struct node_id *first)
 {
     if (job->takeover.repeat_reason != TAKEOVER_REPEAT_RETURN || !fleet_takes_work(takeovers->fleet))
@@ -90,8 +91,8 @@ static void update_owner(struct takeovers *takeovers, struct job *job)
     if (job->takeover.repeat_reason == TAKEOVER_REPEAT_RETURN || !owner_is_another(takeovers->jobs, job))
         owner_rank(takeovers->jobs, job, NULL, 0, &rank);
     update_eligibility(takeovers, job, &rank);
-    // Record the due times skipped during a suspension of the job now, before this node may lose
-    // responsibility for them below.
+    // If the job is suspended, record the due times that it has skipped so far. The code below may pass that
+    // duty to another node.
     suspension_update(takeovers->schedule, job);
     bool is_first = rank.count && node_id_equal(&rank.nodes[0], &takeovers->self->id);
     job->ranking.records_skips = is_first && rank.none_eligible && fleet_is_settled(takeovers->fleet);
@@ -109,8 +110,8 @@ static void update_owner(struct takeovers *takeovers, struct job *job)
     schedule_job(takeovers->schedule, job);
 }
 
-// Delays the next ranking in proportion to its cost, so that constant membership changes cannot take all the
-// CPU time.
+// Sets the earliest time at which job owners are next recomputed. The delay grows with the number of jobs and
+// nodes, so that constant membership changes cannot take all the CPU time.
 static void throttle(struct takeovers *takeovers)
 {
     size_t members = members_live_count(gossip_members(takeovers->fleet->gossip));

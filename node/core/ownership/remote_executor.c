@@ -38,9 +38,10 @@ static bool is_valid_claim(const struct job *job, const struct ledger_claim *cla
            claim->epoch.number;
 }
 
-// Returns true if the sender of a dispatch is one of the job's replicas in our ranking. Without this check, a
-// node that is not a replica would accept any sender as the owner. The check is skipped just after this node
-// comes back online, when its ranking is unreliable (owner_update.c).
+// Returns true if the node that asks us to run an attempt is, in our ranking, one of the job's replicas. If
+// we are not a replica ourselves, we see no takeovers and would otherwise believe any sender that says it is
+// the owner. The check is skipped just after this node comes back online, when its ranking is unreliable
+// (owner_update.c).
 static bool is_ranked(struct takeovers *takeovers, const struct job *job, const struct node_id *sender)
 {
     const struct fleet *fleet = takeovers->fleet;
@@ -117,7 +118,8 @@ static void accept_attempt(struct takeovers *takeovers, struct job *job,
     const struct jobs_pending pending = {
         .key = key,
         .attempt = message->claim.attempt,
-        // This cause lets the runner accept a late start; the owner has already checked for lateness
+        // FRAME_QUEUED makes the runner accept a late start. The owner has already checked that it is not too
+        // late.
         .cause = FRAME_QUEUED,
         .start_ms = MAX_OF(MIN_OF(message->since_ms, takeovers->self->wall_ms), key.due_ms)};
     if (schedule_is_waiting(job, &key) || job->pending.count >= SCHEDULE_QUEUE_MAX + SPREAD_COUNT_MAX)
@@ -153,9 +155,10 @@ static size_t count_unstarted(const struct job *job, const struct node_id *self)
     return count;
 }
 
-// Returns true if the owner's request to run an attempt must be ignored for now. That is the case if the due
-// time is too far ahead, if too many results of unstarted attempts are stored, or if the due time is still
-// running here (a clone or malicious node may have reported it lost).
+// Returns true if this node must ignore, for now, the owner's request to run an attempt. That is the case if
+// the due time is too far ahead, or if this node already remembers too many attempts that never started. It
+// is also the case if an earlier attempt for the due time is still running here, which a clone or malicious
+// node may have falsely reported as lost.
 static bool has_to_wait(const struct takeovers *takeovers, const struct job *job,
                         const struct ledger_claim *claim)
 {
@@ -167,9 +170,9 @@ static bool has_to_wait(const struct takeovers *takeovers, const struct job *job
            count_unstarted(job, &self->id) >= EXECUTOR_UNSTARTED_COUNT_MAX;
 }
 
-// Handles the owner's request to start or cancel an attempt on this node. A failure is reported only once the
-// owner marks the request as overdue. Until then a missing record may still arrive, and the owner repeats the
-// request.
+// Handles the owner's request to start or cancel an attempt on this node. If the attempt cannot run, this
+// node reports that only once the owner marks its repeated request as overdue. Until then the obstacle may go
+// away; for example, a missing record may arrive.
 static void handle_dispatch(struct takeovers *takeovers, struct job *job,
                             const struct message_dispatch *message)
 {

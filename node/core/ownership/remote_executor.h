@@ -1,11 +1,15 @@
 // remote_executor.h - executor side of remote dispatch: runs an attempt of a job that another node owns (rule
 // 8). scheduler/remote_dispatch.h is the owner's side.
 //
-// A dispatch is accepted only from the node that this node knows as the owner and ranks among the replicas,
-// in exactly the promised epoch, and for this node's current generation. The attempt then queues and runs
-// like a local one, and only the executor reports its result, even if it never started. Unstarted attempts
-// are abandoned for good when this node answers a takeover, takes the job over itself, or resumes from
-// suspend. The owner repeats a dispatch until it sees the result; repeats never start a second run.
+// A dispatch is the owner's request to run an attempt here. This node accepts it only if:
+// - this node knows the sender as the job's owner, and ranks it among the job's replicas;
+// - its epoch is exactly the highest one that this node has acknowledged;
+// - it is addressed to this node's current generation, that is, our agent has not restarted since.
+//
+// The attempt then queues and runs like a local one, and only this node reports its result, even if it never
+// started. Attempts that have not started are abandoned for good when this node answers a takeover, takes the
+// job over itself, or resumes from suspend. The owner repeats a dispatch until it sees the result; repeats
+// never start a second run.
 #ifndef NODE_CORE_OWNERSHIP_REMOTE_EXECUTOR_H
 #define NODE_CORE_OWNERSHIP_REMOTE_EXECUTOR_H
 
@@ -15,7 +19,9 @@
 struct takeovers;
 
 enum {
-    EXECUTOR_AWAKE_MS = 2000, // dispatches are ignored this long after a resume, as they may be stale
+    // After this machine resumes from suspend, requests to run an attempt are ignored for this long, as they
+    // may be stale
+    EXECUTOR_AWAKE_MS = 2000,
     EXECUTOR_UNSTARTED_COUNT_MAX = 2048, // maximum remembered results per job for attempts that never started
 };
 

@@ -60,8 +60,8 @@ size_t takeover_find_open(const struct takeovers *takeovers, const struct job *j
     return count;
 }
 
-// Builds a job's entry in a TAKEOVER message: the epoch, the earliest of the triggers' cursors, and the due
-// times that have no final outcome.
+// Builds a job's entry in the TAKEOVER message that this node sends. It holds our new epoch, the time up to
+// which we know all triggers' due times to be handled, and the due times that have no final outcome.
 static struct message_takeover_job build_request(const struct takeovers *takeovers, const struct job *job,
                                                  uint64_t epoch_number)
 {
@@ -126,8 +126,8 @@ static void add_peer(struct takeovers *takeovers, struct job *job, const struct 
     add_peer_up_to(takeovers, job, id, JOBS_QUERIED_MAX);
 }
 
-// Adds the nodes that were given unfinished attempts of the job to those queried in the takeover. Such a node
-// may still start its attempt until it has replied (rule 8).
+// Makes this node's takeover also query every node that was assigned an unfinished attempt of the job. Until
+// such a node has replied, it may still start that attempt (rule 8).
 static void add_executors(struct takeovers *takeovers, struct job *job)
 {
     size_t count = job->takeover.peer_count;
@@ -152,8 +152,8 @@ static size_t count_executors(const struct job *job)
     return count;
 }
 
-// Adds these nodes to those queried in the takeover: the job's replicas, nodes that came back online within
-// the last hour, and nodes that were replicas while those were offline.
+// Makes this node's takeover query the job's current replicas. It also queries the nodes that came back
+// online within the last hour, and the nodes that stood in as replicas while those were offline.
 static void add_replicas(struct takeovers *takeovers, struct job *job)
 {
     struct owner_rank rank;
@@ -237,7 +237,8 @@ static bool has_new_open(const struct takeovers *takeovers, const struct job *jo
     return false;
 }
 
-// Repeats the takeover with the same nodes, listing all due times now known to have no final outcome.
+// Repeats this node's takeover by querying the same nodes again. The new request also lists the unfinished
+// due times that the first replies revealed, so that any node that knows their results sends them.
 static void next_round(struct takeovers *takeovers, struct job *job)
 {
     job->takeover.round++;
@@ -327,8 +328,8 @@ static void send_requests(struct takeovers *takeovers, const struct node_id *to,
     }
 }
 
-// Returns the epoch number to request from a peer. A peer accepts only a limited jump, so one that is far
-// behind is sent intermediate numbers first.
+// Returns the epoch number to put in a takeover request to this peer. A peer accepts only a limited increase
+// over the highest epoch that it knows, so one that is far behind is sent intermediate numbers first.
 static uint64_t number_for(const struct job *job, const struct job_takeover_peer *peer)
 {
     return peer->step ? peer->step : job->ownership.epoch.number;
@@ -366,7 +367,7 @@ static void send_to_peer(struct takeovers *takeovers, size_t from, const struct 
     link->takeover_count = TAKEOVER_UNANSWERED_MAX - window + count;
 }
 
-// Sends the requests for the job at queue index `at`. Returns false if some must still wait.
+// Sends the unsent takeover requests for the job at queue index `at`. Returns false if some must still wait.
 static bool send_for_job(struct takeovers *takeovers, size_t at, const struct job *job)
 {
     for (size_t i = 0; job && i < job->takeover.peer_count; i++)
@@ -384,8 +385,8 @@ static void check_deferred(struct takeovers *takeovers)
         takeover_answer_waiting(takeovers, all);
 }
 
-// Returns true if sending should wait, either to batch more jobs or to let a flood of new definitions reach
-// the peers.
+// Returns true if this node should delay sending its takeover requests. It waits so that more jobs fit into
+// one message, or so that a burst of new job definitions reaches the peers first.
 static bool may_wait(const struct takeovers *takeovers)
 {
     if (takeovers->resume_ms)
@@ -464,7 +465,8 @@ static void handle_refusal(struct takeovers *takeovers, struct job *job,
 {
     assert(job->ownership.role == OWNER_STATE_TAKING);
     struct ledger_epoch higher = {.number = reply->epoch_number, .node = reply->epoch_node};
-    // Limit the size of the epoch jump. The next refusal raises the epoch further.
+    // Adopt the refusing peer's epoch only up to TAKEOVER_LEAP_MAX above ours, as it may be maliciously
+    // large. If it is genuine, later refusals raise ours the rest of the way.
     if (higher.number - job->ownership.epoch.number > TAKEOVER_LEAP_MAX)
         higher = (struct ledger_epoch){.number = job->ownership.epoch.number + TAKEOVER_LEAP_MAX};
     owner_state_observe(&job->ownership, &higher);
@@ -485,13 +487,13 @@ static void merge_reply(struct takeovers *takeovers, struct job *job, const stru
     for (size_t i = 0; i < reply->running_count; i++)
         attempts_mark_running(&job->attempts, &reply->running[i], &job->ownership.epoch);
     note_previous(takeovers, job, &reply->previous_owner);
-    // Query the previous owner too. Nodes that were added as executors do not count towards the limit, as
-    // they may have filled the peer list.
+    // Query the previous owner too. Raise the limit on queried nodes by the number that are queried only
+    // because they execute a run, as those alone may have reached it.
     add_peer_up_to(takeovers, job, &reply->previous_owner, JOBS_QUERIED_MAX + count_executors(job));
 }
 
-// Prepares a request with the next intermediate epoch for a peer that has promised only up to `promised` and
-// cannot jump to ours at once. Returns false if no intermediate epoch is needed.
+// Prepares a takeover request with an intermediate epoch for a peer whose highest known epoch, `promised`, is
+// too far below ours to accept in one step. Returns false if the peer has already reached our epoch.
 static bool raise_epoch(struct takeovers *takeovers, struct job *job, struct job_takeover_peer *peer,
                         uint64_t promised)
 {
@@ -503,7 +505,7 @@ static bool raise_epoch(struct takeovers *takeovers, struct job *job, struct job
         return false;
     assert(number > promised && number <= job->ownership.epoch.number);
     peer->step = number;
-    peer->sent &= !is_higher; // a peer that made no progress is asked again later
+    peer->sent &= !is_higher; // resend at once only if the peer's epoch has advanced
     mark_unsent(takeovers, job);
     return true;
 }

@@ -1,24 +1,25 @@
 // takeover.h - the takeover protocol, the only way to become a job's owner (rules 6 to 8). Epochs fence off
 // the previous owner.
 //
-//                 ranked first, fleet settled            all queried nodes replied or are dead
+//                 ranked first, peers probed              all queried nodes replied or are dead
 //   NOT_MINE ------------------------------> TAKING --------------------------------------> OWNER
 //      ^                                       |  refused: a higher epoch is known             |
 //      '---------------------------------------+-----------------------------------------------'
-//                     promised to another node; was suspended; job deleted; a node returned
+//                     promised to another node; was suspended; job deleted; a peer is back
 //
-// The candidate sends TAKEOVER, with an epoch above all known ones, to the replicas in its view, the previous
-// owner, and that owner's remote executors. Before replying, a node makes its promise durable and abandons
-// every attempt that it is not running; from then on it refuses epochs that are not higher. There is no
-// timeout: the candidate waits until each node replies or is declared dead. A refused candidate retries after
-// 1-2 s if it still ranks first. A node with a failed disk still replies, including all records that it could
-// not store, and owns nothing until restarted.
+// The candidate (the node that wants the job) sends TAKEOVER, with an epoch above all known ones, to the
+// replicas in its view, the previous owner, and the nodes that run attempts for that owner. Before replying,
+// a node writes that epoch to disk (its "promise") and abandons every attempt that it is not running; from
+// then on it refuses epochs that are not higher. There is no timeout: the candidate waits until each node
+// replies or is declared dead. A refused candidate retries after 1-2 s if it still ranks first. A node with a
+// failed disk still replies, including all records that it could not store, and owns nothing until restarted.
 //
-// TAKEOVER states how far the candidate's cursors reach and which due times it knows to be open. The reply
-// carries what the rules need: all records of due times open on either side, and live run requests. The
-// previous owner (or every node, if that owner is dead) adds finished history beyond the candidate's cursors,
-// as far as it fits. Older history follows through replication/anti_entropy.h. One message covers many jobs,
-// so a membership change costs few messages, and a record covering many jobs is sent once.
+// TAKEOVER states up to what time the candidate knows the due times to be handled, and which of them are
+// "open": claimed, but without a final outcome. The reply carries all records of the due times that either
+// node considers open, and of unexpired run requests. The previous owner (or every node, if that owner is
+// dead) adds the finished runs after that time, as far as they fit. Older history follows through
+// replication/anti_entropy.h. One message covers many jobs, so a membership change costs few messages, and a
+// record covering many jobs is sent once.
 //
 // A reply may reveal an open due time whose result is known only to another node, which was offline at the
 // time or was not asked about it. In that case the takeover is repeated with all open due times listed. Open
@@ -57,15 +58,18 @@ struct job;
 struct attempts_row;
 
 enum {
-    TAKEOVER_RESEND_MS = 1000,      // interval for resending an unanswered request
-    TAKEOVER_SILENT_TRIES = 60,     // unanswered requests before `status` reports a problem
-    TAKEOVER_BATCH_MS = 100,        // how long requests wait to be batched with others
-    TAKEOVER_UNANSWERED_MAX = 4096, // maximum jobs with outstanding requests per peer
+    TAKEOVER_RESEND_MS = 1000,  // interval for resending an unanswered request
+    TAKEOVER_SILENT_TRIES = 60, // unanswered requests before `status` reports a problem
+    TAKEOVER_BATCH_MS = 100,    // how long requests wait to be batched with others
+    // Maximum number of jobs for which one peer may have unanswered takeover requests
+    TAKEOVER_UNANSWERED_MAX = 4096,
     // Maximum repeats of a takeover because the replies revealed claimed due times without an outcome
     TAKEOVER_ROUND_MAX = 4,
-    TAKEOVER_HISTORY_MS = 15 * 60 * 1000, // maximum age of finished history in a reply
+    // Maximum age of the finished runs whose records are sent in a takeover reply
+    TAKEOVER_HISTORY_MS = 15 * 60 * 1000,
     TAKEOVER_HISTORY_SIZE_MAX = 1024 * 1024,
-    TAKEOVER_ANSWER_SIZE_MAX = 2 * 1024 * 1024, // bytes of records; jobs that do not fit are requested again
+    // Max bytes of records per reply; jobs that do not fit are requested again
+    TAKEOVER_ANSWER_SIZE_MAX = 2 * 1024 * 1024,
     TAKEOVER_LEAP_MAX = 1 << 24,
     TAKEOVER_CLAIM_LEAP_MAX = 1 << 10, // how far a claim may raise the highest known epoch
     TAKEOVER_EARLY_MS = 10 * 1000,
@@ -73,8 +77,8 @@ enum {
     TAKEOVER_EARLY_COUNT_MAX = 16,
     TAKEOVER_WAITING_COUNT_MAX = 1024, // maximum deferred requests in total
     TAKEOVER_WAITING_PEER_MAX = 256,   // maximum deferred requests per peer
-    // If at most this many takeover requests are deferred, they are rechecked on each membership change. With
-    // more, they are rechecked only once per second.
+    // A takeover request is deferred if this node cannot accept it yet. Up to this many deferred requests are
+    // rechecked on each membership change. If there are more, they are rechecked only once per second.
     TAKEOVER_WAITING_FEW = 64,
 };
 
@@ -83,10 +87,10 @@ enum takeover_repeat { TAKEOVER_REPEAT_NONE, TAKEOVER_REPEAT_RETURN, TAKEOVER_RE
 struct takeover_item { // one job in a reply
     struct message_takeover_job request;
     struct node_id previous_owner;
-    bool is_omitted; // omitted because the reply is full; the candidate will ask again
+    bool is_omitted; // The job did not fit into the takeover reply; the requesting node will ask again
 };
 
-struct takeover_query { // a disk query made for a reply
+struct takeover_query { // a disk query that fetches records for this node's reply to a takeover request
     size_t item;
     bool is_history; // the query reads finished runs, which may be left out of the reply
 };
@@ -97,7 +101,8 @@ struct takeover_record {   // a record to include in a reply
     struct buffer envelope; // owned
 };
 
-struct takeover_answer { // a reply to one TAKEOVER message, waiting for the disk
+// This node's reply to one TAKEOVER message, kept until its disk reads and writes have completed
+struct takeover_answer {
     struct node_id to;
     struct takeover_item *items; // owned
     size_t item_count;
@@ -107,17 +112,21 @@ struct takeover_answer { // a reply to one TAKEOVER message, waiting for the dis
     size_t unfinished;   // number of queries still running
     struct tree records; // owned
     size_t records_size, history_size;
-    uint64_t ticket; // id of the disk write that stores the promised epochs; the reply waits for it
+    // Id of the disk write that stores the epochs acknowledged in this reply. The reply is sent only after
+    // that write.
+    uint64_t ticket;
 };
 
-// A promised epoch read from disk, for a job incarnation that is not in the job table yet
+// The highest epoch that this node acknowledged for a job, read from disk and kept here until the job appears
+// in the job table
 struct takeover_promise {
     char job[NAME_JOB_SIZE];
     uint64_t incarnation;
     struct ledger_epoch epoch;
 };
 
-struct takeover_waiting { // a request deferred until its job definition or a membership update arrives
+// A peer's takeover request that this node defers until the job's definition or a membership update arrives
+struct takeover_waiting {
     struct node_id from;
     struct message_takeover_job request;
     // Monotonic time at which the request is dropped, because its sender will have repeated it
@@ -137,15 +146,18 @@ struct takeovers {
     size_t promise_count, promise_capacity;
     struct takeover_waiting *waiting; // owned; in order of arrival
     size_t waiting_count, waiting_capacity;
-    bool has_arrivals;        // the job definition that some deferred request was waiting for has arrived
-    uint64_t checked_changes; // member change count when all deferred requests were last checked
+    bool has_arrivals; // the job definition that some deferred request was waiting for has arrived
+    // Value of the membership change counter when all deferred requests were last checked
+    uint64_t checked_changes;
     struct takeover_answer **answers; // owned
     size_t count, capacity;
     uint32_t *unsent; // owned; indexes of the jobs with unsent requests
     size_t unsent_count, unsent_capacity;
-    bool is_urgent;     // some job in `unsent` has had an owner before
-    uint64_t flush_ms;  // monotonic deadline for sending, even if more jobs are still being ranked
-    uint64_t resume_ms; // monotonic time until which sending pauses for outstanding replies, or 0
+    bool is_urgent; // some job in `unsent` has had an owner before
+    // Monotonic time by which the batched takeover requests are sent, even if more jobs might still be added
+    uint64_t flush_ms;
+    // Monotonic time until which no more takeover requests are sent because too many are unanswered, or 0
+    uint64_t resume_ms;
 };
 
 void takeovers_deinit(struct takeovers *takeovers);
@@ -163,7 +175,8 @@ void takeover_check(struct takeovers *takeovers, struct job *job);
 void takeover_drop(struct takeovers *takeovers, struct job *job);
 // Gives up ownership of the job and takes it over again
 void takeover_repeat(struct takeovers *takeovers, struct job *job);
-// Forgets why the takeover was to be repeated: the job has gone to another node instead.
+// Clears the stored reason for repeating this node's takeover of the job. Called when another node has taken
+// the job over instead.
 void takeover_cancel_repeat(struct job *job);
 // Gives up ownership of all jobs. This node owns none until it has taken them over again.
 void takeover_drop_all(struct takeovers *takeovers);
@@ -185,8 +198,8 @@ bool takeover_on_request(struct takeovers *takeovers, const struct node_id *from
 // Answers the deferred takeover requests that have become valid. Checks all of them if `all` is true,
 // otherwise only those whose job definition has arrived.
 void takeover_answer_waiting(struct takeovers *takeovers, bool all);
-// Sends the replies whose queries are done and whose promises are durable. Called when writes complete or the
-// disk fails.
+// Sends each of this node's takeover replies that is ready: its disk queries have finished and the epochs
+// that it acknowledges are on disk. Called when writes complete or the disk fails.
 void takeover_settled(struct takeovers *takeovers);
 // These two functions receive the rows, and the end, of a disk query made for a takeover reply. Both return
 // false if the query does not belong to this module.
@@ -195,18 +208,21 @@ bool takeover_rows_done(struct takeovers *takeovers, uint64_t query);
 
 // --- promises (takeover_saved_state.c) ---
 
-// Persists the job's highest promised epoch, which must be on disk before any peer is told of it.
+// Stores the highest epoch that this node has used or acknowledged for the job. The epoch must be on disk
+// before any peer is told of it, so that a restart cannot make this node accept a lower one.
 void takeover_write_promise(struct takeovers *takeovers, const struct job *job);
-// Loads a stored promise at startup.
+// Loads from disk, at startup, the highest epoch that this node has used or acknowledged for one job.
 void takeover_load(struct takeovers *takeovers, const char *key, struct bytes value);
-// Applies any stored promise to a job whose incarnation has just appeared in the table.
+// Gives a job that has just appeared in the job table the highest acknowledged epoch that was loaded from
+// disk for it, if any.
 void takeover_restore(struct takeovers *takeovers, struct job *job);
-// Deletes the promised epoch that is stored on disk for a job incarnation that has ended.
+// Deletes from disk the highest acknowledged epoch of a job incarnation that has ended.
 void takeover_forget(struct takeovers *takeovers, const struct job *job);
 // Returns true if `candidate` may take over the job now, in this node's view. A candidate that does not rank
 // first is allowed only a limited number of takeovers, which this function counts.
 bool takeover_is_allowed(struct takeovers *takeovers, struct job *job, const struct node_id *candidate);
-// Notes an epoch seen in a claim. Only a TAKEOVER message changes who the owner is.
+// Raises the highest epoch that this node knows for the job to one seen in a claim, if it is plausible. A
+// claim alone cannot displace a live owner in favour of a node that does not rank first.
 void takeover_note_epoch(struct takeovers *takeovers, struct job *job, const struct ledger_epoch *epoch);
 // Withdraws this node's acknowledgement of takeovers by nodes that have been expelled. Called when the
 // authority log or the directory has changed.
@@ -214,8 +230,8 @@ void takeover_recheck(struct takeovers *takeovers);
 
 // --- due times without a final outcome (takeover.c) ---
 
-// Lists the job's due times that are claimed but have no final outcome, as ranges, and returns the number of
-// ranges. If there are too many, the last range is extended to cover the rest.
+// Lists the job's due times that are claimed but have no final outcome, as time ranges of consecutive due
+// times. Returns the number of ranges. If they do not all fit, the last range is extended to cover the rest.
 size_t takeover_find_open(const struct takeovers *takeovers, const struct job *job,
                           struct message_range out[MESSAGE_RANGE_MAX]);
 // Returns true if the due time has no final outcome: it is claimed without a result, is running here, or may

@@ -89,7 +89,8 @@ static void send_promises(struct takeovers *takeovers, const struct node_id *to,
     }
 }
 
-// Builds a job's entry in a takeover reply. `promised` is the highest epoch that this node has promised.
+// Builds a job's entry in this node's reply to a takeover request. `promised` is the highest epoch that this
+// node has used or acknowledged.
 static struct message_promise_job reply_to(const struct message_takeover_job *request,
                                            const struct ledger_epoch *promised)
 {
@@ -185,14 +186,15 @@ static void query_open(struct takeovers *takeovers, struct takeover_answer *answ
         bool is_needed = takeover_is_unsettled(takeovers, job, due) || attempts_is_event(&due->key);
         const struct attempts_key fanout = attempts_parent_of(&due->key);
         if (jobs_is_task(job, &due->key.target) && attempts_find(&job->attempts, &fanout))
-            continue; // a task is covered by the query for its fan-out run
+            continue; // the query for the task's parent run also returns the task
         if (!hash_is_zero(&due->key.cause) && is_needed && cause_count++ < CAUSE_QUERIES_MAX)
             start_query(takeovers, answer, &query, &(struct takeover_query){.item = index});
     }
 }
 
-// Returns true if this node should include the records of finished runs in its takeover reply. To avoid
-// duplicates only the previous owner does so, unless that node is dead or unknown.
+// Returns true if this node should include the records of finished runs in its reply to a takeover request.
+// To avoid duplicates, normally only the previous owner does so. If that owner is dead or unknown, every
+// replying node does.
 static bool sends_history(const struct takeovers *takeovers, const struct node_id *previous)
 {
     return node_id_equal(previous, &takeovers->self->id) || node_id_is_zero(previous) ||
@@ -213,16 +215,16 @@ static void query_history(struct takeovers *takeovers, struct takeover_answer *a
     start_query(takeovers, answer, &query, &(struct takeover_query){.item = index, .is_history = true});
 }
 
-// Queries the job's most recent due times, however old they are. The new owner needs them to count
-// consecutive failures for the circuit breaker.
+// Reads the job's most recent outcomes from disk, however old, for this node's reply to a takeover request.
+// The new owner needs them to count consecutive failures for the circuit breaker.
 static void query_breaker(struct takeovers *takeovers, struct takeover_answer *answer, size_t index)
 {
     struct effect_query query = {.kind = EFFECT_QUERY_RUNS, .limit = BREAKER_COUNT_MAX};
     start_query(takeovers, answer, &query, &(struct takeover_query){.item = index});
 }
 
-// Queries the outcomes of the job's run requests that are still in force, so that the new owner does not
-// execute a request twice.
+// Reads from disk the outcomes of the job's unexpired run requests, for this node's reply to a takeover
+// request. Without them the new owner could execute a request a second time.
 static void query_requests(struct takeovers *takeovers, struct takeover_answer *answer)
 {
     for (const struct table_run_request *row = NULL;
@@ -264,8 +266,9 @@ static void start_reply(struct takeovers *takeovers, struct takeover_answer *ans
     takeover_settled(takeovers);
 }
 
-// Defers a request that arrived before its job definition or a membership update, so that the candidate need
-// not wait a second to resend.
+// Keeps a peer's takeover request that arrived before the job definition or membership update needed to
+// accept it. This node can then reply as soon as that arrives, rather than when the peer resends a second
+// later.
 static void defer_request(struct takeovers *takeovers, const struct takeover_waiting *waiting)
 {
     size_t peer_count = 0;
@@ -279,15 +282,16 @@ static void defer_request(struct takeovers *takeovers, const struct takeover_wai
     *APPEND(takeovers->waiting, takeovers->waiting_count, takeovers->waiting_capacity) = *waiting;
 }
 
-// Returns true if the requested incarnation is not in the table yet.
+// Returns true if the takeover request is for a job, or a newer incarnation of one, that is not in our job
+// table yet.
 static bool is_ahead(const struct takeovers *takeovers, const struct message_takeover_job *request)
 {
     const struct table_job *row = jobs_row(takeovers->jobs, request->job);
     return !row || row->incarnation < request->incarnation;
 }
 
-// Returns the requested job if the incarnation matches and the candidate is eligible to own it, otherwise
-// NULL.
+// Returns the job that a peer asks to take over, or NULL if our incarnation of the job differs or the peer is
+// not eligible to own it.
 static struct job *find_job(const struct takeovers *takeovers, const struct takeover_waiting *waiting)
 {
     struct job *job = jobs_find(takeovers->jobs, waiting->request.job);
@@ -338,8 +342,8 @@ bool takeover_on_request(struct takeovers *takeovers, const struct node_id *from
     CLEANUP(arena_deinit) struct arena arena = {0};
     struct message_takeover message;
     bool is_well_formed = message_takeover_decode(body, &arena, &message) == 0;
-    // While the clock is in doubt, the cursors may reflect a clock jump. The request is ignored and will be
-    // resent in a second.
+    // Ignore the takeover request while our clock is in doubt: after a clock jump, our reply could report
+    // future due times as handled. The peer resends the request in a second.
     if (is_well_formed && takeovers->self->is_ready && !clock_is_in_doubt(takeovers->self))
         answer_request(takeovers, from, &message, takeovers->self->now_ms + TAKEOVER_RESEND_MS);
     return is_well_formed;
@@ -354,7 +358,8 @@ static bool is_early(struct takeovers *takeovers, const struct takeover_waiting 
     return job && check_epoch(takeovers, job, &epoch) == PROMISE_NOT_YET;
 }
 
-// Answers the first deferred request together with those from the same message. Returns their number.
+// Answers the first deferred takeover request in `ready`, along with the following ones that arrived in the
+// same message. Returns the number answered.
 static size_t answer_together(struct takeovers *takeovers, const struct takeover_waiting *ready, size_t count)
 {
     size_t together = 1;
@@ -406,9 +411,10 @@ static struct takeover_answer *find_query(struct takeovers *takeovers, uint64_t 
     return NULL;
 }
 
-// Returns true if a record fits into the takeover reply. The reply's first job is never omitted, since a job
-// with many records could then never be taken over. That job gets 50% extra space instead. Any records beyond
-// that are dropped, so their due times may run again.
+// Returns true if a record fits into this node's takeover reply. A job whose records do not fit is normally
+// left out and requested again. The first job in the reply is never left out, or a job with many records
+// could never be taken over; it gets 50% extra space instead. Its records beyond that are dropped, so their
+// due times may run again.
 static bool fits_in_reply(struct takeover_answer *answer, const struct takeover_query *query, size_t size)
 {
     bool is_first = query->item == answer->queries[0].item;
@@ -428,9 +434,10 @@ static void add_record(struct takeover_answer *answer, const struct event_row *r
     answer->records_size += row->envelope.size;
 }
 
-// Returns true if the node taking over already has this claim: its current process wrote the claim and listed
-// the due time as unfinished. Such claims are left out of the reply. One claim record covers up to 64 jobs,
-// so with a long queue they would fill every reply.
+// Returns true if the node that is taking over already has this claim, so that our reply can leave it out.
+// That is certain if the node wrote the claim since its last restart and listed the due time as unfinished in
+// its request. Sending such claims would fill every reply when many runs are queued, because one claim record
+// covers up to 64 jobs.
 static bool candidate_has(const struct takeovers *takeovers, const struct takeover_answer *answer,
                           const struct message_takeover_job *request, const struct event_row *row)
 {
@@ -484,9 +491,10 @@ struct reply {
     size_t job_count, cursor_count, running_count;
 };
 
-// Returns the cursor position to report in a takeover reply. After a disk failure no other node may know our
-// newest claims, so the position is moved back to before the claims whose runs have not started. A node that
-// does have those claims still honours them.
+// Returns the time up to which this node's takeover reply reports a trigger's due times as handled. If our
+// disk has failed, no other node may know our newest claims. The time is then moved back to before the claims
+// whose runs have not started, so that the new owner does not skip those due times. A node that does have the
+// claims still honours them.
 static int64_t decided_ms(const struct takeovers *takeovers, const struct job *job,
                           const struct trigger_state *state)
 {
@@ -543,8 +551,8 @@ static void add_item(struct takeovers *takeovers, struct reply *reply, const str
     add_running(takeovers, reply, entry);
 }
 
-// Sends the records and then the reply, in one step over one link. A candidate that receives the reply has
-// therefore received all records.
+// Sends the node that is taking over the collected records and then the reply itself. Both go over the same
+// link in order, so once that node has the reply, it has all the records too.
 static void send_reply(struct takeovers *takeovers, const struct takeover_answer *answer)
 {
     struct reply reply = {.jobs = base_alloc(answer->item_count, sizeof *reply.jobs),
@@ -564,9 +572,10 @@ static void send_reply(struct takeovers *takeovers, const struct takeover_answer
     free(reply.running);
 }
 
-// Returns true if the takeover reply may be sent: the promised epochs are on disk, or the disk has failed.
-// Replying with a failed disk is safe, because this process claims nothing more and a restarted one must do a
-// takeover first. It also saves the requester from waiting until this node is declared dead.
+// Returns true if this node may send its takeover reply: the epochs that the reply acknowledges are on disk,
+// or the disk has failed. Replying with a failed disk is safe, because this node claims nothing more until it
+// restarts, and must then do a takeover first. Not replying would block the requester until this node is
+// declared dead.
 static bool is_promised(const struct takeovers *takeovers, const struct takeover_answer *answer)
 {
     return answer->ticket <= takeovers->self->settled_ticket ||

@@ -40,8 +40,9 @@ static int compare(const void *element, const void *name)
     return strcmp(((const struct takeover_promise *)element)->job, name);
 }
 
-// Keeps a promised epoch from disk in memory until its job is known. A full disk may have stored the epoch
-// but not the job's definition, which peers will send again.
+// Keeps in memory an acknowledged epoch that was loaded from disk for a job that is not in the job table.
+// This happens if the disk was full and stored the epoch but not the job's definition, which peers will send
+// again.
 static void hold_promise(struct takeovers *takeovers, const char *name, const struct takeover_promise *loaded)
 {
     size_t at;
@@ -53,7 +54,8 @@ static void hold_promise(struct takeovers *takeovers, const char *name, const st
     snprintf(promise->job, sizeof promise->job, "%s", name);
 }
 
-// Marks the deferred requests for a newly arrived job, so that only those are rechecked.
+// Marks the deferred takeover requests that were waiting for this job's definition, so that only those need
+// to be rechecked.
 static void mark_arrived(struct takeovers *takeovers, const char *name)
 {
     for (size_t i = 0; i < takeovers->waiting_count; i++)
@@ -115,8 +117,8 @@ static bool has_expired(const struct takeovers *takeovers, const struct job_earl
     return takeovers->self->now_ms - early->since_ms >= TAKEOVER_EARLY_AGAIN_MS;
 }
 
-// Finds or allocates the entry that counts the takeovers that the candidate made without ranking first.
-// Returns NULL if all entries are in use.
+// Returns the counter of how often `candidate` has taken the job over without ranking first, allocating one
+// if needed. Returns NULL if all counters are in use for other nodes.
 static struct job_early_takeover *find_early(const struct takeovers *takeovers, struct job *job,
                                              const struct node_id *candidate)
 {

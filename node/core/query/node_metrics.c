@@ -103,8 +103,9 @@ static void write_metrics(const struct ingest *ingest, struct buffer *out)
 
 // --- job status ---
 
-// Returns true if this node reports metrics for the job. Every replica has acknowledged a takeover of the
-// job, so that is tested first. In a large fleet this avoids the cost of ranking the nodes for most jobs.
+// Returns true if this node reports metrics for the job, which it does if it is one of the job's replicas.
+// Ranking the nodes to find that out is expensive. So the function first checks whether this node has
+// acknowledged a takeover of the job, as every replica has; in a large fleet that rules out most jobs.
 static bool reports_on(struct ingest *ingest, const struct job *job)
 {
     if (!job->row || (!job->ranking.records_skips && !job->ownership.promised.number))
@@ -144,8 +145,8 @@ static bool walk_jobs(struct ingest *ingest, const char *after, struct walk *wal
     while (at < end && walk->count < NODE_METRICS_JOB_COUNT && walk->held_count < HEALTH_QUERY_COUNT_MAX &&
            *scores < budget)
         visit_job(ingest, walk, ingest->jobs->items[at++]);
-    // If the page is cut very short by a job whose data is still being read, return no jobs. Otherwise the
-    // client would make a separate request for each disk read.
+    // The page ends at the first job whose data is still being read from disk. If that leaves it less than a
+    // quarter full, return no jobs yet. Otherwise the client would fetch many tiny pages, one per disk read.
     if (walk->held_count && walk->count < NODE_METRICS_JOB_COUNT / 4)
         *walk = (struct walk){.items = walk->items, .held_count = walk->held_count};
     return at == ingest->jobs->count && !walk->held_count;

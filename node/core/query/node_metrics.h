@@ -25,8 +25,9 @@ struct node_metrics {
     uint64_t size_bytes, size_max_bytes, free_bytes;
 };
 
-// Builds the page of jobs that follow `after` ("": the first page; NULL: no jobs, only the node's own
-// metrics). The caller releases the page with node_metrics_page_deinit.
+// Builds one page of this node's metrics report, with the jobs whose names sort after `after`. Pass "" for
+// the first page, or NULL for only the node's own metrics. The caller releases the page with
+// node_metrics_page_deinit.
 void node_metrics_page(struct ingest *ingest, const char *after, struct message_metrics *ret_page);
 void node_metrics_page_deinit(struct message_metrics *page);
 

@@ -53,8 +53,9 @@ void peer_query_deinit(struct ingest *ingest)
     free(ingest->queries);
 }
 
-// Returns true if `member` can hold only copies of the job's records, not any of its own. That is so if the
-// job was already pinned to another node when the member was last heard from, and that node is online.
+// Returns true if `member` cannot have written any records of the job itself, and so holds at most copies.
+// That is the case if the job was already pinned to a different node when the member was last heard from, and
+// that different node is online.
 static bool has_only_copies(const struct ingest *ingest, const struct job *job,
                             const struct members_node *member)
 {
@@ -70,8 +71,9 @@ static bool has_only_copies(const struct ingest *ingest, const struct job *job,
     return !rank.none_eligible;
 }
 
-// Returns true if an unreachable node may hold records that the query would miss. For a query about one job,
-// that means that the node may have been one of its replicas. Nodes that gossip has forgotten do not count.
+// Returns true if the unreachable node may store records that the query needs, so that the answer may be
+// incomplete. For a query about one job, this is the case if the node may have been one of the job's
+// replicas. Nodes that were dropped from the gossip member list are ignored.
 static bool may_know_more(const struct ingest *ingest, const char *name, const struct node_id *id)
 {
     const struct job *job = name[0] ? jobs_find(ingest->jobs, name) : NULL;
@@ -94,7 +96,7 @@ static bool find_owner(struct ingest *ingest, const struct answer *answer, struc
     return true;
 }
 
-// The query type for each kind of database query that other nodes may run on this node.
+// The message type that asks a peer to run each kind of database query.
 static const enum message_type HISTORY_TYPES[] = {
     [EFFECT_QUERY_RUNS] = MESSAGE_QUERY_RUNS,
     [EFFECT_QUERY_RUN] = MESSAGE_QUERY_RUN,
@@ -161,7 +163,7 @@ void peer_query_fleet(struct ingest *ingest, struct answer *answer, struct effec
     answer->deadline_ms = ingest->self->now_ms + QUERY_TIMEOUT_MS;
     answer->unreachable_count = 0;
     answer->live_count = 0;
-    // Write out the buffered results first, so that the query sees every finished run
+    // Write the run results that are still buffered in memory, so that the query sees every finished run.
     coalesce_write_all(ingest->runs);
     ledger_flush(ingest->runs);
     outbox_query(&ingest->self->outbox, query);
@@ -230,8 +232,9 @@ static void send_reply(struct ingest *ingest, const struct peer_query_incoming *
     links_send(ingest->net, &incoming->from, MESSAGE_REPLY, buffer_view(&body));
 }
 
-// Returns the job's problem, or NULL. Reports a feature that this node lacks, which a requester on a newer
-// version cannot detect itself.
+// Returns the warning to show for the job, or NULL if there is none. If the job needs a feature that this
+// node's version lacks, the warning says so, because a requesting node with a newer version cannot detect
+// that itself.
 static const char *problem_of(const struct ingest *ingest, const struct job *job, struct reason *buffer)
 {
     const struct definition *definition = job->spec.is_denied ? jobs_definition(ingest->jobs, job) : NULL;
@@ -243,7 +246,8 @@ static const char *problem_of(const struct ingest *ingest, const struct job *job
     return buffer->packed;
 }
 
-// Replies with the latest results of owned jobs, from memory, in as few messages as possible.
+// Sends node `to` the latest results of the jobs that this node owns. The results come from memory and are
+// packed into as few messages as possible.
 static void reply_latest(struct ingest *ingest, const struct node_id *to, const struct message_query *message)
 {
     struct message_latest latest[PEER_QUERY_LATEST_COUNT];
@@ -264,7 +268,7 @@ static void reply_latest(struct ingest *ingest, const struct node_id *to, const 
                                        .problem = problem ? problem : ""};
         snprintf(one->job, sizeof one->job, "%s", job->name);
         if (reply.latest_count < PEER_QUERY_LATEST_COUNT &&
-            !problem) // a message holds only one problem text, so a job with a problem ends the message
+            !problem) // a message has room for one job warning only
             continue;
         send_reply(ingest, &incoming, &reply);
         reply.latest_count = 0;
@@ -273,8 +277,9 @@ static void reply_latest(struct ingest *ingest, const struct node_id *to, const 
     send_reply(ingest, &incoming, &reply);
 }
 
-// Passes a peer's preflight request to the runner. Only the runner can see the machine's files and users, and
-// it checks only signed definitions. The frame carries the requester's id, so no state is kept here.
+// Passes a peer's request for a preflight check (could this job run here?) to the local runner, because only
+// the runner can see the machine's files and users. The runner checks only signed definitions. The frame
+// carries the id of the requesting node, so this process need not remember the request.
 static void reply_preflight(struct ingest *ingest, const struct node_id *to,
                             const struct message_query *message)
 {
@@ -330,7 +335,8 @@ static void reply_metrics(struct ingest *ingest, const struct node_id *to,
     node_metrics_page_deinit(&reply.metrics);
 }
 
-// Starts the database query. peer_query_row and peer_query_rows_done send the replies.
+// Starts the database query that a peer has requested. peer_query_row() and peer_query_rows_done() send the
+// results back to the peer.
 static void query_history(struct ingest *ingest, const struct node_id *from,
                           const struct message_query *message)
 {
@@ -353,7 +359,7 @@ static void query_history(struct ingest *ingest, const struct node_id *from,
                                  .limit = message->limit,
                                  .failed = message->failed};
     memcpy(query.run_prefix, message->run_prefix, sizeof query.run_prefix);
-    // Write out the buffered results first, so that the query sees every finished run
+    // Write the run results that are still buffered in memory, so that the query sees every finished run.
     coalesce_write_all(ingest->runs);
     ledger_flush(ingest->runs);
     outbox_query(&ingest->self->outbox, &query);
@@ -409,7 +415,8 @@ static void reserve_space(struct ingest *ingest, struct peer_query_incoming *inc
     incoming->held_size += size;
 }
 
-// Buffers the row's record unless it is the same as the last. Rows of one record arrive consecutively.
+// Adds the signed record that a database row came from to the reply for the peer. One record can yield
+// several consecutive rows, so the record is skipped if it was just added.
 static void hold_record(struct ingest *ingest, struct peer_query_incoming *incoming,
                         const struct event_row *row)
 {
@@ -449,8 +456,9 @@ bool peer_query_row(struct ingest *ingest, uint64_t query, const struct event_ro
     return true;
 }
 
-// Lists the unreachable members that may hold records of the job. A requester that joined later does not know
-// these members, and would otherwise report its result as complete.
+// Lists the nodes that this node cannot reach and that may store records of the job. The list is sent to the
+// requesting node, which may have joined too late to know these nodes and would otherwise report its answer
+// as complete.
 static size_t find_offline(const struct ingest *ingest, const char *job,
                            struct node_id out[MESSAGE_OFFLINE_MAX])
 {

@@ -29,12 +29,12 @@ struct peer_query_incoming { // a peer's query that is being answered from the l
     uint64_t number; // the requester's query id
     uint64_t query;
     char job[NAME_JOB_SIZE];
-    struct bytes *held; // owned, including contents; records buffered for the next reply
+    struct bytes *held; // owned, including contents; records buffered for the next reply message
     size_t held_count, held_capacity;
-    struct message_log_entry *entries; // owned, including texts; buffered for the next reply
+    struct message_log_entry *entries; // owned, including texts; event-log entries for the next reply
     size_t entry_count, entry_capacity;
     size_t held_size; // total bytes in `held` and `entries`
-    struct hash last; // id of the last buffered record, which may yield several rows
+    struct hash last; // id of the last buffered record; avoids buffering a record twice
 };
 
 void peer_query_deinit(struct ingest *ingest);
@@ -42,14 +42,15 @@ void peer_query_deinit(struct ingest *ingest);
 // Assigns a query id and sends the query to the local disk and, unless the request is local, to all other
 // nodes.
 void peer_query_fleet(struct ingest *ingest, struct answer *answer, struct effect_query *query);
-// Queries job owners for the latest result of answer->job, or of all jobs; with answer->failed, only
-// failures. Returns the number of replies to expect.
+// Asks the nodes that own the jobs for the latest result of answer->job, or of all jobs if none is given. If
+// answer->failed is set, asks only for failures. Returns the number of replies to expect.
 size_t peer_query_latest(struct ingest *ingest, struct answer *answer);
-// Queries the queues of `nodes`, or of all peers if `count` is 0. Returns the number of replies to expect.
+// Asks `nodes`, or all peers if `count` is 0, for the contents of their run queues. Returns the number of
+// replies to expect.
 size_t peer_query_queues(struct ingest *ingest, struct answer *answer, const struct node_id *nodes,
                          size_t count);
-// Sends the job's definition to `nodes` and requests a preflight check. Returns the number of replies to
-// expect.
+// Sends the job's definition to `nodes` and asks each to check whether it could run the job (a preflight
+// check). Returns the number of replies to expect.
 size_t peer_query_preflight(struct ingest *ingest, struct answer *answer, const struct job *job,
                             const struct node_id *nodes, size_t count);
 
@@ -63,10 +64,11 @@ bool peer_query_received(struct ingest *ingest, const struct node_id *from, enum
                          struct bytes body);
 // Returns true if PEER_QUERY_OF_NODE_MAX queries of that peer are already being served.
 bool peer_query_is_busy(const struct ingest *ingest, const struct node_id *from);
-// Forwards the runner's preflight result (FRAME_PREFLIGHT)
+// Forwards the result of the local runner's preflight check (whether a job could run here) to the node that
+// asked for it.
 void peer_query_preflight_done(struct ingest *ingest, const struct frame *frame);
-// These two functions handle a row, and the end, of a disk query made for a peer. Both return false if the
-// query is unknown.
+// These two functions handle the results of a database query that this node runs for a peer: the first
+// handles one row, the second the end of the query. Both return false if the query id is unknown.
 bool peer_query_row(struct ingest *ingest, uint64_t query, const struct event_row *row);
 bool peer_query_rows_done(struct ingest *ingest, uint64_t query, bool failed);
 

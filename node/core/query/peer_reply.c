@@ -14,8 +14,8 @@
 
 #include <string.h>
 
-// Stops waiting for the peer at index `at`. Processing of the client's request continues once no peer is
-// awaited.
+// Stops waiting for a reply from the peer at index `at`. If it was the last peer that had to reply, resumes
+// processing of the client's request.
 static void finish_peer(struct api *api, size_t at, bool has_failed)
 {
     const struct answer_peer peer = api->answers->peers[at];
@@ -84,8 +84,8 @@ static void accept_live_run(struct api *api, uint64_t query, const struct run_id
     answer->live[answer->live_count++] = (struct answer_live_run){*run, started_ms};
 }
 
-// Adds a node that a peer reported as offline to the request's list of unreachable nodes. Does nothing if
-// this node knows that node's state from its own gossip.
+// Adds a node that a peer reported as offline to the request's list of unreachable nodes. The report is
+// ignored if gossip has already told the local node about the reported one.
 static void accept_offline(struct api *api, uint64_t query, const struct node_id *id)
 {
     struct answer *answer = answer_find(api->answers, query);

@@ -10,12 +10,14 @@
 struct api;
 struct node_id;
 
-void peer_reply_tick(struct api *api); // times out overdue peers; called after every event
+// Stops waiting for peers whose reply is overdue. Call after every event.
+void peer_reply_tick(struct api *api);
 void peer_reply_disconnected(struct api *api, const struct node_id *node);
 // Handles MESSAGE_REPLY, the reply to a query. Returns false if it is malformed.
 bool peer_reply_received(struct api *api, const struct node_id *from, struct bytes body);
-// Handles MESSAGE_UNSUPPORTED: if it rejects a pending query, stops waiting for that node and marks the
-// answer as incomplete. Sends nothing. Returns false if the message is malformed.
+// Handles MESSAGE_UNSUPPORTED, by which a peer reports that it does not understand a message. If that message
+// was a pending query, stops waiting for the peer and marks the answer as incomplete. Returns false if the
+// message is malformed.
 bool peer_reply_unsupported(struct api *api, const struct node_id *from, struct bytes body);
 
 #endif

@@ -177,8 +177,8 @@ void answer_finish_anyway(struct answers *answers, struct answer *answer)
     finish(answers, answer, 0);
 }
 
-// Makes the clients that wait for this run request check the disk for its outcome in the next step. That
-// query sees all writes queued before it.
+// Wakes the clients that are waiting for the outcome of the run request with id `cause`. The outcome is read
+// from disk in the next step of the event loop, by a query that sees all writes queued before it.
 void answer_cause_settled(struct answers *answers, const struct hash *cause)
 {
     for (size_t i = 0; !hash_is_zero(cause) && i < answers->count; i++) {
@@ -232,9 +232,9 @@ void answer_logs_row(struct answer *answer, const struct event_row *row)
     buffer_add(&kept->data, segment->data.data, segment->data.size);
 }
 
-// Sends the client at most one page of the collected output segments. Beyond one page the merged list may
-// have gaps, because a node that lacks some segments returns later ones, which the other nodes have not sent
-// yet.
+// Sends the client at most one page of the output segments collected from all nodes. Segments beyond that
+// page are not sent, because there may be gaps between them: a node that lacks some segments fills its page
+// with later ones, and the other nodes have not yet sent those in between.
 void answer_reply_page(struct answers *answers, struct answer *answer)
 {
     for (size_t i = 0; i < answer->segment_count; i++) {

@@ -24,18 +24,18 @@ enum answer_stage {
     ANSWER_SEGMENTS,      // receiving a page of run output
     ANSWER_SENDING,       // sending a page of run output to a slow client
     ANSWER_FOLLOWING,     // streaming the output of a local run in progress
-    ANSWER_WAITING,       // waiting for a manual run, with periodic polling
+    ANSWER_WAITING,       // waiting for a manually started run to end; polls periodically
     ANSWER_POLLING,       // following the output of a remote run by polling once per second
-    ANSWER_LISTING,       // sending the job list, a batch per step
-    ANSWER_PAGING,        // sorting and sending a page of runs, a batch per step
-    ANSWER_STORING,       // waiting for records to become durable
-    ANSWER_DRAINING,      // waiting until this node owns and runs no jobs
+    ANSWER_LISTING,       // sending the job list, one batch per event loop step
+    ANSWER_PAGING,        // sorting and sending a page of runs, in batches
+    ANSWER_STORING,       // waiting for records to be safely on disk
+    ANSWER_DRAINING,      // waiting until this node neither owns nor runs any job
     ANSWER_REJOINING,     // waiting for a reply from the address that the user gave
     ANSWER_FINDING_PEER,  // looking for a peer to notify that this node is leaving
     ANSWER_REPLICATING,   // waiting until peers have copies of this node's records
     ANSWER_LEAVING,       // waiting for the leave announcement to spread
-    ANSWER_METRICS_QUERY, // querying nodes for metrics, a batch per step
-    ANSWER_METRICS_SEND,  // sending the collected metrics, a batch per step
+    ANSWER_METRICS_QUERY, // querying the nodes for metrics, in batches
+    ANSWER_METRICS_SEND,  // sending the collected metrics, in batches
     ANSWER_STAGE_COUNT,
 };
 
@@ -46,7 +46,9 @@ struct answer_list {            // filter and progress of a job listing (api/api
     bool failed, conflicts, paused;
     struct node_id *owners; // owned; owners to filter by, or empty for any owner
     size_t owner_count;
-    struct heap soonest; // indexes of the matching jobs not sent yet; used if at_ms is set
+    // Indexes of the matching jobs that have not been sent to the client yet. Used only if the request's
+    // at_ms is set.
+    struct heap soonest;
     struct control_tally tally;
     uint32_t sent_count;
 };
@@ -68,7 +70,7 @@ struct answer_job_status { // a job's status, merged from the nodes' metrics rep
 struct answer_metrics {
     struct answer_source *sources; // owned
     size_t source_count, source_capacity;
-    size_t next_source;                 // index of the next source to query
+    size_t next_source;                 // index of the next node to query for metrics
     struct answer_job_status *statuses; // owned, indexed by job index
     size_t status_count;
     uint64_t end_ms; // monotonic deadline for collecting metrics
@@ -83,15 +85,16 @@ struct answer {
     char job[NAME_JOB_SIZE];
     char run_prefix[2 * RUN_ID_SIZE + 1];
     struct run_id run;
-    // The run request for a WAIT request, the occurrence for WHY, or the last record sent for BACKUP
+    // The id that the request refers to: of a run request for WAIT, of an occurrence for WHY, or of the last
+    // record sent for BACKUP.
     struct hash cause;
     int64_t at_ms;
     uint32_t limit, next_segment;
     bool failed, duplicates, follow, local, replicas;
-    bool has_run;                   // LOGS: the run id has been resolved
-    uint64_t output_bytes;          // LOGS: total output size, if the run's result is known
+    bool has_run;                   // for a LOGS request: true once the full run id is known
+    uint64_t output_bytes;          // for a LOGS request: the run's total output size, if known
     size_t unread_bytes;            // output bytes sent since the client last caught up
-    bool is_behind;                 // FOLLOWING: the disk holds output that has not been sent
+    bool is_behind;                 // in state FOLLOWING: the disk has output not yet sent
     size_t waiting;                 // number of sources (local disk, peers) that have not finished replying
     uint64_t deadline_ms;           // monotonic time after which silent peers are listed as unreachable
     uint64_t poll_ms;               // monotonic time of the next poll, or 0 if none is planned
@@ -102,13 +105,14 @@ struct answer {
     struct answer_segment *segments; // owned; output segments of the current page, from all sources
     size_t segment_count, segment_capacity;
     struct history history;
-    // Owned; used instead of `history` when the request is for a time window, which starts at at_ms
+    // Owned. Collects the runs instead of `history` if the client asked for the runs in a time window, which
+    // starts at at_ms.
     struct history_page *page;
     int64_t next_ms;           // position of the next page, or 0 if this is the last
     bool is_truncated;         // true if more runs had the same millisecond timestamp than fit on one page
     struct answer_line *lines; // owned; event-log entries for `why`
     size_t line_count, line_capacity;
-    uint64_t ticket;          // STORING: ticket of the last write to wait for
+    uint64_t ticket;          // In state STORING: the sequence number of the last disk write to wait for.
     struct control_put *puts; // owned; texts are owned copies
     size_t put_count;
     struct answer_metrics metrics;
@@ -164,14 +168,16 @@ struct answer *answer_new(struct answers *answers, uint64_t client, const struct
 // Returns the pending request with this query id, or NULL if it has ended
 struct answer *answer_find(const struct answers *answers, uint64_t query);
 void answer_end(struct answers *answers, struct answer *answer); // removes and frees the request
-// Ends the requests of a disconnected client, except a `leave` that was already announced to peers.
+// Ends the pending requests of a client that has disconnected. A request to leave the fleet continues if the
+// departure was already announced to peers.
 void answer_drop_client(struct answers *answers, uint64_t client);
-// Returns true while a `leave` request is pending, during which this node should accept no new work.
+// Returns true while a client's request that this node leave the fleet is pending. The node should accept no
+// new work during that time.
 bool answer_is_leaving(const struct answers *answers);
 bool answer_is_live(const struct answer *answer, const struct run_id *run); // true if the run is in progress
 
 void answer_unreachable(struct answer *answer, const char *name); // adds a node to the unreachable list
-// Returns true if the query has passed its deadline or no longer exists.
+// Returns true if the client request with this query id has passed its deadline or no longer exists.
 bool answer_is_late(const struct answers *answers, uint64_t query);
 
 // Sends one reply to a client.
@@ -188,9 +194,10 @@ void answer_finish(struct answers *answers, struct answer *answer, uint32_t exit
 // Like answer_finish(), but exits with status 0 even if some nodes were unreachable.
 void answer_finish_anyway(struct answers *answers, struct answer *answer);
 
-// Notifications for requests that follow output or wait for a run.
+// Notifies the pending client requests that follow this run's output, or wait for it, that the run has ended.
 void answer_run_ended(struct answers *answers, const struct run_id *run);
-// Wakes the requests that wait for this run request; does nothing if `cause` is zero
+// Wakes the clients that are waiting for the outcome of a manual run. `cause` is the id of its run request; a
+// zero id is ignored.
 void answer_cause_settled(struct answers *answers, const struct hash *cause);
 void answer_log_grew(struct answers *answers, const struct ledger_segment *segments, size_t count);
 

@@ -17,8 +17,10 @@ enum {
     SUBSCRIPTIONS_SIZE_MAX = 32 * 1024, // maximum bytes of queued updates; must fit in one message
     SUBSCRIPTIONS_RECORDS_PER_S = 8,    // rate limit for records sent directly instead of waiting for gossip
     SUBSCRIPTIONS_PEER_COUNT_MAX = 64,
-    SUBSCRIPTIONS_FLUSH_MS = 20,  // minimum interval between two flushes
-    SUBSCRIPTIONS_DROPS_MS = 250, // minimum interval between flushes that only report dropped updates
+    SUBSCRIPTIONS_FLUSH_MS = 20, // minimum interval between two flushes
+    // Minimum interval between messages to subscribers that contain nothing but the number of dropped
+    // updates.
+    SUBSCRIPTIONS_DROPS_MS = 250,
     SUBSCRIPTIONS_LEASE_MS = 30 * 1000,
     SUBSCRIPTIONS_RENEW_MS = 10 * 1000,
 };
@@ -40,8 +42,10 @@ struct subscriptions {
     size_t update_count, update_capacity, update_size;
     // Updates queued, updates received and records sent in the current second, for the rate limits
     uint32_t queued_count, received_count, record_count;
-    uint64_t local_drops;           // local updates dropped and not reported yet
-    uint64_t second_ms, flushed_ms; // monotonic times: start of the current second; last flush
+    uint64_t local_drops; // local updates dropped and not reported yet
+    // Monotonic times at which the current one-second rate-limit window began, and at which updates were last
+    // sent.
+    uint64_t second_ms, flushed_ms;
 
     // The remaining fields are used while a local client is subscribed.
     bool is_watched;
@@ -49,15 +53,19 @@ struct subscriptions {
     size_t job_count, job_capacity;
     struct subscriptions_member *members; // owned, sorted by id
     size_t member_count, member_capacity;
-    uint64_t member_changes;          // membership change count at the last check
-    uint64_t fleet_drops;             // updates dropped on any node and not reported yet
-    uint64_t renew_ms, drops_sent_ms; // monotonic times: next subscription renewal; last report of drops
+    // Value of the membership change counter when the nodes' states were last checked.
+    uint64_t member_changes;
+    uint64_t fleet_drops; // updates dropped on any node and not reported yet
+    // Monotonic times at which this node next renews its subscriptions with its peers, and at which it last
+    // reported dropped updates.
+    uint64_t renew_ms, drops_sent_ms;
 };
 
 void subscriptions_deinit(struct subscriptions *watch);
-void subscriptions_clear(struct subscriptions *watch); // frees the queued updates after a flush
+void subscriptions_clear(struct subscriptions *watch); // frees the queued updates once they have been sent
 
-// Queues an update for a local result. `job` may be NULL. Status LEDGER_OPEN announces the start of a run.
+// Queues an update that tells subscribers about a run's result on this node. A result with status LEDGER_OPEN
+// means that the run has just started. `job` may be NULL.
 void subscriptions_result(struct subscriptions *watch, const struct job *job,
                           const struct ledger_result *result);
 void subscriptions_skip(struct subscriptions *watch, const struct job *job, const struct ledger_skip *skip);

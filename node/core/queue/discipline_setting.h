@@ -1,16 +1,18 @@
 // discipline_setting.h - queue disciplines: the order in which waiting runs start, and when a running one is
 // preempted.
 //
+// The available disciplines, and the run that each starts first, are:
+//
 //   fifo         first come, first served
 //   priority     highest priority first; with ageing, each step of waiting adds one point
 //   sjf          shortest job first
 //   srtf         shortest remaining time first
 //   round-robin  one time slice each, then to the back of the queue
-//   weighted     lowest ratio of demand to priority first
+//   weighted     lowest ratio of resource demand to priority first
 //
-// Each is implemented in the file of its name. Users write "srtf", or add a duration: "round-robin:500ms"
-// (the time slice), "priority:1m" (the ageing step). Source: Silberschatz, Galvin & Gagne, Operating System
-// Concepts, 5.3.
+// Each is implemented in its own file. Users select one by name, as in "srtf", and may add a duration:
+// "round-robin:500ms" sets the time slice and "priority:1m" the ageing step. Source: Silberschatz, Galvin &
+// Gagne, Operating System Concepts, 5.3.
 #ifndef NODE_CORE_QUEUE_DISCIPLINE_SETTING_H
 #define NODE_CORE_QUEUE_DISCIPLINE_SETTING_H
 

@@ -1,7 +1,9 @@
 // priority_ageing.c - priority scheduling, with ageing to prevent starvation.
 //
-// All entries gain one point per step, so their order never changes: one extra point equals arriving one step
-// earlier. No entry is overtaken by one that arrives 100 steps later.
+// A waiting run gains one priority point for each fixed interval (step) that it waits. All runs gain points
+// at the same rate, so their order never changes while they wait, and one extra point is worth the same as
+// arriving one step earlier. Priorities range from 0 to 100, so no run is overtaken by one that arrives 100
+// steps later.
 #include "node/core/queue/discipline_setting.h"
 
 enum { AGEING_MS = 30000 };

@@ -27,7 +27,8 @@ struct queue_key {   // sort key; lower goes first
     uint64_t serial; // arrival order, used to break ties
 };
 
-struct queue_gate {            // lets another module hold back an entry and learn of its removal
+// Lets another module keep a queue entry from starting, and find out when that entry is removed.
+struct queue_gate {
     struct queue_entry *entry; // NULL once the entry has been removed
     struct queue_gate *next;   // next gate in the list queue.released
 };
@@ -38,10 +39,11 @@ struct queue_entry {
     struct queue_lane *lane; // the group of entries that have the same resource demand as this one
     struct queue_params params;
     enum queue_state state;
-    bool is_urgent;    // see queue_expedite
-    bool is_gated;     // the entry is held back until queue_open_gate(), and is not in its lane meanwhile
-    uint64_t since_ms; // time of the last state change
-    uint64_t ready_ms; // time of arrival, or end of the last time slice
+    bool is_urgent; // see queue_expedite
+    // The entry may not start until queue_open_gate() is called. Until then it is not listed in `lane`.
+    bool is_gated;
+    uint64_t since_ms;                     // time of the last state change
+    uint64_t ready_ms;                     // time of arrival, or end of the last time slice
     uint64_t waited_ms, ran_ms, frozen_ms; // total time in each state before since_ms
     // The start and end times that were first predicted for this run, or 0 if none
     uint64_t predicted_start_ms, predicted_end_ms;
@@ -51,10 +53,11 @@ struct queue_entry {
 
 // Returns the total time that the entry has spent in `state`.
 uint64_t queue_entry_spent_ms(const struct queue_entry *entry, enum queue_state state, uint64_t now_ms);
-// Returns the expected remaining run time. This is 0 for a slight overrun; after a clear overrun the estimate
-// doubles, repeatedly if needed.
+// Returns the expected remaining run time. If the run has exceeded its estimated duration by up to about 25%,
+// returns 0. Beyond that, the estimate is doubled until it exceeds the time already run.
 uint64_t queue_entry_left_ms(const struct queue_entry *entry, uint64_t now_ms);
-// Returns the time at which the estimate of a running entry will next be raised.
+// Returns the time at which a running entry will have run so far past its estimated duration that the
+// estimate is raised.
 uint64_t queue_entry_overrun_ms(const struct queue_entry *entry, uint64_t now_ms);
 
 #endif

@@ -12,8 +12,8 @@ static int64_t rank(const struct queue_entry *entry, const struct discipline_con
     return (int64_t)context->ticket;
 }
 
-// Returns when `waiting` may preempt `running`: at the end of the time slice in which `waiting` became ready.
-// While nothing waits, a run gets one slice after another.
+// Returns when `waiting` may preempt `running`: at the end of the time slice during which `waiting` joined
+// the queue. As long as no other run is waiting, a run gets one slice after another.
 static uint64_t yield_ms(const struct queue_entry *running, const struct queue_entry *waiting,
                          const struct discipline_context *context)
 {

@@ -85,7 +85,8 @@ static void leave_lane(struct queue *queue, struct queue_lane *lane)
     free(lane);
 }
 
-// Which entries to search: all, the first of each resource demand, or the first frozen one of each
+// Selects the queue entries to search: all of them, only the first in each lane (a group of entries with
+// equal resource demands), or only the first frozen one in each lane.
 enum among { ALL, HEADS, FROZEN_HEADS };
 
 // Returns the next entry after `last` in queue order, considering only the entries selected by `among`.
@@ -238,7 +239,8 @@ static int compare_serials(const void *a, const void *b)
     return (left > right) - (left < right);
 }
 
-// Ranks all waiting and frozen entries again, in arrival order.
+// Switches to another queue discipline and recomputes the rank of every waiting and frozen entry, in arrival
+// order.
 void queue_set_discipline(struct queue *queue, const struct discipline_choice *choice, uint64_t now_ms)
 {
     size_t count = 0;
@@ -383,9 +385,9 @@ struct victim {
     int64_t rank;
 };
 
-// Picks the run to freeze first among those that `waiting` may preempt now, or among all preemptible runs if
-// `waiting` is NULL. Adds to `free` the resources that freezing all of them would release. If enough slots
-// are free, only runs that use cpu are considered.
+// Picks the running entry to freeze first. The candidates are those that `waiting` may preempt now, or all
+// preemptible ones if `waiting` is NULL. If enough slots are already free, only runs that use cpu are
+// candidates. Adds to `free` the resources that freezing all candidates would release.
 static struct victim find_victim(struct queue *queue, const struct queue_entry *waiting, uint64_t now_ms,
                                  struct queue_amounts *free)
 {
@@ -421,8 +423,9 @@ static enum queue_move freeze(struct queue *queue, const struct victim *victim, 
     return QUEUE_FREEZE;
 }
 
-// Tries to start or thaw `entry` with `free`, the resources not reserved by earlier entries, freezing another
-// run if needed. If that fails, reserves the entry's demand from `free`.
+// Tries to start or resume `entry`. `free` holds the resources that the entries ahead of it have not
+// reserved. If these are not enough, freezes another run to make room, or else subtracts the entry's demand
+// from `free` so that later entries cannot take it.
 static enum queue_move try_entry(struct queue *queue, struct queue_entry *entry, uint64_t now_ms,
                                  struct queue_amounts *free, struct queue_entry **ret_entry)
 {
@@ -438,8 +441,8 @@ static enum queue_move try_entry(struct queue *queue, struct queue_entry *entry,
         if (victim.entry && fits(&freed, entry, SHARED))
             return freeze(queue, &victim, now_ms, ret_entry);
     }
-    // An entry waiting for a resource held by a frozen run must not reserve a slot, or the two would
-    // deadlock.
+    // Reserve a slot and cpu only if the entry's other resources are available. A frozen run may hold these
+    // and needs a slot to finish, so reserving the slot could deadlock the two.
     reserve(free, entry, SHARED, has_held);
     reserve(free, entry, HELD, is_new);
     return QUEUE_NONE;
@@ -469,8 +472,9 @@ enum queue_move queue_next(struct queue *queue, uint64_t now_ms, struct queue_en
     }
     if (!has_slot_left(queue, &free))
         return QUEUE_NONE;
-    // Try the entries behind the blocked one. The last iteration always tries a frozen run, since all the
-    // entries before it may be waiting for a resource that it holds.
+    // The first entry in the queue cannot start, so try the ones behind it. The last iteration always tries
+    // to resume a frozen run, because all entries ahead of that run may be waiting for a resource that it
+    // holds.
     for (int passed = 0; passed <= QUEUE_PASS_COUNT_MAX; passed++) {
         if (!(entry = find_after(queue, entry, passed < QUEUE_PASS_COUNT_MAX ? HEADS : FROZEN_HEADS)))
             break;

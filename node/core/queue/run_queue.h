@@ -24,7 +24,8 @@ enum { QUEUE_PASS_COUNT_MAX = 32 };
 enum queue_kind { // kinds of resources
     QUEUE_SLOTS,
     QUEUE_CPU,
-    // The runner's process limit; each run uses one. A frozen run keeps this and all later resource kinds
+    // Counts against the runner's process limit; each run uses one. A frozen run keeps this resource and all
+    // that follow in this enum.
     QUEUE_PROCESSES,
     // Index of the first named resource, such as memory; the others follow in the order of the node's
     // capacity
@@ -38,7 +39,7 @@ struct queue_amounts {
 
 struct queue_lane {
     struct queue_amounts demand;
-    int kind_end; // the demand is zero for this kind and all later ones
+    int kind_end; // the runs need no resource whose index is kind_end or higher
     double share;
     struct tree waiting, frozen; // owned: struct queue_entry, by key
     size_t entry_count;          // number of entries, including running ones
@@ -48,16 +49,19 @@ struct queue {
     struct discipline_choice choice;
     // Name of each resource kind, or "" for QUEUE_PROCESSES and unused kinds.
     char names[QUEUE_KIND_COUNT][RESOURCES_NAME_SIZE];
-    // Total and unused resources; `free` can be negative after runs of a previous process were adopted
+    // The node's total and unused resources. `free` can be negative if runs that were started before a
+    // restart need more than the node has.
     struct queue_amounts capacity, free;
     struct queue_lane **lanes; // owned; one lane per distinct resource demand, each with at least one entry
     size_t lane_count, lane_capacity;
-    struct queue_entry **running; // owned; in order of last start or thaw
+    struct queue_entry **running; // owned; running entries, in the order in which they started or resumed
     size_t running_count, running_capacity;
     size_t waiting_count, frozen_count; // numbers of waiting and of frozen entries in all lanes
     // Owned; entries that another module holds back until it calls queue_open_gate(), sorted by key
     struct tree gated;
-    struct queue_gate *released; // list of the gates whose entries were removed, for held_permits.c to free
+    // Linked list of the gates (see struct queue_gate) whose entries have left the queue. held_permits.c
+    // frees them.
+    struct queue_gate *released;
     uint64_t ticket;
     // Earliest time at which a run may be started, frozen or thawed, or UINT64_MAX if not until the queue
     // changes
@@ -72,7 +76,8 @@ void queue_deinit(struct queue *queue); // frees all entries; safe on a zeroed s
 void queue_set_discipline(struct queue *queue, const struct discipline_choice *choice, uint64_t now_ms);
 void queue_set_processes(struct queue *queue, uint32_t count);
 
-// Adds a waiting run and returns its entry, which the queue owns. Demands are clamped to the capacity.
+// Adds a waiting run and returns its entry, which the queue owns. If the run requests more of a resource than
+// the node has, the request is reduced to that amount.
 struct queue_entry *queue_add(struct queue *queue, const struct queue_params *params,
                               const struct resources *demand, uint64_t now_ms);
 // Turns a waiting entry into a running one that has already run for `ran_ms`. Its resources are taken even if
@@ -97,7 +102,8 @@ const struct queue_entry *queue_find_after(const struct queue *queue, const stru
 // Lists the amounts of the resources that are in use, and returns the number of items.
 size_t queue_list_used(const struct queue *queue, struct resources_item out[QUEUE_KIND_COUNT]);
 
-// These copy a queue's settings and one of its entries, to build a simulation (start_forecast.h).
+// These two functions copy a queue's settings and a single entry. start_forecast.h uses them to build a copy
+// of the queue for predicting start times.
 void queue_init_like(struct queue *queue, const struct queue *of);
 struct queue_entry *queue_add_like(struct queue *queue, const struct queue_entry *of);
 

@@ -3,7 +3,8 @@
 #include <stdlib.h>
 
 enum {
-    // Limit on simulated entries times distinct resource demands, to bound the cost of a forecast
+    // Limits the cost of a forecast: the number of simulated entries multiplied by the number of distinct
+    // resource demands may not exceed this.
     LANE_WORK_MAX = 16 * FORECAST_COUNT_MAX,
     FINE_FREEZE_COUNT = 1024, // the time slice is doubled after this many preemptions
 };
@@ -86,8 +87,8 @@ void forecast_init(struct forecast *forecast, const struct queue *queue, uint64_
         add(&sim, forecast, queue->running[i]);
     for (size_t i = 0; i < count; i++)
         add(&sim, forecast, entry = queue_find_after(queue, entry));
-    // With preemption, the entries that are not simulated would also get time slices, so all times are
-    // guesses.
+    // If the simulation omits some waiting entries and the discipline preempts, the omitted entries would
+    // delay the simulated ones. All predicted times are then marked as guesses.
     sim.is_guess = count < in_line && queue->choice.discipline->preempts_default;
     for (make_moves(&sim); sim.queue.running_count; make_moves(&sim)) {
         sim.now_ms = next_ms(&sim);

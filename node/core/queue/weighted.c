@@ -1,8 +1,9 @@
-// weighted.c - weighted scheduling: the lowest ratio of resource demand to priority goes first, T = sum R /
-// P.
+// weighted.c - weighted scheduling: the run with the lowest ratio of resource demand to priority starts
+// first.
 //
-// Each R is a fraction of the node's capacity, so that memory in bytes does not dominate. Priority 0 goes
-// last, also ordered by demand.
+// The ratio is T = sum R / P, where P is the priority and each R is the demand for one resource. R is a
+// fraction of the node's capacity, so that memory in bytes does not dominate. Runs with priority 0 go last,
+// ordered by their demand.
 #include "node/core/queue/discipline_setting.h"
 
 static int64_t rank(const struct queue_entry *entry, const struct discipline_context *context)

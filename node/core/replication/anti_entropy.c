@@ -11,7 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-// --- a page of jobs ---
+// --- comparing one batch of jobs with their replicas ---
 
 static struct anti_entropy_peer *find_peer(struct anti_entropy_page *page, const struct node_id *id)
 {
@@ -214,9 +214,10 @@ static void on_job_read(struct ledger *ledger)
         send_compare(ledger, &page->peers[i]);
 }
 
-// Returns how many time windows of records to offer to the peer, counting from the newest back to the oldest
-// that has records here and differs from the peer's. Newer windows are offered even if they match, because
-// they are small and a run's output moves into them when the run ends.
+// Returns how many time windows of the job's records to offer to the peer. The count runs from the newest
+// window back to the oldest one in which this node has records and its digest differs from the peer's.
+// Matching windows in between are offered too, because they are small and because a run's output moves to a
+// newer window when the run ends.
 static uint8_t count_differing(const struct message_windows *here, const struct message_windows *there)
 {
     static const uint8_t none[MESSAGE_DIGEST_SIZE];

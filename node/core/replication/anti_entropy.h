@@ -48,7 +48,7 @@ enum {
     ANTI_ENTROPY_HELD_SIZE = 48 * 1024, // bytes of records batched into one message
 };
 
-struct anti_entropy_job { // one job in the batch (page) that is being compared
+struct anti_entropy_job { // one job in the batch of jobs being compared with their replicas
     char name[NAME_JOB_SIZE];
     struct node_id replicas[OWNER_REPLICA_COUNT]; // the job's replicas, excluding this node
     bool differs[OWNER_REPLICA_COUNT];
@@ -71,9 +71,9 @@ struct anti_entropy_page {         // a batch of jobs that are compared together
     struct anti_entropy_peer *peers; // owned
     size_t peer_count, peer_capacity;
     size_t reading;       // number of jobs with a disk query in progress
-    uint64_t number;      // page number, which identifies the page in messages
-    uint64_t serial;      // value of the change counter when the page started
-    uint64_t deadline_ms; // monotonic timeout, or 0 if no page is in progress
+    uint64_t number;      // identifies this batch of jobs in messages to peers
+    uint64_t serial;      // value of anti_entropy.serial when this batch was started
+    uint64_t deadline_ms; // monotonic time at which the batch times out, or 0 if there is none
     // Wall time from which record ages are measured, to group the records into windows for comparison
     int64_t moment_ms;
     char last[NAME_JOB_SIZE];
@@ -82,10 +82,10 @@ struct anti_entropy_page {         // a batch of jobs that are compared together
 
 enum anti_entropy_scan_mode {
     ANTI_ENTROPY_NAMING,    // listing the next job names
-    ANTI_ENTROPY_READING,   // reading the digests of a job in the page
+    ANTI_ENTROPY_READING,   // reading the digests of a job in the batch being compared
     ANTI_ENTROPY_OFFERING,  // reading a job's record ids to offer them to a peer
     ANTI_ENTROPY_SENDING,   // reading records that a peer is missing
-    ANTI_ENTROPY_COMPARING, // reading a job's digests to answer a COMPARE
+    ANTI_ENTROPY_COMPARING, // reading a job's digests to answer a peer's COMPARE message
     ANTI_ENTROPY_CHECKING,  // checking which offered records we already have
 };
 
@@ -93,8 +93,8 @@ struct anti_entropy_scan { // a local disk query in progress
     enum anti_entropy_scan_mode mode;
     uint64_t query;
     struct node_id peer;
-    uint64_t number; // number of the peer's message, or of our page
-    uint16_t index;  // position of the job in the page
+    uint64_t number; // number of the peer's message, or of this node's batch of jobs
+    uint16_t index;  // position of the job in the batch being compared
     uint8_t digest[MESSAGE_DIGEST_SIZE];
     struct bytes *held; // records batched for the next message; array and contents are owned
     size_t held_count, held_capacity, held_size;
@@ -129,10 +129,12 @@ void anti_entropy_changed(struct ledger *ledger, const struct node_id *node);
 void anti_entropy_forget(struct ledger *ledger);
 // Schedules a check of all jobs, because the replicas of some job may have changed.
 void anti_entropy_recheck(struct ledger *ledger);
-// Records the replicas that were sent a record of this job, so that it is synced again if they change.
+// Notes which replicas a new record of this job was sent to. If they differ from the replicas that the job
+// was last synced with, schedules another sync.
 void anti_entropy_written(struct ledger *ledger, const char *name, const struct owner_rank *rank);
-// Records that `signer` sent us its own record of this job. If the signer is not a replica or has left, we
-// may hold the only reachable copy, so the job is synced again.
+// Notes that node `signer` sent this node a record of the job that it wrote itself. If the signer is not one
+// of the job's replicas or is offline, this node may have the only reachable copy, so another sync of the job
+// is scheduled.
 void anti_entropy_received(struct ledger *ledger, const char *name, const struct node_id *signer);
 
 void anti_entropy_tick(struct ledger *ledger); // call once per second
@@ -150,14 +152,17 @@ bool anti_entropy_on_missing(struct ledger *ledger, const struct node_id *from, 
 
 // --- internal to anti_entropy*.c ---
 
-// Assigns an id to the disk query, submits it, and stores a copy of `shape` to handle its rows.
+// Submits a disk query under a new id, and keeps a copy of `shape`, which says what to do with the resulting
+// rows.
 void anti_entropy_begin(struct ledger *ledger, const struct anti_entropy_scan *shape,
                         struct effect_query *query);
-// Builds an IDS or DIGESTS query over the part of a job's history that is compared; borrows `name`. `from_ms`
-// is the start chosen by the peer, or 0 to use our own retention.
+// Builds a disk query for the record ids or digests of the part of a job's history that is compared with a
+// peer. That part starts at `from_ms` if the peer chose a start, or at this node's retention limit if
+// `from_ms` is 0. The query borrows `name`.
 struct effect_query anti_entropy_query(const struct ledger *ledger, enum effect_query_kind kind,
                                        const char *name, int64_t from_ms, int64_t moment_ms);
-// These handle the rows and the end of a disk query made for a peer (modes COMPARING and CHECKING).
+// These two functions handle a row, and the end, of a disk query that this node runs to answer a peer's
+// COMPARE or OFFER message.
 void anti_entropy_reply_row(struct ledger *ledger, const struct anti_entropy_scan *scan,
                             const struct event_row *row);
 void anti_entropy_reply_done(struct ledger *ledger, const struct anti_entropy_scan *scan);

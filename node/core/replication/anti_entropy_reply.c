@@ -13,7 +13,8 @@ static struct anti_entropy_request *find_request(struct ledger *ledger, const st
     return FIND_BY(ledger->anti_entropy.requests, ledger->anti_entropy.request_count, from, from);
 }
 
-// Starts the disk queries for a COMPARE request. A second concurrent request is dropped; the peer will retry.
+// Starts the disk queries that answer a peer's COMPARE request. A request that arrives while the peer's
+// previous one is being answered is dropped; the peer will retry.
 static void query_disk(struct ledger *ledger, const struct node_id *from,
                        const struct message_compare *compare)
 {

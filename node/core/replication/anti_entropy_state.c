@@ -75,7 +75,8 @@ bool anti_entropy_is_per_node(const struct ledger *ledger, const char *name)
     return job && job->spec.is_per_node;
 }
 
-// Returns a random delay that grows with the fleet size, because many nodes sync with the same few replicas.
+// Returns a random delay before this node starts to sync. The delay grows with the fleet size, so that many
+// nodes do not contact the same few replicas simultaneously.
 static uint64_t delay_ms(struct ledger *ledger)
 {
     size_t live = members_live_count(gossip_members(ledger->fleet->gossip));
@@ -121,8 +122,8 @@ void anti_entropy_written(struct ledger *ledger, const char *name, const struct 
         settled_replicas_of(rank, anti_entropy_is_per_node(ledger, name));
     const struct anti_entropy_job *job = find_job(&state->page, name);
     bool is_compared = job && !settled_replicas_equal(&job->keys, &replicas);
-    // If the job's replicas changed during the comparison in progress, that comparison must not mark jobs as
-    // synced
+    // If the job is being compared right now with replicas that have since changed, increment the counter, so
+    // that this comparison does not mark its jobs as synced.
     state->serial += is_compared;
     if (settled_jobs_drop_moved(&state->settled, name, &replicas) || is_compared)
         anti_entropy_recheck(ledger);
@@ -131,7 +132,8 @@ void anti_entropy_written(struct ledger *ledger, const char *name, const struct 
 void anti_entropy_received(struct ledger *ledger, const char *name, const struct node_id *signer)
 {
     if (fleet_is_offline(ledger->fleet, signer)) { // the signer went offline before this record arrived
-        // An empty replica set makes the job sync again, whatever its replicas are.
+        // Passing an empty set of replicas forces another sync of the job, because it never matches the set
+        // that the job was last synced with.
         anti_entropy_written(ledger, name, &(struct owner_rank){0});
         return;
     }

@@ -1,8 +1,10 @@
 // ledger.h - the ledger (signed run history): groups the modules that write and replicate it.
 //
-//   ledger_writer  collects the items to write in the current step
+// These modules are:
+//
+//   ledger_writer  collects the items to write while one event is handled
 //   replication    sends each new record to its jobs' replicas until they acknowledge it
-//   provisional    remembers results that other nodes are still coalescing
+//   provisional    keeps copies of results that other nodes have not written to disk yet
 //   anti_entropy   finds and sends older records that a replica is missing
 //   retention      prunes old history
 //

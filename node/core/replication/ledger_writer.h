@@ -28,8 +28,8 @@ void ledger_writer_deinit(struct ledger_writer *writer);
 void ledger_writer_clear(struct ledger_writer *writer); // call after all items were signed
 
 void ledger_writer_claim(struct ledger *ledger, struct job *job, const struct ledger_claim *claim);
-// The apply functions update a job's in-memory state from a local or remote item. The write functions queue a
-// deep copy of an item for signing and replication.
+// The ledger_writer_apply_*() functions update a job's in-memory state from a ledger item that this node or a
+// peer wrote. The functions that write an item queue a deep copy of it for signing and replication.
 void ledger_writer_apply_result(struct job *job, const struct ledger_result *result,
                                 const struct node_id *signer);
 void ledger_writer_write_result(struct ledger *ledger, const struct ledger_result *result);

@@ -83,8 +83,9 @@ void provisional_add(struct ledger *ledger, const struct event_row *row)
     buffer_add(&item->envelope, row->envelope.data, row->envelope.size);
 }
 
-// Returns true if `row` replaces the provisional item. A lower status does not: a node that lost power just
-// after a successful run reports `lost`, and the provisional result is then the only record of the success.
+// Returns true if the record in `row` replaces `item`, a result that is kept only in memory. A record whose
+// status has lower precedence does not replace it. For example, a node that lost power just after a
+// successful run reports the run as `lost`, and `item` is then the only evidence of the success.
 static bool covers(const struct event_row *row, const struct provisional_item *item)
 {
     if (row->kind != item->kind || !node_id_equal(&row->signer, &item->signer) ||

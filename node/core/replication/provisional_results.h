@@ -1,9 +1,11 @@
-// provisional_results.h - replicas' in-memory copies of results that their executor is still coalescing.
+// provisional_results.h - a replica's in-memory copies of results that the executing node has not yet written
+// to disk.
 //
-// A coalesced result (run/coalesce_results.h) is not on any disk yet. If its node died, the next owner would
-// consider the run lost and repeat it. So each result is also signed individually and sent to the replicas,
-// which keep it in memory until the coalesced range arrives. They write it to disk only if the range may
-// never arrive: the node is gone, the job is taken over, or PROVISIONAL_MS has passed.
+// The node that runs a high-frequency job buffers its results, to merge consecutive ones into a single record
+// (run/coalesce_results.h). If that node died meanwhile, the job's next owner would consider those runs lost
+// and repeat them. So each result is also signed individually and sent to the replicas, which keep this
+// provisional copy in memory until the merged record arrives. They write the copy to disk only if the merged
+// record may never arrive: the node is offline, the job is taken over, or PROVISIONAL_MS has passed.
 #ifndef NODE_CORE_REPLICATION_PROVISIONAL_RESULTS_H
 #define NODE_CORE_REPLICATION_PROVISIONAL_RESULTS_H
 
@@ -16,7 +18,8 @@
 struct ledger;
 
 enum {
-    // How long to wait for the executor's final record, which merges this result with its neighbours
+    // How long a replica keeps a result in memory while it waits for the executing node's final record, in
+    // which consecutive results are merged.
     PROVISIONAL_MS = 20 * 1000,
     PROVISIONAL_COUNT_MAX = 8192, // above this count, the oldest item is written to disk
 };
@@ -38,15 +41,16 @@ struct provisional {
 
 void provisional_deinit(struct provisional *provisional);
 
-// Signs `body`, a list with one item about `job`, and sends it to the job's replicas.
+// Sends the job's replicas a signed copy of a result or skip record that this node is still buffering. `body`
+// is an encoded list with that one item.
 void provisional_send(struct ledger *ledger, enum envelope_kind kind, struct bytes body, const char *job);
 
 // Stores a provisional result or skip record from a peer. The caller has verified its signature.
 void provisional_add(struct ledger *ledger, const struct event_row *row);
-// Drops the in-memory results that `row` replaces: those for the same due times whose status does not rank
-// above the row's. Call when `row` is being stored.
+// Drops the in-memory copies of results that the final record in `row` replaces. A copy is replaced if `row`
+// covers its due time with a status of equal or higher precedence. Call when `row` is being stored.
 void provisional_forget(struct ledger *ledger, const struct event_row *row);
-// Writes the job's provisional items to disk.
+// Writes to disk all results and skip records of the job that this node keeps in memory for other nodes.
 void provisional_write_job(struct ledger *ledger, const char *job);
 void provisional_tick(struct ledger *ledger); // writes overdue items; call once per second
 

@@ -63,7 +63,8 @@ bool replication_find_replicas(struct ledger *ledger, const char *name, struct o
     return true;
 }
 
-// Lists the recipients for `jobs`. If `is_written`, also reports the replicas to anti-entropy.
+// Lists the peers that must receive a record about `jobs`. If `is_written` is set, also tells anti-entropy
+// which replicas the record goes to, so that it can detect when they change.
 static size_t find_holders(struct ledger *ledger, const char *const *jobs, size_t job_count, bool is_written,
                            struct node_id holders[REPLICATION_HOLDER_MAX])
 {
@@ -104,8 +105,9 @@ static struct replication_holder *find_holder(const struct replication_item *ite
     return FIND_BY(item->holders, item->holder_count, id, id);
 }
 
-// Sends a record to one recipient, or defers it if the link is congested. Results are never deferred: their
-// rate is bounded, and a new owner must receive them before our reply to its takeover.
+// Sends a record to one recipient, or postpones it if the link is congested. Run results are never postponed.
+// Their rate is bounded, and a node that is taking over a job must receive them before this node's reply to
+// the takeover request.
 static void offer(struct ledger *ledger, const struct replication_item *item,
                   struct replication_holder *holder)
 {

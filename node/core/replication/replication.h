@@ -20,7 +20,8 @@ enum {
     REPLICATION_WAITING_COUNT_MAX = 4096,
     REPLICATION_RETRY_MS = 3000, // delay before resending an unacknowledged record; doubles each time
     REPLICATION_RETRY_MS_MAX = 5 * 60 * 1000,
-    REPLICATION_UNSETTLED_COUNT_MAX = 1024, // limit per sender on records waiting for our disk
+    // Maximum number of records from one peer that may be waiting to be written to this node's disk.
+    REPLICATION_UNSETTLED_COUNT_MAX = 1024,
     REPLICATION_UNSETTLED_SIZE_MAX = 3 * 1024 * 1024,
 };
 
@@ -37,7 +38,9 @@ struct replication_item { // a local record that is being replicated
     uint64_t ticket;                    // ticket of the local write
     // Monotonic time at which the record was last sent, and the delay before it is sent again
     uint64_t sent_ms, retry_ms;
-    bool is_awaited; // replication_is_stored() will check this record, so it is evicted last
+    // A caller is waiting for this record to be stored (replication_is_stored), so it is dropped last if the
+    // list overflows.
+    bool is_awaited;
 };
 
 struct replication_receipt { // a peer's record to acknowledge once it is durable here
@@ -62,22 +65,25 @@ void replication_record(struct ledger *ledger, const struct hash *id, struct byt
 // Replicates a record to additional nodes, skipping those to which it is already being sent.
 void replication_record_at(struct ledger *ledger, const struct hash *id, struct bytes envelope,
                            const struct node_id *holders, size_t holder_count);
-// Marks the record just written as one that replication_is_stored() will check.
+// Notes that the caller will wait for the record just written, using replication_is_stored(). Such a record
+// is dropped last if too many await acknowledgement.
 void replication_await(struct ledger *ledger, const struct hash *id);
-// Returns true if the writes in this ticket range are durable locally and on every online replica with a
-// working disk. Otherwise sets *ret_awaited to a node that is still awaited, possibly this one.
+// Returns true if the disk writes with sequence numbers `first_ticket` to `last_ticket` are durable on this
+// node and on every online replica that has a working disk. Otherwise sets *ret_awaited to a node that has
+// not stored them yet, which may be this one.
 bool replication_is_stored(const struct ledger *ledger, uint64_t first_ticket, uint64_t last_ticket,
                            struct node_id *ret_awaited);
 // Returns true if any local record has not been acknowledged by an online replica.
 bool replication_is_pending(const struct ledger *ledger);
-// Sends all unacknowledged records to `to`, whether or not it is one of their replicas.
+// Sends node `to` every record that still awaits an acknowledgement, even if `to` is not a replica of the
+// record's jobs.
 void replication_send_all(struct ledger *ledger, const struct node_id *to);
 
 // Finds the current replicas of a job, even a deleted one. Returns false if the job table has no such name.
 bool replication_find_replicas(struct ledger *ledger, const char *name, struct owner_rank *ret_rank);
-// Lists the peers that must receive a record about `jobs`, and returns their number. These are the replicas,
-// plus each job's owner or the node that is taking it over. That node must see a result before it gets our
-// reply to its takeover.
+// Lists the peers that must receive a record about `jobs`, and returns their number. These are each job's
+// replicas, and its owner or the node that is taking it over. A node that is taking over must receive this
+// node's results before this node's reply to the takeover request.
 size_t replication_find_holders(struct ledger *ledger, const char *const *jobs, size_t job_count,
                                 struct node_id holders[REPLICATION_HOLDER_MAX]);
 // Adds `id` to `holders` unless it is already listed or is this node. Returns false if the array is full.
@@ -87,7 +93,8 @@ bool replication_add_holder(const struct ledger *ledger, const struct node_id *i
 // Sends ledger records, batched into as few messages as possible. Returns false if not all could be sent.
 bool replication_send(struct ledger *ledger, const struct node_id *to, const struct bytes *envelopes,
                       size_t count);
-// Resends unacknowledged records to a node whose link just opened, along with records that have no replica.
+// Handles a newly opened link to `node`: resends the records that the node has not acknowledged, and sends it
+// those that have no other recipient.
 void replication_connected(struct ledger *ledger, const struct node_id *node);
 // Sends deferred records, oldest first, after a congested link has drained.
 void replication_drained(struct ledger *ledger);

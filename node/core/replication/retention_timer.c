@@ -20,7 +20,8 @@ static void trim(struct ledger *ledger, const char *name)
         outbox_write(&ledger->self->outbox, &write);
 }
 
-// Moves to the job after `last`. The position is saved as a name, because rows may be freed between ticks.
+// Advances to the job that follows `last` in the job table. The position is remembered as a job name rather
+// than a pointer, because table rows may be freed before the next call.
 static const struct table_job *advance(struct ledger *ledger, const struct table_job *last)
 {
     const struct table_job *row = table_next_job(&ledger->self->table, last);

@@ -10,7 +10,7 @@
 
 struct settled_replicas {               // a job's replicas, which may include this node
     uint32_t keys[OWNER_REPLICA_COUNT]; // node id prefixes in ascending order; 0 for an unused slot
-    bool is_per_node;                   // per-node job: every node writes records of it
+    bool is_per_node;                   // the job runs on every node, so every node writes records of it
 };
 
 struct settled_job {
@@ -27,21 +27,24 @@ void settled_jobs_deinit(struct settled_jobs *settled);
 
 struct settled_replicas settled_replicas_of(const struct owner_rank *rank, bool is_per_node);
 bool settled_replicas_equal(const struct settled_replicas *a, const struct settled_replicas *b);
-// Returns true if the node is one of these replicas. For a per-node job, every node is.
+// Returns true if the node is one of these replicas. For a job that runs on every node, returns true for any
+// node.
 bool settled_replicas_has(const struct settled_replicas *replicas, const struct node_id *node);
 
 // Returns true if the job is marked as in sync with exactly these replicas.
 bool settled_jobs_has(const struct settled_jobs *settled, const char *job,
                       const struct settled_replicas *replicas);
 void settled_jobs_add(struct settled_jobs *settled, const char *job, const struct settled_replicas *replicas);
-// Removes the job if it was synced with a different set of replicas. Returns true if it was removed.
+// Marks the job as no longer in sync if it was synced with a different set of replicas than the given one.
+// Returns true if the mark changed.
 bool settled_jobs_drop_moved(struct settled_jobs *settled, const char *job,
                              const struct settled_replicas *replicas);
-// Removes the job if `node` is not one of the replicas that it was synced with. Returns true if it was
-// removed.
+// Marks the job as no longer in sync if `node` is not one of the replicas that it was synced with. Returns
+// true if the mark changed.
 bool settled_jobs_drop_foreign(struct settled_jobs *settled, const char *job, const struct node_id *node);
-// Removes the jobs that `node` replicates. Also removes the per-node jobs that `self` replicates, because we
-// may hold the only copy of a record from `node`.
+// Marks the jobs for which `node` is a replica as no longer in sync. Does the same for jobs that run on every
+// node and for which this node (`self`) is a replica, because this node may have the only copy of a record
+// that `node` wrote.
 void settled_jobs_drop_node(struct settled_jobs *settled, const struct node_id *self,
                             const struct node_id *node);
 

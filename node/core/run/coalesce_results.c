@@ -78,7 +78,8 @@ static bool follows(const struct coalesce_result *item, const struct coalesce_re
                first->result.occurrence.due_ms + (int64_t)(count * first->step_ms);
 }
 
-// Writes a sequence of adjacent results as one range and returns its length.
+// Merges the leading results in `items` that belong to consecutive due times, and writes them as one ledger
+// item. Returns how many were merged.
 static uint32_t write_range(struct runs *runs, const struct coalesce_result *items, size_t item_count)
 {
     uint32_t late_ms[LIMIT_CLAIM_COUNT_MAX], took_ms[LIMIT_CLAIM_COUNT_MAX];

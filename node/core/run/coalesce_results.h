@@ -24,10 +24,12 @@ struct runs;
 
 enum {
     COALESCE_MS = 10 * 1000,
-    // For a trigger with a shorter period, one claim covers a block of consecutive due times
+    // A trigger whose period is shorter than this is high-frequency: its consecutive due times share one
+    // claim, and their results are merged.
     COALESCE_PERIOD_MS = 10 * 1000,
-    COALESCE_BLOCK_MS = 10 * 1000, // time span of the due times that one claim covers for such a fast trigger
-    COALESCE_RESULTS_MAX = 4096,   // buffer limit across all jobs; reaching it flushes everything
+    // For a high-frequency trigger, one claim record covers all due times within this span.
+    COALESCE_BLOCK_MS = 10 * 1000,
+    COALESCE_RESULTS_MAX = 4096, // buffer limit across all jobs; reaching it flushes everything
     COALESCE_SKIP_COUNT_MAX = 512,
 };
 
@@ -51,12 +53,15 @@ struct coalesce {
 
 void coalesce_deinit(struct coalesce *held);
 
-// Returns the interval between the trigger's due times if its results are coalesced, otherwise 0.
+// Returns the interval between the due times of the occurrence's trigger if it fires so often that its
+// results are merged into one record. Otherwise returns 0.
 uint64_t coalesce_step_ms(const struct job *job, const struct attempts_key *key);
-// Buffers the result of a run that this node both owns and executed. Returns false, after flushing the job's
-// buffer, if the result cannot be coalesced and the caller must write it.
+// Buffers the result of a run, to merge it with those of adjacent due times. This node must both own the job
+// and have executed the run. If the result cannot be merged, writes the job's buffered results and returns
+// false; the caller must then write this one.
 bool coalesce_result(struct runs *runs, struct job *job, const struct ledger_result *result);
-// Buffers a skip record for one due time, or writes it at once if `step_ms` is 0.
+// Buffers a skip record for one due time, to merge it with those of adjacent due times, which are `step_ms`
+// apart. If `step_ms` is 0, writes the record immediately.
 void coalesce_skip(struct runs *runs, const struct ledger_skip *skip, uint64_t step_ms);
 
 // These three functions write out what is buffered: everything for one job, only one job's skip records, or
@@ -64,7 +69,7 @@ void coalesce_skip(struct runs *runs, const struct ledger_skip *skip, uint64_t s
 void coalesce_write_job(struct runs *runs, const char *job);
 void coalesce_write_skips(struct runs *runs, const char *job);
 void coalesce_write_all(struct runs *runs);
-void coalesce_tick(struct runs *runs); // flushes if due; call after every event
+void coalesce_tick(struct runs *runs); // writes the buffer once it is due; call after every event
 // Returns when the buffered results must be written, or UINT64_MAX if there are none
 uint64_t coalesce_deadline_ms(const struct runs *runs);
 

@@ -24,8 +24,9 @@
 struct batch { // items signed together
     enum envelope_kind kind;
     struct row_list items;
-    // True if the record must be stored atomically with the previous one. This is needed because a stored
-    // claim implies that all earlier due times have been claimed or skipped.
+    // True if this record must be stored in the same transaction as the previous one. A claim on disk implies
+    // that all earlier due times were claimed or skipped, so it must never be stored without the records that
+    // cover them.
     bool joins_previous;
 };
 
@@ -40,7 +41,8 @@ static const char *job_at(const struct batch *batch, size_t index)
     return (const char *)batch->items.any + index * batch->items.item_size;
 }
 
-// Returns how many of the leading items fit in one record, which is limited by its number of recipients.
+// Returns how many items, from the start of the batch, fit in one record. A record goes to the replicas of
+// all jobs that it mentions, and the number of recipients is limited.
 static size_t count_fitting(struct runs *runs, const struct batch *batch)
 {
     struct node_id holders[REPLICATION_HOLDER_MAX], own[REPLICATION_HOLDER_MAX];
@@ -66,7 +68,8 @@ static void offer_to_replicas(struct runs *runs, const struct batch *batch, cons
     for (size_t i = 0; i < batch->items.count; i++)
         jobs[i] = job_at(batch, i);
     replication_record(runs->ledger, id, envelope, jobs, batch->items.count);
-    // A remote executor also stores the claim, so that it can identify the run after a restart.
+    // If a claim assigns the run to another node, send the claim to that node too, so that it can identify
+    // the run after a restart.
     for (size_t i = 0; batch->kind == ENVELOPE_CLAIM && i < batch->items.count; i++)
         if (!node_id_equal(&batch->items.claims[i].executor, &runs->self->id)) {
             replication_await(runs->ledger, id);
@@ -74,7 +77,8 @@ static void offer_to_replicas(struct runs *runs, const struct batch *batch, cons
         }
 }
 
-// Passes results and skip records to downstream jobs and to job health tracking.
+// Passes the batch's results and skip records to the jobs that depend on these jobs, and to the tracking of
+// job health.
 static void notify_downstream(struct runs *runs, const struct batch *batch, const struct hash *id,
                               struct bytes envelope)
 {
@@ -120,8 +124,8 @@ static uint64_t write_record(struct runs *runs, const struct batch *batch)
     return ticket;
 }
 
-// Signs and writes all items, in as many records as needed. `ticket` tracks the step's last write; start it
-// at 0.
+// Signs and writes all items, in as many records as needed. `ticket` holds the sequence number of the last
+// disk write in this flush, and must be 0 before the first call.
 static void write_all(struct runs *runs, enum envelope_kind kind, struct row_list rest, uint64_t *ticket)
 {
     while (rest.count) {

@@ -19,7 +19,9 @@ enum { LEDGER_FLUSH_BATCH_MS = 25 }; // maximum time for which results are batch
 // Signs and writes the items collected by replication/ledger_writer.h. Results are acknowledged to the runner
 // once the write is durable.
 void ledger_flush(struct runs *runs);
-void ledger_flush_step(struct runs *runs); // flushes at the end of a step, unless batching
+// Calls ledger_flush() after an event has been handled, unless results are being collected for a group
+// commit.
+void ledger_flush_step(struct runs *runs);
 // Returns the monotonic time at which the batched items must be written, or UINT64_MAX if there are none
 uint64_t ledger_flush_deadline_ms(const struct runs *runs);
 

@@ -23,7 +23,8 @@
 struct job;
 
 enum {
-    // Output that is on disk is discarded from a run's pipes once there is this much, or else periodically
+    // Output stays in a run's pipes until it is on disk. It is then removed from the pipes once this many
+    // bytes have accumulated, or else periodically.
     RUNS_RELEASE_BYTES = 4096,
 };
 
@@ -43,11 +44,13 @@ struct run {
     struct frame_start start;
     enum run_state state;
     int64_t started_ms;
-    uint64_t sent_ms; // monotonic time at which START was sent
+    uint64_t sent_ms; // monotonic time at which the runner was asked to start the run
     bool output_ended;
     bool is_cancelled;
-    bool is_frozen;        // the runner was told to freeze the run (scheduler/queue_dispatch.h)
-    bool was_held;         // a start condition blocked an earlier START (scheduler/condition_wait.h)
+    bool is_frozen; // the runner was told to freeze the run (scheduler/queue_dispatch.h)
+    // The runner refused an earlier request to start this run, because a start condition was false
+    // (scheduler/condition_wait.h).
+    bool was_held;
     int64_t ready_ms;      // earliest wall time at which the run could have started
     int64_t limit_ms;      // wall time at which the run is stopped (scheduler/exit_policy.h), or 0 for never
     bool is_overdue;       // limit_ms has passed and the runner was told to stop the run
@@ -55,17 +58,19 @@ struct run {
     uint64_t ended_now_ms; // monotonic time at which the run ended
     struct log log;
     struct queue_entry *entry; // owned run queue entry, or NULL if there is none yet
-    // The run that freed the slot that this run waited for; its job name is "" if this run did not wait
+    // The run whose slot this run was given after waiting in the queue. The job name is "" if this run did
+    // not wait.
     struct run_name waited_for;
 };
 
 struct run_end {
     struct run_id id;
-    // Id of the disk write that stores the result; RUNS_HELD or RUNS_WRITTEN until that write is queued
+    // Sequence number of the disk write that stores the result. Until that write is queued, the value is
+    // RUNS_HELD or RUNS_WRITTEN.
     uint64_t ticket;
 };
 
-#define RUNS_HELD    UINT64_MAX       // the result is buffered by coalesce_results.h
+#define RUNS_HELD    UINT64_MAX       // the result is buffered, to be merged with others
 #define RUNS_WRITTEN (UINT64_MAX - 1) // the result will be signed at the end of this step
 
 struct runs {
@@ -78,9 +83,11 @@ struct runs {
     size_t count, capacity;
     struct run_end **finished; // owned, sorted by id
     size_t finished_count, finished_capacity;
-    bool needs_resume; // true if the runner refuses starts until it is sent RESUME
+    bool needs_resume; // the runner starts nothing until it gets a RESUME frame
     uint64_t tick_ms;  // monotonic time of the next periodic check of all runs
-    uint64_t batch_ms; // monotonic time until which results are batched (ledger_flush.h), or 0
+    // Monotonic time until which results are collected for one group commit (ledger_flush.h), or 0 if none
+    // are.
+    uint64_t batch_ms;
     struct coalesce held;
     struct run_name last_freed; // the last run that freed a slot by ending or being frozen
 };
@@ -90,28 +97,32 @@ void runs_deinit(struct runs *runs);
 struct run *runs_find(const struct runs *runs, const struct run_id *id);
 // True if the run is active on this node, or has ended but its result is not on disk yet
 bool runs_has(const struct runs *runs, const struct run_id *id);
-struct run *runs_find_query(const struct runs *runs, uint64_t query); // finds the run by its log's query id
+// Returns the run whose output log is waiting for the disk query with this id.
+struct run *runs_find_query(const struct runs *runs, uint64_t query);
 // Adds a run with a new id and counts it in job.run_count. Call runs_uncount() once its end is handled.
 struct run *runs_add(struct runs *runs, const struct run_id *id, struct job *job);
 void runs_uncount(struct job *job);
-// Recomputes job.run_count after the incarnation changed. Runs of other incarnations do not count, but an
-// earlier incarnation comes back if the operator who deleted it is revoked.
+// Recomputes job.run_count after the job was deleted or recreated. Only runs of the job's current incarnation
+// count. The count cannot simply be reset, because a deletion is undone if the operator who signed it is
+// revoked.
 void runs_recount(const struct runs *runs, struct job *job);
 void runs_remove(struct runs *runs, struct run *run);
 struct run_name runs_name_of(const struct run *run);
 void runs_signal(struct runs *runs, const struct run *run, enum frame_signal action);
 
-// Returns true if the due time is far in the future, meaning that it was triggered by a clock that was ahead.
+// Returns true if the occurrence's due time is far in the future. This means that the run was started while
+// the clock was wrongly set ahead.
 bool runs_is_future(const struct runs *runs, const struct attempts_key *key);
 // Asks the runner to stop the run `only`, or all runs of `job` if `only` is NULL. Returns the number of runs
 // signaled.
 size_t runs_cancel(struct runs *runs, const char *job, const struct run_id *only);
 
-// Frees a finished run and keeps a run_end for it until its result is durable.
+// Frees a finished run. A small struct run_end is kept in its place until the run's result is on disk.
 void runs_end(struct runs *runs, struct run *run);
 // Notes that the run's result was passed to the ledger writer.
 void runs_result_queued(struct runs *runs, const struct run_id *id);
-// Assigns the write ticket to all results that were collected in this step.
+// Records that the results collected for the current event are stored by the disk write with sequence number
+// `ticket`.
 void runs_results_written(struct runs *runs, uint64_t ticket);
 // Acknowledges to the runner the results that are now on disk; call when disk writes complete
 void runs_settled(struct runs *runs);

@@ -27,7 +27,7 @@ struct log_chunk {
     uint8_t data[LIMIT_LOG_SEGMENT_SIZE_MAX];
 };
 
-// The packed reason that is stored as a note when each pattern matches.
+// The encoded reason codes that are written to the run's log when its success or failure pattern matches.
 static const char *const NOTES[LOG_MARKER_COUNT] = {REASON_CONST(SUCCESS_PATTERN_FOUND),
                                                     REASON_CONST(FAILURE_PATTERN_FOUND)};
 
@@ -105,15 +105,16 @@ void log_resume_row(struct log *log, const struct ledger_segment *segment)
         resume_note(log, segment->data);
         return;
     }
-    // A jump in the offset is dropped output. Attribute it to this segment's stream, which is the most likely
-    // source.
+    // A gap between the offsets of two segments means that output was dropped there. Count it against this
+    // segment's stream (stdout or stderr), which is the most likely source.
     uint64_t jump = segment->offset > log->resumed_bytes ? segment->offset - log->resumed_bytes : 0;
     log->resumed[segment->stream - 1] += jump + segment->data.size;
     log->written_bytes += segment->data.size;
     log->resumed_bytes = MAX_OF(log->resumed_bytes, segment->offset + segment->data.size);
 }
 
-// Removes the first skip[i] buffered bytes of each stream, which were redelivered but are already on disk.
+// Removes the first skip[i] buffered bytes of stream i (stdout or stderr). These bytes were read again from
+// the pipes after a restart, but are already on disk.
 static void drop_resumed(struct log *log, uint64_t skip[2])
 {
     uint64_t offset = log->resumed_bytes;
@@ -166,8 +167,9 @@ static uint64_t head_bytes(const struct log *log)
     return MIN_OF((uint64_t)LIMIT_OUTPUT_HEAD_SIZE, log->limit_bytes / 2);
 }
 
-// Returns true if no output has been dropped, and the output so far is still below the size limit by at least
-// the space kept for its tail, which is as large as the head.
+// Returns true if new output can still go straight to disk. That is so if nothing has been dropped, and the
+// output so far leaves enough of the size limit for the tail (the end of the output), which gets as much
+// space as the head.
 static bool fits(const struct log *log)
 {
     return log->offset == log->written_bytes + log->waiting_bytes &&
@@ -218,8 +220,8 @@ void log_flush(struct runs *runs, struct log *log)
     memcpy(log->flushed, log->received, sizeof log->flushed);
 }
 
-// Writes a note for each pattern that newly matched. Notes do not advance the offset or count towards the
-// limit.
+// Records in the log that the success or failure pattern has matched, once per pattern. These entries are not
+// output, so they do not advance the offset or count towards the size limit.
 static void write_notes(struct runs *runs, struct log *log)
 {
     for (enum log_marker marker = 0; !log->query && marker < LOG_MARKER_COUNT; marker++) {
@@ -256,8 +258,8 @@ static struct log_chunk *chunk_for(struct runs *runs, struct log *log, uint8_t s
     return chunk;
 }
 
-// Returns the part of `output` that is new; data is redelivered after a process restart. A gap counts as
-// dropped.
+// Returns the part of `output` that has not been received before; the same data can arrive twice after a
+// process restart. If bytes are missing before `output`, they are counted as dropped.
 static struct bytes skip_duplicate(struct log *log, const struct event_output *output)
 {
     uint64_t *received = &log->received[output->stream - 1];
@@ -306,7 +308,8 @@ void log_tick(struct runs *runs, struct log *log)
         log_flush(runs, log);
 }
 
-// Returns the position up to which pattern matching no longer needs the stream to stay in its pipe.
+// Returns the position in the stream up to which the search for the success and failure patterns is finished.
+// Later bytes must stay in the pipe, so that a restarted process can search them again.
 static uint64_t matched_until(const struct runs *runs, const struct log *log, uint8_t stream)
 {
     uint64_t until = UINT64_MAX;
@@ -321,7 +324,7 @@ static uint64_t matched_until(const struct runs *runs, const struct log *log, ui
 static uint64_t count_releasable(const struct runs *runs, const struct log *log, uint64_t kept[2])
 {
     bool waits_in_memory = !fits(log) && log->written_bytes >= head_bytes(log);
-    bool is_loaded = !log->query; // false while the disk is still being read
+    bool is_loaded = !log->query; // the output stored before a restart has been read back
     const uint64_t *until = log->released;
     uint64_t count = 0;
     if (is_loaded && (waits_in_memory || runs->self->storage == EVENT_STORAGE_FAILED))

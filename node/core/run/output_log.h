@@ -26,7 +26,8 @@ struct runs;
 
 enum {
     LOG_FLUSH_MS = 1000,
-    LOG_PAGE_COUNT = 64,          // segments per disk query when resuming a log
+    // Number of segments per disk query when a run's stored output is read back after a restart.
+    LOG_PAGE_COUNT = 64,
     LOG_RECORD_SEGMENT_COUNT = 3, // segments per signed record; must fit LIMIT_RECORD_SIZE_MAX
 };
 
@@ -47,14 +48,16 @@ struct log {
     uint64_t query;
     uint64_t resumed_bytes; // offset at which the output stored before this process restarted ends
     uint64_t received[2];   // positions in stdout and stderr up to which log_add() has received data
-    // Positions in stdout and stderr up to which output is on disk once the write `ticket` completes
+    // Positions in stdout and stderr up to which output will be on disk when the pending write, whose
+    // sequence number is `ticket`, completes.
     uint64_t flushed[2];
     uint64_t ticket;
     uint64_t released[2]; // positions up to which the runner may discard data from the pipes
     // Positions in stdout and stderr up to which output was stored before this process restarted
     uint64_t resumed[2];
     struct pattern *patterns[LOG_MARKER_COUNT]; // owned, or NULL if not set
-    // Per pattern: it has matched, and a note saying so was written to the log
+    // For each of the success and failure patterns, true if it has matched and the match was recorded in the
+    // log.
     bool is_noted[LOG_MARKER_COUNT];
     uint64_t note_ticket;
 };
@@ -80,6 +83,7 @@ bool log_is_waiting(const struct log *log);         // true if log_tick() would 
 void log_flush(struct runs *runs, struct log *log); // writes all buffered output
 // Lets the runner discard stored output from the pipes, if at least `min_bytes` more can be released.
 void log_release(struct runs *runs, struct log *log, uint64_t min_bytes);
-bool log_can_release(const struct runs *runs, const struct log *log); // true if output can be released
+// True if the pipes hold output that the runner may now discard
+bool log_can_release(const struct runs *runs, const struct log *log);
 
 #endif

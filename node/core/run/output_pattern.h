@@ -9,8 +9,10 @@
 #include "proto/base/bytes.h"
 
 struct pattern {
-    char *text;         // owned
-    uint16_t *fallback; // owned; KMP failure function: [i] is the longest border of the first i + 1 bytes
+    char *text; // owned
+    // Owned. The Knuth-Morris-Pratt failure function: fallback[i] is the length of the longest proper prefix
+    // of the pattern's first i + 1 bytes that is also their suffix.
+    uint16_t *fallback;
     size_t size;
     uint64_t position[2]; // positions reached in stdout and stderr
     size_t matched[2];    // length of the partial match that ends at each position
@@ -19,9 +21,12 @@ struct pattern {
 
 struct pattern *pattern_new(const char *text); // `text` has 1 to LIMIT_TEXT_SIZE_MAX bytes
 void pattern_free(struct pattern *pattern);    // accepts NULL
-// Searches data of stream 1 or 2 that starts at `position`. Skips bytes seen before; a gap resets the match.
+// Searches the next piece of stdout (`stream` 1) or stderr (2), which starts at byte `position` of that
+// stream. Bytes that were searched before are skipped. If bytes are missing before `position`, any partial
+// match is discarded.
 void pattern_feed(struct pattern *pattern, uint8_t stream, uint64_t position, struct bytes data);
-// Returns the position from which the stream must be replayed after a restart, or UINT64_MAX after a match.
+// Returns the position from which the stream would have to be searched again after a restart, which is the
+// start of the current partial match. Returns UINT64_MAX if the pattern has already matched.
 uint64_t pattern_needs_from(const struct pattern *pattern, uint8_t stream);
 
 #endif

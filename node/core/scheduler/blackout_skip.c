@@ -24,7 +24,8 @@ static void write_range(struct schedule *schedule, struct job *job, struct trigg
         .reason = blackout->reason,
         .at_ms = schedule->self->wall_ms};
     ledger_writer_write_skip(schedule->ledger, &skip);
-    // Subtract the part of the range that the metrics counted on an earlier write.
+    // The skip record is rewritten as more events are skipped, and each write adds its full count to the
+    // metrics. Subtract the events that were already counted.
     *metrics_outcome(&schedule->self->metrics, skip.status, skip.reason) -= blackout->written;
     subscriptions_skip(&schedule->answers->watch, job, &skip);
     blackout->written = blackout->count;

@@ -19,8 +19,9 @@
 struct job;
 struct schedule;
 
-// Returns true if an event at `at_ms` must be skipped, and counts it once. Times must be passed in increasing
-// order.
+// Returns true if a triggering event at `at_ms` must not start a run, because it falls in a blackout or
+// outside the job's start and end dates. Each such event is counted once for the skip record. Times must be
+// passed in increasing order.
 bool blackout_skip_check(struct schedule *schedule, struct job *job, uint16_t trigger, int64_t at_ms);
 void blackout_skip_tick(struct schedule *schedule, struct job *job); // called once per second
 

@@ -10,7 +10,7 @@
 
 #include <string.h>
 
-// Counts the pending attempts that are ahead of this one in waiting for a run to end.
+// Counts the job's attempts that are waiting for an earlier run to end and are ahead of `pending` in line.
 static size_t count_before(const struct job *job, const struct jobs_pending *pending)
 {
     size_t count = 0;
@@ -69,7 +69,7 @@ bool concurrency_is_replaced(const struct schedule *schedule, const struct job *
 enum start_decision concurrency_decide(struct schedule *schedule, struct job *job,
                                        struct jobs_pending *pending)
 {
-    // The attempt must be due, or it could overtake other attempts that are
+    // The attempt must already be due; otherwise it could start ahead of attempts that are due.
     assert(pending->start_ms <= schedule->self->wall_ms);
     if (schedule_is_unblocked(schedule, job, pending))
         return START_NOW;

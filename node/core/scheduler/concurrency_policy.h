@@ -1,15 +1,16 @@
 // concurrency_policy.h - the concurrency policy: what happens to a run that is due while an earlier one is
 // still active.
 //
+// The definition's `busy` field selects one of these policies:
+//
 //     skip     the new run is recorded as skipped
 //     queue    the new run waits; at most SCHEDULE_QUEUE_MAX can wait
 //     replace  the earlier run is cancelled, and the new one waits for it to end
 //     allow    both run
 //
-// A run in the run queue counts as active, and up to `max_parallel` runs may be active. The definition's
-// `busy` field selects the policy. By default, calendar due times are skipped, since more will follow, and
-// event-triggered runs are queued. Catch-up runs wait even under `skip`, and so does every run during a
-// backfill.
+// A run in the run queue counts as active, and up to `max_parallel` runs may be active. By default, calendar
+// due times are skipped, since more will follow, and event-triggered runs are queued. Catch-up runs wait even
+// under `skip`, and so does every run during a backfill.
 #ifndef NODE_CORE_SCHEDULER_CONCURRENCY_POLICY_H
 #define NODE_CORE_SCHEDULER_CONCURRENCY_POLICY_H
 
@@ -21,8 +22,8 @@ struct schedule;
 
 enum start_decision { START_NOW, START_LATER, START_NEVER };
 
-// Returns true if the queued attempt would be cancelled as soon as it started, because a later one is due
-// under `replace`.
+// Returns true if the queued attempt would be cancelled as soon as it started, because the job's concurrency
+// policy is `replace` and a later attempt is already due.
 bool concurrency_is_replaced(const struct schedule *schedule, const struct job *job,
                              const struct jobs_pending *pending);
 // Applies the job's concurrency policy to a due attempt. Returns START_NOW if the attempt may enter the run

@@ -19,7 +19,8 @@ int64_t condition_ready_ms(const struct schedule *schedule, const struct jobs_pe
     return attempts_is_backfill(&pending->key) ? schedule->self->wall_ms : pending->start_ms;
 }
 
-// Returns when the trigger's next due time supersedes this attempt, or INT64_MAX if it never does.
+// Returns the trigger's next due time, at which this attempt stops waiting for its start conditions so that
+// attempts do not pile up. Returns INT64_MAX if no later due time ends the wait.
 static int64_t replaced_ms(const struct schedule *schedule, const struct job *job, const struct run *run)
 {
     enum definition_busy busy = jobs_definition(schedule->jobs, job)->busy;
@@ -30,8 +31,8 @@ static int64_t replaced_ms(const struct schedule *schedule, const struct job *jo
         !due_next(job->triggers[next.trigger].compiled, run->key.due_ms, &next.due_ms))
         return INT64_MAX;
     int64_t next_ms = start_time_first_ms(schedule->jobs, job, &next, next.due_ms);
-    // A next due time that had already passed when this attempt became ready, as in catch-up, does not
-    // supersede it
+    // The next due time ends the wait only if it comes after this attempt became ready. For a catch-up run it
+    // may have passed before that.
     return next_ms > run->ready_ms ? next_ms : INT64_MAX;
 }
 
@@ -69,8 +70,8 @@ static void schedule_recheck(const struct schedule *schedule, struct job *job, c
         MIN_OF(MAX_OF((wall_ms - run->ready_ms) / 10, CONDITION_POLL_MS_MIN), CONDITION_POLL_MS_MAX);
     const struct jobs_pending pending = {.key = run->key,
                                          .attempt = run->attempt,
-                                         // With any cause other than FRAME_QUEUED, the runner would reject
-                                         // the attempt as late.
+                                         // Mark the attempt as having waited in the queue. Otherwise the
+                                         // runner would reject it for starting too long after its due time.
                                          .cause = FRAME_QUEUED,
                                          .is_held = true,
                                          .ready_ms = run->ready_ms,

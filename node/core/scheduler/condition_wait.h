@@ -24,7 +24,9 @@ struct schedule;
 enum {
     CONDITION_POLL_MS_MIN = 1000,
     CONDITION_POLL_MS_MAX = 15000,
-    CONDITION_LATE_MS = 5000, // grace period for the last check, which must also wait in the queue
+    // Extra time allowed for the last check of a job's start conditions, because each check has to wait its
+    // turn in the run queue.
+    CONDITION_LATE_MS = 5000,
 };
 
 // Returns the wall time from which the attempt's wait for its conditions is measured.

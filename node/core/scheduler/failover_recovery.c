@@ -65,9 +65,10 @@ struct plan { // how to recover one due time
     // The claimed attempt that has no result, or NULL if the next attempt is not claimed yet
     const struct attempt *open;
     uint32_t attempt;
-    int64_t since_ms, start_ms; // when the wait began, and the earliest start
-    int64_t first_ms;           // earliest start on any node; lateness is measured from here
-    bool is_lost;               // the node that was executing the unfinished attempt is dead
+    // When the next attempt began to wait, and the earliest time at which it may start.
+    int64_t since_ms, start_ms;
+    int64_t first_ms; // earliest start on any node; lateness is measured from here
+    bool is_lost;     // the node that was executing the unfinished attempt is dead
     bool may_have_run;
     // Two nodes died while running this due time, so it is not run again (ledger/retry_backoff.h)
     bool is_quarantined;
@@ -83,8 +84,8 @@ static bool is_reported(const struct schedule *schedule, const struct job *job, 
            !fleet_is_offline(schedule->fleet, &attempt->executor);
 }
 
-// Returns true if the due time is in progress: pending or running here, running on a live remote executor, or
-// fanned out.
+// Returns true if an attempt for the due time is in progress: it is waiting or running on this node, is
+// running on another node that is online, or was split into tasks.
 static bool is_in_progress(const struct schedule *schedule, const struct job *job,
                            const struct attempts_row *due)
 {
@@ -112,7 +113,9 @@ static int64_t window_ms(const struct schedule *schedule, const struct job *job,
     const struct attempts_key *key = &plan->key;
     bool may_be_missed = (plan->open || plan->is_after_loss) && key->trigger < job->trigger_count &&
                          job->triggers[key->trigger].compiled;
-    if (attempts_is_event(key)) // boot triggers get a longer window, as the agent may start long after boot
+    // A run triggered by a boot may start later than one triggered by another event, because the agent may
+    // start long after the machine boots.
+    if (attempts_is_event(key))
         return cause_kind(schedule->sources, job, key->trigger) == FRAME_BOOT ? CAUSE_BOOT_MS : CAUSE_LATE_MS;
     if (attempts_is_backfill(key))
         return LIMIT_RUN_REQUEST_MS_MAX;
@@ -120,8 +123,8 @@ static int64_t window_ms(const struct schedule *schedule, const struct job *job,
                            may_be_missed ? &job->triggers[key->trigger] : NULL, key->due_ms);
 }
 
-// Returns true if a later due time of the trigger has passed, even an unclaimed one, and will be caught up
-// instead.
+// Returns true if the trigger's next due time has also passed and is not in a blackout, whether or not it has
+// been claimed. That later due time is then run instead of this one.
 static bool has_later(const struct schedule *schedule, const struct job *job, const struct plan *plan)
 {
     const struct due *due =
@@ -133,8 +136,8 @@ static bool has_later(const struct schedule *schedule, const struct job *job, co
            !due_is_blacked_out(due, later_ms, &end_ms);
 }
 
-// Returns true if a later due time of the same trigger supersedes this one. Only the latest is caught up,
-// unless the job catches up on all.
+// Returns true if this due time should not be run because a later one of the same trigger replaces it. A job
+// makes up only for its latest missed due time, unless it is configured to catch up on all of them.
 static bool is_superseded(const struct schedule *schedule, const struct job *job, const struct plan *plan)
 {
     const struct definition *definition = jobs_definition(schedule->jobs, job);
@@ -233,8 +236,9 @@ static void execute_plan(struct schedule *schedule, struct job *job, const struc
         event_log_add(schedule->self, job, &plan->key, REASON_LOG_EXECUTOR_DIED,
                       fleet_node_name(schedule->fleet, &plan->open->executor), plan->attempt);
     if (status != LEDGER_OPEN) {
-        // Write a skip record only if a dependent job, or a task's fan-out run, may be waiting to learn that
-        // no retry will follow. In the other cases the due time already has an outcome.
+        // No further attempt will be made. Write a skip record only if something may be waiting to learn
+        // that: a dependent job, or the fan-out run that this task belongs to. In the other cases the last
+        // attempt's result is already the final outcome.
         if (plan->open || plan->is_quarantined || plan->is_beyond_limit ||
             jobs_is_task(job, &plan->key.target))
             close_due(schedule, job, plan, status);
@@ -244,7 +248,8 @@ static void execute_plan(struct schedule *schedule, struct job *job, const struc
     if (!plan->open)
         event_log_add(schedule->self, job, &plan->key, REASON_LOG_RETRY, plan->attempt, ended->number,
                       ledger_status_text(ended->status));
-    if (due->queued_ms) // clear the saved time of queueing, which applies only to the claim made below
+    // The saved time at which the attempt was first queued applies only to the claim made below, so clear it.
+    if (due->queued_ms)
         attempts_find(&job->attempts, &plan->key)->queued_ms = 0;
     claim_again(schedule, job, plan);
 }
@@ -257,8 +262,9 @@ static int64_t first_claim_ms(const struct attempts_row *due)
     return first_ms;
 }
 
-// Returns true if the due time lies after its trigger's cursor. Any claim for it arrived after the takeover
-// had fenced off its signer and has no effect, so the scheduler will claim the due time as usual.
+// Returns true if the scheduler has not reached this due time yet, that is, the due time lies after its
+// trigger's cursor. A claim for such a due time can only come from a previous owner and arrived after the
+// takeover. It is ignored, and this node will claim the due time as usual.
 static bool is_undecided(const struct job *job, const struct attempts_key *key)
 {
     for (size_t i = 0; i < job->trigger_count; i++)
@@ -280,8 +286,9 @@ struct retry_crashes recovery_crash_context(const struct schedule *schedule)
     return (struct retry_crashes){.is_refuted = is_refuted, .context = schedule->fleet};
 }
 
-// Adjusts the plan for a task, which is never too late because its fan-out run was already admitted. Returns
-// false if this node is not running that fan-out run.
+// Adjusts the recovery plan for a task, which is one part of a fan-out run. A task is never too late to
+// start, because the run as a whole was already allowed to start. Returns false if this node is not in charge
+// of that run.
 static bool plan_task(const struct schedule *schedule, const struct job *job, bool is_retry,
                       struct plan *plan)
 {
@@ -307,8 +314,8 @@ void recovery_of_due(struct schedule *schedule, struct job *job, const struct at
         plan.is_beyond_limit = MAX_OF(retry.start_ms, schedule->self->wall_ms) >=
                                start_time_limit_ms(schedule->jobs, job, &due->key);
         plan.is_after_loss = has_time && ended && ended->status == LEDGER_LOST;
-        // After a lost attempt, measure lateness from the original due time. A much later rerun could repeat
-        // a run that peers have already forgotten.
+        // If the previous attempt was lost, measure how late the retry is from the original due time. A retry
+        // that came much later could duplicate a successful run that the other nodes no longer remember.
         if (plan.is_after_loss)
             plan.first_ms =
                 MIN_OF(plan.first_ms, start_time_first_ms(schedule->jobs, job, &due->key, due->key.due_ms));

@@ -21,18 +21,20 @@ struct schedule;
 // Recovers a due time that needs a run but has none in progress: claims it again, or records a final outcome
 // for it. This node must own the job.
 void recovery_of_due(struct schedule *schedule, struct job *job, const struct attempts_row *due);
-// Recovers the due time if any node has claimed it. Returns false if it is unclaimed.
+// If any node has claimed the due time, handles it as recovery_of_due() does and returns true. Returns false
+// if no node has claimed it.
 bool recovery_if_claimed(struct schedule *schedule, struct job *job, const struct attempts_key *key);
-// Schedules a retry if one is wanted. Called when a run of the due time has ended.
+// Schedules a retry of the due time if the job's retry settings call for one. Called when an attempt has
+// ended.
 void recovery_after_end(struct schedule *schedule, struct job *job, const struct attempts_key *key);
 
 void recovery_request_job(const struct run_request *request,
                           char name[NAME_JOB_SIZE]); // writes "namespace/name"
-// Returns true if the request targets this node or has no targets.
+// Returns true if the run request names this node as a target, or names no target nodes at all.
 bool recovery_targets_self(const struct schedule *schedule, const struct run_request *request);
 
-// Returns the callback used to count the nodes that died while running a job. A node is not counted if its
-// agent turns out to be still running, or if the node was expelled.
+// Returns the callback that decides whether a lost attempt counts as a node crashing while it ran the job. It
+// does not count if the node's agent turns out to be still running, or if the node was expelled.
 struct retry_crashes recovery_crash_context(const struct schedule *schedule);
 // Returns true if a user has requested cancellation of this due time at or after `since_ms`.
 bool recovery_is_cancelled(const struct schedule *schedule, const struct job *job,

@@ -89,8 +89,8 @@ static void add_if_new(struct fanout *fanout, struct task_item item)
     *APPEND(fanout->rest, fanout->rest_count, fanout->rest_capacity) = item;
 }
 
-// Sort order for tasks: retries first, then by node name. Offline nodes come last, as they may be back by
-// then.
+// Compares tasks for start order: retries first, then by node name. Tasks for offline nodes come last, which
+// gives those nodes time to come back.
 static int by_start_order(const void *left, const void *right)
 {
     const struct task_item *a = left, *b = right;
@@ -179,14 +179,16 @@ static void end_fanout(struct fanout *fanout, enum ledger_status status, const c
                            open_of(fanout->job, &fanout->key), &result);
 }
 
-// Returns the overall status. `unrun` is the status to use if some tasks were never started.
+// Returns the status of the fan-out run as a whole, derived from those of its tasks. `unrun` is the status to
+// use if some tasks were never started.
 static enum ledger_status status_of(const struct fanout *fanout, enum ledger_status unrun)
 {
     if (fanout->count && fanout->rollout.ok_count == fanout->count)
         return LEDGER_OK;
     if (fanout->rollout.failed_count ||
         attempts_last_ended(attempts_find(&fanout->job->attempts, &fanout->key)))
-        // A task failed, or this run has an earlier result because its rollout was stopped; it stays failed
+        // The fan-out run has failed if any task failed, or if it already has a result from an earlier
+        // rollout that was stopped.
         return LEDGER_FAILED;
     return fanout->rest_count || !fanout->rollout.unrun ? unrun : fanout->rollout.unrun;
 }
@@ -201,8 +203,8 @@ static void stop_rollout(struct fanout *fanout)
         claim_fanout(fanout->schedule, fanout->job, fanout->key, attempt + 1);
 }
 
-// Cancels all unfinished tasks. If a task has just failed, its retry is not claimed yet and is cancelled on
-// the next call.
+// Cancels all unfinished tasks of the fan-out run. The retry of a task that has just failed does not exist
+// yet, so it is cancelled by the next call.
 static void cancel_tasks(struct fanout *fanout)
 {
     struct job *job = fanout->job;
@@ -229,7 +231,8 @@ static bool is_other_begun(const struct fanout *fanout)
     return false;
 }
 
-// Returns why no more tasks may start, or NULL if they may. The runner rejects due times older than a day.
+// Returns the reason why the fan-out run may start no more tasks, or NULL if it may continue. One such reason
+// is age, because the runner rejects due times that are more than a day old.
 static const char *find_stop_reason(const struct fanout *fanout, bool is_stopped,
                                     enum ledger_status *ret_status)
 {
@@ -296,8 +299,8 @@ static bool is_reshaped(const struct fanout *fanout)
     return has_tasks;
 }
 
-// Returns true if the run has per-node tasks but the job is no longer rolling. The owner would never see
-// those tasks' results.
+// Returns true if the run was started as a rolling run, with one task per node, but the job has since been
+// changed to another kind. The job's owner would then never receive the results of those tasks.
 static bool was_rolling(const struct fanout *fanout)
 {
     const struct attempts_row *task = attempts_next_task(&fanout->job->attempts, &fanout->key, NULL);

@@ -21,8 +21,8 @@ struct schedule;
 
 void fanout_begin(struct job *job,
                   const struct attempts_key *key); // starts a claimed and admitted fan-out run
-// Resumes a fan-out run that lost its owner. Returns false if the due time is not a fan-out run or has not
-// started.
+// Continues a fan-out run (one that is split into tasks) that the job's previous owner started. Returns false
+// if the due time is not a fan-out run or has not started.
 bool fanout_resume(struct schedule *schedule, struct job *job, const struct attempts_row *due,
                    uint32_t attempt);
 // Claims the next tasks and ends the fan-out runs that have none left. Called when a task ends, and once per

@@ -31,8 +31,8 @@ void launch_resend(struct schedule *schedule, struct run *run)
         frame.start.clock_offset_ms = schedule->self->clock.correction_ms;
     exit_policy_prepare(schedule, run);
     run->sent_ms = schedule->self->now_ms;
-    // For a run triggered by a membership change, send the runner that member's records so it can check its
-    // labels
+    // If a node's change of membership triggered this run, send the runner that node's signed records, so
+    // that the runner can check the node's labels.
     if (run->start.member.change)
         (void)member_events_feed(schedule->sources, &run->start.cause_record);
     outbox_frame(&schedule->self->outbox, &frame);

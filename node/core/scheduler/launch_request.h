@@ -10,8 +10,8 @@ struct jobs_pending;
 struct run;
 struct schedule;
 
-// Creates the run and sends START. The attempt must be claimed. Returns NULL if this node already has that
-// run.
+// Creates a run for a claimed attempt and sends the runner a START frame for it. Returns the run, or NULL if
+// this node already has a run with that id.
 struct run *launch_run(struct schedule *schedule, struct job *job, const struct jobs_pending *pending);
 // Sends START again, with the current contents of run->start.
 void launch_resend(struct schedule *schedule, struct run *run);

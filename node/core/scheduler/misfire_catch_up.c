@@ -29,7 +29,7 @@ int64_t misfire_window_ms(const struct definition *definition, const struct trig
     assert(state->trigger < definition->trigger_count); // trigger states always match the current definition
     const struct definition_trigger *trigger = &definition->triggers[state->trigger];
     if (trigger->kind == DEFINITION_AT && trigger->expires_ms)
-        return (int64_t)trigger->expires_ms; // the trigger's own deadline takes precedence
+        return (int64_t)trigger->expires_ms; // a one-time trigger's own expiry overrides the job's setting
     return misfire_catch_up_ms(definition, MIN_OF(due_period_ms(state->compiled, at_ms), HOUR_MS));
 }
 
@@ -102,7 +102,8 @@ static bool last_outside(const struct due *due, int64_t after_ms, int64_t until_
     return false;
 }
 
-// Returns the time after which only the newest SCHEDULE_QUEUE_MAX due times of (after, until] remain.
+// Returns the cutoff time that leaves only the newest SCHEDULE_QUEUE_MAX of the due times in (after_ms,
+// until_ms].
 static int64_t newest_after_ms(const struct due *due, int64_t after_ms, int64_t until_ms)
 {
     int64_t last_ms = after_ms;
@@ -113,7 +114,8 @@ static int64_t newest_after_ms(const struct due *due, int64_t after_ms, int64_t 
     return last_ms;
 }
 
-// Returns the cutoff for catch-up: due times after it, up to `until_ms`, will run.
+// Returns the cutoff time for making up missed runs. Due times after the cutoff and up to `until_ms` are
+// still run; earlier ones are not.
 static int64_t run_after_ms(const struct schedule *schedule, const struct job *job,
                             const struct trigger_state *state, int64_t first_ms, int64_t until_ms)
 {

@@ -160,8 +160,8 @@ static struct attempts_key key_of_start(const struct schedule *schedule, const s
                                  .cause = start->cause_record};
 }
 
-// Recreates in memory a claim that the disk lost, so that the due time is not claimed again before the result
-// is written.
+// Recreates in memory the claim for a reported run if the claim never reached the disk. Otherwise the
+// scheduler could claim and run the same due time again before this run's result is written.
 static void restore_claim(const struct schedule *schedule, struct job *job, const struct attempts_key *key,
                           const struct frame *frame)
 {

@@ -26,24 +26,27 @@ enum {
 };
 
 struct orphans {
-    struct frame *items; // owned; held frames in order of arrival, without their data
+    // Owned. The runner's reports of unknown runs, in order of arrival and without their data.
+    struct frame *items;
     size_t count, capacity;
     struct orphans_output *outputs; // owned
     size_t output_count, output_capacity;
 };
 
 void orphans_deinit(struct orphans *orphans);
-// Adopts the run reported by a RUNNING or ENDED frame. Returns NULL if its result is already written or its
-// job is unknown.
+// Starts tracking a run that the previous network process started and that the runner now reports in a
+// RUNNING or ENDED frame. Returns the run, or NULL if its result is already written or its job is unknown.
 struct run *orphans_adopt(struct schedule *schedule, const struct frame *frame);
 // Keeps a RUNNING or ENDED frame of an unknown run until the job's definition arrives. Returns true if the
 // frame was kept, in which case it must not be acknowledged yet.
 bool orphans_hold(struct schedule *schedule, const struct frame *frame);
-// Adopts the job's runs whose reports orphans_hold() kept, now that the job's definition has arrived.
+// Starts tracking the job's runs that the runner reported before this node had the job's definition (see
+// orphans_hold). Call when the definition has arrived.
 void orphans_on_job(struct schedule *schedule, const struct job *job);
 
-// Buffers a run's output that arrives before this node is ready to adopt runs, because the output would not
-// be delivered a second time. The buffer stays small, since the run's pipes are not drained meanwhile.
+// Buffers output from a run that the previous network process started, until this process is ready to track
+// the run. The output would not be delivered a second time. The buffer stays small, since the run's pipes are
+// not drained meanwhile.
 void orphans_hold_output(struct orphans *orphans, const struct event_output *output);
 // Processes the output that orphans_hold_output() buffered. Call after the runs have been adopted.
 void orphans_replay_output(struct schedule *schedule);

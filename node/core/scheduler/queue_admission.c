@@ -55,8 +55,8 @@ static int64_t request_expiry_ms(const struct schedule *schedule, const struct j
     const struct table_run_request *row =
         is_manual ? table_find_run_request(&schedule->self->table, &(struct record_id){pending->key.cause})
                   : NULL;
-    // An attempt always gets at least JOBS_QUEUED_MS in the queue, even if it spent its time waiting for a
-    // previous run.
+    // Allow a manual run at least JOBS_QUEUED_MS in the run queue, even if its request expired while it was
+    // waiting for the job's previous run to end.
     return row ? MAX_OF(
                      row->body.not_after_ms,
                      schedule->self->wall_ms + JOBS_QUEUED_MS -
@@ -118,9 +118,10 @@ static struct reason explain_queue_wait(const struct run *run, uint64_t waited_m
                : reason_make(REASON_WAITED_IN_QUEUE, waited_ms);
 }
 
-// Returns a reason that says how long the run waited or was frozen. For a job with a short period only long
-// waits are reported. Its results can be merged into ranges only if they carry no reason, so an overloaded
-// node would otherwise write even more records.
+// Returns a reason code that says how long the run waited or was frozen. For a job that runs very often, only
+// long waits are reported. Consecutive results of such a job are normally stored as one record, but a result
+// with a reason needs its own. Reporting every wait would thus add disk writes just when the node is
+// overloaded.
 struct reason admission_explain(const struct job *job, const struct run *run)
 {
     uint64_t threshold_ms = job && coalesce_step_ms(job, &run->key) ? COALESCE_BLOCK_MS : JOBS_QUEUED_MS;

@@ -16,7 +16,8 @@ struct run;
 struct schedule;
 
 enum {
-    // Assumed duration of a job with no history; short, so that it is measured soon
+    // Duration assumed for a job that has never run. It is short, so that queue disciplines that favour short
+    // jobs start the job soon and its real duration becomes known.
     ADMISSION_UNKNOWN_MS = 1000,
 };
 
@@ -32,7 +33,8 @@ int64_t admission_limit_ms(const struct schedule *schedule, const struct job *jo
 // Records an attempt that has reached its wait limit as missed.
 void admission_give_up(struct schedule *schedule, struct job *job, const struct jobs_pending *pending);
 
-// Returns how long a finished run waited and was frozen; the empty reason if that is not worth reporting.
+// Returns a reason code that says how long a finished run waited in the queue and how long it was frozen.
+// Returns the empty reason if these times are too short to report.
 struct reason admission_explain(const struct job *job, const struct run *run);
 struct ledger_usage admission_usage(const struct schedule *schedule, const struct run *run);
 

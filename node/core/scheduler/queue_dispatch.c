@@ -74,7 +74,8 @@ static void signal_runs(struct runs *runs, bool frozen)
     }
 }
 
-// Starts, freezes and resumes runs as the queue requests. Returns false if it stopped at DISPATCH_STEP_COUNT.
+// Starts, freezes and resumes runs as the run queue requests. Returns false if it stopped early because it
+// reached the limit of DISPATCH_STEP_COUNT such actions.
 static bool make_moves(struct schedule *schedule)
 {
     bool has_frozen = false, has_thawed = false;

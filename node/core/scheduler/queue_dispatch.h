@@ -22,7 +22,7 @@ struct dispatch {
     bool has_own_discipline;
     bool needs_forecast; // some waiting entries have no predicted start yet
     size_t entry_count; // length of the authority log when the fleet's queue discipline was last read from it
-    uint64_t forecast_ms; // monotonic time of the earliest next forecast
+    uint64_t forecast_ms; // earliest monotonic time at which start times are predicted again
 };
 
 // Initializes the run queue. `discipline` is this node's own setting, or NULL for the fleet's.

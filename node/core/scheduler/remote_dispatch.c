@@ -68,8 +68,8 @@ static struct ledger_claim new_claim(struct schedule *schedule, const struct job
     return claim_for(schedule, job, &pending->key, &attempt);
 }
 
-// Sends MESSAGE_DISPATCH to the executor. For a dependent job, first sends the upstream results that
-// authorize its start.
+// Sends MESSAGE_DISPATCH to the node that is to run the attempt. If the job depends on other jobs, first
+// sends their results, which that node needs as proof that the run may start.
 static void send_message(struct schedule *schedule, const struct job *job, struct remote_dispatch_item *item,
                          enum message_dispatch_kind kind)
 {
@@ -106,7 +106,8 @@ static void dispatch_to(struct schedule *schedule, struct job *job, const struct
     ledger_writer_claim(schedule->ledger, job, &claim);
     struct attempts_row *due = attempts_find(&job->attempts, &pending->key);
     attempts_find_attempt(due, &claim.run)->running = job->ownership.epoch;
-    // Remember the queue time, so that the attempt is not considered late if it returns to this node.
+    // Remember when the attempt was queued, so that it is not considered late if the other node does not run
+    // it and this node claims it again.
     due->queued_ms = pending->start_ms;
 }
 
@@ -128,8 +129,9 @@ static bool choose_executor(struct schedule *schedule, const struct job *job,
     return true;
 }
 
-// Records that no node can run an attempt. Claims the attempt first if needed, because a skip record for an
-// unclaimed task is ignored and the run that the task belongs to would wait forever.
+// Records that an attempt will not run because no node is eligible. The attempt is claimed first if it has no
+// claim yet. A skip record for a task without a claim would be ignored, and the fan-out run that the task
+// belongs to would wait forever.
 static void close_unplaced(struct schedule *schedule, struct job *job, const struct jobs_pending *pending)
 {
 
@@ -155,7 +157,7 @@ bool remote_dispatch_place(struct schedule *schedule, struct job *job, const str
     return true;
 }
 
-// --- offloading from a busy owner ---
+// --- moving queued attempts from a busy owner to idle nodes ---
 
 static bool is_offered(const struct remote_dispatch *remote, const struct job *job,
                        const struct attempts_key *key)
@@ -204,7 +206,8 @@ void remote_dispatch_offer(struct schedule *schedule)
     }
 }
 
-// Dispatches an attempt whose offer was accepted, unless it has started here in the meantime.
+// Sends a queued attempt to the node that has accepted the offer to run it, unless the attempt has started on
+// this node in the meantime.
 static void handle_accept(struct schedule *schedule, struct job *job, struct remote_dispatch_item offered)
 {
     const struct attempts_key key = key_of(&offered);
@@ -222,8 +225,9 @@ static void handle_accept(struct schedule *schedule, struct job *job, struct rem
     }
 }
 
-// Returns true if the same executor refused this job a moment ago. The caller then ignores the new refusal:
-// each refusal causes a takeover, so the only eligible node could otherwise cause takeovers in a tight loop.
+// Returns true if the same node already refused to run this job a moment ago, in which case the caller
+// ignores the new refusal. Each refusal makes the owner repeat its takeover and assign the attempt again. If
+// only that node is eligible, this would otherwise be a tight loop.
 static bool is_repeat_refusal(const struct remote_dispatch *remote,
                               const struct remote_dispatch_item *refused)
 {
@@ -261,8 +265,8 @@ bool remote_dispatch_on_reply(struct schedule *schedule, struct job *job,
 
 // --- sending dispatches ---
 
-// Returns the item's attempt, or NULL if it has ended, its executor is dead, or this node no longer owns the
-// job in that epoch.
+// Returns the unfinished attempt that `item` tracks. Returns NULL if the attempt has ended, if the node
+// running it is dead, or if this node has lost or re-acquired the job since it assigned the attempt.
 static const struct attempt *find_open(const struct schedule *schedule, const struct job *job,
                                        const struct remote_dispatch_item *item)
 {
@@ -277,7 +281,8 @@ static const struct attempt *find_open(const struct schedule *schedule, const st
                : NULL;
 }
 
-// Sends START or CANCEL and schedules the next resend. Returns false if the item is finished.
+// Sends START or CANCEL to the node that was assigned the attempt, and schedules the next resend. Returns
+// false if nothing more needs to be sent for this attempt.
 static bool send_dispatch(struct schedule *schedule, struct remote_dispatch_item *item)
 {
     const struct job *job = jobs_find(schedule->jobs, item->claim.occurrence.job);
@@ -300,7 +305,7 @@ static bool await_replicas(struct schedule *schedule, struct remote_dispatch_ite
     struct node_id awaited;
     if (!item->last_ticket)
         item->last_ticket = schedule->self->outbox.ticket;
-    assert(item->last_ticket >= item->first_ticket); // writing the claim must have used at least one ticket
+    assert(item->last_ticket >= item->first_ticket); // writing the claim queued at least one disk write
     if (replication_is_stored(schedule->ledger, item->first_ticket, item->last_ticket, &awaited))
         return send_dispatch(schedule, item);
     if (schedule->self->now_ms < item->next_ms)
@@ -335,8 +340,8 @@ void remote_dispatch_send(struct schedule *schedule)
     remote->count = kept;
 }
 
-// Marks the attempt as cancelled and schedules CANCEL. An attempt inherited in a takeover has no item yet, so
-// one is added.
+// Marks an attempt on another node as cancelled and schedules a CANCEL message to that node. If the job's
+// previous owner assigned the attempt, this node is not tracking it yet and adds an entry for it.
 static void cancel_attempt(struct schedule *schedule, struct job *job, const struct attempts_key *key,
                            struct attempt *attempt)
 {

@@ -22,13 +22,16 @@ struct jobs_pending;
 struct schedule;
 
 enum {
-    REMOTE_DISPATCH_WAITED_MS = 500,  // an attempt queued this long may be offered to another node
-    REMOTE_DISPATCH_OFFER_COUNT = 64, // queue entries considered per second, from the head
+    REMOTE_DISPATCH_WAITED_MS = 500, // an attempt queued this long may be offered to another node
+    // Each second, this many entries at the front of the run queue are considered for an offer to another
+    // node.
+    REMOTE_DISPATCH_OFFER_COUNT = 64,
     // A node that declined or did not reply gets no offer for that job for this long
     REMOTE_DISPATCH_DECLINED_MS = 10000,
     REMOTE_DISPATCH_RESEND_MS = 1000, // initial resend interval; doubles each time
     REMOTE_DISPATCH_RESEND_MS_MAX = 16000,
-    REMOTE_DISPATCH_TRIES = 3, // resends after which a dispatch is marked as overdue
+    // After this many resends without a reply, an attempt sent to another node is marked as overdue.
+    REMOTE_DISPATCH_TRIES = 3,
 };
 
 enum remote_dispatch_state {
@@ -64,9 +67,11 @@ void remote_dispatch_offer(struct schedule *schedule);
 // Sends or resends the START and CANCEL messages that are due to remote executors. Called after the claims
 // for the current event have been written.
 void remote_dispatch_send(struct schedule *schedule);
-// Cancels the job's remote attempts and tasks: all of them, or those of the due time with this `run`.
+// Cancels attempts and tasks of the job that this node, as owner, assigned to other nodes. Cancels those of
+// the due time that `run` belongs to, or all of them if `run` is NULL.
 void remote_dispatch_cancel(struct schedule *schedule, struct job *job, const struct run_id *run);
-// Handles the executor's reply. Returns true if it refused, in which case the takeover must be repeated.
+// Handles, on the job's owner, the reply of a node that was asked to run an attempt. Returns true if the node
+// refused. The owner must then repeat its takeover of the job, which is the only way to get the attempt back.
 bool remote_dispatch_on_reply(struct schedule *schedule, struct job *job,
                               const struct message_dispatch *message);
 

@@ -31,8 +31,11 @@
 enum {
     RUNS_START_AGAIN_MS = 3000, // resend interval for an unanswered START
     RUNS_TICK_MS = 100,         // minimum interval between scans of the runs, which may number hundreds
-    RUNS_OUTPUT_WAIT_MS = 2000, // wait after exit for output from a child that still holds the pipe
-    RUNS_RULE_DUE = 4, // number of the runner rule that denies a start because it is not due or is too late
+    // How long to wait for more output after the command exits, in case a child process still has the pipe
+    // open.
+    RUNS_OUTPUT_WAIT_MS = 2000,
+    // The rule number that the runner reports when it denies a start as too early or too late.
+    RUNS_RULE_DUE = 4,
 };
 
 bool run_events_send_upstream(struct schedule *schedule, const struct hash *cause)
@@ -46,7 +49,8 @@ bool run_events_send_upstream(struct schedule *schedule, const struct hash *caus
     return false;
 }
 
-// Returns the runner's reason, followed by what triggered the run and what it waited for.
+// Builds the reason stored with a run's result: the runner's reason for how the run ended, followed by what
+// triggered the run and what it waited for.
 static struct reason explain_result(const struct schedule *schedule, const struct job *job,
                                     const struct run *run)
 {
@@ -79,8 +83,8 @@ static void discard_run(struct schedule *schedule, struct run *run, struct job *
     jobs_free_if_deleted(schedule->jobs, job);
 }
 
-// Discards a run that a clock jump started early, and returns true if it was one. Its result would be
-// mistaken for that of the real run.
+// Discards the run and returns true if it was started before its real due time because the clock was ahead.
+// Its result would otherwise be mistaken for that of the run at the real due time.
 static bool discard_if_premature(struct schedule *schedule, struct run *run, struct job *job)
 {
     const struct attempts_key key = run->key;
@@ -91,7 +95,8 @@ static bool discard_if_premature(struct schedule *schedule, struct run *run, str
     answer_run_ended(schedule->answers, &run->id);
     runs_acknowledge(schedule->runs, &run->id, 1);
     if (job)
-        // Forget the claim too, or this node would act on it the next time it takes over the job.
+        // Remove the run's claim too. Otherwise this node would treat it as an unfinished attempt the next
+        // time it takes over the job.
         attempts_remove(&job->attempts, &key);
     discard_run(schedule, run, job);
     return true;
@@ -162,7 +167,8 @@ static bool is_too_late(const struct schedule *schedule, const struct job *job, 
 static void withdraw(struct schedule *schedule, struct run *run)
 {
     struct job *job = job_of(schedule, run);
-    // Only the owner records an outcome; if that is another node now, it claims the due time again
+    // Only the job's owner may record an outcome. If another node owns the job now, that node will claim the
+    // due time again.
     bool may_close = job && owner_state_may_start(&job->ownership);
     if (may_close && start_time_is_expired(schedule->jobs, job, &run->key))
         schedule_close_expired(schedule, job, &run->key);
@@ -219,8 +225,8 @@ static void handle_denied(struct schedule *schedule, struct run *run, const stru
     struct job *job = jobs_find(schedule->jobs, run->job);
     bool is_edited = job && job->row && !hash_equal(&frame->start.definition, &job->spec.definition_id);
     bool is_expired = frame->rule == RUNS_RULE_DUE && job && is_too_late(schedule, job, run);
-    // The runner denied START only because the frame was stale, arrived before RESUME, or crossed with an
-    // edit of the job. Resend it if the run may still start.
+    // The denial is not final if the START frame was stale or arrived before RESUME, or if the job was edited
+    // while the frame was in transit. In those cases send START again if the run may still start.
     if (frame->rule == 0 || is_edited || is_expired) {
         schedule->runs->needs_resume |= frame->rule == 0;
         if (!renew_start(schedule, run))
@@ -237,8 +243,8 @@ static void handle_denied(struct schedule *schedule, struct run *run, const stru
     finish_if_over(schedule, run);
 }
 
-// Records the start time and the lateness metric. Delays from a takeover or outage count as lateness; retry
-// delays do not.
+// Records the run's start time, and updates the metric for how late runs start. Delays caused by a takeover
+// or an outage count as lateness, but the intended delay before a retry does not.
 static void record_start(struct schedule *schedule, struct run *run, int64_t started_ms)
 {
     const struct job *job = job_of(schedule, run);
@@ -265,7 +271,9 @@ static void handle_started(struct schedule *schedule, struct run *run, const str
                                 .reason = REASON_CONST(RUNNING),
                                 .started_ms = run->started_ms,
                                 .exit_code = -1});
-    if (run->is_frozen) // repeat STOP, since the first one may have arrived before the runner knew the run
+    // The run is frozen, so send the runner STOP again. The first STOP may have arrived before the runner
+    // knew about the run.
+    if (run->is_frozen)
         runs_signal(schedule->runs, run, FRAME_STOP);
 }
 
@@ -285,7 +293,7 @@ void run_events_frame(struct schedule *schedule, const struct frame *frame)
 {
     struct run *run = runs_find(schedule->runs, &frame->run);
     if (!run && runs_has(schedule->runs, &frame->run))
-        return; // a repeated frame for a run whose result is not durable yet
+        return; // the runner repeated its report; the result is not on disk yet
     if (!run && (frame->kind == FRAME_RUNNING || frame->kind == FRAME_ENDED)) {
         run = orphans_adopt(schedule, frame);
         if (!run && orphans_hold(schedule, frame))
@@ -349,8 +357,8 @@ void run_events_rows_done(struct schedule *schedule, uint64_t query, bool more)
     finish_if_over(schedule, run);
 }
 
-// Resends an unanswered START with the current definition, since the original one may have been replaced.
-// Skips the run if the job no longer has this due time.
+// Resends a START frame that the runner has not answered. The frame names the job's current definition, since
+// the job may have been edited. If the job no longer has this due time, records the run as skipped instead.
 static void resend_start(struct schedule *schedule, struct run *run, const struct job *job)
 {
     bool is_manual = run->key.trigger == OCCURRENCE_RUN_REQUEST;
@@ -369,7 +377,8 @@ static void resend_start(struct schedule *schedule, struct run *run, const struc
     }
     if (!reason) {
         run->start.definition = job->spec.definition_id;
-        // Wait while the queue has the run frozen, because the runner would start it regardless
+        // Do not resend START while the run queue has this run frozen, because the runner would start it
+        // anyway.
         if (!run->is_frozen)
             launch_resend(schedule, run);
         return;
@@ -417,7 +426,8 @@ static void check_start(struct schedule *schedule, struct run *run)
         resend_start(schedule, run, job);
         return;
     }
-    // The job has another owner now, and the run has not started, or the runner would have replied by now.
+    // Another node owns the job now. The run cannot have started here, because the runner would have replied
+    // by now, so report it as lost.
     report_abandoned(schedule, run, job);
     discard_run(schedule, run, job);
 }

@@ -23,8 +23,8 @@ void run_events_tick(struct schedule *schedule); // called after every event
 // inherited from the previous process.
 void run_events_row(struct schedule *schedule, uint64_t query, const struct event_row *row);
 void run_events_rows_done(struct schedule *schedule, uint64_t query, bool more);
-// Sends the runner the upstream results for a dependent run with this `cause`. Returns false if there is no
-// such run.
+// Sends the runner the results of the upstream jobs that triggered a run, so that it can verify that the run
+// may start. `cause` is the id that identifies the triggered run. Returns false if there is no such run.
 bool run_events_send_upstream(struct schedule *schedule, const struct hash *cause);
 
 #endif

@@ -66,7 +66,7 @@ static void claim_block(struct schedule *schedule, struct job *job, struct trigg
     cursor_advance(&state->cursor, key.due_ms);
 }
 
-// Returns how many evenly spaced due times, starting at `first_ms`, fit into one block claim.
+// Returns how many due times, starting at `first_ms`, can share one claim record. They must be evenly spaced.
 static uint32_t block_count(const struct trigger_state *state, int64_t first_ms)
 {
     if (!state->block_step_ms)
@@ -76,12 +76,14 @@ static uint32_t block_count(const struct trigger_state *state, int64_t first_ms)
         until_ms = MIN_OF(until_ms, start_ms - 1);
     uint64_t more =
         due_count_between(state->compiled, first_ms, until_ms, LIMIT_CLAIM_COUNT_MAX - 1, &last_ms);
-    // A short blackout could leave a gap in the block, so check that the spacing is even.
+    // Due times that share a claim must be evenly spaced. Check this, because a short blackout could leave a
+    // gap between them.
     bool is_even = last_ms == first_ms + (int64_t)(more * state->block_step_ms);
     return is_even ? (uint32_t)more + 1 : 1;
 }
 
-// Counts how many consecutive due times, from the first one of a planned multi-run claim, have no claim yet.
+// Examines `count` evenly spaced due times, starting at `due_ms`, and returns how many come before the first
+// one that is already claimed.
 static uint32_t count_unclaimed(const struct schedule *schedule, const struct job *job,
                                 const struct trigger_state *state, int64_t due_ms, uint32_t count)
 {
@@ -124,7 +126,8 @@ static void claim_trigger(struct schedule *schedule, struct job *job, struct tri
     int64_t due_ms;
     if (fixed_delay_is(state)) {
         claim_interval(schedule, job, state);
-        // The first call may only have skipped a blackout, without claiming anything
+        // Call it a second time, because the first call may only have skipped past a blackout without
+        // claiming a run.
         claim_interval(schedule, job, state);
     }
     if (!state->compiled)
@@ -196,8 +199,8 @@ void schedule_expire(struct schedule *schedule, struct job *job)
     job->pending.count = kept;
 }
 
-// Poison-job guard: if two nodes died while running the job, skips the attempt and returns true for the next
-// hour. A manual run or a new definition overrides this.
+// Protects nodes from a job that crashes them. For one hour after two nodes have died while running the job,
+// records the attempt as skipped and returns true. A manual run or a new definition overrides this.
 static bool is_quarantined(struct schedule *schedule, struct job *job, const struct jobs_pending *pending)
 {
     struct retry_crashes crashes = recovery_crash_context(schedule);
@@ -329,7 +332,9 @@ struct run *schedule_start(struct schedule *schedule, struct job *job, struct qu
 
 void schedule_wake(struct schedule *schedule, struct job *job)
 {
-    if (job->breaker && job->row) // the run that just ended may have tripped the circuit breaker
+    // The run that just ended may have been one failure too many, in which case the circuit breaker suspends
+    // the job.
+    if (job->breaker && job->row)
         suspension_update(schedule, job);
     if (schedule_may_start(schedule, job)) {
         for (size_t i = 0; !job->suspension && !job->ownership.is_executor && i < job->trigger_count; i++)
@@ -356,7 +361,8 @@ void schedule_run_request(struct schedule *schedule, struct job *job, const stru
     const struct jobs_pending pending = {
         .key = key, .attempt = 1, .cause = FRAME_MANUAL, .start_ms = MAX_OF(at_ms, schedule->self->wall_ms)};
     schedule_attempt(schedule, job, &pending);
-    // The run starts only after the current event, in case a pause arrives together with the request
+    // Schedule the run instead of starting it here, so that a pause that arrives together with the run
+    // request takes effect first.
     schedule_job(schedule, job);
 }
 

@@ -33,7 +33,8 @@ enum {
     SCHEDULE_LATE_MS = START_TIME_LATE_MS,
     // Maximum number of jobs processed per event, so that this node keeps answering its peers
     SCHEDULE_STEP_JOBS = 1024,
-    SCHEDULE_SENT_COUNT_MAX = 4096, // definitions per second sent to the runner in advance
+    // Maximum number of job definitions per second that are sent to the runner ahead of their runs.
+    SCHEDULE_SENT_COUNT_MAX = 4096,
     // Maximum number of due times waiting to start per job; further ones are recorded as skipped or missed
     SCHEDULE_QUEUE_MAX = 256,
 };
@@ -51,7 +52,9 @@ struct schedule {
     struct orphans orphans;
     struct dispatch dispatch;
     struct remote_dispatch remote;
-    struct self_pause_reading *breaker_reads; // owned; circuit breaker queries in progress, sorted by id
+    // Owned and sorted by id. The disk queries in progress that read a job's recent failures for its circuit
+    // breaker.
+    struct self_pause_reading *breaker_reads;
     size_t breaker_read_count, breaker_read_capacity;
     uint64_t sent_until_ms; // monotonic end of the current one-second rate-limit window
     size_t sent_count;      // definitions sent to the runner in that window
@@ -65,8 +68,8 @@ bool schedule_can_claim(const struct schedule *schedule, const struct job *job);
 bool schedule_may_start(const struct schedule *schedule, const struct job *job);
 // Counts the job's due times that are running or queued, on any node.
 uint32_t schedule_count_active(const struct schedule *schedule, const struct job *job);
-// Returns true if the startup clock check is done and, for a job that depends on the clock, no correction is
-// in effect.
+// Returns true if this node's clock can be used to schedule the job. The clock check at startup must be done.
+// If the job depends on the wall clock, the clock must also not currently need a correction.
 bool schedule_clock_is_settled(const struct schedule *schedule, const struct job *job);
 // Returns the wall time of the trigger's next claim, or INT64_MAX if there is none.
 int64_t schedule_claim_time_ms(const struct schedule *schedule, const struct job *job,
@@ -74,7 +77,8 @@ int64_t schedule_claim_time_ms(const struct schedule *schedule, const struct job
 // Returns true if the attempt needs no check against the job's concurrency policy. That is so if the owner
 // checked it before sending it to this node, or if it is a task of a run that was already checked.
 bool schedule_is_admitted(const struct job *job, const struct jobs_pending *pending);
-// Returns true if the job is below its concurrency limit and no pending attempt takes precedence.
+// Returns true if the attempt may start now: the job is below its concurrency limit, and none of its other
+// waiting attempts has to go first.
 bool schedule_is_unblocked(const struct schedule *schedule, const struct job *job,
                            const struct jobs_pending *pending);
 // Returns true if a first attempt that never waited in a queue is now so late that the runner would reject
@@ -92,15 +96,17 @@ void schedule_job(struct schedule *schedule, struct job *job);
 // Claims and starts the job's due runs and records missed ones. Has no effect unless this node may start the
 // job.
 void schedule_wake(struct schedule *schedule, struct job *job);
-// Rechecks and launches the attempt that holds `entry`, and returns the run, which takes over the entry.
-// Returns NULL, and frees the entry, if nothing is started.
+// Starts the attempt whose run queue `entry` has reached its turn, after checking once more that it may run.
+// Returns the new run, which now owns the entry. If nothing is started, frees the entry and returns NULL.
 struct run *schedule_start(struct schedule *schedule, struct job *job, struct queue_entry *entry);
-// Handles the result of a local or remote run: schedules a retry, or admits the next pending run.
+// Handles the end of a run on this or another node: schedules a retry if needed, and lets the job's next
+// waiting attempt enter the run queue.
 void schedule_run_ended(struct schedule *schedule, struct job *job, const struct attempts_key *key);
 // Claims a manual run that starts no earlier than `at_ms`. `id` is the record id of the run request.
 void schedule_run_request(struct schedule *schedule, struct job *job, const struct hash *id, int64_t at_ms);
-// Claims and starts one occurrence of an event trigger (triggers/triggers.h). Returns false if it is already
-// known, or if the job cannot start now, in which case a later scan finds it again.
+// Claims and starts a run for an event that has triggered the job (triggers/triggers.h). Returns false if
+// that occurrence is already known, or if the job cannot start now. In the second case the event is found
+// again when the job's triggers are next checked.
 bool schedule_fire(struct schedule *schedule, struct job *job, uint16_t trigger, const struct hash *cause);
 
 // --- pending attempts ---
@@ -108,12 +114,14 @@ bool schedule_fire(struct schedule *schedule, struct job *job, uint16_t trigger,
 bool schedule_is_waiting(const struct job *job, const struct attempts_key *key);
 // Claims an attempt for this node and adds it to the job's pending list.
 void schedule_attempt(struct schedule *schedule, struct job *job, const struct jobs_pending *pending);
-// Records an outcome for, and removes, the pending attempts that can no longer start in time, for example
-// because the job is suspended.
+// Removes the job's waiting attempts that can no longer start in time, for example because the job is
+// suspended, and records an outcome for each.
 void schedule_expire(struct schedule *schedule, struct job *job);
-// Skips all pending attempts and started fan-out runs. Used when the job is deleted or changes its kind.
+// Records all of the job's waiting attempts and unfinished fan-out runs as skipped. Used when the job is
+// deleted or is changed to a different kind of job.
 void schedule_abandon(struct schedule *schedule, struct job *job, const char *reason);
-// Cancels the attempts of the due time with this `run`, or of all current due times if `run` is NULL.
+// Cancels the attempts for the due time that `run` belongs to. If `run` is NULL, cancels the attempts for all
+// of the job's due times that are in progress.
 void schedule_cancel(struct schedule *schedule, struct job *job, const struct run_id *run);
 
 // --- writing claims and skip records ---
@@ -123,8 +131,9 @@ struct attempts_key schedule_key(const struct schedule *schedule, const struct j
 // Builds this node's claim for one due time, without writing it.
 struct ledger_claim schedule_claim_of(struct schedule *schedule, const struct job *job,
                                       const struct attempts_key *key, uint32_t attempt);
-// Returns the generation used in a pending run's id: the one in the owner's claim for a dispatched attempt,
-// otherwise this node's own.
+// Returns the generation (the count of agent starts) that goes into the run id of a waiting attempt. If the
+// job's owner sent the attempt to this node, this is the generation in the owner's claim. Otherwise it is
+// this node's current one.
 uint64_t schedule_generation(const struct schedule *schedule, const struct job *job,
                              const struct attempts_key *key);
 // Sends the runner the definition of a job with pending attempts, if not yet sent. This is rate-limited, so
@@ -132,11 +141,13 @@ uint64_t schedule_generation(const struct schedule *schedule, const struct job *
 void schedule_send_definition(struct schedule *schedule, struct job *job);
 // Writes the claim and sends the definition to the runner, like schedule_send_definition.
 void schedule_write_claim(struct schedule *schedule, struct job *job, const struct ledger_claim *claim);
-// Writes a skip record with the status and reason of `fields` for the trigger's due times from its cursor to
-// `until_ms`, and advances the cursor. Returns their number.
+// Writes one skip record for all of the trigger's due times that have not been handled yet, up to `until_ms`,
+// and marks them as handled by advancing the trigger's cursor. `fields` supplies the status and reason.
+// Returns the number of due times.
 uint64_t schedule_skip_until(struct schedule *schedule, struct job *job, struct trigger_state *state,
                              int64_t until_ms, const struct ledger_skip *fields);
-// Writes a skip record for the `fields->count` due times from `first` to `last_ms`. Does not move the cursor.
+// Writes one skip record for the `fields->count` due times from `first` to `last_ms`. Unlike
+// schedule_skip_until(), it leaves the trigger's cursor unchanged.
 void schedule_write_skip(struct schedule *schedule, struct job *job, const struct attempts_key *first,
                          int64_t last_ms, const struct ledger_skip *fields);
 // Records that one due time ended without a run, with this status and reason. The record may be delayed

@@ -112,8 +112,8 @@ void schedule_close_attempt(struct schedule *schedule, struct job *job, const st
     answer_run_ended(schedule->answers, &result.run);
 }
 
-// Records that an attempt which the owner sent to this node will not run. Writes a result rather than a skip
-// record, because the owner waits for the executor's result (rule 8).
+// Records that an attempt which the job's owner sent to this node will not run. Writes a result rather than a
+// skip record, because the owner waits for a result from this node (rule 8 in docs/protocol.md).
 static void close_dispatched(struct schedule *schedule, struct job *job, const struct attempts_key *key,
                              const struct ledger_skip *fields)
 {

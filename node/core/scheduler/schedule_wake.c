@@ -52,7 +52,8 @@ int64_t schedule_claim_time_ms(const struct schedule *schedule, const struct job
     return end_ms ? end_ms : due_ms - SCHEDULE_AHEAD_MS;
 }
 
-// Returns true if the due time is running on another node or as tasks. A stopped rollout does not count.
+// Returns true if an attempt for the due time is running on another node, or was split into tasks that are
+// still in progress. A rolling run that was stopped is not in progress.
 static bool is_active_elsewhere(const struct schedule *schedule, const struct job *job,
                                 const struct attempts_row *due)
 {
@@ -98,8 +99,8 @@ bool schedule_is_admitted(const struct job *job, const struct jobs_pending *pend
     return job->ownership.is_executor || jobs_is_task(job, &pending->key.target);
 }
 
-// Returns the maximum number of the job's runs that the runner allows on one node. After a takeover, more due
-// times than that may be active.
+// Returns the maximum number of the job's runs that the runner allows on one node. The number of due times in
+// progress across the fleet can exceed this after a takeover.
 static uint32_t local_run_limit(const struct definition *definition)
 {
     return definition_parallel_count(definition) *

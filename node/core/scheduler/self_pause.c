@@ -74,7 +74,8 @@ static struct job *job_of(const struct schedule *schedule, const struct self_pau
     return job && job->breaker && job->breaker->query == reading->query ? job : NULL;
 }
 
-// Returns true if the row counts toward the breaker. For a per-node job, each node counts only its own runs.
+// Returns true if the stored outcome in `row` matters for counting the job's consecutive failures. For a job
+// that runs on every node, each node counts only its own runs.
 static bool is_counted(const struct schedule *schedule, const struct job *job, const struct event_row *row)
 {
     const struct ledger_occurrence *occurrence = row_occurrence(row);

@@ -31,7 +31,8 @@ struct cause { // why a job is suspended
     struct reason reason;
 };
 
-// Returns the oldest active pause, or NULL, and the number of active pauses.
+// Returns the oldest of the job's pause records that are still in effect, or NULL if there is none. Sets
+// *ret_count to the number in effect.
 static const struct table_record *first_pause(const struct table_job *row, int64_t wall_ms, size_t *ret_count)
 {
     const struct table_record *first = NULL, *pause = NULL;
@@ -117,13 +118,16 @@ static void settle(struct schedule *schedule, struct job *job, struct trigger_st
     int64_t *range_ms = &job->suspension->range_ms[state->trigger], first_ms;
     if (!state->compiled)
         return;
-    if (!*range_ms) // due times from before the suspension count as missed
+    // Before the first skip record of a suspension, record any unhandled due times from before the suspension
+    // as missed.
+    if (!*range_ms)
         (void)misfire_miss(schedule, job, state, MIN_OF(job->suspension->from_ms, until_ms));
     if (!due_next(state->compiled, state->cursor.decided_ms, &first_ms) || first_ms > until_ms)
         return;
     if (!*range_ms)
         *range_ms = first_ms;
-    // Move the cursor back, so that the new skip record covers the suspension from its start
+    // The new skip record replaces the previous one and must cover the whole suspension, so rewind the
+    // trigger to just before its first suspended due time.
     cursor_reset(&state->cursor, *range_ms - 1);
     uint64_t *counter = metrics_outcome(&schedule->self->metrics, skip.status, skip.reason),
              before = *counter;
@@ -155,8 +159,8 @@ static void clear_suspension(struct job *job)
     job->suspension = NULL;
 }
 
-// Returns true if both reasons describe the same cause. A change in the clock's estimated error, which drifts
-// all the time, is not a new cause.
+// Returns true if both reasons describe the same cause of suspension. Reasons that differ only in the clock's
+// estimated error count as the same, because that estimate changes all the time.
 static bool is_same_cause(const char *old, const char *new)
 {
     char stored[sizeof((struct job_suspension *)0)->reason];
@@ -203,7 +207,7 @@ void suspension_end(struct schedule *schedule, struct job *job, int64_t end_ms)
 }
 
 // Records an outcome for the attempts that were claimed before the job was suspended and are now due. If the
-// job is only blocked, they keep waiting instead.
+// suspension's status is `blocked` (for example, no node is eligible), the attempts keep waiting instead.
 static void close_pending(struct schedule *schedule, struct job *job)
 {
     size_t kept = 0;

@@ -1,21 +1,24 @@
 // suspension_skips.h - suspended jobs: records why their due times did not run.
 //
+// The outcome that is recorded depends on why the job is suspended:
+//
 //     skipped   paused, by an operator or the circuit breaker (self_pause.h); or a per-node job on a
 //               drained node
 //     denied    the signer is no longer authorized, or the job needs a feature that this build lacks
-//     blocked   no live node is eligible, the time zone cannot be read, or (for a per-node job) the
+//     blocked   no online node is eligible, the time zone cannot be read, or (for a per-node job) the
 //               clock is not trusted
 //
 // All due times of a suspension share one skip record. It is written by the job's owner or, if no node is
 // eligible, by its first replica, which records outcomes but runs nothing. While the suspension lasts, the
-// record is rewritten with a later end: after a minute, then whenever the range has grown eightfold, and at
-// least once a day. A long suspension thus costs few records and reads as one range
-// (ledger/history_range.c). Due times not yet written count as open, with the same reason.
+// record is rewritten with a later end: after a minute, then whenever the period covered has grown eightfold,
+// and at least once a day. A long suspension thus costs few records and appears as one entry in the history
+// (ledger/history_range.c). Due times that the record does not cover yet have no outcome, but show the same
+// reason.
 //
-// When the reason changes, the range ends and a new one starts.
+// When the reason changes, the skip record ends and a new one starts.
 //
-// A node with an untrusted clock never closes calendar due times. A blocked job may still catch up, so a due
-// time is recorded as blocked only after its catch-up window has passed.
+// A node with an untrusted clock never records outcomes for calendar due times. A blocked job may still catch
+// up, so a due time is recorded as blocked only after its catch-up window has passed.
 #ifndef NODE_CORE_SCHEDULER_SUSPENSION_SKIPS_H
 #define NODE_CORE_SCHEDULER_SUSPENSION_SKIPS_H
 
@@ -33,16 +36,18 @@ enum {
 
 // Recomputes whether the job is suspended, and why. Call after any change to the job, before claiming.
 void suspension_update(struct schedule *schedule, struct job *job);
-// Returns true if the job is suspended and this node is responsible for recording that.
+// Returns true if the job is suspended and this node is the one that must write skip records for its due
+// times.
 bool suspension_may_settle(const struct schedule *schedule, const struct job *job);
-// Records the due times skipped so far. Called before answering another node's takeover.
+// Writes the skip record for the due times that have passed so far while the job is suspended. Called before
+// this node answers another node's request to take over the job.
 void suspension_flush(struct schedule *schedule, struct job *job);
 // Ends the suspension because the job's schedule ended at `end_ms`. The definition may already be gone.
 void suspension_end(struct schedule *schedule, struct job *job, int64_t end_ms);
 // Returns the time at which to next extend the skip record of a suspension that began at `since_ms`, given
 // that the record is written at `wall_ms`.
 int64_t suspension_next_write_ms(int64_t since_ms, int64_t wall_ms);
-// Writes any skip records that are due. Called once per second.
+// Extends the skip record of a suspended job, if it is time to do so. Called once per second.
 void suspension_tick(struct schedule *schedule, struct job *job);
 
 #endif

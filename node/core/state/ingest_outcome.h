@@ -9,7 +9,8 @@
 
 enum ingest_origin {
     INGEST_DISK, // from the local disk; verified before it was stored
-    // From a local client; unlike a peer's record, which must always be merged, it can be refused
+    // The record comes from a local client. It may be refused, whereas a valid record from a peer must always
+    // be accepted.
     INGEST_CLIENT,
     INGEST_PEER,
     // From a joining node; treated like a peer's record, but acknowledged only once it is on disk
@@ -26,7 +27,7 @@ struct ingest_result {
     struct record_id id;
     uint64_t stamp;   // the record's stamp, for job table records
     const char *text; // why the record was rejected
-    uint64_t ticket;  // ticket of the write that stores the record, or 0 if none
+    uint64_t ticket;  // sequence number of the record's disk write, or 0 if none
 };
 
 #endif

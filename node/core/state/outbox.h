@@ -14,7 +14,7 @@ struct outbox_entry;
 struct outbox {
     struct outbox_entry *first, *last; // owned
     struct outbox_entry *out;          // owned; the entry last returned by outbox_next()
-    uint64_t ticket;                   // ticket of the most recent write
+    uint64_t ticket;                   // sequence number of the most recently queued disk write
 };
 
 void outbox_deinit(struct outbox *outbox);
@@ -25,7 +25,8 @@ bool outbox_next(struct outbox *outbox, struct effect *ret_effect);
 uint64_t outbox_write(struct outbox *outbox, const struct effect_write *write);
 // Queues a mandatory write to the meta table and returns its ticket. An empty value deletes the key.
 uint64_t outbox_write_meta(struct outbox *outbox, const char *key, struct bytes value);
-// Queues a disk query. The caller sets its id (query_id_new), which the resulting row events carry.
+// Queues a disk query. The caller must give it an id from query_id_new(). The events that deliver the
+// resulting rows carry that id.
 void outbox_query(struct outbox *outbox, const struct effect_query *query);
 void outbox_frame(struct outbox *outbox, const struct frame *frame);
 void outbox_reply(struct outbox *outbox, uint64_t client, const struct control_reply *reply);

@@ -2,7 +2,8 @@
 
 #include "node/core/state/self.h"
 
-enum { OWNER_SHIFT = 56 }; // the top byte holds the owner, the rest a counter
+// A query id's top byte identifies the module that made the query; the rest is a counter.
+enum { OWNER_SHIFT = 56 };
 
 uint64_t query_id_new(struct self *self, enum query_owner owner)
 {

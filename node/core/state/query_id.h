@@ -18,8 +18,9 @@ enum query_owner {
     QUERY_METRICS,
 };
 
-// Returns an id that is unique within this process. It is never 0, which is reserved for the rows loaded at
-// startup. Consecutive calls with the same owner return consecutive ids.
+// Returns a new id for a disk query of the module `owner`. The id is unique within this process and is never
+// 0, which is reserved for the rows loaded at startup. Consecutive calls for the same module return
+// consecutive ids.
 uint64_t query_id_new(struct self *self, enum query_owner owner);
 enum query_owner query_id_owner(uint64_t id);
 

@@ -18,8 +18,8 @@ void runner_feed_bytes(struct self *self, struct bytes envelope)
     outbox_frame(&self->outbox, &frame);
 }
 
-// Returns true for the record kinds that the runner must have before it starts anything. Definitions are not
-// pushed, because a fleet may have 100,000 of them.
+// Returns true for the kinds of record that the runner must have before it starts any run. Job definitions
+// are not among them: a fleet may have 100,000, so they are sent only when needed.
 static bool is_stop_record(const struct table_record *record)
 {
     return record->kind == TABLE_RECORD_PAUSE || record->kind == TABLE_RECORD_RESUME ||

@@ -11,14 +11,16 @@ struct hash;
 struct node_id;
 struct self;
 
-// Sends the runner its initial state, after either process has started.
+// Sends the runner the records that it needs before it can start any run. Call after the runner or the
+// network process has started.
 void runner_feed_all(struct self *self);
-// Sends all pause, resume and delete records that are in effect.
+// Sends the runner all records that currently pause, resume or delete a job.
 void runner_feed_stops(struct self *self);
 // Sends the runner the records that authenticate a node: its admission to the fleet, and the records that
 // authorize the signer of that admission.
 void runner_feed_node(struct self *self, const struct node_id *id);
-// Sends a job table record, or an event together with proof of its signer. Does nothing if the id is unknown.
+// Sends the runner the record with this id. That is either a job table record, or an event record, which is
+// sent together with the records that authenticate its signer. Does nothing if the id is unknown.
 void runner_feed_record(struct self *self, const struct hash *id);
 void runner_feed_bytes(struct self *self, struct bytes envelope); // sends one complete signed record
 

@@ -28,9 +28,9 @@ struct self {
     uint8_t datagram_secret[32];
     struct fleet_id fleet;
     uint8_t instance[16];
-    uint64_t generation; // boot counter of this process; part of its run ids
-    // Generation announced to peers; raised above that of another machine that uses our key
-    // (clone/clone_detection.h)
+    uint64_t generation; // counts the starts of the agent; part of this node's run ids
+    // The generation (count of agent starts) that this node announces to peers. If another machine uses the
+    // same key, it is raised above that machine's (clone/clone_detection.h).
     uint64_t announced;
     uint64_t booted_ms; // monotonic time at which this process started
     struct address addresses[LIMIT_ADDRESS_COUNT_MAX];
@@ -71,7 +71,8 @@ struct self {
     struct effort {          // work done for the current event; the simulator checks it against limits
         uint64_t scores;     // (job, node) rendezvous scores computed
         uint64_t signatures; // peer signatures verified
-        // Postponed work is not resumed during this event, so that the event is handled quickly (core.c)
+        // True if the current event must be handled quickly, so work that was postponed earlier is not
+        // resumed during it (core.c).
         bool is_brief;
     } effort;
 };

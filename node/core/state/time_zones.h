@@ -31,7 +31,7 @@ void zones_want_version(struct self *self);
 // Returns the time zone, requesting it from the runner on first use. If the zone is not available, returns
 // NULL and sets *ret_problem to the reason, or to "" while it is still loading.
 const struct zone *zones_find(struct self *self, const char *name, const char **ret_problem);
-// Returns NULL if the zone was never requested
+// Returns the cache entry for the time zone, or NULL if the zone was never requested from the runner.
 struct zones_item *zones_find_item(const struct zones *zones, const char *name);
 // Returns why a requested zone is missing, or NULL if it is loaded or still loading.
 const char *zones_problem(const struct zones *zones, const char *name);

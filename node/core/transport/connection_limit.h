@@ -17,9 +17,11 @@ enum {
     CONNECTION_LIMIT_AUTH = 128,
 };
 
-// Enforces the unauthenticated limits after accepting `link`, whose `peer` address must be set.
+// Closes a connection if there are now too many unauthenticated ones. Call after accepting `link`, whose
+// `peer` address must be set.
 void connection_limit_accepted(struct net *net, struct link *link);
-// Enforces the authenticated limits after `link` has completed its handshake.
+// Closes a connection if there are now too many authenticated ones. Call after `link` has completed its
+// handshake.
 void connection_limit_authenticated(struct net *net, const struct link *link);
 
 #endif

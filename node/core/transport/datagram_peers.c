@@ -109,8 +109,8 @@ void peers_send_packet(struct net *net, const struct address *to, const struct b
     }
 }
 
-// Opens a link to the peer, which delivers our identity records. Without them it cannot answer a session
-// request.
+// Opens a connection to the peer, whose handshake delivers the records that identify this node. The peer
+// needs them to answer this node's requests for a datagram session.
 static void introduce(struct net *net, struct peer_state *peer, const struct address *to)
 {
     peer->introduced_ms = net->self->now_ms;
@@ -118,9 +118,9 @@ static void introduce(struct net *net, struct peer_state *peer, const struct add
     sync_request_authority(net, &peer->datagram.id);
 }
 
-// Sends our identity records to a peer that does not reply, subject to rate limits. Once any peer knows this
-// node, they are sent only to peers that seem offline, which may have been restored from a backup made before
-// we joined.
+// Sends the records that identify this node to a peer that does not reply, subject to rate limits. Once any
+// peer knows this node, gossip spreads them. From then on they are sent only to peers that seem offline,
+// because such a peer may have been restored from a backup made before this node joined.
 static void maybe_introduce(struct net *net, struct peer_state *peer, const struct address *to)
 {
     struct peers *peers = &net->peers;
@@ -249,7 +249,7 @@ void peers_advance(struct net *net)
         follow_up(net);
     if (net->self->now_ms < next_retry_ms(net))
         return;
-    // The retry interval grows: it is half of the time since startup
+    // Back off: wait half as long as the time that has passed since startup.
     uint64_t backoff_ms = (net->self->now_ms + PEERS_FIRST_MS - peers->first_ms) / 2;
     peers->retry_ms =
         net->self->now_ms + MAX_OF(backoff_ms, PEERS_RETRY_MS + PEERS_RETRY_PER_NODE_MS * peers->count);

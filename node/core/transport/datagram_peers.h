@@ -17,13 +17,15 @@ struct net;
 enum {
     PEERS_WAITING_COUNT_MAX = 8, // packets queued per peer while a session is being requested
     PEERS_RETRY_MS = 250,        // minimum interval between session requests to one peer
-    // Added to PEERS_RETRY_MS for each known peer at startup, when all nodes may contact the same one
+    // At startup, PEERS_RETRY_MS is increased by this much for each known peer, because all nodes may be
+    // starting together and contacting the same peer.
     PEERS_RETRY_PER_NODE_MS = 2,
-    PEERS_FOUND_COUNT_MAX = 8, // session requests sent to a newly discovered peer
+    PEERS_FOUND_COUNT_MAX = 8, // maximum session requests sent to a newly discovered peer
     PEERS_FIRST_MS = 10000, // for this long after startup, session requests are repeated until a peer replies
     // Interval for resending our identity records to a peer that seems to lack our keys
     PEERS_INTRODUCE_MS = 5000,
-    // Interval between sending our identity records to different peers; reaching one is enough
+    // Minimum interval between sending this node's identity records to one peer and to the next. It is enough
+    // that one peer receives them.
     PEERS_INTRODUCE_NEXT_MS = 250,
 };
 
@@ -48,20 +50,22 @@ struct peers {
     struct datagram_local local;
     struct peer_state **items; // owned
     size_t count, capacity;
-    uint64_t directory_generation; // directory generation that `items` was built from
+    uint64_t directory_generation; // version of the node directory that `items` was built from
     // Earliest monotonic time at which our identity records may be sent to a peer again
     uint64_t introduce_ms;
     struct node_id found; // a peer that discovery has found but that is not confirmed as online yet
     struct address found_at;
-    uint64_t found_ms;    // time at which to follow up with `found`, or UINT64_MAX if there is none
+    uint64_t found_ms;    // when to contact the peer `found` again, or UINT64_MAX for never
     unsigned found_count; // session requests sent to `found` since its discovery
-    uint64_t first_ms;    // end of the startup period in which requests are repeated
+    uint64_t first_ms;    // time until which session requests are repeated after startup
     uint64_t retry_ms;    // time at which unanswered session requests are next repeated
     bool is_introduced;   // a peer has decrypted one of our datagrams since startup, so our keys are known
 };
 
 void peers_init(struct net *net, const uint8_t secret[32]); // `secret` is this node's X25519 key
-void peers_renew(struct net *net); // starts a new session after a suspend, invalidating old packets
+// Starts new datagram sessions after the machine resumes from suspend, so that packets from before are no
+// longer accepted.
+void peers_renew(struct net *net);
 void peers_deinit(struct peers *peers);
 struct peer_state *peers_find(const struct peers *peers, const struct node_id *id); // NULL if not a peer
 // Updates the peer list from the directory. Returns false if the directory has not changed.
@@ -73,7 +77,8 @@ uint64_t peers_deadline_ms(const struct net *net); // UINT64_MAX if idle
 // Encrypts and sends a gossip packet, or queues it until there is a session, dropping the oldest if the queue
 // is full. Does nothing if `to` is not a peer.
 void peers_send(struct net *net, const struct node_id *to, const struct address *address, struct bytes data);
-// Like peers_send(), but always requests a new session. Used to reach a clone of `to` at another address.
+// Like peers_send(), but always requests a new session. Used to reach a second machine that has the same node
+// key as `to` (a clone) at a different address.
 void peers_send_elsewhere(struct net *net, const struct node_id *to, const struct address *address,
                           struct bytes data);
 // Sends a session request to the peer at `address`. A reply proves its identity and counts as contact.

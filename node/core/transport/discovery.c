@@ -37,8 +37,8 @@ void discovery_start(struct net *net)
     beacon_key(&net->self->fleet, net->discovery.key);
     net->discovery.due_ms = UINT64_MAX;
     discovery_reset(net);
-    // Wait longer while the fleet bootstraps: hundreds of starting nodes reply slowly, and all answer each
-    // beacon.
+    // Delay the beacon further while the whole fleet is starting up. Hundreds of starting nodes are slow to
+    // reply, and every one of them would answer each beacon.
     net->discovery.due_ms += bootstrap_left_ms(net->fleet->gossip) / 2;
 }
 
@@ -152,8 +152,8 @@ void discovery_tick(struct net *net)
     discovery->alone_ms = !is_isolated ? 0 : discovery->alone_ms ? discovery->alone_ms : net->self->now_ms;
     size_t live_count = members_live_count(members);
     if (is_isolated ||
-        // A node that knows no peers also sends beacons: it may be restored from an old backup, or a clone
-        // (clone/clone_detection.h).
+        // A node that knows no peers sends beacons too, because it may belong to a larger fleet: it may have
+        // been restored from an old backup or be a clone (clone/clone_detection.h).
         live_count <= 1) {
         broadcast(net, is_isolated);
         if (is_isolated)

@@ -23,13 +23,14 @@
 struct net;
 
 enum {
-    DISCOVERY_FIRST_MS = 200, // delay before the first beacon, plus as much random jitter
+    // Delay before the first beacon is sent. A random delay of up to the same length is added.
+    DISCOVERY_FIRST_MS = 200,
     DISCOVERY_WAIT_MS_MIN = 500,
     DISCOVERY_WAIT_MS_MAX = 60 * 1000,
     // Interval between beacons if a peer went offline within the last DISCOVERY_RECENT_MS
     DISCOVERY_LATE_WAIT_MS = 15 * 1000,
     DISCOVERY_RECENT_MS = 600 * 1000,
-    DISCOVERY_WARN_MS = 60 * 1000, // the operator is warned after this long without any peer
+    DISCOVERY_WARN_MS = 60 * 1000, // a warning is raised if no peer has answered for this long
     DISCOVERY_ADDRESS_COUNT = 8,   // former peer addresses tried with each beacon
     DISCOVERY_PORT_COUNT_MAX = 4,  // maximum number of distinct ports that a beacon is sent to
     // Maximum number of beacons answered per second. It is high because many nodes may start at once.
@@ -41,7 +42,7 @@ enum {
 
 struct discovery {
     uint8_t key[BEACON_KEY_SIZE];
-    uint64_t alone_ms;   // monotonic time since which no peer has answered, or 0
+    uint64_t alone_ms;   // monotonic time since which no peer has answered, or 0 if one does
     uint64_t due_ms;     // monotonic time of the next check whether a beacon is needed
     uint64_t wait_ms;    // current interval between beacons
     size_t next_address; // round-robin counter over former peer addresses
@@ -53,8 +54,9 @@ struct discovery {
 };
 
 void discovery_start(struct net *net); // Starts peer discovery. Call once the stored records are loaded.
-void discovery_lost(struct net *net);  // call when a peer goes offline
-// Sends beacons if they are due and a peer is missing. Call after every event.
+void discovery_lost(struct net *net);  // Tells peer discovery that a peer has gone offline.
+// Sends discovery beacons if a peer cannot be reached and it is time for the next ones. Call after every
+// event.
 void discovery_tick(struct net *net);
 // Returns the monotonic time at which discovery_tick() next has work, or UINT64_MAX if it has none.
 uint64_t discovery_deadline_ms(const struct net *net);

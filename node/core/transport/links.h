@@ -47,7 +47,7 @@ struct link {
     bool is_connected;   // the underlying transport is connected
     bool is_open;        // the handshake has completed
     bool is_inbound;
-    bool is_from_member;     // inbound from an address of a known node
+    bool is_from_member;     // the link is inbound and comes from the address of a known node
     bool is_joining;         // the peer is joining with an invite token (join/join_server.h)
     bool is_closing;         // close once all output is written
     bool is_reading;         // input is being handled; no more may be fed into the stream now
@@ -63,19 +63,20 @@ struct link {
     unsigned topics; // bit mask of the enum sync_topic values that table_sync.c has requested over this link
     uint64_t queried_ms;   // time of the last request for the member list
     size_t takeover_count; // unanswered takeover requests (ownership/takeover.c)
-    uint64_t takeover_ms;  // time of the last takeover reply, or of the first request
+    // Time of the last takeover reply on this link, or of the first request in a new series
+    uint64_t takeover_ms;
     struct link *next_closed;
 };
 
 struct links {
     struct link **items; // owned
     size_t count, capacity;
-    struct link *closed; // owned; list of the links closed in this step
+    struct link *closed; // owned; list of the links closed while handling the current event
     uint64_t next_id;    // last id assigned to an outbound link; these ids are odd
 };
 
 void links_deinit(struct links *links);
-// Frees the closed links. Call between steps, because a message handler may still read a closed link's
+// Frees the closed links. Call only between events, because a message handler may still read a closed link's
 // buffers.
 void links_sweep(struct links *links);
 void links_tick(struct net *net); // closes idle and stuck links; call once per second
@@ -95,8 +96,8 @@ bool links_is_open(const struct net *net, const struct node_id *node); // true i
 struct link *links_find_node(const struct net *net, const struct node_id *node);
 // Returns the number of bytes written to the node's link since its send queue was last empty.
 size_t links_unread_size(const struct net *net, const struct node_id *node);
-// Returns true if at least LINKS_FLOOD_BYTES are waiting to go to the node. Callers should then defer what
-// they can, because a backlog of a few megabytes breaks the link.
+// Returns true if at least LINKS_FLOOD_BYTES are waiting to be sent to the node. Callers should then postpone
+// messages that are not urgent, because a link with a backlog of a few megabytes is closed.
 bool links_is_congested(const struct net *net, const struct node_id *node);
 
 // --- one link ---
@@ -108,7 +109,7 @@ void links_write(struct net *net, struct link *link); // sends the stream's pend
 // Closes the link. Safe to call while one of the link's messages is being handled.
 void links_close(struct net *net, struct link *link);
 void links_forget(struct net *net, struct link *link); // removes a link whose stream is closed
-void links_drained(struct net *net, uint64_t id);      // call when all written data has been sent
+void links_drained(struct net *net, uint64_t id); // Records that all data written to link `id` has been sent.
 // Returns true if writing should pause until the peer has read more. For a relayed link, checks the link to
 // the relay.
 bool links_is_full(const struct net *net, const struct link *link);

@@ -19,16 +19,19 @@
 
 #include <stdlib.h>
 
-// What can be requested from a peer. The two member topics use MESSAGE_MEMBERS_WANT (SYNC_MEMBERS_TOO is the
-// request sent in return); the others are the first byte of MESSAGE_RECONCILE.
+// The data sets that this node can request from a peer. The member list is requested with
+// MESSAGE_MEMBERS_WANT; SYNC_MEMBERS_TOO is such a request made in return for the peer's own. The other
+// values are sent as the first byte of MESSAGE_RECONCILE.
 enum sync_topic { SYNC_TABLE = 1, SYNC_DIRECTORY, SYNC_MEMBERS, SYNC_EVENTS, SYNC_MEMBERS_TOO };
 
 enum {
-    SYNC_BATCH_BYTES = 8 * 1024, // record bytes per message; all their signatures are verified in one step
+    // Maximum bytes of records per message, because the receiver verifies all their signatures without a
+    // pause
+    SYNC_BATCH_BYTES = 8 * 1024,
     SYNC_MARKS_BYTES = 60 * 1024,
     SYNC_NEVER_SEEN = 0xffff, // age value in MESSAGE_MEMBERS for a node never heard from
-    // Limit on unsent bytes to one peer, since a larger backlog would break the link. The next repair sends
-    // the rest.
+    // Limit on unsent bytes to one peer, since a larger backlog would break the link. Records that do not fit
+    // are sent the next time that the two nodes reconcile.
     SYNC_UNREAD_SIZE_MAX = 2 * 1024 * 1024,
     SYNC_WAITING_OF_SENDER = SYNC_WAITING_COUNT_MAX / 8,
 };
@@ -155,8 +158,9 @@ static void start_reconcile(struct net *net, const struct node_id *node, enum sy
     send_request(net, node, topic, &body);
 }
 
-// Returns true if the member's record is included in member lists. Nodes that left are, since a new node
-// cannot learn of them otherwise. Dead nodes are not, since each node detects failures itself.
+// Returns true if the member's record belongs in the member lists sent to peers. Nodes that left the fleet
+// are included, since a new node cannot learn of them otherwise. Dead nodes are omitted, since each node
+// detects failures itself.
 static bool is_shared(const struct members_node *member)
 {
     return member->record.size && (members_is_live(member) || member->state == MEMBERS_LEFT);
@@ -170,8 +174,8 @@ static uint64_t mark_of(const struct members_node *member)
     return reader_u64(&reader);
 }
 
-// Returns true if this node needs no update about the member. An unconfirmed or suspected member does need
-// one, because a peer may have heard from it.
+// Returns true if this node need not ask peers about the member. It does ask about a member that is suspected
+// or not yet confirmed to be alive, because a peer may have heard from that member.
 static bool is_settled(const struct members_node *member)
 {
     return is_shared(member) && (members_is_trusted(member) || member->state == MEMBERS_LEFT);
@@ -200,15 +204,16 @@ static void flush_members(struct net *net, const struct node_id *to, struct buff
     buffer_deinit(body);
 }
 
-// Sends the member records whose fingerprints are not in `marks`. Each comes with the time since that member
-// last replied, so that the requester need not probe them all. Returns how many of `marks` belong to members
-// that this node needs no update about either.
+// Answers a request for the member list. `marks` holds fingerprints of the member records that the requester
+// already has; the other records are sent. Each comes with the time since that member last replied, so that
+// the requester need not probe it. Returns how many of `marks` match members for which is_settled() is true
+// here.
 static size_t send_members(struct net *net, const struct node_id *to, const uint64_t *marks, size_t count)
 {
     size_t shared_count = 0;
     const struct members *members = gossip_members(net->fleet->gossip);
     struct buffer body = {0};
-    size_t own = 0; // our own record goes first: the peer must know us before we can vouch for others
+    size_t own = 0; // send our own record first: the peer accepts our reports on others only once it knows us
     while (!members_is_self(members, members->nodes[own]))
         own++;
     for (size_t i = 0; i < members->count; i++) {

@@ -16,7 +16,7 @@ struct net;
 enum {
     SYNC_WAITING_COUNT_MAX = 512, // limit on records that wait for their signer to become known
     SYNC_RETRY_MS = 1000,         // minimum interval between requests to one peer
-    SYNC_BULK_COUNT = 16,         // this many new table records in one message indicate a bulk transfer
+    SYNC_BULK_COUNT = 16,         // a message with this many new job-table records counts as a bulk transfer
     SYNC_BULK_MS = 150,           // how long a bulk transfer suppresses table sync with other peers
 };
 
@@ -24,7 +24,7 @@ struct sync_waiting {
     struct node_id from;
     struct buffer envelope; // owned
     uint64_t requested_ms;  // time at which the sender was asked for the missing records, or 0
-    bool is_listed;         // the record came in a peer's list of members, so it is not gossiped further
+    bool is_listed; // the record came in a peer's member list, so this node does not gossip it further
 };
 
 struct sync {
@@ -38,24 +38,27 @@ struct sync {
 
 void sync_deinit(struct sync *sync);
 
-// Starts reconciling the data set `what` with `node`, whose fingerprint of it has persistently differed from
-// ours.
+// Starts reconciling the data set `what` with `node`. Called when that node's fingerprint of the set has
+// persistently differed from ours.
 void sync_repair(struct net *net, const struct node_id *node, enum gossip_what what);
 // Requests the directory and member list from the first node that replies after startup.
 void sync_on_first_peer(struct net *net, const struct node_id *node);
-// Records that `from` is sending the table in bulk. `is_new` means that other peers may be missing the
-// records too.
+// Records that `from` is sending us many job-table records at once, which briefly suspends table sync with
+// other peers. Set `is_new` if other peers may be missing the records too.
 void sync_on_bulk(struct net *net, const struct node_id *from, bool is_new);
 // Requests the authority log entries that `node` has beyond ours.
 void sync_request_authority(struct net *net, const struct node_id *node);
-// Fetches a record that was announced by id because it is too large for a rumor, unless we already have it.
+// Fetches a record that is too large to be gossiped, so that only its id was announced. Does nothing if this
+// node already has the record.
 void sync_announced(struct net *net, const struct node_id *from, const struct hash *id);
 
 // Queues a record whose signer or invite is unknown, and asks the sender for the records that it depends on.
 void sync_wait(struct net *net, const struct node_id *from, struct bytes envelope);
-// Removes a waiting record after it was accepted or rejected.
+// Removes entry `at` from the records that wait for their signer to become known. Called once the record has
+// been accepted or rejected.
 void sync_drop_waiting(struct sync *sync, size_t at);
-// Drops the waiting records from a node that is no longer trusted.
+// Discards the records from `from` that still wait for their signer to become known. Called when `from` is no
+// longer trusted.
 void sync_forget(struct net *net, const struct node_id *from);
 
 // Returns true for a membership record (kinds 0x30-0x32), which goes to gossip instead of ingest/ingest.h.

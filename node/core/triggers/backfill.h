@@ -20,8 +20,8 @@ enum {
     BACKFILL_COUNT_MAX = 1000, // maximum due times per request, over all triggers
 };
 
-// Claims all due times of the request that are not known yet. This node must own the job. `id` is the
-// request's record id.
+// Executes a backfill request: schedules a run for each due time in its range that this request has not
+// scheduled yet. This node must own the job. `id` is the request's record id.
 void backfill_run_request(struct schedule *schedule, struct job *job, const struct hash *id,
                           const struct run_request *request);
 

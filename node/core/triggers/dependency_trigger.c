@@ -21,9 +21,11 @@
 
 #define HOUR_MS (3600 * 1000LL)
 
-struct budget { // the last hour's starts for one upstream job, or for a whole fan-in trigger
+// Counts how often one upstream job, or one trigger that waits for several jobs, started this job in the last
+// hour.
+struct budget {
     size_t started;
-    bool is_reported; // a skip for exceeding the limit was already recorded
+    bool is_reported; // a skip record already reports that the hourly limit was exceeded
 };
 
 static void count_due(const struct schedule *schedule, const struct attempts_row *due, struct budget *budget)
@@ -107,8 +109,8 @@ static int64_t last_end_ms(const struct completions_view *view, const struct com
     return last_ms;
 }
 
-// Checks one upstream result against all triggers. The definition is fetched each time, because starting a
-// run may evict it from the cache.
+// Checks one result of an upstream job against each of `job`'s triggers. The job's definition is looked up
+// again for each trigger, because starting a run may evict it from the cache.
 static void match_result(struct schedule *schedule, struct job *job, const struct completions_view *view,
                          size_t newest)
 {

@@ -12,7 +12,8 @@ struct schedule;
 
 // Starts runs of `job`, which this node owns, for the upstream results that it has not processed yet.
 void dependency_trigger_scan(struct schedule *schedule, struct job *job);
-// Starts the downstream runs for all new upstream results. Called after every event.
+// Starts the runs that new upstream results trigger in the jobs that this node owns. Called after every event
+// that the core handles.
 void dependency_trigger_tick(struct schedule *schedule);
 // Clears the trigger's rate-limit warning once it has expired
 void dependency_trigger_forget_drops(const struct schedule *schedule, struct trigger_state *state);

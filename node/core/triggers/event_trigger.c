@@ -110,7 +110,7 @@ static void write_range(struct schedule *schedule, struct job *job, uint16_t tri
     const struct reason reason = throttle_ms ? reason_make(REASON_EVENT_THROTTLED, throttle_ms)
                                              : reason_make(REASON_EVENT_RATE_LIMIT, EVENT_THROTTLE_PER_HOUR);
     const struct attempts_key key = schedule_key(schedule, job, state, state->drops.first_ms);
-    // A skip record may count at most one event per millisecond of its time range
+    // A skip record may not count more events than its time span has milliseconds, so cap the count.
     const struct ledger_skip skip = {.count = MIN_OF(state->drops.count, (uint64_t)length_ms + 1),
                                      .status = throttle_ms ? LEDGER_SKIPPED : LEDGER_MISSED,
                                      .reason = reason.packed};
@@ -129,7 +129,8 @@ static bool is_expiring(const struct schedule *schedule, const struct event_set_
     return event->expires_ms <= schedule->self->wall_ms + (int64_t)CUSTOM_EVENTS_LAST_MS;
 }
 
-// Returns true if the event will never start a run: it was throttled, or is expiring while rate-limited.
+// Returns true if the event will never start a run: it was throttled, or it is about to expire while still
+// waiting for the hourly limit.
 static bool is_dropped(const struct schedule *schedule, const struct matches *found, size_t index)
 {
     enum event_throttle decision = found->items[index].decision;
@@ -147,8 +148,9 @@ static void begin_range(struct schedule *schedule, struct job *job, uint16_t tri
     state->drops.reported_ms = 0; // so that the skip record for the new range is written immediately
 }
 
-// Records dropped events in one skip record, which is written at the first drop and rewritten as more follow.
-// The trigger's cursor marks the last recorded event, so that the next owner continues from there.
+// Records the events that will not start a run. One skip record covers them all: it is written for the first
+// such event and rewritten as more follow. The trigger's cursor stores the time of the last recorded event,
+// so that a later owner of the job does not record it again.
 static void record_dropped(struct schedule *schedule, struct job *job, uint16_t trigger,
                            const struct matches *found)
 {
@@ -198,8 +200,8 @@ static void clear_drops(struct trigger_state *state)
     (void)jobs_set_warning(state, "");
 }
 
-// While the job is suspended, records an outcome for the events that are about to expire. Other events keep
-// waiting.
+// While the job cannot run, records an outcome for each event that is about to expire without having started
+// a run. The other events keep waiting.
 static void close_blocked(struct schedule *schedule, struct job *job, uint16_t trigger)
 {
     CLEANUP(matches_deinit) struct matches found = {0};

@@ -30,7 +30,8 @@ enum {
     CLOSE_MS = 300 * 1000,
 };
 
-// Returns false for a per-node job if this node joined after the request was made.
+// Returns true if this node was already in the fleet when the request was made. Always returns true unless
+// the job runs on every node.
 static bool was_in_fleet(const struct schedule *schedule, const struct job *job,
                          const struct run_request *request)
 {

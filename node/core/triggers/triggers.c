@@ -60,8 +60,8 @@ void triggers_ready(struct schedule *schedule)
         triggers_watch_files(schedule, schedule->jobs->items[i]);
 }
 
-// Fires boot triggers whose delay since the machine's boot has passed. A job that still cannot run
-// CAUSE_BOOT_MS later stops waiting, so that the boot can be marked done.
+// Fires the job's boot triggers whose delay after the machine's boot has passed. If the job still cannot run
+// CAUSE_BOOT_MS later, it stops waiting, so that this node can record that all boot jobs were handled.
 static void scan_boot(struct schedule *schedule, struct job *job)
 {
     const struct hash cause = boot_cause(schedule->sources->check.boot, &schedule->self->id);

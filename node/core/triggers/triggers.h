@@ -36,13 +36,13 @@ void triggers_tick(struct schedule *schedule);
 // Marks the current machine boot as handled once no job with a boot trigger is still waiting to run. Called
 // once per second.
 void triggers_finish_boot(struct schedule *schedule);
-// Clears job.events. Called when a job is replaced by a new job of the same name.
+// Clears the job's trigger state (job.events). Called when a job is replaced by a new job of the same name.
 void triggers_reset_job(struct job *job);
 // Starts a run for each of the job's trigger events that has not started one yet. Called once per second for
 // every job.
 void triggers_scan(struct schedule *schedule, struct job *job);
-// Picks up the unfinished due times, run requests and trigger events of a job that this node owns. Called
-// after a takeover and whenever an executor may have died.
+// Resumes the unfinished scheduled runs, run requests and trigger events of a job that this node owns. Called
+// after this node takes over the job, and whenever a node that was running the job may have died.
 void triggers_recover(struct schedule *schedule, struct job *job);
 
 // Sends the runner the definition of a job with file triggers that can run here, so that it starts watching.

@@ -19,7 +19,7 @@ struct gateway_exchange {
     struct buffer input;
     struct format_body body;
     bool is_sent, has_started;
-    bool has_last_reply; // the last reply has arrived, but the format still has output to write
+    bool has_last_reply; // the agent's last reply has arrived, but the response body is not fully written yet
     bool is_private;     // other clients that make the same request may not share this response
     uint64_t sent_ms;    // time of the last send to the clients; initially the time of the query
     uint64_t stuck_ms;   // time at which reading paused for a slow client, or 0 if not paused
@@ -60,7 +60,8 @@ static void exchange_free(uv_handle_t *handle)
     free(exchange);
 }
 
-// Unlinks and closes a finished exchange. Its `next` pointer stays valid until the loop frees it.
+// Removes a finished request from the gateway's list and closes it. Its `next` pointer stays valid until the
+// event loop frees it.
 static void end(struct gateway_exchange *exchange)
 {
     struct gateway_exchange **link = &exchange->gateway->exchanges;
@@ -71,8 +72,8 @@ static void end(struct gateway_exchange *exchange)
     schedule_tick(exchange->gateway);
 }
 
-// Fails the exchange with 503. If the response has already started, closes the connection instead, which is
-// the only way left to signal truncation.
+// Answers the request with HTTP 503. If the response has already started, closes the connection instead,
+// which is the only way left to signal truncation.
 static void fail_exchange(struct gateway_exchange *exchange)
 {
     for (size_t i = 0; i < exchange->client_count; i++) {
@@ -321,7 +322,8 @@ static void send_query(struct gateway_exchange *exchange)
 
 struct tally {
     size_t queued_count, queued_size, active_count, stream_count;
-    // Of the requests with a finite response, the one that has waited longest for a slow client
+    // The request that has been stalled longest by a client that reads slowly; streaming requests are not
+    // considered
     struct gateway_exchange *stuck;
 };
 

@@ -11,8 +11,8 @@
 
 enum { READ_SIZE = 16 * 1024, BACKLOG = 1024, SWEEP_MS = 1000, LINGER_MS = 2000 };
 
-// Limit on accepts. Before 1.45, libuv keeps accepting as long as connections arrive, which
-// starves existing clients.
+// Maximum number of connections accepted at a time. Before version 1.45, libuv keeps accepting as long as
+// connections arrive, which starves existing clients.
 enum { ACCEPT_COUNT_MAX = 16 }; // per loop iteration
 
 // Socket send buffer sizes. By default the kernel buffers megabytes per stalled client, using memory that
@@ -45,9 +45,10 @@ struct http_client {
     struct buffer input;  // unparsed input
     struct buffer head;   // request target, then header names and values, each NUL-terminated
     struct buffer body;
-    size_t head_usage, body_usage; // this client's share of `heads_size` and `bodies_size`
-    struct buffer writing;         // output passed to uv_write
-    struct buffer output;          // output queued while a write is in progress
+    // This client's share of the server's totals `heads_size` and `bodies_size`
+    size_t head_usage, body_usage;
+    struct buffer writing; // output passed to uv_write
+    struct buffer output;  // output queued while a write is in progress
 };
 
 static uint64_t now_ms(const struct http_client *client)
@@ -343,7 +344,8 @@ static const char *find_header(const struct http_client *client, const char *wan
     return count > 1 ? NULL : found;
 }
 
-// Builds the request view. `path` must hold HTTP_HEAD_SIZE_MAX + 1 bytes.
+// Returns the parsed request, which points into the client's buffers. `path` must hold HTTP_HEAD_SIZE_MAX + 1
+// bytes.
 static struct http_request request_of(const struct http_client *client, char *path)
 {
     const char *target = (const char *)client->head.data, *encodings = find_header(client, "Accept-Encoding");
@@ -535,7 +537,8 @@ static void sweep(uv_timer_t *timer)
 
 static void evict_oldest_untrusted(struct http *http)
 {
-    // If all older clients are authenticated, drop the one that was just accepted
+    // Evict the oldest unauthenticated client. If all older clients are authenticated, that is the one just
+    // accepted.
     struct http_client *oldest = http->clients;
     for (struct http_client *client = oldest; client; client = client->next)
         oldest = client->is_trusted ? oldest : client;

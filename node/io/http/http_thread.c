@@ -18,8 +18,8 @@
 // Nice value of the HTTP thread; at 19, a machine busy with jobs would barely answer requests
 enum { NICE = 10 };
 
-// The HTTP thread sleeps from this long before a job is due until this long after. A disk query and starting
-// a command each take a few milliseconds.
+// The HTTP thread sleeps from PAUSE_BEFORE_MS before a job is due until PAUSE_AFTER_MS after. That lets a
+// disk query finish and the job's command start, each of which takes a few milliseconds.
 enum { PAUSE_BEFORE_MS = 8, PAUSE_AFTER_MS = 2 };
 
 struct http_thread {
@@ -42,7 +42,7 @@ static int connect_to_server(void *context)
     if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair) != 0)
         return -errno;
     if (write(thread->pipe[1], &pair[1], sizeof pair[1]) != sizeof pair[1])
-        close(pair[1]); // the handoff failed; the caller will read end of file from its socket
+        close(pair[1]); // the control server did not get this end, so the caller will read end of file
     return pair[0];
 }
 

@@ -240,7 +240,7 @@ static const struct {
     [NODE_UP] = {"node_up", "gauge", "Whether the scraped node considers this node alive."},
     [NODE_ANSWERED] = {"node_answered", "gauge", "Whether the node replied; if 0, its other metrics are missing."},
     [NODE_VERSION] = {"node_info", "gauge", "The version of katydid on the node."},
-    [UPTIME] = {"uptime_seconds", "gauge", "Time since the node's counters started."},
+    [UPTIME] = {"uptime_seconds", "gauge", "Time since the node's counters were last reset."},
     [TAKES_WORK] = {"takes_work", "gauge", "0 while the node is drained, or cannot store records or start runs."},
     [MEMBERS] = {"members", "gauge", "Number of nodes by state as seen by this node, including itself."},
     [CLOCK_TRUSTED] = {"clock_trusted", "gauge", "0 while the node's clock is not trusted and it schedules no calendar jobs."},

@@ -43,14 +43,14 @@ static void add_json(struct format_body *body, const struct control_reply *reply
     } else {
         flush_pending(body, ",");
     }
-    // A task is written at the top level if it could not be nested into its run. Nothing may be nested into
-    // it.
+    // A task normally goes inside its run's object. One that gets here is written at the top level instead,
+    // and later replies must not be nested into it.
     bool is_task = reply->kind == CONTROL_REPLY_RUN && reply->is.run.is_task;
     *pending = (struct pending){reply_json(reply, body->only), reply->kind, is_task ? 0 : NESTED_COUNT_MAX};
 }
 
-// Completes a JSON response. Also used to report errors of the other formats: `reply_count` is then 0, so
-// their state is not touched.
+// Completes a JSON response. The other formats also call this to report an error as JSON. `reply_count` is
+// then 0, so `body->state`, which belongs to the other format, is not touched.
 static void end_json(struct format_body *body, const struct control_reply *end)
 {
     if (body->reply_count)

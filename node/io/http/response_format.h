@@ -1,5 +1,6 @@
 // response_format.h - response formats: convert a stream of control replies into an HTTP response body.
 //
+// Each format writes a different body:
 //     format_json    {"replies":[{"run":{...}},...],"end":{"exit_status":0,...}}; objects from node/io/json
 //     format_events  the same objects as server-sent events, not nested, followed by the event `end`
 //     format_text    raw output of a run

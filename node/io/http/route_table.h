@@ -13,7 +13,7 @@ enum { ROUTE_PARAMETER_COUNT_MAX = 10 };
 
 enum route_mode {
     ROUTE_FINITE,    // the response ends after the last reply
-    ROUTE_FOLLOW,    // streams until the followed run ends
+    ROUTE_FOLLOW,    // the response streams until the run that the client follows has ended
     ROUTE_BROADCAST, // endless stream shared by all clients; each receives the events from when it connects
 };
 

@@ -16,7 +16,8 @@
 #define ARRAY_OF(item) "{\"type\":\"array\",\"items\":" item "}"
 #define MAP_OF(value)  "{\"type\":\"object\",\"additionalProperties\":" value "}"
 
-// A macro, so that only one of `schema` and `value` is evaluated, and neither for a key that is filtered out.
+// Writes `schema` under `key` when generating a schema, and `value` otherwise. It is a macro so that only the
+// argument needed is evaluated, and neither for a key that is filtered out.
 #define PUT_EITHER(out, key, schema, value)                                                                  \
     (is_wanted(out, key) ? (void)json_object_set_new((out).json, key, (out).is_schema ? (schema) : (value))  \
                          : (void)0)

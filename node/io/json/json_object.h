@@ -30,7 +30,8 @@ struct object_array {
 json_t *object_build(object_description *describe, const void *item, const char *only);
 json_t *object_schema(object_description *describe, size_t size);
 
-// These functions decide whether an optional key is written. Both always return true in schema mode.
+// object_has() and object_is_requested() return whether to write an optional key. Both always return true
+// while a schema is being generated, so that the schema lists every key.
 bool object_has(struct object out, bool is_present);
 bool object_is_requested(struct object out, const char *key); // true if `only` names the key
 
@@ -50,8 +51,9 @@ void object_time(struct object out, const char *key, int64_t at_ms);            
 void object_id(struct object out, const char *key, const void *id, size_t size); // null for NULL
 void object_outcome(struct object out, const char *key, enum ledger_status status);
 void object_enum(struct object out, const char *key, struct object_array words, unsigned index);
-// Writes a packed reason as three keys: KEY (English), KEY_code (the name of its main code; both null if
-// there is no reason) and KEY_clauses (every code with its arguments).
+// Writes an encoded reason (reason codes with arguments) as three keys: KEY is the English text, KEY_code the
+// name of the main code, and KEY_clauses lists every code with its arguments. The first two are null if there
+// is no reason.
 void object_reason(struct object out, const char *key, const char *packed);
 void object_labels(struct object out, const char *key, const struct labels *labels);
 // Writes resources as {"cpu": cores, "memory": bytes, NAME: amount}.
@@ -59,7 +61,7 @@ void object_resources(struct object out, const char *key, const struct resources
 
 // The following functions write arrays, one function for each item type.
 void object_texts(struct object out, const char *key, const char *const *texts, size_t count);
-// Writes an array with the English text of each packed reason.
+// Writes an array with the English text of each encoded reason.
 void object_reasons(struct object out, const char *key, const char *const *packed, size_t count);
 void object_jobs(struct object out, const char *key, const char *const *jobs, size_t count);
 void object_times(struct object out, const char *key, const int64_t *times_ms, size_t count);

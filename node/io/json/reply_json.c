@@ -151,8 +151,8 @@ static void describe_run(struct object out, const void *item)
     describe_usage(out, run);
     object_text_or_null(out, "part", run->task_text);
     object_count_if(out, "shard", run->task_number, run->task_number - 1);
-    // `is_part` and `part_count` are written explicitly. Clients cannot derive them from the `parts` array,
-    // because event streams send tasks separately and the `failed` filter omits some.
+    // Write `is_part` and `part_count` explicitly, because clients cannot derive them from the run's `parts`
+    // array of tasks: event streams send tasks separately, and the `failed` filter omits some.
     object_bool(out, "is_part", run->is_task);
     object_count(out, "part_count", run->task_count);
     object_placeholder(out, "parts", "run");

@@ -76,7 +76,8 @@ static void count_writes(struct commit *commit, struct request_list *writes)
     }
 }
 
-// Emits EVENT_STORED in ticket order, so that each event also covers all earlier tickets.
+// Reports the committed writes to the core with EVENT_STORED. The events are emitted in the order of the
+// writes' sequence numbers (tickets), so each one also confirms all earlier writes.
 static void acknowledge(struct commit *commit, const struct request_list *writes)
 {
     uint64_t ticket = 0;
@@ -155,8 +156,8 @@ static void check(struct commit *commit, int outcome)
         commit_fail(commit);
 }
 
-// On a full disk, moves the writes to the waiting list and discards the content of the optional ones. These
-// stay in the list, empty, so that their refusal is reported in the order of submission.
+// On a full disk, moves the writes to the waiting list. Optional writes are refused: their content is freed,
+// but they stay in the list so that refusals are reported in the order of submission.
 static void defer_writes(struct commit *commit, struct request_list *writes)
 {
     for (struct request *request = writes->first; request; request = request->next) {

@@ -1,5 +1,6 @@
 // commit_batches.h - commits batches of writes in transactions, and handles a full or failing disk.
 //
+// The storage state changes as follows:
 //     OK         --> FULL    a write fails for lack of space
 //     FULL       --> OK      space is available again and the reserve file has been recreated
 //     OK or FULL --> FAILED  any other error; permanent, nothing more is written or acknowledged
@@ -43,7 +44,7 @@ void commit_batch(struct commit *commit, struct request_list *writes);
 // Retries the waiting writes and checks for free space. Call once per second while the disk is full.
 void commit_retry(struct commit *commit);
 void commit_fail(struct commit *commit); // Stops all further writes, because the database is unusable.
-// Runs prune_sweep if enough has been written since the last sweep.
+// Deletes old data (prune_sweep) if enough has been written since that was last done.
 void commit_sweep(struct commit *commit);
 // Performs one step of history pruning.
 void commit_retain(struct commit *commit);

@@ -15,8 +15,9 @@
 // with 1 KiB pages, 60 KB with 2 KiB and 100 KB with 4 KiB.
 enum {
     DATABASE_PAGE_SIZE = 1024,
-    // WAL length that triggers a checkpoint. This many pages plus one transaction (commit_batches.h) must fit
-    // in the space of the reserve file, which is all that a checkpoint has on a full disk.
+    // WAL length, in pages, that triggers a checkpoint. On a full disk, a checkpoint can use only the space
+    // freed by deleting the reserve file, so this many pages plus one transaction (commit_batches.h) must fit
+    // in that space.
     DATABASE_CHECKPOINT_PAGES = 800,
     DATABASE_JOURNAL_SIZE_MAX = 1024 * 1024,
 };

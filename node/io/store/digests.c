@@ -10,8 +10,9 @@ static struct digests_item *find(struct digests *digests, const char *job)
     return NULL;
 }
 
-// Looks up cached digests. The caller's lower bound, from_ms, advances with time, so an entry stays valid
-// until that bound passes the oldest due time that the entry includes.
+// Looks up a job's cached digests, which cover the due times from `from_ms` on. That bound moves forward
+// between calls, but the digests change only when it passes the oldest due time that they include, so the
+// entry is valid until then.
 bool digests_find(struct digests *digests, struct digests_item *item)
 {
     const struct digests_item *cached = find(digests, item->job);

@@ -89,13 +89,13 @@ static int gather_items(struct database *database, const char *job, int64_t from
     return outcome;
 }
 
-struct record_key { // id and window of one record
+struct record_key { // a record's id, and the time window in which replicas compare it
     uint8_t order;
     struct hash id;
     uint8_t window;
 };
 
-struct records {              // sorted in the order in which they are offered to a peer
+struct records {              // record ids, sorted in the order in which they are offered to a peer
     struct record_key *items; // owned
     size_t count;
     int64_t oldest_ms; // oldest due time included, as in struct rows
@@ -158,8 +158,8 @@ static int find_records(struct database *database, const struct effect_query *qu
 {
     struct rows rows = {.oldest_ms = INT64_MAX};
     int outcome = gather_items(database, query->job, from_ms, &rows);
-    // Cursor records always belong to the newest time window, because a new cursor can replace one of any
-    // age.
+    // Add the cursor records, which say how far each trigger has been scheduled. They always go into the
+    // newest time window, because a new cursor can replace one of any age.
     if (!outcome)
         outcome = gather(database, "SELECT ledger, ?2 FROM cursor WHERE job = ?1",
                          SQL_VALUES(SQL_TEXT(query->job), SQL_NUMBER(INT64_MAX)), &rows);

@@ -8,12 +8,12 @@
 // Answers EFFECT_QUERY_JOBS with one row of job names. Sets `*ret_more` if the limit truncated the list.
 int job_records_names(struct result_set *set, const struct effect_query *query, bool *ret_more) WARN_UNUSED;
 
-// Answers EFFECT_QUERY_IDS with one row that lists the ids of a job's records. The limit keeps the newest due
-// times, each with all its records, as pruning does; nodes with the same records thus list the same ids. A
-// record is listed as long as any of its items for the job is stored. It is assigned to the time window of
-// its newest such item, and a cursor to the first window.
+// Answers EFFECT_QUERY_IDS with one row that lists the ids of a job's records. If the limit is exceeded, the
+// newest due times are listed, each with all its records, so that nodes with the same records list the same
+// ids. A record is listed as long as any of its items for the job is stored. The ids are grouped into time
+// windows: a record belongs to the window of its newest such item, and a cursor record to the newest window.
 int job_records_ids(struct result_set *set, const struct effect_query *query) WARN_UNUSED;
-// Answers EFFECT_QUERY_DIGESTS with one row of window digests.
+// Answers EFFECT_QUERY_DIGESTS with one row that holds a digest of the job's record ids for each time window.
 int job_records_digests(struct result_set *set, const struct effect_query *query) WARN_UNUSED;
 
 // Answers EFFECT_QUERY_RECORDS. Each record is returned as the row of its first item.

@@ -13,7 +13,8 @@ enum {
     BATCH_SEGMENT_COUNT = 16, // output segments deleted per batch: about 256 KiB
 };
 
-// ENDED is true for item `i` if it is not a claim, or if a result or skip record covers it.
+// The SQL condition ENDED below is true if ledger item `i` is not a claim (the assignment of a run to a
+// node), or is a claim that has a result or skip record. NEAR_END helps to find that record.
 #define NEAR_END SERIES_SAME(e, i) " AND " SERIES_MEETS(e, i)
 #define FAR_END                                                                                              \
     "e.first <= i.last AND e.last > i.last + " SERIES_LONG_MS " AND e.last - e.first > " SERIES_LONG_MS      \
@@ -25,7 +26,7 @@ enum {
 // The job of segment `s`, or NULL if its run has been deleted.
 #define JOB_OF_SEGMENT "(SELECT job FROM item WHERE run = s.run LIMIT 1)"
 
-struct reference { // location of an item or segment
+struct reference { // location of a ledger item or an output segment in the database
     int64_t ledger;
     int64_t position;
     bool has_run;
@@ -120,8 +121,8 @@ bool prune_is_done(const struct prune_task *task)
     return task->from_ms >= task->cut_ms;
 }
 
-// Finds the due time at which the next batch of about `count` items ends. It is chosen so that no record
-// covers due times on both sides.
+// Finds the due time at which the next batch of about `count` items to delete ends. The boundary is chosen so
+// that it does not split a record that covers several due times.
 static int find_batch_end(struct database *database, const struct prune_task *task, int64_t count,
                           int64_t *ret_end_ms)
 {
@@ -233,8 +234,8 @@ static int used_bytes(struct database *database, uint64_t *ret_used, uint64_t *r
     return outcome;
 }
 
-// Above 7/8 of the size limit, deletes data down to 3/4. At most 1/8 is written before the next sweep
-// (COMMIT_SWEEP_PART), so the file stays within the limit.
+// If the database is above 7/8 of its size limit, deletes data until it is down to 3/4. This function runs
+// again before another 1/8 has been written (COMMIT_SWEEP_PART), so the file stays within the limit.
 static int enforce_size_limit(struct database *database, uint64_t size_max_bytes, uint64_t *dropped)
 {
     uint64_t used = 0, unused = 0;
@@ -303,7 +304,8 @@ int prune_sweep(struct database *database, uint64_t size_max_bytes, uint64_t *dr
 
 uint64_t prune_size_default(int directory)
 {
-    // OTHERS_MIB covers the WAL, two reserve files, and the runner's journal and rollback guard.
+    // OTHERS_MIB is the disk space left for the agent's other files: the WAL, two reserve files, and the
+    // runner's journal and rollback guard.
     enum { SIZE_MAX_MIB = 256, SIZE_MIN_MIB = 2, OTHERS_MIB = 6 };
     const uint64_t mib = 1024 * 1024;
     struct statvfs disk;

@@ -63,8 +63,9 @@ static int load_meta(struct result_set *set)
     return outcome;
 }
 
-// SQL to find claims that still lack a result. One result record can cover a range of due times, and a claim
-// for several due times is finished only when results cover all of them.
+// SQL fragments that find runs which were assigned to a node (claimed) but have no result yet. Both a claim
+// and a result can cover several due times, so a claim is finished only when results cover all of its due
+// times.
 #define RESULT_OF_CLAIM SERIES_SAME(r, i) " AND " SERIES_MEETS(r, i)
 // Selects the recent items and the claims that have no result. For an old claim without a result, also
 // selects the other runs and the tasks of its due time.
@@ -107,8 +108,8 @@ int lookup_load(struct database *database, int64_t wall_ms, const struct result_
     return result_set_finish(&set, outcome);
 }
 
-// Enforces the work limit of a query. A malicious node could otherwise store many overlapping ranges and then
-// query them.
+// Adds a statement's work to the query's total and enforces the limit on it. Without a limit, a malicious
+// node could store many records with overlapping time spans and then request a query that takes very long.
 static int count_work(struct result_set *set, sqlite3_stmt *statement, int outcome)
 {
     if (outcome)
@@ -151,8 +152,8 @@ static int is_ok(struct result_set *set, const struct series *series, bool *ret_
     return count_work(set, statement, outcome);
 }
 
-// State of a scan over ledger items, newest first, that lists at most `limit` due times. A range of due times
-// counts as one, and an item that overlaps a due time already listed is not counted again.
+// State of a scan over ledger items, newest first, that lists at most `limit` due times. An item that covers
+// several due times counts as one, and an item that overlaps a due time already listed is not counted again.
 struct walk {
     const struct effect_query *query;
     bool sees_all; // the scan visits every item in the time range; otherwise items are looked up per due time
@@ -231,7 +232,7 @@ static int walk_items(struct result_set *set, struct walk *walk, sqlite3_stmt *s
         outcome = resolve_fanout(set, walk, &series);
         if (!outcome && !is_listed(walk, &series))
             outcome = list(set, walk, &series);
-        // Count our own comparisons towards the query's work limit, eight as one SQLite step
+        // Comparisons made in C also count towards the query's work limit: eight equal one SQLite VM step.
         set->step_count += walk->open_count / 8;
         outcome = count_work(set, statement, outcome);
         *ret_more = walk->listed_count > walk->query->limit;
@@ -275,7 +276,8 @@ static int answer_runs(struct result_set *set, const struct effect_query *query,
     return walk_items(set, &(struct walk){.query = query, .sees_all = !query->failed}, statement, ret_more);
 }
 
-// Collects the last success and the latest failures of a job. Tasks have their own targets and are excluded.
+// Collects the last success and the latest failures of a job. Only whole runs count, not their individual
+// tasks.
 static int answer_results(struct result_set *set, const struct effect_query *query)
 {
 #define RESULTS                                                                                              \

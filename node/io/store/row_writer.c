@@ -53,8 +53,8 @@ static int assign_due_time(struct database *database, struct item *item)
     static const char related[] =
         "SELECT first FROM item WHERE cause = ?6 AND" SERIES_ANY_TARGET "AND (?9 OR target = x'') LIMIT 1";
     const struct node_id *target = &item->series.first.target;
-    // An item for one node may take its time from a fan-out run (whose target is empty), but not from another
-    // node's independent run.
+    // A task takes its time from the fan-out run that it belongs to, whose target is empty. An independent
+    // run on one node must not take the time of another node's run.
     bool is_fanout = node_id_is_zero(target) || spread_task_of(target).number;
     int64_t moment_ms = INT64_MIN;
     int outcome = database_number(database, "SELECT first FROM item WHERE cause = ?6 AND" SERIES_IS "LIMIT 1",
@@ -93,8 +93,9 @@ static int add_item(struct database *database, const struct decoded_record *reco
 #define SAME_CURSOR                                                                                          \
     "job = ?1 AND incarnation = ?2 AND version = ?3 AND trigger = ?4 AND target = ?5 AND signer = ?6"
 
-// Adds a cursor, and removes the same signer's cursors that are not ahead of it in time or epoch. prune_sweep
-// deletes their records later.
+// Stores a cursor, the record of how far a trigger has been scheduled. Removes the same signer's cursors for
+// that trigger that have neither a later time nor a higher ownership epoch; prune_sweep deletes their ledger
+// records later.
 static int add_cursor(struct database *database, const struct decoded_record *record, size_t index,
                       int64_t ledger)
 {
@@ -279,15 +280,16 @@ static int run_all(struct database *database, const char *const *statements, siz
 
 static int undo(struct database *database, const struct effect_write *write)
 {
-    // Also delete the cursors that have advanced past the deleted future items, or those due times would
-    // never be scheduled again.
+    // The ledger items dated in the future are deleted below. Also delete the cursors (how far each trigger
+    // has been scheduled) that have advanced past them, or those due times would never be scheduled again.
     static const char cursors[] =
         "DELETE FROM cursor WHERE (?1 = '' OR job = ?1) AND (decided > ?2 OR EXISTS (SELECT 1 FROM item AS i "
         "WHERE i.job = cursor.job AND i.incarnation = cursor.incarnation AND i.version = cursor.version "
         "AND i.trigger = cursor.trigger AND i.target = cursor.target AND i.first <= cursor.decided "
         "AND " IN_FUTURE "))";
-    // Delete the records that contain only future items. Items of manual and event-triggered runs never count
-    // as future. If the clock did not really jump, other nodes still have these records.
+    // Delete the records whose items are all dated in the future. Items of manual and event-triggered runs
+    // never count as such. If this node was mistaken about the clock jump, it can fetch the records again
+    // from other nodes.
     static const char ledger[] =
         "DELETE FROM ledger WHERE row IN (SELECT ledger FROM item AS i WHERE " IN_FUTURE
         " AND (?1 = '' OR job = ?1)) AND NOT EXISTS (SELECT 1 FROM item AS i WHERE i.ledger = ledger.row AND "

@@ -3,13 +3,14 @@
 // PRAGMA user_version holds the schema version. A database with another version is rejected and left
 // unchanged.
 //
+// The tables hold:
 //     record      signed authority, node, job and custom-event records
 //     ledger      signed ledger records (0x40-0x45); for a zstd-compressed one, `size` is its full size
 //     item        searchable columns of each claim, result or skip record in a ledger record
-//     incomplete  ledger records with locally undone items that other nodes may still have
-//     cursor      cursors not superseded by another of the same signer
+//     incomplete  ledger records that lost items here after a clock jump; other nodes may still have them
+//     cursor      how far each trigger has been scheduled, according to each signer's latest records
 //     segment     index from a run's output segments to ledger records
-//     event_log   the event log, shown by `why`
+//     event_log   the event log, shown by `katydid why`
 //     meta        small key-value pairs
 #ifndef NODE_IO_STORE_SCHEMA_H
 #define NODE_IO_STORE_SCHEMA_H

@@ -28,9 +28,9 @@ struct series {
        ".version AND " #a ".trigger = " #b ".trigger AND " #a ".target = " #b ".target AND " #a              \
        ".cause IS " #b ".cause"
 
-// Overlap tests for ranges of due times. Most ranges span under a minute, so an overlapping one ends within a
-// minute of the other's end and needs only a short index scan (NEAR). Long ranges have their own index (FAR,
-// see schema.c).
+// SQL fragments that test whether two spans of due times overlap. Most spans are shorter than a minute. If
+// such a span overlaps the one searched for, it ends at most a minute after it, so a short index scan finds
+// it (NEAR). Longer spans have their own index (FAR, see schema.c).
 #define SERIES_LONG_MS "60000"
 #define SERIES_NEAR    " last >= ?7 AND last <= ?8 + " SERIES_LONG_MS " AND first <= ?8 "
 #define SERIES_FAR     " last - first > " SERIES_LONG_MS " AND last > ?8 + " SERIES_LONG_MS " AND first <= ?8 "

@@ -16,8 +16,8 @@
 #include "node/os/disk_reserve_file.h"
 #include "node/os/idle_memory.h"
 
-// Idle times after which memory is released. The second release frees the memory used by gossip, which
-// continues for some seconds after other activity.
+// The store releases memory after each of these idle periods. The second release frees the memory used by
+// gossip, which continues for some seconds after other activity.
 static const uint64_t trim_after_ms[] = {5000, 15000};
 
 struct store {
@@ -142,8 +142,8 @@ static int read_generation(struct store *store, uint64_t *ret_generation)
     return outcome || reader_is_done(&reader) ? 0 : STORE_CORRUPT;
 }
 
-// Saves the generation in both the generation file and the database. Either is enough, and the file is
-// writable on a full disk.
+// Increments the node's boot counter and saves it both in its own small file and in the database. Either copy
+// is enough, and the small file can be written even on a full disk.
 int store_next_generation(struct store *store, uint32_t entropy, uint64_t *ret_generation)
 {
     CLEANUP(buffer_deinit) struct buffer value = {0};

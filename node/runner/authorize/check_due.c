@@ -8,7 +8,8 @@
 #include "node/calendar/trigger_error.h"
 #include "node/runner/authorize/start_check.h"
 
-// Returns the largest intentional start delay: jitter plus catch-up spread.
+// Returns the longest delay that the scheduler may add to a start on purpose: the jitter plus the period over
+// which catch-up runs are spread.
 static int64_t max_delay_ms(const struct definition *definition)
 {
     bool catches_up = definition->catch_up != DEFINITION_CATCH_UP_NONE;
@@ -42,7 +43,7 @@ uint64_t check_paid_ns(const struct check *check, const struct definition_trigge
                               check_period_ns(trigger), check->context->boottime_ns);
 }
 
-// Checks a start that carries a clock offset, meaning that this machine's clock is wrong. Only interval jobs
+// Checks a start for which the network process reports that this machine's clock is off. Only interval jobs
 // that do not depend on wall time may then start, at most once per period.
 static int verify_offset(struct check *check)
 {

@@ -17,8 +17,8 @@
 #include "node/runner/authorize/start_check.h"
 #include "node/runner/watch/watchers_supervisor.h"
 
-// Verifies a start caused by a boot trigger. The wall clock at boot cannot be trusted, so the replay guard
-// tracks each boot separately instead of ordering them by time.
+// Verifies a start caused by a boot trigger. The wall clock cannot be trusted at boot, so repeated starts are
+// detected separately for each boot instead of by comparing times.
 static int verify_boot(struct check *check, const struct definition_trigger *trigger)
 {
     const struct check_context *context = check->context;
@@ -35,8 +35,8 @@ static int verify_boot(struct check *check, const struct definition_trigger *tri
     return 0;
 }
 
-// Verifies a start caused by a file trigger: one of the runner's own watchers must have seen the change. The
-// replay guard tracks each change separately.
+// Verifies a start caused by a file trigger: one of the runner's own file watchers must have seen the change.
+// Repeated starts are detected separately for each change.
 static int verify_file(struct check *check)
 {
     const struct frame_start *start = check->start;
@@ -86,7 +86,8 @@ static int verify_node(struct check *check, const struct definition_trigger *tri
     if (trigger->from == DEFINITION_FROM_OPERATORS)
         return check_deny(check, REASON_EVENT_NOT_FROM_OPERATOR);
     if (!node)
-        // The signing node is unknown; ask for the event again, since its signer's records come with it
+        // The node that signed the event is unknown. Request the event again, because that node's records are
+        // sent along with it.
         return check_need(check, &check->event->id);
     if (node->is_revoked)
         return check_deny(check, REASON_EVENT_SOURCE_REVOKED);
@@ -202,14 +203,11 @@ static int verify_upstream_time(struct check *check, int64_t ended_ms)
     return 0;
 }
 
-// Verifies a dependency trigger. The upstream results must be signed by nodes of the fleet and must hash to
-// the cause that the start names.
-//
-// Only the core can exclude results of hook jobs, because the runner does not have the definitions of
-// upstream jobs.
-//
-// A compromised network process holds this node's key and can forge a result. All it gains is to start an
-// operator-signed downstream job RATE_LIMIT_AFTER_PER_HOUR times an hour.
+// Verifies a start caused by the results of upstream jobs. The results must be signed by nodes of the fleet,
+// and their hash must equal the `cause` in the start request. The runner does not check that a wildcard
+// excludes other wildcard-triggered jobs, because it lacks the upstream definitions. A compromised network
+// process holds this node's key and can forge a result, but that only lets it start an operator-signed
+// downstream job RATE_LIMIT_AFTER_PER_HOUR times an hour.
 static int verify_upstream(struct check *check, const struct definition_trigger *trigger)
 {
     const struct verified_records *verified = check->context->verified;
@@ -243,8 +241,9 @@ static int verify_upstream(struct check *check, const struct definition_trigger 
     return verify_upstream_time(check, ended_ms);
 }
 
-// Checks blackouts and the job's validity period. Like the core, it uses the event time for events and
-// dependencies, and the start time for boot, file and membership triggers.
+// Checks that the start is outside the job's blackouts and within its validity period. Like the scheduler, it
+// checks the time of the event for custom events and upstream results, and the start time for boot, file and
+// membership triggers.
 static int verify_limits(struct check *check, const struct definition_trigger *trigger)
 {
     const struct definition *definition = &check->definition;

@@ -181,8 +181,9 @@ static int verify_attempt(struct check *check)
     // A rollout may use up to LIMIT_ATTEMPT_MAX attempts, because each resume retries its failed tasks.
     bool is_rolling = check->definition.fanout.kind == SPREAD_ROLLING;
     unsigned max = is_rolling ? LIMIT_ATTEMPT_MAX : 1 + check->definition.retry_times + RERUN_COUNT_MAX;
-    // An occurrence that started early under a wrong clock may start again. The interval rate limit keeps
-    // this from being abused to run a job more often.
+    // An occurrence that started too early because the clock was wrong may start again at its real due time.
+    // The rate limit on interval jobs keeps a compromised network process from using this to run a job more
+    // often.
     bool was_early =
         replay_guard_was_early(check->context->replay_guard, &check->key, check->start->clock_offset_ms);
     unsigned last = was_early ? 0 : replay_guard_attempt(check->context->replay_guard, &check->key);

@@ -56,7 +56,7 @@ struct check_context {
     int64_t wall_ms;
     uint64_t now_ms;
     uint64_t boottime_ns;
-    // Token bucket that limits the start rate, in thousandths of a token.
+    // tokens left in the bucket that limits the start rate, in thousandths of a token
     uint64_t *tokens;
     uint64_t *tokens_at_ms;
 };
@@ -79,11 +79,12 @@ struct check {
     struct rate_limit_after after;       // rate limit entry of a dependency-triggered run
     const struct proofs_event *event;    // event that triggers the run, or NULL
     const struct directory_node *member; // node whose membership change triggers the run, or NULL
-    size_t starts_per_hour;      // maximum starts per hour for this trigger and task, or 0 for no limit
-    int64_t event_ms;            // time of the trigger event, or 0 for scheduled and manual runs
-    struct account user;         // account to run as; only the name is set if the lookup failed
-    enum reason_code user_error; // error of the account lookup, or 0; formatted with the user name
-    bool is_user_pending;        // the account lookup is still in progress
+    size_t starts_per_hour; // maximum starts per hour for this trigger and task, or 0 for no limit
+    int64_t event_ms;       // time of the trigger event, or 0 for scheduled and manual runs
+    struct account user;    // account to run as; only the name is set if the lookup failed
+    // Why the account lookup failed, or 0; the reason code takes the user name as its argument
+    enum reason_code user_error;
+    bool is_user_pending;                      // the account lookup is still in progress
     const struct watchers_change *file_change; // file change that triggers the run, or NULL
     struct hash needed;                        // hash of the missing record, after CHECK_NEED
     uint8_t rule;                              // number of the rule that failed, after CHECK_DENIED
@@ -99,8 +100,8 @@ int check_eligibility(struct check *check, const struct check_context *context,
                       const struct frame_start *start) WARN_UNUSED;
 void check_deinit(struct check *check);
 
-// Helpers for the rules. Both record the reason and return CHECK_DENIED; check_deny takes the arguments of
-// reason_make.
+// check_deny_for and check_deny reject the start: both record the reason and return CHECK_DENIED. check_deny
+// takes the arguments of reason_make.
 int check_deny_for(struct check *check, const char *reason);
 #define check_deny(check, ...) check_deny_for((check), reason_make(__VA_ARGS__).packed)
 int check_need(struct check *check, const struct hash *record); // returns CHECK_NEED
@@ -111,19 +112,20 @@ int check_permission(struct check *check, enum reason_code code, const struct no
 bool check_is_manual(const struct check *check);
 bool check_is_backfill(const struct check *check);    // true if a run request asks for a past due time
 uint32_t check_task_count(const struct check *check); // number of tasks per due time, at least 1
-// Returns true if the start names a cause, such as an event or a run request, that a calendar or interval
-// trigger cannot have.
+// Returns true if the start request refers to an event or a run request, which is invalid for a start by a
+// calendar or interval trigger.
 bool check_has_other_cause(const struct check *check);
-// Makes the replay guard track this start separately, under a key derived from its cause. If it were tracked
-// together with the trigger's other starts, a newer one could get it rejected as too old (replay_guard.h).
+// Makes the replay guard, which prevents a run from starting twice, track this start separately from the
+// trigger's other starts. Otherwise the guard could reject it as too old once newer starts of that trigger
+// have been evicted (replay_guard.h).
 void check_use_own_series(struct check *check);
 // Returns the time zone of the definition. Denies the start and returns NULL if the zone is not loaded.
 const struct zone *check_zone(struct check *check);
 // Returns the longest delay that queueing and earlier attempts can have added to this start.
 int64_t check_waiting_ms(const struct check *check);
-// Helpers that limit how often an interval job starts while the clock is wrong (start_rate_limit.h).
-// check_period_ns returns the time that each start uses up. check_paid_ns returns the earliest time since
-// boot at which the next start is allowed.
+// These two functions limit how often an interval job starts while the clock is wrong (start_rate_limit.h).
+// check_period_ns returns how far each start postpones the next one. check_paid_ns returns the earliest time
+// since boot at which the next start is allowed.
 uint64_t check_period_ns(const struct definition_trigger *trigger);
 uint64_t check_paid_ns(const struct check *check, const struct definition_trigger *trigger);
 // Returns the wall time, corrected by the clock offset in the START frame. Only interval triggers may rely on

@@ -29,12 +29,14 @@ struct rate_limit_interval { // the last start of an interval trigger
     uint16_t trigger;
     struct replay_guard_key last;
     uint64_t started_ns; // time of the start, since boot
-    // Time since boot from which the token bucket allows the next start; 0 if no clock offset was used
+    // Earliest time since boot at which the trigger may start again while the clock is wrong; 0 if it has
+    // never started with a wrong clock
     uint64_t paid_ns;
 };
 
-struct rate_limit_after {      // one start of a dependency (`after`) trigger
-    struct hash job, upstream; // the started job and its upstream job (zero if it waits for several)
+struct rate_limit_after { // one start of a dependency (`after`) trigger
+    // Hashes of the started job and of its upstream job (zero if it waits for several)
+    struct hash job, upstream;
     struct hash cause;
     uint64_t at_ms; // monotonic
 };

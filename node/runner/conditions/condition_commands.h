@@ -20,7 +20,7 @@ enum {
 };
 enum {
     CONDITION_COMMANDS_LIMIT_MS = 10000,
-    CONDITION_COMMANDS_KEEP_MS = 5000, // how long an unqueried result is kept
+    CONDITION_COMMANDS_KEEP_MS = 5000, // how long a result is kept if it is never polled
     CONDITION_COMMANDS_RETRY_MS = 900, // how long a failure is cached after it is first reported
     CONDITION_COMMANDS_COUNT_MAX = 64,
 };
@@ -42,7 +42,7 @@ int condition_commands_poll(struct condition_commands *commands, const struct ru
 void condition_commands_start(struct condition_commands *commands, struct spawn_pool *pool,
                               const struct run_id *id, const struct spawn_request *request);
 
-// Records the outcome of a spawn. Returns false if `done` is not a condition command.
+// Records the outcome of starting a condition command. Returns false if `done` belongs to some other command.
 bool condition_commands_spawned(struct condition_commands *commands, const struct spawn_pool_result *done);
 bool condition_commands_has(const struct condition_commands *commands, pid_t pid);
 // Reaps an exited child. Returns false if it is not a condition command.

@@ -69,8 +69,9 @@ struct power {
     size_t line_count, battery_count;
     bool has_power; // a power supply is online, or a battery is charging
     bool is_discharging;
-    size_t idle_count;              // batteries that are neither charging nor discharging
-    int64_t level_count, level_sum; // number and total percentage of batteries that report a charge
+    size_t idle_count; // batteries that are neither charging nor discharging
+    // Number of batteries that report a charge, and the sum of their percentages
+    int64_t level_count, level_sum;
     // Number and total capacity of the batteries that report both a charge and a capacity
     int64_t sized_count, energy_sum;
     int64_t weighted_sum;

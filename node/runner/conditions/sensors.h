@@ -34,9 +34,9 @@ struct sensors_machine { // strings are borrowed
 
 struct sensors_reading {
     const char *missing; // static name of the missing sensor, or NULL
-    bool is_met;         // the condition holds regardless of any limit (on mains, up, unmetered)
-    int64_t centi;       // measured value in hundredths, for kinds that have a limit
-    struct reason why;   // why a condition without a limit is not met
+    bool is_met;         // the condition is met without comparing a number: on mains, link up, unmetered
+    int64_t centi;       // measured value in hundredths, for conditions with a numeric limit
+    struct reason why;   // why the condition is not met, if it has no numeric limit
 };
 
 // Reads the sensor for any kind of condition except a command. `link` is used only for CONDITIONS_LINK.

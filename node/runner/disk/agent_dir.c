@@ -164,7 +164,8 @@ static int take_lock(struct agent_dir *dir)
             number, dir->path);
     }
     int length = snprintf(pid, sizeof pid, "%ld\n", (long)getpid());
-    // The pid is informational. It overwrites the old one in place, which also works on a full disk.
+    // The pid in the lock file is only for information. Overwrite the old one in place, which also works on a
+    // full disk.
     if (pwrite(dir->lock, pid, (size_t)length, 0) == length && ftruncate(dir->lock, length) != 0)
         return refuse_errno(dir, "lock");
     return 0;
@@ -289,8 +290,8 @@ int agent_dir_create(struct agent_dir *dir, const char *path)
     return r;
 }
 
-// Opens net/, whose owner determines the user of the network process. Only the current user and the network
-// user are accepted.
+// Opens DIR/net, whose owner determines which user the network process runs as. The owner must be the current
+// user or the dedicated user of the network process.
 static int open_net(struct agent_dir *dir)
 {
     struct stat status;

@@ -14,10 +14,10 @@
 
 #define BACKGROUND_MARK 1801548921 // "katy"
 
-// Returns true if the process may outlive its run, which the marker value in its RLIMIT_LOCKS indicates.
-// `has_run_id` says whether its environment has KATYDID_RUN. Because sudo and su can reset both the marker
-// and that variable, a process without the variable also qualifies if no_new_privs is off. Ordinary jobs
-// always have no_new_privs on.
+// Returns true if the process may outlive its run, which a marker value in its RLIMIT_LOCKS indicates.
+// `has_run_id` says whether its environment has KATYDID_RUN. sudo and su can reset both the marker and that
+// variable, so a process without the variable also qualifies if no_new_privs is off. That cannot spare an
+// ordinary job's processes, which always have no_new_privs on.
 bool background_is_kept(pid_t pid, bool has_run_id);
 
 // If either pipe still has a writer, forks a small process that discards their output, so that the writer

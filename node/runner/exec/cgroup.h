@@ -17,7 +17,7 @@
 
 enum { CGROUP_PATH_SIZE = 1024 };
 
-struct cgroup_tree {  // a zeroed struct creates no cgroups
+struct cgroup_tree {  // the cgroups of all runs; if the struct is zeroed, no cgroups are created
     const char *kind; // "v2", "hybrid", "v1" or "none"
     // Path of the cgroup in which the agent was started, or "" if cgroups cannot be created
     char own[CGROUP_PATH_SIZE - 256];
@@ -32,7 +32,8 @@ struct cgroup_tree {  // a zeroed struct creates no cgroups
 // Detects cgroup support, and kills and removes the cgroups of earlier runners. `directory` is the agent's
 // locked state directory.
 void cgroup_open(struct cgroup_tree *tree, int directory);
-void cgroup_close(struct cgroup_tree *tree); // kills remaining runs and restores the original setup
+// Kills the remaining runs and restores the cgroup setup that the agent started with.
+void cgroup_close(struct cgroup_tree *tree);
 // Like cgroup_close, but does not move the calling process. Used by the cleanup process after the runner has
 // died.
 void cgroup_abandon(const struct cgroup_tree *tree);

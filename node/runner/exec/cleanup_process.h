@@ -17,7 +17,8 @@ struct cleanup_process {
 
 // Starts the cleanup process unless it is running. If that fails, the next runner cleans up instead.
 void cleanup_process_open(struct cleanup_process *cleanup, const struct cgroup_tree *tree);
-// After a hot upgrade, replaces the old executable's cleanup process without letting it clean up.
+// After the runner has been upgraded in place, replaces the old executable's cleanup process with a new one.
+// The old one exits without killing any processes.
 void cleanup_process_renew(struct cleanup_process *cleanup, const struct cgroup_tree *tree);
 // Tells the cleanup process to kill the remaining processes of runs, and waits for it to finish.
 void cleanup_process_close(struct cleanup_process *cleanup);

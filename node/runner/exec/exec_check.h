@@ -45,7 +45,8 @@ struct exec_check {
 struct exec_check_subject exec_check_subject_of(const struct definition *definition, const char *node);
 const char *exec_check_search_path(const struct definition *definition); // returns the job's PATH
 
-// Checks the program. Paths that depend on the job's working directory are assumed to be valid.
+// Checks whether the program could be started. Paths that depend on the job's working directory are assumed
+// to be valid.
 void exec_check_find(const struct exec_check_subject *subject, const char *search_path,
                      struct exec_check *ret_result);
 // Returns true if the problem found prevents the program from starting.

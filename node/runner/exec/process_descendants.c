@@ -15,7 +15,8 @@
 #include "node/runner/exec/background_processes.h"
 #include "node/runner/exec/environment.h"
 
-enum { FILE_SIZE_MAX = 4 * 1024 * 1024 }; // exceeds the kernel's limit on the initial environment
+// Read limit for /proc files; larger than the kernel's limit on a process's initial environment
+enum { FILE_SIZE_MAX = 4 * 1024 * 1024 };
 
 int descendants_adopt(void)
 {

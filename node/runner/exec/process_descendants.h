@@ -45,7 +45,7 @@ struct descendants_list {
 struct descendants_family {
     pid_t leader; // the run's first process, not yet reaped
     const struct run_id *run;
-    // Identifies the first processes of other runs, which are skipped
+    // Recognizes the main processes of other runs, so that the scan skips them
     const struct descendants_filter *filter;
 };
 

@@ -122,7 +122,8 @@ static void rebuild(struct replay_guard *guard, size_t slot_count)
     free(old.slots);
 }
 
-// Evicts an entry. From now on, all due times of its trigger up to the entry's own count as already started.
+// Evicts an entry. From now on, every due time of the same trigger up to and including this entry's is
+// treated as already started.
 static void evict(struct replay_guard *guard, struct replay_guard_entry *entry)
 {
     if (entry->attempt && entry->key.series)

@@ -52,8 +52,9 @@ void replay_guard_deinit(struct replay_guard *guard); // safe on a zeroed struct
 
 // Returns the number of the last attempt that started, or 0 if none.
 uint16_t replay_guard_attempt(const struct replay_guard *guard, const struct replay_guard_key *key);
-// Returns true if the recorded start time, corrected by `offset_ms`, is more than REPLAY_GUARD_EARLY_MS
-// before the due time. The clock was wrong then, and the real due time is still to come.
+// Returns true if the occurrence was started too early: its recorded start time, corrected by the clock
+// offset `offset_ms`, is more than REPLAY_GUARD_EARLY_MS before the due time. The clock was wrong at that
+// start, so the occurrence must still run at its real due time.
 bool replay_guard_was_early(const struct replay_guard *guard, const struct replay_guard_key *key,
                             int64_t offset_ms);
 // Returns true if the due time is so old that its trigger's entries for that period were evicted. The run may

@@ -238,7 +238,8 @@ static void explain_failure(const struct run_limits *limits, const struct cgroup
 {
     char size[SIZE_TEXT_SIZE];
     print_size(limits->memory_limit_bytes, size);
-    // Only the `oom` counter distinguishes the run's own limit from a system-wide memory shortage.
+    // Check the cgroup's `oom` counter, which alone shows whether the run hit its own memory limit or the
+    // whole machine ran out of memory.
     if (limits->memory == RUN_LIMITS_CGROUP && cgroup_read(cgroup, "memory.events", "oom ") &&
         cgroup_read(cgroup, "memory.events", "oom_kill "))
         reason_copy(ended->reason, sizeof ended->reason, reason_make(REASON_MEMORY_LIMIT, size).packed);

@@ -83,8 +83,8 @@ IN_CHILD static bool enter_cgroup(struct child_state *child)
     return child->cgroup < 0 || syscall(SYS_write, child->cgroup, "0", 1) == 1 || fail(child, STAGE_CGROUP);
 }
 
-// Makes the child the target of the parent-death signal. Must precede the user switch, because the signal is
-// later sent with the credentials held now.
+// Registers the child to receive SIGKILL when the runner dies (parent_death_signal.h). Call this before
+// switching users, because the kernel later sends the signal with the credentials that the child holds now.
 IN_CHILD static bool arm_death_signal(struct child_state *child)
 {
     const int *ends = child->parent_death.ends;
@@ -95,7 +95,8 @@ IN_CHILD static bool arm_death_signal(struct child_state *child)
            fail(child, STAGE_SETUP);
 }
 
-// Sets the supplementary groups. EPERM is ignored for root, which may lack the capability in a container.
+// Sets the supplementary groups. If the job runs as root, EPERM is ignored, because root may lack CAP_SETGID
+// in a container.
 IN_CHILD static bool set_groups(const struct account *account)
 {
     return syscall(SET_GROUPS, account->group_count, account->groups) == 0 ||
@@ -347,7 +348,8 @@ static struct reason explain_program(const struct child_state *child)
     return is_relevant ? exec_check_explain(subject, &child->exec_problem) : (struct reason){0};
 }
 
-// Prepares the CPU set and opens the cgroup in the parent, because the child may only make system calls.
+// Prepares the job's CPU affinity mask and opens its cgroup. The parent does this, because the child shares
+// the parent's memory and may only make system calls.
 static bool prepare_limits(struct child_state *child)
 {
     const struct spawn_limits *limits = &child->request->limits;

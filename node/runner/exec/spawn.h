@@ -46,7 +46,7 @@ struct spawn_request {
     const struct account *account; // user to switch to; must be our own unless we are root
     const char *directory;         // working directory, relative to the home; NULL for the home itself
     struct bytes standard_input;   // data for stdin; if empty, stdin is /dev/null
-    int input;                     // spawn_start only: borrowed descriptor to use as stdin, or 0
+    int input;                     // borrowed descriptor to use as stdin, or 0; used only by spawn_start
     bool gets_own_program;         // pass our own executable to the command as SPAWN_OWN_PROGRAM
     struct spawn_limits limits;
     struct exec_check_subject subject; // program that the child checks just before exec; zeroed for none
@@ -73,7 +73,8 @@ struct spawn_process {
     int errors;
 };
 
-bool spawn_open_pipes(struct spawn_pipes *ret_pipes) WARN_UNUSED; // returns false and sets errno on failure
+// Creates the output pipes. Returns false and sets errno on failure.
+bool spawn_open_pipes(struct spawn_pipes *ret_pipes) WARN_UNUSED;
 // Like spawn_open_pipes, but the output goes to /dev/null.
 bool spawn_open_null(struct spawn_pipes *ret_pipes) WARN_UNUSED;
 void spawn_close_writers(const struct spawn_pipes *pipes);

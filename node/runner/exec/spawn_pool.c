@@ -37,10 +37,10 @@ struct spawn_pool {
     struct item_list waiting, busy, done;
     size_t waiting_count, idle_count;
     uint64_t progress_ms; // when a thread last picked up a request or was created
-    // Descriptor of /dev/null; copies of it occupy the `low` descriptor numbers while they are unused
+    // Descriptor of /dev/null; it is duplicated onto the descriptor numbers in `low` to keep them reserved
     int null;
     int low[SPAWN_POOL_COUNT][2]; // owned; low descriptor numbers reserved for each initial thread's pipes
-    size_t low_count;             // number of `low` pairs not yet assigned to a thread
+    size_t low_count;             // number of descriptor pairs in `low` not yet assigned to a thread
     bool is_closing;
     bool is_ready; // the `ready` eventfd has been signaled
     int ready;
@@ -83,8 +83,9 @@ static void start_command(struct spawn_pool_item *item)
     done->pid = done->is_started ? item->pid : 0;
 }
 
-// Moves the pipes' write ends to the reserved low descriptors, because the child copies every descriptor up
-// to the highest it needs (spawn.c) and thousands may be open. Does nothing if `low` is NULL.
+// Moves the write ends of a command's output pipes to the reserved descriptor numbers in `low`. Low numbers
+// make the start faster, because the child copies every descriptor up to the highest one that it needs
+// (spawn.c), and thousands may be open. Does nothing if `low` is NULL.
 static void lower_pipes(struct spawn_pipes *pipes, const int *low)
 {
     if (!low || dup3(pipes->output[1], low[0], O_CLOEXEC) < 0 ||
@@ -95,7 +96,8 @@ static void lower_pipes(struct spawn_pipes *pipes, const int *low)
     pipes->errors[1] = low[1];
 }
 
-// Closes the write ends, and reserves the low descriptors again with /dev/null.
+// Closes the write ends of a command's output pipes. If they used reserved descriptor numbers, points those
+// at /dev/null so that they stay reserved.
 static void release_pipes(const struct spawn_pool *pool, const struct spawn_pipes *pipes, const int *low)
 {
     if (!low || pipes->output[1] != low[0])
@@ -145,7 +147,8 @@ static void *spawn_thread(void *argument)
             signal_ready(pool);
     }
     pthread_cond_broadcast(&pool->worker.change);
-    // This is never the last reference, because spawn_pool_close does not free the pool while threads remain.
+    // Drop this thread's reference to the pool. It is never the last one, because spawn_pool_close keeps its
+    // own while any thread remains.
     (void)worker_release(&pool->worker);
     return NULL;
 }
@@ -338,7 +341,8 @@ void spawn_pool_await(struct spawn_pool_item *item)
     struct spawn_pool *pool = item->pool;
     pthread_mutex_lock(&pool->worker.mutex);
     item->is_awaited = true;
-    if (pool->done.first) // Wake the runner now if any start has finished, because it may be this one.
+    // Wake the runner now if any start has already finished, because the awaited start may be among them.
+    if (pool->done.first)
         signal_ready(pool);
     pthread_mutex_unlock(&pool->worker.mutex);
 }

@@ -26,7 +26,7 @@ struct spawn_pool_result {
     struct run_id run;
     bool is_started;
     pid_t pid;            // valid if is_started
-    struct reason reason; // why the start failed, or what the child waited for if it was killed before exec
+    struct reason reason; // why the start failed; if the child was killed before exec, what it was blocked on
     struct reason exec_problem; // problem found by the executable check, or empty
 };
 
@@ -44,8 +44,8 @@ struct spawn_pool_item *spawn_pool_add(struct spawn_pool *pool, const struct run
                                        const struct spawn_request *request, const struct spawn_pipes *pipes);
 // Pops one finished start and frees the item that spawn_pool_add returned. Returns false if there is none.
 bool spawn_pool_pop(struct spawn_pool *pool, struct spawn_pool_result *ret_done) WARN_UNUSED;
-// Cancels a start, killing the child if it already exists. The item finishes as soon as the kernel releases
-// the child.
+// Cancels a command's start, and kills the child process if it already exists. A child that is blocked in the
+// kernel may take a while to die, and the item finishes only then.
 void spawn_pool_cancel(struct spawn_pool_item *item);
 // Makes the spawn_pool_fd descriptor readable when this start finishes.
 void spawn_pool_await(struct spawn_pool_item *item);

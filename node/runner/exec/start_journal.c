@@ -6,7 +6,8 @@
 #include "proto/base/sorted_array.h"
 
 enum entry_kind {
-    ENTRY_STARTED = 1,  // payload: the run's replay-guard key, the kernel's boot id, and the STARTED frame
+    // A run is starting. Payload: its replay-guard key, the kernel's boot id, and the STARTED frame.
+    ENTRY_STARTED = 1,
     ENTRY_ENDED,        // payload: ENDED frame
     ENTRY_ACKNOWLEDGED, // payload: run id
     // Remembers a completed run so that it cannot start again. Payload: replay-guard key, attempt number,
@@ -17,9 +18,11 @@ enum entry_kind {
     ENTRY_WATERMARK,
 };
 
-enum { COMPACT_SIZE_MIN = 2 * 1024 * 1024 }; // a few seconds of entries at 1,000 runs per second
+// Smallest journal size that triggers compaction; a few seconds of entries at 1,000 runs per second
+enum { COMPACT_SIZE_MIN = 2 * 1024 * 1024 };
 
-// The latest journal entry of an unacknowledged run, kept for compaction.
+// A run whose result the network process has not yet stored. Its latest journal entry is kept so that
+// compaction can write it to the new file.
 struct journal_open_run {
     struct run_id run;
     struct buffer entry; // owned; the encoded ENTRY_STARTED, replaced by ENTRY_ENDED when the run ends
@@ -138,7 +141,8 @@ static void load_entry(void *context, struct bytes payload)
         uint16_t attempt = reader_u16(reader);
         int64_t at_ms = (int64_t)reader_u64(reader);
         if (reader_is_done(reader) && attempt > 0)
-            // This cannot fail, because the entry fitted in the table when it was written.
+            // Adding to the replay guard cannot fail, because the entry fitted there before it was written to
+            // the journal.
             (void)!replay_guard_add(&journal->guard, &key, attempt, at_ms);
     } else if (kind == ENTRY_WATERMARK) {
         uint64_t series = reader_u64(reader);

@@ -14,7 +14,8 @@
 #include "proto/local/runner_frame.h"
 
 enum {
-    // Returned by journal_start: no more manual runs can be remembered, so this run must not start
+    // Returned by journal_start if the table that prevents a manual run from starting twice is full; the run
+    // must not start
     JOURNAL_FULL = 1,
 };
 
@@ -47,8 +48,8 @@ int journal_start(struct journal *journal, const struct journal_leftover *start,
                   const struct replay_guard_key *key) WARN_UNUSED;
 // Records a result. `ended` is the FRAME_ENDED that is sent to the network process.
 int journal_end(struct journal *journal, const struct frame *ended) WARN_UNUSED;
-// Records that the result was stored. The write is deferred to the next entry, because reporting a result
-// twice is harmless.
+// Records that the network process has stored a run's result. This is written to disk only with the next
+// journal entry: if a crash loses it, the result is merely reported again.
 void journal_acknowledge(struct journal *journal, const struct run_id *run);
 
 // Forgets the started runs whose due times are after `wall_ms`, so that they can run again after a fast clock

@@ -331,8 +331,9 @@ static bool is_success(const struct processes_run *run, int32_t exit_code)
     return exit_code >= 0 && number_list_has(&run->success_codes, (unsigned)exit_code);
 }
 
-// Returns the reason for a failing exit code. For the shell's own codes (2, 126, 127) it adds the script
-// diagnosis, because the shell says "not found" even for a script that exists.
+// Returns the reason for a failing exit code. If the shell itself may have produced the code (2, 126, 127),
+// the reason also says why the job's script cannot be executed, if that is known. The shell's own message can
+// mislead: it says "not found" even for a script that exists.
 static struct reason explain_exit(const struct processes_run *run, int32_t exit_code)
 {
     bool is_shell_code = exit_code == 2 || exit_code == 126 || exit_code == 127;

@@ -31,7 +31,8 @@
 enum {
     PROCESSES_RESEND_MS = 10000,
     PROCESSES_SLOT_COUNT = 256,
-    PROCESSES_DRAIN_MAX = 1024 * 1024, // maximum bytes drained at once; more than a pipe holds
+    // Most bytes discarded from an output pipe at one time; more than a pipe holds
+    PROCESSES_DRAIN_MAX = 1024 * 1024,
 };
 
 enum processes_state {
@@ -73,7 +74,7 @@ struct processes_run {
     // Why the script that the job's shell command names cannot be executed, or empty
     struct reason script_error;
     // Private to supervised_processes.c:
-    bool is_frozen;        // frozen, or to be frozen as soon as it has a process
+    bool is_frozen;        // the run is suspended, or will be as soon as its process exists
     uint64_t frozen_at_ms; // monotonic
     struct processes_run *next_by_id, *next_by_pid, *next_by_job;
     size_t index; // index in `items`
@@ -113,7 +114,8 @@ void processes_consume(struct processes_run *run, const uint64_t until[2]);
 // cause.
 void processes_signal(struct processes *processes, struct processes_run *run, enum frame_signal signal,
                       enum processes_cause cause, uint64_t now_ms);
-// Thaws all frozen runs. Called when the network process that froze them has exited.
+// Resumes all runs that are frozen (suspended). The runner calls this when the network process, which asked
+// for them to be frozen, has exited.
 void processes_thaw_all(struct processes *processes, uint64_t now_ms);
 // Signals the runs whose time limit or grace period has expired.
 void processes_tick(struct processes *processes, uint64_t now_ms);

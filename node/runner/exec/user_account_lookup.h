@@ -49,8 +49,9 @@ struct account_cache {
     bool is_pending;        // the last account_find returned NULL because its lookup has not finished yet
 };
 
-// Returns the default working directory: the user's home, even if it is missing, because a command must not
-// run in an unintended directory. Returns "/" if the home is /nonexistent.
+// Returns a job's default working directory, which is its user's home. A missing home is still returned, so
+// that the start fails rather than running the command elsewhere. The exception is /nonexistent, for which it
+// returns "/".
 const char *account_work_dir(const struct account *account);
 
 void account_cache_deinit(struct account_cache *cache); // safe on a zeroed struct

@@ -29,8 +29,8 @@ void zone_files_deinit(struct zone_files *files)
     *files = (struct zone_files){0};
 }
 
-// Returns true if the local zone link is missing or names UTC. The link may dangle if no zone data is
-// installed.
+// Returns true if the symbolic link for the local time zone (/etc/localtime) is missing or points to UTC. Its
+// target need not exist, since the machine may have no zone data installed.
 static bool local_is_utc(const char *local)
 {
     char name[FRAME_NAME_SIZE];

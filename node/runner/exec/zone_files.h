@@ -36,8 +36,9 @@ struct zone_files {
 void zone_files_init(struct zone_files *files);
 void zone_files_deinit(struct zone_files *files); // safe on a zeroed struct
 
-// Returns the entry of a zone, loading it on first use; a missing file gives an entry without bytes. Returns
-// NULL if the name is invalid or the table is full. Valid until zone_files_deinit.
+// Returns the cache entry of a time zone, and loads its file on first use. If the file is missing, the
+// entry's `bytes` is empty. Returns NULL if the name is invalid or the cache is full. The entry is valid
+// until zone_files_deinit.
 struct zone_file *zone_files_get(struct zone_files *files, const char *name);
 // Returns the parsed zone, or NULL if it is unknown or unreadable. "UTC" needs no file. Valid until
 // zone_files_check.

@@ -38,7 +38,8 @@ struct preflight {                 // To initialize, set `child` and `spawn_pool
 // checks are running, or the runner is stopping.
 void preflight_start(struct preflight *preflight, const struct check_context *context,
                      const struct frame_preflight *query, bool is_stopping);
-// Sends the reply for a finished dry run. Returns false if `done` is not a preflight check.
+// Sends the result of a finished dry run, which tested whether a job could start, to the network process.
+// Returns false if `done` is not such a dry run.
 bool preflight_finish(struct preflight *preflight, const struct spawn_pool_result *done);
 void preflight_tick(struct preflight *preflight, uint64_t now_ms); // call on each heartbeat
 

@@ -70,7 +70,7 @@ static int open_directory(struct runner *runner)
                     runner->dir.path, runner->dir.path);
         return 1;
     }
-    // Cancel a leave request that a crashed agent did not finish
+    // If an earlier agent crashed during `katydid leave`, cancel its unfinished request to leave the fleet.
     agent_dir_cancel_leave(runner->options->directory);
     return 0;
 }
@@ -92,15 +92,16 @@ static int open_state(struct runner *runner)
     return 0;
 }
 
-// Gives the members of --group access to the control socket, and a copy of the file that identifies the
-// fleet, so that their commands can verify the agent's replies. Returns 0 or -errno.
+// Lets users in the Unix group given by --group use the control socket. Also gives them a copy of the file
+// that identifies the fleet, so that their katydid commands can verify the agent's replies. Returns 0 or
+// -errno.
 static int grant_group_access(const struct runner *runner)
 {
     const struct agent_dir *dir = &runner->dir;
     struct pin pin;
     if (!runner->options->has_group) {
         unlinkat(dir->directory, "pin", 0);
-        // Revoke access that an earlier runner may have granted
+        // Without --group, revoke any group access that an earlier runner granted
         return agent_dir_share(dir, "control", (gid_t)-1, 0600);
     }
     int r = pin_load(dir->runner, &pin);
@@ -285,8 +286,8 @@ static void forget_ahead(struct runner *runner)
                     "cannot remove entries with future start times from the journal after a clock change");
 }
 
-// Detects that the clock was set back, and forgets starts for due times that are now in the future so that
-// they run again.
+// Detects that the wall clock was set back. The runner then forgets the runs that it started for due times
+// that are now in the future, so that those can run again.
 static void detect_clock_jump(struct runner *runner)
 {
     int64_t clock_ms = clock_wall_ms() - (int64_t)(clock_boottime_ns() / 1000000);
@@ -297,8 +298,8 @@ static void detect_clock_jump(struct runner *runner)
 }
 
 // Handles the exit status of the network process. The agent stops if the node has left the fleet, or if the
-// network process reports a permanent error the first time it starts. After that, jobs may be running, so the
-// process is restarted even after such an error.
+// network process reports a permanent error during the agent's startup. Once startup is complete, jobs may be
+// running, so the runner restarts the process even after a permanent error.
 static void handle_child_exit(struct runner *runner)
 {
     struct child *child = &runner->child;

@@ -83,15 +83,16 @@ void runner_reap(struct runner *runner)
         if (waitid(P_ALL, 0, &info, WEXITED | WNOHANG | WNOWAIT) != 0 || info.si_pid == 0)
             return;
         if (spawn_pool_has(runner->spawn_pool, info.si_pid))
-            // Leave this child for later: it may be reaped only after start_collect has recorded its start.
+            // A spawn thread created this child, and start_collect has not yet recorded its pid. Reap it
+            // later, when its exit can be matched to a run.
             return;
         reap_one(runner, info.si_pid);
         runner->wants_sweep = true;
     }
 }
 
-// Logs that leftover processes were killed, at most once a minute. This explains why a daemon started by a
-// job has disappeared.
+// Logs, at most once a minute, that the runner killed processes which jobs left behind. The message tells
+// users why a daemon started by a job has disappeared.
 static void log_sweep(struct runner *runner, size_t count, uint64_t now_ms)
 {
     if (!count || (runner->sweep_logged_ms && now_ms - runner->sweep_logged_ms < RUNNER_SWEEP_LOG_MS))
@@ -145,7 +146,8 @@ static bool is_not_left_over(const void *context, const struct run_id *id)
     return !run || !is_lost(run) || run->cause != PROCESSES_SHUTDOWN;
 }
 
-// Kills every process on the machine that belongs to a lost run, repeating until none is left.
+// Kills every process on the machine that belongs to a run which an earlier runner left unfinished. Repeats
+// until none is left.
 static void kill_leftovers(struct runner *runner)
 {
     const struct descendants_filter filter = {.is_live = is_not_left_over, .context = runner};

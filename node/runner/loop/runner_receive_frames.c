@@ -16,8 +16,8 @@ static void send_answer(struct runner *runner, const struct verified_answer *ans
     child_send(&runner->child, &frame);
 }
 
-// Asks the network process for a record that a START needs, and puts the START on a waiting list until the
-// record arrives. If the list is full, drops the oldest START, which the network process will resend.
+// Postpones a START frame that needs a signed record which the runner lacks, and asks the network process for
+// that record. If too many STARTs are waiting, drops the oldest; the network process will resend it.
 static void park(struct runner *runner, const struct frame_start *start, const struct hash *needed)
 {
     const struct frame frame = {.kind = FRAME_NEED, .record = *needed};
@@ -62,7 +62,8 @@ static void try_start(struct runner *runner, const struct frame_start *start)
     check_deinit(&check);
 }
 
-// Retries the STARTs that were waiting for this record, and drops those that have become stale.
+// Retries the postponed START frames that were waiting for the signed record in `answer`, and drops postponed
+// frames that have become stale.
 static void try_parked(struct runner *runner, const struct verified_answer *answers, size_t count)
 {
     struct runner_parked parked[RUNNER_PARKED_COUNT_MAX];

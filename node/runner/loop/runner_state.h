@@ -35,7 +35,7 @@ enum {
     RUNNER_FRAME_BATCH = 256, // frames handled per loop iteration
 };
 
-// A START that is waiting for a requested record.
+// A START frame that is postponed until the network process sends a signed record that it needs.
 struct runner_parked {
     struct frame_start start;
     struct hash needed;
@@ -70,7 +70,8 @@ struct runner {
     // Token bucket that limits the rate of starts: its level, and when it was last refilled
     uint64_t tokens, tokens_at_ms;
 
-    struct verified_answer *answers; // owned; replies held back until their records are on disk
+    // Owned; acknowledgements of received records, sent once the records are on disk
+    struct verified_answer *answers;
     size_t answer_count, answer_capacity;
     struct runner_parked parked[RUNNER_PARKED_COUNT_MAX];
     size_t parked_count;
@@ -92,10 +93,10 @@ struct runner {
     int exit_status;
 };
 
-// runner_send_frames.c - frames sent to the network process
+// The functions in this group send frames to the network process (runner_send_frames.c).
 void runner_greet(struct runner *runner); // sends HELLO and all runs to a new network process
-// Logs a journal write error. If the journal has failed for good, tells the network process that this node
-// has no slots.
+// Logs a journal write error. If the journal has failed permanently, tells the network process that this node
+// can start no more runs.
 void runner_journal_failed(struct runner *runner, int error);
 void runner_heartbeat(struct runner *runner);
 // Sends STARTED with the run's pipes to the network process, unless it was already sent. This happens when
@@ -106,7 +107,7 @@ void runner_report_new(struct runner *runner, uint64_t now_ms);
 // Resends results that are still unacknowledged after PROCESSES_RESEND_MS.
 void runner_resend_results(struct runner *runner, uint64_t now_ms);
 
-// runner_receive_frames.c - frames received from the network process
+// Reads and handles the frames that have arrived from the network process (runner_receive_frames.c).
 void runner_listen(struct runner *runner);
 // Returns the current state that start_check.h needs to decide whether a start is authorized.
 struct check_context runner_context(struct runner *runner);
@@ -114,7 +115,7 @@ struct check_context runner_context(struct runner *runner);
 // Returns the time since boot that it sampled, so that the caller can measure from the same instant.
 uint64_t runner_check_gap(struct runner *runner);
 
-// runner_reap.c - reaping of commands and their leftover processes
+// Reaps all child processes that have exited, and ends the runs whose commands they were (runner_reap.c).
 void runner_reap(struct runner *runner);
 // Kills the leftover processes of runs that have ended, at most once per RUNNER_SWEEP_MS.
 void runner_sweep(struct runner *runner, uint64_t now_ms);
@@ -123,19 +124,23 @@ void runner_add_leftover(void *context, const struct journal_leftover *leftover)
 // Kills the remaining processes of an earlier runner's unfinished runs, and records the runs as lost.
 void runner_end_leftovers(struct runner *runner);
 
-// start.c - records an authorized start in the journal and spawns the command (runner rule 8)
+// Records an authorized start in the journal, then spawns its command (start.c; runner rule 8 in
+// docs/protocol.md).
 void start_run(struct runner *runner, const struct check *check);
-// Reports to the network process that the start was refused under `rule`.
+// Tells the network process that the runner refused a start. `rule` is the number of the runner rule
+// (docs/protocol.md) that forbids it.
 void start_deny(struct runner *runner, const struct check *check, uint8_t rule, const char *reason);
 void start_collect(struct runner *runner);   // collects finished spawns (spawn_pool.h)
-void start_sync_soon(struct runner *runner); // call after a journal write: syncs within RUNNER_SYNC_MS
-void start_ended(struct runner *runner, struct processes_run *run); // journals the result and reports it
+void start_sync_soon(struct runner *runner); // schedules a sync of the journal within RUNNER_SYNC_MS
+// Writes a run's result to the journal and sends it to the network process.
+void start_ended(struct runner *runner, struct processes_run *run);
 
-// start_conditions.c - checks the job's conditions. Returns 0, or CHECK_DENIED with the rule and reason set
-// in `check`.
+// Checks the job's `when` conditions (start_conditions.c). Returns 0 if the run may start; otherwise returns
+// CHECK_DENIED and sets the rule and reason in `check`.
 int start_check_conditions(struct runner *runner, struct check *check) WARN_UNUSED;
 
-// start_cause_variables.c - builds the environment of an authorized start. The caller must deinit it.
+// Builds the environment variables that tell a command why it runs (start_cause_variables.c). The caller must
+// deinit `environment`.
 void start_cause_describe(const struct check *check, struct environment *environment);
 
 #endif

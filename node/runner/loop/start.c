@@ -19,9 +19,9 @@ static struct bytes input_of(const struct check *check)
     return check->event && check->definition.event_input ? check->event->event.data : (struct bytes){0};
 }
 
-// Sets KATYDID_PROGRAM and KATYDID_DIR for a job that delivers alerts. Such a job runs katydid itself, which
-// queries this agent. The program is passed as a descriptor, because another user may have replaced the file
-// at its path.
+// Sets KATYDID_PROGRAM and KATYDID_DIR for a job that delivers alerts, because such a job runs katydid to
+// query this agent. KATYDID_PROGRAM refers to the executable by an open descriptor, because another user may
+// have replaced the file at its usual path.
 static void set_channel_variables(const struct runner *runner, struct environment *environment)
 {
     char path[32], directory[PATH_MAX] = "";

@@ -31,7 +31,8 @@
 #include "node/core/triggers/sources/member_change_hash.h"
 #include "node/runner/loop/runner_state.h"
 
-// Returns the value of KATYDID_CAUSE. Queued and retried runs keep their original cause.
+// Returns the value of KATYDID_CAUSE, which tells a command what triggered it, such as "schedule" or "event".
+// Queueing or retrying a run does not change this value.
 static const char *cause_text(const struct check *check)
 {
     static const char *const texts[] = {

@@ -129,7 +129,7 @@ static bool confine_files(int net_directory, struct confine_report *report)
 {
     int abi = (int)syscall(SYS_landlock_create_ruleset, NULL, 0, CREATE_RULESET_VERSION);
     if (abi < 1) {
-        add_missing(report, "no Landlock in this kernel");
+        add_missing(report, "this kernel does not support Landlock");
         return false;
     }
     int r = restrict_files(net_directory, abi);

@@ -19,8 +19,9 @@
 #include "proto/record/member_records.h"
 
 struct confine_report {
-    // How much of the sandbox is in effect. It is at best partial if this process has the runner's uid. The
-    // member list shows the lower of this level and the one that the runner reports in FRAME_HELLO.
+    // How much of the sandbox is in effect. If the network process runs as the same user as the runner, the
+    // sandbox counts as partial at best. The list of nodes shows the lower of this level and the one that the
+    // runner reports in FRAME_HELLO.
     enum member_confined confined;
     char missing[256]; // human-readable list of missing protections, or "" if none
 };

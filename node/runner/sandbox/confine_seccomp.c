@@ -34,9 +34,9 @@
 #define __NR_process_mrelease 448
 #endif
 
-// The first rule whose syscall number and argument test match determines the action. A call that matches no
-// rule is allowed. Only the low 32 bits of an argument are tested; the kernel ignores the rest for these
-// arguments.
+// How a seccomp rule tests an argument of a system call. The first rule whose call number and test both match
+// determines the action, and a call that matches no rule is allowed. Only the low 32 bits are tested, because
+// the kernel ignores the rest for these arguments.
 enum test {
     ALWAYS,
     EQUAL,
@@ -85,7 +85,8 @@ static const struct rule RULES[] = {
     {__NR_fcntl, EPERM_, EQUAL, 1, F_SETOWN},
     {__NR_fcntl, EPERM_, EQUAL, 1, F_SETOWN_EX},
     {__NR_fcntl, EPERM_, EQUAL, 1, F_SETSIG},
-    // Sockets: only IP, and netlink for listing addresses. The control socket is inherited already listening.
+    // Allow only IP sockets, and netlink sockets for listing local addresses. Unix sockets are not needed,
+    // because the runner passes in the control socket already listening.
     {__NR_socket, ALLOW, EQUAL, 0, AF_INET},
     {__NR_socket, ALLOW, EQUAL, 0, AF_INET6},
     {__NR_socket, ALLOW, EQUAL, 0, AF_NETLINK},
@@ -192,8 +193,8 @@ static void load(struct program *program, size_t offset)
     add(program, BPF_LD | BPF_W | BPF_ABS, (uint32_t)offset, 0, 0);
 }
 
-// Emits the BPF code of one rule. If the rule does not match, execution falls through with the syscall number
-// loaded.
+// Emits the BPF code of one seccomp rule. If the rule does not match, execution continues at the next rule,
+// with the system call number in the accumulator.
 static void add_rule(struct program *program, const struct rule *rule)
 {
     const uint32_t number = (uint32_t)rule->number;

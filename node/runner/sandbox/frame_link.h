@@ -11,15 +11,16 @@
 
 enum {
     LINK_DESCRIPTOR_COUNT_MAX = 2,
-    // Large, because at startup the network process sends all job definitions in one burst
+    // Maximum bytes waiting to be sent; large, because at startup the network process sends all job
+    // definitions at once
     LINK_QUEUE_SIZE_MAX = 64 * 1024 * 1024,
 };
 
 enum {
     LINK_EMPTY = 1, // receive: no frame is available
     LINK_CLOSED,    // the peer has closed the socket
-    LINK_MALFORMED, // receive: invalid frame or unexpected descriptors
-    LINK_FULL,      // send: the queue is full, so nothing was sent
+    LINK_MALFORMED, // a received frame is invalid or has unexpected descriptors
+    LINK_FULL,      // the send queue is full, so the frame was not sent
 };
 
 struct link_message;

@@ -40,8 +40,9 @@ enum { // exit status of the network process
     // A restart will not help (port in use, no keys, damaged database); the process has logged the cause
     CHILD_STATUS_REFUSED = 3,
     CHILD_STATUS_LEFT = 4, // the node has left its fleet: the agent must exit
-    CHILD_STATUS_CLOCK_BACK =
-        5, // the clock was ahead and has been set back: restart, and discard the work done while it was wrong
+    // The clock was ahead and has been set back: restart the process, and forget the starts that now lie in
+    // the future
+    CHILD_STATUS_CLOCK_BACK = 5,
 };
 
 enum child_state {
@@ -62,7 +63,7 @@ struct child {
     struct link link; // valid in STARTING and UP
     bool is_stopping; // the child will not be restarted
     uint64_t stop_at_ms;
-    uint64_t kill_at_ms; // SIGKILL deadline in ENDING, or UINT64_MAX if already sent
+    uint64_t kill_at_ms; // when to send SIGKILL in the ENDING state, or UINT64_MAX if already sent
     int exit_status;     // exit status of the last child, or -1 if there was none or a signal killed it
     uint64_t started_ms;
     uint64_t last_frame_ms;
@@ -75,7 +76,7 @@ struct child {
 // Initializes the supervisor of the network process. The first child_tick starts the process.
 void child_init(struct child *child, const struct agent_dir *dir, int control);
 
-// Returns true if a frame can be sent.
+// Returns true if the runner can currently send frames to the network process.
 bool child_is_connected(const struct child *child);
 // Sends a frame, or drops it if no network process is connected (the next one receives the current state).
 // Terminates a process that has closed its socket or stopped reading.
@@ -85,18 +86,19 @@ void child_send_pipes(struct child *child, const struct frame *frame, int output
 void child_on_frame(struct child *child, uint64_t now_ms); // call for each frame; resets the watchdog
 // Resets the watchdog timeout after the runner itself was suspended.
 void child_reset_watchdog(struct child *child, uint64_t now_ms);
-// Kills a misbehaving child and logs `why`.
+// Kills a misbehaving network process and logs `why`.
 void child_kill(struct child *child, const char *why);
-// Handles the child closing its socket. The child has CHILD_EXIT_MS to exit before it is killed.
+// Called when the network process has closed its socket. The process then has CHILD_EXIT_MS to exit before it
+// is killed.
 void child_closed(struct child *child, uint64_t now_ms);
-// Sends SIGTERM, then SIGKILL after CHILD_STOP_MS, and disables restarts.
+// Stops the network process for good: sends SIGTERM, then SIGKILL after CHILD_STOP_MS, and disables restarts.
 void child_stop(struct child *child, uint64_t now_ms);
 void child_resume(struct child *child); // enables restarts again
-// Records that the child was reaped with wait status `status`, and schedules a restart.
+// Records that the network process has exited with wait status `status`, and schedules its restart.
 void child_ended(struct child *child, int status, uint64_t now_ms);
 
-// Starts the child when due, and kills it on a timeout. Returns true if it was just started; the caller must
-// then send the initial frames.
+// Starts the network process when a start is due, and kills it if it has timed out. Returns true if the
+// process was just started; the caller must then send it the initial frames.
 bool child_tick(struct child *child, uint64_t now_ms) WARN_UNUSED;
 uint64_t child_deadline_ms(const struct child *child); // time at which child_tick must run next
 

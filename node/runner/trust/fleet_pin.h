@@ -14,8 +14,8 @@ struct pin {
     char node_name[NAME_SIZE]; // the node's name when it joined the fleet; it may have been renamed since
 };
 
-// These functions write and read the identity file in `runner_directory` (DIR/runner). Both return 0 or
-// -errno; pin_load returns -ENOENT if the file is missing and -EBADMSG if it is corrupt.
+// These functions write and read DIR/runner/pin, the file that identifies this node and its fleet. Both
+// return 0 or -errno; pin_load returns -ENOENT if the file is missing and -EBADMSG if it is corrupt.
 int pin_save(int runner_directory, const struct pin *pin) WARN_UNUSED;
 int pin_load(int runner_directory, struct pin *ret_pin) WARN_UNUSED;
 

@@ -190,7 +190,7 @@ static bool drop(struct rollback_entry *entry, struct drop_filter filter)
     return changed;
 }
 
-// Removes the pauses and resumes of earlier incarnations.
+// Removes the pauses and resumes that belong to an earlier, deleted job of the same name.
 static void drop_outdated(struct rollback_entry *entry)
 {
     drop(entry, (struct drop_filter){.before_incarnation = rollback_incarnation(entry)});
@@ -205,8 +205,9 @@ static const struct rollback_lift *oldest_lift(const struct rollback_entry *entr
     return oldest;
 }
 
-// Makes space by forgetting the pauses that were resumed longest ago. Returns false if there are none. This
-// is safe: if such a pause is replayed, it stops the job only until its resume is sent again too.
+// Makes space in a job's list of pauses by forgetting those that were resumed longest ago. Returns false if
+// there are none. This is safe: if a forgotten pause is sent to the runner again, it stops the job only until
+// its resume record is also sent again.
 static bool free_slot(struct rollback_entry *entry)
 {
     while (entry->pause_count + entry->lift_count >= ROLLBACK_PAUSE_COUNT_MAX) {
@@ -460,8 +461,8 @@ static bool recheck(struct rollback_guard *guard, struct rollback_entry *entry,
         changed = true;
     }
     if (entry->deleted.incarnation && is_void(log, &entry->deleted.by)) {
-        // The signer of the deletion was revoked. Undo the deletion, but keep all incarnations before the
-        // current definition's deleted.
+        // The key that signed the job's deletion was revoked, so undo the deletion. Jobs of this name that
+        // are older than the current definition still count as deleted.
         uint64_t before = entry->definition.incarnation ? entry->definition.incarnation - 1 : 0;
         entry->deleted = (struct rollback_delete){before, entry->definition.by};
         changed = true;

@@ -12,9 +12,10 @@
 #include "proto/record/change_records.h"
 
 enum {
-    PROOFS_REQUEST_COUNT_MAX = 4096, // when full, the request that expires first is evicted
-    PROOFS_EVENT_COUNT_MAX = 256,    // when full, the oldest event is evicted
-    // Maximum sets of upstream results, one per start that they trigger; the oldest set is evicted first
+    PROOFS_REQUEST_COUNT_MAX = 4096, // maximum run requests stored; the first to expire is evicted first
+    PROOFS_EVENT_COUNT_MAX = 256,    // maximum events stored; the oldest is evicted first
+    // Maximum number of dependency-triggered starts whose upstream results are stored; the oldest is evicted
+    // first
     PROOFS_CAUSE_COUNT_MAX = 256,
 };
 
@@ -38,7 +39,8 @@ struct proofs_result {
     char job[NAME_JOB_SIZE];
     struct node_id signer;
     struct run_id run; // run id, or zero for a skip record
-    // The upstream job's result; its `job` pointer is NULL, because the name is in this struct's `job`
+    // Result of the job that was depended on. `upstream.job` is NULL; the job's name is in the `job` field
+    // above.
     struct upstream_result upstream;
 };
 

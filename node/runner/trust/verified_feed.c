@@ -63,8 +63,9 @@ static bool is_own_record(struct input *input)
            memcmp(&record.node_key, &verified->pin.node_key, sizeof record.node_key) == 0;
 }
 
-// Adds a record to the directory of other nodes. The directory is cleared when full. That is safe, because
-// the records that identify a node are sent again with each event that it signs.
+// Adds a record to the runner's in-memory directory of other nodes, which it uses to verify their signatures.
+// A full directory is simply cleared, because the network process resends a node's identity records with each
+// event that the node signed.
 static void feed_other(struct verified_records *verified, const struct envelope *envelope, bool is_verified)
 {
     if (verified->others.records.count >= OTHER_RECORD_COUNT_MAX) {
@@ -138,8 +139,8 @@ static int handle_outcome(struct input *input, int outcome)
                                     : MIN_OF(outcome, 0);
 }
 
-// Verifies and caches a definition. The checks are skipped if the rollback guard already holds its id,
-// because it was then verified earlier.
+// Verifies and caches a job definition. The signature and permission checks are skipped if the rollback guard
+// already holds the definition's id, which means that it passed them earlier.
 static int feed_definition(struct input *input, const struct rollback_signed *by)
 {
     struct verified_records *verified = input->verified;
@@ -204,8 +205,8 @@ static int feed_request(struct input *input, const struct rollback_signed *by)
                         node_id_is_among(&input->verified->self, request->targets, request->target_count);
     request->targets = NULL;
     request->target_count = 0;
-    // Free the arena unless the request overrides arguments or variables. This saves memory, since thousands
-    // of requests may be stored.
+    // Free the run request's decoded data, which is needed only if it overrides the job's arguments or
+    // variables. This saves memory, since thousands of requests may be stored.
     if (!run_request_changes_command(request)) {
         arena_deinit(&item.arena);
         item.arena = (struct arena){0};
@@ -284,7 +285,8 @@ int verified_feed(struct verified_records *verified, struct bytes envelope,
 
 // --- upstream results ---
 
-// Converts a result or a skip record to an upstream result.
+// Converts a run's result, or the record of a skipped due time, to the form used to check the triggers of
+// jobs that depend on it.
 static struct proofs_result result_of(const struct event_row *row)
 {
     const struct ledger_occurrence *occurrence = row_occurrence(row);
@@ -300,8 +302,10 @@ static struct proofs_result result_of(const struct event_row *row)
     return result;
 }
 
-// Decodes item `index` of the envelope as an upstream result. Returns NULL on success, or why the item is
-// unusable. A task of a rollout looks like a per-node run here, so the network process must filter those out.
+// Decodes item `index` of a signed record as the result of a job that another job depends on. Returns NULL on
+// success, or why the item is unusable. The result of one task of a run is refused. The runner cannot
+// recognize the tasks of a rolling job, which look like ordinary runs on one node, so the network process
+// must not send those.
 static const char *read_result(const struct envelope *envelope, size_t index,
                                struct proofs_result *ret_result)
 {

@@ -55,7 +55,8 @@ static void load_authority(void *context, struct bytes envelope)
     if (!verified->authority.genesis_envelope.size)
         (void)!authority_log_init(&verified->authority, envelope, &verified->pin.fleet);
     else
-        // Errors are ignored: if an entry is missing, the network process sends it and its successors again.
+        // Ignore errors. If an entry of the authority log fails to load, the network process resends it and
+        // all later entries.
         (void)!authority_log_add(&verified->authority, envelope, &needed);
 }
 
@@ -100,7 +101,8 @@ static bool open_logs(struct verified_records *verified, int directory, struct r
         *ret_reason = reason_make(REASON_AUTHORITY_OTHER_FLEET);
         return false;
     }
-    // Recheck the rollback guard, in case a crash came between storing a revocation and applying it.
+    // After loading, apply all key revocations to the stored job states again, in case the runner crashed
+    // between storing a revocation and applying it.
     return is_open(open_nodes(verified, directory), "node", ret_reason) &&
            is_open(rollback_open(&verified->rollback, directory), "floors", ret_reason) &&
            is_open(rollback_recheck(&verified->rollback, &verified->authority), "floors", ret_reason);

@@ -43,10 +43,10 @@ struct verified_answer {
     struct reason reason;
 };
 
-// Input of verified_create, which `init` and `join` call to write the first files of DIR/runner. The caller
-// must already have verified the records: genesis, the authority log in order, and those that prove this
-// node's membership (its node record, or the chain of invites and admissions that leads to it).
-// verified_create returns 0 or -errno.
+// Input of verified_create, which `katydid init` and `katydid join` call to write the first files in
+// DIR/runner. It returns 0 or -errno. The caller must already have verified the records. They are the fleet's
+// genesis record, the authority log in order, and the proof of this node's membership: either its node record
+// or the chain of invites and admissions that leads to it.
 struct verified_initial {
     struct pin pin;
     struct bytes genesis;

@@ -134,7 +134,7 @@ static void accept_request(struct hot_upgrade *upgrade, const char *format, cons
     } else if (agent_dir_has_own_network_user(upgrade->state.dir) && !(status.st_mode & S_IXOTH)) {
         refuse(upgrade, "user katydid cannot execute the program: run chmod 755 %.500s", program);
     } else {
-        process_log(EFFECT_INFO, "restarting as %s", program);
+        process_log(EFFECT_INFO, "restarting with the program %s", program);
         upgrade->program = program;
         upgrade->until_ms = UINT64_MAX;
     }
@@ -208,8 +208,8 @@ static void try_upgrade(struct hot_upgrade *upgrade)
         refuse(upgrade, "cannot execute %.500s: %s", upgrade->program, strerror(exec_program(upgrade)));
 }
 
-// Returns true if a spawn thread is still starting a command, which exec would interrupt. Arranges a wakeup
-// for when it finishes.
+// Returns true if a spawn thread is still starting a command. The runner must not exec the new program then,
+// because that would interrupt the start. Also arranges for the runner to be woken when the start finishes.
 static bool awaits_start(const struct processes *processes)
 {
     bool awaits = false;

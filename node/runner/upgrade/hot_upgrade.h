@@ -32,14 +32,16 @@ enum {
     HOT_UPGRADE_OFFER_COUNT
 };
 enum { HOT_UPGRADE_FORMAT, HOT_UPGRADE_PROGRAM, HOT_UPGRADE_REQUEST_COUNT };
-// Positions of the strings in the runner's answer. The status is HOT_UPGRADE_DONE, with the number of runs
-// still going as the detail. Any other status is a refusal, with its reason as the detail.
+// Positions of the strings in the runner's answer to an upgrade request. On success, the status is
+// HOT_UPGRADE_DONE and the detail is the number of runs in progress. Any other status is a refusal, and the
+// detail is its reason.
 enum { HOT_UPGRADE_STATUS, HOT_UPGRADE_DETAIL, HOT_UPGRADE_ANSWER_COUNT };
 
 enum {
     HOT_UPGRADE_SIZE_MAX = 64 * 1024,
     HOT_UPGRADE_REQUEST_MS = 30000, // how long to wait for the client's request
-    HOT_UPGRADE_START_MS = 1000,    // how long to wait for pending starts after the network process exits
+    // How long to wait for commands that are still starting, once the network process has exited
+    HOT_UPGRADE_START_MS = 1000,
 };
 
 struct hot_upgrade_message {

@@ -17,8 +17,8 @@ struct batch {
 };
 
 void batch_deinit(struct batch *batch); // leaves the batch empty and reusable
-// Adds a change. The latest change of a file wins, except that a modification never replaces an earlier
-// change such as a creation.
+// Adds a file's change to the batch. It replaces any earlier change of the same file, unless the new change
+// is a modification: a file that is created and then modified is reported as created.
 void batch_add(struct batch *batch, const struct snapshot_change *change);
 // Copies as many changes as fit into `report`, in name order.
 void batch_report(const struct batch *batch, struct watch_report *report);

@@ -35,7 +35,8 @@ struct watch {
     uint64_t reported_ms; // time of the last change report, or 0 if none
     bool is_state_sent;
     int sent_problem; // the errno last reported to the runner, or 0 if the path was readable
-    // Since when the path's errno has differed from the one last reported, or 0 if it does not differ
+    // Time at which the watched path's error status began to differ from the one last reported, or 0 if they
+    // agree
     uint64_t differs_since_ms;
 };
 
@@ -92,7 +93,8 @@ static int problem_of(const struct watch *watch)
     return awaits_creation && watch->seen.problem == ENOENT ? 0 : watch->seen.problem;
 }
 
-// Reports a lasting change in whether the path is readable. Returns false if the output is closed.
+// Tells the runner that the watched path has become unreadable or readable again, once this has lasted
+// WATCH_STATE_MS. Returns false if the output is closed.
 static bool report_state(struct watch *watch, uint64_t now_ms)
 {
     const struct watch_report report = {.problem = problem_of(watch)};

@@ -12,7 +12,7 @@
 
 struct watch_report {
     int32_t problem; // errno if the path cannot be read, otherwise 0
-    uint32_t count;  // files changed since the last report; 0 in a report only about `problem`
+    uint32_t count;  // number of files changed since the last report; 0 if the report only updates `problem`
     uint32_t named;  // how many of the changed files are listed in `names`
     uint32_t size;   // bytes of `names` that are in use
     // Each entry is one byte (a bit of enum definition_file_change) and a NUL-terminated name. "" means the

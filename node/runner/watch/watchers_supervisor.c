@@ -141,8 +141,8 @@ void watchers_adopt(struct watchers *watchers, const struct watchers_item *item)
     listen_to(watchers, item);
 }
 
-// Tells an inherited watcher to exit. Its pipe is removed from the epoll set explicitly, because the
-// replacement still has it open.
+// Tells a watcher process from before a hot upgrade to hand over its state and exit. Its pipe must be removed
+// from the epoll set explicitly: closing it would not do so, because the new watcher also has it open.
 static void retire(const struct watchers *watchers, struct watchers_item *item)
 {
     (void)epoll_ctl(watchers->ready, EPOLL_CTL_DEL, item->output, NULL);

@@ -36,7 +36,7 @@ struct watchers_item { // one file trigger of one definition
     pid_t pid;       // watcher process, or 0 if none is running
     int output;      // read end of the watcher's pipe, or -1
     bool is_adopted; // the watcher was inherited in a hot upgrade
-    // Watcher from before a hot upgrade that is still passing its state to its replacement, or 0
+    // Pid of the old watcher process while it passes its state to its replacement after a hot upgrade, or 0
     pid_t former_pid;
     uint64_t started_ms, retry_ms;
     unsigned deaths;
@@ -56,8 +56,8 @@ struct watchers_change {
 
 struct watchers {
     struct verified_records *verified; // borrowed; the source of definitions
-    struct child *child;               // borrowed; receives file events and watcher status
-    struct watchers_item *items;       // owned
+    struct child *child; // borrowed; the network process, which receives file changes and watcher status
+    struct watchers_item *items; // owned
     size_t count, capacity;
     struct watchers_change *changes; // owned; pending file changes, oldest first
     size_t change_count, change_capacity;
@@ -83,14 +83,15 @@ void watchers_enable(struct watchers *watchers, struct watchers_item *item,
 // looked up, or is REASON_NONE.
 void watchers_disable(struct watchers *watchers, struct watchers_item *item, enum reason_code user_error,
                       const char *user);
-// Expires old file events and resends those that no START has consumed. Call once a second.
+// Discards expired file changes, and resends to the network process those that have not yet started a run.
+// Call once a second.
 void watchers_tick(struct watchers *watchers, uint64_t now_ms);
 bool watchers_has(const struct watchers *watchers, pid_t pid);
 // Call for every reaped child, to detect that a watcher has exited.
 void watchers_ended(struct watchers *watchers, pid_t pid, uint64_t now_ms);
 // Returns the file change with this token, or NULL.
 const struct watchers_change *watchers_find(const struct watchers *watchers, const struct hash *token);
-// Stops resending a file change, because a START for it was accepted.
+// Stops resending a file change to the network process, because a run has been started for it.
 void watchers_consume(struct watchers *watchers, const struct hash *token);
 
 #endif

@@ -121,10 +121,10 @@ class CommandLine(fleet_case.FleetCase):
                 "  over: {every: 1h, not_after: '2020-02-02T02:02Z', user: nobody, shell: a}\n")
         output = self.one.run("apply", self.write("old.yaml", text)).stderr
         self.assertIn("old will never be due: all of its scheduled times have passed", output)
-        self.assertIn("over will never be due: the time of `not_after` has passed", output)
+        self.assertIn("over will never be due: the `not_after` time has passed", output)
         output = self.one.run("add", "over2", "--every", "1h", "--not-after", "2020-02-02T02:02Z", *fleet.USER, "--", "true",
                             status=fleet.FAILED).stderr
-        self.assertIn("the time of `--not-after` has passed", output)
+        self.assertIn("the `--not-after` time has passed", output)
 
     # ---- add ----
 
@@ -148,7 +148,7 @@ class CommandLine(fleet_case.FleetCase):
     def test_errors_of_add_name_options(self):
         for options, what in ((("--not-after", "yesterday 12:00", "--not-before", "tomorrow"), "--not-after: this time is before `--not-before`"),
                               (("--not-before", "nonsense"), "--not-before: `nonsense`: "),
-                              (("--zone", "local"), "zone local needs `--spread all` or `--node`"),
+                              (("--zone", "local"), "`--zone local` needs `--spread all` or `--node`"),
                               (("--expires", "5m"), "--expires: this limit requires `--at`"),
                               (("--catch-up-spread", "soon"), "--catch-up: `soon`"),
                               (("--blackout", "0 8 * * for 1h"), "--blackout: column 8: too few fields"),

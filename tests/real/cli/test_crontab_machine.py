@@ -91,7 +91,7 @@ class Machine(fleet_case.FleetCase):
         self.put(f"{SPOOL}/daemon", own, 0o600)
         os.chown(f"{self.root}{SPOOL}/daemon", 1, 1)
         made = self.imported("--system")
-        self.assertRegex(made.stderr, "(?s)users have crontabs too, like daemon.*--disable-old")
+        self.assertRegex(made.stderr, "(?s)some users also have crontabs, such as daemon.*--disable-old")
         self.assertIn("apply the import first", self.imported("--system", "--disable-old", status=fleet.PARTIAL).stderr)
         self.assertEqual(self.read("/etc/cron.d/x"), text)
         self.node.run("apply", "-", stdin=made.stdout.replace("one.x-sync", "renamed"))
@@ -143,7 +143,7 @@ class Machine(fleet_case.FleetCase):
         self.put("/var/spool/copy/eve", "@daily root id\n", 0o600)
         for folder in (f"{SPOOL}/.", "/var/spool/copy"):
             self.assertIn("whose files", self.imported(folder, status=fleet.USAGE).stderr)
-        self.assertIn("name their user with --user", self.node.run("import", "anacron", f"{SPOOL}/eve", status=fleet.USAGE).stderr)
+        self.assertIn("specify their user with --user", self.node.run("import", "anacron", f"{SPOOL}/eve", status=fleet.USAGE).stderr)
         self.assertIn("one.eve.smith.backup:", self.imported(SPOOL, "--node", "one").stdout)
         self.assertIn("one.eve-smith.backup:",
                       self.imported("-", "--user", "eve.smith", "--node", "one", stdin="@daily backup\n").stdout)

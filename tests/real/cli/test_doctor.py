@@ -293,7 +293,7 @@ class Machine(Case):
 
     def test_clock_offset_and_problems_on_other_nodes(self):
         one, two = self.two_nodes(KATYDID_CLOCK_OFFSET_MS="-20000")
-        self.assertEqual(self.wait_for(one, r"^the clock of two is 20\S* behind this one")["on"], "two")
+        self.assertEqual(self.wait_for(one, r"^the clock on two is 20\S* behind this one")["on"], "two")
         self.assertIn("UDP and TCP from here to 1 node", self.doctor(one)["well"])
         one.add("blind", "--file", "/no/such/file", "--node", "two", "--", "true")
         self.wait_for(one, r"^blind will not run: another node reports: waiting for /no/such/file[^`]*$", job=["blind"])
@@ -430,8 +430,8 @@ class Nodes(Case):
         three.environment["KATYDID_CLOCK_OFFSET_MS"] = str(30 * 60 * 1000)
         three.start()
         one.add("nightly", "--daily", "02:30", "--node", "three", "--", "true")
-        self.wait_for(one, r"^the clock of three is 30m\S* ahead of the others, so it starts no scheduled runs",
-                      r"^nightly will not run: .*three has a clock that is not trusted", seconds=90)
+        self.wait_for(one, r"^the clock on three is 30m\S* ahead of the others, so it starts no scheduled runs",
+                      r"^nightly will not run: .*the clock on three is not trusted", seconds=90)
 
 
 @slow

@@ -155,7 +155,7 @@ class Channels(fleet_case.FleetCase):
         web.status = 403
         node.run("notify", "add", "mail", f"smtp://127.0.0.1:{mail.port}/me@example.org", "--no-test")
         refused = node.run("notify", "add", "phone", web.url.replace("//", "//me:sesame@"), status=fleet.FAILED)
-        self.assertIn("phone cannot send from nas: HTTP 403", refused.stderr)
+        self.assertIn("phone cannot send alerts from nas: HTTP 403", refused.stderr)
         self.assertIn("katydid notify test phone", node.run("status", status=fleet.FAILED).stdout)
         self.assertNotIn("sesame", node.run("notify").stdout)
         fleet.wait_until(lambda: mail.got, 30, "the other channel sends an alert")
@@ -236,7 +236,7 @@ class Channels(fleet_case.FleetCase):
         self.assertEqual(answer.stdout, "sent\tHTTP 200\t? is offline\n", answer.stderr)
 
     def test_invalid_destination_is_refused_in_one_line(self):
-        for to, hint in (("me@example.org", "mailto:"), ("mailto:-oQ@x", "one mail address"), ("exec:hook", "begins with /"),
+        for to, hint in (("me@example.org", "mailto:"), ("mailto:-oQ@x", "email address"), ("exec:hook", "begins with /"),
                          ('https://x/"\nurl = y', "invalid character"), ("smtp://host", "a recipient"), ("slack:gopher://x", "a URL")):
             output = self.node.run("notify", "add", "x", to, status=fleet.USAGE).stderr
             self.assertTrue(hint in output and output.count("\n") == 1, output)

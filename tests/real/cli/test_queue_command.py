@@ -128,22 +128,23 @@ class Queues(fleet_case.FleetCase):
         capacities = {row["name"]: row["capacity"] for row in self.one.ask("members")["items"]}
         self.assertEqual((capacities["two"]["gpu"], capacities["one"]["slots"]), (1, 2))
 
-        self.assertIn("big: gpu=2 fits no node; the nearest is two with gpu=1;", self.refusal("--demand", "gpu=2"))
-        self.assertIn("the nearest is two with slots=3; request less, or start an agent with --slots 4",
+        self.assertIn("big: gpu=2 does not fit on any node; the closest match is two with gpu=1;",
+                      self.refusal("--demand", "gpu=2"))
+        self.assertIn("the closest match is two with slots=3; request less, or start an agent with --slots 4",
                       self.refusal("--demand", "slots=4"))
         self.assertIn("with no tape", self.refusal("--demand", "tape=1"))
-        self.assertIn("fits no node;", self.refusal("--demand", "gpu=1", "--demand", "modem=1"))
-        self.assertIn("that the job may run on; the nearest is one with no gpu",
+        self.assertIn("does not fit on any node;", self.refusal("--demand", "gpu=1", "--demand", "modem=1"))
+        self.assertIn("that the job may run on; the closest match is one with no gpu",
                       self.refusal("--demand", "gpu=1", "--node", "one"))
-        self.assertIn("the nearest is two with no modem", self.refusal("--demand", "modem=1", "--where", "site=b"))
+        self.assertIn("match is two with no modem", self.refusal("--demand", "modem=1", "--where", "site=b"))
 
         two.kill()
         self.one.add("fits", *NEVER, "--demand", "gpu=1", "--", "true")
         jobs = self.one.run("export").stdout
         more = re.sub(r"(gpu\W+)1", r"\g<1>2", jobs)
-        self.assertIn("fits: gpu=2 fits no node", self.one.run("apply", "-", stdin=more, status=fleet.FAILED).stderr)
+        self.assertIn("fits: gpu=2 does not fit", self.one.run("apply", "-", stdin=more, status=fleet.FAILED).stderr)
         self.fleet.environment.update(EDITOR="sed -i -E 's/(gpu[^0-9]+)1/\\12/'", TMPDIR=self.fleet.folder)
-        self.assertRegex(self.one.run("edit", "fits", status=fleet.FAILED).stderr, r"fits no node.*\n.*your text is in")
+        self.assertRegex(self.one.run("edit", "fits", status=fleet.FAILED).stderr, r"does not fit.*\n.*your text is in")
         self.assertEqual(self.one.run("export").stdout, jobs)
 
 

@@ -148,7 +148,7 @@ class Systemd(Imports):
         answer = self.node.run("import", "systemd", "--user", "daemon", status=fleet.PARTIAL)
         self.assertNotRegex(answer.stdout, "of-root|user: root")
         self.assert_contains(answer.stdout, "one.daemon.timer.fine:", "cannot switch users", "Permission denied", "not a regular file",
-                         "not a valid unit name", "too many or too long")
+                         "not a valid unit name", "too many arguments")
         self.assert_contains(answer.stderr, "1 job, 6 not carried", "logged in as daemon")
         path = self.write("systemd/user/own.timer", "[Timer]\nOnCalendar=daily\n")
         self.assertIn("would run as root", self.node.run("import", "systemd", path, status=fleet.FAILED).stderr)

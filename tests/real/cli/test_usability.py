@@ -114,8 +114,8 @@ class Usability(fleet_case.FleetCase):
         crlf, bare = self.script("crlf", "#!/bin/sh\r\n"), self.script("bare", "date\n")
         cases = {"crlf": (f"run: [{crlf}]", "Windows line endings"),
                  "crlf-by-shell": (f"shell: {crlf} >/dev/null", "Windows line endings"),
-                 "bare": (f"run: [{bare}]", "has no first line like #!/bin/sh"),
-                 "python": (f"run: [{self.script('py', '#!/usr/bin/env python9')}]", "written for python9, which is not on one"),
+                 "bare": (f"run: [{bare}]", "has no shebang line"),
+                 "python": (f"run: [{self.script('py', '#!/usr/bin/env python9')}]", "python9, which is not installed on one"),
                  "mode": (f"run: [{self.script('mode', '#!/bin/sh', 0o644)}]", "chmod +x"),
                  "line": ("run: [rsync -a /a /b]", 'use --shell "rsync -a /a /b"'),
                  "missing": ("run: [no-such-program]", "there is no command no-such-program on one"),
@@ -129,7 +129,7 @@ class Usability(fleet_case.FleetCase):
         self.assertEqual(set(notes), {name for name, (_, note) in cases.items() if note})
         for name, note in notes.items():
             self.assertIn(cases[name][1], note)
-        self.assertIn("a script needs a first line", one.run("run", "bare", "--wait", status=fleet.FAILED).stdout)
+        self.assertIn("script has no shebang line", one.run("run", "bare", "--wait", status=fleet.FAILED).stdout)
         self.assertRegex(one.run("run", "crlf-by-shell", "--wait", status=fleet.FAILED).stdout, "exit 127: .* Windows line endings")
         added = one.run("add", "once", "--at", "02:30", "--user", user, "--", crlf)
         self.assertRegex(added.stdout, r"\nonce .*\nnote  to run it every day: katydid set once --daily 02:30\n$")
@@ -142,8 +142,8 @@ class Usability(fleet_case.FleetCase):
         with open(self.script("odd", ""), "wb") as file:
             file.write(b"#!/no/\xff\n")
         for name, line, reason in (
-                ("odd", self.fleet.path("odd"), r"^exit 127: .*odd is written for /no/\?, which is not on one$"),
-                ("bare", self.script("bare", "print('python')\n"), "^exit 2: .*bare on one has no first line like #!"),
+                ("odd", self.fleet.path("odd"), r"^exit 127: .*odd needs the interpreter /no/\?, .* installed on one$"),
+                ("bare", self.script("bare", "print('python')\n"), "^exit 2: .*bare on one has no shebang line"),
                 ("own", self.script("own", "exit 3\n"), "^exit 3$"),
                 ("mended", self.fleet.path("odd") + " || true", None)):
             one.add(name, "--every", "1w", "--shell", line)
@@ -181,7 +181,7 @@ class Usability(fleet_case.FleetCase):
         one.add("job", "--every", "1w", "--not-node", "one", "--", self.script("marks", f"#!/bin/sh\ntouch {mark}\n"))
         self.assertEqual(one.ask("owner", "job")["owner"], "two")
         self.assertIn("excludes this node", one.run("run", "job", "--on", "one", status=fleet.FAILED).stderr)
-        self.assertIn("rules out", one.run("set", "job", "--prefer", "one", status=fleet.USAGE).stderr)
+        self.assertIn("` excludes", one.run("set", "job", "--prefer", "one", status=fleet.USAGE).stderr)
         self.assertIn("did you mean two?", one.run("set", "job", "--unset", "not-node", "--prefer", "tow").stderr)
         one.run("set", "job", "--prefer", "two", "--not-node", "far", "--not-node", "off")
         self.assertIn("two first, not far, not off", one.run("check", "-", stdin=one.run("export").stdout).stdout)

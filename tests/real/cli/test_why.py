@@ -59,7 +59,7 @@ class Times(fleet_case.FleetCase):
     def test_time_in_dst_gap_is_explained(self):
         for job, what in (("after-gap", "it is due right after the jump (gap: run-after)"),
                           ("skips", "that run is skipped (gap: skip)"),
-                          ("hourly", "it is due every elapsed hour, so no run is skipped"),
+                          ("hourly", "it runs hourly by elapsed time, so no run is skipped"),
                           ("noon", "it would not be due at that time of day")):
             output = self.why(job, GAP)
             self.assertIn("02:30 does not exist (the clock jumps 02:00 -> 03:00)", output)

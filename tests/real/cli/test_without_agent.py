@@ -93,7 +93,7 @@ jobs:
         self.assertRegex(output, r"never: every due time is in a blackout \(checked until 2\d{3}-")
         self.assertIn("(blackout until at least ", output)  # consecutive hourly blackouts overlap
         self.assertIn("next    never: all of its scheduled times have passed", output)
-        self.assertIn("next    never: the time of `not_after` has passed", output)
+        self.assertIn("next    never: the `not_after` time has passed", output)
         items = {item["job"]: item for item in json.loads(self.run_cli("--json", "check", path).stdout)["items"]}
         self.assertEqual({job: item["never"] for job, item in items.items() if not item["never"]},
                          {"mostly": None, "waits": None})

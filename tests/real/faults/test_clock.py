@@ -34,7 +34,7 @@ class Clock(fleet_case.FleetCase):
                          "the first one has compared its clock as well")
 
     def test_clock_trust_names_the_node_once(self):
-        for options, what in (((), "the clock of one is now trusted"), (("--undo",), "the clock of one is subject to")):
+        for options, what in (((), "the clock of one is now trusted"), (("--undo",), "apply to the clock of one")):
             answer = self.one.run("clock", "trust", *options)
             self.assertIn(what, answer.stdout)
             self.assertEqual(len(answer.stdout.splitlines()), 1)

@@ -84,7 +84,7 @@ class Service(fleet_case.FleetCase):
         self.assertEqual(self.shell("find /etc -name '*katydid*'; ls /var/lib/katydid/runner/pin"), "/var/lib/katydid/runner/pin")
 
     def test_install_creates_nothing_on_unsupported_system(self):
-        self.assertIn("no systemd, OpenRC or procd", self.refusal("init", "--service"))
+        self.assertIn("systemd, OpenRC and procd are not running", self.refusal("init", "--service"))
         self.assertIn("cannot be used in a service file", self.refusal("service", "install", "systemd", directory="/var/a b"))
         self.shell(f"mkdir -p /run/systemd/system; echo '[Unit]' > {UNIT}")
         for command in (("init", "--service"), ("service", "install"), ("service", "remove")):

@@ -51,7 +51,7 @@ class Sensors(Conditions):
                          "^denied: when temperature_below: this machine has no temperature sensor")
 
     def test_invalid_condition_is_refused_in_one_line(self):
-        for when, advice in (("batery=30", "battery"), ("battery=101", "up to 100"), ("load_below=0", "above 0"),
+        for when, advice in (("batery=30", "battery"), ("battery=101", "at most 100"), ("load_below=0", "above 0"),
                              ("link=../lo", "interface"), ("mains=no", "leave it out"), ("command=", "shell"),
                              ("load_below=1e12", "like 2"), ("mains", "NAME=VALUE")):
             output = self.one.run("add", "bad", "--every", "1h", "--when", when, *fleet.USER, "--", "true",

@@ -119,7 +119,7 @@ class Files(fleet_case.FleetCase):
         os.mkdir(missing, 0o700)
         self.wait_problem("ingest", "none")
         self.one.run("add", "secret", "--file", missing, "--spread", "all", "--user", "nobody", "--shell", PRINT_EVENT)
-        self.wait_problem("secret", "not readable for user nobody")
+        self.wait_problem("secret", "not readable by user nobody")
         text = f"katydid: 1\njobs:\n  flag: {{file: {{path: {self.folder}/flag, on: create}}, spread: all, user: root, run: ['true']}}\n"
         self.one.run("apply", "-", stdin=text)
         fleet.wait_until(lambda: len(self.watchers()) == 3, 30, "all are watched")

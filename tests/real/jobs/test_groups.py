@@ -49,7 +49,7 @@ class Groups(three_nodes.ThreeNodeCase):
         bert.kill_network_process()  # the run continues and is adopted along with its permit
         bert.wait_ready()
         self.wait_waiting(4, "backups")
-        fleet.wait_until(lambda: re.search(r"waiting for [\dms.]+ for group", anna.run("why", names[1]).stdout), 30,
+        fleet.wait_until(lambda: re.search(r"waiting [\dms.]+ so far for group", anna.run("why", names[1]).stdout), 30,
                          "the wait is long enough to be reported")
         self.open_gate("go")
         fleet.wait_until(lambda: len(anna.ended(None, "ok")) == len(names), 60, "all jobs have run")
@@ -91,7 +91,7 @@ class GroupOptions(fleet_case.FleetCase):
                          r"jobs.yaml:3:\d+: .*a whole number from 1 to 10000")
         self.assertEqual(node.run("check", self.write("x", "{name: x, limit: 1}", "{name: y, limit: 2}")).stderr, "")
         self.assertIn("job-0 allows 1 at a time but job-1 allows 2", node.run("check", self.write("x", "{name: x, limit: 2}")).stderr)
-        self.assertIn("differ in `per`", node.run("check", self.write("x", "{name: x, per: site}")).stderr)
+        self.assertIn("different `per`", node.run("check", self.write("x", "{name: x, per: site}")).stderr)
 
     def test_group_option_round_trips(self):
         node = self.fleet.first_node()

@@ -101,7 +101,7 @@ class Limits(SandboxCase):
                      f"nice; {ionice}; grep Cpus_allowed_list /proc/self/status")
         self.assertEqual(self.output("nice").split(), ["19", "idle", "Cpus_allowed_list:", str(cpu)])
         answer = self.run_job("nowhere", "--cpus", "1022-1023", "--", "true", status=fleet.FAILED)
-        self.assertEqual(answer["reason"], "cpus: this machine offers none of 1022-1023")
+        self.assertEqual(answer["reason"], "cpus: none of the CPUs 1022-1023 is available on this machine")
 
     def test_job_defines_which_exit_codes_are_success(self):
         answer = self.run_job("three", "--success-codes", "0,3", "--retry", "2", "--shell", "exit 3")

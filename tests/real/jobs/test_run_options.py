@@ -67,7 +67,7 @@ class RunOverrides(fleet_case.FleetCase):
         self.assertEqual(self.written(), ["two a", "one b", "two c"])
         self.refused(one, "is pinned to two", "run", "pinned", "--on", "one")
         self.refused(one, "lacks labels", "run", "far", "--on", "two")
-        self.refused(one, "no node is called three", "run", "each", "--on", "three", status=fleet.NOT_FOUND)
+        self.refused(one, "no node named three", "run", "each", "--on", "three", status=fleet.NOT_FOUND)
 
 
 if __name__ == "__main__":

@@ -63,7 +63,7 @@ static void empty_oversized_and_out_of_range_lists_fail(void **state)
     assert_non_null(strstr(error.text, "expected 1-64"));
     assert_false(at_init(&early, 1, &at, &error));
     assert_false(at_init(&late, 1, &at, &error));
-    assert_non_null(strstr(error.text, "instant 1"));
+    assert_non_null(strstr(error.text, "time 1"));
     assert_true(at_init(many, LIMIT_INSTANT_COUNT_MAX, &at, &error));
     assert_int_equal(at.count, 1);
     at_deinit(&at);

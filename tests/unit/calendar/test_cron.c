@@ -383,8 +383,8 @@ static const struct refusal refusals[] = {
     {"0 0 31 2 *", 5, "there is no day 31"},
     {"0 0 30W 2 *", 5, "never fires: the given month has at most 29 days, so there is no day 30"},
     {"0 0 31W 4,6 *", 5, "there is no day 31"},
-    {"0 0 L-29 2 *", 5, "never fires: the given month has at most 29 days, so no day is 29 before"},
-    {"0 0 L-30W 9,11 ?", 5, "so no day is 30 before the last"},
+    {"0 0 L-29 2 *", 5, "never fires: the given month has at most 29 days, so no day is 29 days before"},
+    {"0 0 L-30W 9,11 ?", 5, "so no day is 30 days before the last"},
     {"0 0 */31 * MON#2", 5, "no day in the given months matches both day fields"},
 };
 

@@ -20,7 +20,7 @@
 #include "proto/base/sorted_array.h"
 
 enum {
-    DUE_COUNT_MAX = 10000, // maximum number of due times saved per job
+    DUE_COUNT_MAX = 10000, // the history of at most this many scheduled runs is saved per job
     SEGMENT_PAGE = 64,
 };
 
@@ -39,7 +39,7 @@ struct backup {
     struct ids output_runs;      // ids of the runs that have output, for the job being saved
     uint32_t segment_end;        // highest output segment index seen for the current run, plus 1
     char key_name[NAME_SIZE];    // name of the included operator key, or "" if none
-    char unreachable[NAME_SIZE]; // an unreachable node that may hold more history, or ""
+    char unreachable[NAME_SIZE]; // name of an unreachable node that may hold more history, or "" if none
 };
 
 static int compare_ids(const void *a, const void *b)

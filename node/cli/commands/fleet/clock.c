@@ -27,7 +27,7 @@ static void print_error(uint32_t error_ms)
 {
     if (!error_ms)
         print_line(
-            "error     unknown: this clock is not synchronized, and there is no other to compare with");
+            "error     unknown: this clock is not synchronized, and there is no other clock to compare with");
     else if (error_ms == UINT32_MAX)
         print_line("error     more than a minute");
     else
@@ -65,7 +65,7 @@ static int show_clock(const struct command_line *line, struct client *client)
         document_print(clock_document(&reply.is.status));
     else
         print_clock(&reply.is.status);
-    return COMMAND_DONE; // an untrusted clock is not a failure of this command
+    return COMMAND_DONE; // the command succeeds even if it reports that the clock is not trusted
 }
 
 static int trust(const struct command_line *line, struct client *client)

@@ -105,8 +105,8 @@ static void print_screen(const struct expelling *expelling)
             print_line("%s has no node to run on now", name_short_job(job->name));
     }
     if (pinned)
-        print_notice("jobs pinned to %s wait for a node of that name: add one with `katydid invite --replace "
-                     "%s`, or move a job with `katydid edit JOB`",
+        print_notice("jobs pinned to %s will wait until a node with that name joins: add one with `katydid "
+                     "invite --replace %s`, or move a job with `katydid edit JOB`",
                      expelling->node, expelling->node);
 }
 

@@ -189,7 +189,7 @@ static void print_created(const struct command_line *line, const struct setup *s
     print_line("your keys  %s/%s, %s and %s", setup->keys, KEYSTORE_OPERATOR_FILE, KEYSTORE_ROOT_FILE,
                KEYSTORE_SPARE_FILE);
     wrap_field("           ", "move the two root keys off this machine, to two safe places: they control who "
-                              "may sign, and they cannot be recreated");
+                              "may sign jobs, and they cannot be recreated");
     AUTO_FREE char *advice = service_advice(line, directory);
     if (advice)
         print_line("next       %s", advice);

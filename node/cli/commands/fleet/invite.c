@@ -203,8 +203,8 @@ static void show_invite(struct listing *listing, const char *by, const struct in
                                                         document_time(invite->expires_ms)));
 }
 
-// Revokes a token by signing an invite for the same token key with zero uses. The inviting node then rejects
-// the token. Nodes that have already joined are not affected.
+// Revokes a join token by signing a new invite for the same token that allows zero uses. The inviting node
+// then rejects the token. Nodes that have already joined are not affected.
 static void revoke_invite(struct session *session, struct invite *invite)
 {
     invite->uses = 0;

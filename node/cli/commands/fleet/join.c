@@ -160,7 +160,7 @@ static const char *failure_text(const struct join_client *join_client)
 {
     switch (join_client->outcome) {
     case JOIN_CLIENT_IMPOSTOR:
-        return "this is not the machine that invited you";
+        return "the machine that answered is not the one that issued the token";
     case JOIN_CLIENT_BROKEN:
         return stream_outcome_text(join_client->stream_outcome);
     case JOIN_CLIENT_MALFORMED:
@@ -170,9 +170,9 @@ static const char *failure_text(const struct join_client *join_client)
     }
 }
 
-// Runs the join exchange. Returns 0 once `join_client` has an outcome or the peer closes the connection, or
-// -errno. The timeout is longer after the handshake, because the inviting node replies only after it has
-// recorded the token's use on disk.
+// Exchanges the join messages with the inviting node. Returns 0 once `join_client` has an outcome or the peer
+// closes the connection, or -errno. The timeout is longer after the handshake, because the inviting node
+// replies only after it has recorded on disk that the token was used.
 static int run_exchange(struct join_client *join_client, int socket)
 {
     struct tcp_client_data data = {.size = 1};
@@ -313,8 +313,8 @@ static int join(const struct command_line *line, struct joining *joining)
     return COMMAND_DONE;
 }
 
-// Appends a random suffix to `name` if this is a cloned node with the same name as the original. Clones
-// usually keep the original's host name, and the original still uses it.
+// Appends a random suffix to `name` if this machine is a copy of another node and would rejoin under that
+// node's name. A copied machine usually keeps the host name of the original, which is still using it.
 static void rename_clone(const struct command_line *line, const char *path, char name[NAME_SIZE])
 {
     char original[NAME_SIZE];

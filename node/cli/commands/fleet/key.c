@@ -138,8 +138,9 @@ int key_root_open(const struct command_line *line, const struct trust *trust, st
     struct authority_log_head head = authority_log_get_head(&trust->log);
     *ret_root = (struct key_root){.number = head.number, .previous = head.id.hash};
     if (!chosen && access(path, F_OK))
-        return print_failure("no root key in %s: run this where it is kept, or give --root FILE",
-                             trust->keys);
+        return print_failure(
+            "no root key in %s: run this command on the machine that has the key, or pass --root FILE",
+            trust->keys);
     int status = keystore_load(path, &ret_root->key);
     if (status == COMMAND_DONE)
         status = check_root(trust, path, &ret_root->key);

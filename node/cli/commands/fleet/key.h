@@ -22,7 +22,7 @@ const struct authority_log_operator *key_find_operator(const struct trust *trust
 // A loaded root key, used to sign entries that extend the verified authority log.
 struct key_root {
     struct keystore_key key;
-    uint64_t number; // number of the last entry, including entries signed here
+    uint64_t number; // number of the last authority log entry, including those just signed with this key
     struct hash previous;
 };
 
@@ -32,7 +32,8 @@ int key_root_open(const struct command_line *line, const struct trust *trust,
                   struct key_root *ret_root) WARN_UNUSED;
 void key_root_close(struct key_root *root); // wipes the key; safe on a zeroed struct
 
-// Chains `entry` to the previous entry, signs it and appends the envelope to `out`.
+// Links `entry` to the previous entry of the authority log, signs it with the root key and appends the signed
+// record to `out`.
 void key_root_sign(struct key_root *root, struct authority_entry *entry, struct buffer *out);
 
 #endif

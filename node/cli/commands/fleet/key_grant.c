@@ -23,10 +23,10 @@ enum { KEY_REQUEST_SIZE = 320 };
 // The request that a new operator gives to the holder of the root key. It is one line and contains no
 // secrets:
 //
-//   katydid-request-1 NAME FLEET KEY CHECK
+//    katydid-request-1 NAME FLEET KEY CHECK
 //
 // FLEET and KEY are 64 hex digits. CHECK is a truncated hash of the other fields and catches copying errors.
-// To detect tampering, the two users compare the key id that both commands print.
+// To detect tampering, the two users compare the key id that `key request` and `key grant` print.
 struct key_request {
     char name[NAME_SIZE];
     struct fleet_id fleet;
@@ -117,7 +117,8 @@ int key_request(const struct command_line *line)
     struct pin pin;
     int status = trust_load_pin(directory, &pin);
     if (status != COMMAND_DONE) {
-        print_notice("a key belongs to one fleet: run this on one of its nodes, or select a node with --dir");
+        print_notice("a key belongs to one fleet: run this command on a node of that fleet, or select a node "
+                     "with --dir");
         return status;
     }
     key.fleet = pin.fleet;
@@ -130,9 +131,10 @@ int key_request(const struct command_line *line)
 
 struct granting {
     struct session session;
-    struct arena arena; // holds the memory of the scope's lists
+    struct arena arena; // holds the memory of the lists of namespaces, actions and users
     struct authority_entry entry;
-    const struct authority_log_grant *before; // the operator's current grant, or NULL for a new operator
+    // The operator's current permissions, or NULL for a new operator
+    const struct authority_log_grant *before;
 };
 
 static int read_request(const char *path, struct key_request *ret_request)
@@ -289,8 +291,8 @@ static void print_granted(const struct command_line *line, const struct granting
                    "`key request` showed: it must be %.8s",
                    name, hex.text, hex.text);
     if (end_ms)
-        print_line("the key expires %s; jobs signed only by %s stop then, unless another operator adopts "
-                   "them with `katydid key revoke %s --adopt`",
+        print_line("the key expires %s; jobs signed only by %s will then stop running, unless another "
+                   "operator adopts them with `katydid key revoke %s --adopt`",
                    print_relative(end_ms, clock_wall_ms()).text, name, name);
 }
 

@@ -14,10 +14,10 @@
 
 // ---- records that stay valid ----
 
-// The records of a revoked key that stay valid. The revocation entry lists those that the agent currently
-// holds; anything else signed by the key is void, whatever its timestamp. This keeps jobs from reverting to
-// older versions and keeps deleted or paused jobs from restarting. Run requests, events and unused invites
-// are not listed.
+// The records that stay valid although the key that signed them is being revoked. The revocation lists those
+// that the agent currently holds; anything else signed by the key becomes invalid, whatever its timestamp.
+// Without this list, jobs would revert to older versions, and deleted or paused jobs would run again. Run
+// requests, events and unused invites are not listed.
 struct revocation {
     struct record_prefix *keep; // owned
     size_t keep_count, keep_capacity;
@@ -33,9 +33,10 @@ static void add_node(struct revocation *revocation, struct bytes body)
         json_array_append_new(revocation->nodes, document_text(admission.name));
 }
 
-// Adds a record (its id followed by its envelope) to the list of records that stay valid after the
-// revocation. Returns false if it is malformed. The signature is not verified: a malicious agent could just
-// as well withhold or replay the records themselves, and none of them starts a run.
+// Adds a record (its id followed by its signed bytes) to the list of records that stay valid after the
+// revocation. Returns false if it is malformed. The signature is not verified, because that would not stop a
+// malicious agent: it could just as well withhold or replay real records. None of the listed records starts a
+// run.
 static bool keep_record(struct revocation *revocation, struct bytes record)
 {
     struct envelope envelope;

@@ -140,7 +140,7 @@ static int erase(const char *directory)
     if (descriptor >= 0)
         close(descriptor);
     if (error)
-        return print_failure("not everything in %s could be erased", directory);
+        return print_failure("some files in %s could not be erased", directory);
     rmdir(directory); // fails harmlessly if other files remain
     return COMMAND_DONE;
 }

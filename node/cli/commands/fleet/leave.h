@@ -6,8 +6,8 @@
 #include "node/cli/command_line_parser.h"
 #include "proto/base/name_validation.h"
 
-// Returns true if the agent in `directory` reports that it is a clone, and copies the node's name to
-// `ret_name`.
+// Returns true if the agent in `directory` reports that it is a clone (a second machine running with another
+// node's key), and copies the node's name to `ret_name`.
 bool leave_is_clone(const struct command_line *line, const char *directory, char ret_name[NAME_SIZE]);
 // Clears `directory` for a new node. If its agent is running, the node leaves the fleet and is erased.
 // Otherwise the directory is renamed and *ret_former is set to the new path, which the caller must pass to

@@ -12,8 +12,8 @@
 #include "node/io/json/reply_json.h"
 #include "node/os/clock.h"
 
-// A member that has been silent since this soon after the agent started is shown as "not seen since this
-// agent started".
+// If a member was last heard from no more than this long after the agent started, it is shown as "not seen
+// since this agent started".
 enum { START_MS = 3000 };
 
 // ---- members ----

@@ -50,7 +50,7 @@ static int connect_agent(struct restart *restart)
     if (error)
         return print_failure("%s/%s: %s", restart->client.directory, HOT_UPGRADE_SOCKET, strerror(-error));
     if (!receive(restart->socket, HOT_UPGRADE_OFFER_COUNT, &restart->offer))
-        return print_failure("the agent does not answer, and " UNCHANGED "; see its log");
+        return print_failure("the agent is not responding, so " UNCHANGED "; see its log");
     size_t at = hot_upgrade_find_line(&restart->offer, HOT_UPGRADE_OFFER_COUNT);
     restart->agent_line = restart->offer.words + at;
     restart->agent_line_count = restart->offer.count - at;

@@ -24,9 +24,10 @@ struct restoring {
     struct fleet_id fleet;
     struct node_id maker;
     int64_t made_ms;
-    struct session session; // not connected to an agent; holds the authority log, directory and signer
+    struct session session; // a session without an agent; holds the authority log, node directory and signer
     struct table table;
-    struct keystore_text key; // operator key from the backup if the user has none here, else ""
+    // The operator key from the backup if the user has none on this machine, else ""
+    struct keystore_text key;
     struct agent_keys node;
     struct node_id self;
     char name[NAME_SIZE];
@@ -182,8 +183,8 @@ static const struct directory_node *find_former(const struct restoring *restorin
     return NULL;
 }
 
-// Signs the records that admit this machine and expel every node with the same name. `own` holds the labels
-// from the command line.
+// Signs the records that add this machine to the fleet and expel every other node with the same name. `own`
+// holds the labels from the command line.
 static int sign_membership(struct restoring *restoring, const struct labels *own)
 {
     struct session *session = &restoring->session;
@@ -234,8 +235,8 @@ static int admit_self(struct restoring *restoring)
 
 // ---- saving ----
 
-// Signs cursors that mark the job's due times up to the backup as handled. Without them the node would report
-// all those due times as missed and try to catch up.
+// Signs records (cursors) stating that all of the job's scheduled runs up to the time of the backup have been
+// dealt with. Without them the restored node would report those runs as missed and try to catch up.
 static void sign_cursors(struct restoring *restoring, const struct table_job *job)
 {
     CLEANUP(arena_deinit) struct arena arena = {0};

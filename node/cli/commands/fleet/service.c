@@ -125,9 +125,9 @@ static int find_directory(struct service *service)
     snprintf(service->directory, sizeof service->directory, "%s", full);
     free(given);
     if (!manager_is_plain_path(service->directory))
-        return print_failure(
-            "%s cannot be used in a service file: choose a --dir of letters, digits and / . _ + -",
-            service->directory);
+        return print_failure("%s cannot be used in a service file: choose a --dir path that contains only "
+                             "letters, digits and / . _ + -",
+                             service->directory);
     return COMMAND_DONE;
 }
 
@@ -137,13 +137,13 @@ static int find_manager(struct service *service, const char *name)
     if (!service->manager && name)
         return print_usage("unknown service manager %s; expected systemd, openrc or procd", name);
     if (!service->manager)
-        return print_failure("no systemd, OpenRC or procd is running: start `katydid agent` from this "
+        return print_failure("systemd, OpenRC and procd are not running: start `katydid agent` from this "
                              "machine's init system, or as the command of a container");
     return COMMAND_DONE;
 }
 
-// Chooses the executable path for the service. Root runs it at every boot, so the current path is kept only
-// if it is a system directory that other users cannot write to.
+// Chooses the path of the executable that the service runs. Root runs it at every boot, so the current path
+// is kept only if it is in a system directory that other users cannot write to.
 static void find_program(struct service *service)
 {
     static const char *const KEPT[] = {PACKAGED_PROGRAM, "/usr/sbin/katydid", "/usr/local/sbin/katydid"};

@@ -76,8 +76,9 @@ static void report_problem(struct doctor_context *doctor, const struct control_p
         host_check_advise_zones(doctor);
 }
 
-// Reports the problems found by the agent that are not about jobs. The agent lists job problems last, so if
-// its list was truncated before the first of them, some node problems may be missing.
+// Reports the agent's problems that are not about jobs. The agent sends a list of limited length, with job
+// problems last. If that list is truncated and contains no job problem, some node problems may be missing
+// too.
 static void report_problems(struct doctor_context *doctor)
 {
     const size_t listed = MIN_OF(doctor->problem_count, (size_t)PROBLEMS_COUNT_MAX - 1);
@@ -128,8 +129,8 @@ static int check_fleet(struct doctor_context *doctor, const struct command_line 
     return COMMAND_DONE;
 }
 
-// Fails with the usual connection error. Used when the directory holds no node, or one that belongs to
-// another user.
+// Prints the same "cannot connect" error as other commands and fails. Used when the data directory holds no
+// node, or one that belongs to another user.
 static int fail_to_connect(const struct command_line *line)
 {
     CLEANUP(client_close) struct client client = {0};

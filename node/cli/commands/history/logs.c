@@ -26,7 +26,8 @@ struct printer {
     bool is_json, is_raw;
     struct tail tails[3]; // incomplete character of each output stream
     uint64_t next_offset; // expected offset of the next chunk; a gap means that output was dropped
-    // Log offset of the last notice printed (such as "12 MiB omitted") plus 1, or 0 if none
+    // One more than the log offset at which the last notice (such as "12 MiB omitted") was printed, or 0 if
+    // none was
     uint64_t note_offset;
     bool is_line_open;
     bool has_failed;

@@ -1,6 +1,6 @@
-// the `runs` command: prints run history, one row per due time or per range of due times with the same
-// outcome. The tasks of a fan-out run follow its row; when all jobs are listed, only tasks that are not ok
-// are shown.
+// the `runs` command: prints run history. Each row is one scheduled run, or several consecutive ones with the
+// same outcome. If a run consists of several tasks, they follow its row; when all jobs are listed, only the
+// tasks that are not ok are shown.
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -263,8 +263,8 @@ static int show(const struct command_line *line, struct client *client, struct c
     return client_end(client);
 }
 
-// Selects the display time zone. A single job's times are shown in the job's zone, which is also how `why`
-// parses them.
+// Selects the time zone for display. If only one job is listed, its times are shown in the job's zone,
+// because `katydid why` interprets typed times in that zone too.
 static int open_zone(const struct command_line *line, struct session *session, const char *job,
                      struct list *list)
 {

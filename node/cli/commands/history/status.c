@@ -81,7 +81,7 @@ static void print_node(const struct control_status *status, uint64_t size_bytes)
 
 // ---- the fleet ----
 
-struct job_entry { // a job with a time and an outcome
+struct job_entry { // a failed or upcoming job, with the time at which it was or will be due
     char name[NAME_JOB_SIZE];
     int64_t at_ms;
     enum ledger_status status;
@@ -90,7 +90,7 @@ struct job_entry { // a job with a time and an outcome
 struct overview {
     // Second connection to the agent; reusing the first would overwrite the strings of the status reply
     struct client client;
-    uint64_t until_ms;        // deadline for the queries that only add detail
+    uint64_t until_ms;        // after this deadline, no more optional details are fetched
     struct job_entry *failed; // owned: failed jobs, with their last due times
     size_t failed_count, failed_capacity;
     struct job_entry next[NEXT_COUNT]; // upcoming jobs, soonest first
@@ -108,8 +108,8 @@ static void insert_next(struct overview *overview, struct job_entry job)
     }
 }
 
-// Collects the failed and upcoming jobs. Signatures are not verified: only names and times are used, and
-// `status` trusts the agent for those.
+// Collects the failed and upcoming jobs. Signatures are not verified, because `katydid status` shows only
+// names and times and trusts the agent for those.
 static void fetch_jobs(struct overview *overview)
 {
     struct control_reply reply;

@@ -170,7 +170,8 @@ int commands_top(const struct command_line *line)
 {
     struct top top = {.frame.span_ms = SPAN_DEFAULT_MS, .zone = zone_file_local().zone};
     if (command_line_has(line, "json"))
-        return print_usage("top has no JSON output; use `katydid queue --json` or `katydid timeline --json`");
+        return print_usage(
+            "`katydid top` has no JSON output; use `katydid queue --json` or `katydid timeline --json`");
     int status = option_duration(line, "span", &top.frame.span_ms);
     if (status == COMMAND_DONE)
         status = client_open(line, &top.client);

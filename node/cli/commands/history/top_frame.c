@@ -172,8 +172,8 @@ static void draw_queue(const struct top_frame *frame, unsigned long long count, 
     free(entries);
 }
 
-// Divides the available lines among the screen's sections. Each first gets its minimum height, then the rest
-// is dealt out round-robin.
+// Divides the available lines among the screen's sections. Each section first gets its minimum height, then
+// the sections take turns receiving the remaining lines.
 static void divide_height(const size_t wanted[PANE_COUNT], size_t lines, size_t ret_heights[PANE_COUNT])
 {
     for (size_t i = 0; i < PANE_COUNT; i++) {
@@ -201,8 +201,8 @@ void top_frame_draw(const struct top_frame *frame, const struct zone *zone, size
     draw_title(frame, zone, page);
     if (!frame->at_ms)
         return;
-    // Start the timeline at the time from which no runs are missing, because an empty range would suggest
-    // that nothing ran.
+    // Start the timeline no earlier than the time from which the fetched history is complete. An empty area
+    // before that time would wrongly suggest that nothing ran.
     timeline.from_ms = MIN_OF(MAX_OF(timeline.from_ms, frame->recent.complete_since_ms), frame->at_ms - 1000);
     recent_fill(&frame->recent, &frame->queues, &timeline);
     const size_t wanted[] = {

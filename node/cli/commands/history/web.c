@@ -92,7 +92,7 @@ static void print_link(const struct command_line *line, struct server *server)
     else
         print_line("%s", link);
     fflush(stdout);
-    print_notice("anyone with this link can act with your key until you press Ctrl-C");
+    print_notice("anyone with this link can make changes with your key until you press Ctrl-C");
     if (getenv("SSH_CONNECTION"))
         print_notice("to reach it from your own machine: ssh -N -L %u:127.0.0.1:%u THIS-MACHINE", port, port);
     else if (!command_line_has(line, "no-browser") && (getenv("DISPLAY") || getenv("WAYLAND_DISPLAY")))

@@ -20,7 +20,8 @@ struct action {
     const char *path, *method;
     bool signs;
     call_step *begin;
-    // `required` and `allowed` list request fields, separated by commas. One of `required` must be present.
+    // `command` is the katydid command to run. `required` and `allowed` are comma-separated lists of request
+    // fields. A request must have at least one of the `required` fields.
     const char *command, *required, *allowed;
 };
 
@@ -155,7 +156,8 @@ static void reply_me(struct web_signing_call *call)
                       signer ? json_string("") : child_stderr(call)));
 }
 
-// Handles /person/me. A dry run of an empty job file shows which operator key would sign.
+// Handles GET /person/me, which asks which operator key would sign. Finds out through a dry run of `katydid
+// apply` with an empty job file.
 static void begin_me(struct web_signing_call *call)
 {
     start_apply(call, FILE_HEAD " {}\n", true, reply_me);
@@ -203,8 +205,8 @@ static void reply_check(struct web_signing_call *call)
                       text_in(plan, "diff"), "said", child_stderr(call)));
 }
 
-// Starts a dry run of `apply` after `check` has succeeded. The dry run produces the diff and all warnings,
-// including those that can only be found by asking the fleet.
+// Starts a dry run of `katydid apply` after `katydid check` has accepted the job file. The dry run produces
+// the diff and all warnings, including those that can only be found by asking the fleet.
 static void begin_diff(struct web_signing_call *call)
 {
     call->answer = document_bytes(buffer_view(&call->child.out));
@@ -316,7 +318,7 @@ static bool check_capacity(const struct web_signing *signing, const struct actio
     for (const struct web_signing_call *call = signing->calls; call; call = call->next, count++) {
         if (action->signs && call->action->signs) {
             http_refuse(client, 429,
-                        "another signature is in progress; check whether `katydid web` is asking for a "
+                        "another request is being signed; check whether `katydid web` is asking for a "
                         "passphrase in its terminal");
             return false;
         }

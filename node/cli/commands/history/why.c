@@ -1,4 +1,5 @@
-// the `why` command: explains the outcome of one due time and prints its event log.
+// the `why` command: explains why a job did or did not run at a given time, and prints what the nodes logged
+// about it.
 #include <stdio.h>
 #include <string.h>
 
@@ -31,7 +32,7 @@
 struct why_upstream {
     bool is_found;
     char job[NAME_JOB_SIZE];
-    enum definition_outcome wanted; // the outcome of the upstream job that triggers the dependent job
+    enum definition_outcome wanted; // how the upstream job must end for the dependent job to be triggered
     enum ledger_status status;      // the actual outcome, or LEDGER_OPEN if there is none yet
     int64_t due_ms;
     int64_t ended_ms;     // 0 if the run never started or is still running
@@ -45,7 +46,7 @@ enum {
     FIND_COUNT_MAX = 2000,
 };
 
-// Returns the run of `job` that was due at `at_ms`, or else the last one before.
+// Returns the run of `job` that was due at `at_ms`, or else the last run that was due before that time.
 static struct why_upstream find_run(struct client *client, const char *job, int64_t at_ms)
 {
     const struct control_request request = {
@@ -89,9 +90,9 @@ static void consider_upstream(struct client *client, const struct definition_tri
         *best = last;
 }
 
-// Finds the upstream run, at or before `at_ms`, that kept this job from running. If there are several, picks
-// the one that ended last. Failed queries count as not found. Wildcard dependencies are skipped, because they
-// wait for no particular job.
+// Among the jobs that this job depends on, finds the run at or before `at_ms` that kept this job from
+// running. If there are several, picks the one that ended last. A failed query counts as no run. Dependencies
+// given as a wildcard pattern are skipped, because they name no particular job.
 static void why_upstream_find(struct client *client, const struct definition *definition, int64_t at_ms,
                               struct why_upstream *ret)
 {
@@ -185,7 +186,8 @@ static void print_times_around(const struct inquiry *inquiry, const char *time)
         why->after_ms ? local_time_short(inquiry->zone.zone, why->after_ms, inquiry->now_ms).text : "none");
 }
 
-// Returns true if the queried node could not compute any due time for the schedule and gave a reason.
+// Returns true if the job has a schedule, but the node that answered could not compute any time at which it
+// is due and gave a reason for that.
 static bool is_without_times(const struct inquiry *inquiry)
 {
     const struct control_why *why = &inquiry->why;

@@ -36,7 +36,8 @@ struct step { // the planned change to one job
     char job[NAME_JOB_SIZE];
     struct job_schema_job *wanted; // the job as defined in the files, or NULL if it is to be deleted
     struct buffer before, after;   // owned: old and new YAML, for the diff of a changed job
-    struct buffer record;          // owned: record body, later its signed envelope; empty if unchanged
+    // owned: the record to sign, later replaced by the signed record; empty if the job is unchanged
+    struct buffer record;
 };
 
 struct work { // hash of an added job's command and schedule, used to detect renames
@@ -113,7 +114,8 @@ static int check_conflicts(const struct plan *plan, const struct job_view *view)
     return COMMAND_DONE;
 }
 
-// Enforces --replaces: fails unless the job's current version is the one that the user started editing from.
+// Implements --replaces: fails unless the job's current version is still the one that the user
+// started editing from.
 static int check_replaced(const struct plan *plan, const struct job_view *view)
 {
     const char *name = name_short_job(view->job);
@@ -180,7 +182,7 @@ static void draft_removal(struct session *session, struct step *step, const stru
     removal_encode(&removal, &step->record);
 }
 
-// Plans the deletion of a job if it is in one of the files' namespaces but no file defines it.
+// Plans to delete an existing job if the job files define other jobs in its namespace but not this one.
 static int plan_removal(void *context, const struct job_view *view)
 {
     struct plan *plan = context;
@@ -431,7 +433,7 @@ static int read_files(const struct command_line *line, struct job_set *set)
     struct job_schema_context context = {
         .user = user ? user : location_user(),
         .user_hint =
-            "when running as root, specify the job's user: `user: NAME` in the file, or apply --user NAME",
+            "when running as root, specify the job's user: put `user: NAME` in the file, or pass --user NAME",
         .now_ms = clock_wall_ms(),
     };
     if (user && !name_is_user(bytes_of_text(user)))

@@ -51,8 +51,8 @@ static size_t count_around(const struct definition *definition, const struct dst
     return count;
 }
 
-// Describes how one DST change affects the job. The job counts as affected if the opposite settings for
-// skipped and repeated local times would give a different number of runs.
+// Describes how one daylight saving time change affects the job. The job counts as affected if it would run a
+// different number of times with the opposite settings for local times that the change skips or repeats.
 static const char *describe_change(const struct definition *definition, const struct dst_note_change *change)
 {
     struct definition other = *definition;
@@ -184,7 +184,7 @@ struct instant_of_job {
 
 struct clash {
     int64_t due_ms;
-    size_t first, count; // range of the sorted due times that holds the jobs due together
+    size_t first, count; // position in the sorted list of due times of the jobs that are due together
     size_t times;        // how often this set of jobs is due together
 };
 
@@ -269,7 +269,7 @@ static void print_clash(const struct clash *clash, const json_t *names)
     for (size_t i = 0; i < MIN_OF(json_array_size(names), (size_t)CHECK_NAMES_MAX); i++)
         phrase_add(&phrase, "%s%s", i ? ", " : "", json_string_value(json_array_get(names, i)));
     instant_print(clash->due_ms, utc);
-    wrap_field("clash: ", "%zu jobs are due at the same time, %s and %zu more times within %d days: %s%s",
+    wrap_field("clash: ", "%zu jobs are due at the same time, at %s and %zu more times within %d days: %s%s",
                clash->count, utc, clash->times - 1, (int)CHECK_CLASH_DAYS, some,
                clash->count > CHECK_NAMES_MAX ? " ..." : "");
 }

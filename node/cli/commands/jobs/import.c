@@ -61,8 +61,8 @@ static int import_file(struct task *task, const char *path)
     return COMMAND_DONE;
 }
 
-// Returns the cron expression for a run-parts directory ("@daily" for /etc/cron.daily), or NULL for any other
-// directory.
+// If `directory` holds scripts that cron runs periodically through run-parts, returns their schedule
+// ("@daily" for /etc/cron.daily). Returns NULL for any other directory.
 static const char *run_parts_schedule(const char *directory)
 {
     static const char *const EXPRESSIONS[] = {"@hourly", "@daily", "@weekly", "@monthly", "@yearly"};
@@ -95,7 +95,8 @@ static const char *why_ignored(const struct task *task, const char *path, bool i
     return is_program && access(path, X_OK) != 0 ? "not executable, so run-parts does not run it" : NULL;
 }
 
-// Imports one directory entry: a run-parts program if `expression` is set, otherwise a crontab.
+// Imports one file of a directory. If `expression` is set, the file is a script to run on that schedule (as
+// in /etc/cron.daily); otherwise it is a crontab.
 static int import_entry(struct task *task, const char *path, const char *expression)
 {
     struct crontab_job_source source = task->source;
@@ -131,9 +132,10 @@ static void advise_user_crontabs(struct task *task, const char *spool)
     struct dirent **entries;
     int count = spool ? scandir(spool, &entries, is_listed, alphasort) : -1;
     if (count > 0)
-        import_result_advise(&task->import.result,
-                             "users have crontabs too, like %s: `katydid import crontab %s` imports them all",
-                             entries[0]->d_name, spool);
+        import_result_advise(
+            &task->import.result,
+            "some users also have crontabs, such as %s: `katydid import crontab %s` imports them all",
+            entries[0]->d_name, spool);
     for (int i = 0; i < count; i++)
         free(entries[i]);
     if (count >= 0)
@@ -167,7 +169,7 @@ static int import_user(struct task *task, const char *user)
     if (errno != EACCES)
         return print_failure("%s has no crontab here (%s: %s)", user, task->path, strerror(errno));
     if (strcmp(user, location_login()) != 0)
-        return print_failure("permission denied to read the crontab of %s; run this as root", user);
+        return print_failure("you do not have permission to read the crontab of %s; run this as root", user);
     return import_file(task, CRONTAB_LOCATION_OWN);
 }
 
@@ -316,8 +318,8 @@ static int print_crontab_result(struct task *task)
                      task->evidence ? task->evidence : "");
     if (task->import.job_count && task->source.machine->is_local &&
         crontab_job_loses_limits(task->source.dialect))
-        print_notice(
-            "the limits in /etc/security do not apply to jobs; use `ulimit` in a command that needs one");
+        print_notice("the limits in /etc/security do not apply to jobs; use `ulimit` in any command that "
+                     "needs a limit");
     print_advice(&task->import.result, NOTE_COUNT_MAX);
     int status = print_summary(&task->import, true);
     warn_still_in_cron(task);
@@ -464,14 +466,13 @@ static int import_other_format(struct task *task, const char *format)
     if (strcmp(format, "systemd") == 0)
         return finish_import(task, unit_import_timers(result, &units, path), "enabled timer");
     if (is_kubernetes && !path)
-        return print_usage(
-            "name a FILE of CronJobs, or run `kubectl get cronjobs -A -o yaml | katydid import "
-            "kubernetes -`");
+        return print_usage("specify a FILE that contains CronJobs, or run `kubectl get cronjobs -A -o yaml | "
+                           "katydid import kubernetes -`");
     path = path ? path : ANACRONTAB_PATH;
     if (!user)
         user = is_kubernetes || strcmp(path, ANACRONTAB_PATH) != 0 ? location_user() : "root";
     if (!user)
-        return print_usage("the imported jobs would run as root; name their user with --user NAME");
+        return print_usage("the imported jobs would run as root; specify their user with --user NAME");
     return is_kubernetes ? finish_import(task, cronjob_import(result, path, user), "CronJob")
                          : finish_import(task, anacrontab_import(result, path, user), "line with a command");
 }

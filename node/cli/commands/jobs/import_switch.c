@@ -53,9 +53,10 @@ static bool has_variables(const struct definition *found, const struct definitio
     return count == made->environment_count;
 }
 
-// Scores how well the fleet job `found` matches the imported job `made`; 0 means no match. Command and user
-// must be equal, and so must the name or the other settings. The name counts less, because generated names
-// shift when a crontab line is inserted.
+// Scores how well the fleet's job `found` matches the job `made` that was converted from a crontab line; 0
+// means no match. The command and user must be equal. Equal schedule, node, input and variables then score 2,
+// and an equal name scores 1. The name counts less, because generated names can change when a crontab line is
+// inserted.
 static int score_match(const struct definition *found, const struct definition *made)
 {
     if (strcmp(command_of(found), command_of(made)) != 0 || strcmp(found->user, made->user) != 0)

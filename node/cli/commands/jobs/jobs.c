@@ -25,9 +25,11 @@ struct row {                // one table row; its strings live in the list's are
     const char *when, *where, *reason;
     enum rank rank;
     size_t index;
-    // The job is running on some node; `job.running` covers only this node and includes frozen runs
+    // True if the job is running on any node. `job.running` is not enough, because it covers only this node
+    // and also counts suspended (frozen) runs.
     bool has_running;
-    const struct control_queue_entry *waiting; // the job's first queued or frozen run, or NULL if none
+    // The job's first run that is queued or suspended, or NULL if none
+    const struct control_queue_entry *waiting;
 };
 
 struct list {
@@ -97,8 +99,8 @@ static void add_entry(struct list *list, const struct control_queue_entry *entry
         list->rows[index].waiting = entry;
 }
 
-// Adds queue entries to the jobs. A job row does not say on which node its runs are waiting, so all nodes are
-// queried, once for the whole table.
+// Attaches each queued run to its job in the list. The agent's data about a job does not say on which node
+// its runs are waiting, so all nodes are queried, once for the whole list.
 static void add_queue_state(const struct client *client, struct list *list)
 {
     queues_fetch_extra(client, "", NULL, 0, &list->queues);
@@ -118,8 +120,8 @@ static void add_reasons(struct client *client, struct list *list)
         }
 }
 
-// Returns true if the job's last result may be out of date: its owner did not reply, or it has no owner
-// because a node is offline.
+// Returns true if the job's last result may be out of date, because the node that schedules the job did not
+// reply, or no node schedules it while one is offline.
 static bool is_unknown(const struct list *list, const struct control_job *job)
 {
     if (job->owner[0])

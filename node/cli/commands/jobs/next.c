@@ -78,8 +78,8 @@ static void describe_dst(const struct preview *preview, int64_t before_ms, int64
                  describe_offset(period.before_s).text, describe_offset(period.utc_offset_s).text);
 }
 
-// Adds one due time to the table. If `display` is not the job's time zone, a DST note names the zone that
-// changed.
+// Adds one due time to the table. If times are shown in a zone (`display`) other than the job's, any note
+// about daylight saving time says which zone it refers to.
 static void add_row(struct grid *grid, const struct preview *preview, const struct zone_file *display,
                     int64_t before_ms, int64_t due_ms)
 {
@@ -143,8 +143,8 @@ static int print_preview(const struct command_line *line, const struct preview *
     return COMMAND_DONE;
 }
 
-// Returns true if the cron expression uses H (as in H, H/15 or H(0-29)). An H inside a name such as THU does
-// not count.
+// Returns true if the cron expression uses H, the value hashed from the job name (as in H, H/15 or H(0-29)).
+// An H inside a name such as THU does not count.
 static bool has_hash(const char *expression)
 {
     for (const char *at = expression; *at; at++)

@@ -30,13 +30,13 @@ struct sending {
     enum ledger_status status; // 0 if there is no finished run
     int64_t at_ms;
     char node[NAME_SIZE];
-    // Last output line of `send`, or else the run's reason
+    // Last line that `katydid notify send` printed, or else the reason recorded for the run
     char message[DELIVERY_ANSWER_SIZE + ALERT_MESSAGE_TITLE_SIZE];
     struct print_text answer, title; // receiver's answer and alert title, or "" if nothing was sent
 };
 
-// Reads the tab-separated line that `send` prints after a delivery: a label, the receiver's answer, the
-// title.
+// Parses the line that `katydid notify send` prints after it has delivered an alert. The line has three
+// tab-separated fields: a label, the receiver's answer and the alert's title.
 static void read_delivery(struct sending *sending)
 {
     const char *first = strchr(sending->message, '\t'), *last = strrchr(sending->message, '\t');
@@ -207,8 +207,8 @@ static int open_existing(const struct command_line *line, struct session *sessio
     return COMMAND_DONE;
 }
 
-// Sends a test alert as a manual run of the channel, so that it takes the same path as a real alert: from a
-// node of the fleet, as the channel's user.
+// Sends a test alert by requesting a manual run of the job that implements the alert channel. The test thus
+// takes the same path as a real alert: from a node of the fleet, as that job's user.
 static int send_test(const struct command_line *line, struct session *session)
 {
     const char *name = definition_channel_name(session->view.job);
@@ -234,8 +234,8 @@ static int send_test(const struct command_line *line, struct session *session)
     if (test.status == LEDGER_OK)
         return COMMAND_DONE;
     return print_failure(
-        "%s cannot send%s%s: %s; fix that and run `katydid notify test %s`, or repeat `notify add`", name,
-        test.node[0] ? " from " : "", test.node, test.message, name);
+        "%s cannot send alerts%s%s: %s; fix that and run `katydid notify test %s`, or repeat `notify add`",
+        name, test.node[0] ? " from " : "", test.node, test.message, name);
 }
 
 static int test(const struct command_line *line)
@@ -332,7 +332,8 @@ static int read_destination(const struct command_line *line, struct destination 
     return error ? print_failure("invalid destination: %s", error) : destination_resolve(ret_destination);
 }
 
-// Sends the message and prints the line that read_delivery expects, or the error.
+// Delivers the alert to its destination. Then prints the result in the form that read_delivery() parses, or
+// prints the error.
 static int deliver(const struct destination *destination, const struct alert_message *message)
 {
     char answer[DELIVERY_ANSWER_SIZE];

@@ -25,7 +25,8 @@ static int put_and_print(const struct command_line *line, struct session *sessio
     return COMMAND_DONE;
 }
 
-// Signs and submits a pause record for the session's job. A record that lifts other pauses is a resume.
+// Signs and submits a pause record for the session's job. The same kind of record resumes a job if it lists
+// the pauses to end.
 static int put_pause(const struct command_line *line, struct session *session, struct pause *pause)
 {
     const struct definition *definition = &session->view.signed_.definition;
@@ -65,8 +66,8 @@ int commands_pause(const struct command_line *line)
     return put_pause(line, &session, &pause);
 }
 
-// Collects the ids of the job's known pauses. A resume lifts only these, so a concurrent pause from another
-// node stays in effect.
+// Collects the ids of the job's pauses that the agent knows of. A resume ends only these, so a pause made
+// concurrently on another node stays in effect.
 static int collect_pauses(const struct session *session, struct hash ids[LIMIT_LIFTED_PAUSE_COUNT_MAX],
                           size_t *ret_count)
 {
@@ -88,9 +89,10 @@ int commands_resume(const struct command_line *line)
     size_t count = 0;
     RETURN_IF_ERROR(session_open_job(line, SCOPE_PAUSE, &session));
     RETURN_IF_ERROR(collect_pauses(&session, ids, &count));
-    // A job can also be paused automatically, by its circuit breaker or a halted rollout. Such a pause has no
-    // record to lift, and the node that schedules the job may be unreachable. The resume therefore lists the
-    // id of the job's definition, which lifts any automatic pause.
+    // A job can also be paused automatically, after repeated failures or when its rollout halts. This command
+    // cannot detect such a pause, because it has no record and the node that schedules the job may be
+    // unreachable. If the job has no other pause, the resume therefore lists the id of the job's definition,
+    // which ends any automatic pause.
     const struct definition *definition = &session.view.signed_.definition;
     if (count == 0 && (definition->pause_after || definition->fanout.kind == SPREAD_ROLLING))
         ids[count++] = session.view.signed_.id.hash;

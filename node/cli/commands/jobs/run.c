@@ -1,4 +1,5 @@
-// the `run` and `cancel` commands. Each signs a request that the job's owner executes once.
+// the `run` and `cancel` commands. Each signs a request, which the node that schedules the job carries out
+// once.
 #include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -28,8 +29,9 @@
 #define WITHIN_MS_DEFAULT (10LL * 60 * 1000)
 #define WITHIN_MS_MAX     (7LL * 24 * 3600 * 1000)
 
-// Builds a run or cancel request for the job in `view`. A deleted job may still have runs to cancel, so in
-// that case the request carries the incarnation number that the job had before it was deleted.
+// Builds a run or cancel request for the job in `view`. A deleted job may still have runs to cancel. Deletion
+// increases the job's incarnation counter, so in that case the request carries the counter's value from
+// before the deletion.
 static struct run_request new_request(enum run_request_action action, const struct job_view *view,
                                       uint64_t within_ms)
 {
@@ -85,7 +87,7 @@ static int read_time(const struct command_line *line, const char *option, const 
 static int read_range(const struct command_line *line, struct backfill *backfill)
 {
     if (command_line_has(line, "wait"))
-        return print_usage("--wait works only for a single run; follow a range with `katydid runs`");
+        return print_usage("--wait works only for a single run; use `katydid runs` to monitor a backfill");
     RETURN_IF_ERROR(read_time(line, "from", backfill->preview.zone.zone, &backfill->from_ms));
     RETURN_IF_ERROR(read_time(line, "until", backfill->preview.zone.zone, &backfill->until_ms));
     if (backfill->until_ms < backfill->from_ms)
@@ -210,8 +212,9 @@ static void backfill_free(struct backfill **backfill)
     free(*backfill);
 }
 
-// Backfills a past range. Signs one copy of `request` for each contiguous range of due times;
-// with --missing there may be several.
+// Requests runs for the times in a past period at which the job was due (a backfill). Signs one copy of
+// `request` for each unbroken sequence of such times. With --missing, which leaves out the times that already
+// succeeded, there may be several sequences.
 static int run_backfill(const struct command_line *line, struct session *session, struct run_request *request)
 {
     const struct job_view *view = &session->view;
@@ -303,7 +306,7 @@ static int wait_for_result(struct client *client, const struct record_id *reques
     while (client_next(client, CONTROL_REPLY_RUN, &reply)) {
         struct control_run *row = &reply.is.run;
         if (!row->is_task)
-            // A run that never started has no node, so show the job's owner
+            // A run that never started has no node, so show the node that schedules the job.
             row->task_text = row->node[0] ? row->node : row->owner;
         task_rows_add(row->is_task ? &tasks : &results, row);
     }
@@ -376,8 +379,8 @@ static int cancel(const struct command_line *line, struct session *session, cons
     return COMMAND_DONE;
 }
 
-// Returns true if nothing is left to cancel. A finished run can still be cancelled if a retry is pending or
-// if it is a halted rollout.
+// Returns true if nothing is left to cancel. A finished run can still be cancelled if a retry is pending, or
+// if it is a node-by-node rollout that has halted partway.
 static bool has_ended(const struct control_run *row, const struct job_view *view)
 {
     bool rolls = view->row && view->signed_.definition.fanout.kind == SPREAD_ROLLING;

@@ -196,10 +196,9 @@ const char *anacrontab_import(struct import_result *imported, const char *path, 
             import_line(&parser, arena_text_format(arena, "%s:%zu: %s", path, number, line), line);
     }
     if (imported->job_count)
-        import_result_advise(
-            imported,
-            "after `katydid apply`, comment out these lines in %s or they run twice; leave anacron "
-            "installed, or /etc/crontab will run cron.daily again",
-            path);
+        import_result_advise(imported,
+                             "after `katydid apply`, comment out these lines in %s or they will run twice; "
+                             "leave anacron installed, or /etc/crontab will run cron.daily again",
+                             path);
     return NULL;
 }

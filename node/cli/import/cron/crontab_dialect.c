@@ -19,15 +19,15 @@ static const struct crontab_dialect DIALECTS[] = {
      "nqs", .has_percent = true, .has_zone = true, .overlaps = true},
 };
 
-// Files that identify the dialect; the first one that exists wins. Daemons come first, then distribution
-// markers.
+// Files whose presence shows which cron daemon is installed; the first one that exists decides. The daemons'
+// own programs are listed first, then files that only identify the distribution.
 static const struct {
     const char *path;
     enum crontab_dialect_kind kind;
 } MARKERS[] = {
     {"/usr/bin/cronnext", CRONTAB_DIALECT_CRONIE}, // on SUSE, cronie's daemon is named cron
     {"/usr/sbin/cron", CRONTAB_DIALECT_DEBIAN},
-    // Listed before crond, because container images often have both
+    // supercronic is listed before crond, because container images often have both.
     {"/usr/local/bin/supercronic", CRONTAB_DIALECT_SUPERCRONIC},
     {"/usr/bin/supercronic", CRONTAB_DIALECT_SUPERCRONIC},
     {"/usr/sbin/crond", CRONTAB_DIALECT_CRONIE},

@@ -103,7 +103,8 @@ static const char *hint_of(const struct cursor *cursor, const char *program)
     struct arena *arena = &cursor->import->result.arena;
     const char *path = cursor->source->path, *user = cursor->source->user;
     const char *file = strrchr(path, '/') ? strrchr(path, '/') + 1 : path;
-    // A run-parts script: include its period, because cron.daily and cron.weekly may use the same name
+    // An item without a line number is a script from a directory such as /etc/cron.daily. Include the period
+    // in the job's name, because cron.daily and cron.weekly may hold scripts of the same name.
     if (!cursor->item->line)
         return arena_text_format(arena, "%s.%s.%s", arena_text_name(arena, user, false),
                                  cursor->item->expression + 1, file);
@@ -114,7 +115,8 @@ static const char *hint_of(const struct cursor *cursor, const char *program)
 
 // ---- jobs ----
 
-// Notes that a run-parts directory is imported as a single job, which also runs any scripts added later.
+// Tells the user that a line that runs a whole directory through run-parts became a single job, which also
+// runs any scripts added to the directory later.
 static void note_run_parts(const struct cursor *cursor, const char *folder)
 {
     char programs[512] = "";

@@ -42,7 +42,8 @@ void crontab_import_deinit(struct crontab_import *import); // safe on a zeroed s
 // Imports the complete text of one crontab.
 void crontab_import_text(struct crontab_import *import, const struct crontab_job_source *source,
                          struct bytes text);
-// Imports the run-parts script source->path, scheduled by a shorthand such as @daily.
+// Imports the script at source->path, from a directory such as /etc/cron.daily, as a job whose schedule is a
+// shorthand such as @daily.
 void crontab_import_script(struct crontab_import *import, const struct crontab_job_source *source,
                            const char *expression);
 // Reports that `what` is not imported, for example a file that cron would also ignore.

@@ -165,8 +165,8 @@ static bool set_environment(const struct crontab_job_source *source, const struc
 
 // ---- schedule and command ----
 
-// Returns true if the daemon follows the wall clock across daylight saving changes for this expression, while
-// katydid by default does not.
+// Returns true if the cron daemon runs this expression whenever the wall clock matches, so that a daylight
+// saving time change skips or repeats a run, while katydid by default would run it exactly once.
 static bool follows_clock(const struct crontab_dialect *dialect, const char *expression)
 {
     struct cron cron;

@@ -16,8 +16,8 @@
 #include "node/os/atomic_file_update.h"
 #include "node/os/file.h"
 
-// Spool directories of Alpine and OpenWrt, Debian, SUSE, and Red Hat and Arch. The last one must stay last,
-// because it is the parent of the previous two.
+// Directories that hold user crontabs on, in this order: Alpine and OpenWrt; Debian; SUSE; Red Hat and Arch.
+// The last one must stay last, because it is the parent of the previous two.
 static const char *const SPOOLS[] = {"/etc/crontabs", "/var/spool/cron/crontabs", "/var/spool/cron/tabs",
                                      "/var/spool/cron"};
 

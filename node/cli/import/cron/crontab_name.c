@@ -10,8 +10,9 @@ enum { WORD_SIZE = 64 };
 
 static const char GAPS[] = " \t\"'", ENDS[] = ";&|(){}`\n";
 
-// Space-separated patterns. A setup command is skipped with its arguments. After a wrapper, the search
-// continues with the wrapped command.
+// Space-separated name patterns for finding the main program in a command line. A setup command (such as cd)
+// is skipped together with its arguments. After a wrapper (such as nice), the search continues with the
+// command that it wraps.
 static const char SETUP_COMMANDS[] =
     "cd test [ [[ command which type hash sleep . source export set umask for "
     "case fi done exit true : pgrep pidof";

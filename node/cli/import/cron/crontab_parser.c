@@ -199,8 +199,9 @@ static bool read_fields(struct scan *scan)
         return (outcome == CRONTAB_TIMES_BAD ? mark_invalid : mark_unsupported)(
             scan, words.starts[times.index], format_text(scan, "%s", times.why));
     if (count > 5 && strcmp(words.texts[count - 1], "*") != 0)
-        return mark_unsupported(scan, words.starts[count - 1],
-                                "the year field is not supported; use not_before and not_after");
+        return mark_unsupported(
+            scan, words.starts[count - 1],
+            "the year field is not supported; use not_before and not_after in the job file");
     scan->at = count < words.count ? words.starts[count] : scan->at;
     scan->item->expression = arena_text(scan->arena, bytes_of_text(times.expression));
     if (times.is_reworded)
@@ -280,7 +281,7 @@ static bool read_user(struct scan *scan)
                                   : "the user and the command are missing");
     if (user[size])
         scan->item->note =
-            format_text(scan, "a job runs with its user's groups: `%.40s` is dropped", user + size);
+            format_text(scan, "a job always runs with its user's groups, so `%.40s` is dropped", user + size);
     scan->item->user = trimmed(scan, user, size);
     return true;
 }

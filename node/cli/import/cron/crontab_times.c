@@ -39,7 +39,7 @@ static bool is(const struct field *field, enum crontab_dialect_kind kind)
     return field->dialect->kind == kind;
 }
 
-// ---- parsing a field by the daemon's rules ----
+// ---- parsing a field as the original cron daemon does ----
 
 static bool parse_number(const char **at, long *ret_number)
 {
@@ -213,8 +213,8 @@ static bool is_either_enough(const struct field *day, const struct field *weekda
     return day->written[0] != '*' && weekday->written[0] != '*';
 }
 
-// Adjusts the two day fields so that katydid combines them as the daemon does. katydid matches either field
-// (OR) if neither has a star, and both (AND) otherwise.
+// Rewrites the day-of-month and weekday fields so that katydid fires on the same days as the original cron
+// daemon. In katydid, a day must match either field if neither contains a star, and both fields otherwise.
 static void join_days(struct field *day, struct field *weekday)
 {
     bool day_has_star = strpbrk(day->text, "*?"), weekday_has_star = strpbrk(weekday->text, "*?");
@@ -252,7 +252,8 @@ static int join_fields(const struct field *fields, size_t count, struct crontab_
         phrase_add(&phrase, "%s%s", i ? " " : "", fields[i].text);
         times->is_reworded |= strcmp(fields[i].text, fields[i].written) != 0;
     }
-    // Each field is valid on its own, so if parsing fails below, the day-of-month field is at fault.
+    // If the whole expression is rejected below, blame the day-of-month field. Each field is valid on its
+    // own, so the error must be a day that does not exist in the chosen months.
     times->index = count - 3;
     return cron_parse(times->expression, "", &cron, &error)
                ? 0

@@ -33,8 +33,8 @@ static size_t count_of(const struct job_file_node *list)
     return list && list->kind == JOB_FILE_LIST ? list->count : 0;
 }
 
-// Reports each key of `map` as dropped, unless it is in `handled`: the keys that are imported or have no
-// meaning outside a cluster.
+// Tells the user that each key of `map` was not imported, unless it is listed in `handled`. That list has the
+// keys that are imported or have no meaning outside a cluster.
 static void report_dropped_keys(struct import_result_job *job, const struct job_file_node *map,
                                 const char *handled)
 {
@@ -66,8 +66,8 @@ static uint64_t span_ms_of(struct import_result_job *job, const struct job_file_
 
 // ---- schedule ----
 
-// Rewrites a cron day field with explicit ranges. In Kubernetes, `*/N` restricts the day like any other
-// range, and weekdays end at 6.
+// Rewrites steps in a cron day field as explicit ranges, such as `*/2` as `1-31/2`. This preserves two rules
+// of Kubernetes: `*/N` counts as a restriction rather than as "any day", and weekdays end at 6, not 7.
 static const char *convert_days(struct arena *arena, const char *field, const char *all, const char *end)
 {
     struct buffer out = {0};
@@ -290,8 +290,8 @@ static void shift_lines(struct job_file_node *node, size_t by)
     }
 }
 
-// Imports one YAML document, which follows `lines_before` lines of the file. A parse error is reported only
-// if the text mentions CronJob.
+// Imports one YAML document. `lines_before` is the number of lines that precede it in the file. A parse error
+// is reported only if the text mentions CronJob.
 static void import_document(struct importer *importer, const char *text, size_t lines_before)
 {
     struct arena *arena = &importer->imported->arena;

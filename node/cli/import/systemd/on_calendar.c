@@ -56,8 +56,8 @@ static int full_year(int year)
     return year < 0 || year >= 100 ? year : year < 70 ? year + 2000 : year + 1900;
 }
 
-// Adds the range first..last/step, where `last` is -1 if absent. An open-ended step runs to the component's
-// limit and must fit at least once. Returns false if the range is invalid.
+// Adds every `step`-th value from `first` to `last` to the set. If `last` is -1, the steps continue up to the
+// largest allowed value, and at least one step must fit. Returns false if the range is invalid.
 static bool add_values(struct part *part, int first, int last, int step)
 {
     if (first < part->low || first > part->high || (last >= 0 && last < first))
@@ -140,7 +140,8 @@ static bool read_date(const char **text, struct event *event)
         return false;
     event->days.is_from_end = consume(text, "~");
     if (event->days.is_from_end)
-        event->days.high = 28; // a day counted from the end of the month must exist in February
+        // February has only 28 days, so a day counted from the end of the month may be at most 28
+        event->days.high = 28;
     return (event->days.is_from_end || consume(text, "-")) && read_part(text, event, &event->days) &&
            (!**text || **text == ' ');
 }
@@ -196,8 +197,8 @@ static void add_value(struct buffer *out, const struct part *part, int value)
         buffer_add_format(out, "%d", value);
 }
 
-// Appends the evenly spaced values that start at `first` as a range, if that is shorter, or else only
-// `first`. Returns the last value written.
+// Appends a cron range for the evenly spaced values that start at `first`, if a range is shorter than listing
+// them. Otherwise appends only `first`. Returns the last value written.
 static int add_range(struct buffer *out, const struct part *part, int first)
 {
     int step = next_value(part, first) - first, last = first;

@@ -50,7 +50,7 @@ static void add_word(struct line *line, const char *plain, const char *for_shell
 {
     if (line->count == COUNT_OF(line->words) ||
         line->shell.size + strlen(for_shell) > LIMIT_DEFINITION_SIZE_MAX) {
-        line->problem = "the arguments are too many or too long for a job";
+        line->problem = "there are too many arguments, or they are too long for a job";
         return;
     }
     buffer_add_text(&line->shell, line->count ? " " : "");
@@ -73,7 +73,7 @@ static void add_joined(const struct script *script, struct line *line, const cha
     struct arena *arena = script->arena;
     struct buffer literal = {0};
     const char *before = ""; // the word so far, quoted for the shell, up to the last run-time variable
-    // Stop at the size limit of a job; such a job is rejected later
+    // Stop expanding once the word exceeds the size limit of a job, which is then rejected later
     while (*word && literal.size + strlen(before) <= LIMIT_DEFINITION_SIZE_MAX) {
         size_t size = text_starts_with(word, "${") ? strcspn(word + 2, "}") : 0;
         if (!size || !word[2 + size] || !is_name(word + 2, size)) {

@@ -10,10 +10,11 @@
 #include "node/cli/import/systemd/unit_file.h"
 
 // Returns one shell command that tests all settings starting with `kind` ("Condition" or "Assert"), or NULL
-// if there are none. Settings that cannot be converted stay marked as unused.
+// if there are none. Settings that cannot be converted are not marked as used, so they are later reported as
+// dropped.
 const char *unit_condition_line(struct unit_file *unit, const char *kind);
 
-// Adds the conditions of the unit to the `when` of the job.
+// Adds the unit's Condition...= settings to the job's `when:` key, which is checked before each run.
 void unit_condition_add(struct import_result_job *job, struct unit_file *unit);
 
 #endif

@@ -104,8 +104,9 @@ static bool is_timing(const struct unit_file_setting *setting)
             (text_starts_with(setting->key, "On") && arena_text_ends_with(setting->key, "Sec")));
 }
 
-// Returns true if the empty assignment `empty` resets `earlier`. It resets its own key, or the entire group
-// for timer, Condition and Assert settings. Dependencies are never reset.
+// Returns true if the empty assignment `empty` (such as "OnCalendar=") clears the setting `earlier`. Normally
+// it clears only settings of the same key, but an empty timer, Condition or Assert setting clears all
+// settings of that kind. Dependencies are never cleared.
 static bool resets(const struct unit_file_setting *empty, const struct unit_file_setting *earlier)
 {
     if (arena_text_is_among(empty->key,
@@ -334,8 +335,8 @@ static const char *name_specifier(const struct unit_file *unit, char letter)
     return strchr(LETTERS, letter) ? values[strchr(LETTERS, letter) - LETTERS] : NULL;
 }
 
-// Expands a specifier that depends on the systemd instance, regardless of the service's User=. Returns NULL
-// if it is unknown.
+// Expands a specifier such as %h or %u, whose value depends on whether the system's or a user's systemd runs
+// the unit. The service's User= has no effect on it. Returns NULL if the specifier is unknown.
 static const char *manager_specifier(const struct unit_file_manager *manager, char letter)
 {
     static const char *const PLACES[][3] = {{"S", "/var/lib", "/.local/state"},

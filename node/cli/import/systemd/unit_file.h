@@ -23,7 +23,7 @@ struct unit_file_manager {
 
 struct unit_file_setting {
     const char *section, *key, *value;
-    bool is_used; // true once the importer has read this setting; all others are reported as dropped
+    bool is_used; // true once the importer has read this setting; unread settings are reported as dropped
     struct unit_file_setting *next;
 };
 
@@ -33,7 +33,8 @@ struct unit_file {
     const char *path;
     bool is_masked;    // the unit file is empty or a link to /dev/null
     size_t size_bytes; // total size of the unit's files, without comments
-    // Linked list in the order that systemd applies them; omits settings that a later empty value reset
+    // Linked list of the settings in the order that systemd applies them. It omits those that were cleared by
+    // a later empty assignment.
     struct unit_file_setting *settings;
 };
 

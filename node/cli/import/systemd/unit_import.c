@@ -56,8 +56,8 @@ static void choose_file(void *context, const char *path)
     get_timer(context, strrchr(path, '/') + 1)->is_chosen = true;
 }
 
-// Returns true if `folder` holds user units. The directory is checked because the unit file is often a
-// symlink.
+// Returns true if `folder` holds the units of a per-user systemd. The directory is examined rather than the
+// unit file, which is often a symlink to another place.
 static bool is_user_unit_dir(struct arena *arena, const char *folder)
 {
     AUTO_FREE char *real = realpath(folder, NULL);
@@ -83,7 +83,7 @@ static const char *choose_path(struct search *search, const char *what)
                              : arena_text_format(arena, "%.*s", (int)(strrchr(path, '/') - path), path);
     if (!search->manager.user && is_user_unit_dir(arena, folder))
         return arena_text_format(
-            arena, "%s is a user unit and would run as root; give its owner with --user NAME", what);
+            arena, "%s is a user unit and would run as root; specify its owner with --user NAME", what);
     const struct unit_file_manager alone = {.arena = arena, .folders = {folder}, .folder_count = 1};
     if (S_ISDIR(status.st_mode))
         unit_file_each(&alone, "*.timer", choose_file, search);
@@ -182,7 +182,7 @@ static const char *make_job(const struct search *search, const struct timer *tim
     unit_timer_set(job, &unit);
     unit_service_report_unused(job, &unit);
     if (!job->definition.trigger_count)
-        return "it has no schedule that a job supports";
+        return "none of its schedules can be converted to a job trigger";
     return service ? set_service(search, job, service) : "Unit= has a specifier that only systemd can expand";
 }
 
@@ -210,8 +210,8 @@ static void advise_disable(struct search *search, const char *verb, const char *
     const char *list = arena_text_from_buffer(search->manager.arena, names), *user = search->manager.user;
     if (*list)
         import_result_advise(search->imported,
-                             "after `katydid apply`, turn off the old timers%s%s or they run twice (undo: "
-                             "%s): systemctl%s %s --now%s",
+                             "after `katydid apply`, turn off the old timers%s%s or the commands will run "
+                             "twice (undo: %s): systemctl%s %s --now%s",
                              user ? ", logged in as " : "",
                              user ? arena_text_format(search->manager.arena, "%s,", user) : "", undo,
                              user ? " --user" : "", verb, list);
@@ -246,8 +246,8 @@ static const char *import_timers(struct import_result *imported, const struct un
     return why;
 }
 
-// When run as root, reads the units with the user's privileges. Otherwise a symlink among the user's units
-// could copy a secret file into a job that the user can read.
+// Imports the selected timers. When root imports a user's timers, the units are read with that user's
+// privileges. Otherwise a symlink among the units could copy a secret file into a job that the user can read.
 const char *unit_import_timers(struct import_result *imported, const struct unit_import *import,
                                const char *what)
 {
@@ -260,7 +260,7 @@ const char *unit_import_timers(struct import_result *imported, const struct unit
     uid_t user = entry->pw_uid;
     gid_t group = entry->pw_gid, own_group = getegid();
     if (initgroups(import->user, group) != 0 || setegid(group) != 0 || seteuid(user) != 0)
-        return arena_text_format(&imported->arena, "cannot read with the permissions of %s: %s", import->user,
+        return arena_text_format(&imported->arena, "cannot read files as user %s: %s", import->user,
                                  strerror(errno));
     const char *why = import_timers(imported, import, home, what);
     if (seteuid(0) != 0 || setegid(own_group) != 0)

@@ -13,7 +13,7 @@
 
 enum { STOP_MS_DEFAULT = 90 * 1000 };
 
-// ---- single-value settings: each returns true if the job reproduces the setting ----
+// ---- settings with a single value: each function returns true if the job can do the same ----
 
 static bool set_nice(struct import_result_job *job, const char *value)
 {
@@ -109,7 +109,8 @@ static bool is_plain_type(struct import_result_job *job, const char *value)
     return arena_text_is_among(value, "oneshot simple exec idle");
 }
 
-// Returns true if the output goes to the journal or is discarded. The run's log replaces both.
+// Returns true if the service's output goes to the journal or is discarded. In both cases it is enough that
+// katydid stores the output in the run's log.
 static bool is_logged(struct import_result_job *job, const char *value)
 {
     (void)job;
@@ -231,8 +232,8 @@ static bool changes_nothing(const struct unit_file_setting *setting)
            (is_off_by_default && unit_value_is_off(setting->value));
 }
 
-// Returns true if the setting only orders boot or shutdown. That rarely matters, because the machine is up
-// when a job is due.
+// Returns true if the setting only affects the order of units at boot or shutdown. That order rarely matters
+// to a job, because the machine is already up when the job is due.
 static bool is_ordering(struct arena *arena, const struct unit_file_setting *setting)
 {
     return arena_text_is_among(setting->key, "After Before") ||
@@ -311,7 +312,8 @@ const char *unit_service_translate(struct import_result_job *job, struct unit_fi
     const char *user = find_user(service);
     if (!arena_text_ends_with(service->name, ".service"))
         return arena_text_format(job->arena, "%s is not a service", service->name);
-    // Dropping these settings would run the command as root or on the wrong files.
+    // Refuse to convert a service with these settings, because without them its command would run as root or
+    // on the wrong files.
     if (unit_file_is_on(service, "DynamicUser") || unit_file_find(service, "RootDirectory") ||
         unit_file_find(service, "RootImage"))
         return "jobs do not support DynamicUser=, RootDirectory= or RootImage=";
@@ -338,7 +340,8 @@ const char *unit_service_translate(struct import_result_job *job, struct unit_fi
     return NULL;
 }
 
-// Polls for completion, because `systemctl start --wait` needs D-Bus, which small machines may not have.
+// Makes the job start the service with systemctl. The job polls until the service has ended, because
+// `systemctl start --wait` needs D-Bus, which small machines may not have.
 void unit_service_delegate(struct import_result_job *job, struct unit_file *service)
 {
     const char *name = arena_text_quote(job->arena, service->name), *wait = "";

@@ -16,7 +16,8 @@ const char *unit_service_translate(struct import_result_job *job, struct unit_fi
 // Makes the job start the service with systemctl.
 void unit_service_delegate(struct import_result_job *job, struct unit_file *service);
 
-// Adds one note that lists the unit's unused settings as dropped, except those that have no effect.
+// Adds one note to the job that lists the unit's settings that were not imported. Settings that have no
+// effect are not listed.
 void unit_service_report_unused(struct import_result_job *job, struct unit_file *unit);
 
 #endif

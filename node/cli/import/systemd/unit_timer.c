@@ -24,9 +24,9 @@ struct event {
     const char *zone_name;
 };
 
-// ---- events restricted to certain years ----
+// ---- OnCalendar= values that are restricted to certain years ----
 
-// Returns the start of `year` in the event's time zone.
+// Returns the start of `year` in the time zone of the OnCalendar= value.
 static int64_t year_start_ms(const struct event *event, int year)
 {
     struct cron yearly;
@@ -37,8 +37,8 @@ static int64_t year_start_ms(const struct event *event, int year)
     return start_ms;
 }
 
-// Lists the event's future instants and returns their count. A count above LIMIT_INSTANT_COUNT_MAX means that
-// there are too many.
+// Lists the future times that match the OnCalendar= value and returns their count. A count above
+// LIMIT_INSTANT_COUNT_MAX means that there are too many.
 static size_t list_instants(const struct event *event, int64_t instants_ms[LIMIT_INSTANT_COUNT_MAX + 1])
 {
     const struct trigger_rules rules = {.skip_in_gap = true};
@@ -72,8 +72,8 @@ static const char *add_instants(struct import_result_job *job, const int64_t *in
         (struct definition_trigger){.kind = DEFINITION_AT, .instants_ms = kept_ms, .instant_count = count});
 }
 
-// Expresses the event's years as not_before and not_after. This works only for consecutive years and if the
-// event is the job's only trigger.
+// Limits the job to the years of an OnCalendar= value by setting not_before and not_after. This works only if
+// the years are consecutive and the job has no other trigger.
 static const char *bound_years(struct import_result_job *job, const struct event *event, bool is_alone)
 {
     const bool *years = event->calendar.years;
@@ -118,7 +118,7 @@ static const char *add_expression(struct import_result_job *job, const struct ev
 {
     for (size_t i = 0; i < job->definition.trigger_count; i++)
         if (job->definition.triggers[i].expression && strcmp(job->definition.zone, event->zone_name) != 0)
-            return arena_text_format(job->arena, "a job can have only one zone, and this one uses %s",
+            return arena_text_format(job->arena, "a job can have only one time zone, and this one uses %s",
                                      job->definition.zone);
     job->definition.zone = event->zone_name;
     job->definition.gap = DEFINITION_GAP_SKIP;
@@ -218,8 +218,8 @@ void unit_timer_set(struct import_result_job *job, struct unit_file *timer)
     (void)unit_file_find(timer, "AccuracySec");
     job->definition.catch_up = is_persistent ? DEFINITION_CATCH_UP_LAST : DEFINITION_CATCH_UP_NONE;
     job->definition.catch_up_within_ms = is_persistent ? IMPORT_RESULT_CATCH_UP_MS : 0;
-    // A failed assertion keeps a timer from starting, so treat assertions as conditions: no run, rather than
-    // a failed run.
+    // Treat the timer's Assert...= settings as conditions. A failed assertion keeps the timer from starting
+    // at all, so the job should skip its run rather than fail.
     for (struct unit_file_setting *setting = timer->settings; setting; setting = setting->next)
         if (text_starts_with(setting->key, "Assert"))
             setting->key = arena_text_format(job->arena, "Condition%s", setting->key + strlen("Assert"));

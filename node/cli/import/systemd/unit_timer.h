@@ -1,14 +1,16 @@
 // unit_timer.h - converts the schedule of a systemd timer to job triggers.
 //
-//   OnCalendar=                             cron (on_calendar.h); with years, at or not_before
+// The timer settings on the left become the job keys on the right:
+//
+//   OnCalendar=                             cron (on_calendar.h); if it lists years, at or not_before
 //   OnBootSec= OnStartupSec= OnActiveSec=   boot, because timers are started at boot
 //   OnUnitActiveSec=                        every, at fixed times that other runs do not shift
-//   OnUnitInactiveSec=                      every, from the end of a run
-//   RandomizedDelaySec=                     jitter, constant as with FixedRandomDelay=
-//   Persistent=                             catch_up: the last missed run, however old
+//   OnUnitInactiveSec=                      every, counted from the end of the previous run
+//   RandomizedDelaySec=                     jitter, a constant delay as with FixedRandomDelay=
+//   Persistent=                             catch_up, which runs the last missed run however old it is
 //
-// Without Persistent=, nothing is caught up. AccuracySec= only allows systemd to be late, so it is ignored.
-// Source: systemd.timer(5).
+// Without Persistent=, missed runs are not made up. AccuracySec= only allows systemd to be late, so it is
+// ignored. Source: systemd.timer(5).
 #ifndef NODE_CLI_IMPORT_SYSTEMD_UNIT_TIMER_H
 #define NODE_CLI_IMPORT_SYSTEMD_UNIT_TIMER_H
 

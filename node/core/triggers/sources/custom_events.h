@@ -23,9 +23,10 @@ struct trigger_sources;
 
 enum {
     CUSTOM_EVENTS_CHECK_MS = 50,
-    CUSTOM_EVENTS_REPORT_MS = 60000,      // interval for rewriting the skip record of a growing range
+    // How often the skip record for dropped events is rewritten while more are dropped
+    CUSTOM_EVENTS_REPORT_MS = 60000,
     CUSTOM_EVENTS_LAST_MS = 2000,         // an event this close to its expiry no longer starts a run
-    CUSTOM_EVENTS_RANGE_MS = 3600 * 1000, // maximum duration of one range of skipped events
+    CUSTOM_EVENTS_RANGE_MS = 3600 * 1000, // longest time span that one skip record for dropped events covers
 };
 
 struct custom_events {
@@ -33,13 +34,14 @@ struct custom_events {
     uint64_t warned_ms;  // monotonic time of the last "too many events" warning, or 0 if none
 };
 
-// Adds an event record on behalf of ingest_record(). Returns 0 or an ingest_outcome explained in `result`.
+// Stores a custom event's record; called by ingest_record(). Returns 0, or an ingest_outcome whose
+// explanation is written to `result`.
 int custom_events_add(struct trigger_sources *sources, struct bytes envelope, enum ingest_origin origin,
                       struct ingest_result *result);
 // Checks the signers of all events again. Call after the authority log or the directory changes.
 void custom_events_recheck(struct trigger_sources *sources);
 void custom_events_tick(struct trigger_sources *sources); // drops expired events; call once per second
-// Returns a reason that names the event with this cause hash and its sender.
+// Returns a description, for users, of the custom event that the hash `cause` identifies and of its sender.
 struct reason custom_events_explain(const struct trigger_sources *sources, const struct hash *cause);
 
 #endif

@@ -2,11 +2,11 @@
 // run.
 //
 // The decision is a pure function of the matching events and of which ones the ledger shows as started. No
-// state is kept between calls, so a new owner reaches the same decision.
+// state is kept between calls, so a new owner of the job reaches the same decision. Three rules apply:
 //
-//   quiet     debounce: only the last event of a burst starts, after this long without another
-//   throttle  an event within this time of the last started event does not start
-//   budget    starts left in this hour; further events wait, oldest first, until they expire
+//   quiet     debounce: only the last event of a burst starts a run, after this long without another
+//   throttle  an event within this time of the last one that started a run is dropped
+//   budget    number of starts left in this hour; further events wait, oldest first, until they expire
 #ifndef NODE_CORE_TRIGGERS_SOURCES_EVENT_THROTTLE_H
 #define NODE_CORE_TRIGGERS_SOURCES_EVENT_THROTTLE_H
 
@@ -29,7 +29,9 @@ struct event_throttle_item {
 
 struct event_throttle_rules {
     uint64_t quiet_ms, throttle_ms;
-    int64_t last_ms; // time of the last started event that is not among the items, or INT64_MIN if none
+    // Time of the last event that started a run and is not among the events being decided, or INT64_MIN if
+    // none
+    int64_t last_ms;
     size_t budget;
 };
 

@@ -107,7 +107,8 @@ static void remove_first(struct completions *store)
     SORTED_REMOVE(store->items, store->count, 0);
 }
 
-// Returns true if the same job has a newer completion. The newest is kept for triggers that use `latest`.
+// Returns true if a newer result of the same upstream job is stored. Each job's newest result must be kept
+// for triggers that use `latest`.
 static bool is_superseded(const struct completions *store, const struct completions_item *item)
 {
     for (size_t i = 0; i < store->count; i++)
@@ -154,8 +155,8 @@ static void add_item(struct trigger_sources *sources, const struct event_row *ro
     store->size += item->envelope.size;
 }
 
-// Returns false for a failure that will be retried. A fan-out run is always final: only its tasks are
-// retried.
+// Returns true if the upstream result is final, and false if it is a failure that will be retried. The result
+// of a run with several tasks is always final, because only the individual tasks are retried.
 static bool is_final(const struct trigger_sources *sources, const struct completions_item *item)
 {
     const struct job *job = jobs_find(sources->jobs, item->occurrence.job);
@@ -164,8 +165,9 @@ static bool is_final(const struct trigger_sources *sources, const struct complet
            !retry_is_wanted(definition, item->attempt, item->result.status, item->result.ended_ms);
 }
 
-// When an upstream job fails, logs that its downstream jobs were not triggered. This applies to those that
-// need it to succeed and that refer to it by name rather than by a pattern.
+// When an upstream job does not succeed, writes "not triggered" to the event log of the jobs that depend on
+// it. This covers only jobs that this node owns, that require success, and that refer to the upstream job by
+// name rather than by a pattern.
 static void log_not_triggered(struct trigger_sources *sources, const struct completions_item *fields)
 {
     const char *upstream = fields->occurrence.job;
@@ -321,7 +323,7 @@ bool completions_has_pending(const struct trigger_sources *sources)
     return sources->completions.processed != sources->completions.serial;
 }
 
-// --- proving and explaining an occurrence ---
+// --- sending and describing the upstream results that triggered a run ---
 
 // Finds the completions that triggered this occurrence. The caller must free `view`, even on failure.
 static bool find_upstreams(const struct trigger_sources *sources, const struct job *job,

@@ -85,9 +85,11 @@ void completions_deinit(struct completions *store);
 
 // Stores a result or skip record if a downstream job waits for it.
 void completions_add(struct trigger_sources *sources, const struct event_row *row);
-// Offers a locally written record to the owners and replicas of the downstream jobs that wait for it.
+// Offers a result or skip record written by this node to the owners and replicas of the jobs that depend on
+// it.
 void completions_offer(struct trigger_sources *sources, const struct hash *record, struct bytes envelope);
-// Offers the job's recent results again after a takeover, in case the old owner died before delivering them.
+// Offers the job's recent results to the jobs that depend on it. Called on the job's new owner after a
+// takeover, in case the old owner died before delivering them.
 void completions_offer_again(struct trigger_sources *sources, const struct job *job);
 // Returns true if some upstream results have not been checked against the downstream jobs yet.
 bool completions_has_pending(const struct trigger_sources *sources);
@@ -97,8 +99,8 @@ void completions_refresh(struct trigger_sources *sources); // rebuilds the downs
 void completions_view_init(struct completions_view *view, const struct trigger_sources *sources,
                            const struct job *job);
 void completions_view_deinit(struct completions_view *view);
-// Finds the occurrence that the upstream result at index `newest` of the view triggers, together with other
-// results if the trigger needs several. Returns false if nothing is triggered.
+// Finds the run of the downstream job that is triggered by the upstream result at index `newest` of the view,
+// combined with other results if the trigger waits for several jobs. Returns false if no run is triggered.
 bool completions_find(const struct upstream_trigger *of, const struct completions_view *view, size_t newest,
                       struct completions_found *ret);
 
@@ -106,8 +108,8 @@ bool completions_find(const struct upstream_trigger *of, const struct completion
 // them. Returns false if the results are unknown.
 bool completions_prove(struct trigger_sources *sources, const struct job *job,
                        const struct attempts_key *key);
-// Like completions_prove(), but sends to the remote executor `to`. If `to` is NULL, only checks that the
-// results exist.
+// Sends the upstream results that triggered this occurrence to `to`, the other node that will execute it. If
+// `to` is NULL, only checks that the results are known.
 bool completions_send(struct trigger_sources *sources, const struct job *job, const struct attempts_key *key,
                       const struct node_id *to);
 // Returns a reason that lists the upstream results that triggered the occurrence.

@@ -1,4 +1,4 @@
-// member_change_hash.h - the cause hash of a membership event (join, leave, dead).
+// member_change_hash.h - computes the hash that identifies a membership event: a node joined, left or died.
 //
 // Each node detects membership changes independently. Two observations are the same event if they agree on
 // the kind of change, the node, its generation (agent boot counter) and its gossip incarnation. A join after

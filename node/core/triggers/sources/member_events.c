@@ -111,7 +111,7 @@ void member_events_on_change(struct trigger_sources *sources, const struct node_
 void member_events_tick(struct trigger_sources *sources)
 {
     struct member_events *events = &sources->member_events;
-    // Classify the nodes that gossip reported before this node was ready.
+    // Record the current state of the nodes that gossip reported while this node was still starting.
     for (size_t i = 0; i < events->node_count; i++)
         if (events->nodes[i].state == MEMBER_EVENTS_UNKNOWN)
             member_events_on_change(sources, &events->nodes[i].id);

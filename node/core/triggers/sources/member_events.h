@@ -59,12 +59,14 @@ void member_events_ready(struct trigger_sources *sources);
 void member_events_on_change(struct trigger_sources *sources, const struct node_id *id);
 void member_events_tick(struct trigger_sources *sources); // drops old events; call once per second
 
-// Returns the membership event with this cause hash, or NULL if it is no longer kept.
+// Returns the membership event that the hash `cause` identifies, or NULL if it is no longer kept.
 const struct member_events_change *member_events_find(const struct trigger_sources *sources,
                                                       const struct hash *cause);
-// Sends the runner the records that authenticate the event's node. Returns false if the event is unknown.
+// Sends the runner the signed records that prove the identity of the node that joined, left or died. Returns
+// false if `cause` identifies no known event.
 bool member_events_feed(struct trigger_sources *sources, const struct hash *cause);
-// Returns a reason that names the node and the kind of change with this cause hash.
+// Returns a description, for users, of the membership event that `cause` identifies: the node and how it
+// changed.
 struct reason member_events_explain(const struct trigger_sources *sources, const struct hash *cause);
 
 #endif

@@ -15,17 +15,18 @@ struct trigger_sources;
 struct job;
 
 enum {
-    // window of the hourly start limit; a minute longer than the runner's, so that the runner never has to
-    // deny a start
+    // Period over which the hourly limit on starts is counted. The runner counts over exactly one hour; the
+    // extra minute ensures that it never has to deny a start.
     CAUSE_HOUR_MS = 3660 * 1000,
-    CAUSE_LATE_MS = 600 * 1000,  // how late a claimed occurrence may still be started
-    CAUSE_BOOT_MS = 3600 * 1000, // how long past its due time a boot job waits to become runnable
+    // How late a run that was triggered by an event, other than a boot, may still be started
+    CAUSE_LATE_MS = 600 * 1000,
+    CAUSE_BOOT_MS = 3600 * 1000, // how long a job that is due after a boot may wait until it can run
 };
 
 // Returns the kind of a trigger, or DEFINITION_CRON if the job no longer has that trigger.
 enum definition_trigger_kind cause_trigger_kind(const struct trigger_sources *sources, const struct job *job,
                                                 uint16_t trigger);
-// Returns the cause type to put in the START frame for this trigger.
+// Returns the kind of event (boot, file change, ...) to report to the runner when this trigger starts a run.
 enum frame_cause cause_kind(const struct trigger_sources *sources, const struct job *job, uint16_t trigger);
 struct attempts_key cause_key(const struct trigger_sources *sources, const struct job *job, uint16_t trigger,
                               const struct hash *cause);
@@ -33,12 +34,15 @@ struct attempts_key cause_key(const struct trigger_sources *sources, const struc
 // Returns true if the job's attempt table already contains this occurrence of the trigger.
 bool cause_is_known(const struct trigger_sources *sources, const struct job *job, uint16_t trigger,
                     const struct hash *cause);
-// Returns true if `due` is a claimed occurrence of this trigger in the current schedule version.
+// Returns true if `due` is an occurrence of this trigger, in the job's current schedule, that has at least
+// one attempt. Only event-triggered occurrences count, and not their individual tasks.
 bool cause_is_of(const struct job *job, const struct attempts_row *due, uint16_t trigger);
-// Returns the number of occurrences of the trigger claimed within the last CAUSE_HOUR_MS.
+// Returns how many occurrences of the trigger had their first attempt assigned to a node within the last
+// CAUSE_HOUR_MS.
 size_t cause_count_recent(const struct trigger_sources *sources, const struct job *job, uint16_t trigger);
 
-// Returns the due time to report: boot time plus delay for a boot trigger, otherwise the current time.
+// Returns the due time to report for an event-triggered run: the boot time plus the delay for a boot trigger,
+// otherwise the current time.
 int64_t cause_due_ms(const struct trigger_sources *sources, const struct job *job,
                      const struct attempts_key *key);
 // Adds the details of the trigger event to a START frame. Returns false if the event is no longer known.

@@ -1,11 +1,12 @@
-// trigger_sources.h - sources of non-calendar triggers: their recent events, and the timer for re-evaluating
-// triggers.
+// trigger_sources.h - the state of all triggers that are not based on a calendar: their recent events, and
+// the timer for re-evaluating them.
 //
-//   boot_trigger.h             this machine booted
-//   custom_events.h    an operator or a node emitted a custom event
-//   member_events.h    a node joined, left or died
-//   job_completions.h  an upstream job finished
-//   job_health.h       a job failed or recovered
+// A job can be triggered when:
+// - this machine boots (boot_trigger.h)
+// - an operator or a node emits a custom event (custom_events.h)
+// - a node joins, leaves or dies (member_events.h)
+// - an upstream job finishes (job_completions.h)
+// - a job fails or recovers (job_health.h)
 //
 // triggers/triggers.h turns these events into runs. Files are watched by the runner, which reports changes.
 #ifndef NODE_CORE_TRIGGERS_SOURCES_TRIGGER_SOURCES_H
@@ -39,7 +40,8 @@ struct trigger_sources {
 
 // Restores the id of the last boot whose boot jobs were all handled, as read from disk
 void sources_load(struct trigger_sources *sources, struct bytes boot_done);
-// Schedules an evaluation of all jobs' triggers no later than the monotonic time `now_ms`.
+// Ensures that all jobs' triggers are evaluated no later than `now_ms`, a monotonic time that may lie in the
+// future.
 void sources_check_at(struct trigger_sources *sources, uint64_t now_ms);
 // Returns the monotonic time of the next trigger evaluation, or UINT64_MAX if none is planned.
 uint64_t sources_deadline_ms(const struct trigger_sources *sources);

@@ -60,8 +60,9 @@ static bool is_later(const struct upstream_result *a, const struct upstream_resu
 struct criteria {
     const struct definition_trigger *trigger;
     const char *downstream;
-    const char *job;                     // name or pattern, as written in the trigger
-    const struct upstream_result *along; // require the same due time and cause as this result, unless NULL
+    const char *job; // name or pattern, as written in the trigger
+    // If not NULL, accept only results with the same due time and triggering event as this one
+    const struct upstream_result *along;
     const struct upstream_result *until; // exclude results later than this one, unless NULL
 };
 
@@ -73,9 +74,9 @@ static bool meets(const struct criteria *criteria, const struct upstream_result 
            (!criteria->until || !is_later(result, criteria->until));
 }
 
-// Finds the latest result that meets the criteria. Returns false if there is none, or if the trigger does not
-// wait for its outcome. With `along` set, results with the wrong outcome are ignored instead, because one due
-// time can have several results.
+// Finds the latest upstream result that meets the criteria. Returns false if there is none, or if its outcome
+// is not one that the trigger waits for. If criteria->along is set, the search skips results with such an
+// outcome and continues, because one due time can have several results.
 static bool find_result(const struct criteria *criteria, const struct upstream_result *results, size_t count,
                         size_t *ret_at)
 {

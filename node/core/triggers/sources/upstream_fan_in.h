@@ -22,7 +22,7 @@
 struct upstream_result {
     const char *job; // "namespace/name"; borrowed
     struct occurrence_id occurrence;
-    int64_t due_ms;    // nominal due time (the first, for a range), or 0 if there is none
+    int64_t due_ms; // due time before jitter (the first, if the result covers several), or 0 if there is none
     struct hash cause; // zero for a calendar occurrence
     enum ledger_status status;
     int64_t ended_ms;
@@ -49,8 +49,8 @@ struct upstream_trigger { // identifies one trigger of a downstream job
 // `any`, or one per upstream job (in trigger order) for `all`. Returns their number, or 0 if nothing fires.
 size_t upstream_choose(const struct upstream_trigger *of, const struct upstream_result *results, size_t count,
                        size_t newest, size_t ret_chosen[LIMIT_UPSTREAM_COUNT_MAX]);
-// Computes the cause from the results selected by upstream_choose(). Returns false if they do not satisfy the
-// trigger.
+// Computes the hash that identifies the downstream run from the upstream results that upstream_choose()
+// selected. Returns false if these results do not satisfy the trigger.
 bool upstream_cause(const struct upstream_trigger *of, const struct upstream_result *chosen, size_t count,
                     struct hash *ret_cause) WARN_UNUSED;
 

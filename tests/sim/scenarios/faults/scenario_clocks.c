@@ -108,7 +108,7 @@ static void node_booted_in_past_waits_for_its_clock(void **state)
     sim_node_start(node);
     sim_run(sim, MINUTES(10));
     assert_false(status_of(node, reason).clock_trusted);
-    assert_non_null(strstr(reason, "before the last one saved"));
+    assert_non_null(strstr(reason, "earlier than the last time saved"));
     size_t starts = scenario_starts(sim, "digest");
     sim_run(sim, MINUTES(20));
     assert_int_equal(scenario_starts(sim, "digest"), starts);
@@ -223,7 +223,7 @@ static void job_with_tight_clock_limit_reports_clock_error(void **state)
     sim_run(sim, MINUTES(1));
     problem_of(sim->nodes[1], problem);
     assert_non_null(strstr(problem, "no eligible node: "));
-    assert_non_null(strstr(problem, "n2 has a clock that may be wrong by 100ms; the job allows 1ms"));
+    assert_non_null(strstr(problem, "the clock on n2 may be off by 100ms; the job allows 1ms"));
     assert_null(strstr(problem, "not trusted"));
     scenario_end(sim);
     sim = scenario_begin(39, 3, NOON);
@@ -231,7 +231,7 @@ static void job_with_tight_clock_limit_reports_clock_error(void **state)
     scenario_define(sim->nodes[0], &job);
     sim_run(sim, HOURS(2));
     problem_of(sim->nodes[1], problem);
-    assert_string_equal(problem, "this node has a clock that may be wrong by 100ms; the job allows 1ms");
+    assert_string_equal(problem, "the clock on this node may be off by 100ms; the job allows 1ms");
     assert_true(blocked_count(sim->nodes[1]) > 5); // the due times are recorded as blocked, not left open
     assert_int_equal(scenario_starts(sim, "digest"), 0);
     scenario_end(sim);

@@ -146,8 +146,8 @@ static void invalid_fan_out_options_are_rejected(void **state)
     rejected(SPREAD("spread: ^shards 4294967298"), "1 to 256");
     rejected(SPREAD("spread: ^shards"), "shards N");
     rejected(SPREAD("spread: ^[2]"), "a number of nodes");
-    rejected(SPREAD("rolling: ^0"), "a batch is");
-    rejected(SPREAD("rolling: {batch: ^150%}"), "a batch is");
+    rejected(SPREAD("rolling: ^0"), "a batch must be");
+    rejected(SPREAD("rolling: {batch: ^150%}"), "a batch must be");
     rejected(SPREAD("rolling: {canary: ^-1}"), "from 0 to 256");
     rejected(SPREAD("rolling: {wait: ^1d}"), "23h");
     rejected(SPREAD("rolling: {max_failures: ^2}"), "0% to 100%");
@@ -253,7 +253,7 @@ static void wrong_triggers_point_at_the_column(void **state)
     rejected(LINE_3("{cron: \"0 2 * * *\", zone: ^Mars/Olympus, run: [x]}"), "unknown time zone");
     rejected(LINE_3("{cron: \"0 2 * * *\", zone: ^../../etc/passwd, run: [x]}"),
              "not the name of a time zone");
-    rejected(LINE_3("^{cron: \"0 2 * * *\", zone: local, run: [x]}"), "zone local needs");
+    rejected(LINE_3("^{cron: \"0 2 * * *\", zone: local, run: [x]}"), "`zone: local` needs");
     rejected(LINE_3("{at: \"^2027-01-01T00:00\", zone: local, node: nas, run: [x]}"), "needs a UTC offset");
     rejected(LINE_3("^{run: [x]}"), "no trigger");
     rejected(LINE_3("{every: 5m, expires: ^5m, run: [x]}"), "requires `at`");
@@ -398,9 +398,9 @@ static void huge_and_deep_files_are_refused_at_once(void **state)
         const char *wanted;
     } CASES[] = {
         {"# comment\n", 1024 * 1024, "larger than 1048576 bytes"},
-        {"[", 100000, "nested more than 32 deep"},
-        {"{a: ", 100000, "nested more than 32 deep"},
-        {"- ", 100000, "nested more than 32 deep"},
+        {"[", 100000, "nested more than 32 levels deep"},
+        {"{a: ", 100000, "nested more than 32 levels deep"},
+        {"- ", 100000, "nested more than 32 levels deep"},
         {"- a\n", 250000, "more than 200000 values"},
     };
     for (size_t i = 0; i < COUNT_OF(CASES); i++) {

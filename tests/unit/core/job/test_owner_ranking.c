@@ -230,7 +230,7 @@ static void reason_is_given_when_no_node_is_eligible(void **state)
     struct member_alive drained = willing;
     drained.accepts_work = false;
     (void)support_core_alive(core, OTHER, drained);
-    assert_reason(job, "node-101 accepts no work; node-100 does not have role=storage");
+    assert_reason(job, "node-101 is not accepting work; node-100 does not have role=storage");
     support_core_lose(core, &nas);
     assert_reason(job, "no node has role=storage");
     core->self.drained = true;

@@ -208,7 +208,7 @@ static void run_is_not_retried_after_two_nodes_died(void **state)
     support_core_lose(core, &scenario.other);
     support_core_lose(core, &third);
     recover_at(&scenario, 10000);
-    assert_closed(LEDGER_LOST, "node-101 and node-102 went down while the job ran");
+    assert_closed(LEDGER_LOST, "node-101 and node-102 went down while running the job");
 }
 
 static void a_failed_run_is_tried_again_after_its_delay(void **state)

@@ -109,7 +109,7 @@ static void invalid_policy_denies_everything(void **state)
     for (size_t i = 0; i < COUNT_OF(bad); i++) {
         write_policy(fixture, bad[i]);
         assert_false(allows(fixture, &definition));
-        assert_non_null(strstr(reason_text(fixture->reason.packed).text, "invalid, so no job starts"));
+        assert_non_null(strstr(reason_text(fixture->reason.packed).text, "invalid, so no job can start"));
     }
     write_policy(fixture, "allow user *\n");
     assert_true(allows(fixture, &definition)); // fixing the file is enough to recover

@@ -222,7 +222,7 @@ static void from_end_interval_cannot_start_early(void **state)
     struct frame_start start = support_attack_define(runner, &definition);
     int64_t now_ms = clock_wall_ms();
     start.due_ms = stamp_wall_ms(definition.since) + 19 * 60000; // the first run is due after 20 minutes
-    support_attack_denied(runner, &start, 4, "has not begun");
+    support_attack_denied(runner, &start, 4, "before the interval schedule starts");
     start.due_ms = now_ms + 5000;
     support_attack_denied(runner, &start, 4, "by this node's clock");
     start.due_ms = now_ms - 5000;

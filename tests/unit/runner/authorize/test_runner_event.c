@@ -59,11 +59,11 @@ static void boot_id_of_another_boot_or_node_is_denied(void **state)
     struct frame_start start = define_boot(runner, "hello", 0), other = start;
     uint8_t boot[BOOT_ID_SIZE] = {1, 2, 3};
     other.cause_record = boot_cause(boot, &runner->self);
-    support_attack_denied(runner, &other, 4, "not for this boot");
+    support_attack_denied(runner, &other, 4, "different node or boot");
     struct node_id stranger = runner->self;
     stranger.b[0] ^= 1;
     other.cause_record = this_boot(&stranger);
-    support_attack_denied(runner, &other, 4, "not for this boot");
+    support_attack_denied(runner, &other, 4, "different node or boot");
     other.cause_record = (struct hash){{0}};
     support_attack_denied(runner, &other, 4, "names no trigger event");
     other = start;
@@ -188,7 +188,7 @@ static void event_with_wrong_name_or_time_is_denied(void **state)
     struct frame_start start = define_event(runner, &LISTENS);
     struct event_record event = deploy_event("undeploy");
     start.cause_record = send_event(runner, &runner->alice, &event);
-    support_attack_denied(runner, &start, 4, "does not listen to main/undeploy");
+    support_attack_denied(runner, &start, 4, "not triggered by event main/undeploy");
     event = deploy_event("deploy");
     event.stamp = stamp_of_wall_ms(clock_wall_ms() - 1800000);
     event.expires_ms = clock_wall_ms() - 600000;
@@ -244,7 +244,7 @@ static void node_event_must_match_the_trigger_source(void **state)
     struct event_record event = deploy_event("deploy");
     event.authority_number = 0;
     start.cause_record = send_event(runner, &runner->node, &event);
-    support_attack_denied(runner, &start, 4, "does not listen to events from");
+    support_attack_denied(runner, &start, 4, "does not accept events from");
     struct definition definition = support_runner_definition(runner, "backup", "true");
     trigger.where = (struct labels){storage, 1};
     definition.triggers = &trigger;
@@ -318,7 +318,7 @@ static void invalid_or_repeated_alert_is_denied(void **state)
     struct definition_trigger trigger = {.kind = DEFINITION_ALERT, .changes = DEFINITION_OF_ALL};
     struct frame_start start = define_event(runner, &trigger);
     start.cause_record = (struct hash){{1}};
-    support_attack_denied(runner, &start, 4, "not an alert");
+    support_attack_denied(runner, &start, 4, "not triggered by an alert");
     start.cause_record = alert_encode(&(struct alert){.kind = ALERT_FAILING, .at_ms = 1});
     support_attack_started(runner, &start);
     support_attack_denied(runner, &start, 5, "has already started");

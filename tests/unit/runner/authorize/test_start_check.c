@@ -147,11 +147,11 @@ static void starts_are_rate_limited(void **state)
     world->tokens = 2000;
     assert_allowed(world);
     assert_allowed(world);
-    assert_denied(world, 5, "starts a second");
+    assert_denied(world, 5, "started per second");
     world->check.now_ms = 1; // 1 ms refills a thousandth of CHECK_RATE_PER_SECOND
     for (int i = 0; i < CHECK_RATE_PER_SECOND / 1000; i++)
         assert_allowed(world);
-    assert_denied(world, 5, "starts a second");
+    assert_denied(world, 5, "started per second");
     world->check.now_ms += 3600000;
     assert_allowed(world);
     assert_true(world->tokens <= CHECK_RATE_BURST * UINT64_C(1000));
@@ -183,7 +183,7 @@ static void non_root_agent_cannot_switch_user(void **state)
         skip();
     }
     assert_int_equal(seteuid(getpwnam("nobody")->pw_uid), 0);
-    assert_denied(world, 2, "cannot become another user");
+    assert_denied(world, 2, "cannot switch users");
     assert_int_equal(seteuid(0), 0);
     assert_allowed(world);
 }

@@ -171,7 +171,7 @@ static void tunnel_state_follows_its_carrier(void **state)
     EXPECT(LINK, "wlan0", "link wlan0 is down");
     EXPECT(LINK, "wg0", "yes");
     EXPECT(LINK, "tun0", "link tun0 is down");
-    EXPECT(LINK, "ppp0", "there is no link ppp0");
+    EXPECT(LINK, "ppp0", "there is no network interface ppp0");
 }
 
 static void best_default_route_of_each_family_must_be_unmetered(void **state)
@@ -226,7 +226,7 @@ static void hanging_sensor_does_not_block_and_readings_are_cached(void **state)
     assert_int_equal(settled(readings, &both, now_ms), SENSORS_MISSING);
     assert_int_equal(sensor_cache_evaluate(readings, &load, now_ms + SENSOR_CACHE_TIMEOUT_MS, &reason),
                      SENSORS_NOT_NOW);
-    assert_string_equal(reason_text(reason.packed).text, "the sensor for load_below does not answer");
+    assert_string_equal(reason_text(reason.packed).text, "the sensor for load_below is not responding");
     put("proc/loadavg", "0.50");
     assert_int_equal(settled(readings, &load, now_ms), 0);
     unlink(path_of("proc/loadavg"));

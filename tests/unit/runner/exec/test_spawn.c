@@ -211,7 +211,7 @@ static void missing_interpreter_is_reported_as_such(void **state)
     struct fixture *fixture = *state;
     expect_no_interpreter(fixture, "#!/bin/sh\r\necho hello\r\n",
                           "Windows line endings, so interpreter \"/bin/sh\\r\" is not found");
-    expect_no_interpreter(fixture, "echo hello\n", "a script needs a first line like #!/bin/sh");
+    expect_no_interpreter(fixture, "echo hello\n", "the script has no shebang line (such as #!/bin/sh)");
     expect_no_interpreter(fixture, "#!\necho hello\n", "the #! line names no interpreter");
     expect_no_interpreter(fixture, "\177ELF", "built for another processor architecture");
     expect_no_interpreter(fixture, "#!/no/such/python -u\n", "interpreter \"/no/such/python -u\" not found");
@@ -258,7 +258,7 @@ static void working_directory_defaults_to_home(void **state)
     assert_false(start(fixture, argv));
     assert_string_equal(
         reason_text(fixture->reason.packed).text,
-        "home: No such file or directory: /no/such/home; create it, or give the job a directory");
+        "home: No such file or directory: /no/such/home; create it, or set the job's working directory");
     strcpy(homeless.home, "/usr");
     run(fixture, argv);
     assert_string_equal(text_of(&fixture->output), "/usr\n");

@@ -218,7 +218,7 @@ static void hanging_exec_blocks_only_its_own_job(void **state)
     assert_memory_equal(&ended->run, &limited, sizeof limited);
     assert_int_equal(ended->status, LEDGER_TIMEOUT);
     char expected[SUPPORT_DIR_SIZE + 64];
-    snprintf(expected, sizeof expected, "access to the command hangs: %s", path);
+    snprintf(expected, sizeof expected, "timed out accessing the command: %s", path);
     assert_string_equal(reason_text(ended->reason).text, expected);
 
     support_runner_disconnect(runner); // the next network process is notified of the blocked runs
