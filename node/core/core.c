@@ -19,7 +19,7 @@
 #include "node/core/job/owner_ranking.h"
 #include "node/core/join/join_server.h"
 #include "node/core/query/peer_query.h"
-#include "node/core/query/peer_reply.h"
+#include "node/core/query/peer_reply_gathering.h"
 #include "node/core/replication/replication.h"
 #include "node/core/run/coalesce_results.h"
 #include "node/core/run/ledger_flush.h"

@@ -26,7 +26,7 @@ ORDER = [
     *modules("node/core", "state+clock/clock_trust membership+clone/clone_state transport+join/join_sessions job groups "
                           "replication query/pending_answer+query/subscriptions "
                           "triggers/sources+alerts/job_health+alerts/alert_policy run scheduler triggers+alerts "
-                          "ownership ingest+clock+join+query api+query/peer_reply handlers+clone+core+core_setup+core_state"),
+                          "ownership ingest+clock+join+query api+query/peer_reply_gathering handlers+clone+core+core_setup+core_state"),
     ["node/os"],
     *modules("node/runner", "disk dns sandbox trust exec conditions watch authorize upgrade loop"),
     *modules("node/io", "store json event_feed+control_server http ."),

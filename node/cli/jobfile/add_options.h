@@ -7,7 +7,7 @@
 #define NODE_CLI_JOBFILE_ADD_OPTIONS_H
 
 #include "node/cli/command_line_parser.h"
-#include "node/cli/jobfile/job_file_parser.h"
+#include "node/cli/jobfile/job_file_yaml_tree.h"
 
 // Converts the command-line options to the job-file keys of one job and stores them in `map`. When an
 // existing job is changed, `before` holds its current keys and required options may be omitted; otherwise

@@ -7,7 +7,7 @@
 #ifndef NODE_CLI_JOBFILE_JOB_CHANGE_H
 #define NODE_CLI_JOBFILE_JOB_CHANGE_H
 
-#include "node/cli/jobfile/job_schema.h"
+#include "node/cli/jobfile/job_schema_parser.h"
 
 // Copies the anchor (the time from which intervals are counted) from the previous version `base` to each
 // `every` trigger that specifies none, so that an edit does not shift the due times. `base` may be NULL.

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "node/cli/jobfile/job_schema.h"
+#include "node/cli/jobfile/job_schema_parser.h"
 #include "node/cli/output/arena_text.h"
 
 enum {

@@ -2,7 +2,7 @@
 #ifndef NODE_CLI_JOBFILE_JOB_READING_STATE_H
 #define NODE_CLI_JOBFILE_JOB_READING_STATE_H
 
-#include "node/cli/jobfile/job_schema.h"
+#include "node/cli/jobfile/job_schema_parser.h"
 #include "node/cli/jobfile/job_value.h"
 #include "node/cli/jobfile/zone_file.h"
 

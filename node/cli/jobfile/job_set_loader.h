@@ -3,7 +3,7 @@
 #define NODE_CLI_JOBFILE_JOB_SET_LOADER_H
 
 #include "crdt/avl_tree.h"
-#include "node/cli/jobfile/job_schema.h"
+#include "node/cli/jobfile/job_schema_parser.h"
 
 struct job_set {
     struct arena arena;          // owns the memory that the jobs point to

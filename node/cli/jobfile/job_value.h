@@ -6,7 +6,7 @@
 #define NODE_CLI_JOBFILE_JOB_VALUE_H
 
 #include "node/calendar/trigger_error.h"
-#include "node/cli/jobfile/job_file_parser.h"
+#include "node/cli/jobfile/job_file_yaml_tree.h"
 #include "proto/record/authority_records.h"
 #include "proto/record/definition.h"
 

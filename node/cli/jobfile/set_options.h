@@ -7,7 +7,7 @@
 #define NODE_CLI_JOBFILE_SET_OPTIONS_H
 
 #include "node/cli/command_line_parser.h"
-#include "node/cli/jobfile/job_schema.h"
+#include "node/cli/jobfile/job_schema_parser.h"
 
 // Builds the changed job in `arena`. Returns a command_status and prints errors to stderr.
 int set_options_read(const struct command_line *line, const struct definition *before, struct arena *arena,

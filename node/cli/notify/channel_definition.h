@@ -9,7 +9,7 @@
 #define NODE_CLI_NOTIFY_CHANNEL_DEFINITION_H
 
 #include "node/cli/command_line_parser.h"
-#include "node/cli/jobfile/job_schema.h"
+#include "node/cli/jobfile/job_schema_parser.h"
 
 // Converts a channel name to its job name, "notify/NAME". Returns a command_status and prints errors to
 // stderr.

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "node/calendar/shorthand.h"
-#include "node/cli/jobfile/job_file_parser.h"
+#include "node/cli/jobfile/job_file_yaml_tree.h"
 #include "node/cli/output/arena_text.h"
 #include "proto/base/text.h"
 

@@ -3,7 +3,7 @@
 #include "node/core/api/api.h"
 #include "node/core/ingest/ingest.h"
 #include "node/core/query/peer_query.h"
-#include "node/core/query/peer_reply.h"
+#include "node/core/query/peer_reply_gathering.h"
 #include "proto/base/arena.h"
 #include "tests/unit/support/support_client.h"
 #include "tests/unit/support/support_core.h"

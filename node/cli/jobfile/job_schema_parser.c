@@ -1,4 +1,4 @@
-#include "node/cli/jobfile/job_schema.h"
+#include "node/cli/jobfile/job_schema_parser.h"
 
 #include <stdio.h>
 #include <string.h>

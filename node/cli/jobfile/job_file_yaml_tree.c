@@ -1,4 +1,4 @@
-#include "node/cli/jobfile/job_file_parser.h"
+#include "node/cli/jobfile/job_file_yaml_tree.h"
 
 #include <stdlib.h>
 #include <string.h>

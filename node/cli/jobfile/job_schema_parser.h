@@ -1,12 +1,12 @@
-// job_schema.h - validates the keys of a job and builds its definition.
+// job_schema_parser.h - validates the keys of a job and builds its definition.
 //
-// The input is a tree (job_file_parser.h) from either YAML or the options of `add`, so both accept the same
-// keys and give the same errors. Unknown and unimplemented keys are rejected, never ignored. The result has
-// no incarnation, version or stamp yet; job_change.h assigns them.
-#ifndef NODE_CLI_JOBFILE_JOB_SCHEMA_H
-#define NODE_CLI_JOBFILE_JOB_SCHEMA_H
+// The input is a tree (job_file_yaml_tree.h) from either YAML or the options of `add`, so both accept the
+// same keys and give the same errors. Unknown and unimplemented keys are rejected, never ignored. The result
+// has no incarnation, version or stamp yet; job_change.h assigns them.
+#ifndef NODE_CLI_JOBFILE_JOB_SCHEMA_PARSER_H
+#define NODE_CLI_JOBFILE_JOB_SCHEMA_PARSER_H
 
-#include "node/cli/jobfile/job_file_parser.h"
+#include "node/cli/jobfile/job_file_yaml_tree.h"
 #include "node/cli/output/typed_time_parser.h"
 #include "proto/record/definition.h"
 

@@ -1,4 +1,4 @@
-// test_job_file_parser.c - tests job file parsing: valid input, and a one-line error for each kind of invalid
+// test_job_file.c - tests job file parsing: valid input, and a one-line error for each kind of invalid
 // input.
 #include "node/cli/jobfile/job_change.h"
 #include "node/cli/jobfile/job_set_loader.h"

@@ -1,9 +1,9 @@
-// peer_reply.h - handles peers' replies to history and status queries.
+// peer_reply_gathering.h - handles peers' replies to history and status queries.
 //
 // The queries are sent by query/peer_query.h. Rows arrive as signed records and are verified here. A peer
 // that times out or disconnects is reported to the client as unreachable.
-#ifndef NODE_CORE_QUERY_PEER_REPLY_H
-#define NODE_CORE_QUERY_PEER_REPLY_H
+#ifndef NODE_CORE_QUERY_PEER_REPLY_GATHERING_H
+#define NODE_CORE_QUERY_PEER_REPLY_GATHERING_H
 
 #include "proto/base/bytes.h"
 
