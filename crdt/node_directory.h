@@ -2,9 +2,9 @@
 // labels and weight.
 //
 // A node belongs to the fleet if an operator's node record (kind 0x13) or an admission (kind 0x11) names its
-// key. An admission is signed by the inviting node named in an operator's invite (10), and each use of an
+// key. An admission is signed by the inviting node named in an operator's invite (0x10), and each use of an
 // invite admits one node. Labels come from the invite or node record, never from the node itself. The node's
-// self-signed keys record (12) binds its datagram key and refers to the record that admitted it.
+// self-signed keys record (0x12) binds its datagram key and refers to the record that admitted it.
 //
 // Among the records that are valid under the current authority log, these win:
 // - the node record with the highest serial whose signer's scope covers both the old and new labels; else the

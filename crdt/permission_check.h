@@ -50,12 +50,12 @@ enum permission permission_check(const struct authority_log *log, const struct n
 // `record` as still valid.
 bool permission_is_void(const struct authority_log *log, const struct node_id *signer,
                         const struct hash *record);
-// Returns true if the signer's key has expired at `wall_ms`. Expiry is checked when a client submits a
-// record, and by the runner before it starts a job. It is never checked for records that arrive from peers.
+// Returns true if the signer's key has expired at `wall_ms`. Expiry is checked, for example, when a client
+// submits a record and before the runner starts a job. Merging records from fleet members never checks it.
 bool permission_has_expired(const struct authority_log *log, const struct node_id *signer, int64_t wall_ms);
-// Returns true if the validity period of a key or token starts so far in the future that, counted from
-// `wall_ms`, it would last more than twice its stated length. Such a period is invalid. Call only if the
-// local clock is known to be correct.
+// Returns true if the validity period of a key or token starts further after `wall_ms` than the period is
+// long, and by more than the allowed clock skew. Such a period is invalid. Call only if the local clock is
+// known to be correct.
 bool permission_term_is_postdated(int64_t begin_ms, int64_t end_ms, int64_t wall_ms);
 bool permission_is_postdated(const struct authority_log *log, const struct node_id *signer, int64_t wall_ms);
 // Like permission_check(), but also checks that the signer's key has not expired at `wall_ms`.

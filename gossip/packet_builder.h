@@ -47,8 +47,8 @@ void packet_builder_correct(struct gossip *gossip, const struct node_id *to,
 // that another machine uses the same key.
 void packet_builder_warn(struct gossip *gossip, const struct members_node *node,
                          const struct address *before);
-// Sends the signed suspicions against a member that we consider dead to the peer `to`, which still considers
-// that member alive.
+// Sends the signed suspicions against a member that we consider suspect or dead to the peer `to`, which still
+// considers that member alive.
 void packet_builder_accuse(struct gossip *gossip, const struct node_id *to, const struct members_node *about);
 // Sends queued rumors to random members. Returns true if some did not fit and there are members to send them
 // to.

@@ -24,10 +24,11 @@ enum {
     // Largest rumor. One byte of a packet item is reserved, because an alive record is prefixed with how long
     // ago the sender heard from that member.
     RUMOR_SIZE_MAX = PACKET_ITEM_SIZE_MAX - 1,
-    // If more application rumors than this are queued, updates are spread by syncing with peers instead of by
+    // Once this many application rumors are queued, updates are spread by syncing with peers instead of by
     // gossip (packet_builder_flood).
     RUMOR_FLOOD_COUNT = 256,
-    RUMOR_COUNT_MAX = 8192, // when the queue is full, the most-sent rumor is evicted
+    // When the queue is full, the most-sent rumor of the lowest-priority group is evicted
+    RUMOR_COUNT_MAX = 8192,
     RUMOR_SENDS_MAX = 32,
     RUMOR_AGE_MS_MAX = 10000, // older rumors are dropped whatever their send count
 };
@@ -97,7 +98,7 @@ struct hash rumor_key(const struct node_id *about, const struct node_id *by);
 unsigned rumor_sends_needed(size_t live_count);
 
 struct rumor_plan {
-    struct node_id to;  // the recipient; rumors about it and rumors that came from it are skipped
+    struct node_id to;  // the recipient; its own alive record and rumors that came from it are skipped
     size_t space_bytes; // space available for items, including their overhead
     unsigned sends_needed;
     bool is_continued; // this is a further packet to the same recipient, so skip rumors already selected

@@ -28,7 +28,7 @@ static int fail_command(const struct command_table *table, const char *name)
     const char *near = nearest_find(name, names, command_count(table));
     if (near)
         return print_usage("unknown command `%s`; did you mean `%s`?", name, near);
-    return print_usage("unknown command `%s`; `katydid help` lists them", name);
+    return print_usage("unknown command `%s`; `katydid help` lists the commands", name);
 }
 
 const char *command_line_nearest_option(const struct command *command, const char *typed)
@@ -62,7 +62,8 @@ static int fail_option(const struct command_line *line, const char *typed)
         return print_usage("`--%s` takes no value", near);
     if (near)
         return print_usage("unknown option `%s`; did you mean `--%s`?", typed, near);
-    return print_usage("unknown option `%s`; `katydid help%s%s` lists them", typed, *name ? " " : "", name);
+    return print_usage("unknown option `%s`; `katydid help%s%s` lists the options", typed, *name ? " " : "",
+                       name);
 }
 
 static int add_value(struct command_line *line, const struct command_option *option, const char *text)
@@ -168,7 +169,7 @@ int command_line_parse(const struct command_table *table, int argc, char **argv,
     if (parse_words(&words, ret_line))
         return COMMAND_USAGE;
     if (words.at >= words.count)
-        return ret_line->wants_help ? 0 : print_usage("no command given; `katydid help` lists them");
+        return ret_line->wants_help ? 0 : print_usage("no command given; `katydid help` lists the commands");
     const char *name = words.items[words.at++];
     ret_line->command = command_find(table, name);
     if (!ret_line->command)

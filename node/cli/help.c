@@ -152,7 +152,7 @@ static int fail_unknown(const struct command_table *table, const char *name)
     const char *near = nearest_find(name, names, count);
     if (near)
         return print_usage("unknown command or topic `%s`; did you mean `%s`?", name, near);
-    return print_usage("unknown command or topic `%s`; `katydid help` lists them", name);
+    return print_usage("unknown command or topic `%s`; see `katydid help`", name);
 }
 
 // Handles `help [COMMAND|TOPIC]`, and --help with or without a command.

@@ -506,7 +506,8 @@ int daemon_main(int argc, char **argv)
     }
     confine(&daemon.confined);
     if (daemon.confined.confined != MEMBER_CONFINED_FULL)
-        process_log(EFFECT_WARNING, "the network process is not fully confined: %s", daemon.confined.missing);
+        process_log(EFFECT_WARNING, "the network process is not fully sandboxed; missing: %s",
+                    daemon.confined.missing);
     if (!load_keys(&daemon.keys))
         return CHILD_STATUS_REFUSED;
     listen_load_ports(CHILD_NET_FD, &daemon.options.listen);

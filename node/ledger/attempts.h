@@ -50,8 +50,9 @@ struct attempts_row { // one occurrence and its attempts
     enum ledger_status status; // highest status of any result or skip record, or LEDGER_OPEN
     enum ledger_status skip;   // highest status of any skip record; if set, no further attempt starts
     int64_t settled_ms;        // wall time of the latest result or skip record
-    // Wall time at which the occurrence entered this node's run queue; unchanged if this node takes over the
-    // job again
+    // Wall time at which the occurrence entered this node's run queue, or 0. It is saved here when the
+    // occurrence leaves the queue without starting, for example because this node must take over the job
+    // again.
     int64_t queued_ms;
     struct attempt *attempts; // owned, sorted by attempt number, then run id
     size_t attempt_count, attempt_capacity;

@@ -101,7 +101,8 @@ struct span {
 };
 
 // For a row that covers several skipped due times, returns the time spans that rows of higher precedence also
-// cover, sorted by start. Each of those rows that is for a single due time inherits this row's skip status.
+// cover, sorted by start. Each of those rows that is for a single due time inherits this row's skip status if
+// that is higher than its own.
 static struct span *find_covered(struct history *history, size_t original_count,
                                  const struct history_item *range, size_t *ret_count)
 {

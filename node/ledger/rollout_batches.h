@@ -37,8 +37,8 @@ bool rollout_must_repeat(const struct definition *definition, const struct attem
 
 // Returns true if too many tasks have failed. `count` is the total number of tasks, started or not.
 bool rollout_must_stop(const struct rollout *rollout, const struct spread *parts, uint32_t count);
-// Returns how many tasks the rollout starts next, at least 1: the canary tasks that have not run yet, or else
-// the configured batch size.
+// Returns how many tasks the rollout starts next, at least 1: the number of canary tasks that still have to
+// succeed, or else the configured batch size.
 uint32_t rollout_batch_count(const struct rollout *rollout, const struct spread *parts, uint32_t count);
 
 #endif

@@ -42,7 +42,7 @@ void row_list_get(const struct row_list *list, size_t index, struct event_row *r
 
 // Returns the row's job name. Must not be called for an output segment.
 const char *row_job(const struct event_row *row);
-// Returns the row's occurrence, or NULL if the row is a cursor.
+// Returns the occurrence of a claim, result or skip record, or NULL for any other kind of row.
 const struct ledger_occurrence *row_occurrence(const struct event_row *row);
 int64_t row_last_due_ms(const struct event_row *row); // the last due time that the row covers
 // Returns the wall time at which the row was written, by its writer's clock. Also works for output segments.

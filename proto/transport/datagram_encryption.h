@@ -88,7 +88,7 @@ enum {
     DATAGRAM_OUTCOME_COUNT, // size of arrays indexed by outcome
 };
 
-// A random nonce, which the caller must generate for each packet.
+// A random nonce, which the caller must generate for each handshake packet. Data packets use a counter.
 struct datagram_nonce {
     uint8_t b[DATAGRAM_NONCE_SIZE];
 };

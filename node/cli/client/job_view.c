@@ -59,7 +59,7 @@ int job_view_open(struct client *client, const struct trust *trust, const char *
         return status;
     if (client->end.text[0])
         return print_status(COMMAND_NOT_FOUND, "%s", client->end.text);
-    return print_status(COMMAND_NOT_FOUND, "there is no job %s; `katydid jobs` lists them",
+    return print_status(COMMAND_NOT_FOUND, "there is no job %s; `katydid jobs` lists all jobs",
                         name_short_job(job));
 }
 

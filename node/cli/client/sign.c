@@ -14,8 +14,8 @@
 enum {
     // Maximum record bytes per request, which leaves space for framing.
     BATCH_SIZE_MAX = LIMIT_CONTROL_FRAME_SIZE_MAX - 8 * CONTROL_RECORD_COUNT_MAX - 1024,
-    // Every Nth request waits until the agent has written the records to disk; for the others, the agent only
-    // buffers them in memory
+    // Every Nth request, and the last one, waits until the agent has written the records to disk. The other
+    // requests return as soon as the agent has them in memory.
     BATCH_DURABLE_COUNT = 16,
 };
 

@@ -3,7 +3,7 @@
 // Verifying a signature takes longer than everything else that `katydid jobs` does for a job. The cache
 // stores a prefix of the record id. The id is a hash of the signed content and the key, so an attacker cannot
 // present other content under it. The signer's permissions are not cached. The prefixes are appended to the
-// file `cache` in the key directory (keystore.h). If that file is lost or damaged, signatures are verified
+// file `proven` in the key directory (keystore.h). If that file is lost or damaged, signatures are verified
 // again.
 #ifndef NODE_CLI_CLIENT_SIGNATURE_CACHE_H
 #define NODE_CLI_CLIENT_SIGNATURE_CACHE_H

@@ -131,7 +131,7 @@ static int fail_unknown(const struct directory *directory, const char *text)
         if (!node->is_revoked)
             typo_offer(&typo, node->name);
     return print_status(COMMAND_NOT_FOUND, "there is no node named %s; %s", text,
-                        typo_hint(&typo, "`katydid members` lists them").text);
+                        typo_hint(&typo, "`katydid members` lists all nodes").text);
 }
 
 int nodes_find(struct session *session, const char *text, const struct directory_node **ret_node)

@@ -31,7 +31,7 @@ struct job_facts {
     const char **upstreams; // owned; names of the jobs that must all succeed before this job runs
     size_t upstream_count, upstream_capacity;
 
-    const struct job_facts *blocker;          // an upstream job that did not succeed, or NULL
+    const struct job_facts *blocker;          // an upstream job that failed or cannot run, or NULL
     const char *missing;                      // name of an upstream job that does not exist, or NULL
     const struct job_facts *paused_upstream;  // an upstream job that is paused, or NULL
     const struct control_queue_entry *queued; // queue entry of a waiting run of this job, or NULL

@@ -30,8 +30,8 @@ static bool has_any(const char *problem, const enum reason_code *codes, size_t c
     return false;
 }
 
-// Suggests a command that helps with the job's problem: `katydid key list` for a problem with a key, or
-// `katydid members` for a problem with a node. Any other problem is assumed to be in the job's definition.
+// Suggests a command that helps with the job's problem, such as `katydid key list` for a key or `katydid
+// members` for a node. A problem that matches no case is assumed to be in the job's definition.
 static void advise_problem(struct doctor_context *doctor, const struct job_facts *facts)
 {
     static const enum reason_code KEY_REASONS[] = {REASON_SIGNER_INVALID, REASON_SIGNER_REVOKED,

@@ -19,7 +19,7 @@ struct manager {
     const char *file;    // path of the service file
     mode_t mode;         // permissions of the service file
     const char *text;    // template of the service file, with @PROGRAM@ and @DIR@
-    const char *program; // where to install the binary if it is in a temporary location
+    const char *program; // where to install the binary unless it is already in a system directory
     const char *enable, *disable, *start, *stop, *is_active; // shell commands
     const char *reload;    // shell command to run after the service file has changed
     const char *boot_link; // symlink that `enable` creates

@@ -53,8 +53,8 @@ struct health {
     struct hash recipients_digest;
     struct message_health *unsent; // owned
     size_t unsent_count, unsent_capacity;
-    uint64_t repeat_ms; // monotonic time at which all reports are sent again
-    bool is_repeating;  // all reports are being sent again in this tick
+    uint64_t repeat_ms; // monotonic time at which recent failures are reported again
+    bool is_repeating;  // recent failures are being reported again in this tick
 };
 
 void health_deinit(struct health *health);

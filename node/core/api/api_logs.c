@@ -140,7 +140,8 @@ void api_logs_done(struct api *api, struct answer *answer)
         answer->has_run = true;
         api_logs_more(api, answer);
     } else if (answer->run_prefix[0]) {
-        answer_close(api->answers, answer, 4, "no run id starts with that prefix; `katydid runs` lists them");
+        answer_close(api->answers, answer, 4,
+                     "no run id starts with that prefix; `katydid runs` lists the ids");
     } else {
         answer_close(api->answers, answer, 4, "%s has not run yet; `katydid next %s` shows when it is due",
                      answer->job, answer->job);

@@ -91,8 +91,9 @@ static struct answer_job_status *find_status(struct api *api, struct answer_metr
     return entry;
 }
 
-// Merges one node's report on a job into the job's metrics. Normally the report with the latest due time is
-// kept. For a job that runs on every node, the nodes on which it fails are counted instead.
+// Merges one node's report on a job into the job's metrics. Normally the latest success and the latest
+// failure are kept. For a job that runs on every node, the failing nodes are counted, and the oldest of the
+// nodes' latest successes is kept.
 static void merge_report(struct api *api, struct answer_metrics *metrics, const struct message_health *report)
 {
     const struct job *job = jobs_find(api->jobs, report->job);

@@ -15,7 +15,7 @@ void api_no_such_job(struct api *api, uint64_t client, const char *name)
         if (api->jobs->items[i]->row)
             typo_offer(&typo, name_short_job(api->jobs->items[i]->name));
     answer_last(api->answers, client, 4, "there is no job %s; %s", typo.typed,
-                typo_hint(&typo, "`katydid jobs` lists them").text);
+                typo_hint(&typo, "`katydid jobs` lists all jobs").text);
 }
 
 static void refuse_node(struct api *api, uint64_t client, const char *name)
@@ -25,7 +25,7 @@ static void refuse_node(struct api *api, uint64_t client, const char *name)
         if (!node->is_revoked)
             typo_offer(&typo, node->name);
     answer_last(api->answers, client, 4, "there is no node named %s; %s", name,
-                typo_hint(&typo, "`katydid members` lists them").text);
+                typo_hint(&typo, "`katydid members` lists all nodes").text);
 }
 
 bool api_find_nodes(struct api *api, uint64_t client, const struct control_request *request,

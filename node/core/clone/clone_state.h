@@ -34,8 +34,9 @@ struct clone {
     unsigned round_count;
     bool is_passive;
     struct address address; // address of the other process that has this node's key
-    uint64_t seen_ms;       // time at which the other process with our key was last heard from, or 0 if never
-    uint64_t probe_ms;      // time of the next attempt to contact the other process with our key
+    // Time at which the other process with our key was last heard from, or 0 if none is known
+    uint64_t seen_ms;
+    uint64_t probe_ms; // time of the next attempt to contact the other process with our key
 };
 
 #endif

@@ -103,7 +103,8 @@ static void detour_arrived(struct core *core, const struct node_id *via, const s
 
 // Handles data of a link that is relayed through a third node. If this node is the destination, the data goes
 // to the local end of the link; otherwise it is forwarded to the destination, which must be a live member.
-// Returns false if the message is malformed or names the relay as its source or destination.
+// Returns false if the message is malformed, or is for this node and names the relay or this node as its
+// source.
 static bool handle_detour(struct core *core, const struct node_id *from, struct bytes body)
 {
     struct message_detour detour;
@@ -111,7 +112,7 @@ static bool handle_detour(struct core *core, const struct node_id *from, struct 
         return false;
     if (node_id_equal(&detour.to, &core->self.id)) {
         if (node_id_equal(&detour.from, from) || node_id_equal(&detour.from, &core->self.id))
-            return false; // reject a relayed link whose relay is also its source or destination
+            return false; // the source of a relayed link cannot be its relay or its destination
         detour_arrived(core, from, &detour);
     } else if (node_id_equal(&detour.from, from) && fleet_is_counted(&core->fleet, &detour.to)) {
         (void)links_send_direct(&core->net, &detour.to, MESSAGE_DETOUR, body);

@@ -170,8 +170,8 @@ static int64_t ahead_ms(const struct ingest *ingest, const struct node_id *id)
 
 // Returns the latest due time for which this node accepts an outcome from `signer`. That is the current time,
 // plus an allowance for clock skew if the signer is the job's owner or a node that our takeover is querying.
-// This node's own records get no allowance, because peers may send back records that it wrote while its clock
-// was wrong.
+// There is no limit while the database is loading. After that, the limit also applies to this node's own
+// records, because peers may send back records that it wrote while its clock was wrong.
 static int64_t outcome_limit_ms(const struct ingest *ingest, const struct job *job,
                                 const struct node_id *signer)
 {

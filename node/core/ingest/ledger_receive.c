@@ -141,8 +141,8 @@ bool ledger_receive(struct ingest *ingest, const struct node_id *from, struct by
     bool is_well_formed = message_list_decode(body, &arena, &list) == 0;
     bool can_store = ingest->self->storage != EVENT_STORAGE_FAILED && has_capacity(ingest, from);
     if (!can_store)
-        // Nothing will be written, so no write completion will send the pending acknowledgements. Send them
-        // now.
+        // Send now the acknowledgements that wait for no disk write, such as those for records that were not
+        // stored. No write completion may come to send them.
         replication_settled(ingest->ledger);
     for (size_t i = 0; is_well_formed && i < list.count; i++) {
         struct batch batch = {.ingest = ingest, .from = from};

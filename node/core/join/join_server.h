@@ -15,8 +15,8 @@
 struct ingest;
 struct link;
 
-// join_server_accept() handles the handshake of a joining machine, which identifies its invite. The function
-// after it handles each later frame. Both return false if the link must be closed.
+// join_server_accept() handles the handshake of a joining machine, which identifies its invite.
+// join_server_frame() handles each later frame. Both return false if the link must be closed.
 bool join_server_accept(struct ingest *ingest, struct link *link, const uint8_t tag[STREAM_TAG_SIZE]);
 bool join_server_frame(struct ingest *ingest, struct link *link, uint8_t type, struct bytes body);
 // Replies to the joining nodes whose admission record is now safely on disk

@@ -19,8 +19,8 @@
 struct takeovers;
 
 enum {
-    // After this machine resumes from suspend, requests to run an attempt are ignored for this long, as they
-    // may be stale
+    // After this node starts or resumes from suspend, requests to run an attempt are ignored for this long,
+    // as they may be stale
     EXECUTOR_AWAKE_MS = 2000,
     EXECUTOR_UNSTARTED_COUNT_MAX = 2048, // maximum remembered results per job for attempts that never started
 };

@@ -344,7 +344,7 @@ static size_t window_for(const struct takeovers *takeovers, const struct node_id
     return TAKEOVER_UNANSWERED_MAX - (is_busy ? link->takeover_count : 0);
 }
 
-// Sends one peer all of its unsent requests, starting at queue index `from`.
+// Sends one peer as many of its unsent requests as window_for() allows, starting at queue index `from`.
 static void send_to_peer(struct takeovers *takeovers, size_t from, const struct node_id *to)
 {
     AUTO_FREE struct message_takeover_job *items = NULL;

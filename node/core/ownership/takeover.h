@@ -175,8 +175,8 @@ void takeover_check(struct takeovers *takeovers, struct job *job);
 void takeover_drop(struct takeovers *takeovers, struct job *job);
 // Gives up ownership of the job and takes it over again
 void takeover_repeat(struct takeovers *takeovers, struct job *job);
-// Clears the stored reason for repeating this node's takeover of the job. Called when another node has taken
-// the job over instead.
+// Clears the stored reason for repeating this node's takeover of the job. Called when this node has
+// recomputed the job's owner and does not take the job over again.
 void takeover_cancel_repeat(struct job *job);
 // Gives up ownership of all jobs. This node owns none until it has taken them over again.
 void takeover_drop_all(struct takeovers *takeovers);

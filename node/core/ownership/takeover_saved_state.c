@@ -171,7 +171,7 @@ void takeover_note_epoch(struct takeovers *takeovers, struct job *job, const str
 }
 
 // Withdraws this node's acknowledgement of takeovers by nodes that have been expelled. The epoch number is
-// kept, so that a lower epoch is never accepted again.
+// not reset, so a lower epoch is never accepted again.
 void takeover_recheck(struct takeovers *takeovers)
 {
     for (size_t i = 0; i < takeovers->jobs->count; i++) {

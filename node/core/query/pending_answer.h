@@ -105,8 +105,8 @@ struct answer {
     struct answer_segment *segments; // owned; output segments of the current page, from all sources
     size_t segment_count, segment_capacity;
     struct history history;
-    // Owned. Collects the runs instead of `history` if the client asked for the runs in a time window, which
-    // starts at at_ms.
+    // Owned. Collects the runs instead of `history` if the client asked for the runs in a time window. The
+    // current page holds the runs after at_ms.
     struct history_page *page;
     int64_t next_ms;           // position of the next page, or 0 if this is the last
     bool is_truncated;         // true if more runs had the same millisecond timestamp than fit on one page
@@ -174,7 +174,8 @@ void answer_drop_client(struct answers *answers, uint64_t client);
 // Returns true while a client's request that this node leave the fleet is pending. The node should accept no
 // new work during that time.
 bool answer_is_leaving(const struct answers *answers);
-bool answer_is_live(const struct answer *answer, const struct run_id *run); // true if the run is in progress
+// True if a peer reported the run as in progress
+bool answer_is_live(const struct answer *answer, const struct run_id *run);
 
 void answer_unreachable(struct answer *answer, const char *name); // adds a node to the unreachable list
 // Returns true if the client request with this query id has passed its deadline or no longer exists.
@@ -194,7 +195,7 @@ void answer_finish(struct answers *answers, struct answer *answer, uint32_t exit
 // Like answer_finish(), but exits with status 0 even if some nodes were unreachable.
 void answer_finish_anyway(struct answers *answers, struct answer *answer);
 
-// Notifies the pending client requests that follow this run's output, or wait for it, that the run has ended.
+// Notifies the pending client requests that follow this run's output that the run has ended.
 void answer_run_ended(struct answers *answers, const struct run_id *run);
 // Wakes the clients that are waiting for the outcome of a manual run. `cause` is the id of its run request; a
 // zero id is ignored.

@@ -472,9 +472,8 @@ enum queue_move queue_next(struct queue *queue, uint64_t now_ms, struct queue_en
     }
     if (!has_slot_left(queue, &free))
         return QUEUE_NONE;
-    // The first entry in the queue cannot start, so try the ones behind it. The last iteration always tries
-    // to resume a frozen run, because all entries ahead of that run may be waiting for a resource that it
-    // holds.
+    // Try the first entry of each lane, in queue order. The last iteration tries only a frozen run, because
+    // all entries ahead of that run may be waiting for a resource that it holds.
     for (int passed = 0; passed <= QUEUE_PASS_COUNT_MAX; passed++) {
         if (!(entry = find_after(queue, entry, passed < QUEUE_PASS_COUNT_MAX ? HEADS : FROZEN_HEADS)))
             break;

@@ -95,7 +95,8 @@ void queue_remove(struct queue *queue, struct queue_entry *entry); // frees a fi
 // state. Call until it returns QUEUE_NONE, and again after any change or at next_move_ms.
 enum queue_move queue_next(struct queue *queue, uint64_t now_ms, struct queue_entry **ret_entry);
 
-// Returns how many runs with this demand could start now without preempting any.
+// Returns how many runs with this demand could start now without preempting any. This is 0 while any entry is
+// waiting or frozen.
 size_t queue_count_free(const struct queue *queue, const struct resources *demand);
 // Iterates over waiting and frozen entries in queue order. Pass NULL first; returns NULL at the end.
 const struct queue_entry *queue_find_after(const struct queue *queue, const struct queue_entry *last);

@@ -236,8 +236,8 @@ static void execute_plan(struct schedule *schedule, struct job *job, const struc
         event_log_add(schedule->self, job, &plan->key, REASON_LOG_EXECUTOR_DIED,
                       fleet_node_name(schedule->fleet, &plan->open->executor), plan->attempt);
     if (status != LEDGER_OPEN) {
-        // No further attempt will be made. Write a skip record only if something may be waiting to learn
-        // that: a dependent job, or the fan-out run that this task belongs to. In the other cases the last
+        // No further attempt will be made. Write a skip record if a claimed attempt has no result, or if a
+        // dependent job or this task's fan-out run may be waiting for the retry. In the other cases the last
         // attempt's result is already the final outcome.
         if (plan->open || plan->is_quarantined || plan->is_beyond_limit ||
             jobs_is_task(job, &plan->key.target))
@@ -263,8 +263,8 @@ static int64_t first_claim_ms(const struct attempts_row *due)
 }
 
 // Returns true if the scheduler has not reached this due time yet, that is, the due time lies after its
-// trigger's cursor. A claim for such a due time can only come from a previous owner and arrived after the
-// takeover. It is ignored, and this node will claim the due time as usual.
+// trigger's cursor. A claim for such a due time arrived after this node had promised the job to a new owner,
+// so it reserves nothing. The due time will be claimed as usual.
 static bool is_undecided(const struct job *job, const struct attempts_key *key)
 {
     for (size_t i = 0; i < job->trigger_count; i++)

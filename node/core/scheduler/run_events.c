@@ -283,7 +283,7 @@ static void handle_ended(struct schedule *schedule, struct run *run, const struc
         return;
     if (!run->started_ms)
         record_start(schedule, run, frame->started_ms);
-    // The command never ran, so there is no output to wait for
+    // If the run was never reported as started, its command never ran and there is no output to wait for.
     run->output_ended |= run->state == RUN_STARTING;
     record_end(schedule, run, frame);
     finish_if_over(schedule, run);
@@ -330,7 +330,7 @@ void run_events_output(struct schedule *schedule, const struct event_output *out
         return;
     }
     log_add(schedule->runs, &run->log, output);
-    // Flush the first output immediately, for clients that follow the log.
+    // Flush output that follows a pause immediately, for clients that follow the log.
     if (schedule->self->now_ms - run->log.flushed_ms >= RUNS_TICK_MS)
         log_tick(schedule->runs, &run->log);
     if (!output->end) {
@@ -377,8 +377,8 @@ static void resend_start(struct schedule *schedule, struct run *run, const struc
     }
     if (!reason) {
         run->start.definition = job->spec.definition_id;
-        // Do not resend START while the run queue has this run frozen, because the runner would start it
-        // anyway.
+        // Do not resend START while the run queue has this run frozen, because the runner cannot freeze a run
+        // that it has not started.
         if (!run->is_frozen)
             launch_resend(schedule, run);
         return;

@@ -73,8 +73,8 @@ static const struct route ROUTES[] = {
                         "pass end.next_ms for the next page"),
       PARAM(failed, BOOL, "Only runs whose outcome is not ok"),
       PARAM(duplicates, BOOL, "Only due times that ran more than once"),
-      PARAM(replicas, BOOL, "With `job`: query only its current replicas. "
-                       "Cheaper in a large fleet, but may miss the latest runs"),
+      {"keepers", "With `job`: query only its current replicas. "
+                  "Cheaper in a large fleet, but may miss the latest runs", MEMBER(replicas), BOOL, false},
       OF_RUN, LIMIT, LOCAL}},
 
     {"/v1/story", "The event log, oldest first: takeovers, agent starts, nodes going offline",

@@ -68,7 +68,7 @@ struct check {
     const struct frame_start *start;
     const struct definition_cache_entry *entry; // cached definition, or NULL if unknown
     const struct directory_node *self;
-    const struct proofs_request *request; // run request, or NULL if not a manual run
+    const struct proofs_request *request; // run request of a manual run or a backfill, or NULL
     struct arena arena;
     struct definition definition;
     struct hash job_hash; // hash of the job's name and incarnation, used to count its running processes

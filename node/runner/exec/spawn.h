@@ -2,8 +2,8 @@
 //
 // The child shares our memory until exec (clone with CLONE_VM and CLONE_VFORK). The cost of a start is
 // therefore independent of the runner's size, and exec errors are returned through that memory. Between clone
-// and exec the child makes only system calls, in this order: session, cgroup, user and groups, parent-death
-// signal, no_new_privs; then, with the job's permissions, the standard files; then closing all other
+// and exec the child makes only system calls, in this order: session, parent-death signal, cgroup, user and
+// groups, no_new_privs; then, with the job's permissions, the standard files; then closing all other
 // descriptors (most are never copied), so that a hung child holds none of ours; then the working directory,
 // and finally the limits. Signals are blocked meanwhile; the command starts with them unblocked and at their
 // defaults.

@@ -10,8 +10,8 @@ enum entry_kind {
     ENTRY_STARTED = 1,
     ENTRY_ENDED,        // payload: ENDED frame
     ENTRY_ACKNOWLEDGED, // payload: run id
-    // Remembers a completed run so that it cannot start again. Payload: replay-guard key, attempt number,
-    // start time.
+    // Remembers an attempt that has started, so that it cannot start again. Payload: replay-guard key,
+    // attempt number, start time.
     ENTRY_REPLAY_GUARD,
     // Marks all due times of a trigger up to a given one as started. Payload: the trigger's hash, and that
     // due time.

@@ -49,7 +49,7 @@ int journal_start(struct journal *journal, const struct journal_leftover *start,
 // Records a result. `ended` is the FRAME_ENDED that is sent to the network process.
 int journal_end(struct journal *journal, const struct frame *ended) WARN_UNUSED;
 // Records that the network process has stored a run's result. This is written to disk only with the next
-// journal entry: if a crash loses it, the result is merely reported again.
+// journal entry or sync: if a crash loses it, the result is merely reported again.
 void journal_acknowledge(struct journal *journal, const struct run_id *run);
 
 // Forgets the started runs whose due times are after `wall_ms`, so that they can run again after a fast clock

@@ -62,8 +62,8 @@ static void try_start(struct runner *runner, const struct frame_start *start)
     check_deinit(&check);
 }
 
-// Retries the postponed START frames that were waiting for the signed record in `answer`, and drops postponed
-// frames that have become stale.
+// Retries the postponed START frames that were waiting for one of the signed records in `answers`, and drops
+// postponed frames that have become stale.
 static void try_parked(struct runner *runner, const struct verified_answer *answers, size_t count)
 {
     struct runner_parked parked[RUNNER_PARKED_COUNT_MAX];

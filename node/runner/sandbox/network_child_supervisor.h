@@ -91,7 +91,8 @@ void child_kill(struct child *child, const char *why);
 // Called when the network process has closed its socket. The process then has CHILD_EXIT_MS to exit before it
 // is killed.
 void child_closed(struct child *child, uint64_t now_ms);
-// Stops the network process for good: sends SIGTERM, then SIGKILL after CHILD_STOP_MS, and disables restarts.
+// Stops the network process: sends SIGTERM, then SIGKILL after CHILD_STOP_MS. Disables restarts until
+// child_resume is called.
 void child_stop(struct child *child, uint64_t now_ms);
 void child_resume(struct child *child); // enables restarts again
 // Records that the network process has exited with wait status `status`, and schedules its restart.

@@ -23,7 +23,7 @@ enum {
     ROLLBACK_KNOWN = 1,  // the record was already applied
     ROLLBACK_SUPERSEDED, // a newer record is known
     ROLLBACK_FULL,       // no space for another job (LIMIT_JOB_COUNT_MAX), or for another pause of this job
-    // Maximum pauses stored per job, including those already ended by a resume
+    // Maximum entries stored per job. Each pause counts as one, and so does each cancellation of a pause.
     ROLLBACK_PAUSE_COUNT_MAX = 512,
 };
 
@@ -85,7 +85,7 @@ const struct rollback_entry *rollback_find(const struct rollback_guard *guard, c
 // Returns true if `id` is the current definition of some job, which implies that its signature was verified.
 bool rollback_has_definition(const struct rollback_guard *guard, const struct hash *id);
 // Returns the job's incarnation, a counter that increases each time a job of this name is created or deleted.
-// It is odd if the job exists, even if it was deleted, and 0 if the name is unknown.
+// An odd value means that the job exists, an even one that it was deleted, and 0 that neither is known.
 uint64_t rollback_incarnation(const struct rollback_entry *entry);
 bool rollback_is_paused(const struct rollback_entry *entry, int64_t wall_ms);
 

@@ -10,7 +10,7 @@ enum pane { PANE_NODES, PANE_QUEUE, PANE_TIMELINE, PANE_COUNT };
 
 enum {
     HEAD_HEIGHT = 2,     // lines above a table's rows: an empty line and the heading
-    PANE_HEIGHT_MIN = 4, // heading, one row and the "and N more" line
+    PANE_HEIGHT_MIN = 4, // an empty line, the heading, one row and the "and N more" line
 };
 
 struct totals {

@@ -204,7 +204,7 @@ static int find_owner(struct task *task, enum crontab_location_kind place, bool 
             is_run_parts ? "" : ", or --user-field if they are root's and their lines name the user");
     task->source.user = user           ? user
                         : is_run_parts ? "root"
-                                       : location_user(); // cron runs these directories as root
+                                       : location_user(); // cron runs run-parts directories as root
     return task->source.user ? COMMAND_DONE
                              : print_usage("when running as root, specify whose crontab this is: --user "
                                            "NAME, or --user-field if its lines name the user");

@@ -202,7 +202,7 @@ static int open_existing(const struct command_line *line, struct session *sessio
 {
     RETURN_IF_ERROR(open_channel(line, session));
     if (!session->view.row)
-        return print_status(COMMAND_NOT_FOUND, "there is no channel %s; `katydid notify` lists them",
+        return print_status(COMMAND_NOT_FOUND, "there is no channel %s; `katydid notify` lists all channels",
                             command_line_argument(line, 1));
     return COMMAND_DONE;
 }

@@ -29,8 +29,8 @@ struct event_throttle_item {
 
 struct event_throttle_rules {
     uint64_t quiet_ms, throttle_ms;
-    // Time of the last event that started a run and is not among the events being decided, or INT64_MIN if
-    // none
+    // Time of the last event known to have started a run, which need not be among the events being decided,
+    // or INT64_MIN if none
     int64_t last_ms;
     size_t budget;
 };
