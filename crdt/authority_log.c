@@ -34,7 +34,7 @@ static bool find_operator(const struct authority_log *log, const struct node_id 
     return sorted_find(SORTED(log->operators, log->operator_count, sorted_by_node), id, ret_at);
 }
 
-static bool find_revocation(const struct authority_log *log, const struct node_id *id, size_t *ret_at)
+bool authority_log_revocation_index(const struct authority_log *log, const struct node_id *id, size_t *ret_at)
 {
     return sorted_find(SORTED(log->revocations, log->revocation_count, sorted_by_node), id, ret_at);
 }
@@ -69,81 +69,11 @@ static void operator_apply(struct authority_log *log, const struct authority_log
     };
 }
 
-static bool entry_revokes(const struct authority_log_entry *entry)
-{
-    return entry->entry.change == AUTHORITY_REVOKE && !entry->entry.revoke.more;
-}
-
-// A long revocation is split over several log entries. Returns the part before `entry`, or NULL if `entry` is
-// the first part.
-static const struct authority_log_entry *revocation_part_before(const struct authority_log_entry *entry)
-{
-    const struct authority_log_entry *before = entry->previous;
-    bool is_part = before && before->entry.change == AUTHORITY_REVOKE && before->entry.revoke.more &&
-                   memcmp(&before->entry.revoke.key, &entry->entry.revoke.key, PUBLIC_KEY_SIZE) == 0;
-    return is_part ? before : NULL;
-}
-
-static int compare_prefixes(const void *a, const void *b)
-{
-    return memcmp(a, b, sizeof(struct record_prefix));
-}
-
-static bool has_prefix(const struct authority_log_revocation *revocation, const void *prefix)
-{
-    return revocation->kept_count && bsearch(prefix, revocation->kept, revocation->kept_count,
-                                             sizeof *revocation->kept, compare_prefixes);
-}
-
-// Collects and sorts the still-valid records listed by all parts of the revocation that ends at `last`.
-static void kept_collect(const struct authority_log_entry *last, struct authority_log_revocation *ret)
-{
-    size_t count = 0, capacity = 0;
-    for (const struct authority_log_entry *part = last; part; part = revocation_part_before(part))
-        for (size_t i = 0; i < part->entry.revoke.keep_count; i++)
-            *APPEND(ret->kept, count, capacity) = part->entry.revoke.keep[i];
-    if (count)
-        qsort(ret->kept, count, sizeof *ret->kept, compare_prefixes);
-    for (size_t i = 0; i < count; i++)
-        if (!ret->kept_count || compare_prefixes(&ret->kept[ret->kept_count - 1], &ret->kept[i]) != 0)
-            ret->kept[ret->kept_count++] = ret->kept[i];
-}
-
-static void kept_narrow(struct authority_log_revocation *revocation,
-                        const struct authority_log_revocation *other)
-{
-    size_t kept = 0;
-    for (size_t i = 0; i < revocation->kept_count; i++)
-        if (has_prefix(other, &revocation->kept[i]))
-            revocation->kept[kept++] = revocation->kept[i];
-    revocation->kept_count = kept;
-}
-
-static void revocation_apply(struct authority_log *log, const struct authority_log_entry *entry)
-{
-    struct node_id id = node_id_of(&entry->entry.revoke.key);
-    struct authority_log_revocation added = {.id = id,
-                                             .key = entry->entry.revoke.key,
-                                             .stamp = entry->entry.revoke.stamp,
-                                             .number = entry->number};
-    kept_collect(entry, &added);
-    size_t index;
-    if (!find_revocation(log, &id, &index)) {
-        *SORTED_INSERT(log->revocations, log->revocation_count, log->revocation_capacity, index) = added;
-        return;
-    }
-    struct authority_log_revocation *revocation = &log->revocations[index];
-    kept_narrow(revocation, &added);
-    free(added.kept);
-    revocation->stamp = MIN_OF(revocation->stamp, added.stamp);
-    revocation->number = MIN_OF(revocation->number, added.number);
-}
-
 // Returns true if the active chain should follow `a` instead of `b`, where both entries have the same parent
 // (a fork).
 static bool entry_beats(const struct authority_log_entry *a, const struct authority_log_entry *b)
 {
-    bool a_revokes = entry_revokes(a), b_revokes = entry_revokes(b);
+    bool a_revokes = authority_log_entry_revokes(a), b_revokes = authority_log_entry_revokes(b);
     if (a_revokes != b_revokes)
         return a_revokes;
     return memcmp(&a->id, &b->id, sizeof a->id) < 0;
@@ -194,7 +124,7 @@ static const struct public_key *root_find(const struct authority_log *log, const
 static bool branch_revokes(const struct authority_log_entry *end, const struct public_key *key)
 {
     for (; end; end = end->previous)
-        if (entry_revokes(end) && memcmp(&end->entry.revoke.key, key, sizeof *key) == 0)
+        if (authority_log_entry_revokes(end) && memcmp(&end->entry.revoke.key, key, sizeof *key) == 0)
             return true;
     return false;
 }
@@ -260,8 +190,8 @@ static int entry_apply(struct authority_log *log, struct authority_log_entry *en
     bool is_next = !is_fork && entry->number == log->chain_count + 1 &&
                    entry->previous == (log->chain_count ? log->chain[log->chain_count - 1] : NULL);
     log->has_fork = log->has_fork || is_fork;
-    if (entry_revokes(entry))
-        revocation_apply(log, entry);
+    if (authority_log_entry_revokes(entry))
+        authority_log_apply_revocation(log, entry);
     if (is_next)
         chain_add(log, entry);
     else
@@ -431,12 +361,12 @@ const struct authority_log_revocation *authority_log_find_revocation(const struc
                                                                      const struct node_id *id)
 {
     size_t index;
-    return find_revocation(log, id, &index) ? &log->revocations[index] : NULL;
+    return authority_log_revocation_index(log, id, &index) ? &log->revocations[index] : NULL;
 }
 
 bool authority_log_keeps(const struct authority_log_revocation *revocation, const struct hash *record)
 {
-    return has_prefix(revocation, record->b);
+    return authority_log_has_prefix(revocation, record->b);
 }
 
 const char *authority_log_outcome_text(int outcome)

@@ -131,4 +131,11 @@ bool authority_log_keeps(const struct authority_log_revocation *revocation, cons
 
 const char *authority_log_outcome_text(int outcome);
 
+// Shared only by authority_log.c and key_revocation.c.
+bool authority_log_entry_revokes(const struct authority_log_entry *entry);
+bool authority_log_has_prefix(const struct authority_log_revocation *revocation, const void *prefix);
+void authority_log_apply_revocation(struct authority_log *log, const struct authority_log_entry *entry);
+bool authority_log_revocation_index(const struct authority_log *log, const struct node_id *id,
+                                    size_t *ret_at);
+
 #endif

@@ -3,22 +3,8 @@
 #include <stdlib.h>
 
 #include "crdt/hlc_stamp.h"
+#include "node/calendar/due_state.h"
 #include "proto/reason/reason.h"
-
-struct blackout {
-    // Owned; when a recurring blackout starts, or NULL for a one-time blackout that starts at from_ms
-    struct trigger *starts;
-    int64_t from_ms;
-    int64_t length_ms;
-};
-
-struct due {
-    struct trigger *trigger; // owned
-    int64_t after_ms;        // exclusive lower bound of due times
-    int64_t last_ms;         // inclusive upper bound of due times
-    size_t blackout_count;
-    struct blackout blackouts[];
-};
 
 bool due_has_calendar(const struct definition_trigger *trigger)
 {
@@ -202,63 +188,6 @@ uint64_t due_count_between(const struct due *due, int64_t after_ms, int64_t unti
 const struct trigger *due_trigger(const struct due *due)
 {
     return due->trigger;
-}
-
-// Finds the latest start of this blackout, which may recur, such that the blackout is still in effect at
-// `at_ms`. Returns false if there is none.
-static bool last_start_ms(const struct blackout *blackout, int64_t at_ms, int64_t *ret_start_ms)
-{
-    int64_t start_ms = blackout->from_ms;
-    if (blackout->starts && trigger_count_between(blackout->starts, at_ms - blackout->length_ms, at_ms,
-                                                  UINT64_MAX, &start_ms) == 0)
-        return false;
-    if (at_ms < start_ms || at_ms - start_ms >= blackout->length_ms)
-        return false;
-    *ret_start_ms = start_ms;
-    return true;
-}
-
-// Finds the earliest start and latest end of the blackouts that contain `at_ms`. Returns false if none does.
-static bool find_blackouts(const struct due *due, int64_t at_ms, int64_t *ret_start_ms, int64_t *ret_end_ms)
-{
-    bool is_found = false;
-    for (size_t i = 0; i < due->blackout_count; i++) {
-        int64_t start_ms;
-        if (!last_start_ms(&due->blackouts[i], at_ms, &start_ms))
-            continue;
-        int64_t end_ms = start_ms + due->blackouts[i].length_ms;
-        *ret_start_ms = is_found ? MIN_OF(*ret_start_ms, start_ms) : start_ms;
-        *ret_end_ms = is_found ? MAX_OF(*ret_end_ms, end_ms) : end_ms;
-        is_found = true;
-    }
-    return is_found;
-}
-
-bool due_is_blacked_out(const struct due *due, int64_t at_ms, int64_t *ret_end_ms)
-{
-    int64_t start_ms;
-    return find_blackouts(due, at_ms, &start_ms, ret_end_ms);
-}
-
-bool due_blackout_start(const struct due *due, int64_t at_ms, int64_t *ret_start_ms)
-{
-    int64_t end_ms;
-    return find_blackouts(due, at_ms, ret_start_ms, &end_ms);
-}
-
-bool due_next_blackout(const struct due *due, int64_t after_ms, int64_t *ret_start_ms)
-{
-    bool is_found = false;
-    for (size_t i = 0; i < due->blackout_count; i++) {
-        int64_t start_ms = due->blackouts[i].from_ms;
-        bool has_next = due->blackouts[i].starts ? trigger_next(due->blackouts[i].starts, after_ms, &start_ms)
-                                                 : start_ms > after_ms;
-        if (!has_next)
-            continue;
-        *ret_start_ms = is_found ? MIN_OF(*ret_start_ms, start_ms) : start_ms;
-        is_found = true;
-    }
-    return is_found;
 }
 
 int64_t due_offset_ms(uint64_t span_ms, const char *job, const struct node_id *node)

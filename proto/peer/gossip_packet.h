@@ -32,7 +32,8 @@ enum {
 enum {
     PACKET_FINGERPRINT_SIZE = 8,
     PACKET_ITEM_OVERHEAD_SIZE = 3,
-    // Largest plaintext packet. Encryption adds at most 72 bytes (proto/transport/datagram_encryption.h).
+    // Largest plaintext packet. Encryption adds at most 72 bytes
+    // (proto/transport/datagram_handshake_and_cipher.h).
     PACKET_SIZE_MAX = LIMIT_DATAGRAM_SIZE_MAX - 72,
     PACKET_HEADER_SIZE_MAX = 1 + 4 + 6 + 3 * PACKET_FINGERPRINT_SIZE + 8,
     // Size of a packet that fits on any network path. IPv4 guarantees 576 bytes, of which the IP header may

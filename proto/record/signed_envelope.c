@@ -4,11 +4,10 @@
 #include <string.h>
 
 static const char envelope_tag[] = "katydid-signed-1"; // the terminating NUL is signed too
-static const char group_tag[] = "katydid-group-1";
 
 // Returns the maximum body size for a kind. Kinds stored on every node have tighter limits, to bound memory
 // use.
-static size_t envelope_body_max(uint8_t kind)
+size_t envelope_body_max(uint8_t kind)
 {
     switch (kind) {
     case ENVELOPE_GENESIS:
@@ -78,29 +77,6 @@ static struct record_id envelope_hash(struct bytes signed_bytes)
     return (struct record_id){hash_tagged(envelope_tag, untagged)};
 }
 
-static struct hash hash_pair(const struct hash *left, const struct hash *right)
-{
-    const struct hash both[] = {*left, *right};
-    return hash_tagged("katydid-join-1", bytes_of(both, sizeof both));
-}
-
-static struct hash root_of(const struct hash *id, struct bytes proof)
-{
-    struct hash node = *id, other;
-    for (unsigned place = proof.data[0], level = 0; level < 3; place /= 2, level++) {
-        memcpy(&other, proof.data + 1 + level * sizeof other, sizeof other);
-        node = place % 2 ? hash_pair(&other, &node) : hash_pair(&node, &other);
-    }
-    return node;
-}
-
-static void group_signed_bytes(const struct hash *root, struct buffer *out)
-{
-    buffer_clear(out);
-    buffer_add(out, group_tag, sizeof group_tag);
-    buffer_add(out, root, sizeof *root);
-}
-
 int envelope_verify_next(const struct envelope *envelope, const struct fleet_id *fleet,
                          const struct public_key *key, struct envelope_group *last, struct record_id *ret_id)
 {
@@ -113,8 +89,8 @@ int envelope_verify_next(const struct envelope *envelope, const struct fleet_id 
     bool is_grouped = envelope->proof.size > 0;
     struct record_id id = is_grouped || ret_id ? envelope_hash(buffer_view(&message)) : (struct record_id){0};
     if (is_grouped) {
-        group.root = root_of(&id.hash, envelope->proof);
-        group_signed_bytes(&group.root, &message);
+        group.root = envelope_group_root(&id.hash, envelope->proof);
+        envelope_group_signed_bytes(&group.root, &message);
     }
     bool is_valid = !is_grouped || envelope->proof.data[0] < ENVELOPE_GROUP_COUNT;
     if (!is_grouped || memcmp(&group, last, sizeof group) != 0)
@@ -144,13 +120,13 @@ struct record_id envelope_id(const struct envelope *envelope, const struct fleet
     return envelope_hash(buffer_view(&message));
 }
 
-static void sign(const struct envelope_signer *signer, struct bytes message, struct signature *ret)
+void envelope_sign_bytes(const struct envelope_signer *signer, struct bytes message, struct signature *ret)
 {
     int failed = crypto_sign_detached(ret->b, NULL, message.data, message.size, signer->secret.b);
     assert(failed == 0);
 }
 
-static void write_envelope(const struct envelope *envelope, struct buffer *out)
+void envelope_write(const struct envelope *envelope, struct buffer *out)
 {
     buffer_add_u8(out, envelope->kind);
     buffer_add_u8(out, envelope->version);
@@ -173,52 +149,10 @@ struct record_id envelope_sign(const struct envelope_signer *signer, enum envelo
     };
     CLEANUP(buffer_deinit) struct buffer message = {0};
     envelope_signed_bytes(&envelope, &signer->fleet, &signer->key, &message);
-    sign(signer, buffer_view(&message), &envelope.signature);
+    envelope_sign_bytes(signer, buffer_view(&message), &envelope.signature);
     struct record_id id = envelope_hash(buffer_view(&message));
-    write_envelope(&envelope, out);
+    envelope_write(&envelope, out);
     return id;
-}
-
-// Signs eight drafts with one signature. The Merkle tree is an array in which node n has children 2n and 2n +
-// 1, and the last eight entries are the record ids.
-static void sign_group(const struct envelope_signer *signer, struct envelope_draft *drafts)
-{
-    struct hash tree[2 * ENVELOPE_GROUP_COUNT];
-    struct envelope envelope = {.version = ENVELOPE_VERSION_GROUP, .signer = node_id_of(&signer->key)};
-    CLEANUP(buffer_deinit) struct buffer message = {0};
-    for (size_t i = 0; i < ENVELOPE_GROUP_COUNT; i++) {
-        envelope.kind = (uint8_t)drafts[i].kind;
-        envelope.body = buffer_view(drafts[i].record);
-        assert(envelope.body.size <= envelope_body_max(envelope.kind));
-        drafts[i].id = envelope_id(&envelope, &signer->fleet, &signer->key);
-        tree[ENVELOPE_GROUP_COUNT + i] = drafts[i].id.hash;
-    }
-    for (size_t i = ENVELOPE_GROUP_COUNT; --i > 0;)
-        tree[i] = hash_pair(&tree[2 * i], &tree[2 * i + 1]);
-    group_signed_bytes(&tree[1], &message);
-    sign(signer, buffer_view(&message), &envelope.signature);
-    for (size_t i = 0; i < ENVELOPE_GROUP_COUNT; i++) {
-        CLEANUP(buffer_deinit) struct buffer body = *drafts[i].record;
-        uint8_t proof[ENVELOPE_PROOF_SIZE] = {(uint8_t)i};
-        for (size_t level = 0, at = ENVELOPE_GROUP_COUNT + i; at > 1; level++, at /= 2)
-            memcpy(proof + 1 + level * HASH_SIZE, &tree[at ^ 1], HASH_SIZE);
-        envelope.kind = (uint8_t)drafts[i].kind;
-        envelope.body = buffer_view(&body);
-        envelope.proof = bytes_of(proof, sizeof proof);
-        *drafts[i].record = (struct buffer){0};
-        write_envelope(&envelope, drafts[i].record);
-    }
-}
-
-void envelope_sign_all(const struct envelope_signer *signer, struct envelope_draft *drafts, size_t count)
-{
-    for (; count >= ENVELOPE_GROUP_COUNT; drafts += ENVELOPE_GROUP_COUNT, count -= ENVELOPE_GROUP_COUNT)
-        sign_group(signer, drafts);
-    for (; count; drafts++, count--) {
-        CLEANUP(buffer_deinit) struct buffer body = *drafts->record;
-        *drafts->record = (struct buffer){0};
-        drafts->id = envelope_sign(signer, drafts->kind, buffer_view(&body), drafts->record);
-    }
 }
 
 void envelope_keypair(const uint8_t seed[32], struct public_key *ret_key, struct secret_key *ret_secret)

@@ -120,4 +120,11 @@ void envelope_keypair(const uint8_t seed[32], struct public_key *ret_key, struct
 
 const char *envelope_outcome_text(int outcome);
 
+// Shared only by signed_envelope.c and merkle_group_signing.c.
+struct hash envelope_group_root(const struct hash *id, struct bytes proof);
+void envelope_group_signed_bytes(const struct hash *root, struct buffer *out);
+size_t envelope_body_max(uint8_t kind);
+void envelope_sign_bytes(const struct envelope_signer *signer, struct bytes message, struct signature *ret);
+void envelope_write(const struct envelope *envelope, struct buffer *out);
+
 #endif

@@ -1,8 +1,8 @@
 // datagram_local.h - the peer table of the datagram protocol: pairwise keys and session state.
 //
-// See proto/transport/datagram_encryption.h for the packet formats and the handshake. Peers are looked up by
-// the index in a packet or by node id. The caller owns each peer (about 400 bytes), which must not move in
-// memory while it is in the table.
+// See proto/transport/datagram_handshake_and_cipher.h for the packet formats and the handshake. Peers are
+// looked up by the index in a packet or by node id. The caller owns each peer (about 400 bytes), which must
+// not move in memory while it is in the table.
 #ifndef PROTO_TRANSPORT_DATAGRAM_LOCAL_H
 #define PROTO_TRANSPORT_DATAGRAM_LOCAL_H
 

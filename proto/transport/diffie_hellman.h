@@ -1,8 +1,8 @@
 // diffie_hellman.h - X25519 Diffie-Hellman key agreement (RFC 7748).
 //
 // Each node has one such key pair besides its signing key, used for both streams
-// (proto/transport/noise_handshake.h) and datagrams (proto/transport/datagram_encryption.h). A secret is 32
-// random bytes from the caller; clamping is done internally.
+// (proto/transport/noise_handshake.h) and datagrams (proto/transport/datagram_handshake_and_cipher.h). A
+// secret is 32 random bytes from the caller; clamping is done internally.
 #ifndef PROTO_TRANSPORT_DIFFIE_HELLMAN_H
 #define PROTO_TRANSPORT_DIFFIE_HELLMAN_H
 

@@ -19,7 +19,7 @@ import tree
 WRITERS = {
     "cursor": ["node/core/job/schedule_cursor.c"],
     "trigger_state": ["node/core/job/jobs.c", "node/core/ingest/job_compile.c"],
-    "trigger_drops": ["node/core/triggers/triggers.c", "node/core/triggers/event_trigger.c",
+    "trigger_drops": ["node/core/triggers/member_trigger.c", "node/core/triggers/event_trigger.c",
                       "node/core/triggers/dependency_trigger.c"],
     "job": ["node/core/job/jobs.c", "node/core/ingest/job_compile.c"],
     "job.run_count": ["node/core/run/local_runs.c"],
@@ -28,7 +28,8 @@ WRITERS = {
     "job.suspension": ["node/core/scheduler/suspension_skips.c"],
     "job.breaker": ["node/core/scheduler/self_pause.c"],
     "job_spec": ["node/core/ingest/job_compile.c"],
-    "job_events": ["node/core/triggers/triggers.c", "node/core/triggers/dependency_trigger.c"],
+    "job_events": ["node/core/triggers/triggers.c", "node/core/triggers/boot_trigger.c",
+                   "node/core/triggers/dependency_trigger.c"],
     "job_pending_list": ["node/core/job/jobs.c", "node/core/scheduler/schedule.c", "node/core/scheduler/suspension_skips.c"],
     "attempt_table": ["node/ledger/attempts.c"],
     "owner_state": ["node/core/job/owner_state.c"],

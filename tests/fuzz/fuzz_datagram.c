@@ -1,7 +1,7 @@
 // fuzz_datagram.c - checks datagram encryption. Unauthenticated packets must be rejected without changing
 // state. Whatever two nodes and the network do, each payload is accepted at most once and no reply exceeds
 // its request in size.
-#include "proto/transport/datagram_encryption.h"
+#include "proto/transport/datagram_handshake_and_cipher.h"
 #include "tests/fuzz/fuzz.h"
 
 #include <string.h>

@@ -5,7 +5,7 @@
 // key through an authorized invite for its token.
 #include "node/cli/setup/join_verify.h"
 #include "proto/peer/join_messages.h"
-#include "proto/record/record_batch.h"
+#include "proto/record/record_batch_framing.h"
 #include "tests/fuzz/fuzz.h"
 
 #include <string.h>

@@ -7,7 +7,7 @@
 #include "node/cli/output/print.h"
 #include "proto/base/text.h"
 #include "proto/base/typo_suggestion.h"
-#include "proto/record/record_batch.h"
+#include "proto/record/record_batch_framing.h"
 
 // Maximum number of times that add_all() iterates over the records; once or twice is normally enough
 enum { PASS_COUNT_MAX = 64 };

@@ -7,9 +7,9 @@
 #include "crdt/node_directory.h"
 #include "node/cli/client/session.h"
 
-// Adds the signed membership records in `batch` (proto/record/record_batch.h) to the node directory if the
-// authority log `log` authorizes them. The records may be in any order. Returns false if one is forged or
-// malformed.
+// Adds the signed membership records in `batch` (proto/record/record_batch_framing.h) to the node directory
+// if the authority log `log` authorizes them. The records may be in any order. Returns false if one is forged
+// or malformed.
 bool nodes_fill(struct bytes batch, const struct authority_log *log, struct directory *directory) WARN_UNUSED;
 
 // Returns true if `record` is a run history record with a valid signature from a known node. Records of a

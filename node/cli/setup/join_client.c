@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "proto/peer/message.h"
-#include "proto/record/record_batch.h"
+#include "proto/record/record_batch_framing.h"
 
 void join_client_init(struct join_client *client, const struct join_client_options *options)
 {

@@ -38,7 +38,7 @@ struct join_client {
     struct stream stream;
     int outcome;           // one of JOIN_CLIENT_*, or 0 while the join is in progress
     int stream_outcome;    // the stream's error, if `outcome` is JOIN_CLIENT_BROKEN
-    struct buffer records; // owned; the received records (proto/record/record_batch.h)
+    struct buffer records; // owned; the received records (proto/record/record_batch_framing.h)
     // After JOIN_CLIENT_ADMITTED, the id of the record that admits this node; not verified yet
     struct record_id admission;
     char refusal[LIMIT_TEXT_SIZE_MAX + 1];

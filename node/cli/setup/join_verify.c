@@ -6,7 +6,7 @@
 
 #include "node/cli/client/verified_nodes.h"
 #include "proto/record/member_records.h"
-#include "proto/record/record_batch.h"
+#include "proto/record/record_batch_framing.h"
 
 // Reads the next record of the given kind from the batch. Returns false at the end.
 static bool next_record(struct reader *reader, enum envelope_kind kind, struct bytes *ret_record)

@@ -32,7 +32,7 @@ struct join_verify_claim {
     const struct token *token;
     struct public_key node_key;
     struct record_id admission; // id of our admission record, according to the inviting node
-    struct bytes records;       // a record batch (proto/record/record_batch.h); borrowed until deinit
+    struct bytes records;       // a record batch (proto/record/record_batch_framing.h); borrowed until deinit
 };
 
 struct join_verify {

@@ -8,7 +8,7 @@
 #include "node/core/alerts/alert_policy.h"
 #include "node/core/alerts/health_report.h"
 #include "node/core/alerts/job_health.h"
-#include "node/core/job/blackout.h"
+#include "node/core/job/blackout_state.h"
 #include "node/core/job/jobs.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/scheduler/schedule.h"

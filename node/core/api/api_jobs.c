@@ -4,7 +4,7 @@
 #include "crdt/table_record.h"
 #include "node/calendar/due_times.h"
 #include "node/calendar/text/job_text.h"
-#include "node/core/job/blackout.h"
+#include "node/core/job/blackout_state.h"
 #include "node/core/job/fixed_delay.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/owner_ranking.h"

@@ -5,7 +5,7 @@
 #include "node/calendar/due_times.h"
 #include "node/core/effect.h"
 #include "node/core/event.h"
-#include "node/core/job/blackout.h"
+#include "node/core/job/blackout_state.h"
 #include "node/core/job/event_log.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/owner_ranking.h"

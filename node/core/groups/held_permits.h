@@ -3,9 +3,9 @@
 //             queue entry created               granted                 queue entry removed
 //   (none) ---------------------> wanted -----------------> held -----------------------------> (none)
 //
-// A permit is the gate of a run queue entry (queue/run_queue.h) and lives as long as that entry: from when
-// the attempt is due until its run ends. Other modules see a run that waits for a permit as simply queued. An
-// adopted run holds a permit without requesting one.
+// A permit is the gate of a run queue entry (queue/run_queue_and_preemption.h) and lives as long as that
+// entry: from when the attempt is due until its run ends. Other modules see a run that waits for a permit as
+// simply queued. An adopted run holds a permit without requesting one.
 //
 // The group's owner is always sent the full list: held permits, then the first waiting ones. A grant is valid
 // only if the permit was in the list that the owner saw and in every list since, and no query has been

@@ -14,7 +14,7 @@
 #include "node/core/clock/clock_trust.h"
 #include "node/core/ingest/ingest.h"
 #include "node/core/ingest/retired_schedules.h"
-#include "node/core/job/blackout.h"
+#include "node/core/job/blackout_state.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/owner_ranking.h"
 #include "node/core/membership/fleet_membership.h"

@@ -1,16 +1,12 @@
 #include "node/core/job/jobs.h"
 
-#include "crdt/authority_log.h"
-#include "crdt/directory_node.h"
 #include "crdt/hlc_stamp.h"
 #include "crdt/job_table.h"
-#include "crdt/node_directory.h"
 #include "crdt/table_job_merge.h"
 #include "crdt/table_record.h"
 #include "node/calendar/due_times.h"
 #include "node/core/clock/clock_trust.h"
-#include "node/core/job/blackout.h"
-#include "node/core/membership/fleet_membership.h"
+#include "node/core/job/blackout_state.h"
 #include "node/core/state/self.h"
 #include "node/core/state/time_zones.h"
 #include "node/ledger/circuit_breaker.h"
@@ -346,58 +342,4 @@ struct ledger_cursor jobs_cursor(const struct jobs *jobs, const struct job *job,
                                    .epoch = job->ownership.epoch};
     snprintf(cursor.job, sizeof cursor.job, "%s", job->name);
     return cursor;
-}
-
-// --- placement constraints ---
-
-const struct resources_item *
-jobs_find_shortage(const struct fleet *fleet, const struct definition *definition, const struct node_id *node)
-{
-    const struct resources *capacity = definition->demand.count ? fleet_capacity(fleet, node) : NULL;
-    return capacity ? resources_find_shortage(capacity, &definition->demand) : NULL;
-}
-
-// Computes the constraints on which nodes may run the job. A job whose signer is revoked still matches nodes:
-// it may not run, but it needs an owner to report that. A deleted job that still has a run in progress
-// matches no node.
-struct jobs_reach jobs_reach_of(const struct jobs *jobs, const struct job *job)
-{
-    struct jobs_reach reach = {.is_nowhere = !job->former && !(job->row && job->row->active),
-                               .excluded = fleet_is_out(jobs->fleet) ? &jobs->self->id : NULL,
-                               .fleet = jobs->fleet};
-    if (reach.is_nowhere)
-        return reach;
-    uint64_t number = job->former ? job->former->authority_number : job->row->active->authority_number;
-    reach.is_beyond_scope = authority_log_find_revocation(&jobs->self->authority, &job->spec.signer) != NULL;
-    reach.scope = permission_reach_of(&jobs->self->authority, &job->spec.signer, number);
-    reach.definition = job->spec.runs_anywhere ? NULL : jobs_definition(jobs, job);
-    return reach;
-}
-
-bool jobs_reaches(const struct jobs_reach *reach, const struct directory_node *node)
-{
-    const struct definition *definition = reach->definition;
-    if (node->is_revoked || reach->is_nowhere ||
-        (reach->excluded && node_id_equal(reach->excluded, &node->id)) ||
-        (!reach->is_beyond_scope && !permission_reaches(&reach->scope, &node->labels)))
-        return false;
-    if (!definition)
-        return true;
-    if (!labels_cover(&node->labels, &definition->where) ||
-        jobs_find_shortage(reach->fleet, definition, &node->id))
-        return false;
-    return definition_allows_name(definition, node->name) && !(definition->node[0] && node->has_lost_name);
-}
-
-bool jobs_prefers(const struct jobs_reach *reach, const struct directory_node *node)
-{
-    const char *name = reach->definition ? reach->definition->prefer : "";
-    return name[0] && !node->has_lost_name && strcmp(name, node->name) == 0;
-}
-
-bool jobs_runs_on(const struct jobs *jobs, const struct job *job, const struct node_id *id)
-{
-    const struct directory_node *node = directory_find(&jobs->self->directory, id);
-    const struct jobs_reach reach = jobs_reach_of(jobs, job);
-    return node && jobs_reaches(&reach, node);
 }

@@ -16,7 +16,7 @@
 #include "node/core/job/owner_state.h"
 #include "node/core/job/schedule_cursor.h"
 #include "node/core/queue/duration_estimate.h"
-#include "node/core/queue/run_queue.h"
+#include "node/core/queue/run_queue_and_preemption.h"
 #include "node/ledger/attempts.h"
 #include "proto/base/base.h"
 #include "proto/base/ids.h"

@@ -1,7 +1,7 @@
 #include "node/core/scheduler/blackout_skip.h"
 
 #include "node/calendar/due_times.h"
-#include "node/core/job/blackout.h"
+#include "node/core/job/blackout_state.h"
 #include "node/core/job/jobs.h"
 #include "node/core/query/pending_answer.h"
 #include "node/core/replication/ledger_writer.h"

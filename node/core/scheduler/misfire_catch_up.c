@@ -1,7 +1,7 @@
 #include "node/core/scheduler/misfire_catch_up.h"
 
 #include "node/calendar/due_times.h"
-#include "node/core/job/blackout.h"
+#include "node/core/job/blackout_state.h"
 #include "node/core/job/event_log.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/start_time_jitter.h"

@@ -24,13 +24,14 @@ void remote_dispatch_deinit(struct remote_dispatch *remote)
     *remote = (struct remote_dispatch){0};
 }
 
-static struct attempts_key key_of(const struct remote_dispatch_item *item)
+struct attempts_key remote_dispatch_key_of(const struct remote_dispatch_item *item)
 {
     return attempts_key_of(&item->claim.occurrence, item->claim.occurrence.due_ms);
 }
 
-static struct remote_dispatch_item *add_item(struct schedule *schedule, enum remote_dispatch_state state,
-                                             const struct ledger_claim *claim, int64_t since_ms)
+struct remote_dispatch_item *remote_dispatch_add_item(struct schedule *schedule,
+                                                      enum remote_dispatch_state state,
+                                                      const struct ledger_claim *claim, int64_t since_ms)
 {
     struct remote_dispatch *remote = &schedule->remote;
     struct remote_dispatch_item *item = APPEND(remote->items, remote->count, remote->capacity);
@@ -59,8 +60,9 @@ static struct ledger_claim claim_for(struct schedule *schedule, const struct job
     return claim;
 }
 
-static struct ledger_claim new_claim(struct schedule *schedule, const struct job *job,
-                                     const struct jobs_pending *pending, const struct node_id *executor)
+struct ledger_claim remote_dispatch_new_claim(struct schedule *schedule, const struct job *job,
+                                              const struct jobs_pending *pending,
+                                              const struct node_id *executor)
 {
     const struct attempt attempt = {.number = pending->attempt,
                                     .executor = *executor,
@@ -70,10 +72,10 @@ static struct ledger_claim new_claim(struct schedule *schedule, const struct job
 
 // Sends MESSAGE_DISPATCH to the node that is to run the attempt. If the job depends on other jobs, first
 // sends their results, which that node needs as proof that the run may start.
-static void send_message(struct schedule *schedule, const struct job *job, struct remote_dispatch_item *item,
-                         enum message_dispatch_kind kind)
+void remote_dispatch_send_message(struct schedule *schedule, const struct job *job,
+                                  struct remote_dispatch_item *item, enum message_dispatch_kind kind)
 {
-    const struct attempts_key key = key_of(item);
+    const struct attempts_key key = remote_dispatch_key_of(item);
     const struct message_dispatch message = {kind, item->tries >= REMOTE_DISPATCH_TRIES, item->since_ms,
                                              item->claim};
     CLEANUP(buffer_deinit) struct buffer body = {0};
@@ -98,9 +100,9 @@ static void dispatch_to(struct schedule *schedule, struct job *job, const struct
 {
     assert(job->ownership.role == OWNER_STATE_OWNER && !job->spec.is_per_node && !pending->entry);
     assert(!node_id_equal(executor, &schedule->self->id));
-    const struct ledger_claim claim = new_claim(schedule, job, pending, executor);
+    const struct ledger_claim claim = remote_dispatch_new_claim(schedule, job, pending, executor);
     struct remote_dispatch_item *item =
-        add_item(schedule, REMOTE_DISPATCH_CLAIMED, &claim, pending->start_ms);
+        remote_dispatch_add_item(schedule, REMOTE_DISPATCH_CLAIMED, &claim, pending->start_ms);
     item->first_ticket = schedule->self->outbox.ticket + 1;
     item->next_ms = schedule->self->now_ms + REMOTE_DISPATCH_TRIES * REMOTE_DISPATCH_RESEND_MS;
     ledger_writer_claim(schedule->ledger, job, &claim);
@@ -111,8 +113,8 @@ static void dispatch_to(struct schedule *schedule, struct job *job, const struct
     due->queued_ms = pending->start_ms;
 }
 
-static bool choose_executor(struct schedule *schedule, const struct job *job,
-                            struct placement_request request, struct node_id *ret_node)
+bool remote_dispatch_choose_executor(struct schedule *schedule, const struct job *job,
+                                     struct placement_request request, struct node_id *ret_node)
 {
     struct node_id declined[REMOTE_DISPATCH_OFFER_COUNT];
     for (size_t i = 0; i < schedule->remote.count && request.declined_count < COUNT_OF(declined); i++) {
@@ -148,7 +150,8 @@ bool remote_dispatch_place(struct schedule *schedule, struct job *job, const str
     struct node_id node;
     if (pending->is_placed || !placement_is_needed(schedule->jobs, job, &pending->key, pending->attempt))
         return false;
-    if (!choose_executor(schedule, job, (struct placement_request){.key = &pending->key}, &node))
+    if (!remote_dispatch_choose_executor(schedule, job, (struct placement_request){.key = &pending->key},
+                                         &node))
         close_unplaced(schedule, job, pending);
     else if (node_id_equal(&node, &schedule->self->id))
         return false;
@@ -157,60 +160,13 @@ bool remote_dispatch_place(struct schedule *schedule, struct job *job, const str
     return true;
 }
 
-// --- moving queued attempts from a busy owner to idle nodes ---
-
-static bool is_offered(const struct remote_dispatch *remote, const struct job *job,
-                       const struct attempts_key *key)
-{
-    for (size_t i = 0; i < remote->count; i++) {
-        const struct remote_dispatch_item *item = &remote->items[i];
-        const struct attempts_key item_key = key_of(item);
-        if (item->state == REMOTE_DISPATCH_OFFERED && !item->tries &&
-            attempts_key_compare(&item_key, key) == 0 && strcmp(item->claim.occurrence.job, job->name) == 0)
-            return true;
-    }
-    return false;
-}
-
-// Offers a queued attempt to a node with a free slot. Jobs with start conditions are never offered, because
-// this node cannot tell whether the conditions are met on another node.
-static void offer_attempt(struct schedule *schedule, struct job *job, const struct jobs_pending *pending)
-{
-    const struct placement_request request = {.key = &pending->key, .is_offload = true};
-    struct node_id node;
-    if (job->spec.is_per_node || !schedule_can_claim(schedule, job) ||
-        jobs_definition(schedule->jobs, job)->when.count ||
-        is_offered(&schedule->remote, job, &pending->key) || !choose_executor(schedule, job, request, &node))
-        return;
-    const struct ledger_claim claim = new_claim(schedule, job, pending, &node);
-    struct remote_dispatch_item *item =
-        add_item(schedule, REMOTE_DISPATCH_OFFERED, &claim, pending->start_ms);
-    item->next_ms = schedule->self->now_ms + REMOTE_DISPATCH_RESEND_MS;
-    send_message(schedule, job, item, MESSAGE_DISPATCH_OFFER);
-}
-
-void remote_dispatch_offer(struct schedule *schedule)
-{
-    const struct queue *queue = &schedule->jobs->queue;
-    const struct queue_entry *entry = NULL;
-    if (!queue->waiting_count || fleet_is_alone(schedule->fleet))
-        return;
-    for (int i = 0; i < REMOTE_DISPATCH_OFFER_COUNT && (entry = queue_find_after(queue, entry)); i++) {
-        if (entry->state != QUEUE_WAITING ||
-            queue_entry_spent_ms(entry, QUEUE_WAITING, schedule->self->now_ms) < REMOTE_DISPATCH_WAITED_MS)
-            continue;
-        struct job *job = entry->owner;
-        for (size_t k = 0; k < job->pending.count; k++)
-            if (job->pending.items[k].entry == entry)
-                offer_attempt(schedule, job, &job->pending.items[k]);
-    }
-}
+// --- replies to offers and dispatches ---
 
 // Sends a queued attempt to the node that has accepted the offer to run it, unless the attempt has started on
 // this node in the meantime.
 static void handle_accept(struct schedule *schedule, struct job *job, struct remote_dispatch_item offered)
 {
-    const struct attempts_key key = key_of(&offered);
+    const struct attempts_key key = remote_dispatch_key_of(&offered);
     for (size_t i = 0; i < job->pending.count; i++) {
         struct jobs_pending pending = job->pending.items[i];
         if (!pending.entry || pending.attempt != offered.claim.attempt ||
@@ -270,7 +226,7 @@ bool remote_dispatch_on_reply(struct schedule *schedule, struct job *job,
 static const struct attempt *find_open(const struct schedule *schedule, const struct job *job,
                                        const struct remote_dispatch_item *item)
 {
-    const struct attempts_key key = key_of(item);
+    const struct attempts_key key = remote_dispatch_key_of(item);
     bool is_owned = job && job->row && job->incarnation == item->claim.occurrence.incarnation &&
                     job->ownership.role == OWNER_STATE_OWNER &&
                     ledger_epoch_compare(&job->ownership.epoch, &item->claim.epoch) == 0;
@@ -291,8 +247,8 @@ static bool send_dispatch(struct schedule *schedule, struct remote_dispatch_item
         return false;
     if (item->tries >= REMOTE_DISPATCH_TRIES && !links_is_open(schedule->net, &item->claim.executor))
         links_try_detour(schedule->net, &item->claim.executor);
-    send_message(schedule, job, item,
-                 attempt->is_cancelled ? MESSAGE_DISPATCH_CANCEL : MESSAGE_DISPATCH_START);
+    remote_dispatch_send_message(schedule, job, item,
+                                 attempt->is_cancelled ? MESSAGE_DISPATCH_CANCEL : MESSAGE_DISPATCH_START);
     uint64_t resend_ms = (uint64_t)REMOTE_DISPATCH_RESEND_MS << MIN_OF(item->tries, 16U);
     item->state = REMOTE_DISPATCH_SENT;
     item->next_ms = schedule->self->now_ms + MIN_OF(resend_ms, (uint64_t)REMOTE_DISPATCH_RESEND_MS_MAX);
@@ -352,7 +308,7 @@ static void cancel_attempt(struct schedule *schedule, struct job *job, const str
     const struct ledger_claim claim = claim_for(schedule, job, key, attempt);
     struct remote_dispatch_item *item = find_item(&schedule->remote, &attempt->run, &job->ownership.epoch);
     if (!item)
-        item = add_item(schedule, REMOTE_DISPATCH_SENT, &claim, attempt->claimed_ms);
+        item = remote_dispatch_add_item(schedule, REMOTE_DISPATCH_SENT, &claim, attempt->claimed_ms);
     item->next_ms = 0;
 }
 

@@ -15,6 +15,7 @@
 #ifndef NODE_CORE_SCHEDULER_REMOTE_DISPATCH_H
 #define NODE_CORE_SCHEDULER_REMOTE_DISPATCH_H
 
+#include "node/core/job/executor_placement.h"
 #include "proto/peer/message.h"
 
 struct job;
@@ -74,5 +75,18 @@ void remote_dispatch_cancel(struct schedule *schedule, struct job *job, const st
 // refused. The owner must then repeat its takeover of the job, which is the only way to get the attempt back.
 bool remote_dispatch_on_reply(struct schedule *schedule, struct job *job,
                               const struct message_dispatch *message);
+
+// Shared only by remote_dispatch.c and offload_to_idle_nodes.c.
+struct attempts_key remote_dispatch_key_of(const struct remote_dispatch_item *item);
+struct remote_dispatch_item *remote_dispatch_add_item(struct schedule *schedule,
+                                                      enum remote_dispatch_state state,
+                                                      const struct ledger_claim *claim, int64_t since_ms);
+struct ledger_claim remote_dispatch_new_claim(struct schedule *schedule, const struct job *job,
+                                              const struct jobs_pending *pending,
+                                              const struct node_id *executor);
+void remote_dispatch_send_message(struct schedule *schedule, const struct job *job,
+                                  struct remote_dispatch_item *item, enum message_dispatch_kind kind);
+bool remote_dispatch_choose_executor(struct schedule *schedule, const struct job *job,
+                                     struct placement_request request, struct node_id *ret_node);
 
 #endif

@@ -3,7 +3,7 @@
 #include "crdt/hlc_stamp.h"
 #include "node/calendar/due_times.h"
 #include "node/core/event.h"
-#include "node/core/job/blackout.h"
+#include "node/core/job/blackout_state.h"
 #include "node/core/job/event_log.h"
 #include "node/core/job/fixed_delay.h"
 #include "node/core/job/jobs.h"

@@ -11,7 +11,7 @@
 #include "node/core/transport/links.h"
 #include "node/core/transport/net.h"
 #include "node/core/transport/table_sync.h"
-#include "proto/transport/datagram_encryption.h"
+#include "proto/transport/datagram_handshake_and_cipher.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -1,9 +1,9 @@
 // datagram_peers.h - encrypted datagram sessions with the other nodes.
 //
 // A peer is a non-revoked node in the directory whose datagram key is known. Gossip packets are encrypted
-// under a session (proto/transport/datagram_encryption.h). If there is none, a session is requested and a few
-// packets are queued. Incoming packets arrive through handlers/peer_input.h and are decrypted and passed to
-// gossip; invalid ones have no effect.
+// under a session (proto/transport/datagram_handshake_and_cipher.h). If there is none, a session is requested
+// and a few packets are queued. Incoming packets arrive through handlers/peer_input.h and are decrypted and
+// passed to gossip; invalid ones have no effect.
 #ifndef NODE_CORE_TRANSPORT_DATAGRAM_PEERS_H
 #define NODE_CORE_TRANSPORT_DATAGRAM_PEERS_H
 

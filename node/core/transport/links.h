@@ -126,4 +126,7 @@ void links_try_detour(struct net *net, const struct node_id *node);
 // Creates a relayed link, copying `node`, `far`, `via`, `channel` and `is_inbound` from `shape`.
 struct link *links_detour(struct net *net, const struct link *shape);
 
+// Shared only by links.c and relayed_links.c.
+uint64_t links_next_id(struct net *net);
+
 #endif

@@ -24,6 +24,8 @@
 #ifndef NODE_CORE_TRIGGERS_TRIGGERS_H
 #define NODE_CORE_TRIGGERS_TRIGGERS_H
 
+#include <stdint.h>
+
 struct frame;
 struct job;
 struct schedule;
@@ -52,5 +54,9 @@ void triggers_watch_files(struct schedule *schedule, struct job *job);
 void triggers_on_file(struct schedule *schedule, const struct frame *frame);
 // Handles the runner's report that watching a trigger's files has failed or recovered.
 void triggers_on_watch(struct schedule *schedule, const struct frame *frame);
+
+// The scans of member_trigger.c and boot_trigger.c. Called only by triggers.c.
+void triggers_scan_members(struct schedule *schedule, struct job *job, uint16_t trigger);
+void triggers_scan_boot(struct schedule *schedule, struct job *job);
 
 #endif

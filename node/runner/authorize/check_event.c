@@ -11,7 +11,7 @@
 #include "node/calendar/due_times.h"
 #include "node/calendar/trigger_error.h"
 #include "node/core/alerts/alert_policy.h"
-#include "node/core/triggers/sources/boot_trigger.h"
+#include "node/core/triggers/sources/boot_cause.h"
 #include "node/core/triggers/sources/event_throttle.h"
 #include "node/core/triggers/sources/member_change_hash.h"
 #include "node/runner/authorize/start_check.h"

@@ -11,19 +11,6 @@
 #include "node/runner/exec/background_processes.h"
 #include "proto/reason/reason.h"
 
-static const bool ALLOWED[4][4] = {
-    // Valid state transitions, indexed by [from][to].
-    [PROCESSES_RUNNING] = {[PROCESSES_STOPPING] = true, [PROCESSES_KILLED] = true, [PROCESSES_ENDED] = true},
-    [PROCESSES_STOPPING] = {[PROCESSES_KILLED] = true, [PROCESSES_ENDED] = true},
-    [PROCESSES_KILLED] = {[PROCESSES_ENDED] = true},
-};
-
-static void set_state(struct processes_run *run, enum processes_state state)
-{
-    assert(ALLOWED[run->state][state]);
-    run->state = state;
-}
-
 bool processes_keeps_background(const struct processes_run *run)
 {
     return run->keeps_background && run->cause == PROCESSES_NOT_STOPPED;
@@ -170,137 +157,6 @@ void processes_consume(struct processes_run *run, const uint64_t until[2])
     discard_from(run->errors, until[1], &run->consumed[1]);
 }
 
-// Signals the run's process group, or aborts its pending spawn on SIGKILL. The leader is not yet reaped, so
-// the group id cannot have been reused.
-static void kill_group(const struct processes_run *run, int signal)
-{
-    if (run->pid)
-        kill(-run->pid, signal);
-    else if (signal == SIGKILL)
-        spawn_pool_cancel(run->starting);
-}
-
-static bool is_leader(const void *processes, pid_t pid)
-{
-    return processes_find_pid(processes, pid) != NULL;
-}
-
-static void freeze_now(struct processes *processes, struct processes_run *run, uint64_t now_ms)
-{
-    const struct descendants_filter filter = {.is_tracked = is_leader, .context = processes};
-    const struct descendants_family family = {.leader = run->pid, .run = &run->id, .filter = &filter};
-    run->frozen_at_ms = now_ms;
-    run_limits_freeze(&run->limits, &processes->shared, &family);
-}
-
-static void freeze(struct processes *processes, struct processes_run *run, uint64_t now_ms)
-{
-    if (run->state != PROCESSES_RUNNING || run->is_frozen)
-        return;
-    run->is_frozen = true;
-    if (run->pid)
-        freeze_now(processes, run, now_ms);
-    else
-        spawn_pool_await(run->starting);
-}
-
-static bool is_frozen_now(const struct processes_run *run)
-{
-    return run->is_frozen && run->pid;
-}
-
-static void end_frozen_time(struct processes_run *run, uint64_t now_ms)
-{
-    uint64_t frozen_ms = is_frozen_now(run) ? now_ms - run->frozen_at_ms : 0;
-    run->frame.frozen_ms += frozen_ms;
-    run->deadline_ms += frozen_ms;
-    run->is_frozen = false;
-}
-
-static void thaw(struct processes *processes, struct processes_run *run, uint64_t now_ms)
-{
-    if (is_frozen_now(run))
-        run_limits_thaw(&run->limits, &processes->shared);
-    end_frozen_time(run, now_ms);
-}
-
-static void stop(struct processes *processes, struct processes_run *run, enum processes_cause cause,
-                 uint64_t now_ms)
-{
-    if (run->state != PROCESSES_RUNNING)
-        return;
-    kill_group(run, SIGTERM);
-    thaw(processes, run, now_ms);
-    kill_group(run, SIGCONT); // Resume the processes, because a stopped process cannot handle SIGTERM.
-    run->cause = cause;
-    run->deadline_ms = now_ms + run->grace_ms;
-    set_state(run, PROCESSES_STOPPING);
-}
-
-static void kill_now(struct processes *processes, struct processes_run *run, enum processes_cause cause,
-                     uint64_t now_ms)
-{
-    if (run->state != PROCESSES_RUNNING && run->state != PROCESSES_STOPPING)
-        return;
-    if (run->state == PROCESSES_RUNNING)
-        run->cause = cause;
-    set_state(run, PROCESSES_KILLED);
-    kill_group(run, SIGKILL);
-    run_limits_kill(&run->limits, &processes->shared);
-    thaw(processes, run, now_ms);
-}
-
-void processes_signal(struct processes *processes, struct processes_run *run, enum frame_signal signal,
-                      enum processes_cause cause, uint64_t now_ms)
-{
-    if (run->state == PROCESSES_ENDED)
-        return;
-    processes->next_check_ms = now_ms;
-    switch (signal) {
-    case FRAME_TERM:
-        stop(processes, run, cause, now_ms);
-        break;
-    case FRAME_KILL:
-        kill_now(processes, run, cause, now_ms);
-        break;
-    case FRAME_STOP:
-        freeze(processes, run, now_ms);
-        break;
-    case FRAME_CONTINUE:
-        thaw(processes, run, now_ms);
-        break;
-    }
-}
-
-void processes_thaw_all(struct processes *processes, uint64_t now_ms)
-{
-    for (size_t i = 0; i < processes->count; i++)
-        processes_signal(processes, processes->items[i], FRAME_CONTINUE, PROCESSES_NOT_STOPPED, now_ms);
-}
-
-void processes_tick(struct processes *processes, uint64_t now_ms)
-{
-    if (now_ms < processes->next_check_ms)
-        return;
-    processes->next_check_ms = UINT64_MAX;
-    for (size_t i = 0; i < processes->count; i++) {
-        struct processes_run *run = processes->items[i];
-        if (is_frozen_now(run))
-            continue;
-        if (run->state == PROCESSES_RUNNING && now_ms >= run->deadline_ms)
-            stop(processes, run, PROCESSES_TIME_LIMIT, now_ms);
-        else if (run->state == PROCESSES_STOPPING && now_ms >= run->deadline_ms)
-            kill_now(processes, run, run->cause, now_ms);
-        if (run->state == PROCESSES_RUNNING || run->state == PROCESSES_STOPPING)
-            processes->next_check_ms = MIN_OF(processes->next_check_ms, run->deadline_ms);
-    }
-}
-
-uint64_t processes_deadline_ms(const struct processes *processes)
-{
-    return processes->next_check_ms;
-}
-
 void processes_started(struct processes *processes, struct processes_run *run,
                        const struct spawn_pool_result *done, uint64_t now_ms)
 {
@@ -309,10 +165,10 @@ void processes_started(struct processes *processes, struct processes_run *run,
     run->script_error = done->exec_problem;
     add_pid(processes, run);
     if (run->is_frozen)
-        freeze_now(processes, run, now_ms);
+        processes_freeze_now(processes, run, now_ms);
     // If the run was told to stop before its process existed, send the signal now.
     if (run->state != PROCESSES_RUNNING)
-        kill_group(run, run->state == PROCESSES_KILLED ? SIGKILL : SIGTERM);
+        processes_kill_group(run, run->state == PROCESSES_KILLED ? SIGKILL : SIGTERM);
     if (run->state == PROCESSES_KILLED)
         reason_copy(run->frame.reason, sizeof run->frame.reason, done->reason.packed);
 }
@@ -380,15 +236,15 @@ void processes_end(struct processes *processes, struct processes_run *run, const
     run->frame.kind = FRAME_ENDED;
     run->frame.ended_ms = end->wall_ms;
     if (processes_keeps_background(run))
-        thaw(processes, run, end->now_ms);
-    end_frozen_time(run, end->now_ms);
+        processes_thaw(processes, run, end->now_ms);
+    processes_end_frozen_time(run, end->now_ms);
     processes_add_usage(run, &end->usage);
     set_outcome(run, end->status, &run->frame);
     run_limits_report(&run->limits, &processes->shared, &run->frame);
     if (processes_keeps_background(run))
         run_limits_release(&run->limits, &processes->shared);
     run_limits_deinit(&run->limits, &processes->shared);
-    set_state(run, PROCESSES_ENDED);
+    processes_set_state(run, PROCESSES_ENDED);
     remove_live(processes, run);
     remove_pid(processes, run);
     run->pid = 0;
@@ -403,6 +259,6 @@ void processes_not_started(struct processes *processes, struct processes_run *ru
     run->frame.status = STATUS_OF[run->cause];
     reason_copy(run->frame.reason, sizeof run->frame.reason, done->reason.packed);
     run_limits_deinit(&run->limits, &processes->shared);
-    set_state(run, PROCESSES_ENDED);
+    processes_set_state(run, PROCESSES_ENDED);
     remove_live(processes, run);
 }

@@ -10,8 +10,8 @@
 // A run is RUNNING as soon as it is queued for a spawn thread (spawn_pool.h). Until its command has started,
 // TERM is not delivered and KILL aborts the spawn.
 //
-// Only a RUNNING run can be frozen (run_limits_and_freeze.h): from STOP, or from when it has a process, until
-// CONTINUE, TERM or KILL. Its time limit is paused meanwhile.
+// Only a RUNNING run can be frozen (resource_limits_and_freeze.h): from STOP, or from when it has a process,
+// until CONTINUE, TERM or KILL. Its time limit is paused meanwhile.
 //
 // The read ends of the output pipes stay open until the result is acknowledged, so that a restarted network
 // process can read the output that is not yet on disk. Pipes of a command without output are closed when it
@@ -23,7 +23,7 @@
 #include <sys/resource.h>
 #include <sys/types.h>
 
-#include "node/runner/exec/run_limits_and_freeze.h"
+#include "node/runner/exec/resource_limits_and_freeze.h"
 #include "node/runner/exec/spawn_pool.h"
 #include "proto/base/number_list.h"
 #include "proto/local/runner_frame.h"
@@ -73,7 +73,7 @@ struct processes_run {
     bool keeps_background; // the job has `background: keep` (background_processes.h)
     // Why the script that the job's shell command names cannot be executed, or empty
     struct reason script_error;
-    // Private to supervised_processes.c:
+    // Private to supervised_processes.c and time_limit_kill_and_signals.c:
     bool is_frozen;        // the run is suspended, or will be as soon as its process exists
     uint64_t frozen_at_ms; // monotonic
     struct processes_run *next_by_id, *next_by_pid, *next_by_job;
@@ -140,5 +140,12 @@ struct processes_end {
 void processes_end(struct processes *processes, struct processes_run *run, const struct processes_end *end);
 // Adds the resource usage of a reaped orphan process to its run.
 void processes_add_usage(struct processes_run *run, const struct rusage *usage);
+
+// Shared only by supervised_processes.c and time_limit_kill_and_signals.c.
+void processes_set_state(struct processes_run *run, enum processes_state state);
+void processes_kill_group(const struct processes_run *run, int signal);
+void processes_freeze_now(struct processes *processes, struct processes_run *run, uint64_t now_ms);
+void processes_end_frozen_time(struct processes_run *run, uint64_t now_ms);
+void processes_thaw(struct processes *processes, struct processes_run *run, uint64_t now_ms);
 
 #endif

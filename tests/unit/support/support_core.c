@@ -5,7 +5,7 @@
 #include "node/calendar/time_zone_tzif.h"
 #include "node/calendar/trigger_error.h"
 #include "node/core/ingest/ledger_receive.h"
-#include "node/core/job/blackout.h"
+#include "node/core/job/blackout_state.h"
 #include "node/core/query/peer_query.h"
 #include "node/ledger/occurrence_id.h"
 #include "proto/peer/gossip_packet.h"

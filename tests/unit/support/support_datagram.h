@@ -2,7 +2,7 @@
 #ifndef TESTS_UNIT_SUPPORT_SUPPORT_DATAGRAM_H
 #define TESTS_UNIT_SUPPORT_SUPPORT_DATAGRAM_H
 
-#include "proto/transport/datagram_encryption.h"
+#include "proto/transport/datagram_handshake_and_cipher.h"
 
 struct party {
     struct datagram_local local;

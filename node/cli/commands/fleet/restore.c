@@ -15,7 +15,7 @@
 #include "node/cli/options/option.h"
 #include "node/cli/setup/node_setup.h"
 #include "node/os/clock.h"
-#include "proto/record/record_batch.h"
+#include "proto/record/record_batch_framing.h"
 
 struct restoring {
     const struct command_line *line;

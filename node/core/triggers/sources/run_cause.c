@@ -2,10 +2,10 @@
 
 #include "crdt/event_set.h"
 #include "node/core/alerts/alert_policy.h"
-#include "node/core/job/blackout.h"
+#include "node/core/job/blackout_state.h"
 #include "node/core/job/jobs.h"
 #include "node/core/state/self.h"
-#include "node/core/triggers/sources/boot_trigger.h"
+#include "node/core/triggers/sources/boot_cause.h"
 #include "node/core/triggers/sources/custom_events.h"
 #include "node/core/triggers/sources/job_completions.h"
 #include "node/core/triggers/sources/member_events.h"

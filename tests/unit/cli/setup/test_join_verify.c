@@ -1,7 +1,7 @@
 // test_join_verify.c - tests that a joining node accepts only records that can be verified from its invite
 // token.
 #include "node/cli/setup/join_verify.h"
-#include "proto/record/record_batch.h"
+#include "proto/record/record_batch_framing.h"
 #include "tests/unit/support/support_inviter.h"
 
 #include <setjmp.h>

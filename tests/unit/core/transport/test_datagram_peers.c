@@ -1,6 +1,6 @@
 // test_datagram_peers.c - tests encrypted datagrams: the peer set, queueing until a session exists, and the
 // rate of session requests.
-#include "proto/transport/datagram_encryption.h"
+#include "proto/transport/datagram_handshake_and_cipher.h"
 #include "tests/unit/support/support_core.h"
 
 #include <setjmp.h>

@@ -11,7 +11,7 @@
 
 #include "crdt/hlc_stamp.h"
 #include "node/core/alerts/alert_policy.h"
-#include "node/core/triggers/sources/boot_trigger.h"
+#include "node/core/triggers/sources/boot_cause.h"
 #include "node/core/triggers/sources/member_change_hash.h"
 #include "node/os/clock.h"
 #include "tests/unit/support/runner/support_attack.h"

@@ -1,7 +1,7 @@
 // test_run_cause.c - tests the causes of non-calendar runs: their fleet-wide ids, deduplication and
 // descriptions.
 #include "node/calendar/time_zone_tzif.h"
-#include "node/core/triggers/sources/boot_trigger.h"
+#include "node/core/triggers/sources/boot_cause.h"
 #include "node/core/triggers/sources/run_cause.h"
 #include "node/ledger/occurrence_id.h"
 #include "proto/reason/reason.h"

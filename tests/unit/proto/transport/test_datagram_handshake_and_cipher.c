@@ -1,4 +1,4 @@
-// test_datagram_encryption.c - the datagram handshake, session changes and size limits.
+// test_datagram_handshake_and_cipher.c - the datagram handshake, session changes and size limits.
 #include "proto/peer/gossip_packet.h"
 #include "tests/unit/support/support_datagram.h"
 

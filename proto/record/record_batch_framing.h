@@ -1,9 +1,9 @@
-// record_batch.h - a batch of signed records, encoded as {length u32 | envelope}*.
+// record_batch_framing.h - a batch of signed records, encoded as {length u32 | envelope}*.
 //
 // A joining node stores the records it receives in this form. Nothing is verified here except the lengths,
 // against LIMIT_RECORD_SIZE_MAX.
-#ifndef PROTO_RECORD_RECORD_BATCH_H
-#define PROTO_RECORD_RECORD_BATCH_H
+#ifndef PROTO_RECORD_RECORD_BATCH_FRAMING_H
+#define PROTO_RECORD_RECORD_BATCH_FRAMING_H
 
 #include "proto/base/bytes.h"
 #include "proto/base/limits.h"

@@ -1,5 +1,5 @@
-// datagram_encryption.h - authenticated encryption and replay protection for UDP packets, without clocks or
-// persistent state.
+// datagram_handshake_and_cipher.h - authenticated encryption and replay protection for UDP packets, without
+// clocks or persistent state.
 //
 // Each pair of nodes shares an X25519 secret from their datagram keys. A process picks a random session id at
 // startup and after a suspend. The key for one direction is
@@ -46,8 +46,8 @@
 //
 // Limitation: there is no forward secrecy, so a stolen datagram key decrypts recorded packets. All important
 // contents are signed separately by their origin.
-#ifndef PROTO_TRANSPORT_DATAGRAM_ENCRYPTION_H
-#define PROTO_TRANSPORT_DATAGRAM_ENCRYPTION_H
+#ifndef PROTO_TRANSPORT_DATAGRAM_HANDSHAKE_AND_CIPHER_H
+#define PROTO_TRANSPORT_DATAGRAM_HANDSHAKE_AND_CIPHER_H
 
 #include "proto/base/limits.h"
 #include "proto/transport/datagram_local.h"

@@ -1,4 +1,5 @@
-// run_limits_and_freeze.h - resource limits, freezing and resource accounting for all processes of one run.
+// resource_limits_and_freeze.h - resource limits, freezing and resource accounting for all processes of one
+// run.
 //
 // A run without limits needs no setup. A run with limits starts in its own cgroup (cgroup.h); any other run
 // is moved into one when it is first frozen. Without cgroups, its processes are found through /proc
@@ -11,8 +12,8 @@
 //
 // A limit that was not enforced is noted in the reason of every result; an rlimit is noted only if the run
 // fails.
-#ifndef NODE_RUNNER_EXEC_RUN_LIMITS_AND_FREEZE_H
-#define NODE_RUNNER_EXEC_RUN_LIMITS_AND_FREEZE_H
+#ifndef NODE_RUNNER_EXEC_RESOURCE_LIMITS_AND_FREEZE_H
+#define NODE_RUNNER_EXEC_RESOURCE_LIMITS_AND_FREEZE_H
 
 #include "node/runner/exec/cleanup_process.h"
 #include "node/runner/exec/spawn.h"

@@ -1,9 +1,9 @@
-// test_blackout.c - tests blackouts, the periods in which a job may not run: when they end and how they are
-// described.
+// test_blackout_state.c - tests blackouts, the periods in which a job may not run: when they end and how they
+// are described.
 #include "node/calendar/due_times.h"
 #include "node/calendar/time_zone_tzif.h"
 #include "node/calendar/trigger_error.h"
-#include "node/core/job/blackout.h"
+#include "node/core/job/blackout_state.h"
 #include "node/core/job/jobs.h"
 #include "proto/reason/reason.h"
 #include "tests/unit/support/support_records.h"

@@ -1,4 +1,4 @@
-#include "proto/transport/datagram_encryption.h"
+#include "proto/transport/datagram_handshake_and_cipher.h"
 
 #include <sodium.h>
 #include <string.h>

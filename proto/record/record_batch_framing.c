@@ -1,4 +1,4 @@
-#include "proto/record/record_batch.h"
+#include "proto/record/record_batch_framing.h"
 
 void record_batch_add(struct buffer *batch, struct bytes envelope)
 {

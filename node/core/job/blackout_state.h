@@ -1,11 +1,11 @@
-// blackout.h - blackouts: periods in which a job must not run, regardless of its trigger.
+// blackout_state.h - blackouts: periods in which a job must not run, regardless of its trigger.
 //
 // Blackouts and the bounds `not_before` and `not_after` are part of the definition. For calendar triggers the
 // affected due times are known in advance (calendar/due_times.h, scheduler/misfire_catch_up.h). Other
 // triggers can fire at any time, so this module compiles the blackouts and bounds for each of them, to be
 // checked when it fires. scheduler/blackout_skip.h handles events that fall in a blackout.
-#ifndef NODE_CORE_JOB_BLACKOUT_H
-#define NODE_CORE_JOB_BLACKOUT_H
+#ifndef NODE_CORE_JOB_BLACKOUT_STATE_H
+#define NODE_CORE_JOB_BLACKOUT_STATE_H
 
 #include "proto/base/base.h"
 #include "proto/reason/reason.h"

@@ -1,4 +1,4 @@
-#include "node/core/job/blackout.h"
+#include "node/core/job/blackout_state.h"
 
 #include "node/calendar/due_times.h"
 #include "node/calendar/trigger_error.h"
