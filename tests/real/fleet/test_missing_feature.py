@@ -42,7 +42,7 @@ class MissingFeature(fleet_case.FleetCase):
         two.command = lambda *arguments: [*two.prefix, self.fleet.path("older"), "--dir", two.directory, *arguments]
         two.start()
         self.add_job(one, "test-feature", "one")
-        self.expect(one, "denied: the job needs test-feature, and two is too old")
+        self.expect(one, "denied: the job needs test-feature, but two is too old")
 
 
 if __name__ == "__main__":
