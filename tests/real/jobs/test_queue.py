@@ -119,12 +119,16 @@ class Queue(fleet_case.FleetCase):
             self.assertIn(words, output)
             self.assertEqual(len(output.strip().splitlines()), 1)
 
-    def start_table(self, discipline, runs, begin_s):
-        """Starts one textbook example in its own fleet. Returns the file in which the runs record their times."""
+    def start_own_fleet(self, discipline):
+        """Starts a fleet of one node with one slot. Returns the node and the options that select its keys."""
         node = self.fleet.node(discipline.partition(":")[0])
         keys = ("--keys", self.fleet.path(f"{node.name}.keys"))
         node.run(*keys, "init", "--name", node.name)
         node.start("--slots", "1", "--queue", discipline)
+        return node, keys
+
+    def start_table(self, node, keys, runs, begin_s):
+        """Applies one textbook example. Returns the node and the file in which the runs record their times."""
         path = self.fleet.path(f"{node.name}.times")
         jobs = {f"p{number}": {"at": instant(begin_s + arrival * UNIT_S), "length": f"{round(length * UNIT_S * 1000)}ms",
                                "priority": priority,
@@ -134,8 +138,12 @@ class Queue(fleet_case.FleetCase):
         return node, path
 
     def test_textbook_scheduling_examples(self):
-        begin_s = int(time.time()) + 4
-        started = {name: self.start_table(name, runs, begin_s + number * 0.1) for number, (name, (runs, _)) in enumerate(TABLES.items())}
+        setup_began_s = time.time()
+        fleets = {name: self.start_own_fleet(name) for name in TABLES}
+        # A job that is applied after its time never runs, so allow more time on a machine that was slow to start nodes.
+        begin_s = int(time.time() + 4 + 2 * (time.time() - setup_began_s))
+        started = {name: self.start_table(*fleets[name], runs, begin_s + number * 0.1)
+                   for number, (name, (runs, _)) in enumerate(TABLES.items())}
         time.sleep(max(0, begin_s + 28 * UNIT_S - time.time()))
         for number, (name, (runs, switches)) in enumerate(TABLES.items()):
             node, path = started[name]

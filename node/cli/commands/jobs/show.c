@@ -105,7 +105,7 @@ static int show_pauses(const struct display *display, json_t *list)
 
 static void print_conflict(const struct display *display, const struct trust_definition *other)
 {
-    wrap_field("conflict  ", "%s wrote another version %llu (%s), which is not in effect:", other->signer,
+    wrap_field("conflict  ", "%s also saved a version %llu (%s); it is not in effect:", other->signer,
                (unsigned long long)other->definition.version,
                time_of(display, stamp_wall_ms(other->definition.stamp)).text);
     print_definition(&other->definition, name_short_job(display->view->job));
