@@ -11,7 +11,7 @@
 #ifndef NODE_LEDGER_HISTORY_PAGE_H
 #define NODE_LEDGER_HISTORY_PAGE_H
 
-#include "node/ledger/history_merge.h"
+#include "node/ledger/history_display_rows.h"
 
 enum { HISTORY_PAGE_BUCKETS = 64 };
 

@@ -10,7 +10,7 @@
 #ifndef NODE_LEDGER_ROLLOUT_BATCHES_H
 #define NODE_LEDGER_ROLLOUT_BATCHES_H
 
-#include "node/ledger/attempts.h"
+#include "node/ledger/attempts_and_outcomes.h"
 
 struct definition;
 struct spread;

@@ -31,7 +31,7 @@ WRITERS = {
     "job_events": ["node/core/triggers/triggers.c", "node/core/triggers/boot_trigger.c",
                    "node/core/triggers/dependency_trigger.c"],
     "job_pending_list": ["node/core/job/jobs.c", "node/core/scheduler/schedule.c", "node/core/scheduler/suspension_skips.c"],
-    "attempt_table": ["node/ledger/attempts.c"],
+    "attempt_table": ["node/ledger/attempts_and_outcomes.c"],
     "owner_state": ["node/core/job/owner_state.c"],
     "job_ranking": ["node/core/job/owner_ranking.c", "node/core/ownership/owner_update.c"],
     "job_takeover": ["node/core/ownership/takeover.c", "node/core/ownership/takeover_saved_state.c"],

@@ -26,7 +26,7 @@ enum {
     ALERT_GRACE_MS_DEFAULT = 600 * 1000,
     // Interval between reminders about a lasting failure. Each alert is sent by a run of the channel's job,
     // and those runs are the only record of what was sent. The interval must therefore be shorter than the
-    // time for which past runs stay in memory (ledger/attempts.h).
+    // time for which past runs stay in memory (ledger/attempts_and_outcomes.h).
     ALERT_REMINDER_MS = 24 * 3600 * 1000,
     // A failure older than this is not reported if the job has recovered since
     ALERT_FRESH_MS = 12 * 3600 * 1000,

@@ -14,7 +14,7 @@
 #include "node/core/scheduler/schedule.h"
 #include "node/core/state/self.h"
 #include "node/core/triggers/sources/trigger_sources.h"
-#include "node/ledger/attempts.h"
+#include "node/ledger/attempts_and_outcomes.h"
 #include "node/ledger/retry_backoff.h"
 #include "proto/base/sorted_array.h"
 

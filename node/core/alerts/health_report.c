@@ -15,7 +15,7 @@
 #include "node/core/state/self.h"
 #include "node/core/transport/links.h"
 #include "node/core/triggers/sources/trigger_sources.h"
-#include "node/ledger/attempts.h"
+#include "node/ledger/attempts_and_outcomes.h"
 #include "proto/base/sorted_array.h"
 
 #include <stdio.h>

@@ -12,7 +12,7 @@
 #include "node/core/query/pending_answer.h"
 #include "node/core/run/local_runs.h"
 #include "node/core/state/self.h"
-#include "node/ledger/history_merge.h"
+#include "node/ledger/history_display_rows.h"
 #include "node/ledger/occurrence_id.h"
 #include "node/ledger/retry_backoff.h"
 #include "proto/reason/reason.h"

@@ -14,7 +14,7 @@
 #include "node/core/query/pending_answer.h"
 #include "node/core/state/self.h"
 #include "node/core/triggers/manual_runs.h"
-#include "node/ledger/history_merge.h"
+#include "node/ledger/history_display_rows.h"
 #include "node/ledger/occurrence_id.h"
 
 #include <stdio.h>

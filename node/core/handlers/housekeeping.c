@@ -21,7 +21,7 @@
 #include "node/core/triggers/sources/custom_events.h"
 #include "node/core/triggers/sources/member_events.h"
 #include "node/core/triggers/triggers.h"
-#include "node/ledger/attempts.h"
+#include "node/ledger/attempts_and_outcomes.h"
 
 enum {
     INTERVAL_MS = 1000,

@@ -32,7 +32,7 @@
 #include "node/core/triggers/sources/trigger_sources.h"
 #include "node/core/triggers/sources/upstream_fan_in.h"
 #include "node/core/triggers/triggers.h"
-#include "node/ledger/attempts.h"
+#include "node/ledger/attempts_and_outcomes.h"
 #include "proto/base/bytes.h"
 #include "proto/base/ids.h"
 #include "proto/base/name_validation.h"

@@ -1,7 +1,7 @@
 #include "node/core/job/fixed_delay.h"
 
 #include "node/core/job/jobs.h"
-#include "node/ledger/attempts.h"
+#include "node/ledger/attempts_and_outcomes.h"
 #include "node/ledger/retry_backoff.h"
 #include "proto/record/definition.h"
 #include "proto/record/ledger_records.h"

@@ -17,7 +17,7 @@
 #include "node/core/job/schedule_cursor.h"
 #include "node/core/queue/duration_estimate.h"
 #include "node/core/queue/run_queue_and_preemption.h"
-#include "node/ledger/attempts.h"
+#include "node/ledger/attempts_and_outcomes.h"
 #include "proto/base/base.h"
 #include "proto/base/ids.h"
 #include "proto/base/limits.h"

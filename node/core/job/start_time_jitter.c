@@ -5,7 +5,7 @@
 #include "node/calendar/due_times.h"
 #include "node/core/job/jobs.h"
 #include "node/core/state/self.h"
-#include "node/ledger/attempts.h"
+#include "node/ledger/attempts_and_outcomes.h"
 #include "proto/base/arena.h"
 #include "proto/base/ids.h"
 #include "proto/reason/reason.h"

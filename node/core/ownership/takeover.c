@@ -14,7 +14,7 @@
 #include "node/core/state/self.h"
 #include "node/core/transport/links.h"
 #include "node/core/triggers/triggers.h"
-#include "node/ledger/attempts.h"
+#include "node/ledger/attempts_and_outcomes.h"
 #include "node/ledger/retry_backoff.h"
 
 #include <stdio.h>

@@ -8,7 +8,7 @@
 #define NODE_CORE_QUERY_PENDING_ANSWER_H
 
 #include "node/core/query/subscriptions.h"
-#include "node/ledger/history_merge.h"
+#include "node/ledger/history_display_rows.h"
 #include "proto/base/base.h"
 #include "proto/base/bytes.h"
 #include "proto/base/ids.h"

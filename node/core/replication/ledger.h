@@ -8,7 +8,7 @@
 //   anti_entropy   finds and sends older records that a replica is missing
 //   retention      prunes old history
 //
-// The in-memory view of local and received records is in ledger/attempts.h.
+// The in-memory view of local and received records is in ledger/attempts_and_outcomes.h.
 #ifndef NODE_CORE_REPLICATION_LEDGER_H
 #define NODE_CORE_REPLICATION_LEDGER_H
 

@@ -5,7 +5,7 @@
 #include "node/core/replication/provisional_results.h"
 #include "node/core/run/local_runs.h"
 #include "node/core/state/self.h"
-#include "node/ledger/attempts.h"
+#include "node/ledger/attempts_and_outcomes.h"
 #include "proto/base/sorted_array.h"
 #include "proto/record/signed_envelope.h"
 

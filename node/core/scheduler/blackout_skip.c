@@ -8,7 +8,7 @@
 #include "node/core/scheduler/schedule.h"
 #include "node/core/scheduler/suspension_skips.h"
 #include "node/core/state/self.h"
-#include "node/ledger/attempts.h"
+#include "node/ledger/attempts_and_outcomes.h"
 #include "proto/record/ledger_records.h"
 
 static void write_range(struct schedule *schedule, struct job *job, struct trigger_state *state)

@@ -4,7 +4,7 @@
 #include "node/core/run/local_runs.h"
 #include "node/core/scheduler/schedule.h"
 #include "node/core/state/self.h"
-#include "node/ledger/attempts.h"
+#include "node/ledger/attempts_and_outcomes.h"
 #include "proto/local/runner_frame.h"
 #include "proto/reason/reason.h"
 

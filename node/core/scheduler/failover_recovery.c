@@ -15,7 +15,7 @@
 #include "node/core/scheduler/schedule.h"
 #include "node/core/state/self.h"
 #include "node/core/triggers/sources/run_cause.h"
-#include "node/ledger/attempts.h"
+#include "node/ledger/attempts_and_outcomes.h"
 #include "node/ledger/occurrence_id.h"
 #include "node/ledger/retry_backoff.h"
 #include "proto/base/ids.h"

@@ -7,7 +7,7 @@
 #include "node/core/job/start_time_jitter.h"
 #include "node/core/scheduler/schedule.h"
 #include "node/core/state/self.h"
-#include "node/ledger/attempts.h"
+#include "node/ledger/attempts_and_outcomes.h"
 #include "proto/base/ids.h"
 #include "proto/reason/reason.h"
 #include "proto/record/definition.h"

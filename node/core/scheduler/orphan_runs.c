@@ -13,7 +13,7 @@
 #include "node/core/scheduler/run_events.h"
 #include "node/core/scheduler/schedule.h"
 #include "node/core/state/self.h"
-#include "node/ledger/attempts.h"
+#include "node/ledger/attempts_and_outcomes.h"
 #include "proto/base/bytes.h"
 #include "proto/base/ids.h"
 #include "proto/base/sorted_array.h"

@@ -20,7 +20,7 @@
 #include "node/core/state/self.h"
 #include "node/core/triggers/sources/job_completions.h"
 #include "node/core/triggers/sources/run_cause.h"
-#include "node/ledger/attempts.h"
+#include "node/ledger/attempts_and_outcomes.h"
 #include "node/ledger/occurrence_id.h"
 #include "proto/base/bytes.h"
 #include "proto/base/ids.h"

@@ -17,7 +17,7 @@
 #include "node/core/scheduler/orphan_runs.h"
 #include "node/core/scheduler/queue_dispatch.h"
 #include "node/core/scheduler/remote_dispatch.h"
-#include "node/ledger/attempts.h"
+#include "node/ledger/attempts_and_outcomes.h"
 #include "proto/local/runner_frame.h"
 #include "proto/record/ledger_records.h"
 

@@ -5,7 +5,7 @@
 #include "node/core/job/jobs.h"
 #include "node/core/scheduler/schedule.h"
 #include "node/core/state/self.h"
-#include "node/ledger/attempts.h"
+#include "node/ledger/attempts_and_outcomes.h"
 #include "proto/base/ids.h"
 #include "proto/local/runner_frame.h"
 #include "proto/record/change_records.h"

@@ -16,7 +16,7 @@
 #include "node/core/triggers/sources/event_throttle.h"
 #include "node/core/triggers/sources/run_cause.h"
 #include "node/core/triggers/sources/trigger_sources.h"
-#include "node/ledger/attempts.h"
+#include "node/ledger/attempts_and_outcomes.h"
 #include "proto/base/ids.h"
 #include "proto/base/name_validation.h"
 #include "proto/reason/reason.h"

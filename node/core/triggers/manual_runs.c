@@ -13,7 +13,7 @@
 #include "node/core/scheduler/schedule.h"
 #include "node/core/state/self.h"
 #include "node/core/triggers/backfill.h"
-#include "node/ledger/attempts.h"
+#include "node/ledger/attempts_and_outcomes.h"
 #include "node/ledger/occurrence_id.h"
 #include "proto/base/ids.h"
 #include "proto/base/name_validation.h"

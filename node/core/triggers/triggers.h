@@ -15,7 +15,7 @@
 // The scan relies only on state that any owner can find again: custom events are in a replicated set, every
 // node remembers member changes for ten minutes, and the boot id belongs to the machine. If an owner dies
 // between an event and its run, the next owner's scan picks the event up. The ledger shows which events have
-// run, and ledger/attempts.h keeps that in memory for a day.
+// run, and ledger/attempts_and_outcomes.h keeps that in memory for a day.
 //
 // To add a trigger kind: define its cause in a module of triggers/sources, in a way that the runner can
 // recompute. Add a scan function, called from scan_trigger (triggers.c), that calls schedule_fire for each

@@ -2,7 +2,7 @@
 
 #include <stdio.h>
 
-#include "node/ledger/attempts.h"
+#include "node/ledger/attempts_and_outcomes.h"
 
 struct series series_of(const struct ledger_occurrence *occurrence, int64_t last_ms)
 {

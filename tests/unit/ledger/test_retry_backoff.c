@@ -1,6 +1,6 @@
 // test_retry_backoff.c - tests which attempt follows a failed one and when, based only on the ledger and the
 // definition.
-#include "node/ledger/attempts.h"
+#include "node/ledger/attempts_and_outcomes.h"
 #include "node/ledger/retry_backoff.h"
 #include "tests/unit/support/support_records.h"
 

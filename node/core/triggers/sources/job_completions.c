@@ -11,7 +11,7 @@
 #include "node/core/state/runner_feed.h"
 #include "node/core/state/self.h"
 #include "node/core/triggers/sources/trigger_sources.h"
-#include "node/ledger/attempts.h"
+#include "node/ledger/attempts_and_outcomes.h"
 #include "node/ledger/occurrence_id.h"
 #include "node/ledger/retry_backoff.h"
 #include "proto/base/sorted_array.h"

@@ -1,4 +1,5 @@
-// attempts.h - the attempt table: one job's recent occurrences, their attempts and their outcomes.
+// attempts_and_outcomes.h - the attempt table: one job's recent occurrences, their attempts and their
+// outcomes.
 //
 // Claims, results and skip records may arrive in any order, from this node, its disk or peers; the same set
 // always gives the same table. An occurrence's status is the highest among its attempts and skip records and
@@ -11,8 +12,8 @@
 // another executor (scheduler/remote_dispatch.h).
 //
 // The tasks of a fan-out run (proto/record/spread_settings.h) are kept until that run is settled.
-#ifndef NODE_LEDGER_ATTEMPTS_H
-#define NODE_LEDGER_ATTEMPTS_H
+#ifndef NODE_LEDGER_ATTEMPTS_AND_OUTCOMES_H
+#define NODE_LEDGER_ATTEMPTS_AND_OUTCOMES_H
 
 #include "proto/base/ids.h"
 #include "proto/record/ledger_records.h"

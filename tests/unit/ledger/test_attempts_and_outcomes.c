@@ -1,5 +1,6 @@
-// test_attempts.c - tests that the attempt table reaches the same state whatever order records arrive in.
-#include "node/ledger/attempts.h"
+// test_attempts_and_outcomes.c - tests that the attempt table reaches the same state whatever order records
+// arrive in.
+#include "node/ledger/attempts_and_outcomes.h"
 #include "node/ledger/occurrence_id.h"
 
 #include <setjmp.h>

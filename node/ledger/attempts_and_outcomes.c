@@ -1,4 +1,4 @@
-#include "node/ledger/attempts.h"
+#include "node/ledger/attempts_and_outcomes.h"
 
 #include "node/ledger/occurrence_id.h"
 #include "node/ledger/row_accessors.h"
