@@ -236,7 +236,7 @@ static void user_namespace_or_action_out_of_scope_is_denied(void **state)
     // Narrow Carol's scope to exclude the job's user. The definition stays current but must not run.
     scope.users = www;
     assert_true(support_attack_entry(runner, support_operator(SUPPORT_CAROL, &scope)));
-    support_attack_denied(runner, &start, 2, "scope");
+    support_attack_denied(runner, &start, 2, "permissions no longer allow");
     struct pause pause = {.namespace_name = "www",
                           .name = "job",
                           .incarnation = 1,
@@ -256,7 +256,7 @@ static void node_outside_the_scope_labels_is_denied(void **state)
     definition.authority_number = 3;
     struct hash id = support_runner_define(runner, &carol, &definition);
     struct frame_start start = support_runner_due_start(runner, &id);
-    support_attack_denied(runner, &start, 2, "scope");
+    support_attack_denied(runner, &start, 2, "permissions do not allow");
 }
 
 static void bad_signature_or_wrong_signer_is_rejected(void **state)

@@ -122,7 +122,7 @@ static void user_and_node_have_to_be_in_scope(void **state)
     scope.labels = (struct labels){web, 1};
     grant_carol(runner, &scope);
     assert_true(submit(runner, SUPPORT_CAROL, override_request(runner), &start));
-    support_attack_denied(runner, &start, 2, "scope");
+    support_attack_denied(runner, &start, 2, "permissions do not allow");
 }
 
 static void the_policy_sees_the_command_as_it_will_run(void **state)
