@@ -13,3 +13,7 @@ foreach(source ${cases})
     katydid_test(real.${name} NEEDS katydid attacker_tool COMMAND ${python} "${CMAKE_SOURCE_DIR}/tests/${source}")
     set_tests_properties(real.${name} PROPERTIES RESOURCE_GROUPS fleets:1 ENVIRONMENT "${environment}")
 endforeach()
+
+# This test demands that a job with a period of 1 s misses no due time while it moves between nodes. The catch-up
+# window of such a job is 1 s, so other tests must not stall the machine meanwhile.
+set_tests_properties(real.takeover PROPERTIES RUN_SERIAL TRUE)
