@@ -191,16 +191,39 @@ bool takeover_is_queried(const struct job *job, const struct node_id *id);
 // Handles MESSAGE_TAKEOVER_REPLY. Returns false if it is malformed.
 bool takeover_on_reply(struct takeovers *takeovers, const struct node_id *from, struct bytes body);
 
-// --- responder side (takeover_answer.c) ---
+// --- responder side: requests (takeover_promise.c) ---
 
 // Handles MESSAGE_TAKEOVER. Returns false if it is malformed.
 bool takeover_on_request(struct takeovers *takeovers, const struct node_id *from, struct bytes body);
 // Answers the deferred takeover requests that have become valid. Checks all of them if `all` is true,
 // otherwise only those whose job definition has arrived.
 void takeover_answer_waiting(struct takeovers *takeovers, bool all);
+
+// --- responder side: replies (takeover_answer.c) ---
+
+// Starts a reply to node `to` for jobs whose epochs this node has just promised. Takes ownership of `items`.
+void takeover_start_reply(struct takeovers *takeovers, const struct node_id *to, struct takeover_item *items,
+                          size_t count);
+// Returns true if a reply to this request from node `to` is being prepared.
+bool takeover_is_being_answered(const struct takeovers *takeovers, const struct node_id *to,
+                                const struct message_takeover_job *request);
+// Builds a job's entry in a reply. `promised` is the highest epoch that this node has used or acknowledged.
+struct message_promise_job takeover_reply_entry(const struct message_takeover_job *request,
+                                                const struct ledger_epoch *promised);
+// Sends reply entries in as few messages as possible.
+void takeover_send_entries(struct takeovers *takeovers, const struct node_id *to,
+                           const struct message_promise_job *jobs, size_t count);
 // Sends each of this node's takeover replies that is ready: its disk queries have finished and the epochs
 // that it acknowledges are on disk. Called when writes complete or the disk fails.
 void takeover_settled(struct takeovers *takeovers);
+
+// --- responder side: the records of a reply (takeover_records.c) ---
+
+// Starts the disk queries for the records that the candidate needs.
+void takeover_records_query(struct takeovers *takeovers, struct takeover_answer *answer);
+// Sends the collected records to the candidate. Returns false if not all could be sent.
+bool takeover_records_send(struct takeovers *takeovers, const struct takeover_answer *answer);
+void takeover_records_free(struct takeover_answer *answer);
 // These two functions receive the rows, and the end, of a disk query made for a takeover reply. Both return
 // false if the query does not belong to this module.
 bool takeover_row(struct takeovers *takeovers, uint64_t query, const struct event_row *row);

@@ -1,0 +1,266 @@
+// takeover_records.c - selects the ledger records that accompany a takeover reply, and reads them from disk.
+#include "node/core/ownership/takeover.h"
+
+#include "crdt/job_table.h"
+#include "gossip/gossip.h"
+#include "gossip/members.h"
+#include "node/core/effect.h"
+#include "node/core/event.h"
+#include "node/core/job/jobs.h"
+#include "node/core/membership/fleet_membership.h"
+#include "node/core/replication/provisional_results.h"
+#include "node/core/replication/replication.h"
+#include "node/core/run/coalesce_results.h"
+#include "node/core/run/ledger_flush.h"
+#include "node/core/state/outbox.h"
+#include "node/core/state/query_id.h"
+#include "node/core/state/self.h"
+#include "node/ledger/attempts_and_outcomes.h"
+#include "node/ledger/circuit_breaker.h"
+#include "node/ledger/row_accessors.h"
+#include "proto/record/change_records.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+static int by_id(const struct tree_node *node, const void *key)
+{
+    const struct takeover_record *record = (const void *)node; // `node` is the first member
+    return memcmp(&record->id, key, sizeof record->id);
+}
+
+void takeover_records_free(struct takeover_answer *answer)
+{
+    while (answer->records.count) {
+        struct takeover_record *record = tree_pop_any(&answer->records);
+        buffer_deinit(&record->envelope);
+        free(record);
+    }
+    free(answer->queries);
+}
+
+// --- collecting records for a reply ---
+
+static void start_query(struct takeovers *takeovers, struct takeover_answer *answer,
+                        struct effect_query *query, const struct takeover_query *fields)
+{
+    assert(fields->item < answer->item_count);
+    *APPEND(answer->queries, answer->query_count, answer->query_capacity) = *fields;
+    answer->unfinished++;
+    query->query = query_id_new(takeovers->self, QUERY_TAKEOVER);
+    if (answer->query_count == 1)
+        answer->first_query = query->query;
+    // find_query relies on consecutive ids
+    assert(query->query == answer->first_query + answer->query_count - 1);
+    query->job = answer->items[fields->item].request.job;
+    if (!query->limit)
+        query->limit = 1000;
+    outbox_query(&takeovers->self->outbox, query);
+}
+
+static void query_range(struct takeovers *takeovers, struct takeover_answer *answer, size_t item,
+                        const struct message_range *range)
+{
+    struct effect_query query = {
+        .kind = EFFECT_QUERY_DUE, .since_ms = range->first_ms, .until_ms = range->last_ms};
+    start_query(takeovers, answer, &query, &(struct takeover_query){.item = item});
+}
+
+static bool is_within(const struct message_range *inner, const struct message_range *outer, size_t count)
+{
+    for (size_t i = 0; i < count; i++)
+        if (inner->first_ms >= outer[i].first_ms && inner->last_ms <= outer[i].last_ms)
+            return true;
+    return false;
+}
+
+enum { CAUSE_QUERIES_MAX = 256 };
+
+static void query_open(struct takeovers *takeovers, struct takeover_answer *answer, size_t index,
+                       const struct job *job)
+{
+    const struct message_takeover_job *request = &answer->items[index].request;
+    struct message_range open[MESSAGE_RANGE_MAX];
+    size_t count = takeover_find_open(takeovers, job, open), cause_count = 0;
+    for (size_t i = 0; i < count; i++)
+        query_range(takeovers, answer, index, &open[i]);
+    for (size_t i = 0; i < request->open_count; i++)
+        if (!is_within(&request->open[i], open, count))
+            query_range(takeovers, answer, index, &request->open[i]);
+    for (size_t i = 0; i < job->attempts.count; i++) {
+        const struct attempts_row *due = &job->attempts.items[i];
+        struct effect_query query = {.kind = EFFECT_QUERY_CAUSE, .cause = due->key.cause};
+        // Occurrences triggered by events are included even if they have finished, so that the new owner does
+        // not run them again.
+        bool is_needed = takeover_is_unsettled(takeovers, job, due) || attempts_is_event(&due->key);
+        const struct attempts_key fanout = attempts_parent_of(&due->key);
+        if (jobs_is_task(job, &due->key.target) && attempts_find(&job->attempts, &fanout))
+            continue; // the query for the task's parent run also returns the task
+        if (!hash_is_zero(&due->key.cause) && is_needed && cause_count++ < CAUSE_QUERIES_MAX)
+            start_query(takeovers, answer, &query, &(struct takeover_query){.item = index});
+    }
+}
+
+// Returns true if this node should include the records of finished runs in its reply to a takeover request.
+// To avoid duplicates, normally only the previous owner does so. If that owner is dead or unknown, every
+// replying node does.
+static bool sends_history(const struct takeovers *takeovers, const struct node_id *previous)
+{
+    return node_id_equal(previous, &takeovers->self->id) || node_id_is_zero(previous) ||
+           fleet_is_offline(takeovers->fleet, previous);
+}
+
+static void query_history(struct takeovers *takeovers, struct takeover_answer *answer, size_t index,
+                          const struct job *job)
+{
+    const struct takeover_item *item = &answer->items[index];
+    struct effect_query query = {.kind = EFFECT_QUERY_DUE};
+    int64_t decided_ms = INT64_MIN;
+    for (size_t i = 0; i < job->trigger_count; i++)
+        decided_ms = MAX_OF(decided_ms, job->triggers[i].cursor.decided_ms);
+    if (decided_ms <= item->request.decided_ms || !sends_history(takeovers, &item->previous_owner))
+        return;
+    query.since_ms = MAX_OF(item->request.decided_ms + 1, takeovers->self->wall_ms - TAKEOVER_HISTORY_MS);
+    start_query(takeovers, answer, &query, &(struct takeover_query){.item = index, .is_history = true});
+}
+
+// Reads the job's most recent outcomes from disk, however old, for this node's reply to a takeover request.
+// The new owner needs them to count consecutive failures for the circuit breaker.
+static void query_breaker(struct takeovers *takeovers, struct takeover_answer *answer, size_t index)
+{
+    struct effect_query query = {.kind = EFFECT_QUERY_RUNS, .limit = BREAKER_COUNT_MAX};
+    start_query(takeovers, answer, &query, &(struct takeover_query){.item = index});
+}
+
+// Reads from disk the outcomes of the job's unexpired run requests, for this node's reply to a takeover
+// request. Without them the new owner could execute a request a second time.
+static void query_requests(struct takeovers *takeovers, struct takeover_answer *answer)
+{
+    for (const struct table_run_request *row = NULL;
+         (row = table_next_run_request(&takeovers->self->table, row));) {
+        struct effect_query query = {.kind = EFFECT_QUERY_CAUSE, .cause = row->record->id.hash};
+        char name[NAME_JOB_SIZE];
+        name_join_job(row->body.namespace_name, row->body.name, name);
+        for (size_t i = 0; row->body.action == RUN_REQUEST_RUN && i < answer->item_count; i++)
+            if (strcmp(answer->items[i].request.job, name) == 0)
+                start_query(takeovers, answer, &query, &(struct takeover_query){.item = i});
+    }
+}
+
+void takeover_records_query(struct takeovers *takeovers, struct takeover_answer *answer)
+{
+    tree_init(&answer->records, by_id);
+    for (size_t i = 0; i < answer->item_count; i++) {
+        coalesce_write_job(takeovers->runs, answer->items[i].request.job);
+        provisional_write_job(takeovers->ledger, answer->items[i].request.job);
+    }
+    ledger_flush(takeovers->runs); // include records written during this step
+    query_requests(takeovers, answer);
+    for (size_t i = 0; i < answer->item_count; i++) {
+        const struct job *job = jobs_find(takeovers->jobs, answer->items[i].request.job);
+        if (!job || job->incarnation != answer->items[i].request.incarnation)
+            continue;
+        query_open(takeovers, answer, i, job);
+        if (job->breaker)
+            query_breaker(takeovers, answer, i);
+        query_history(takeovers, answer, i, job);
+    }
+}
+
+// --- query results ---
+
+static struct takeover_answer *find_query(struct takeovers *takeovers, uint64_t query,
+                                          struct takeover_query *ret_query)
+{
+    for (size_t i = 0; i < takeovers->count; i++) {
+        struct takeover_answer *answer = takeovers->answers[i];
+        if (query < answer->first_query || query - answer->first_query >= answer->query_count)
+            continue;
+        *ret_query = answer->queries[query - answer->first_query];
+        return answer;
+    }
+    return NULL;
+}
+
+// Returns true if a record fits into this node's takeover reply. A job whose records do not fit is normally
+// left out and requested again. The first job in the reply is never left out, or a job with many records
+// could never be taken over; it gets 50% extra space instead. Its records beyond that are dropped, so their
+// due times may run again.
+static bool fits_in_reply(struct takeover_answer *answer, const struct takeover_query *query, size_t size)
+{
+    bool is_first = query->item == answer->queries[0].item;
+    if (answer->records_size + size <=
+        TAKEOVER_ANSWER_SIZE_MAX + (is_first ? TAKEOVER_ANSWER_SIZE_MAX / 2 : 0))
+        return true;
+    answer->items[query->item].is_omitted = !is_first;
+    return false;
+}
+
+static void add_record(struct takeover_answer *answer, const struct event_row *row)
+{
+    struct takeover_record *record = base_alloc(1, sizeof *record);
+    record->id = row->record;
+    buffer_add(&record->envelope, row->envelope.data, row->envelope.size);
+    tree_add(&answer->records, &record->node, &record->id);
+    answer->records_size += row->envelope.size;
+}
+
+// Returns true if the node that is taking over already has this claim, so that our reply can leave it out.
+// That is certain if the node wrote the claim since its last restart and listed the due time as unfinished in
+// its request. Sending such claims would fill every reply when many runs are queued, because one claim record
+// covers up to 64 jobs.
+static bool candidate_has(const struct takeovers *takeovers, const struct takeover_answer *answer,
+                          const struct message_takeover_job *request, const struct event_row *row)
+{
+    if (row->kind != EVENT_ROW_CLAIM || !node_id_equal(&row->signer, &answer->to))
+        return false;
+    const struct members_node *candidate = gossip_find(takeovers->fleet->gossip, &answer->to);
+    const struct message_range claimed = {.first_ms = row->is.claim.occurrence.due_ms,
+                                          .last_ms = row_last_due_ms(row)};
+    return candidate && candidate->generation == row->is.claim.executor_generation &&
+           hash_is_zero(&row->is.claim.occurrence.cause) &&
+           is_within(&claimed, request->open, request->open_count);
+}
+
+bool takeover_row(struct takeovers *takeovers, uint64_t number, const struct event_row *row)
+{
+    struct takeover_query query;
+    struct takeover_answer *answer = find_query(takeovers, number, &query);
+    if (!answer)
+        return false;
+    size_t size = row->envelope.size;
+    assert(answer->unfinished > 0);
+    // Leave out records of finished runs that the node taking over wrote itself. Its unfinished claims are
+    // still sent, since its disk may have lost them.
+    bool is_from_candidate = query.is_history && node_id_equal(&row->signer, &answer->to);
+    bool is_too_much = query.is_history && answer->history_size + size > TAKEOVER_HISTORY_SIZE_MAX;
+    if (!size || is_from_candidate || is_too_much || tree_find(&answer->records, &row->record) ||
+        candidate_has(takeovers, answer, &answer->items[query.item].request, row) ||
+        !fits_in_reply(answer, &query, size))
+        return true;
+    if (query.is_history)
+        answer->history_size += size;
+    add_record(answer, row);
+    return true;
+}
+
+bool takeover_records_send(struct takeovers *takeovers, const struct takeover_answer *answer)
+{
+    size_t count = 0;
+    AUTO_FREE struct bytes *envelopes = base_alloc(answer->records.count + 1, sizeof *envelopes);
+    for (const struct takeover_record *record = tree_find_first(&answer->records); record;
+         record = tree_find_after(&answer->records, &record->id))
+        envelopes[count++] = buffer_view(&record->envelope);
+    return replication_send(takeovers->ledger, &answer->to, envelopes, count);
+}
+
+bool takeover_rows_done(struct takeovers *takeovers, uint64_t number)
+{
+    struct takeover_query query;
+    struct takeover_answer *answer = find_query(takeovers, number, &query);
+    if (!answer)
+        return false;
+    answer->unfinished--;
+    takeover_settled(takeovers);
+    return true;
+}
