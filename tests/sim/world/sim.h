@@ -10,6 +10,7 @@
 //   sim_disk.h    its disk: commit delays, full and broken disks
 //   sim_runner.h  its runner and job processes
 //   sim_net.h     the network: datagrams, streams, partitions
+//   sim_firewall.h  a stateful firewall or a NAT in front of a machine
 //   sim_fleet.h   keys and signed records of an established fleet
 //   sim_job.h     signed job records, and the oracle for their due times
 //   sim_client.h  clients of a node's control socket

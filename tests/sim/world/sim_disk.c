@@ -281,6 +281,15 @@ void sim_disk_detach(struct sim_disk *disk)
     disk->is_busy = disk->is_loading = disk->is_late = false;
 }
 
+void sim_disk_flush(struct sim_disk *disk)
+{
+    if (disk->is_broken || disk->is_full || disk->state == EVENT_STORAGE_FAILED)
+        return;
+    commit(disk, &disk->in_flight);
+    commit(disk, &disk->queued);
+    disk->is_busy = false;
+}
+
 void sim_disk_thaw(struct sim_disk *disk)
 {
     if (!disk->is_late)

@@ -40,6 +40,7 @@ void sim_disk_deinit(struct sim_disk *disk);
 // Loads the database for a new network process. The first call writes the fleet's initial records.
 void sim_disk_attach(struct sim_disk *disk);
 void sim_disk_detach(struct sim_disk *disk); // called when the network process ends
+void sim_disk_flush(struct sim_disk *disk);  // commits all pending writes, before an orderly stop
 void sim_disk_thaw(struct sim_disk *disk);
 
 // Increments and returns the node's generation, as node/io/store does.

@@ -1,16 +1,20 @@
 #include "tests/sim/world/sim_net.h"
 
+#include "node/io/tcp.h"
 #include "tests/sim/invariants/sim_check.h"
 #include "tests/sim/world/sim_node.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 enum {
     LATENCY_MIN_MS = 1,
     LATENCY_MAX_MS = 3,
-    RESEND_MS = 200,    // first retransmission timeout; doubles each time
-    GIVE_UP_MS = 10000, // the stream closes after retransmitting for this long
-    CONNECT_MS = 5000,  // connect timeout
+    RESEND_MS = 200,       // first retransmission timeout; doubles each time
+    GIVE_UP_MS = 10000,    // the stream closes after retransmitting for this long
+    UNREACHABLE_MS = 5000, // time until a connection to a machine that is off or cut off fails
+    SYN_RESEND_MS = 1000,  // first retransmission timeout of a SYN; doubles each time
+    KEEP_ALIVE_MS = TCP_KEEP_ALIVE_S * 1000,
 };
 
 // One direction of a stream.
@@ -36,6 +40,8 @@ struct sim_stream {
     size_t unread[2];     // bytes sent by each end since its last EVENT_STREAM_DRAINED
     struct wire wires[2]; // wires[i] carries what end i sends
     uint64_t number;
+    struct address source, target; // the addresses of end 0 as end 1 sees it, and the reverse
+    uint64_t opened_ms, used_ms;   // true times of the first SYN and of the last segment that arrived
 };
 
 struct sim_net *sim_net_new(size_t node_count)
@@ -47,6 +53,7 @@ struct sim_net *sim_net_new(size_t node_count)
     net->datagram_max = LIMIT_DATAGRAM_SIZE_MAX;
     net->cuts = base_alloc(node_count * node_count, sizeof *net->cuts);
     net->blocks = base_alloc(node_count * node_count, sizeof *net->blocks);
+    net->tcp_blocks = base_alloc(node_count, sizeof *net->tcp_blocks);
     return net;
 }
 
@@ -66,6 +73,7 @@ void sim_net_free(struct sim_net *net)
     }
     free(net->cuts);
     free(net->blocks);
+    free(net->tcp_blocks);
     free(net);
 }
 
@@ -81,32 +89,75 @@ static uint64_t latency_ms(struct sim *sim)
     return sim_between(sim, sim->net->min_ms, sim->net->max_ms);
 }
 
+static bool carries_tcp(const struct sim *sim, size_t one, size_t other)
+{
+    return sim_net_reaches(sim, one, other) && sim_net_reaches(sim, other, one) &&
+           !sim->net->tcp_blocks[one] && !sim->net->tcp_blocks[other];
+}
+
+bool sim_net_can_dial(const struct sim *sim, size_t from, size_t to)
+{
+    return carries_tcp(sim, from, to) && !sim->nodes[to]->firewall.kind;
+}
+
+// Returns the machine that has this IP address, or whose NAT router has it. Ignores the port.
 static struct sim_node *node_at(const struct sim *sim, const struct address *address)
 {
-    for (size_t i = 0; i < sim->node_count; i++)
-        if (address_equal(&sim->fleet->identities[i].address, address))
+    for (size_t i = 0; i < sim->node_count; i++) {
+        struct address known = sim_firewall_public_address(sim->nodes[i]);
+        known.port = address->port;
+        if (address_equal(&known, address))
             return sim->nodes[i];
+    }
     return NULL;
+}
+
+static bool carries_datagram(struct sim_node *from, const struct sim_node *to, size_t size)
+{
+    struct sim *sim = from->sim;
+    return to->core && sim_net_reaches(sim, from->index, to->index) && size <= sim->net->datagram_max &&
+           !sim->net->blocks[from->index * sim->net->node_count + to->index] &&
+           !sim_chance(sim, sim->net->loss);
+}
+
+static void post_datagram(struct sim_node *to, const struct address *source, struct bytes data)
+{
+    struct sim *sim = to->sim;
+    struct event event = {.kind = EVENT_DATAGRAM, .is.datagram.from = *source};
+    sim_node_post(to, latency_ms(sim), &event, data);
+    if (sim_chance(sim, sim->net->duplication))
+        sim_node_post(to, latency_ms(sim) + sim_random(sim, 50), &event, data);
+}
+
+// Sends a datagram to all machines on the subnet, which are all that are not behind a NAT.
+static void broadcast(struct sim_node *from, struct bytes data)
+{
+    struct sim *sim = from->sim;
+    sim->net->broadcast_count++;
+    for (size_t i = 0; i < sim->node_count && !sim_firewall_is_nat(from); i++) {
+        struct sim_node *node = sim->nodes[i];
+        if (node == from)
+            continue;
+        sim->net->datagram_count++;
+        sim->net->datagram_bytes += data.size;
+        if (!node->firewall.kind && carries_datagram(from, node, data.size))
+            post_datagram(node, &from->identity->address, data);
+    }
 }
 
 void sim_net_datagram(struct sim_node *from, const struct address *to, struct bytes data)
 {
     struct sim *sim = from->sim;
-    sim->net->broadcast_count += !to->ip_size;
-    for (size_t i = 0; !to->ip_size && i < sim->node_count; i++) // broadcast: all machines are on one subnet
-        if (sim->nodes[i] != from)
-            sim_net_datagram(from, &sim->fleet->identities[i].address, data);
-    struct sim_node *node = node_at(sim, to);
     sim->net->datagram_count++;
     sim->net->datagram_bytes += data.size;
-    if (!node || !node->core || !sim_net_reaches(sim, from->index, node->index) ||
-        data.size > sim->net->datagram_max ||
-        sim->net->blocks[from->index * sim->net->node_count + node->index] || sim_chance(sim, sim->net->loss))
+    if (!to->ip_size) {
+        broadcast(from, data);
         return;
-    struct event event = {.kind = EVENT_DATAGRAM, .is.datagram.from = from->identity->address};
-    sim_node_post(node, latency_ms(sim), &event, data);
-    if (sim_chance(sim, sim->net->duplication))
-        sim_node_post(node, latency_ms(sim) + sim_random(sim, 50), &event, data);
+    }
+    const struct address source = sim_firewall_send(from, to);
+    struct sim_node *node = node_at(sim, to);
+    if (node && carries_datagram(from, node, data.size) && sim_firewall_receive(node, &source, to))
+        post_datagram(node, &source, data);
 }
 
 // Returns which end of the stream the node's current process knows as `number`, or -1.
@@ -159,7 +210,7 @@ static void post(struct sim_stream *stream, int end, uint64_t delay_ms, struct e
     struct sim *sim = node->sim;
     wire->last_ms = MAX_OF(wire->last_ms, sim->now_ms + delay_ms);
     event.is.stream.stream = stream->numbers[end];
-    event.is.stream.peer = stream->nodes[1 - end]->identity->address;
+    event.is.stream.peer = end ? stream->source : stream->target;
     if (is_same_process(stream, end))
         sim_node_post(node, wire->last_ms - sim->now_ms, &event, data);
 }
@@ -190,6 +241,94 @@ static void fail_to_connect(struct sim *sim, void *context, uint64_t number)
     free_if_closed(sim, stream);
 }
 
+// Returns how long the stream may be idle before a firewall forgets it. Keepalives outlast longer timeouts.
+static uint64_t idle_limit_ms(const struct sim_stream *stream)
+{
+    uint64_t limit_ms = UINT64_MAX;
+    for (int end = 0; end < 2; end++) {
+        const struct sim_firewall *firewall = &stream->nodes[end]->firewall;
+        if (firewall->kind && firewall->tcp_idle_ms <= KEEP_ALIVE_MS)
+            limit_ms = MIN_OF(limit_ms, firewall->tcp_idle_ms);
+    }
+    return limit_ms;
+}
+
+static bool is_forgotten(const struct sim *sim, const struct sim_stream *stream)
+{
+    return sim->now_ms - stream->used_ms > idle_limit_ms(stream);
+}
+
+// Closes a stream that a firewall has forgotten, once its keepalives have gone unanswered.
+static void check_keep_alive(struct sim *sim, void *context, uint64_t number)
+{
+    struct sim_stream *stream = find_number(sim, number);
+    if (!stream || idle_limit_ms(stream) == UINT64_MAX)
+        return;
+    uint64_t end_ms = stream->used_ms + KEEP_ALIVE_MS + GIVE_UP_MS;
+    if (sim->now_ms < end_ms) {
+        sim_after(sim, end_ms - sim->now_ms, check_keep_alive, context, number);
+        return;
+    }
+    close_end(stream, 0, 0);
+    close_end(stream, 1, 0);
+    free_if_closed(sim, stream);
+}
+
+static void accept_stream(struct sim *sim, struct sim_stream *stream)
+{
+    uint64_t delay_ms = latency_ms(sim);
+    stream->numbers[1] = stream->number;
+    stream->processes[1] = stream->nodes[1]->process;
+    stream->is_open[1] = true;
+    stream->used_ms = sim->now_ms;
+    post(stream, 1, delay_ms, (struct event){.kind = EVENT_STREAM_OPENED, .is.stream.accepted = true},
+         (struct bytes){0});
+    post(stream, 0, delay_ms + latency_ms(sim), (struct event){.kind = EVENT_STREAM_OPENED},
+         (struct bytes){0});
+    if (idle_limit_ms(stream) != UINT64_MAX)
+        sim_after(sim, KEEP_ALIVE_MS, check_keep_alive, NULL, stream->number);
+}
+
+enum syn_outcome { SYN_ACCEPTED, SYN_REFUSED, SYN_DROPPED, SYN_UNREACHABLE };
+
+static enum syn_outcome outcome_of_syn(struct sim *sim, const struct sim_stream *stream)
+{
+    const struct sim_node *from = stream->nodes[0], *to = node_at(sim, &stream->target);
+    for (size_t i = 0; !to && i < sim->node_count; i++)
+        if (address_equal(&sim->nodes[i]->identity->address, &stream->target))
+            return SYN_DROPPED; // a private address behind a NAT
+    if (to != stream->nodes[1] || !sim_net_reaches(sim, from->index, to->index) ||
+        !sim_net_reaches(sim, to->index, from->index))
+        return SYN_UNREACHABLE;
+    if (!carries_tcp(sim, from->index, to->index) ||
+        (to->firewall.kind && to->firewall.kind != SIM_FIREWALL_REJECT))
+        return SYN_DROPPED;
+    for (int direction = 0; direction < 2; direction++)
+        if (sim_chance(sim, sim->net->segment_loss))
+            return SYN_DROPPED;
+    bool is_listening = to->core && !to->firewall.kind && stream->target.port == to->identity->address.port;
+    return is_listening ? SYN_ACCEPTED : SYN_REFUSED;
+}
+
+static void send_syn(struct sim *sim, void *context, uint64_t number)
+{
+    struct sim_stream *stream = find_number(sim, number);
+    if (!stream)
+        return;
+    uint64_t waited_ms = sim->now_ms - stream->opened_ms, again_ms = waited_ms + SYN_RESEND_MS;
+    enum syn_outcome outcome = outcome_of_syn(sim, stream);
+    if (outcome == SYN_ACCEPTED)
+        accept_stream(sim, stream);
+    else if (outcome == SYN_REFUSED)
+        sim_after(sim, 2 * latency_ms(sim), fail_to_connect, context, number);
+    else if (outcome == SYN_UNREACHABLE && !waited_ms)
+        sim_after(sim, UNREACHABLE_MS, fail_to_connect, context, number);
+    else if (waited_ms + again_ms < TCP_CONNECT_MS)
+        sim_after(sim, again_ms, send_syn, context, number);
+    else
+        sim_after(sim, TCP_CONNECT_MS - waited_ms, fail_to_connect, context, number);
+}
+
 void sim_net_open(struct sim_node *from, uint64_t number, const struct address *to)
 {
     struct sim *sim = from->sim;
@@ -205,20 +344,10 @@ void sim_net_open(struct sim_node *from, uint64_t number, const struct address *
     stream->moves[0] = from->moves;
     stream->moves[1] = stream->nodes[1]->moves;
     stream->is_open[0] = true;
-    bool reaches = node && sim_net_reaches(sim, from->index, node->index) &&
-                   sim_net_reaches(sim, node->index, from->index);
-    if (!reaches || !node->core) {
-        sim_after(sim, reaches ? 2 * latency_ms(sim) : CONNECT_MS, fail_to_connect, NULL, stream->number);
-        return;
-    }
-    uint64_t delay_ms = latency_ms(sim);
-    stream->numbers[1] = stream->number;
-    stream->processes[1] = node->process;
-    stream->is_open[1] = true;
-    post(stream, 1, delay_ms, (struct event){.kind = EVENT_STREAM_OPENED, .is.stream.accepted = true},
-         (struct bytes){0});
-    post(stream, 0, delay_ms + latency_ms(sim), (struct event){.kind = EVENT_STREAM_OPENED},
-         (struct bytes){0});
+    stream->source = sim_firewall_connect(from);
+    stream->target = *to;
+    stream->opened_ms = sim->now_ms;
+    send_syn(sim, NULL, stream->number);
 }
 
 static void retransmit(struct sim *sim, void *context, uint64_t number);
@@ -246,11 +375,22 @@ static bool is_connected(const struct sim *sim, const struct sim_stream *stream,
     size_t from = stream->nodes[end]->index, to = stream->nodes[1 - end]->index;
     bool has_moved =
         stream->moves[0] != stream->nodes[0]->moves || stream->moves[1] != stream->nodes[1]->moves;
-    return !has_moved && sim_net_reaches(sim, from, to) && sim_net_reaches(sim, to, from);
+    return !has_moved && carries_tcp(sim, from, to) && !is_forgotten(sim, stream);
 }
 
-// Delivers data, and a pending close, to the other end.
-static void deliver(struct sim *sim, struct sim_stream *stream, int end, struct bytes data)
+// Returns how many of `size` bytes arrive before the first lost segment.
+static size_t size_before_loss(struct sim *sim, size_t size)
+{
+    size_t arrived = 0;
+    if (!sim->net->segment_loss)
+        return size;
+    while (arrived < size && !sim_chance(sim, sim->net->segment_loss))
+        arrived += TCP_SEGMENT_SIZE_MAX;
+    return MIN_OF(arrived, size);
+}
+
+// Delivers data to the other end, and a pending close if the data `is_last`.
+static void deliver(struct sim *sim, struct sim_stream *stream, int end, struct bytes data, bool is_last)
 {
     int other = 1 - end;
     // The peer's kernel resets a stream that it no longer knows.
@@ -258,6 +398,7 @@ static void deliver(struct sim *sim, struct sim_stream *stream, int end, struct 
         close_end(stream, end, latency_ms(sim));
         return;
     }
+    stream->used_ms = sim->now_ms;
     sim->net->stream_count += data.size > 0;
     sim->net->stream_bytes += data.size;
     if (data.size)
@@ -267,7 +408,7 @@ static void deliver(struct sim *sim, struct sim_stream *stream, int end, struct 
         stream->unread[end] = 0;
         post(stream, end, latency_ms(sim), (struct event){.kind = EVENT_STREAM_DRAINED}, (struct bytes){0});
     }
-    if (stream->wires[end].is_closing)
+    if (stream->wires[end].is_closing && is_last)
         close_end(stream, other, latency_ms(sim));
 }
 
@@ -280,9 +421,16 @@ static void retransmit(struct sim *sim, void *context, uint64_t number)
         return;
     struct wire *wire = &stream->wires[end];
     wire->is_waiting = false;
-    if (is_connected(sim, stream, end)) {
-        deliver(sim, stream, end, buffer_view(&wire->waiting));
+    bool is_up = is_connected(sim, stream, end);
+    size_t size = is_up ? size_before_loss(sim, wire->waiting.size) : 0;
+    if (is_up && size == wire->waiting.size) {
+        deliver(sim, stream, end, buffer_view(&wire->waiting), true);
         buffer_clear(&wire->waiting);
+    } else if (size) { // progress resets the backoff
+        deliver(sim, stream, end, bytes_of(wire->waiting.data, size), false);
+        wire->waiting.size -= size;
+        memmove(wire->waiting.data, wire->waiting.data + size, wire->waiting.size);
+        wait_for_heal(sim, stream, end);
     } else if (sim->now_ms - wire->waiting_since_ms > GIVE_UP_MS || !is_same_process(stream, end)) {
         close_end(stream, end, 0);
         buffer_clear(&wire->waiting);
@@ -295,11 +443,16 @@ static void retransmit(struct sim *sim, void *context, uint64_t number)
 static void send_or_wait(struct sim *sim, struct sim_stream *stream, int end, struct bytes data)
 {
     struct wire *wire = &stream->wires[end];
-    if (!wire->is_waiting && is_connected(sim, stream, end)) {
-        deliver(sim, stream, end, data);
+    bool is_up = !wire->is_waiting && is_connected(sim, stream, end);
+    size_t size = is_up ? size_before_loss(sim, data.size) : 0;
+    if (is_up && size == data.size) {
+        deliver(sim, stream, end, data, true);
         return;
     }
-    buffer_add(&wire->waiting, data.data, data.size);
+    if (size)
+        deliver(sim, stream, end, bytes_of(data.data, size), false);
+    if (data.size)
+        buffer_add(&wire->waiting, data.data + size, data.size - size);
     wait_for_heal(sim, stream, end);
 }
 
@@ -353,6 +506,40 @@ void sim_net_block(struct sim *sim, size_t one, size_t other)
     sim->net->blocks[other * sim->net->node_count + one] = true;
 }
 
+void sim_net_cut_wire(struct sim *sim, size_t one, size_t other)
+{
+    sim_net_cut(sim, one, other);
+    sim_net_cut(sim, other, one);
+}
+
+void sim_net_star(struct sim *sim, size_t hub)
+{
+    for (size_t one = 0; one < sim->node_count; one++)
+        for (size_t other = 0; other < one; other++)
+            if (one != hub && other != hub)
+                sim_net_cut_wire(sim, one, other);
+}
+
+void sim_net_isolate(struct sim *sim, size_t node)
+{
+    for (size_t other = 0; other < sim->node_count; other++)
+        if (other != node)
+            sim_net_cut_wire(sim, node, other);
+}
+
+void sim_net_block_udp(struct sim *sim, size_t node)
+{
+    for (size_t other = 0; other < sim->node_count; other++)
+        sim_net_block(sim, node, other);
+}
+
+void sim_net_block_tcp(struct sim *sim, size_t node)
+{
+    sim_check_disturbed(sim);
+    sim_log(sim, "n%zu: TCP is blocked", node + 1);
+    sim->net->tcp_blocks[node] = true;
+}
+
 void sim_net_heal(struct sim *sim, size_t from, size_t to)
 {
     sim_check_disturbed(sim);
@@ -364,4 +551,5 @@ void sim_net_heal_all(struct sim *sim)
     sim_check_disturbed(sim);
     for (size_t i = 0; i < sim->net->node_count * sim->net->node_count; i++)
         sim->net->cuts[i] = sim->net->blocks[i] = false;
+    memset(sim->net->tcp_blocks, 0, sim->net->node_count * sizeof *sim->net->tcp_blocks);
 }

@@ -3,6 +3,9 @@
 // A cut is a one-way partition: nothing from `from` reaches `to`. A stream is reliable and ordered, like TCP.
 // Data sent during a cut is retransmitted after it heals, or the sender's end times out. When a process is
 // killed, its peers see their streams close. After a power cut they see nothing.
+//
+// A bad mobile link without UDP is sim_net_block_udp() and `segment_loss = 300`. For nodes that can only dial
+// out, see sim_firewall.h.
 #ifndef TESTS_SIM_WORLD_SIM_NET_H
 #define TESTS_SIM_WORLD_SIM_NET_H
 
@@ -17,6 +20,10 @@ struct sim_net {
     size_t node_count;
     uint64_t min_ms, max_ms;    // range of one-way latency
     unsigned loss, duplication; // datagram loss and duplication rates, per mille
+    // TCP loss rate per mille. A lost segment is resent after 200 ms and a lost SYN after 1 s, doubling each
+    // time, and later data waits behind it.
+    unsigned segment_loss;
+    bool *tcp_blocks;           // owned; [node]
     bool *cuts;                 // owned; [from * node_count + to]
     bool *blocks;               // owned; like `cuts`, for datagrams only
     size_t datagram_max;        // larger datagrams are silently dropped
@@ -32,9 +39,17 @@ void sim_net_free(struct sim_net *net);
 void sim_net_cut(struct sim *sim, size_t from, size_t to); // one direction only
 // Drops datagrams between two machines in both directions. Streams keep working.
 void sim_net_block(struct sim *sim, size_t one, size_t other);
+void sim_net_cut_wire(struct sim *sim, size_t one, size_t other); // both directions
+void sim_net_star(struct sim *sim, size_t hub);       // cuts every wire that does not end at the hub
+void sim_net_isolate(struct sim *sim, size_t node);   // cuts all of the machine's wires
+void sim_net_block_udp(struct sim *sim, size_t node); // drops all datagrams to and from the machine
+// Silently drops all TCP segments to and from the machine. Datagrams keep working.
+void sim_net_block_tcp(struct sim *sim, size_t node);
 void sim_net_heal(struct sim *sim, size_t from, size_t to);
-void sim_net_heal_all(struct sim *sim);
+void sim_net_heal_all(struct sim *sim); // removes cuts and blocks, but not firewalls or loss
 bool sim_net_reaches(const struct sim *sim, size_t from, size_t to);
+// Returns whether `from` could open a TCP connection to the address that `to` advertises.
+bool sim_net_can_dial(const struct sim *sim, size_t from, size_t to);
 
 // Network operations of a node's process.
 void sim_net_datagram(struct sim_node *from, const struct address *to, struct bytes data);

@@ -17,7 +17,9 @@ enum {
     BACK_MS = 60000,  // the runner detects backward clock steps larger than this
     RESTART_MS = 50,  // time for a restarting process to finish its writes
     UPTIME_MS = 1000, // monotonic time at boot
-    ERROR_MS = 20,    // error bound of a synchronized clock
+    STARVED_RUN_MS = 100,
+    STARVED_STOP_MS = 2400,
+    ERROR_MS = 20, // error bound of a synchronized clock
 };
 
 #define BUILT_MS (40LL * 24 * 3600 * 1000) // age of the build when the simulation starts
@@ -61,6 +63,7 @@ void sim_node_free(struct sim_node *node)
     drop_held(node);
     sim_disk_deinit(&node->disk);
     sim_runner_deinit(&node->runner);
+    free(node->firewall.flows);
     free(node);
 }
 
@@ -410,9 +413,27 @@ void sim_node_power_cut(struct sim_node *node)
     if (!node->is_on)
         return;
     sim_log(node->sim, "%s: power cut", node->identity->name);
-    node->is_on = node->is_asleep = node->is_stopped = false;
+    node->is_on = node->is_asleep = node->is_stopped = node->is_starved = false;
     sim_node_end_network(node);
     sim_runner_power_cut(&node->runner);
+}
+
+void sim_node_shut_down(struct sim_node *node)
+{
+    struct event stopping = {.kind = EVENT_STOPPING};
+    if (!node->is_on)
+        return;
+    sim_node_starve(node, false);
+    sim_node_continue(node);
+    sim_node_wake(node);
+    sim_log(node->sim, "%s: shuts down", node->identity->name);
+    if (node->core)
+        sim_node_step(node, &stopping);
+    sim_disk_flush(&node->disk);
+    sim_node_end_network(node);
+    sim_runner_terminate_runs(&node->runner);
+    sim_runner_kill(&node->runner);
+    node->is_on = false;
 }
 
 void sim_node_kill(struct sim_node *node)
@@ -496,6 +517,29 @@ void sim_node_continue(struct sim_node *node)
     sim_log(node->sim, "%s: continued", node->identity->name);
     node->is_stopped = false;
     thaw(node);
+}
+
+static void alternate_starved(struct sim *sim, void *context, uint64_t number)
+{
+    struct sim_node *node = context;
+    if (!node->is_starved || number != node->starvation)
+        return;
+    if (node->is_stopped)
+        sim_node_continue(node);
+    else
+        sim_node_stop(node);
+    sim_after(sim, node->is_stopped ? STARVED_STOP_MS : STARVED_RUN_MS, alternate_starved, node, number);
+}
+
+void sim_node_starve(struct sim_node *node, bool is_starved)
+{
+    if (node->is_starved == is_starved || !node->is_on)
+        return;
+    node->is_starved = is_starved;
+    if (is_starved)
+        alternate_starved(node->sim, node, ++node->starvation);
+    else
+        sim_node_continue(node);
 }
 
 void sim_node_sleep(struct sim_node *node)

@@ -6,6 +6,7 @@
 //   killed     the process ends at once and loses unwritten data; the machine stays up
 //   stopped    both processes are paused (SIGSTOP) while clocks and jobs continue; gap_ms reports it
 //   asleep     the machine is suspended: the monotonic clock stops, boottime does not
+//   starved    both processes run for only 0.1 s in every 2.5 s, as on a machine that is thrashing
 //   power cut  everything is lost except what the disk and the runner's journal have synced
 #ifndef TESTS_SIM_WORLD_SIM_NODE_H
 #define TESTS_SIM_WORLD_SIM_NODE_H
@@ -13,6 +14,7 @@
 #include "node/core/core.h"
 #include "tests/sim/world/sim.h"
 #include "tests/sim/world/sim_disk.h"
+#include "tests/sim/world/sim_firewall.h"
 #include "tests/sim/world/sim_fleet.h"
 #include "tests/sim/world/sim_runner.h"
 
@@ -24,6 +26,7 @@ struct sim_node {
     const struct sim_identity *identity; // borrowed from the fleet
     struct sim_disk disk;
     struct sim_runner runner;
+    struct sim_firewall firewall;
     struct sim_node *clone; // the machine with the same key and history (sim_clone.h), or NULL
     uint64_t cloned_ms;     // last true time at which both machines acted as this node
     uint64_t passive_ms;    // true time at which it became a passive clone, or 0
@@ -50,6 +53,8 @@ struct sim_node {
     uint64_t up_ms; // true time at which the process started
     bool is_stopped;
     uint64_t stopped_ms;
+    bool is_starved;
+    uint64_t starvation;   // incremented to cancel the scheduled stops
     uint64_t gap_ms;       // length of a pause, to report with the next event
     uint64_t gap_end_ms;   // true time at which the last long pause ended
     int64_t asked_ms;      // wall time of the last start request to the runner
@@ -63,7 +68,7 @@ struct sim_node {
     uint64_t spin_ms;
     size_t spin_count;
     uint64_t started_count; // runs started by the runner
-    uint64_t moves;         // number of address changes
+    uint64_t moves;         // number of address changes and other events that break all connections
 };
 
 struct sim_node *sim_node_new(struct sim *sim, size_t index) WARN_UNUSED;
@@ -71,11 +76,13 @@ void sim_node_free(struct sim_node *node);
 
 void sim_node_switch_on(struct sim_node *node); // also starts the agent
 void sim_node_power_cut(struct sim_node *node);
+void sim_node_shut_down(struct sim_node *node);    // stops the agent and its jobs in order, then powers off
 void sim_node_kill(struct sim_node *node);         // kills both processes, without a restart
 void sim_node_start(struct sim_node *node);        // starts both processes if the machine is on
 void sim_node_kill_network(struct sim_node *node); // the runner restarts the process
 void sim_node_stop(struct sim_node *node);
 void sim_node_continue(struct sim_node *node);
+void sim_node_starve(struct sim_node *node, bool is_starved); // a power cut also ends it
 void sim_node_sleep(struct sim_node *node);
 void sim_node_wake(struct sim_node *node);
 void sim_node_step_clock(struct sim_node *node, int64_t by_ms); // steps the wall clock

@@ -132,6 +132,8 @@ void sim_runner_kept(struct sim_runner *runner, const struct run_id *id, uint64_
 void sim_runner_report_runs(struct sim_runner *runner); // reports all runs to a new network process
 void sim_runner_reap(struct sim_runner *runner);        // reaps runs that have exited
 void sim_runner_lose_runs(struct sim_runner *runner);   // marks all live runs as lost
+// Ends all live runs as lost because the agent is stopping, and syncs the journal.
+void sim_runner_terminate_runs(struct sim_runner *runner);
 void sim_runner_forget_unsynced(struct sim_runner *runner);
 void sim_runner_send(struct sim_runner *runner, const struct frame *frame);
 // Returns the number of the last attempt of this occurrence, or 0 if there was none.

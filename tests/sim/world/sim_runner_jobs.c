@@ -449,6 +449,22 @@ void sim_runner_lose_runs(struct sim_runner *runner)
     }
 }
 
+void sim_runner_terminate_runs(struct sim_runner *runner)
+{
+    for (size_t i = runner->open; runner->is_running && i < runner->run_count; i++) {
+        struct sim_run *run = runner->runs[i];
+        if (run->state != SIM_RUN_LIVE)
+            continue;
+        run->end_number++;
+        run->end_status = LEDGER_LOST;
+        run->end_exit = -1;
+        run->end_signal = SIGNAL_TERM;
+        end(runner, run);
+        reason_copy(run->ended.reason, sizeof run->ended.reason, REASON_CONST(AGENT_STOPPED));
+    }
+    write_journal(runner, true);
+}
+
 void sim_runner_copy(struct sim_runner *runner, const struct sim_runner *from)
 {
     for (size_t i = 0; i < from->run_count; i++) {
