@@ -39,6 +39,7 @@ void sim_check_deinit(struct sim_check *check)
     free(check->forgeries);
     free(check->starts);
     free(check->holds);
+    free(check->connectivity.items);
     sim_propagation_deinit(&check->propagation);
 }
 

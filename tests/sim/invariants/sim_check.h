@@ -18,6 +18,7 @@
 #include "node/ledger/occurrence_id.h"
 #include "proto/local/runner_frame.h"
 #include "proto/record/ledger_records.h"
+#include "tests/sim/invariants/sim_connectivity.h"
 #include "tests/sim/invariants/sim_propagation.h"
 
 struct sim;
@@ -79,8 +80,9 @@ struct sim_check {
     uint64_t disturbed_ms;  // true time of the last fault that may have separated nodes
     uint64_t cloned_ms;     // last true time at which two machines acted as one node (sim_clone.h)
     uint64_t split_ms;      // last true time at which a running node was considered dead (sim_group.h)
-    struct sim_propagation propagation; // uptime intervals of all nodes
-    struct sim_ownership *holds;        // owned; indexed by job, then node
+    struct sim_propagation propagation;   // uptime intervals of all nodes
+    struct sim_connectivity connectivity; // empty unless sim_connectivity_start() was called
+    struct sim_ownership *holds;          // owned; indexed by job, then node
     size_t hold_count;
     struct sim_forgery *forgeries; // owned
     size_t forgery_count, forgery_capacity;

@@ -42,6 +42,11 @@ enum sim_rule {
     SIM_RULE_DISPATCH, // rule 8
     SIM_RULE_FANOUT,
     SIM_RULE_GROUP,
+    SIM_RULE_REPEATED, // this and the following: sim_failover.h
+    SIM_RULE_MISSED,
+    SIM_RULE_LISTED,
+    SIM_RULE_FOLLOWED,
+    SIM_RULE_STATUS,
     SIM_RULE_COUNT
 };
 

@@ -11,8 +11,8 @@
 #include "tests/sim/world/sim_node.h"
 
 enum {
-    RANDOM_NODES_MAX = 7,
-    RANDOM_JOBS_MAX = 6,
+    RANDOM_NODES_MAX = 10,
+    RANDOM_JOBS_MAX = 9,
     RANDOM_WORD_SIZE = 24,
     RANDOM_MIN_MS = 120 * 1000, // length of the fault phase
     RANDOM_MAX_MS = 420 * 1000,

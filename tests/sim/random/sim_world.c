@@ -1,20 +1,25 @@
 #include "tests/sim/random/sim_world.h"
 
 #include "tests/sim/invariants/sim_check.h"
-#include "tests/sim/random/random_run.h"
+#include "tests/sim/random/network_run.h"
 #include "tests/sim/world/sim_net.h"
 #include "tests/sim/world/sim_show.h"
 
 #include <stdlib.h>
 #include <string.h>
 
+enum { MIXED_NODES_MAX = 7, MIXED_JOBS_MAX = 6 };
+
 const char *sim_fault_text(size_t bit)
 {
     static const char *const texts[SIM_FAULT_COUNT] = {
-        "power cuts",  "kills",      "network kills", "stops",   "sleeps",  "partitions",     "loss",
-        "clock steps", "full disks", "broken disks",  "drains",  "changes", "skew",           "joins",
-        "leaves",      "forgeries",  "lost zones",    "attacks", "moves",   "restored disks", "clock jumps",
-        "clones",      "queues",     "groups",        "fan-out"};
+        "power cuts",      "kills",      "network kills", "stops",      "sleeps",
+        "partitions",      "loss",       "clock steps",   "full disks", "broken disks",
+        "drains",          "changes",    "skew",          "joins",      "leaves",
+        "forgeries",       "lost zones", "attacks",       "moves",      "restored disks",
+        "clock jumps",     "clones",     "queues",        "groups",     "fan-out",
+        "outbound only",   "star",       "missing wires", "no UDP",     "reboots",
+        "half-alive nodes"};
     return texts[bit];
 }
 
@@ -103,10 +108,9 @@ static void choose_queue(struct sim *sim, struct sim_node *node)
     node->capacity = (struct resources){capacities[sim_random(sim, COUNT_OF(capacities))], 2};
 }
 
-static void set_up(struct random_run *world, uint64_t seed)
+static void set_up(struct random_run *world, uint64_t seed, uint64_t random)
 {
-    uint64_t random = seed * 0x9e3779b97f4a7c15 + 1;
-    size_t nodes = 1 + (size_t)(random >> 33) % RANDOM_NODES_MAX;
+    size_t nodes = 1 + (size_t)(random >> 33) % MIXED_NODES_MAX;
     struct sim *sim = world->sim = sim_new(seed, nodes, choose_start_ms(random >> 7));
     choose_faults(world);
     if (world->faults & SIM_CLOCK_JUMPS) {
@@ -121,7 +125,7 @@ static void set_up(struct random_run *world, uint64_t seed)
         sim_node_switch_on(sim->nodes[i]);
     }
     sim_run(sim, sim_between(sim, 2000, 10000));
-    world->job_count = (size_t)sim_between(sim, world->faults & SIM_GROUPS ? 3 : 1, RANDOM_JOBS_MAX);
+    world->job_count = (size_t)sim_between(sim, world->faults & SIM_GROUPS ? 3 : 1, MIXED_JOBS_MAX);
     for (size_t i = 0; i < world->job_count; i++) {
         random_make_job(world, i);
         random_submit(world, sim_job_define(sim, &world->jobs[i].job));
@@ -139,15 +143,24 @@ static void tear_down(struct random_run *world)
     free(world);
 }
 
-struct sim_world_result sim_world_run(uint64_t seed)
+static void mixed_run(struct random_run *world, uint64_t seed, uint64_t random)
 {
-    struct random_run *world = base_alloc(1, sizeof *world);
-    set_up(world, seed);
+    set_up(world, seed, random);
     run_fault_phase(world);
     world->end_ms = world->sim->now_ms;
     if (!world->sim->failure[0])
         random_recover(world);
     random_final_check(world);
+}
+
+struct sim_world_result sim_world_run(uint64_t seed)
+{
+    struct random_run *world = base_alloc(1, sizeof *world);
+    uint64_t random = seed * 0x9e3779b97f4a7c15 + 1;
+    if (getenv("SIM_NETWORK"))
+        network_run(world, seed, choose_start_ms(random >> 7));
+    else
+        mixed_run(world, seed, random);
     struct sim *sim = world->sim;
     if (sim->failure[0] && sim->is_loud)
         sim_show(sim);

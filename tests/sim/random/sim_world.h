@@ -37,9 +37,16 @@ enum sim_fault {
     SIM_QUEUES = 1 << 22,
     SIM_GROUPS = 1 << 23, // most jobs are in one of two concurrency groups
     SIM_SPREAD = 1 << 24, // jobs fan out, are retried on other nodes and are run on named nodes
+    // Only in network runs (network_run.h). The first four are lasting conditions.
+    SIM_OUTBOUND_ONLY = 1 << 25,
+    SIM_STAR = 1 << 26,
+    SIM_MISSING_WIRES = 1 << 27,
+    SIM_NO_UDP = 1 << 28,
+    SIM_REBOOTS = 1 << 29,    // orderly ones, with or without a network afterwards
+    SIM_HALF_ALIVE = 1 << 30, // a node is starved, or has UDP but no TCP
 };
 
-enum { SIM_FAULT_COUNT = 25 };
+enum { SIM_FAULT_COUNT = 31 };
 
 const char *sim_fault_text(size_t bit);
 
