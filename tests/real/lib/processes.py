@@ -102,6 +102,13 @@ def resident_bytes_of(pid):
         return int(file.read().split()[1]) * os.sysconf("SC_PAGE_SIZE")
 
 
+def private_bytes_of(pid):
+    """Returns the resident memory that is not backed by a file."""
+    with open(f"/proc/{pid}/statm", encoding="ascii") as file:
+        _, resident, shared = file.read().split()[:3]
+    return (int(resident) - int(shared)) * os.sysconf("SC_PAGE_SIZE")
+
+
 def cpu_seconds_of(pid):
     with open(f"/proc/{pid}/stat", encoding="latin-1") as file:
         fields = file.read().rpartition(")")[2].split()

@@ -1,0 +1,234 @@
+# chaos.py - the program behind tools/chaos: real agents in network namespaces, random faults, and an outside witness.
+"""Runs real agents under random faults, and compares what ran with what should have run and with what they recorded.
+
+A busy fleet has jobs that are due every few seconds. A quiet fleet has only daily, one-time, manual, event and
+dependent jobs, and is left alone between faults until its links have closed. Without --load, a busy fleet of 5 nodes and
+a quiet fleet of 10 run side by side. Needs root. Exits with 0 if all rules held, 1 if not, and 77 if it cannot run here.
+"""
+import argparse
+import concurrent.futures
+import functools
+import json
+import os
+import random
+import shutil
+import signal
+import subprocess
+import sys
+import threading
+import time
+
+import chaos_faults
+import chaos_rules
+import history
+import network
+import processes
+from chaos_network import FilteredNetwork
+from chaos_workload import Workload, read_witness
+from fleet import DONE, PATIENCE, Fleet, wait_until
+
+FAULT_SECONDS = {"busy": [2, 6, 12, 25, 25, 40], "quiet": [20, 30, 45]}
+PAUSE_SECONDS = {"busy": [2, 8, 20, 30], "quiet": [15, 70, 70, 130]}  # links close after 60 idle seconds
+DEFAULT_FLEETS = [["--load", "busy", "--nodes", "5", "--nat", "1"], ["--load", "quiet", "--nodes", "10", "--nat", "3"]]
+REQUEST_INTERVAL_MIN_S = 65  # events start a job at most 60 times an hour
+STALL_S = 1
+LOG_SAMPLE_COUNT = 20
+
+
+class Chaos:
+    """One fleet and the evidence about it. Use as a context manager: leaving it removes the fleet."""
+
+    def __init__(self, load, node_count, nat_count=0, seed=1):
+        self.load, self.node_count, self.rng = load, node_count, random.Random(seed)
+        behind_nat = range(node_count - nat_count + 1, node_count + 1)
+        self.fleet = Fleet("chaos", functools.partial(FilteredNetwork, behind_nat))
+        self.workload = Workload(self.fleet, random.Random(seed))
+        self.faults, self.memory, self.crashes = [], [], []
+        self.begin = self.end = None
+        self.done = threading.Event()
+
+    def __enter__(self):
+        return self
+
+    def __exit__(self, *_):
+        self.done.set()
+        self.crashes = self.fleet.close()
+
+    @property
+    def nodes(self):
+        return list(self.fleet.nodes.values())
+
+    def start(self):
+        """Creates the fleet and its standing jobs."""
+        first = self.fleet.first_node("n1")
+        for number in range(2, self.node_count + 1):
+            self.fleet.join(f"n{number}", first)
+        for node in self.nodes:
+            wait_until(lambda: node.status()["members"]["alive"] == self.node_count, 120, f"{node} sees all nodes")
+        self.workload.add_standing_jobs(self.load == "busy")
+        threading.Thread(target=self._watch_machine, daemon=True).start()
+        time.sleep(chaos_rules.SETTLE_S)
+
+    def _watch_machine(self):
+        """Samples memory, and records as a fault whenever this machine's processor or disk stalls. A stall can look
+        like a partition to the agents, and must not fail the run."""
+        with open(self.fleet.path("stall-probe"), "wb", buffering=0) as probe:
+            while not self.done.is_set():
+                begin = time.time()
+                time.sleep(0.5)
+                probe.write(b".")
+                os.fsync(probe.fileno())
+                if time.time() > begin + 0.5 + STALL_S:
+                    self.faults.append({"kind": "machine_stall", "is_condition": False, "begin": begin,
+                                        "end": time.time(), "disabled": list(self.fleet.nodes)})
+                if self.begin and not self.end and (not self.memory or begin > self.memory[-1]["at"] + 5):
+                    pids = (self.nodes[0].runner, self.nodes[0].find_network_process())
+                    self.memory.append({"at": begin, "bytes": sum(map(processes.private_bytes_of, pids))})
+
+    def _inject(self, fault):
+        record = {"kind": fault.__name__, "is_condition": fault in chaos_faults.CONDITIONS, "begin": time.time()}
+        record["disabled"], undo = fault(self.fleet, self.rng)
+        return record, undo
+
+    def run_faults(self, seconds, names=tuple(chaos_faults.BY_NAME)):
+        """Injects the named faults for this long. Runs are requested before the first fault, and then at times that
+        fall both into faults and between them. All faults have ended when this returns."""
+        self.begin = time.time()
+        deadline, next_request = self.begin + seconds, self.begin
+
+        def wait(length, disabled=()):
+            nonlocal next_request
+            until = min(time.time() + length, deadline)
+            if next_request < until:
+                time.sleep(max(0, next_request - time.time()))
+                self.workload.request_runs([node for node in self.nodes if node.name not in disabled])
+                next_request = time.time() + REQUEST_INTERVAL_MIN_S * self.rng.uniform(1, 2.5 if self.load == "quiet" else 1.2)
+            time.sleep(max(0, until - time.time()))
+
+        wait(25)  # the first requested runs end more than 10 s before the first fault
+        for faults in chaos_faults.draw(names, self.rng):
+            if time.time() >= deadline:
+                break
+            active = [self._inject(fault) for fault in faults]
+            wait(self.rng.choice(FAULT_SECONDS[self.load]), [name for record, _ in active for name in record["disabled"]])
+            for record, undo in reversed(active):
+                undo()
+                self.faults.append({**record, "end": time.time()})
+            wait(self.rng.choice(PAUSE_SECONDS[self.load]))
+        self.end = time.time()
+
+    def _view(self, node, logged_runs):
+        """Returns what one node says about the run, in the format that chaos_rules.py describes."""
+        view = {"incomplete": [], "rows": {}, "duplicates": [], "logs": {}}
+        for job in self.workload.jobs:
+            runs, repeats = (node.ask("runs", job, "--limit", "10000", *options, status=None) or {}
+                             for options in ([], ["--duplicates"]))
+            if runs.get("complete") and repeats.get("complete"):
+                view["rows"][job] = runs["items"]
+                view["duplicates"] += [row["run"] for row in repeats["items"]]
+            else:
+                view["incomplete"].append(job)
+        for run in logged_runs:
+            answer = node.run("logs", run, status=None)
+            if answer.returncode == DONE:  # otherwise `logs` has said that output is missing
+                view["logs"][run] = answer.stdout
+        view["problems"] = node.status()["problems"]
+        return view
+
+    def _collect(self):
+        finished = [execution["run"] for execution in read_witness(self.workload.witness)
+                    if execution["outcome"] and execution["due"] <= self.end]
+        samples = [self.rng.sample(finished, min(len(finished), LOG_SAMPLE_COUNT)) for _ in self.nodes]
+        with concurrent.futures.ThreadPoolExecutor(2) as pool:
+            views = dict(zip(self.fleet.nodes, pool.map(self._view, self.nodes, samples)))
+        for job in self.nodes[0].ask("jobs", status=None):
+            facts = self.workload.jobs.get(job["name"], {})
+            if "period_s" in facts:
+                anchor = job["triggers"][0].get("anchor")
+                facts["anchor"] = history.ms_of(anchor) / 1000 if anchor else 0
+        return {"nodes": list(self.fleet.nodes), "begin": self.begin, "end": self.end, "faults": list(self.faults),
+                "executions": read_witness(self.workload.witness), "jobs": self.workload.jobs,
+                "requests": self.workload.requests, "views": views, "memory": self.memory}
+
+    def evidence(self):
+        """Lets the fleet heal and returns the evidence. Asks again while there are violations that time can mend."""
+        deadline = time.time() + 90 * PATIENCE
+        while True:
+            time.sleep(2 * chaos_rules.SETTLE_S)
+            evidence = self._collect()
+            found = chaos_rules.violations(evidence)
+            if time.time() > deadline or not any(found[rule] for rule in chaos_rules.MENDED_BY_TIME):
+                return evidence
+
+
+def report(title, evidence):
+    """Prints the verdict. Returns True if all rules held."""
+    found = chaos_rules.violations(evidence)
+    lines = [f"{title}: {chaos_rules.summary(evidence)}"]
+    for rule, messages in found.items():
+        lines.append(f"  {rule.replace('_', ' ')}: {len(messages) or 'none'}")
+        lines += [f"    {message}" for message in messages[:12]]
+    if any(found.values()):
+        lines += ["  faults:"] + [f"    {history.text_of(round(fault['begin'] * 1000))} {fault['end'] - fault['begin']:3.0f} s "
+                                  f"{fault['kind']} {' '.join(fault['disabled'])}" for fault in evidence["faults"]]
+    print("\n".join(lines), flush=True)
+    return not any(found.values())
+
+
+def parse_options():
+    parser = argparse.ArgumentParser(prog="tools/chaos", description=__doc__,
+                                     formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--minutes", type=float, default=30, help="how long faults are injected (default: 30)")
+    parser.add_argument("--seed", type=int, default=random.randrange(1 << 32), help="selects the faults (default: random)")
+    parser.add_argument("--load", choices=list(FAULT_SECONDS), help="run one fleet of this kind")
+    parser.add_argument("--nodes", type=int, default=5, choices=range(4, 32), metavar="4..31",
+                        help="with --load: the number of nodes (default: 5)")
+    parser.add_argument("--nat", type=int, default=0, metavar="N", help="with --load: how many of them are behind NAT")
+    parser.add_argument("--faults", nargs="+", choices=list(chaos_faults.BY_NAME), default=list(chaos_faults.BY_NAME),
+                        metavar="FAULT", help="only these: " + " ".join(chaos_faults.BY_NAME))
+    parser.add_argument("--keep", metavar="DIR", help="save the evidence, logs and data directories in DIR/busy or DIR/quiet")
+    options = parser.parse_args()
+    if not 0 <= options.nat <= options.nodes - 2:
+        parser.error("--nat must leave at least two nodes that can be dialled")
+    if options.minutes < 1:
+        parser.error("--minutes must be at least 1")
+    return options
+
+
+def run_default_fleets(seed):
+    """Runs each default fleet in a process of its own, which cleans up when it is terminated."""
+    children = [subprocess.Popen([sys.executable, "-B", *sys.argv, "--seed", str(seed), *fleet], start_new_session=True)
+                for fleet in DEFAULT_FLEETS]
+    try:
+        return int(any([child.wait() for child in children]))
+    finally:
+        for child in children:
+            child.terminate()
+            child.wait()
+
+
+def main():
+    options = parse_options()
+    missing = network.namespaces_missing() or (None if shutil.which("nft") else "no nft command")
+    if missing:
+        print(f"skipped: needs network namespaces and nftables: {missing}")
+        return 77
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
+    if not options.load:
+        return run_default_fleets(options.seed)
+    with Chaos(options.load, options.nodes, options.nat, options.seed) as chaos:
+        chaos.start()
+        chaos.run_faults(options.minutes * 60, options.faults)
+        evidence = chaos.evidence()
+        if options.keep:
+            with open(chaos.fleet.path("evidence.json"), "w", encoding="utf-8") as file:
+                json.dump(evidence, file)
+            os.makedirs(options.keep, exist_ok=True)
+            subprocess.run(["cp", "-aT", chaos.fleet.folder, os.path.join(options.keep, options.load)], check=False)
+    has_held = report(f"{options.load} fleet, seed {options.seed}", evidence)
+    print("".join(f"  crash: {line}\n" for line in chaos.crashes), end="")
+    return 0 if has_held and not chaos.crashes else 1
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,142 @@
+# chaos_faults.py - the faults of tools/chaos.
+#
+# Each fault is a function (fleet, rng) -> (names of the nodes that cannot work meanwhile, function that ends the fault).
+# The first node is never stopped or killed, so that its memory can be compared over the whole run.
+import signal
+import threading
+
+import processes
+from chaos_network import both_ways, of_host, one_way
+from fleet import wait_until
+
+
+def shuffled(fleet, rng):
+    """Returns the host indexes in random order, except that the hosts behind NAT come last."""
+    indexes = [node.index for node in fleet.nodes.values()]
+    rng.shuffle(indexes)
+    return sorted(indexes, key=lambda index: index in fleet.network.behind_nat)
+
+
+def victim(fleet, rng):
+    return rng.choice(list(fleet.nodes.values())[1:])
+
+
+# ---- conditions under which all nodes can still talk, directly or through one relay ----
+
+def firewall(fleet, rng):
+    return [], fleet.network.firewall(shuffled(fleet, rng)[0])
+
+
+def star(fleet, rng):
+    spokes = shuffled(fleet, rng)[1:]
+    return [], fleet.network.drop(one_way(spokes, spokes))
+
+
+def missing_link(fleet, rng):
+    hosts = shuffled(fleet, rng)
+    return [], fleet.network.drop(both_ways(hosts[1:2], hosts[2:3]))
+
+
+def one_way_link(fleet, rng):
+    hosts = shuffled(fleet, rng)
+    return [], fleet.network.drop(one_way(hosts[1:2], hosts[2:3]))
+
+
+def two_halves(fleet, rng):
+    others = shuffled(fleet, rng)[1:]
+    return [], fleet.network.drop(both_ways(others[::2], others[1::2]))
+
+
+def no_udp(fleet, _rng):
+    return [], fleet.network.drop(["ip protocol udp"])
+
+
+def loss(fleet, rng):
+    return [], fleet.network.drop([f"numgen random mod 100 < {rng.choice([10, 20])}"])
+
+
+# ---- partitions ----
+
+def partition(fleet, rng):
+    hosts = rng.sample(shuffled(fleet, rng), len(fleet.nodes))
+    size = rng.randint(1, len(hosts) // 2)
+    return [], fleet.network.drop(both_ways(hosts[:size], hosts[size:]))
+
+
+def switch_off(fleet, _rng):
+    return [], fleet.network.drop([""])
+
+
+def deaf(fleet, rng):
+    return [], fleet.network.drop([f'oifname "port{victim(fleet, rng).index}"'])
+
+
+def no_tcp(fleet, rng):
+    node = victim(fleet, rng)
+    return [node.name], fleet.network.drop(of_host(node.index, "ip protocol tcp"))
+
+
+# ---- process faults ----
+
+def power_cut(fleet, rng):
+    """Kills the agent and its jobs. The page cache survives; the simulator covers the loss of unsynced writes."""
+    node = victim(fleet, rng)
+    for pid in (node.runner, *processes.descendants_of(node.runner)):
+        processes.send(pid, signal.SIGKILL)
+    node.agent.wait()
+    return [node.name], node.start
+
+
+def reboot(fleet, rng):
+    node = victim(fleet, rng)
+    node.stop()
+    return [node.name], node.start
+
+
+def network_process_crash(fleet, rng):
+    node = victim(fleet, rng)
+    node.kill_network_process()
+    return [], node.wait_ready
+
+
+def freeze(fleet, rng):
+    node = victim(fleet, rng)
+    node.freeze()
+    return [node.name], node.thaw
+
+
+def starve(fleet, rng):
+    """Lets a node run for 0.1 s in each 2.5 s, like a machine that is thrashing."""
+    node, done = victim(fleet, rng), threading.Event()
+
+    def cycle():
+        while not done.wait(0.1):
+            node.freeze()
+            done.wait(2.4)
+            node.thaw()
+    thread = threading.Thread(target=cycle, daemon=True)
+    thread.start()
+    return [node.name], lambda: (done.set(), thread.join())
+
+
+def drain(fleet, rng):
+    node = victim(fleet, rng)
+    node.run("drain", "--now", status=None)
+    return [node.name], lambda: wait_until(lambda: node.run("drain", "--undo", status=None).returncode == 0, 60,
+                                           f"{node.name} is no longer drained")
+
+
+CONDITIONS = [firewall, star, missing_link, one_way_link, two_halves, no_udp, loss]
+PARTITIONS = [partition, switch_off, deaf, no_tcp]
+PROCESS_FAULTS = [power_cut, reboot, network_process_crash, freeze, starve, drain]
+BY_NAME = {fault.__name__: fault for fault in CONDITIONS + PARTITIONS + PROCESS_FAULTS}
+
+
+def draw(names, rng):
+    """Yields lists of simultaneous faults for ever: at most one of the network and one of a process. Every fault in
+    `names` comes first in one list before any of them does so again."""
+    faults = [BY_NAME[name] for name in names]
+    while True:
+        for first in rng.sample(faults, len(faults)):
+            others = [fault for fault in faults if (fault in PROCESS_FAULTS) != (first in PROCESS_FAULTS)]
+            yield [first, rng.choice(others)] if others and rng.random() < 0.35 else [first]

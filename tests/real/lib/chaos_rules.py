@@ -1,0 +1,184 @@
+# chaos_rules.py - judges a run of tools/chaos. Pure functions of the evidence, which is a dict that JSON can hold:
+#
+#   nodes        the node names
+#   begin, end   the judged period; all times are Unix seconds
+#   faults       [{kind, is_condition, begin, end, disabled: node names}], including stalls of the test machine
+#   executions   the witness (chaos_workload.read_witness)
+#   jobs         {name: facts}; a periodic job's facts include `anchor`, one of its due times
+#   requests     [{job, token, at}]: acknowledged commands that must lead to a run
+#   views        {node: {problems, incomplete: job names, rows: {job: rows of `runs`}, duplicates: run ids, logs}}
+#   memory       [{at, bytes}]: private memory of the first node's agent
+import collections
+import math
+import statistics
+
+import history
+from chaos_workload import expected_output
+
+SAFE_AFTER_S = 10  # a run that ended this long before a fault must never be repeated
+SETTLE_S = 15  # this long after a fault began or ended, no due time may be missed
+START_S = 5  # a due time counts as undisturbed if nothing changes for this long after it
+MEMORY_RUN_MIN_S = 600  # caches are still filling in a shorter run
+MEMORY_GROWTH_MAX = 1.15
+
+
+def describe(execution):
+    return f"{execution['job']} due {history.text_of(round(execution['due'] * 1000))} on {execution['node']}"
+
+
+def occurrences(evidence):
+    """Groups the executions by what should run once: {(job, due, shard, node or None): executions}."""
+    groups = collections.defaultdict(list)
+    for execution in evidence["executions"]:
+        node = execution["node"] if evidence["jobs"].get(execution["job"], {}).get("is_per_node") else None
+        groups[execution["job"], execution["due"], execution["shard"], node].append(execution)
+    return groups
+
+
+def duplicates(evidence):
+    """Returns the groups of executions of one occurrence that has run more than once. A failed attempt that was to be
+    retried does not count."""
+    groups = ([execution for execution in group if execution["outcome"] != "failed"]
+              for (_, due, _, _), group in occurrences(evidence).items() if due <= evidence["end"])
+    return [group for group in groups if len(group) > 1]
+
+
+def is_disrupted(evidence, since, until):
+    """Returns True if a fault that can separate nodes was active in the period, or had only just ended."""
+    return any(not fault["is_condition"] and fault["begin"] <= until and since <= fault["end"] + SETTLE_S
+               for fault in evidence["faults"])
+
+
+def repeated_runs(evidence):
+    """A duplicate needs a fault while the first run was due, running or less than SAFE_AFTER_S old."""
+    for first, *others in duplicates(evidence):
+        until = first["ended"] + SAFE_AFTER_S if first["ended"] else others[-1]["started"]
+        if not is_disrupted(evidence, min(first["due"], first["started"]), until):
+            yield f"{describe(first)} ran again on {', '.join(other['node'] for other in others)}"
+
+
+def due_times(evidence, job):
+    period, anchor = job["period_s"], job["anchor"]
+    first, last = math.ceil((evidence["begin"] - anchor) / period), math.floor((evidence["end"] - anchor) / period)
+    return [round(anchor + number * period, 3) for number in range(first, last + 1)]
+
+
+def working_nodes(evidence, due):
+    """Returns the nodes that are able to work at `due`, or none if a fault begins or ends near that time."""
+    faults = evidence["faults"]
+    if any(due - SETTLE_S < change < due + START_S for fault in faults for change in (fault["begin"], fault["end"])):
+        return []
+    disabled = {name for fault in faults if fault["begin"] <= due <= fault["end"] for name in fault["disabled"]}
+    return [name for name in evidence["nodes"] if name not in disabled]
+
+
+def required_runs(evidence):
+    """Yields the occurrences of periodic jobs that had an eligible node, in the format of occurrences()."""
+    for name, job in evidence["jobs"].items():
+        for due in due_times(evidence, job) if "period_s" in job else []:
+            nodes = [node for node in working_nodes(evidence, due) if job.get("pinned_to", node) == node]
+            shards = [str(shard) for shard in range(job["tasks"])] if "tasks" in job else ["-"]
+            for node in nodes if job.get("is_per_node") else [None] * bool(nodes):
+                yield from ((name, due, shard, node) for shard in shards)
+
+
+def missed_runs(evidence):
+    started = occurrences(evidence)
+    for job, due, shard, node in (key for key in required_runs(evidence) if key not in started):
+        rows = evidence["views"][evidence["nodes"][0]]["rows"].get(job, [])
+        recorded = {f"{row['outcome']}: {row['reason']}" for at, row in history.due_times(rows) if at == round(due * 1000)}
+        yield (f"{job} due {history.text_of(round(due * 1000))} did not start"
+               + (f" on {node}" if node else f" in shard {shard}" if shard != "-" else "") + f" {sorted(recorded)}")
+
+
+def lost_requests(evidence):
+    """Every acknowledged event, manual run and new job leads to a run, and every upstream success to a dependent run."""
+    tokens = {(execution["job"], execution["token"]) for execution in evidence["executions"]}
+    for request in evidence["requests"]:
+        if (request["job"], request["token"]) not in tokens:
+            yield f"{request['job']} {request['token']}, due {history.text_of(round(request['at'] * 1000))}, never ran"
+    for name, job in evidence["jobs"].items():
+        followed = {execution["due"] for execution in evidence["executions"] if execution["job"] == name}
+        for execution in evidence["executions"]:
+            if execution["job"] == job.get("upstream") and execution["outcome"] == "ok" and execution["due"] not in followed:
+                yield f"{name} did not follow {describe(execution)}"
+
+
+def unlisted_duplicates(evidence):
+    for group in duplicates(evidence):
+        runs = [execution["run"] for execution in group]
+        nodes = [name for name, view in evidence["views"].items()
+                 if len(set(runs)) < len(runs) or not set(runs) <= set(view["duplicates"])]
+        if nodes:
+            yield (f"{describe(group[0])} ran as {', '.join(run[:8] for run in runs)}; "
+                   f"`runs --duplicates` lacks some of them on {', '.join(nodes)}")
+
+
+def history_errors(evidence, view):
+    executions = {execution["run"]: execution for execution in evidence["executions"]}
+    started = occurrences(evidence)
+    for name, rows in view["rows"].items():
+        job, by_due = evidence["jobs"][name], collections.defaultdict(list)
+        for due_ms, row in history.due_times(rows):
+            by_due[due_ms / 1000].append(row)
+        for due in due_times(evidence, job) if "period_s" in job else []:
+            outcomes = {row["outcome"] for row in by_due[due]}
+            if not outcomes or None in outcomes:
+                yield f"{name} due {history.text_of(round(due * 1000))} has no outcome"
+            elif (name, due, "-", None) in started and outcomes & {"missed", "skipped", "denied", "blocked"}:
+                yield f"{describe(started[name, due, '-', None][0])} ran, but is recorded as {outcomes.pop()}"
+        for row in (task for row in rows for task in (row, *row["parts"])):
+            is_judged = row["outcome"] == "ok" and row["node"] and row.get("count", 1) == 1
+            if is_judged and executions.get(row["run"], {}).get("outcome") != "ok":
+                yield f"{name} due {row['due']} is recorded as ok, but run {row['run'][:8]} did not succeed"
+    for run, output in view["logs"].items():
+        if output != expected_output(evidence["jobs"][executions[run]["job"]], run):
+            yield f"`logs` of {describe(executions[run])} printed {output!r}"
+
+
+def false_history(evidence):
+    """After the faults have ended, every node's history and output agree with the witness."""
+    found = collections.defaultdict(list)
+    for name, view in evidence["views"].items():
+        for error in history_errors(evidence, view):
+            found[error].append(name)
+    return (f"{error} (on {', '.join(names)})" for error, names in found.items())
+
+
+def unhealed(evidence):
+    for name, view in evidence["views"].items():
+        yield from (f"`status` on {name}: {problem}" for problem in view["problems"])
+        yield from (f"`runs {job}` on {name} is incomplete" for job in view["incomplete"])
+
+
+def memory_by_third(evidence):
+    """Returns the median of the first node's memory in bytes for each third of the run."""
+    samples = [sample["bytes"] for sample in evidence["memory"]]
+    size = len(samples) // 3
+    return [statistics.median(samples[i * size:(i + 1) * size]) for i in range(3)] if size else []
+
+
+def memory_growth(evidence):
+    thirds = memory_by_third(evidence)
+    if evidence["end"] - evidence["begin"] >= MEMORY_RUN_MIN_S and thirds[2] > thirds[1] * MEMORY_GROWTH_MAX:
+        yield f"memory grew from {thirds[1] / 1e6:.1f} MB in the second third to {thirds[2] / 1e6:.1f} MB in the last"
+
+
+RULES = [repeated_runs, missed_runs, lost_requests, unlisted_duplicates, false_history, unhealed, memory_growth]
+MENDED_BY_TIME = ["lost_requests", "unlisted_duplicates", "false_history", "unhealed"]
+
+
+def violations(evidence):
+    """Returns {rule name: messages}, with an entry for every rule."""
+    return {rule.__name__: list(rule(evidence)) for rule in RULES}
+
+
+def summary(evidence):
+    """Returns figures that show how much was judged."""
+    faults = evidence["faults"]
+    stalls = sum(fault["kind"] == "machine_stall" for fault in faults)
+    return (f"{len(evidence['nodes'])} nodes, {(evidence['end'] - evidence['begin']) / 60:.0f} min, "
+            f"{len(faults) - stalls} faults, {stalls} stalls of this machine, {len(evidence['executions'])} executions, "
+            f"{sum(1 for _ in required_runs(evidence)) + len(evidence['requests'])} required runs, "
+            f"{len(duplicates(evidence))} duplicates; memory by third: "
+            + ", ".join(f"{size / 1e6:.1f} MB" for size in memory_by_third(evidence)))

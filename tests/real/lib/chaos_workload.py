@@ -1,0 +1,98 @@
+# chaos_workload.py - the jobs of tools/chaos, and the witness: a file to which every command appends a line when it
+# starts and when it ends. The witness says what really ran, whatever katydid recorded.
+import time
+
+import history
+from fleet import DONE, PARTIAL, USER
+
+SCRIPT = r"""#!/bin/bash
+# Arguments: the number of half-second steps, and the first attempt that succeeds.
+note() {
+    echo "$1 $EPOCHREALTIME $KATYDID_RUN ${KATYDID_JOB#*/} $KATYDID_NODE $KATYDID_DUE" \
+        "${KATYDID_UPSTREAM_RUNS:--} ${KATYDID_SHARD:--} ${TOKEN:-${KATYDID_EVENT_DATA:--}}" >>"${0%/*}/witness"
+}
+note start
+echo "first $KATYDID_RUN"
+for ((step = 0; step < $1; step++)); do sleep 0.5; echo "step $step"; done
+echo "last $KATYDID_RUN"
+if ((KATYDID_ATTEMPT >= $2)); then note ok; else note failed; exit 1; fi
+"""
+NEVER = "0 0 29 2 *"
+
+
+def expected_output(job, run):
+    return f"first {run}\n" + "".join(f"step {step}\n" for step in range(job["steps"])) + f"last {run}\n"
+
+
+def read_witness(path):
+    """Returns the executions in the order of their starts. Times are Unix seconds. `ended` and `outcome` are None if
+    the command was killed. A dependent run gets the `due` of the run that began its chain."""
+    executions, latest = [], {}
+    with open(path, encoding="ascii") as file:
+        for line in file:
+            mark, at, run, job, node, due, upstream, shard, token = line.split()
+            if mark == "start":
+                latest[run] = {"run": run, "job": job, "node": node, "shard": shard, "token": token,
+                               "due": latest[upstream]["due"] if upstream in latest else history.ms_of(due) / 1000,
+                               "started": float(at), "ended": None, "outcome": None}
+                executions.append(latest[run])
+            else:
+                latest[run].update(ended=float(at), outcome=mark)
+    return executions
+
+
+class Workload:
+    """Adds jobs and requests runs. `jobs` and `requests` describe them for the judge (chaos_rules.py)."""
+
+    def __init__(self, fleet, rng):
+        self.fleet, self.rng = fleet, rng
+        self.jobs, self.requests = {}, []
+        self.script, self.witness = fleet.path("job"), fleet.path("witness")
+        with open(self.script, "w", encoding="ascii") as file, open(self.witness, "w", encoding="ascii"):
+            file.write(SCRIPT)
+
+    def add(self, node, name, *options, steps=0, **facts):
+        """Adds a job. `facts`: period_s, tasks, is_per_node, pinned_to, upstream, attempts. Returns True on success."""
+        answer = node.run("add", name, *options, *USER, "--", "/bin/bash", self.script, str(steps),
+                          str(facts.get("attempts", 1)), status=None)
+        if answer.returncode not in (DONE, PARTIAL):
+            return False
+        self.jobs[name] = {"steps": steps, "added": time.time(), **facts}
+        return True
+
+    def add_standing_jobs(self, is_busy):
+        """A quiet fleet has only jobs that wait for a request, so that its links become idle and close."""
+        first, *_, last = self.fleet.nodes.values()
+
+        def add(*arguments, **facts):
+            assert self.add(first, *arguments, **facts), arguments
+
+        add("on-event", "--event", "ping", "--busy", "queue", steps=1)
+        add("on-request", "--cron", NEVER, "--busy", "queue", steps=1)
+        add("second-step", "--after", "on-event", "--busy", "queue", steps=1, upstream="on-event")
+        add("third-step", "--after", "second-step", "--busy", "queue", upstream="second-step")
+        if not is_busy:
+            return
+        add("frequent", "--every", "2s", "--busy", "allow", period_s=2)
+        add("calendar", "--cron", "*/5 * * * * *", "--busy", "allow", period_s=5)
+        add("slow", "--every", "15s", steps=8, period_s=15)
+        add("no-rerun", "--every", "10s", "--on-lost", "report", steps=4, period_s=10)
+        add("pinned", "--every", "5s", "--node", last.name, period_s=5, pinned_to=last.name)
+        add("everywhere", "--every", "10s", "--spread", "all", period_s=10, is_per_node=True)
+        add("sharded", "--every", "15s", "--shards", "3", steps=1, period_s=15, tasks=3)
+        add("retried", "--every", "20s", "--retry", "2", "--retry-delay", "1s", period_s=20, attempts=2)
+
+    def request_runs(self, nodes):
+        """Emits an event, requests a manual run, and adds a one-time and a daily job that are due in a few seconds.
+        Each command is given on a random one of `nodes`, and must lead to a run if it was acknowledged."""
+        token = f"t{len(self.requests)}"
+        for job, *arguments in (("on-event", "emit", "ping", "--data", token),
+                                ("on-request", "run", "on-request", "--env", f"TOKEN={token}")):
+            if self.rng.choice(nodes).run(*arguments, status=None).returncode in (DONE, PARTIAL):
+                self.requests.append({"job": job, "token": token, "at": time.time()})
+        for kind in ("once", "daily"):
+            due = int(time.time()) + 8
+            when = ["--at", history.text_of(due * 1000)] if kind == "once" else [
+                "--cron", time.strftime("%-S %-M %-H * * *", time.gmtime(due)), "--timezone", "UTC"]
+            if self.add(self.rng.choice(nodes), f"{kind}-{token}", *when) and time.time() < due - 1:
+                self.requests.append({"job": f"{kind}-{token}", "token": "-", "at": due})
