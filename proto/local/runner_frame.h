@@ -8,7 +8,8 @@
 // The runner sends first: HELLO, then RUNNING for each run that it still holds and ENDED for each
 // unacknowledged result. Both sides then send HEARTBEAT every second. A run gets one STARTED; it gets only
 // ENDED if its command could not be executed, ended quickly without output, or was lost with an earlier
-// runner.
+// runner. Every START is answered with STARTED, ENDED or DENIED, however long that takes. Only DENIED, or an
+// ENDED without a start time, proves that the command did not run.
 // Output stays in a run's pipes until it is on disk. The network process peeks at the pipes, sends
 // FRAME_SAVED, and peeks again only after FRAME_DRAINED. Both sides thus agree on the offsets, and a
 // restarted network process finds the remaining output. After the runner was suspended, its HEARTBEAT has

@@ -118,6 +118,7 @@
         "runner/pin is missing, so no node is set up here: run `katydid init` to create a fleet or " \
         "`katydid join` to join one") \
     ROW(JOURNAL_FULL, OTHER, "journal: too many run requests are recorded") \
+    ROW(JOURNAL_SLOW, OTHER, "not started: the disk did not confirm the start within {waited:duration}") \
     ROW(JOURNAL_ERROR, OTHER, "journal: {error}") \
     /* Conditions */ \
     ROW(ON_BATTERY, OTHER, "on battery, but the job needs mains power") \

@@ -134,9 +134,10 @@ static void add_running(const struct takeovers *takeovers, struct reply *reply,
     struct run_id *running = &reply->running[reply->running_count];
     entry->running = running;
     for (size_t i = 0; i < takeovers->runs->count && reply->running_count < LIMIT_RUNNING_COUNT_MAX; i++) {
-        const struct run *run = takeovers->runs->items[i];
+        struct run *run = takeovers->runs->items[i];
         if (strcmp(run->job, entry->job) != 0)
             continue;
+        run->is_reported = true;
         running[entry->running_count++] = run->id;
         reply->running_count++;
     }

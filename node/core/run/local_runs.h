@@ -45,6 +45,9 @@ struct run {
     enum run_state state;
     int64_t started_ms;
     uint64_t sent_ms; // monotonic time at which the runner was asked to start the run
+    // The runner has refused the latest START. Without that answer, a STARTING run may be executing already.
+    bool is_refused;
+    bool is_reported; // a node that took the job over was told that the run is in progress here
     bool output_ended;
     bool is_cancelled;
     bool is_frozen; // the runner was told to freeze the run (scheduler/queue_dispatch.h)

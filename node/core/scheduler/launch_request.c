@@ -31,6 +31,7 @@ void launch_resend(struct schedule *schedule, struct run *run)
         frame.start.clock_offset_ms = schedule->self->clock.correction_ms;
     exit_policy_prepare(schedule, run);
     run->sent_ms = schedule->self->now_ms;
+    run->is_refused = false;
     // If a node's change of membership triggered this run, send the runner that node's signed records, so
     // that the runner can check the node's labels.
     if (run->start.member.change)

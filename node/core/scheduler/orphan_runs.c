@@ -14,6 +14,7 @@
 #include "node/core/scheduler/schedule.h"
 #include "node/core/state/self.h"
 #include "node/ledger/attempts_and_outcomes.h"
+#include "node/ledger/occurrence_id.h"
 #include "proto/base/bytes.h"
 #include "proto/base/ids.h"
 #include "proto/base/sorted_array.h"
@@ -135,29 +136,36 @@ static struct job *find_job(const struct schedule *schedule, const struct frame 
     return NULL;
 }
 
-// Returns true if the START frame refers to the job's current definition. If a clock jump started the run too
-// early, any version of the job is accepted, because that run's result is discarded anyway.
-static bool matches_job(const struct schedule *schedule, const struct job *job,
-                        const struct frame_start *start)
+// Reconstructs the key of a run's occurrence from its START frame, for a claim that is not in memory. The job
+// may have been edited since the start, so the schedule version is found by comparing run ids. Returns false
+// if the run belongs to none of the job's recent versions.
+static bool find_key(const struct schedule *schedule, const struct job *job, const struct frame *frame,
+                     struct attempts_key *ret_key)
 {
-    const struct attempts_key key = {.due_ms = start->due_ms, .cause = start->cause_record};
-    if (!runs_is_future(schedule->runs, &key))
-        return hash_equal(&job->spec.definition_id, &start->definition);
-    const struct table_record *record =
-        table_find_record(&schedule->self->table, &(struct record_id){start->definition});
-    return record && record->job == job->row && record->incarnation == job->incarnation;
+    const struct frame_start *start = &frame->start;
+    uint64_t newest = start->trigger == FRAME_TRIGGER_MANUAL ? 0 : job->spec.schedule_version;
+    struct attempts_key key = {.trigger = start->trigger,
+                               .target = start->targeted ? schedule->self->id : spread_target(start->task),
+                               .due_ms = start->due_ms,
+                               .cause = start->cause_record};
+    for (uint64_t age = 0; age <= MIN_OF(newest, (uint64_t)ORPHANS_VERSION_COUNT_MAX); age++) {
+        key.schedule_version = newest - age;
+        const struct occurrence_id occurrence = jobs_occurrence_id(job, &key);
+        const struct run_id id =
+            run_id_of(&occurrence, &schedule->self->id, start->generation, start->attempt);
+        if (run_id_equal(&id, &frame->run) || hash_equal(&job->spec.definition_id, &start->definition)) {
+            *ret_key = key;
+            return true;
+        }
+    }
+    return false;
 }
 
-// Reconstructs the key of a run's occurrence from its START frame, for a claim that never reached the disk.
-static struct attempts_key key_of_start(const struct schedule *schedule, const struct job *job,
-                                        const struct frame_start *start)
+// Returns true if the attempt's known result already accounts for what the runner reports. A result that
+// denies the start does not account for a command that ran.
+static bool is_accounted_for(const struct attempt *attempt, const struct frame *frame)
 {
-    bool is_manual = start->trigger == FRAME_TRIGGER_MANUAL;
-    return (struct attempts_key){.schedule_version = is_manual ? 0 : job->spec.schedule_version,
-                                 .trigger = start->trigger,
-                                 .target = start->targeted ? schedule->self->id : spread_target(start->task),
-                                 .due_ms = start->due_ms,
-                                 .cause = start->cause_record};
+    return attempt->status != LEDGER_OPEN && (attempt->has_started || !frame->started_ms);
 }
 
 // Recreates in memory the claim for a reported run if the claim never reached the disk. Otherwise the
@@ -173,7 +181,7 @@ static void restore_claim(const struct schedule *schedule, struct job *job, cons
                                        .epoch = {.node = schedule->self->id},
                                        .definition = frame->start.definition,
                                        .count = 1,
-                                       .at_ms = frame->started_ms};
+                                       .at_ms = frame->started_ms ? frame->started_ms : frame->ended_ms};
     attempts_claim(&job->attempts, &claim);
 }
 
@@ -184,13 +192,10 @@ struct run *orphans_adopt(struct schedule *schedule, const struct frame *frame)
     if (!job)
         return NULL;
     const struct attempt *attempt = find_attempt(job, &frame->run, &key);
-    if (attempt ? attempt->status != LEDGER_OPEN : !job->row || !matches_job(schedule, job, &frame->start))
+    if (attempt ? is_accounted_for(attempt, frame) : !job->row || !find_key(schedule, job, frame, &key))
         return NULL;
-    if (!attempt) {
-        key = key_of_start(schedule, job, &frame->start);
-        if (!runs_is_future(schedule->runs, &key))
-            restore_claim(schedule, job, &key, frame);
-    }
+    if (!attempt && !runs_is_future(schedule->runs, &key))
+        restore_claim(schedule, job, &key, frame);
     struct run *run = runs_add(schedule->runs, &frame->run, job);
     run->key = key;
     run->attempt = frame->start.attempt;

@@ -23,6 +23,7 @@ enum {
     ORPHANS_COUNT_MAX = 2 * LIMIT_RUNNING_COUNT_MAX, // one RUNNING and one ENDED frame per run
     // How long after startup the reports of unknown runs are kept while their definitions may still arrive
     ORPHANS_WAIT_MS = 60000,
+    ORPHANS_VERSION_COUNT_MAX = 64, // earlier schedule versions that are tried for a run without a claim
 };
 
 struct orphans {

@@ -4,7 +4,6 @@
 #include "node/core/job/event_log.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/start_time_jitter.h"
-#include "node/core/membership/fleet_membership.h"
 #include "node/core/query/pending_answer.h"
 #include "node/core/replication/ledger_writer.h"
 #include "node/core/run/coalesce_results.h"
@@ -29,8 +28,7 @@
 #include "proto/record/ledger_records.h"
 
 enum {
-    RUNS_START_AGAIN_MS = 3000, // resend interval for an unanswered START
-    RUNS_TICK_MS = 100,         // minimum interval between scans of the runs, which may number hundreds
+    RUNS_TICK_MS = 100, // minimum interval between scans of the runs, which may number hundreds
     // How long to wait for more output after the command exits, in case a child process still has the pipe
     // open.
     RUNS_OUTPUT_WAIT_MS = 2000,
@@ -162,13 +160,32 @@ static bool is_too_late(const struct schedule *schedule, const struct job *job, 
            schedule_is_too_late(schedule, job, &run->key, run->start.cause, run->attempt);
 }
 
-// Gives up a run that has not started, instead of resending START, because its job was paused, was changed or
-// has moved to another owner.
+// Writes a `lost` result for a run that never started here and whose job now has another owner. That owner
+// was told that the run is in progress on this node, and is waiting for a result.
+static void report_abandoned(struct schedule *schedule, const struct run *run, struct job *job)
+{
+    const struct ledger_result result = {.occurrence = jobs_occurrence(job, &run->key),
+                                         .run = run->id,
+                                         .attempt = run->attempt,
+                                         .status = LEDGER_LOST,
+                                         .reason = REASON_CONST(OWNER_CHANGED),
+                                         .ended_ms = schedule->self->wall_ms,
+                                         .exit_code = -1,
+                                         .count = 1,
+                                         .generation = run->start.generation,
+                                         .definition = run->start.definition};
+    ledger_writer_apply_result(job, &result, &schedule->self->id);
+    ledger_writer_write_result(schedule->ledger, &result);
+    subscriptions_result(&schedule->answers->watch, job, &result);
+}
+
+// Gives up a run that the runner has refused, instead of resending START, because its job was paused, was
+// changed or has moved to another owner.
 static void withdraw(struct schedule *schedule, struct run *run)
 {
     struct job *job = job_of(schedule, run);
     // Only the job's owner may record an outcome. If another node owns the job now, that node will claim the
-    // due time again.
+    // due time again, unless it takes the run to be in progress here.
     bool may_close = job && owner_state_may_start(&job->ownership);
     if (may_close && start_time_is_expired(schedule->jobs, job, &run->key))
         schedule_close_expired(schedule, job, &run->key);
@@ -178,6 +195,8 @@ static void withdraw(struct schedule *schedule, struct run *run)
         schedule_close(schedule, job, &run->key, job->suspension ? job->suspension->status : LEDGER_SKIPPED,
                        job->suspension ? job->suspension->reason
                                        : REASON_CONST(SCHEDULE_CHANGED_AFTER_CLAIM));
+    else if (job && run->is_reported)
+        report_abandoned(schedule, run, job);
     discard_run(schedule, run, job);
 }
 
@@ -192,7 +211,6 @@ static bool renew_start(const struct schedule *schedule, struct run *run)
         is_too_late(schedule, job, run))
         return false;
     run->start.definition = job->spec.definition_id;
-    run->sent_ms = 0;
     return true;
 }
 
@@ -210,7 +228,6 @@ static void record_end(const struct schedule *schedule, struct run *run, const s
 static void handle_held(struct schedule *schedule, struct run *run, const struct frame *frame)
 {
     struct job *job = job_of(schedule, run);
-    run->sent_ms = 0;
     if (frame->rule == FRAME_RULE_PENDING || run->is_cancelled || !job || !job->row ||
         !owner_state_may_start(&job->ownership))
         return;
@@ -222,6 +239,7 @@ static void handle_denied(struct schedule *schedule, struct run *run, const stru
 {
     if (run->state != RUN_STARTING)
         return;
+    run->is_refused = true;
     struct job *job = jobs_find(schedule->jobs, run->job);
     bool is_edited = job && job->row && !hash_equal(&frame->start.definition, &job->spec.definition_id);
     bool is_expired = frame->rule == RUNS_RULE_DUE && job && is_too_late(schedule, job, run);
@@ -271,10 +289,11 @@ static void handle_started(struct schedule *schedule, struct run *run, const str
                                 .reason = REASON_CONST(RUNNING),
                                 .started_ms = run->started_ms,
                                 .exit_code = -1});
-    // The run is frozen, so send the runner STOP again. The first STOP may have arrived before the runner
-    // knew about the run.
+    // Repeat earlier signals, which may have arrived before the runner knew about the run.
     if (run->is_frozen)
         runs_signal(schedule->runs, run, FRAME_STOP);
+    if (run->is_cancelled)
+        runs_signal(schedule->runs, run, FRAME_TERM);
 }
 
 static void handle_ended(struct schedule *schedule, struct run *run, const struct frame *frame)
@@ -289,9 +308,26 @@ static void handle_ended(struct schedule *schedule, struct run *run, const struc
     finish_if_over(schedule, run);
 }
 
+// Finds the run that a DENIED frame without a run id answers. The runner cannot compute the id if it lacks
+// the job's definition.
+static struct run *find_denied(const struct runs *runs, const struct frame_start *start)
+{
+    for (size_t i = 0; i < runs->count; i++) {
+        const struct frame_start *sent = &runs->items[i]->start;
+        if (hash_equal(&sent->definition, &start->definition) && sent->trigger == start->trigger &&
+            sent->due_ms == start->due_ms && hash_equal(&sent->cause_record, &start->cause_record) &&
+            sent->task.number == start->task.number && sent->targeted == start->targeted &&
+            sent->attempt == start->attempt && sent->generation == start->generation)
+            return runs->items[i];
+    }
+    return NULL;
+}
+
 void run_events_frame(struct schedule *schedule, const struct frame *frame)
 {
     struct run *run = runs_find(schedule->runs, &frame->run);
+    if (!run && frame->kind == FRAME_DENIED)
+        run = find_denied(schedule->runs, &frame->start);
     if (!run && runs_has(schedule->runs, &frame->run))
         return; // the runner repeated its report; the result is not on disk yet
     if (!run && (frame->kind == FRAME_RUNNING || frame->kind == FRAME_ENDED)) {
@@ -357,8 +393,9 @@ void run_events_rows_done(struct schedule *schedule, uint64_t query, bool more)
     finish_if_over(schedule, run);
 }
 
-// Resends a START frame that the runner has not answered. The frame names the job's current definition, since
-// the job may have been edited. If the job no longer has this due time, records the run as skipped instead.
+// Resends a START frame that the runner has refused for now. The frame names the job's current definition,
+// since the job may have been edited. If the job no longer has this due time, records the run as skipped
+// instead.
 static void resend_start(struct schedule *schedule, struct run *run, const struct job *job)
 {
     bool is_manual = run->key.trigger == OCCURRENCE_RUN_REQUEST;
@@ -388,47 +425,27 @@ static void resend_start(struct schedule *schedule, struct run *run, const struc
     record_end(schedule, run, &end);
 }
 
-// Writes a `lost` result for a run that never started here and whose job now has another owner. That owner
-// was told that the run is in progress on this node, and is waiting for a result.
-static void report_abandoned(struct schedule *schedule, const struct run *run, struct job *job)
-{
-    const struct ledger_result result = {.occurrence = jobs_occurrence(job, &run->key),
-                                         .run = run->id,
-                                         .attempt = run->attempt,
-                                         .status = LEDGER_LOST,
-                                         .reason = REASON_CONST(OWNER_CHANGED),
-                                         .ended_ms = schedule->self->wall_ms,
-                                         .exit_code = -1,
-                                         .count = 1,
-                                         .generation = run->start.generation,
-                                         .definition = run->start.definition};
-    ledger_writer_apply_result(job, &result, &schedule->self->id);
-    ledger_writer_write_result(schedule->ledger, &result);
-    subscriptions_result(&schedule->answers->watch, job, &result);
-}
-
+// Resends or gives up a start that the runner has refused. A start without an answer is left alone however
+// long it takes: the runner may be waiting for its disk, and execute the command afterwards.
 static void check_start(struct schedule *schedule, struct run *run)
 {
     struct job *job = jobs_find(schedule->jobs, run->job);
     bool is_ours =
         !job || !job->row || job->incarnation != run->incarnation || owner_state_may_start(&job->ownership);
-    // If this process was suspended, count the timeout from when it woke up, because the runner's reply may
-    // still be unread.
-    uint64_t since_ms = MAX_OF(run->sent_ms, schedule->fleet->returned_ms);
     // Do not resend START before the due time, which can be in the future again if the clock was set back.
     // For calendar jobs, compare with the uncorrected clock, as the runner does.
     int64_t correction_ms =
         is_ours && job && job->row && job->spec.needs_clock ? schedule->self->clock.correction_ms : 0;
     bool is_early = run->key.due_ms > schedule->self->wall_ms - MAX_OF(correction_ms, 0);
-    if (schedule->self->now_ms - since_ms < RUNS_START_AGAIN_MS || is_early)
+    if (!run->is_refused || is_early)
         return;
     if (is_ours) {
         resend_start(schedule, run, job);
         return;
     }
-    // Another node owns the job now. The run cannot have started here, because the runner would have replied
-    // by now, so report it as lost.
-    report_abandoned(schedule, run, job);
+    // If this node is only repeating its own takeover, it will claim the attempt again.
+    if (run->is_reported || job->ownership.role == OWNER_STATE_NONE)
+        report_abandoned(schedule, run, job);
     discard_run(schedule, run, job);
 }
 

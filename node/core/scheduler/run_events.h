@@ -1,8 +1,8 @@
 // run_events.h - handles the runner's reports about runs.
 //
 // Advances runs through the state diagram in run/local_runs.h and writes their results, after which a retry
-// or the next queued run can start. An unanswered START is resent, or withdrawn if the job was paused,
-// changed or taken over in the meantime.
+// or the next queued run can start. A START that the runner refused for now is resent, or withdrawn if the
+// job was paused, changed or taken over in the meantime. Nothing is concluded from a missing answer.
 #ifndef NODE_CORE_SCHEDULER_RUN_EVENTS_H
 #define NODE_CORE_SCHEDULER_RUN_EVENTS_H
 

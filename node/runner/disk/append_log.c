@@ -227,7 +227,7 @@ int append_log_sync(struct append_log *log)
 {
     if (log->failed)
         return -EIO;
-    if (!log->unsynced)
+    if (!log->unsynced && !log->is_syncing)
         return 0;
     int r = log->unwritten.size ? write_out(log) : 0;
     if (fdatasync(log->fd) != 0) { // sync the earlier entries even if the last write failed
@@ -236,6 +236,19 @@ int append_log_sync(struct append_log *log)
     }
     log->unsynced = r != 0;
     return r;
+}
+
+void append_log_sync_begin(struct append_log *log)
+{
+    assert(!log->is_syncing && !log->failed);
+    log->unsynced = log->unwritten.size && write_out(log) != 0;
+    log->is_syncing = true;
+}
+
+void append_log_sync_end(struct append_log *log, int error)
+{
+    log->is_syncing = false;
+    log->failed |= error != 0;
 }
 
 int append_log_replace(struct append_log *log, append_log_write *write, void *context)

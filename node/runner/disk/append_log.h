@@ -32,7 +32,8 @@ struct append_log {
     uint64_t torn_bytes;     // bytes truncated from the end on open
     uint64_t damaged_bytes;  // corrupt bytes skipped on open
     struct buffer unwritten; // owned; buffered entries, written by the next append or sync
-    bool unsynced;
+    bool unsynced;           // there are entries that no sync covers, not even one in progress
+    bool is_syncing;         // between append_log_sync_begin and append_log_sync_end
     bool failed;
 };
 
@@ -52,6 +53,10 @@ int append_log_append(struct append_log *log, struct bytes payload) WARN_UNUSED;
 void append_log_append_buffered(struct append_log *log, struct bytes payload);
 // Makes all entries durable. Does no I/O if they already are.
 int append_log_sync(struct append_log *log) WARN_UNUSED;
+// These two functions enclose an fdatasync of `fd` that the caller performs itself (background_sync.h). That
+// sync covers the entries appended before the first call. `error` is its outcome, 0 or -errno.
+void append_log_sync_begin(struct append_log *log);
+void append_log_sync_end(struct append_log *log, int error);
 
 // Callback of append_log_replace, which replaces the log atomically. It must add the new entries to `fresh`
 // with append_log_append_buffered. If the replacement fails, the old file remains and stays open.

@@ -66,6 +66,18 @@ uint16_t replay_guard_attempt(const struct replay_guard *guard, const struct rep
     return guard->slot_count ? find_slot(guard, key)->attempt : 0;
 }
 
+void replay_guard_mark_inherited(struct replay_guard *guard)
+{
+    for (size_t i = 0; i < guard->slot_count; i++)
+        if (guard->slots[i].attempt)
+            guard->slots[i].is_inherited = true;
+}
+
+bool replay_guard_is_own(const struct replay_guard *guard, const struct replay_guard_key *key)
+{
+    return replay_guard_attempt(guard, key) && !find_slot(guard, key)->is_inherited;
+}
+
 bool replay_guard_was_early(const struct replay_guard *guard, const struct replay_guard_key *key,
                             int64_t offset_ms)
 {

@@ -30,6 +30,7 @@ struct replay_guard_entry {
     struct replay_guard_key key;
     int64_t at_ms; // wall time of the last attempt
     uint16_t attempt;
+    bool is_inherited; // an earlier runner made the start
 };
 
 struct replay_guard_watermark {
@@ -52,6 +53,10 @@ void replay_guard_deinit(struct replay_guard *guard); // safe on a zeroed struct
 
 // Returns the number of the last attempt that started, or 0 if none.
 uint16_t replay_guard_attempt(const struct replay_guard *guard, const struct replay_guard_key *key);
+// Marks all entries as made by an earlier runner. Call after loading them.
+void replay_guard_mark_inherited(struct replay_guard *guard);
+// Returns true if this runner, not an earlier one, started the occurrence.
+bool replay_guard_is_own(const struct replay_guard *guard, const struct replay_guard_key *key);
 // Returns true if the occurrence was started too early: its recorded start time, corrected by the clock
 // offset `offset_ms`, is more than REPLAY_GUARD_EARLY_MS before the due time. The clock was wrong at that
 // start, so the occurrence must still run at its real due time.

@@ -284,20 +284,34 @@ static void copy_request(struct spawn_pool_item *item, const struct spawn_reques
     }
 }
 
-struct spawn_pool_item *spawn_pool_add(struct spawn_pool *pool, const struct run_id *run,
-                                       const struct spawn_request *request, const struct spawn_pipes *pipes)
+struct spawn_pool_item *spawn_pool_prepare(struct spawn_pool *pool, const struct run_id *run,
+                                           const struct spawn_request *request,
+                                           const struct spawn_pipes *pipes)
 {
     struct spawn_pool_item *item = base_alloc(1, sizeof *item);
     copy_request(item, request);
     item->pipes = *pipes;
     item->done.run = *run;
     item->pool = pool;
+    return item;
+}
+
+void spawn_pool_submit(struct spawn_pool_item *item)
+{
+    struct spawn_pool *pool = item->pool;
     pthread_mutex_lock(&pool->worker.mutex);
     add_last(&pool->waiting, item);
     if (++pool->waiting_count > pool->idle_count && thread_count(pool) < SPAWN_POOL_COUNT)
         (void)add_thread(pool); // on failure the existing threads handle the request
     pthread_cond_signal(&pool->worker.change);
     pthread_mutex_unlock(&pool->worker.mutex);
+}
+
+struct spawn_pool_item *spawn_pool_add(struct spawn_pool *pool, const struct run_id *run,
+                                       const struct spawn_request *request, const struct spawn_pipes *pipes)
+{
+    struct spawn_pool_item *item = spawn_pool_prepare(pool, run, request, pipes);
+    spawn_pool_submit(item);
     return item;
 }
 

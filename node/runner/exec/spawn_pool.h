@@ -42,6 +42,12 @@ int spawn_pool_fd(const struct spawn_pool *pool);
 // Queues a copy of the request. The write ends of `pipes` are closed once the start has succeeded or failed.
 struct spawn_pool_item *spawn_pool_add(struct spawn_pool *pool, const struct run_id *run,
                                        const struct spawn_request *request, const struct spawn_pipes *pipes);
+// These two functions are the halves of spawn_pool_add, for a start that has to wait. A prepared item may be
+// cancelled or awaited, and must be submitted in the end.
+struct spawn_pool_item *spawn_pool_prepare(struct spawn_pool *pool, const struct run_id *run,
+                                           const struct spawn_request *request,
+                                           const struct spawn_pipes *pipes);
+void spawn_pool_submit(struct spawn_pool_item *item);
 // Pops one finished start and frees the item that spawn_pool_add returned. Returns false if there is none.
 bool spawn_pool_pop(struct spawn_pool *pool, struct spawn_pool_result *ret_done) WARN_UNUSED;
 // Cancels a command's start, and kills the child process if it already exists. A child that is blocked in the

@@ -214,6 +214,7 @@ int journal_open(struct journal *journal, int directory, int64_t wall_ms, journa
 {
     *journal = (struct journal){.log.fd = -1, .compact_at_bytes = COMPACT_SIZE_MIN};
     int r = append_log_open(&journal->log, directory, "journal", load_entry, journal);
+    replay_guard_mark_inherited(&journal->guard);
     // If the disk is too full to compact, keep using the old file, which is still valid.
     if (r == 0 && journal->log.size_bytes > COMPACT_SIZE_MIN)
         r = compact(journal, wall_ms);
@@ -250,8 +251,6 @@ int journal_start(struct journal *journal, const struct journal_leftover *start,
     buffer_add(&open->entry, start->boot, sizeof start->boot);
     frame_encode(frame, &open->entry);
     int r = append_log_append(&journal->log, buffer_view(&open->entry));
-    if (r == 0 && key->series == 0)
-        r = append_log_sync(&journal->log);
     if (r != 0)
         remove_open(journal, open);
     return r;
@@ -281,10 +280,13 @@ void journal_acknowledge(struct journal *journal, const struct run_id *run)
     append_log_append_buffered(&journal->log, buffer_view(&out));
 }
 
+bool journal_compact_if_large(struct journal *journal, int64_t wall_ms)
+{
+    return journal->log.size_bytes > journal->compact_at_bytes && compact(journal, wall_ms) == 0;
+}
+
 int journal_sync(struct journal *journal, int64_t wall_ms)
 {
     // If compaction fails, the old file is still valid and is synced instead.
-    if (journal->log.size_bytes > journal->compact_at_bytes && compact(journal, wall_ms) == 0)
-        return 0;
-    return append_log_sync(&journal->log);
+    return journal_compact_if_large(journal, wall_ms) ? 0 : append_log_sync(&journal->log);
 }

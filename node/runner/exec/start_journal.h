@@ -3,8 +3,8 @@
 // A run has up to three entries: STARTED (written before exec), ENDED (with the result) and ACKNOWLEDGED (the
 // network process has stored the result). At startup, a run without ENDED was lost with the previous runner,
 // and a run without ACKNOWLEDGED is reported again. The journal also persists the replay guard
-// (replay_guard.h). journal_sync makes entries durable within a second; the start of a manual run is synced
-// at once, because a run request must execute only once. Functions return 0 or -errno. After an error no run
+// (replay_guard.h). The runner's loop decides when entries are synced (loop/durable_start.c).
+// Functions return 0 or -errno. After an error no run
 // may start (append_log.h).
 #ifndef NODE_RUNNER_EXEC_START_JOURNAL_H
 #define NODE_RUNNER_EXEC_START_JOURNAL_H
@@ -57,7 +57,10 @@ void journal_acknowledge(struct journal *journal, const struct run_id *run);
 // it is due by the local clock.
 int journal_forget_ahead(struct journal *journal, int64_t wall_ms) WARN_UNUSED;
 
-// Syncs all entries to disk, and compacts the file when it has grown too large.
+// Compacts the file if it has grown too large. Returns true if it was compacted; all entries are then
+// durable.
+bool journal_compact_if_large(struct journal *journal, int64_t wall_ms);
+// Syncs all entries and waits for the disk. Compacts the file if it has grown too large.
 int journal_sync(struct journal *journal, int64_t wall_ms) WARN_UNUSED;
 
 #endif

@@ -257,7 +257,8 @@ void processes_not_started(struct processes *processes, struct processes_run *ru
     run->frame.kind = FRAME_ENDED;
     run->frame.ended_ms = wall_ms;
     run->frame.status = STATUS_OF[run->cause];
-    reason_copy(run->frame.reason, sizeof run->frame.reason, done->reason.packed);
+    if (!run->frame.reason[0])
+        reason_copy(run->frame.reason, sizeof run->frame.reason, done->reason.packed);
     run_limits_deinit(&run->limits, &processes->shared);
     processes_set_state(run, PROCESSES_ENDED);
     remove_live(processes, run);

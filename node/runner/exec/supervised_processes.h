@@ -55,6 +55,7 @@ struct processes_run {
     enum processes_state state;
     enum processes_cause cause;
     struct spawn_pool_item *starting; // borrowed; the pending spawn, or NULL once the command runs
+    bool is_held;                     // the spawn waits until the start is durable in the journal
     bool is_reported;                 // the network process was notified that the run is starting
     pid_t pid;                        // 0 before the command starts and after it ends
     // Owned; read ends of the stdout and stderr pipes, or -1 for a run of an earlier runner

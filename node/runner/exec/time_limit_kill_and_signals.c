@@ -133,7 +133,7 @@ void processes_tick(struct processes *processes, uint64_t now_ms)
     processes->next_check_ms = UINT64_MAX;
     for (size_t i = 0; i < processes->count; i++) {
         struct processes_run *run = processes->items[i];
-        if (is_frozen_now(run))
+        if (is_frozen_now(run) || run->is_held)
             continue;
         if (run->state == PROCESSES_RUNNING && now_ms >= run->deadline_ms)
             stop(processes, run, PROCESSES_TIME_LIMIT, now_ms);

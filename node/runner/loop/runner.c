@@ -159,6 +159,9 @@ static int open_all(struct runner *runner)
     runner->spawn_pool = spawn_pool_open();
     if (!runner->spawn_pool)
         return fail("cannot create spawn threads", strerror(errno));
+    runner->durable.sync = background_sync_open();
+    if (!runner->durable.sync)
+        return fail("eventfd", strerror(errno));
     runner->preflight.child = &runner->child;
     runner->preflight.spawn_pool = runner->spawn_pool;
     int r = descendants_adopt();
@@ -212,6 +215,8 @@ static void close_all(struct runner *runner)
     condition_commands_deinit(&runner->conditions);
     sensor_cache_free(runner->sensors);
     spawn_pool_close(runner->spawn_pool);
+    background_sync_close(runner->durable.sync);
+    free(runner->durable.held);
     resolver_close(runner->resolver);
     free(runner->child_args);
     processes_deinit(&runner->processes);
@@ -228,14 +233,6 @@ static void close_all(struct runner *runner)
 }
 
 // --- running -----------------------------------------------------------------
-
-static void sync_journal(struct runner *runner)
-{
-    int r = journal_sync(&runner->journal, clock_wall_ms());
-    runner->sync_at_ms = UINT64_MAX;
-    if (r != 0)
-        runner_journal_failed(runner, r);
-}
 
 static void stop_runs(struct runner *runner, enum frame_signal signal)
 {
@@ -405,6 +402,7 @@ static bool is_exiting(const struct runner *runner)
 
 static void tick(struct runner *runner)
 {
+    durable_start_tick(runner);
     uint64_t now_ms = clock_now_ms();
     processes_tick(&runner->processes, now_ms);
     spawn_pool_tick(runner->spawn_pool, now_ms);
@@ -426,8 +424,6 @@ static void tick(struct runner *runner)
             update_addresses(runner);
         memory_tick();
     }
-    if (now_ms >= runner->sync_at_ms)
-        sync_journal(runner);
     if (!runner->is_ready && runner->child.state == CHILD_UP) {
         runner->is_ready = true;
         process_log_notify("READY=1");
@@ -443,7 +439,8 @@ static void tick(struct runner *runner)
 
 static uint64_t sleep_ms(const struct runner *runner)
 {
-    uint64_t now_ms = clock_now_ms(), wake_ms = MIN_OF(runner->beat_at_ms, runner->sync_at_ms);
+    uint64_t now_ms = clock_now_ms(), wake_ms = durable_start_deadline_ms(runner);
+    wake_ms = MIN_OF(wake_ms, runner->beat_at_ms);
     wake_ms = MIN_OF(wake_ms, runner->report_at_ms);
     wake_ms = MIN_OF(wake_ms, processes_deadline_ms(&runner->processes));
     if (runner->wants_sweep)
@@ -462,11 +459,12 @@ static void poll_once(struct runner *runner)
     short wanted = POLLIN;
     if (is_connected && link_wants_write(&runner->child.link))
         wanted |= POLLOUT;
-    struct pollfd ready[5] = {{.fd = runner->signals, .events = POLLIN},
+    struct pollfd ready[6] = {{.fd = runner->signals, .events = POLLIN},
                               {.fd = is_connected ? runner->child.link.fd : -1, .events = wanted},
                               {.fd = runner->watchers.ready, .events = POLLIN},
                               {.fd = spawn_pool_fd(runner->spawn_pool), .events = POLLIN},
-                              {.fd = hot_upgrade_descriptor(&runner->upgrade), .events = POLLIN}};
+                              {.fd = hot_upgrade_descriptor(&runner->upgrade), .events = POLLIN},
+                              {.fd = background_sync_fd(runner->durable.sync), .events = POLLIN}};
     gap_sleep(&runner->gap, now_ns + timeout_ms * UINT64_C(1000000));
     poll(ready, COUNT_OF(ready), (int)timeout_ms);
     runner_check_gap(runner);
@@ -513,7 +511,9 @@ static void run(struct runner *runner)
         poll_once(runner);
     if (!has_stopped(runner))
         force_stop(runner);
-    sync_journal(runner);
+    int r = journal_sync(&runner->journal, clock_wall_ms());
+    if (r != 0)
+        runner_journal_failed(runner, r);
 }
 
 int runner_main(const struct runner_options *options)

@@ -16,13 +16,22 @@ static void send_answer(struct runner *runner, const struct verified_answer *ans
     child_send(&runner->child, &frame);
 }
 
+// Refuses a START that cannot wait any longer for its record. Every START must get an answer, because the
+// network process draws no conclusion from silence.
+static void deny_parked(struct runner *runner, const struct frame_start *start)
+{
+    start_deny(runner, &(struct check){.start = start}, 0, REASON_CONST(START_STALE));
+}
+
 // Postpones a START frame that needs a signed record which the runner lacks, and asks the network process for
-// that record. If too many STARTs are waiting, drops the oldest; the network process will resend it.
+// that record. If too many STARTs are waiting, refuses the oldest; the network process will resend it.
 static void park(struct runner *runner, const struct frame_start *start, const struct hash *needed)
 {
     const struct frame frame = {.kind = FRAME_NEED, .record = *needed};
-    if (runner->parked_count == RUNNER_PARKED_COUNT_MAX)
+    if (runner->parked_count == RUNNER_PARKED_COUNT_MAX) {
+        deny_parked(runner, &runner->parked[0].start);
         SORTED_REMOVE(runner->parked, runner->parked_count, 0);
+    }
     runner->parked[runner->parked_count++] = (struct runner_parked){*start, *needed};
     child_send(&runner->child, &frame);
 }
@@ -62,8 +71,8 @@ static void try_start(struct runner *runner, const struct frame_start *start)
     check_deinit(&check);
 }
 
-// Retries the postponed START frames that were waiting for one of the signed records in `answers`, and drops
-// postponed frames that have become stale.
+// Retries the postponed START frames that were waiting for one of the signed records in `answers`, and
+// refuses postponed frames that have become stale.
 static void try_parked(struct runner *runner, const struct verified_answer *answers, size_t count)
 {
     struct runner_parked parked[RUNNER_PARKED_COUNT_MAX];
@@ -78,6 +87,8 @@ static void try_parked(struct runner *runner, const struct verified_answer *answ
             try_start(runner, &parked[i].start);
         else if (clock_boottime_ns() - parked[i].start.sent_boottime_ns < CHECK_FRESH_MS * UINT64_C(1000000))
             runner->parked[runner->parked_count++] = parked[i];
+        else
+            deny_parked(runner, &parked[i].start);
     }
 }
 
@@ -147,7 +158,7 @@ static void on_ended_ack(struct runner *runner, const struct frame *frame)
         processes_remove(&runner->processes, run);
         journal_acknowledge(&runner->journal, &ids[i]);
     }
-    start_sync_soon(runner);
+    durable_start_sync_soon(runner);
 }
 
 static void on_output_saved(struct runner *runner, const struct frame *frame)

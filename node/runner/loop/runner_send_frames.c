@@ -66,6 +66,7 @@ void runner_journal_failed(struct runner *runner, int error)
 
 void runner_greet(struct runner *runner)
 {
+    runner->parked_count = 0; // the new process knows nothing of its predecessor's requests
     send_hello(runner);
     for (size_t i = 0; i < runner->processes.count; i++)
         send_run(runner, runner->processes.items[i]);
@@ -81,7 +82,7 @@ void runner_report_started(struct runner *runner, struct processes_run *run)
 
 static bool is_unreported(const struct processes_run *run)
 {
-    return !run->is_reported && run->state != PROCESSES_ENDED;
+    return !run->is_reported && !run->is_held && run->state != PROCESSES_ENDED;
 }
 
 void runner_report_new(struct runner *runner, uint64_t now_ms)

@@ -1,7 +1,7 @@
 // runner_state.h - the state of the runner's main loop, private to runner*.c and start*.c.
 //
 // Calls between these files go one way:
-//    runner -> runner_reap -> runner_listen -> start, start_conditions -> runner_send, start_cause
+//    runner -> runner_reap -> runner_listen -> start, start_conditions -> durable_start -> runner_send
 #ifndef NODE_RUNNER_LOOP_RUNNER_STATE_H
 #define NODE_RUNNER_LOOP_RUNNER_STATE_H
 
@@ -9,6 +9,7 @@
 #include "node/runner/authorize/start_check.h"
 #include "node/runner/conditions/condition_commands.h"
 #include "node/runner/conditions/sensor_cache.h"
+#include "node/runner/disk/background_sync.h"
 #include "node/runner/exec/environment.h"
 #include "node/runner/exec/start_journal.h"
 #include "node/runner/loop/preflight.h"
@@ -41,6 +42,18 @@ struct runner_parked {
     struct hash needed;
 };
 
+struct durable_held {          // a run whose command waits for the journal
+    struct processes_run *run; // borrowed
+    uint64_t sync_number;      // the sync that makes its start durable
+};
+
+struct durable_starts {
+    struct background_sync *sync;     // owned
+    uint64_t begun_count, done_count; // numbers of the last sync that began and of the last that succeeded
+    struct durable_held *held;        // owned; oldest first
+    size_t held_count, held_capacity;
+};
+
 struct runner {
     const struct runner_options *options; // borrowed
     struct agent_dir dir;
@@ -50,6 +63,7 @@ struct runner {
     struct verified_records verified;
     struct zone_files zones;
     struct journal journal;
+    struct durable_starts durable;
     struct rate_limit rate_limit;
     struct processes processes;
     struct spawn_pool *spawn_pool; // owned
@@ -130,10 +144,16 @@ void start_run(struct runner *runner, const struct check *check);
 // Tells the network process that the runner refused a start. `rule` is the number of the runner rule
 // (docs/protocol.md) that forbids it.
 void start_deny(struct runner *runner, const struct check *check, uint8_t rule, const char *reason);
-void start_collect(struct runner *runner);   // collects finished spawns (spawn_pool.h)
-void start_sync_soon(struct runner *runner); // schedules a sync of the journal within RUNNER_SYNC_MS
+void start_collect(struct runner *runner); // collects finished spawns (spawn_pool.h)
 // Writes a run's result to the journal and sends it to the network process.
 void start_ended(struct runner *runner, struct processes_run *run);
+
+// Submits the run's prepared spawn, at once or when its journal entry is durable (durable_start.c).
+void durable_start_add(struct runner *runner, const struct check *check, struct processes_run *run);
+void durable_start_sync_soon(struct runner *runner); // schedules a sync of the journal within RUNNER_SYNC_MS
+// Begins and collects syncs, and releases the runs that waited for them. Call on every turn of the loop.
+void durable_start_tick(struct runner *runner);
+uint64_t durable_start_deadline_ms(const struct runner *runner); // when the next sync begins, or UINT64_MAX
 
 // Checks the job's `when` conditions (start_conditions.c). Returns 0 if the run may start; otherwise returns
 // CHECK_DENIED and sets the rule and reason in `check`.

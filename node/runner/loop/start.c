@@ -59,7 +59,8 @@ static void queue_spawn(struct runner *runner, const struct check *check, const 
     if (definition->shell)
         request.subject = exec_check_subject_of(definition, check->self->name);
     run_limits_init(&run->limits, &runner->processes.shared, definition, check->user.user, &request.limits);
-    run->starting = spawn_pool_add(runner->spawn_pool, &run->id, &request, pipes);
+    run->starting = spawn_pool_prepare(runner->spawn_pool, &run->id, &request, pipes);
+    durable_start_add(runner, check, run);
     environment_deinit(&environment);
 }
 
@@ -94,18 +95,12 @@ void start_deny(struct runner *runner, const struct check *check, uint8_t rule, 
     child_send(&runner->child, &frame);
 }
 
-void start_sync_soon(struct runner *runner)
-{
-    if (runner->sync_at_ms == UINT64_MAX && runner->journal.log.unsynced)
-        runner->sync_at_ms = clock_now_ms() + RUNNER_SYNC_MS;
-}
-
 void start_ended(struct runner *runner, struct processes_run *run)
 {
     int r = journal_end(&runner->journal, &run->frame);
     if (r != 0)
         process_log(EFFECT_ERROR, "cannot write a run's result to the journal: %s", strerror(-r));
-    start_sync_soon(runner);
+    durable_start_sync_soon(runner);
     run->reported_ms = clock_now_ms();
     child_send(&runner->child, &run->frame);
 }
@@ -133,7 +128,6 @@ static void spawn_run(struct runner *runner, const struct check *check, struct p
         pipes.parent_death = run->parent_death;
         run->output = pipes.output[0];
         run->errors = pipes.errors[0];
-        runner->report_at_ms = MIN_OF(runner->report_at_ms, run->reported_ms + RUNNER_REPORT_MS);
         queue_spawn(runner, check, &pipes, processes_add(&runner->processes, run));
     }
 }
@@ -183,7 +177,7 @@ void start_run(struct runner *runner, const struct check *check)
     if (check->upstream)
         rate_limit_add_after(&runner->rate_limit, &check->after);
     int r = journal_start(&runner->journal, &entry, &check->key);
-    start_sync_soon(runner);
+    durable_start_sync_soon(runner);
     if (r == 0)
         record_interval(runner, check);
     if (r == JOURNAL_FULL) {

@@ -116,13 +116,17 @@ static void send_heartbeat(struct sim_runner *runner)
     sim_runner_send(runner, &frame);
 }
 
+static void try_parked(struct sim_runner *runner);
+
 static void beat(struct sim *sim, void *context, uint64_t number)
 {
     struct sim_runner *runner = context;
     if (!runner->is_running || number != runner->number)
         return;
-    if (!is_paused(runner))
+    if (!is_paused(runner)) {
         send_heartbeat(runner);
+        try_parked(runner);
+    }
     sim_after(sim, HEARTBEAT_MS, beat, runner, number);
 }
 
@@ -367,13 +371,21 @@ static void authorize(struct sim_runner *runner, const struct frame *frame,
         sim_runner_spawn(runner, &known, definition, &occurrence);
 }
 
-// Holds a START until its definition arrives. If the list is full, drops the oldest, which the core will
+// Refuses a parked START. The run id is unknown without the definition.
+static void deny_parked(struct sim_runner *runner, const struct frame *start)
+{
+    deny(runner, start, &(struct run_id){{0}}, &(struct denial){0, "stale"});
+}
+
+// Holds a START until its definition arrives. If the list is full, refuses the oldest, which the core will
 // resend.
 static void park(struct sim_runner *runner, const struct frame *start)
 {
     const struct frame need = {.kind = FRAME_NEED, .record = start->start.definition};
-    if (runner->parked_count == SIM_RUNNER_PARKED_MAX)
+    if (runner->parked_count == SIM_RUNNER_PARKED_MAX) {
+        deny_parked(runner, &runner->parked[0]);
         memmove(runner->parked, runner->parked + 1, --runner->parked_count * sizeof runner->parked[0]);
+    }
     runner->parked[runner->parked_count++] = *start;
     sim_runner_send(runner, &need);
 }
@@ -398,7 +410,7 @@ static void handle_start(struct sim_runner *runner, const struct frame *frame)
     arena_deinit(&arena);
 }
 
-// Checks the parked START frames whose definition has arrived, and drops stale ones.
+// Checks the parked START frames whose definition has arrived, and refuses stale ones.
 static void try_parked(struct sim_runner *runner)
 {
     struct frame parked[SIM_RUNNER_PARKED_MAX];
@@ -412,6 +424,8 @@ static void try_parked(struct sim_runner *runner)
             handle_start(runner, &parked[i]);
         else if (age_ns < FRESH_MS * UINT64_C(1000000))
             runner->parked[runner->parked_count++] = parked[i];
+        else
+            deny_parked(runner, &parked[i]);
     }
 }
 

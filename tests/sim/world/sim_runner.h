@@ -1,9 +1,9 @@
 // sim_runner.h - a simulated runner, which follows the runner's protocol but starts no real processes.
 //
 // It outlives the network process. It has its own job table as a rollback guard, fed by RECORD frames, and a
-// journal that is synced within a second. It denies starts that break the rules relevant here (1 definition,
-// 4 due time, 5 attempts, 0 stale or waiting for RESUME), and reports live and ended runs to a new network
-// process.
+// journal that is synced before a start and otherwise within a second. It denies starts that break the rules
+// relevant here (1 definition, 4 due time, 5 attempts, 0 stale or waiting for RESUME), and reports live and
+// ended runs to a new network process.
 //
 // A job's argv describes its behavior: {"work", "for=5000", "exit=1" ...}. See struct sim_work.
 #ifndef TESTS_SIM_WORLD_SIM_RUNNER_H
@@ -58,6 +58,7 @@ struct sim_run { // a run, which is also its journal entry
     uint64_t end_ms;                     // true time of the end, unless the run is frozen again
     uint64_t frozen_since_ms, frozen_ms; // start of the current freeze, or 0; total of earlier freezes
     uint64_t forks;                      // the runner's fork count when the run started
+    uint64_t runner_number, boot;        // the runner and the boot of the machine in which it started
     struct hash job;                     // hash of the job's name and incarnation
     uint64_t slots, gpus;                // resource demand
     bool is_pinned;                      // the job is not preemptible

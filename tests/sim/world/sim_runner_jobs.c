@@ -14,6 +14,7 @@ enum {
     ENDED_AGAIN_MS = 5000, // ENDED is resent at this interval until acknowledged
     REPORT_MS = 50,        // STARTED is sent for runs that last this long
     SYNC_MS = 700,         // maximum delay from a journal write to its sync
+    FREQUENT_MS = 2000,    // longest period of a job whose starts need not wait for the journal
     TERM_MS = 5,           // time for a job to exit after SIGTERM
     CHUNK_COUNT = 4,       // minimum number of output chunks
     CHUNK_BYTES = 32768,   // maximum size of an output chunk
@@ -361,6 +362,27 @@ static struct sim_run *add(struct sim_runner *runner)
     return runner->runs[runner->run_count++] = base_alloc(1, sizeof(struct sim_run));
 }
 
+// Returns true if the runner executes the command without waiting for its journal, as for a frequent job
+// whose previous due time it has started itself.
+static bool may_skip_sync(const struct sim_runner *runner, const struct frame_start *start,
+                          const struct definition *definition, const struct ledger_occurrence *occurrence)
+{
+    if (!hash_is_zero(&start->cause_record) || start->attempt > 1 ||
+        definition->on_lost == DEFINITION_ON_LOST_REPORT || definition->catch_up == DEFINITION_CATCH_UP_ALL ||
+        definition->busy == DEFINITION_BUSY_ALLOW)
+        return false;
+    const struct definition_trigger *trigger = &definition->triggers[start->trigger];
+    if (trigger->kind != DEFINITION_EVERY || trigger->period_ms > FREQUENT_MS)
+        return false;
+    struct ledger_occurrence previous = *occurrence;
+    previous.due_ms -= (int64_t)trigger->period_ms;
+    const struct hash id = occurrence_id_of(&previous).hash;
+    for (size_t i = runner->run_count; i-- > 0 && runner->runs[i]->runner_number == runner->number;)
+        if (hash_equal(&runner->runs[i]->occurrence, &id))
+            return true;
+    return false;
+}
+
 void sim_runner_spawn(struct sim_runner *runner, const struct frame *frame,
                       const struct definition *definition, const struct ledger_occurrence *occurrence)
 {
@@ -379,6 +401,8 @@ void sim_runner_spawn(struct sim_runner *runner, const struct frame *frame,
         .started_wall_ms = sim_node_wall_ms(runner->node),
         .started_ms = sim->now_ms,
         .forks = runner->forks,
+        .runner_number = runner->number,
+        .boot = runner->node->boot,
         .job = job_hash_of(occurrence->job, occurrence->incarnation),
         .slots = MAX_OF(resources_amount(&definition->demand, RESOURCES_SLOTS), UINT64_C(1)),
         .gpus = resources_amount(&definition->demand, "gpu"),
@@ -386,7 +410,7 @@ void sim_runner_spawn(struct sim_runner *runner, const struct frame *frame,
         .is_silent = true};
     sim_queue_started(runner->node, run, definition);
     sim_group_started(runner->node, run, definition);
-    write_journal(runner, frame->start.trigger == FRAME_TRIGGER_MANUAL);
+    write_journal(runner, !may_skip_sync(runner, &frame->start, definition, occurrence));
     runner->node->started_count++;
     sim_check_started(sim, runner->node, run, occurrence);
     sim_after(sim, REPORT_MS, report_started, run,

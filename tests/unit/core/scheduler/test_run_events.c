@@ -114,10 +114,19 @@ static void waiting_runner_is_resumed_and_the_start_resent(void **state)
     assert_memory_equal(&support_core_next_frame(core, FRAME_START)->run, &run->id, sizeof run->id);
 }
 
-static void unanswered_start_of_paused_job_is_not_resent(void **state)
+static void denial_without_a_run_id_finds_its_run(void **state)
 {
     (void)state;
-    (void)start(support_definition("backup"));
+    struct run *run = start(support_definition("backup"));
+    run_events_frame(&core->schedule, &(struct frame){.kind = FRAME_DENIED, .start = run->start});
+    run_events_tick(&core->schedule);
+    assert_non_null(support_core_next_frame(core, FRAME_START));
+}
+
+static void refused_start_of_paused_job_is_not_resent(void **state)
+{
+    (void)state;
+    report(start(support_definition("backup")), (struct frame){.kind = FRAME_DENIED, .rule = 0});
     job->suspension = base_alloc(1, sizeof *job->suspension);
     *job->suspension = (struct job_suspension){.status = LEDGER_SKIPPED, .reason = "paused by ann"};
     support_core_advance(core, 30000);
@@ -128,21 +137,36 @@ static void unanswered_start_of_paused_job_is_not_resent(void **state)
     assert_int_equal(core->runs.count, 0);
 }
 
-static void unanswered_start_is_reported_lost_after_takeover(void **state)
+// The runner may be waiting for its disk, and start the command long after the job has moved or was paused.
+static void silence_is_no_proof_that_a_run_did_not_start(void **state)
 {
     (void)state;
-    (void)start(support_definition("backup"));
+    struct run *run = start(support_definition("backup"));
     job->ownership.role = OWNER_STATE_NONE;
     support_core_advance(core, 30000);
     run_events_tick(&core->schedule);
+    assert_int_equal(core->ledger.writer.result_count, 0);
+    report(run, (struct frame){.kind = FRAME_ENDED, .status = LEDGER_OK, .started_ms = core->self.wall_ms});
+    assert_int_equal(result()->status, LEDGER_OK);
+}
+
+// The new owner was told that the run is in progress, and would wait for its result for ever.
+static void refused_start_is_reported_lost_after_takeover(void **state)
+{
+    (void)state;
+    struct run *run = start(support_definition("backup"));
+    job->ownership.role = OWNER_STATE_NONE;
+    run->is_reported = true;
+    report(run, (struct frame){.kind = FRAME_DENIED, .rule = 0});
     assert_int_equal(result()->status, LEDGER_LOST);
+    assert_int_equal(result()->started_ms, 0);
     assert_int_equal(core->runs.count, 0);
     assert_int_equal(job->run_count, 0);
 }
 
 static void unstarted_run_does_not_trip_the_poison_job_guard(void **state)
 {
-    unanswered_start_is_reported_lost_after_takeover(state);
+    refused_start_is_reported_lost_after_takeover(state);
     const struct node_id other = {{7}};
     struct retry_crashes ended = {0};
     struct attempt_table there = {0};
@@ -212,6 +236,23 @@ static void run_is_adopted_after_network_process_restart(void **state)
     assert_non_null(support_core_next(core, EFFECT_QUERY)); // queries the output stored so far
 }
 
+static void late_result_survives_an_edit_of_the_schedule(void **state)
+{
+    (void)state;
+    struct definition definition = support_definition("backup");
+    definition.triggers = &every_minute;
+    job = support_core_job(core, &definition);
+    struct frame frame = running(job);
+    frame.start.generation = core->self.generation;
+    const uint64_t version = job->spec.schedule_version;
+    job->spec.schedule_version += 2;
+    job->spec.definition_id.b[0] ^= 1;
+    support_core_advance(core, 2 * MINUTE_MS);
+    run_events_frame(&core->schedule, &frame);
+    assert_int_equal(core->runs.count, 1);
+    assert_int_equal(core->runs.items[0]->key.schedule_version, version);
+}
+
 // The decoy job has an attempt with the same run id, which a search through all jobs would find first.
 static void adoption_searches_only_the_job_of_the_reported_definition(void **state)
 {
@@ -273,7 +314,7 @@ static void orphan_of_unknown_job_is_dropped_after_a_timeout(void **state)
 static void calendar_start_is_not_resent_during_a_clock_jump(void **state)
 {
     (void)state;
-    (void)start(support_definition("backup"));
+    report(start(support_definition("backup")), (struct frame){.kind = FRAME_DENIED, .rule = 0});
     job->spec.needs_clock = true;
     support_core_advance(core, 10000);
     core->self.clock.correction_ms = 3600000;
@@ -289,8 +330,11 @@ int main(void)
         SUPPORT_CORE_TEST(a_denial_is_a_result_with_its_reason),
         SUPPORT_CORE_TEST(start_denied_after_its_window_is_missed),
         SUPPORT_CORE_TEST(waiting_runner_is_resumed_and_the_start_resent),
-        SUPPORT_CORE_TEST(unanswered_start_of_paused_job_is_not_resent),
-        SUPPORT_CORE_TEST(unanswered_start_is_reported_lost_after_takeover),
+        SUPPORT_CORE_TEST(denial_without_a_run_id_finds_its_run),
+        SUPPORT_CORE_TEST(refused_start_of_paused_job_is_not_resent),
+        SUPPORT_CORE_TEST(silence_is_no_proof_that_a_run_did_not_start),
+        SUPPORT_CORE_TEST(refused_start_is_reported_lost_after_takeover),
+        SUPPORT_CORE_TEST(late_result_survives_an_edit_of_the_schedule),
         SUPPORT_CORE_TEST(unstarted_run_does_not_trip_the_poison_job_guard),
         SUPPORT_CORE_TEST(a_failed_run_is_followed_by_its_retry),
         SUPPORT_CORE_TEST(output_of_unknown_run_is_released),
