@@ -330,6 +330,20 @@ uint32_t attempts_last_attempt(const struct attempts_row *due)
     return due->attempt_count ? due->attempts[due->attempt_count - 1].number : 0;
 }
 
+bool attempts_is_rerun(const struct attempt_table *table, const struct attempts_key *key, uint32_t number)
+{
+    const struct attempts_row *due = number > 1 ? attempts_find(table, key) : NULL;
+    bool has_previous = false;
+    for (size_t i = 0; due && i < due->attempt_count; i++) {
+        if (due->attempts[i].number != number - 1)
+            continue;
+        if (due->attempts[i].status > LEDGER_LOST)
+            return false;
+        has_previous = true;
+    }
+    return has_previous;
+}
+
 const struct attempt *attempts_last_ended(const struct attempts_row *due)
 {
     for (size_t i = due->attempt_count; i-- > 0;)

@@ -124,6 +124,8 @@ const struct attempt *attempts_open_above(const struct attempts_row *due, uint32
 const struct attempt *attempts_last_ended(const struct attempts_row *due);
 // Returns the unfinished attempt that was dispatched to this node, or NULL if there is none.
 const struct attempt *attempts_find_assigned(const struct attempts_row *due);
+// Returns true if attempt `number` follows an attempt that is lost or has no result, rather than a failure.
+bool attempts_is_rerun(const struct attempt_table *table, const struct attempts_key *key, uint32_t number);
 uint32_t attempts_last_attempt(const struct attempts_row *due); // highest attempt number, or 0 if none
 // Counts the attempts that `node` scheduled as the job's owner, plus those that it executed and for which no
 // claim record is known.

@@ -71,6 +71,8 @@ static uint64_t bit_of(struct history *history, const struct node_id *source)
 static void apply_claim(struct history_run *run, const struct event_row *row, uint64_t holder)
 {
     run->claim_holders |= holder;
+    run->is_rerun |= row->is.claim.is_rerun;
+    run->generation = row->is.claim.executor_generation;
     if (!run->first_claimed_ms || row->is.claim.at_ms < run->first_claimed_ms)
         run->first_claimed_ms = row->is.claim.at_ms;
     if (row->is.claim.at_ms < run->claimed_ms)
@@ -84,6 +86,7 @@ static void apply_result(struct history_run *run, const struct event_row *row, u
                          uint64_t holder)
 {
     const struct ledger_result *result = &row->is.result;
+    run->has_started |= result->started_ms != 0;
     if (result->status < run->status)
         return;
     run->result_holders = result->status > run->status ? holder : run->result_holders | holder;
@@ -283,15 +286,51 @@ uint32_t history_copy_count(const struct history_item *due)
     return (uint32_t)__builtin_popcountll(history_holders(due));
 }
 
+bool history_may_have_executed(const struct history_item *due, const struct history_run *run)
+{
+    if (run->has_started || run->is_live || run->status >= LEDGER_TIMEOUT)
+        return true;
+    bool is_run_again = false;
+    if (!run->is_cut_off || is_superseded(due, run))
+        return false;
+    for (const struct history_run *other = due->runs; other < due->runs + due->run_count; other++) {
+        if (other->attempt == run->attempt && other->claimed_ms > run->claimed_ms)
+            return false; // the attempt was claimed again, so this claim was abandoned
+        is_run_again |= other->attempt == run->attempt + 1 && other->is_rerun;
+    }
+    return is_run_again;
+}
+
+// Returns true if the execution `run` is a retry: the execution before it had failed, and its owner knew
+// that.
+static bool is_retry(const struct history_item *due, const struct history_run *run)
+{
+    uint32_t previous = 0;
+    bool has_failed = false;
+    for (const struct history_run *other = due->runs; other->attempt < run->attempt; other++) {
+        if (!history_may_have_executed(due, other))
+            continue;
+        has_failed &= other->attempt == previous;
+        has_failed |= other->status > LEDGER_LOST && other->status < LEDGER_OK;
+        previous = other->attempt;
+    }
+    // If the attempts in between never started, a rerun of them is still the retry.
+    return has_failed && (!run->is_rerun || run->attempt > previous + 1);
+}
+
 size_t history_duplicate_count(const struct history_item *due)
 {
-    size_t ran = 0;
-    for (size_t i = 0; i < due->run_count; i++)
-        ran += due->runs[i].status >= LEDGER_TIMEOUT || due->runs[i].is_live;
-    // Retries after a failure are not duplicates.
-    size_t retries = 0;
-    for (size_t i = 1; i < due->run_count; i++)
-        retries += due->runs[i].attempt > due->runs[i - 1].attempt && due->runs[i - 1].status < LEDGER_OK &&
-                   due->runs[i - 1].status >= LEDGER_TIMEOUT;
-    return ran > 1 + retries ? ran - 1 - retries : 0;
+    size_t count = 0;
+    if (due->run_count < 2)
+        return 0;
+    uint32_t retried = 0; // of several executions of one attempt, only one is the retry
+    for (const struct history_run *run = due->runs; run < due->runs + due->run_count; run++) {
+        if (!history_may_have_executed(due, run))
+            continue;
+        if (run->attempt > retried && is_retry(due, run))
+            retried = run->attempt;
+        else
+            count++;
+    }
+    return count ? count - 1 : 0;
 }

@@ -30,7 +30,11 @@ struct history_run {
     int32_t exit_code, signal;
     uint64_t output_bytes;
     struct ledger_usage usage;
-    bool is_live;                           // currently running, on any node
+    uint64_t generation; // the executor's generation, from the claim
+    bool is_rerun;       // a claim says that the previous attempt was lost or presumed lost
+    bool has_started;    // a result says that the command was started
+    bool is_cut_off;     // there is no result, and the executor has not been online since
+    bool is_live;        // currently running, on any node
     uint64_t claim_holders, result_holders; // bit i is set if history.sources[i] stores the record
 };
 
@@ -101,8 +105,10 @@ const struct history_run *history_deciding_run(const struct history_item *due);
 // Returns the row's outcome: the status of history_deciding_run() or of the skip record, whichever is higher.
 // Returns LEDGER_OPEN if neither has one.
 enum ledger_status history_status(const struct history_item *due);
-// Returns the number of duplicate executions: finished or running attempts beyond the first, excluding
-// retries.
+// Returns true if the run's command was executed, whatever came of it. A run whose node was cut off and that
+// was therefore run again counts too, until that node returns and its own records say what happened.
+bool history_may_have_executed(const struct history_item *due, const struct history_run *run);
+// Returns the number of duplicates: executions beyond the first, other than retries of a known failure.
 size_t history_duplicate_count(const struct history_item *due);
 // Returns a bit mask over history.sources of the nodes that store the record that determines the row's
 // outcome.

@@ -268,7 +268,7 @@ static bool never_ran(const struct history_item *due)
     bool ran = due->skip == LEDGER_OPEN || due->count == 0 || !hash_is_zero(&due->key.cause) ||
                due->is_task || due->task_count;
     for (size_t i = 0; i < due->run_count; i++)
-        ran |= due->runs[i].status != LEDGER_OPEN || due->runs[i].is_live;
+        ran |= due->runs[i].status != LEDGER_OPEN || history_may_have_executed(due, &due->runs[i]);
     return !ran;
 }
 

@@ -192,6 +192,7 @@ static const struct codec_field CLAIM_FIELDS[] = {
     CODEC_COUNT(9, struct ledger_claim, count),
     CODEC_SPAN(10, struct ledger_claim, step_ms),
     CODEC_INSTANT(11, struct ledger_claim, at_ms),
+    CODEC_ANY(12, struct ledger_claim, is_rerun),
 };
 static const struct codec_record CLAIM = {CODEC_ROWS(CLAIM_FIELDS, struct ledger_claim),
                                           .read = ledger_check_claim, .write = ledger_write_claim};

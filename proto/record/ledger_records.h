@@ -68,6 +68,8 @@ struct ledger_claim { // kind 0x40: assigns an attempt of an occurrence to a nod
     struct ledger_epoch epoch;
     struct ledger_epoch prev_epoch; // the previous ownership term of the job, or zero if none
     struct hash definition;
+    // The attempt replaces one that was lost or presumed lost, whereas a retry follows a known failure
+    bool is_rerun;
     uint32_t count; // number of due times covered, step_ms apart; 1..LIMIT_CLAIM_COUNT_MAX
     uint64_t step_ms;
     int64_t at_ms;

@@ -40,6 +40,9 @@ static void add_live(struct api *api, const struct answer *answer, struct histor
                 run->is_live = true;
                 run->started_ms = answer->live[k].started_ms;
             }
+        run->is_cut_off = run->status == LEDGER_OPEN && due->run_count > 1 &&
+                          fleet_is_offline(api->fleet, &run->executor) &&
+                          fleet_generation(api->fleet, &run->executor) <= run->generation;
         const struct run *live = runs_find(api->runs, &run->run);
         if (!live || run->status != LEDGER_OPEN)
             continue;
@@ -270,15 +273,21 @@ static void reply_duplicates(struct api *api, const struct answer *answer, const
     const struct history_run *first = NULL;
     for (size_t i = 0; i < due->run_count; i++) {
         const struct history_run *run = &due->runs[i];
-        if (run->status < LEDGER_TIMEOUT && !run->is_live)
+        if (!history_may_have_executed(due, run))
             continue;
         struct history_item single = *due;
         single.runs = &due->runs[i];
         single.run_count = 1;
+        single.skip = LEDGER_OPEN;
         char trigger[TRIGGER_TEXT_SIZE], task[TASK_TEXT_SIZE];
         struct control_run row = api_run_row(api, &single, trigger);
         name_task(api, due, task);
         row.task_text = task;
+        const struct reason died = reason_make(REASON_EXECUTOR_DIED, row.node);
+        if (row.status == LEDGER_OPEN && !run->is_live) {
+            row.status = LEDGER_LOST;
+            row.reason = died.packed;
+        }
         row.is_task = false; // list the task as a run of its own, because its parent run is not sent
         row.is_duplicate = first != NULL;
         if (first)

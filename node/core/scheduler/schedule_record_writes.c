@@ -23,6 +23,7 @@ struct ledger_claim schedule_claim_of(struct schedule *schedule, const struct jo
         .attempt = attempt,
         .epoch = job->ownership.epoch,
         .definition = job->spec.definition_id,
+        .is_rerun = attempts_is_rerun(&job->attempts, key, attempt),
         .count = 1,
         .at_ms = attempts_is_event(key) ? cause_due_ms(schedule->sources, job, key) : schedule->self->wall_ms,
     };

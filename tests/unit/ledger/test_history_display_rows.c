@@ -257,6 +257,65 @@ static void duplicate_run_within_a_range_is_detected(void **state)
     }
 }
 
+struct execution {
+    uint32_t attempt;
+    enum ledger_status status; // LEDGER_OPEN: the node was cut off
+    bool is_rerun, never_started;
+};
+
+static size_t count_duplicates(const struct execution *runs)
+{
+    struct history gather = {0};
+    for (uint8_t i = 0; runs[i].attempt; i++) {
+        struct event_row row = {.kind = EVENT_ROW_CLAIM, .signer = {{(uint8_t)(i + 1)}}};
+        row.is.claim = (struct ledger_claim){.occurrence = occurrence_at(1000),
+                                             .run = {{i}},
+                                             .executor = row.signer,
+                                             .attempt = runs[i].attempt,
+                                             .is_rerun = runs[i].is_rerun,
+                                             .count = 1,
+                                             .at_ms = 1000 + i};
+        history_row(&gather, &row, &anna);
+        gather.items[0].runs[i].is_cut_off = runs[i].status == LEDGER_OPEN;
+        row.kind = EVENT_ROW_RESULT;
+        row.is.result = (struct ledger_result){.occurrence = occurrence_at(1000),
+                                               .run = {{i}},
+                                               .attempt = runs[i].attempt,
+                                               .status = runs[i].status,
+                                               .reason = "",
+                                               .started_ms = runs[i].never_started ? 0 : 1000,
+                                               .count = 1};
+        if (runs[i].status != LEDGER_OPEN)
+            history_row(&gather, &row, &anna);
+    }
+    size_t count = history_duplicate_count(&gather.items[0]);
+    history_deinit(&gather);
+    return count;
+}
+
+static void every_repeat_but_a_retry_is_a_duplicate(void **state)
+{
+    (void)state;
+    const struct execution failed = {.attempt = 1, .status = LEDGER_FAILED},
+                           lost = {.attempt = 1, .status = LEDGER_LOST},
+                           unstarted = {.attempt = 1, .status = LEDGER_LOST, .never_started = true},
+                           cut_off = {.attempt = 1}, cancelled = {.attempt = 1, .status = LEDGER_CANCELLED},
+                           retry = {.attempt = 2, .status = LEDGER_OK},
+                           rerun = {.attempt = 2, .status = LEDGER_OK, .is_rerun = true},
+                           unstarted_retry = {.attempt = 2, .status = LEDGER_LOST, .never_started = true},
+                           third = {.attempt = 3, .status = LEDGER_OK, .is_rerun = true};
+    assert_int_equal(count_duplicates((struct execution[]){failed, retry, {0}}), 0);
+    assert_int_equal(count_duplicates((struct execution[]){failed, rerun, {0}}), 1);
+    assert_int_equal(count_duplicates((struct execution[]){failed, retry, rerun, {0}}), 1);
+    assert_int_equal(count_duplicates((struct execution[]){failed, failed, retry, {0}}), 1);
+    assert_int_equal(count_duplicates((struct execution[]){failed, unstarted_retry, third, {0}}), 0);
+    assert_int_equal(count_duplicates((struct execution[]){lost, rerun, {0}}), 1);
+    assert_int_equal(count_duplicates((struct execution[]){lost, cancelled, {0}}), 1);
+    assert_int_equal(count_duplicates((struct execution[]){unstarted, rerun, {0}}), 0);
+    assert_int_equal(count_duplicates((struct execution[]){cut_off, rerun, {0}}), 1);
+    assert_int_equal(count_duplicates((struct execution[]){cut_off, failed, retry, {0}}), 0);
+}
+
 static void copies_count_nodes_with_the_deciding_record(void **state)
 {
     (void)state;
@@ -368,6 +427,7 @@ int main(void)
         cmocka_unit_test(other_jobs_do_not_split_a_range),
         cmocka_unit_test(range_result_expands_to_one_row_per_due_time),
         cmocka_unit_test(duplicate_run_within_a_range_is_detected),
+        cmocka_unit_test(every_repeat_but_a_retry_is_a_duplicate),
         cmocka_unit_test(copies_count_nodes_with_the_deciding_record),
         cmocka_unit_test(skip_before_schedule_start_is_not_merged),
         cmocka_unit_test(history_status_matches_the_attempt_table),
