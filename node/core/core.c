@@ -193,6 +193,7 @@ static void runner_frame(struct core *core, const struct frame *frame)
     case FRAME_HEARTBEAT:
         // A heartbeat means that the runner has reported all running processes, because it sends those first
         core->self.is_runner_ready = true;
+        core->self.is_stopping = frame->is_stopping;
         become_ready(core);
         return;
     case FRAME_ZONE:

@@ -3,6 +3,7 @@
 #include "node/ledger/occurrence_id.h"
 #include "node/ledger/row_accessors.h"
 #include "proto/base/sorted_array.h"
+#include "proto/reason/reason.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -148,6 +149,17 @@ void attempts_claim(struct attempt_table *table, const struct ledger_claim *clai
     }
 }
 
+static enum attempts_loss loss_of(const struct ledger_result *result)
+{
+    if (result->status != LEDGER_LOST || !result->started_ms)
+        return ATTEMPTS_LOSS_NONE;
+    enum reason_code code = reason_code(result->reason);
+    return code == REASON_MACHINE_RESTARTED ? ATTEMPTS_LOSS_MACHINE_DIED
+           : code == REASON_AGENT_DIED      ? ATTEMPTS_LOSS_AGENT_DIED
+           : code == REASON_AGENT_STOPPED   ? ATTEMPTS_LOSS_STOPPED
+                                            : ATTEMPTS_LOSS_NONE;
+}
+
 void attempts_result(struct attempt_table *table, const struct ledger_result *result,
                      const struct node_id *signer)
 {
@@ -159,6 +171,7 @@ void attempts_result(struct attempt_table *table, const struct ledger_result *re
         if (!attempt)
             attempt = attempt_add(table, due, &run);
         attempt->status = MAX_OF(attempt->status, result->status);
+        attempt->loss = MAX_OF(attempt->loss, (uint8_t)loss_of(result));
         attempt->has_started |= result->started_ms != 0;
         attempt->ended_ms = MAX_OF(attempt->ended_ms, ledger_result_ended_ms(result, i));
         raise_status(due, result->status, ledger_result_ended_ms(result, i));

@@ -18,6 +18,13 @@
 #include "proto/base/ids.h"
 #include "proto/record/ledger_records.h"
 
+enum attempts_loss { // what ended a lost attempt, according to its result
+    ATTEMPTS_LOSS_NONE,
+    ATTEMPTS_LOSS_STOPPED,      // the agent was stopped in an orderly way
+    ATTEMPTS_LOSS_AGENT_DIED,   // the agent was killed or crashed
+    ATTEMPTS_LOSS_MACHINE_DIED, // the machine lost power, crashed or was reset
+};
+
 struct attempt {
     uint32_t number;           // counts from 1
     enum ledger_status status; // LEDGER_OPEN until a result is known
@@ -33,6 +40,7 @@ struct attempt {
     // owner starts the attempt's tasks.
     struct ledger_epoch running;
     uint32_t takeover; // number of takeovers of the job that this node had started when the attempt was added
+    uint8_t loss;      // enum attempts_loss
     bool has_started;  // the result shows that the command was started
     bool is_assigned;  // this is the occurrence's latest attempt that was sent to this node for execution
     bool is_cancelled; // this node, as the job's owner, has cancelled the attempt

@@ -31,56 +31,6 @@ bool retry_is_wanted(const struct definition *definition, uint32_t attempt, enum
            attempt < 1 + definition->retry_times;
 }
 
-// Returns true if this is the most recent assignment of its attempt number to a node. Earlier assignments
-// were abandoned without starting.
-static bool is_last_claim(const struct attempts_row *due, const struct attempt *attempt)
-{
-    for (size_t i = 0; i < due->attempt_count; i++)
-        if (due->attempts[i].number == attempt->number && attempts_is_superseded(attempt, &due->attempts[i]))
-            return false;
-    return true;
-}
-
-// Collects the nodes that died while running the occurrence. Returns true once there are two.
-static bool add_crashes(const struct attempts_row *due, const struct attempt *lost, size_t *count,
-                        struct retry_crashes *crashes)
-{
-    uint32_t last = attempts_last_attempt(due);
-    assert(*count < 2); // `ids` has a free slot
-    for (size_t i = 0; i < due->attempt_count && *count < 2; i++) {
-        const struct attempt *attempt = &due->attempts[i];
-        bool is_silent = attempt->status == LEDGER_OPEN && (attempt == lost || attempt->number < last);
-        bool is_lost = (attempt->status == LEDGER_LOST && attempt->has_started) ||
-                       (is_silent && is_last_claim(due, attempt));
-        if (!is_lost || (crashes->is_refuted && crashes->is_refuted(crashes->context, attempt)))
-            continue;
-        if (!*count || !node_id_equal(&crashes->ids[0], &attempt->executor))
-            crashes->ids[(*count)++] = attempt->executor;
-    }
-    return *count == 2;
-}
-
-bool retry_is_poison(const struct attempts_row *due, const struct attempt *lost,
-                     struct retry_crashes *crashes)
-{
-    size_t count = 0;
-    return add_crashes(due, lost, &count, crashes);
-}
-
-bool retry_is_poison_job(const struct attempt_table *table, int64_t since_ms, struct retry_crashes *crashes)
-{
-    size_t count = 0;
-    for (size_t i = table->count; i-- > 0;) {
-        const struct attempts_row *due = &table->items[i];
-        const struct attempt *lost = due->skip == LEDGER_LOST ? attempts_open_attempt(due) : NULL;
-        if (due->status == LEDGER_OK)
-            return false;
-        if (due->settled_ms >= since_ms && add_crashes(due, lost, &count, crashes))
-            return true;
-    }
-    return false;
-}
-
 int64_t retry_delay_ms(const struct definition *definition, uint32_t attempt, enum ledger_status status)
 {
     double delay = (double)definition->retry_delay_ms;

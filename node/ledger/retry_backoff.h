@@ -10,11 +10,8 @@
 #include "proto/record/ledger_records.h"
 
 struct definition;
-struct attempt_table;
 struct attempts_row;
 struct attempts_key;
-
-enum { RETRY_PAUSE_MS = 3600 * 1000 }; // how long a job is skipped after two nodes died while running it
 
 struct retry {
     uint32_t attempt;           // number of the next attempt
@@ -39,21 +36,5 @@ int64_t retry_wait_ms(const struct definition *definition, const struct attempts
 // rollout that was stopped or resumed (rollout_batches.h), an attempt that is already assigned to a node is
 // returned even if the retry policy allows none.
 bool retry_find(const struct definition *definition, const struct attempts_row *due, struct retry *ret);
-
-struct retry_crashes {
-    // Optional callback that returns true if the attempt's executor is known not to have died. It is needed
-    // because any node can write a record that falsely reports a death.
-    bool (*is_refuted)(const void *context, const struct attempt *attempt);
-    const void *context;
-    struct node_id ids[2]; // output: the two nodes that died
-};
-
-// Returns true if two nodes died while running this occurrence, in which case the job may be crashing them
-// and no third node should try. `lost` is an unfinished attempt that should be treated as lost, or NULL.
-bool retry_is_poison(const struct attempts_row *due, const struct attempt *lost,
-                     struct retry_crashes *crashes);
-// Returns true if two nodes died while running this job, so that the job may be crashing them. Considers all
-// occurrences that finished since `since_ms` and after the last success.
-bool retry_is_poison_job(const struct attempt_table *table, int64_t since_ms, struct retry_crashes *crashes);
 
 #endif

@@ -93,6 +93,7 @@ static void preflight(struct wire *wire, struct frame *frame)
 static void accepts_starts(struct wire *wire, struct frame *frame)
 {
     wire_bool(wire, &frame->accepts_starts);
+    wire_bool(wire, &frame->is_stopping);
 }
 
 static void ok(struct wire *wire, struct frame *frame)

@@ -154,6 +154,7 @@ struct frame {
     uint8_t upstream_index; // in a PROOF frame: position of the upstream job in the trigger's list of jobs
     uint16_t index; // in a PROOF frame: position of the upstream result among the items of the signed record
     bool ok;        // RECORD_ACK: the record was accepted
+    bool is_stopping;    // in the runner's HEARTBEAT: the agent is being stopped
     bool accepts_starts; // in the runner's HEARTBEAT: false while it refuses all starts
     // In a DENIED frame: number of the runner rule that denied the start; 0 if the START is stale or the
     // runner is stopping

@@ -37,6 +37,9 @@
     ROW(QUARANTINED, OTHER, \
         "{node} and {other} went down while the job ran: it is suspended for an hour, or until it is run " \
         "manually") \
+    ROW(QUARANTINED_ON_NODE, OTHER, \
+        "{node} went down {count:number} times while the job ran: it is suspended for an hour, or until it " \
+        "is run manually") \
     ROW(UPSTREAM_TOO_FREQUENT, OTHER, \
         "rate limit reached: [{upstream:job} triggered ]more than {limit:number} runs in an hour, so " \
         "dependent runs are skipped") \
@@ -103,6 +106,8 @@
     ROW(RETRY_CANCELLED, OTHER, "cancelled before attempt {attempt:number} started") \
     ROW(RETRY_QUARANTINED, OTHER, \
         "{node} and {other} went down while running the job, so it is not retried elsewhere") \
+    ROW(RETRY_QUARANTINED_ON_NODE, OTHER, \
+        "{node} went down {count:number} times while running the job, so it is not retried") \
     ROW(RETRY_AFTER_TOTAL_LIMIT, TOTAL_LIMIT, \
         "attempt {attempt:number} would begin after the total time limit") \
     ROW(RETRY_SCHEDULE_CHANGED, OTHER, "the schedule was changed before attempt {attempt:number}") \

@@ -97,6 +97,7 @@ static void start_round(struct core *core)
     triggers_finish_boot(&core->schedule);
     health_report_tick(&core->schedule);
     provisional_tick(&core->ledger);
+    poison_guard_tick(&core->schedule);
     clone_tick(core);
     retired_tick(&core->ingest);
     manual_runs_tick(&core->schedule);

@@ -2,7 +2,6 @@
 
 #include "crdt/hlc_stamp.h"
 #include "crdt/job_table.h"
-#include "gossip/gossip.h"
 #include "node/calendar/due_times.h"
 #include "node/core/job/event_log.h"
 #include "node/core/job/jobs.h"
@@ -70,9 +69,9 @@ struct plan { // how to recover one due time
     int64_t first_ms; // earliest start on any node; lateness is measured from here
     bool is_lost;     // the node that was executing the unfinished attempt is dead
     bool may_have_run;
-    // Two nodes died while running this due time, so it is not run again (ledger/retry_backoff.h)
+    // This due time seems to crash its nodes, so it is not run again (poison_guard.h)
     bool is_quarantined;
-    struct retry_crashes crashed;
+    struct crash_evidence crashed;
     bool is_after_loss;
     int64_t queued_ms;    // wall time at which the attempt was first queued here, or 0 if never
     bool is_beyond_limit; // the next attempt would start after the total time limit
@@ -185,6 +184,9 @@ static void close_due(struct schedule *schedule, struct job *job, const struct p
     assert(plan->open || plan->attempt > 1);
     if (status == LEDGER_CANCELLED)
         reason = reason_make(REASON_RETRY_CANCELLED, plan->attempt);
+    else if (plan->is_quarantined && node_id_equal(&plan->crashed.ids[0], &plan->crashed.ids[1]))
+        reason = reason_make(REASON_RETRY_QUARANTINED_ON_NODE,
+                             fleet_node_name(schedule->fleet, &plan->crashed.ids[0]), CRASH_REPEAT_COUNT);
     else if (plan->is_quarantined)
         reason =
             reason_make(REASON_RETRY_QUARANTINED, fleet_node_name(schedule->fleet, &plan->crashed.ids[0]),
@@ -273,19 +275,6 @@ static bool is_undecided(const struct job *job, const struct attempts_key *key)
     return false;
 }
 
-static bool is_refuted(const void *context, const struct attempt *attempt)
-{
-    const struct fleet *fleet = context;
-    const struct members_node *member = gossip_find(fleet->gossip, &attempt->executor);
-    bool is_same_process = member && members_is_trusted(member) && member->generation == attempt->generation;
-    return is_same_process || fleet_is_expelled(fleet, &attempt->executor);
-}
-
-struct retry_crashes recovery_crash_context(const struct schedule *schedule)
-{
-    return (struct retry_crashes){.is_refuted = is_refuted, .context = schedule->fleet};
-}
-
 // Adjusts the recovery plan for a task, which is one part of a fan-out run. A task is never too late to
 // start, because the run as a whole was already allowed to start. Returns false if this node is not in charge
 // of that run.
@@ -346,8 +335,9 @@ void recovery_of_due(struct schedule *schedule, struct job *job, const struct at
     if (jobs_is_task(job, &due->key.target) && !plan_task(schedule, job, ended != NULL, &plan))
         return;
     plan.may_have_run = plan.is_lost && plan.first_ms <= schedule->self->wall_ms;
-    plan.crashed = recovery_crash_context(schedule);
-    plan.is_quarantined = retry_is_poison(due, plan.may_have_run ? plan.open : NULL, &plan.crashed);
+    plan.crashed = poison_guard_evidence(schedule);
+    plan.is_quarantined =
+        crash_evidence_of_due(&job->attempts, due, plan.may_have_run ? plan.open : NULL, &plan.crashed);
     execute_plan(schedule, job, due, &plan);
 }
 

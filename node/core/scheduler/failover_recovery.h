@@ -33,9 +33,6 @@ void recovery_request_job(const struct run_request *request,
 // Returns true if the run request names this node as a target, or names no target nodes at all.
 bool recovery_targets_self(const struct schedule *schedule, const struct run_request *request);
 
-// Returns the callback that decides whether a lost attempt counts as a node crashing while it ran the job. It
-// does not count if the node's agent turns out to be still running, or if the node was expelled.
-struct retry_crashes recovery_crash_context(const struct schedule *schedule);
 // Returns true if a user has requested cancellation of this due time at or after `since_ms`.
 bool recovery_is_cancelled(const struct schedule *schedule, const struct job *job,
                            const struct attempts_row *due, int64_t since_ms);

@@ -1,6 +1,5 @@
 #include "node/core/scheduler/schedule.h"
 
-#include "crdt/hlc_stamp.h"
 #include "node/calendar/due_times.h"
 #include "node/core/event.h"
 #include "node/core/job/blackout_state.h"
@@ -20,7 +19,6 @@
 #include "node/core/state/self.h"
 #include "node/core/triggers/sources/run_cause.h"
 #include "node/ledger/occurrence_id.h"
-#include "node/ledger/retry_backoff.h"
 #include "proto/base/sorted_array.h"
 #include "proto/base/timer_heap.h"
 #include "proto/reason/reason.h"
@@ -199,29 +197,6 @@ void schedule_expire(struct schedule *schedule, struct job *job)
     job->pending.count = kept;
 }
 
-// Protects nodes from a job that crashes them. For one hour after two nodes have died while running the job,
-// records the attempt as skipped and returns true. A manual run or a new definition overrides this.
-static bool is_quarantined(struct schedule *schedule, struct job *job, const struct jobs_pending *pending)
-{
-    struct retry_crashes crashes = recovery_crash_context(schedule);
-    struct reason reason = {0};
-    int64_t since_ms =
-        MAX_OF(schedule->self->wall_ms - RETRY_PAUSE_MS, stamp_wall_ms(job->row->active->stamp));
-    if (schedule_is_admitted(job, pending))
-        return false;
-    bool is_blocked = pending->key.trigger != OCCURRENCE_RUN_REQUEST &&
-                      !attempts_is_backfill(&pending->key) &&
-                      retry_is_poison_job(&job->attempts, since_ms, &crashes);
-    if (is_blocked) {
-        reason = reason_make(REASON_QUARANTINED, fleet_node_name(schedule->fleet, &crashes.ids[0]),
-                             fleet_node_name(schedule->fleet, &crashes.ids[1]));
-        schedule_skip(schedule, job, pending, reason.packed);
-    }
-    if (pending->key.trigger < job->trigger_count && job->triggers[pending->key.trigger].compiled)
-        (void)jobs_set_warning(&job->triggers[pending->key.trigger], reason.packed);
-    return is_blocked;
-}
-
 // Checks whether a pending attempt may still start. If not, records its outcome and returns true.
 static bool close_if_obsolete(struct schedule *schedule, struct job *job, const struct jobs_pending *pending)
 {
@@ -239,7 +214,7 @@ static bool close_if_obsolete(struct schedule *schedule, struct job *job, const 
         schedule_skip(schedule, job, pending, job->suspension->reason);
     else if (blackout)
         schedule_skip(schedule, job, pending, blackout);
-    else if (is_quarantined(schedule, job, pending))
+    else if (poison_guard_skip(schedule, job, pending))
         return true;
     else if (start_time_is_expired(schedule->jobs, job, key))
         schedule_close_expired(schedule, job, key);
@@ -347,7 +322,7 @@ void schedule_wake(struct schedule *schedule, struct job *job)
 
 void schedule_run_ended(struct schedule *schedule, struct job *job, const struct attempts_key *key)
 {
-    if (job->row && job->ownership.role == OWNER_STATE_OWNER)
+    if (job->row && job->ownership.role == OWNER_STATE_OWNER && !schedule->self->is_stopping)
         recovery_after_end(schedule, job, key);
     schedule_wake(schedule, job);
 }

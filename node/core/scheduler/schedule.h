@@ -15,6 +15,7 @@
 
 #include "node/core/job/start_time_jitter.h"
 #include "node/core/scheduler/orphan_runs.h"
+#include "node/core/scheduler/poison_guard.h"
 #include "node/core/scheduler/queue_dispatch.h"
 #include "node/core/scheduler/remote_dispatch.h"
 #include "node/ledger/attempts_and_outcomes.h"
@@ -50,6 +51,7 @@ struct schedule {
     struct runs *runs;
     struct permits *permits;
     struct orphans orphans;
+    struct poison_guard poison;
     struct dispatch dispatch;
     struct remote_dispatch remote;
     // Owned and sorted by id. The disk queries in progress that read a job's recent failures for its circuit

@@ -20,7 +20,7 @@ bool schedule_can_run(const struct schedule *schedule, const struct job *job)
 {
     return job->row && !job->spec.is_denied && !job->problem && schedule_clock_is_settled(schedule, job) &&
            schedule->self->storage != EVENT_STORAGE_FAILED && schedule->self->slots &&
-           jobs_runs_on(schedule->jobs, job, &schedule->self->id) &&
+           !schedule->self->is_stopping && jobs_runs_on(schedule->jobs, job, &schedule->self->id) &&
            owner_trusts_clock(schedule->jobs, job, &schedule->self->id) &&
            owner_knows_zone(schedule->jobs, job, &schedule->self->id);
 }

@@ -45,6 +45,7 @@ struct self {
     struct resources_item resources[RESOURCES_COUNT_MAX];
 
     bool is_booted, is_loaded;
+    bool is_stopping;     // the agent only waits for the results of its last runs, and starts nothing
     bool is_runner_ready; // the runner has reported the runs in progress
     bool is_ready;        // the disk is loaded and the runner is ready, so this node may own jobs
     enum event_storage storage;

@@ -243,10 +243,28 @@ static void stop_runs(struct runner *runner, enum frame_signal signal)
     }
 }
 
+// Stops the network process shortly after the last run. Until then it reports the runs as ended by an orderly
+// stop, which the other nodes could not otherwise tell from a crash.
+static void stop_network_process(struct runner *runner, uint64_t now_ms)
+{
+    if (!runner->linger_until_ms)
+        return;
+    if (runner->processes.live_count)
+        runner->linger_until_ms = MIN_OF(now_ms + 2 * RUNNER_BEAT_MS, runner->stop_at_ms - CHILD_STOP_MS);
+    else
+        runner->linger_until_ms = MIN_OF(runner->linger_until_ms, now_ms + RUNNER_LINGER_MS);
+    if (now_ms < runner->linger_until_ms && runner->child.state == CHILD_UP)
+        return;
+    runner->linger_until_ms = 0;
+    child_stop(&runner->child, now_ms);
+}
+
 static void stop(struct runner *runner)
 {
     if (runner->is_stopping) { // A second stop signal skips the grace period.
         runner->stop_at_ms = clock_now_ms();
+        runner->linger_until_ms = 0;
+        child_stop(&runner->child, clock_now_ms());
         return;
     }
     if (runner->processes.live_count)
@@ -258,7 +276,8 @@ static void stop(struct runner *runner)
     process_log_notify("STOPPING=1");
     runner_heartbeat(runner);
     stop_runs(runner, FRAME_TERM);
-    child_stop(&runner->child, clock_now_ms());
+    runner->linger_until_ms = clock_now_ms();
+    stop_network_process(runner, clock_now_ms());
 }
 
 static void stop_when_idle(struct runner *runner)
@@ -408,6 +427,7 @@ static void tick(struct runner *runner)
     spawn_pool_tick(runner->spawn_pool, now_ms);
     runner_report_new(runner, now_ms);
     runner_sweep(runner, now_ms);
+    stop_network_process(runner, now_ms);
     if (child_tick(&runner->child, now_ms))
         runner_greet(runner);
     if (now_ms >= runner->beat_at_ms) {
@@ -447,6 +467,8 @@ static uint64_t sleep_ms(const struct runner *runner)
         wake_ms = MIN_OF(wake_ms, runner->swept_ms + RUNNER_SWEEP_MS);
     wake_ms = MIN_OF(wake_ms, spawn_pool_deadline_ms(runner->spawn_pool));
     wake_ms = MIN_OF(wake_ms, child_deadline_ms(&runner->child));
+    if (runner->linger_until_ms)
+        wake_ms = MIN_OF(wake_ms, runner->linger_until_ms);
     if (runner->is_stopping)
         wake_ms = MIN_OF(wake_ms, runner->stop_at_ms);
     return wake_ms > now_ms ? wake_ms - now_ms : 0;

@@ -7,9 +7,9 @@
 // restarts. If the runner dies, all commands die with it, and the next runner records them as lost.
 //
 // On SIGTERM or SIGINT, commands get TERM and a grace period of at most RUNNER_STOP_GRACE_MS, the network
-// process stops, and the runner exits with 0 within RUNNER_STOP_MS. A second signal stops it at once. SIGHUP
-// is ignored. SIGUSR1 stops it as soon as no job is running, or after RUNNER_IDLE_MS; this is for restarts by
-// a service manager. A hot upgrade (hot_upgrade.h) avoids the wait.
+// process reports their results and stops, and the runner exits with 0 within RUNNER_STOP_MS. A second signal
+// stops it at once. SIGHUP is ignored. SIGUSR1 stops it as soon as no job is running, or after
+// RUNNER_IDLE_MS; this is for restarts by a service manager. A hot upgrade (hot_upgrade.h) avoids the wait.
 #ifndef NODE_RUNNER_LOOP_RUNNER_H
 #define NODE_RUNNER_LOOP_RUNNER_H
 

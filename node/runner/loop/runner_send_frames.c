@@ -12,7 +12,9 @@ enum { OTHER_FILE_COUNT = 128 }; // number of descriptors set aside for everythi
 
 void runner_heartbeat(struct runner *runner)
 {
-    const struct frame frame = {.kind = FRAME_HEARTBEAT, .accepts_starts = runner->refusal[0] == '\0'};
+    const struct frame frame = {.kind = FRAME_HEARTBEAT,
+                                .accepts_starts = runner->refusal[0] == '\0',
+                                .is_stopping = runner->is_stopping};
     child_send(&runner->child, &frame);
 }
 

@@ -27,7 +27,8 @@ enum {
     // their result is sent. The delay grows by 1 ms for each run not yet reported, because concurrent starts
     // slow each other down.
     RUNNER_REPORT_MS = 50,
-    RUNNER_SYNC_MS = 1000, // maximum delay before a journal entry is synced
+    RUNNER_SYNC_MS = 1000,  // maximum delay before a journal entry is synced
+    RUNNER_LINGER_MS = 500, // during a stop, the time for the last results to reach the replicas
     RUNNER_RESERVE_MS = 60000,
     // Minimum interval between sweeps for leftover processes; hundreds of runs may end at once
     RUNNER_SWEEP_MS = 20,
@@ -103,7 +104,8 @@ struct runner {
     // After SIGUSR1, the time at which to stop even if jobs are still running; otherwise 0
     uint64_t idle_by_ms;
     bool is_stopping;
-    uint64_t stop_at_ms; // deadline for a graceful stop
+    uint64_t linger_until_ms; // during a stop, when to stop the network process; 0 once that is done
+    uint64_t stop_at_ms;      // deadline for a graceful stop
     int exit_status;
 };
 

@@ -3,6 +3,7 @@
 #include "node/core/event.h"
 #include "node/core/triggers/sources/boot_cause.h"
 #include "node/ledger/occurrence_id.h"
+#include "proto/reason/reason.h"
 #include "tests/sim/invariants/sim_check.h"
 #include "tests/sim/world/sim_job.h"
 #include "tests/sim/world/sim_node.h"
@@ -112,7 +113,8 @@ void sim_runner_break(struct sim_runner *runner)
 
 static void send_heartbeat(struct sim_runner *runner)
 {
-    const struct frame frame = {.kind = FRAME_HEARTBEAT, .accepts_starts = !runner->needs_resume};
+    const struct frame frame = {
+        .kind = FRAME_HEARTBEAT, .accepts_starts = !runner->needs_resume, .is_stopping = runner->is_stopping};
     sim_runner_send(runner, &frame);
 }
 
@@ -153,7 +155,7 @@ void sim_runner_start(struct sim_runner *runner)
     runner->is_running = true;
     runner->number++;
     runner->forks++;
-    runner->needs_resume = false;
+    runner->needs_resume = runner->is_stopping = false;
     runner->back_off_ms = BACK_OFF_MIN_MS;
     sim_runner_lose_runs(runner); // journal entries without a process
     sim_after(sim, sim_between(sim, FORK_MIN_MS, FORK_MAX_MS), fork_network, runner, runner->forks);
@@ -168,6 +170,20 @@ static void stop_running(struct sim_runner *runner)
     runner->forks++;
     drop_held(runner);
     sim_check_jobs_died(runner->node->sim, runner->node);
+}
+
+void sim_runner_stop(struct sim_runner *runner)
+{
+    runner->is_stopping = true;
+    send_heartbeat(runner);
+    for (size_t i = runner->open; i < runner->run_count; i++) {
+        struct sim_run *run = runner->runs[i];
+        if (run->state != SIM_RUN_LIVE)
+            continue;
+        sim_runner_signal(runner, &run->id, FRAME_TERM);
+        run->end_status = LEDGER_LOST;
+        run->end_reason = REASON_CONST(AGENT_STOPPED);
+    }
 }
 
 void sim_runner_kill(struct sim_runner *runner)
@@ -224,7 +240,7 @@ struct denial {
 
 static struct denial check_fresh(const struct sim_runner *runner, const struct frame_start *start)
 {
-    if (runner->needs_resume)
+    if (runner->needs_resume || runner->is_stopping)
         return (struct denial){0, "waits for RESUME"};
     if (sim_node_boottime_ns(runner->node) - start->sent_boottime_ns > FRESH_MS * UINT64_C(1000000))
         return (struct denial){0, "stale"};

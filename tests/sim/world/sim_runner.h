@@ -47,6 +47,7 @@ struct sim_run { // a run, which is also its journal entry
     uint64_t started_ms, ended_ms, acknowledged_ms; // true times, or 0 if not yet reached
     uint64_t end_number;                            // incremented to cancel the scheduled end
     enum ledger_status end_status;
+    const char *end_reason; // packed reason of a lost run, or NULL
     int32_t end_exit, end_signal;
     uint64_t written_bytes;              // bytes of output written by the job
     uint64_t kept_bytes;                 // bytes of that output stored on the node's disk
@@ -77,7 +78,8 @@ struct sim_runner {
     uint64_t frame_ms;   // arrival time of the last frame sent; keeps frames in order
     uint64_t receive_ms; // the same for frames from the network process
     bool needs_resume;
-    bool is_broken; // cannot write its journal, and so starts no runs
+    bool is_stopping; // sim_runner_stop was called
+    bool is_broken;   // cannot write its journal, and so starts no runs
     uint64_t gap_end_ns;
     uint64_t synced_ms; // true time up to which the journal is durable
     bool is_dirty;
@@ -103,8 +105,9 @@ void sim_runner_init(struct sim_runner *runner, struct sim_node *node);
 void sim_runner_deinit(struct sim_runner *runner);
 
 void sim_runner_start(struct sim_runner *runner);
-void sim_runner_kill(struct sim_runner *runner);      // also kills its jobs
-void sim_runner_break(struct sim_runner *runner);     // permanently
+void sim_runner_stop(struct sim_runner *runner);  // begins an orderly stop, which sim_runner_kill completes
+void sim_runner_kill(struct sim_runner *runner);  // also kills its jobs
+void sim_runner_break(struct sim_runner *runner); // permanently
 void sim_runner_power_cut(struct sim_runner *runner); // also drops unsynced journal entries
 void sim_runner_network_died(struct sim_runner *runner);
 // Discards runs that are due in the future after a clock correction

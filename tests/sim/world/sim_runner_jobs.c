@@ -235,7 +235,9 @@ static void end(struct sim_runner *runner, struct sim_run *run)
                                 .exit_code = run->end_exit,
                                 .signal = run->end_signal,
                                 .frozen_ms = run->frozen_ms};
-    if (run->work.is_oom)
+    if (run->end_reason)
+        reason_copy(run->ended.reason, sizeof run->ended.reason, run->end_reason);
+    else if (run->work.is_oom)
         reason_copy(run->ended.reason, sizeof run->ended.reason,
                     reason_make(REASON_MEMORY_LIMIT, "64 MB").packed);
     else if (run->work.signal)
@@ -466,6 +468,8 @@ void sim_runner_lose_runs(struct sim_runner *runner)
             continue;
         run->end_number++;
         run->end_status = LEDGER_LOST;
+        run->end_reason =
+            run->boot == runner->node->boot ? REASON_CONST(AGENT_DIED) : REASON_CONST(MACHINE_RESTARTED);
         run->end_exit = -1;
         run->end_signal = 0;
         run->is_silent = true;

@@ -1,7 +1,9 @@
 // test_retry_backoff.c - tests which attempt follows a failed one and when, based only on the ledger and the
 // definition.
 #include "node/ledger/attempts_and_outcomes.h"
+#include "node/ledger/crash_evidence.h"
 #include "node/ledger/retry_backoff.h"
+#include "proto/reason/reason.h"
 #include "tests/unit/support/support_records.h"
 
 #include <setjmp.h>
@@ -43,7 +45,7 @@ static void end(struct attempt_table *known, const struct ledger_claim *of, enum
                                          .run = of->run,
                                          .attempt = of->attempt,
                                          .status = status,
-                                         .reason = "",
+                                         .reason = status == LEDGER_LOST ? REASON_CONST(AGENT_DIED) : "",
                                          .started_ms = DUE_MS,
                                          .ended_ms = DUE_MS + of->attempt * 1000,
                                          .count = 1,
@@ -142,21 +144,21 @@ static void poison_job_guard_trips_after_two_nodes_died(void **state)
 {
     (void)state;
     struct attempt_table known = {0};
-    struct retry_crashes ended = {0};
+    struct crash_evidence ended = {0};
     struct ledger_claim first = claim(&known, 1, &anna);
     end(&known, &first, LEDGER_LOST);
     first = claim(&known, 2, &anna); // a second loss on the same node does not count
     end(&known, &first, LEDGER_LOST);
-    assert_false(retry_is_poison(&known.items[0], NULL, &ended));
+    assert_false(crash_evidence_of_due(&known, &known.items[0], NULL, &ended));
     (void)claim(&known, 3, &bert);
     // The second node may still be running the attempt
-    assert_false(retry_is_poison(&known.items[0], NULL, &ended));
+    assert_false(crash_evidence_of_due(&known, &known.items[0], NULL, &ended));
     const struct attempt *open = attempts_open_attempt(&known.items[0]);
-    assert_true(retry_is_poison(&known.items[0], open, &ended));
+    assert_true(crash_evidence_of_due(&known, &known.items[0], open, &ended));
     assert_memory_equal(&ended.ids[0], &anna, sizeof anna);
     assert_memory_equal(&ended.ids[1], &bert, sizeof bert);
     (void)claim(&known, 4, &carl); // a later attempt implies that the previous one was lost
-    assert_true(retry_is_poison(&known.items[0], NULL, &ended));
+    assert_true(crash_evidence_of_due(&known, &known.items[0], NULL, &ended));
     attempts_deinit(&known);
 }
 

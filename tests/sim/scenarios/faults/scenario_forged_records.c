@@ -1,5 +1,6 @@
 // scenario_forged_records.c - a malicious node with valid keys forges records about jobs, which must keep
 // running.
+#include "proto/reason/reason.h"
 #include "tests/sim/world/scenario.h"
 
 #include "node/core/core_state.h"
@@ -591,7 +592,7 @@ static void forged_lost_runs_do_not_trigger_poison_job_guard(void **state)
     const struct ledger_result result = {.occurrence = of,
                                          .attempt = 2,
                                          .status = LEDGER_LOST,
-                                         .reason = "",
+                                         .reason = REASON_CONST(MACHINE_RESTARTED),
                                          .count = 1,
                                          .started_ms = due_ms,
                                          .ended_ms = due_ms};

@@ -1,6 +1,7 @@
 // test_run_events.c - tests how the core handles the runner's reports about runs.
 #include "node/core/scheduler/run_events.h"
-#include "node/ledger/retry_backoff.h"
+#include "node/ledger/crash_evidence.h"
+#include "proto/reason/reason.h"
 #include "tests/unit/support/support_core.h"
 
 #include <setjmp.h>
@@ -168,18 +169,19 @@ static void unstarted_run_does_not_trip_the_poison_job_guard(void **state)
 {
     refused_start_is_reported_lost_after_takeover(state);
     const struct node_id other = {{7}};
-    struct retry_crashes ended = {0};
+    struct crash_evidence ended = {0};
     struct attempt_table there = {0};
     struct ledger_result died = *result();
     died.run.b[0] ^= 1;
     died.attempt = 2;
+    died.reason = REASON_CONST(AGENT_DIED);
     died.started_ms = died.ended_ms;
     attempts_result(&there, result(), &core->self.id);
     attempts_result(&there, &died, &other);
-    assert_false(retry_is_poison_job(&there, 0, &ended));
+    assert_false(crash_evidence_of_job(&there, 0, &ended));
     // The local table must agree, in case this node owns the job again
     attempts_result(&job->attempts, &died, &other);
-    assert_false(retry_is_poison_job(&job->attempts, 0, &ended));
+    assert_false(crash_evidence_of_job(&job->attempts, 0, &ended));
     attempts_deinit(&there);
 }
 

@@ -1,0 +1,31 @@
+// poison_guard.h - the poison-job guard: keeps a job that seems to crash its nodes away from them.
+//
+// While the evidence of the last POISON_PAUSE_MS says so (ledger/crash_evidence.h), the job's due times are
+// skipped and the job shows a warning. A manual run or a new definition overrides the guard. It keeps no
+// state but the warnings, so every owner decides alike, and it lifts as soon as the evidence is refuted.
+#ifndef NODE_CORE_SCHEDULER_POISON_GUARD_H
+#define NODE_CORE_SCHEDULER_POISON_GUARD_H
+
+#include "node/ledger/crash_evidence.h"
+#include "proto/base/name_validation.h"
+
+struct job;
+struct jobs_pending;
+struct schedule;
+
+enum { POISON_PAUSE_MS = 3600 * 1000 };
+
+struct poison_guard {
+    char (*warned)[NAME_JOB_SIZE]; // owned; the jobs that show the guard's warning on this node
+    size_t warned_count, warned_capacity;
+};
+
+void poison_guard_deinit(struct poison_guard *guard);
+// Returns the input of the functions in crash_evidence.h, which refers to this node's view of the fleet.
+struct crash_evidence poison_guard_evidence(const struct schedule *schedule);
+// If the guard holds the attempt back, records it as skipped and returns true.
+bool poison_guard_skip(struct schedule *schedule, struct job *job, const struct jobs_pending *pending);
+// Removes the warning from jobs that are no longer held back or have another owner. Call once per second.
+void poison_guard_tick(struct schedule *schedule);
+
+#endif
