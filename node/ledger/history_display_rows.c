@@ -99,6 +99,7 @@ static void apply_result(struct history_run *run, const struct event_row *row, u
     run->exit_code = result->exit_code;
     run->signal = result->signal;
     run->output_bytes = result->output_bytes;
+    run->log = result->log;
     run->usage = index ? (struct ledger_usage){0} : result->usage;
     free(run->reason);
     run->reason = base_copy_text(result->reason);

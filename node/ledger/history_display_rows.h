@@ -29,6 +29,7 @@ struct history_run {
     char *reason;              // owned, or NULL
     int32_t exit_code, signal;
     uint64_t output_bytes;
+    struct hash log; // hash of the last output segment, or zero
     struct ledger_usage usage;
     uint64_t generation; // the executor's generation, from the claim
     bool is_rerun;       // a claim says that the previous attempt was lost or presumed lost

@@ -22,10 +22,10 @@ class Tail {
     isTruncated = false;
     #decoders = {}; // one decoder per stream, because a UTF-8 character may span two events
 
-    add({ stream: from, data_base64 }) {
+    add({ stream: from, gap, data_base64 }) {
         const bytes = bytesOf(data_base64), text = (this.#decoders[from] ??= new TextDecoder()).decode(bytes, { stream: true });
         this.byteCount += from === "note" ? 0 : bytes.length;
-        this.#append(from, text);
+        this.#append(from, gap ? `\n[${text}]\n` : text);
     }
 
     end() {
@@ -63,7 +63,7 @@ function useLog(run, outcome) {
                 timer ||= setTimeout(show, SHOW_GAP_MS);
             };
             timer = 0;
-            await stream("/v1/logs/events", { run, fields: "stream,data_base64" }, { signal: control.signal, onEvent }).catch((error) => (now.error = error));
+            await stream("/v1/logs/events", { run, fields: "stream,gap,data_base64" }, { signal: control.signal, onEvent }).catch((error) => (now.error = error));
             clearTimeout(timer);
             if (control.signal.aborted) return;
             now.tail.end();

@@ -192,6 +192,7 @@ static const struct codec_field LOG_FIELDS[] = {
     CODEC_NUMBER(3, struct control_log, stream, 0, 2),
     CODEC_ANY(4, struct control_log, at_ms),
     CODEC_BYTES(5, struct control_log, data, LIMIT_CONTROL_FRAME_SIZE_MAX),
+    CODEC_ANY(6, struct control_log, is_gap),
 };
 
 static const struct codec_field WHY_FIELDS[] = {

@@ -248,6 +248,7 @@ struct control_log {
     struct run_id run;
     uint64_t offset;
     uint8_t stream; // 1 stdout, 2 stderr, 0 a note from the agent
+    bool is_gap;    // the note says that output before `offset` is missing or cannot be verified
     int64_t at_ms;
     struct bytes data;
 };

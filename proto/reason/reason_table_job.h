@@ -135,6 +135,10 @@
     ROW(FAILURE_PATTERN_FOUND, PATTERN, "the output matches the failure pattern") \
     ROW(SUCCESS_PATTERN_FOUND, PATTERN, "the output matches the success pattern") \
     ROW(SUCCESS_PATTERN_MISSING, PATTERN, "the output does not match the success pattern") \
+    ROW(OUTPUT_MISSING, OTHER, "{size:number} bytes of output are missing here, from byte {offset:number}") \
+    ROW(OUTPUT_UNVERIFIED, OTHER, \
+        "the output may be wrong here: its hash chain is broken at byte {offset:number}") \
+    ROW(OUTPUT_LOST_IN_RESTART, OTHER, "that output was not yet on disk when the agent restarted") \
     /* Fan-out runs; the unit is "shards", "nodes" or "tasks" */ \
     ROW(TASKS_OK, OTHER, "{count:number} of {total:number} {unit} ok") \
     ROW(TASKS_FAILED, OTHER, \

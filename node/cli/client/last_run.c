@@ -80,6 +80,8 @@ struct print_text last_run_fetch_line(const struct client *origin, const struct 
                (reply.is.log.offset < READ_SIZE_MIN || clock_now_ms() <= until_ms))
             if (reply.is.log.stream)
                 track_last_line(reply.is.log.data, &line, &size);
+            else if (reply.is.log.is_gap) // the line before a gap is not the last one
+                line.text[size = 0] = '\0';
     }
     line.text[client.is_ended ? strlen(line.text) : 0] = '\0';
     client_close(&client);

@@ -76,8 +76,13 @@ void alert_message_find_tail(struct client *client, const struct run_id *run, si
     CLEANUP(buffer_deinit) struct buffer tail = {0};
     client_send(client, &(struct control_request){.kind = CONTROL_LOGS, .run = id.text});
     while (client_next(client, CONTROL_REPLY_LOG, &reply)) {
-        if (reply.is.log.stream)
-            buffer_add(&tail, reply.is.log.data.data, reply.is.log.data.size);
+        const struct control_log *log = &reply.is.log;
+        if (log->stream)
+            buffer_add(&tail, log->data.data, log->data.size);
+        else if (log->is_gap)
+            buffer_add_format(&tail, "%s[katydid: %.*s]\n",
+                              tail.size && tail.data[tail.size - 1] != '\n' ? "\n" : "", (int)log->data.size,
+                              (const char *)log->data.data);
         if (tail.size > TAIL_SIZE)
             buffer_drop_front(&tail, tail.size - TAIL_SIZE);
     }

@@ -33,8 +33,8 @@ int alert_message_write(struct client *client, const struct alert *alert, const 
                         struct alert_message *message) WARN_UNUSED;
 void alert_message_deinit(struct alert_message *message);
 
-// Appends the last `line_count` lines of a run's output, unescaped. Appends nothing if the log is
-// unavailable.
+// Appends the last `line_count` lines of a run's output, unescaped. Missing output is named in a line of
+// its own. Appends nothing if the run is unknown.
 void alert_message_find_tail(struct client *client, const struct run_id *run, size_t line_count,
                              struct buffer *out);
 

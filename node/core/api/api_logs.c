@@ -12,7 +12,11 @@
 #include <stdio.h>
 #include <string.h>
 
-enum { ANSWER_LOGS_POLL_MS = 1000 };
+enum {
+    ANSWER_LOGS_POLL_MS = 1000,
+    // A run's result follows its end within seconds. This is how often a follower looks for it.
+    ANSWER_LOGS_RESULT_POLLS = 5,
+};
 
 void api_logs_more(struct api *api, struct answer *answer)
 {
@@ -21,7 +25,7 @@ void api_logs_more(struct api *api, struct answer *answer)
     struct effect_query query = {.kind = EFFECT_QUERY_SEGMENTS,
                                  .job = "",
                                  .run = answer->run,
-                                 .from = answer->next_segment,
+                                 .from = answer->output.next_index,
                                  .limit = ANSWER_LOGS_PAGE};
     peer_query_fleet(api->ingest, answer, &query);
 }
@@ -71,9 +75,28 @@ static const struct history_item *choose_due(const struct api *api, const struct
     return NULL;
 }
 
+// Looks up the result of a followed run that is no longer in progress, to verify the output against it.
+static void query_result(struct api *api, struct answer *answer)
+{
+    struct effect_query query = {
+        .kind = EFFECT_QUERY_RUN, .job = "", .until_ms = api->self->wall_ms, .limit = 5};
+    hex_encode(answer->run.b, RUN_ID_SIZE, answer->run_prefix);
+    snprintf(query.run_prefix, sizeof query.run_prefix, "%s", answer->run_prefix);
+    answer->stage = ANSWER_GATHERING;
+    answer->has_run = false;
+    answer->result_polls--;
+    peer_query_fleet(api->ingest, answer, &query);
+}
+
+static void poll_later(const struct api *api, struct answer *answer)
+{
+    answer->stage = ANSWER_POLLING;
+    answer->poll_ms = api->self->now_ms + ANSWER_LOGS_POLL_MS;
+}
+
 static void page_done(struct api *api, struct answer *answer)
 {
-    bool is_full = answer->segment_count >= ANSWER_LOGS_PAGE;
+    bool is_full = answer->output.count >= ANSWER_LOGS_PAGE;
     answer_reply_page(api->answers, answer);
     if ((is_full || answer->follow) && answer->unread_bytes >= ANSWER_LOGS_UNREAD_MAX) {
         answer->stage = ANSWER_SENDING;
@@ -82,15 +105,33 @@ static void page_done(struct api *api, struct answer *answer)
     } else if (answer->follow && runs_find(api->runs, &answer->run)) {
         answer->stage = ANSWER_FOLLOWING;
     } else if (answer->follow && answer_is_live(answer, &answer->run)) {
-        answer->stage = ANSWER_POLLING;
-        answer->poll_ms = api->self->now_ms + ANSWER_LOGS_POLL_MS;
-    } else if (!answer->next_segment && answer->output_bytes && !answer->unreachable_count) {
-        answer_close(api->answers, answer, 0,
-                     "the run's %llu bytes of output were deleted to free space for newer output",
-                     (unsigned long long)answer->output_bytes);
+        answer->result_polls = ANSWER_LOGS_RESULT_POLLS;
+        poll_later(api, answer);
+    } else if (answer->result_polls && !answer->has_result) {
+        query_result(api, answer);
     } else {
-        answer_finish(api->answers, answer, 0);
+        // Without a result, a follower cannot know that it has seen the end of the output.
+        if (answer->follow && !answer->has_result && answer->output.next_index)
+            answer_unreachable(answer, fleet_node_name(api->fleet, &answer->executor));
+        answer_finish_logs(api->answers, answer);
     }
+}
+
+static void read_output(struct api *api, struct answer *answer, const struct history_run *run)
+{
+    bool is_again = run_id_equal(&answer->run, &run->run);
+    answer->run = run->run;
+    answer->executor = run->executor;
+    answer->has_run = true;
+    answer->has_result |= run->status != LEDGER_OPEN;
+    if (run->status != LEDGER_OPEN)
+        output_chain_expect(&answer->output, &run->log, run->output_bytes);
+    if (!is_again && answer->follow)
+        answer->result_polls = answer_is_live(answer, &run->run) ? ANSWER_LOGS_RESULT_POLLS : 1;
+    if (is_again && !answer->has_result && answer->result_polls)
+        poll_later(api, answer);
+    else
+        api_logs_more(api, answer);
 }
 
 void api_drained(struct api *api, uint64_t client)
@@ -135,10 +176,7 @@ void api_logs_done(struct api *api, struct answer *answer)
         api_reply_tasks(api, answer, due);
         answer_finish(api->answers, answer, 0);
     } else if (run) {
-        answer->run = run->run;
-        answer->output_bytes = run->output_bytes;
-        answer->has_run = true;
-        api_logs_more(api, answer);
+        read_output(api, answer, run);
     } else if (answer->run_prefix[0]) {
         answer_close(api->answers, answer, 4,
                      "no run id starts with that prefix; `katydid runs` lists the ids");

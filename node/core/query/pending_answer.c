@@ -23,9 +23,7 @@ static void answer_free(struct answer *answer)
     for (size_t i = 0; i < answer->put_count; i++)
         free((char *)(uintptr_t)answer->puts[i].text);
     free(answer->puts);
-    for (size_t i = 0; i < answer->segment_count; i++)
-        buffer_deinit(&answer->segments[i].data);
-    free(answer->segments);
+    output_chain_deinit(&answer->output);
     free(answer->unreachable);
     free(answer->live);
     free(answer->metrics.sources);
@@ -190,87 +188,98 @@ void answer_cause_settled(struct answers *answers, const struct hash *cause)
 
 // --- logs ---
 
-static void reply_segment(struct answers *answers, struct answer *answer,
-                          const struct answer_segment *segment)
+struct log_reader {
+    struct answers *answers;
+    struct answer *answer;
+};
+
+static void reply_piece(void *context, const struct output_chain_piece *piece)
 {
+    const struct log_reader *reader = context;
     struct control_reply reply = {.kind = CONTROL_REPLY_LOG,
-                                  .is.log = {.run = answer->run,
-                                             .offset = segment->offset,
-                                             .stream = segment->stream,
-                                             .at_ms = segment->at_ms,
-                                             .data = buffer_view(&segment->data)}};
+                                  .is.log = {.run = reader->answer->run,
+                                             .offset = piece->offset,
+                                             .stream = piece->stream,
+                                             .is_gap = piece->is_gap,
+                                             .at_ms = piece->at_ms,
+                                             .data = piece->data}};
     struct reason_text note;
-    // A segment without a stream is a note from katydid itself; convert its stored reason code to text
-    if (!segment->stream && segment->data.size) {
+    // A piece without a stream is a note from katydid itself; convert its reason code to text
+    if (!piece->stream) {
         char packed[REASON_SIZE] = "";
-        memcpy(packed, segment->data.data, MIN_OF(segment->data.size, sizeof packed - 1));
+        memcpy(packed, piece->data.data, MIN_OF(piece->data.size, sizeof packed - 1));
         note = reason_text(packed);
         reply.is.log.data = bytes_of_text(note.text);
     }
-    answer->unread_bytes += segment->data.size;
-    answer_reply(answers, answer->client, &reply);
+    reader->answer->unread_bytes += piece->data.size;
+    answer_reply(reader->answers, reader->answer->client, &reply);
 }
 
-// Adds a segment of a run's output to the page being collected. Segments may arrive from several nodes, so
-// they are kept sorted by index and duplicates are dropped.
 void answer_logs_row(struct answer *answer, const struct event_row *row)
 {
-    const struct ledger_segment *segment = &row->is.segment;
-    size_t at = answer->segment_count;
-    if (row->kind != EVENT_ROW_SEGMENT || segment->index < answer->next_segment)
-        return;
-    while (at > 0 && answer->segments[at - 1].index > segment->index)
-        at--;
-    if (at > 0 && answer->segments[at - 1].index == segment->index)
-        return;
-    struct answer_segment *kept =
-        SORTED_INSERT(answer->segments, answer->segment_count, answer->segment_capacity, at);
-    *kept = (struct answer_segment){.index = segment->index,
-                                    .offset = segment->offset,
-                                    .at_ms = segment->at_ms,
-                                    .stream = segment->stream};
-    buffer_add(&kept->data, segment->data.data, segment->data.size);
+    if (row->kind == EVENT_ROW_SEGMENT && node_id_equal(&row->signer, &answer->executor))
+        output_chain_add(&answer->output, &row->is.segment);
 }
 
-// Sends the client at most one page of the output segments collected from all nodes. Segments beyond that
-// page are not sent, because there may be gaps between them: a node that lacks some segments fills its page
-// with later ones, and the other nodes have not yet sent those in between.
 void answer_reply_page(struct answers *answers, struct answer *answer)
 {
-    for (size_t i = 0; i < answer->segment_count; i++) {
-        if (i < ANSWER_LOGS_PAGE) {
-            answer->next_segment = answer->segments[i].index + 1;
-            reply_segment(answers, answer, &answer->segments[i]);
-        }
-        buffer_deinit(&answer->segments[i].data);
+    output_chain_read(&answer->output, reply_piece, &(struct log_reader){answers, answer});
+}
+
+void answer_finish_logs(struct answers *answers, struct answer *answer)
+{
+    const struct output_chain *output = &answer->output;
+    char text[160];
+    output_chain_finish(&answer->output, reply_piece, &(struct log_reader){answers, answer});
+    if (!output->has_gap || answer->unreachable_count) {
+        answer_finish(answers, answer, 0);
+        return;
     }
-    answer->segment_count = 0;
+    unsigned long long missing_bytes = output->missing_bytes;
+    if (!output->next_index)
+        snprintf(text, sizeof text,
+                 "the run's %llu bytes of output were deleted to free space for newer output", missing_bytes);
+    else if (missing_bytes)
+        snprintf(text, sizeof text, "the output is incomplete: %llu of its %llu bytes are missing",
+                 missing_bytes, (unsigned long long)output->offset);
+    else
+        snprintf(text, sizeof text, "the output does not match its signed hash chain");
+    answer_reply(
+        answers, answer->client,
+        &(struct control_reply){.kind = CONTROL_REPLY_END, .last = true, .exit_status = 5, .text = text});
+    answer_end(answers, answer);
 }
 
 void answer_log_grew(struct answers *answers, const struct ledger_segment *segments, size_t count)
 {
     for (size_t i = 0; i < answers->count; i++) {
         struct answer *answer = answers->items[i];
-        if (answer->stage != ANSWER_FOLLOWING || !run_id_equal(&answer->run, &segments[0].run))
+        bool is_following = answer->stage == ANSWER_FOLLOWING;
+        // A query that is in progress will not return these segments, so they join its page.
+        bool is_querying = answer->stage == ANSWER_SEGMENTS && answer->follow;
+        if ((!is_following && !is_querying) || !run_id_equal(&answer->run, &segments[0].run))
             continue;
-        answer->is_behind |= answer->unread_bytes >= ANSWER_LOGS_UNREAD_MAX;
-        for (size_t k = 0; !answer->is_behind && k < count; k++) {
-            const struct event_row row = {.kind = EVENT_ROW_SEGMENT, .is.segment = segments[k]};
-            answer_logs_row(answer, &row);
-        }
-        answer_reply_page(answers, answer);
+        answer->is_behind |= is_following && answer->unread_bytes >= ANSWER_LOGS_UNREAD_MAX;
+        for (size_t k = 0; !answer->is_behind && k < count; k++)
+            output_chain_add(&answer->output, &segments[k]);
+        if (is_following)
+            answer_reply_page(answers, answer);
     }
 }
 
-void answer_run_ended(struct answers *answers, const struct run_id *run)
+void answer_run_ended(struct answers *answers, const struct ledger_result *result)
 {
     for (size_t i = answers->count; i-- > 0;) {
         struct answer *answer = answers->items[i];
-        if (answer->stage != ANSWER_FOLLOWING || !run_id_equal(&answer->run, run))
+        if (!answer->follow || !run_id_equal(&answer->run, &result->run))
             continue;
         // Stop following; if some output is still unsent, it is read from disk before the request ends
         answer->follow = false;
-        if (!answer->is_behind)
-            answer_close(answers, answer, 0, "%s", "");
+        answer->has_result = true;
+        output_chain_expect(&answer->output, &result->log, result->output_bytes);
+        if (answer->stage == ANSWER_FOLLOWING && !answer->is_behind) {
+            answer->unreachable_count = 0; // this node has all of the output
+            answer_finish_logs(answers, answer);
+        }
     }
 }

@@ -9,6 +9,7 @@
 
 #include "node/core/query/subscriptions.h"
 #include "node/ledger/history_display_rows.h"
+#include "node/ledger/output_chain.h"
 #include "proto/base/base.h"
 #include "proto/base/bytes.h"
 #include "proto/base/ids.h"
@@ -89,10 +90,13 @@ struct answer {
     // record sent for BACKUP.
     struct hash cause;
     int64_t at_ms;
-    uint32_t limit, next_segment;
+    uint32_t limit;
     bool failed, duplicates, follow, local, replicas;
-    bool has_run;                   // for a LOGS request: true once the full run id is known
-    uint64_t output_bytes;          // for a LOGS request: the run's total output size, if known
+    bool has_run;    // for a LOGS request: true once the full run id is known
+    bool has_result; // for a LOGS request: the run's result is known
+    // For a LOGS request that follows a run in progress: how many more times to look for its result
+    uint8_t result_polls;
+    struct node_id executor;        // for a LOGS request: the only node that may sign the output
     size_t unread_bytes;            // output bytes sent since the client last caught up
     bool is_behind;                 // in state FOLLOWING: the disk has output not yet sent
     size_t waiting;                 // number of sources (local disk, peers) that have not finished replying
@@ -102,8 +106,7 @@ struct answer {
     size_t unreachable_count;
     struct answer_live_run *live; // owned; runs in progress on other nodes
     size_t live_count;
-    struct answer_segment *segments; // owned; output segments of the current page, from all sources
-    size_t segment_count, segment_capacity;
+    struct output_chain output;
     struct history history;
     // Owned. Collects the runs instead of `history` if the client asked for the runs in a time window. The
     // current page holds the runs after at_ms.
@@ -124,14 +127,6 @@ struct answer_live_run {
     int64_t started_ms;
 };
 
-struct answer_segment {
-    uint32_t index;
-    uint64_t offset;
-    int64_t at_ms;
-    uint8_t stream;
-    struct buffer data; // owned
-};
-
 struct answer_line {
     int64_t at_ms;
     uint64_t stamp;
@@ -143,8 +138,8 @@ struct answer_line {
 };
 
 enum {
-    ANSWER_LOGS_PAGE = 64,               // output segments per query
-    ANSWER_LOGS_UNREAD_MAX = 256 * 1024, // sending pauses when the client has this many unread bytes
+    ANSWER_LOGS_PAGE = OUTPUT_CHAIN_PAGE_COUNT, // output segments per query
+    ANSWER_LOGS_UNREAD_MAX = 256 * 1024,        // sending pauses when the client has this many unread bytes
     QUERY_TIMEOUT_MS = 2000, // peers silent for this long are listed as unreachable (query/peer_query.h)
 };
 
@@ -196,7 +191,7 @@ void answer_finish(struct answers *answers, struct answer *answer, uint32_t exit
 void answer_finish_anyway(struct answers *answers, struct answer *answer);
 
 // Notifies the pending client requests that follow this run's output that the run has ended.
-void answer_run_ended(struct answers *answers, const struct run_id *run);
+void answer_run_ended(struct answers *answers, const struct ledger_result *result);
 // Wakes the clients that are waiting for the outcome of a manual run. `cause` is the id of its run request; a
 // zero id is ignored.
 void answer_cause_settled(struct answers *answers, const struct hash *cause);
@@ -206,5 +201,7 @@ void answer_log_grew(struct answers *answers, const struct ledger_segment *segme
 void answer_logs_row(struct answer *answer, const struct event_row *row);
 // Sends the collected output segments to the client, in order.
 void answer_reply_page(struct answers *answers, struct answer *answer);
+// Verifies the output against the run's result and ends the request, with exit status 5 if any is missing.
+void answer_finish_logs(struct answers *answers, struct answer *answer);
 
 #endif

@@ -181,9 +181,11 @@ void runs_settled(struct runs *runs)
     }
     runs->finished_count = kept;
     runs_acknowledge(runs, ids, count);
-    for (size_t i = 0; i < runs->count; i++)
+    for (size_t i = 0; i < runs->count; i++) {
+        log_settled(runs, &runs->items[i]->log);
         if (!runs->items[i]->output_ended)
             log_release(runs, &runs->items[i]->log, RUNS_RELEASE_BYTES);
+    }
 }
 
 uint64_t runs_deadline_ms(const struct runs *runs)

@@ -27,10 +27,17 @@ struct log_chunk {
     uint8_t data[LIMIT_LOG_SEGMENT_SIZE_MAX];
 };
 
+struct log_record {
+    struct hash id;
+    uint64_t ticket;        // of its disk write
+    struct buffer envelope; // owned
+};
+
 // The encoded reason codes that are written to the run's log when its success or failure pattern matches.
 static const char *const NOTES[LOG_MARKER_COUNT] = {REASON_CONST(SUCCESS_PATTERN_FOUND),
                                                     REASON_CONST(FAILURE_PATTERN_FOUND)};
 
+static void write_note(struct runs *runs, struct log *log, const char *reason);
 static void write_notes(struct runs *runs, struct log *log);
 
 void log_init(struct log *log, const struct run_id *run, const char *job, uint64_t limit_bytes)
@@ -56,6 +63,9 @@ void log_deinit(struct log *log)
 {
     while (log->first)
         drop_first(log);
+    for (size_t i = 0; i < log->unsent_count; i++)
+        buffer_deinit(&log->unsent[i].envelope);
+    free(log->unsent);
     for (enum log_marker marker = 0; marker < LOG_MARKER_COUNT; marker++)
         log_set_pattern(log, marker, NULL);
 }
@@ -157,8 +167,11 @@ void log_resume_done(struct runs *runs, struct log *log, bool more)
     }
     // Output that was read from the pipes but is not on disk was lost when the previous network process
     // ended.
+    bool has_lost_output = before > log->resumed_bytes;
     log->resumed_bytes = MAX_OF(log->resumed_bytes, before);
     drop_resumed(log, skip);
+    if (has_lost_output)
+        write_note(runs, log, REASON_CONST(OUTPUT_LOST_IN_RESTART));
     write_notes(runs, log);
 }
 
@@ -176,10 +189,41 @@ static bool fits(const struct log *log)
            log->offset + head_bytes(log) <= log->limit_bytes;
 }
 
+// Sends the replicas the records whose disk writes have a ticket up to `ticket`.
+static void send_records(struct runs *runs, struct log *log, uint64_t ticket)
+{
+    const char *job = log->job;
+    size_t kept = 0;
+    for (size_t i = 0; i < log->unsent_count; i++) {
+        struct log_record *record = &log->unsent[i];
+        if (record->ticket > ticket) {
+            log->unsent[kept++] = *record;
+            continue;
+        }
+        replication_record(runs->ledger, &record->id, buffer_view(&record->envelope), &job, 1);
+        buffer_deinit(&record->envelope);
+    }
+    log->unsent_count = kept;
+}
+
+void log_settled(struct runs *runs, struct log *log)
+{
+    // If the local disk has failed, the replicas get the only copies.
+    send_records(runs, log,
+                 runs->self->storage == EVENT_STORAGE_FAILED ? UINT64_MAX : runs->self->settled_ticket);
+}
+
+void log_finish(struct runs *runs, struct log *log)
+{
+    log_flush(runs, log);
+    send_records(runs, log, UINT64_MAX);
+}
+
 static void write_record(struct runs *runs, struct log *log, const struct ledger_segment *segments,
                          size_t count)
 {
-    CLEANUP(buffer_deinit) struct buffer body = {0}, envelope = {0};
+    CLEANUP(buffer_deinit) struct buffer body = {0};
+    struct buffer envelope = {0};
     ledger_segments_encode(segments, count, &body);
     struct record_id id = envelope_sign(&runs->self->signer, ENVELOPE_SEGMENT, buffer_view(&body), &envelope);
     const struct effect_write write = {.kind = EFFECT_WRITE_SEGMENT,
@@ -188,9 +232,10 @@ static void write_record(struct runs *runs, struct log *log, const struct ledger
                                        .record_kind = ENVELOPE_SEGMENT,
                                        .signer = runs->self->id,
                                        .envelope = buffer_view(&envelope)};
-    const char *job = log->job;
     log->ticket = outbox_write(&runs->self->outbox, &write);
-    replication_record(runs->ledger, &id.hash, buffer_view(&envelope), &job, 1);
+    *APPEND(log->unsent, log->unsent_count, log->unsent_capacity) =
+        (struct log_record){.id = id.hash, .ticket = log->ticket, .envelope = envelope};
+    log_settled(runs, log);
 }
 
 void log_flush(struct runs *runs, struct log *log)
@@ -220,23 +265,29 @@ void log_flush(struct runs *runs, struct log *log)
     memcpy(log->flushed, log->received, sizeof log->flushed);
 }
 
-// Records in the log that the success or failure pattern has matched, once per pattern. These entries are not
-// output, so they do not advance the offset or count towards the size limit.
+// Adds a packed reason to the chain. A note is not output, so it does not advance the offset or count towards
+// the size limit.
+static void write_note(struct runs *runs, struct log *log, const char *reason)
+{
+    struct ledger_segment note = {.run = log->run,
+                                  .index = log->index++,
+                                  .previous = log->last,
+                                  .offset = log->first ? log->first->offset : log->offset,
+                                  .at_ms = runs->self->wall_ms,
+                                  .data = bytes_of_text(reason)};
+    note.hash = log->last = ledger_segment_hash(&note);
+    write_record(runs, log, &note, 1);
+    answer_log_grew(runs->answers, &note, 1);
+}
+
+// Records in the log that the success or failure pattern has matched, once per pattern.
 static void write_notes(struct runs *runs, struct log *log)
 {
     for (enum log_marker marker = 0; !log->query && marker < LOG_MARKER_COUNT; marker++) {
         if (!log_has_match(log, marker) || log->is_noted[marker])
             continue;
         log_tick(runs, log);
-        struct ledger_segment note = {.run = log->run,
-                                      .index = log->index++,
-                                      .previous = log->last,
-                                      .offset = log->first ? log->first->offset : log->offset,
-                                      .at_ms = runs->self->wall_ms,
-                                      .data = bytes_of_text(NOTES[marker])};
-        note.hash = log->last = ledger_segment_hash(&note);
-        write_record(runs, log, &note, 1);
-        answer_log_grew(runs->answers, &note, 1);
+        write_note(runs, log, NOTES[marker]);
         log->is_noted[marker] = true;
         log->note_ticket = log->ticket;
     }
@@ -306,6 +357,7 @@ void log_tick(struct runs *runs, struct log *log)
 {
     if (log_is_waiting(log))
         log_flush(runs, log);
+    log_settled(runs, log); // the disk may have failed meanwhile
 }
 
 // Returns the position in the stream up to which the search for the success and failure patterns is finished.

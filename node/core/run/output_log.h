@@ -9,6 +9,11 @@
 // loses nor duplicates any. Output buffered for the tail leaves the pipes at once so that the job does not
 // block; if this process dies, that part counts as dropped.
 //
+// A segment goes to the replicas only once it is durable here. A restarted process continues from its own
+// disk, and would otherwise sign a different segment with the same index. At the end of the run the rest is
+// sent at once, so that a slow disk never delays the result; readers resolve that case
+// (ledger/output_chain.h).
+//
 // Success and failure patterns are matched against all output, including dropped parts. A match is written to
 // the chain as a note, and no output leaves the pipes until the note is durable. Bytes of a partial match
 // stay in the pipes too, so a restarted process finds the same matches.
@@ -21,6 +26,7 @@
 struct event_output;
 struct ledger_segment;
 struct log_chunk;
+struct log_record;
 struct pattern;
 struct runs;
 
@@ -43,7 +49,9 @@ struct log {
     struct hash last;                // hash of the last segment written, or zero if none
     uint32_t index;                  // index of the next segment
     struct log_chunk *first, *final; // owned; list of buffered chunks
-    uint64_t flushed_ms;             // monotonic time of the last flush
+    struct log_record *unsent;       // owned; signed records that wait for the disk, oldest first
+    size_t unsent_count, unsent_capacity;
+    uint64_t flushed_ms; // monotonic time of the last flush
     // Id of the disk query that reads the output stored before this process restarted, or 0 if none
     uint64_t query;
     uint64_t resumed_bytes; // offset at which the output stored before this process restarted ends
@@ -81,6 +89,10 @@ void log_add(struct runs *runs, struct log *log, const struct event_output *outp
 void log_tick(struct runs *runs, struct log *log);  // call periodically while output is buffered
 bool log_is_waiting(const struct log *log);         // true if log_tick() would write something
 void log_flush(struct runs *runs, struct log *log); // writes all buffered output
+// Sends the replicas the segments that have become durable. Call when disk writes complete.
+void log_settled(struct runs *runs, struct log *log);
+// Writes all buffered output and sends all segments to the replicas. Call when the run has ended.
+void log_finish(struct runs *runs, struct log *log);
 // Lets the runner discard stored output from the pipes, if at least `min_bytes` more can be released.
 void log_release(struct runs *runs, struct log *log, uint64_t min_bytes);
 // True if the pipes hold output that the runner may now discard

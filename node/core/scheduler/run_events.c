@@ -90,7 +90,7 @@ static bool discard_if_premature(struct schedule *schedule, struct run *run, str
         return false;
     event_log_add(schedule->self, job, &key, REASON_LOG_WRONG_CLOCK_RUN_ENDED,
                   ledger_status_text(run->ended.status));
-    answer_run_ended(schedule->answers, &run->id);
+    answer_run_ended(schedule->answers, &(struct ledger_result){.run = run->id});
     runs_acknowledge(schedule->runs, &run->id, 1);
     if (job)
         // Remove the run's claim too. Otherwise this node would treat it as an unfinished attempt the next
@@ -110,7 +110,7 @@ static void finish_run(struct schedule *schedule, struct run *run)
     enum ledger_status status = ended->kind == FRAME_DENIED ? LEDGER_DENIED : ended->status;
     if (run->is_cancelled && status != LEDGER_OK && status != LEDGER_DENIED)
         status = LEDGER_CANCELLED;
-    log_flush(schedule->runs, &run->log);
+    log_finish(schedule->runs, &run->log);
     struct job *job = job_of(schedule, run);
     if (discard_if_premature(schedule, run, job))
         return;
@@ -137,7 +137,7 @@ static void finish_run(struct schedule *schedule, struct run *run)
         runs_result_queued(schedule->runs, &result.run);
         ledger_writer_write_result(schedule->ledger, &result);
     }
-    answer_run_ended(schedule->answers, &result.run);
+    answer_run_ended(schedule->answers, &result);
     subscriptions_result(&schedule->answers->watch, job, &result);
     if (!job)
         return;

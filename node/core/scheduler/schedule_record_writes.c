@@ -110,7 +110,7 @@ void schedule_close_attempt(struct schedule *schedule, struct job *job, const st
     ledger_writer_apply_result(job, &result, &schedule->self->id);
     ledger_writer_write_result(schedule->ledger, &result);
     subscriptions_result(&schedule->answers->watch, job, &result);
-    answer_run_ended(schedule->answers, &result.run);
+    answer_run_ended(schedule->answers, &result);
 }
 
 // Records that an attempt which the job's owner sent to this node will not run. Writes a result rather than a

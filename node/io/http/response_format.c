@@ -69,8 +69,15 @@ static void add_event(struct format_body *body, const struct control_reply *repl
 
 static void add_text(struct format_body *body, const struct control_reply *reply)
 {
-    if (reply->kind == CONTROL_REPLY_LOG)
-        buffer_add(&body->text, reply->is.log.data.data, reply->is.log.data.size);
+    const struct control_log *log = &reply->is.log;
+    if (reply->kind != CONTROL_REPLY_LOG)
+        return;
+    // Plain text has no place for an exit status, so a gap is marked in the text itself.
+    if (log->is_gap)
+        buffer_add_format(&body->text, "\n[katydid: %.*s]\n", (int)log->data.size,
+                          (const char *)log->data.data);
+    else if (log->stream)
+        buffer_add(&body->text, log->data.data, log->data.size);
 }
 
 const struct format format_json = {

@@ -165,6 +165,7 @@ static void describe_log(struct object out, const void *item)
     object_count(out, "offset", log->offset);
     object_enum(out, "stream", OBJECT_WORDS(STREAMS), log->stream);
     object_time(out, "at", log->at_ms);
+    object_bool(out, "gap", log->is_gap);
     object_bytes(out, "data", log->data);
     if (object_is_requested(out, "data_base64"))
         object_base64(out, "data_base64", log->data);

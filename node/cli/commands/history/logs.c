@@ -107,6 +107,8 @@ static void print_chunk(struct printer *printer, const struct control_log *log)
         print_note(printer, log->data);
     else
         print_output(printer, log);
+    if (log->is_gap)
+        printer->next_offset = MAX_OF(printer->next_offset, log->offset);
     if (log->stream)
         printer->next_offset = log->offset + log->data.size;
     else

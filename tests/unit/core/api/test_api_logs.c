@@ -55,8 +55,13 @@ static void give_run(uint8_t run, int64_t minute, uint64_t output_bytes)
 static void give_segment(uint8_t run, uint32_t index, struct bytes data)
 {
     struct event_row row = {.kind = EVENT_ROW_SEGMENT, .signer = other};
-    row.is.segment = (struct ledger_segment){
-        .run = {{run}}, .index = index, .offset = index * data.size, .stream = 1, .data = data};
+    row.is.segment = (struct ledger_segment){.run = {{run}},
+                                             .index = index,
+                                             .previous = {{(uint8_t)index}},
+                                             .hash = {{(uint8_t)(index + 1)}},
+                                             .offset = index * data.size,
+                                             .stream = 1,
+                                             .data = data};
     support_client_row(core, &row, &other);
 }
 
@@ -121,6 +126,32 @@ static void discarded_output_is_reported(void **state)
     assert_non_null(strstr(support_client_read(core)->last.text, "1000 bytes of output were deleted"));
 }
 
+static void missing_and_forged_output_is_named(void **state)
+{
+    (void)state;
+    query_logs("01");
+    give_run(1, 1, 12);
+    support_client_rows_done(core);
+    give_segment(1, 0, bytes_of_text("one"));
+    give_segment(1, 2, bytes_of_text("six"));
+    struct event_row forged = {.kind = EVENT_ROW_SEGMENT, .signer = core->self.id};
+    forged.is.segment = (struct ledger_segment){.run = {{1}},
+                                                .index = 1,
+                                                .previous = {{1}},
+                                                .hash = {{2}},
+                                                .offset = 3,
+                                                .stream = 1,
+                                                .data = bytes_of_text("bad")};
+    support_client_row(core, &forged, &other);
+    support_client_rows_done(core);
+    const struct support_replies *got = support_client_read(core);
+    assert_int_equal(got->count, 4);
+    assert_true(got->replies[1].is.log.is_gap && got->replies[3].is.log.is_gap);
+    assert_int_equal(got->last.exit_status, 5);
+    assert_false(got->last.complete);
+    assert_non_null(strstr(got->last.text, "6 of its 12 bytes"));
+}
+
 static void missing_run_is_an_error(void **state)
 {
     (void)state;
@@ -141,11 +172,9 @@ static void missing_run_is_an_error(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST(newest_started_run_is_the_default),
-        TEST(segments_are_sorted_and_deduplicated),
-        TEST(next_page_waits_until_the_client_has_read),
-        TEST(discarded_output_is_reported),
-        TEST(missing_run_is_an_error),
+        TEST(newest_started_run_is_the_default),         TEST(segments_are_sorted_and_deduplicated),
+        TEST(next_page_waits_until_the_client_has_read), TEST(discarded_output_is_reported),
+        TEST(missing_and_forged_output_is_named),        TEST(missing_run_is_an_error),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

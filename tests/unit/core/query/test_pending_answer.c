@@ -99,9 +99,16 @@ static void finished_manual_run_wakes_its_waiter(void **state)
     assert_int_equal(follower->poll_ms, core->self.now_ms + 500);
 }
 
+// Returns a segment of a chain in which each hash is the segment's index plus one.
 static struct ledger_segment segment_of(const struct run_id *run, uint32_t index, struct bytes data)
 {
-    return (struct ledger_segment){.run = *run, .index = index, .stream = 1, .data = data};
+    return (struct ledger_segment){.run = *run,
+                                   .index = index,
+                                   .previous = {{(uint8_t)index}},
+                                   .hash = {{(uint8_t)(index + 1)}},
+                                   .offset = index * data.size,
+                                   .stream = 1,
+                                   .data = data};
 }
 
 static size_t count_replies(void)
@@ -117,17 +124,17 @@ static void log_segments_are_sorted_and_deduplicated(void **state)
     (void)state;
     static const uint32_t indexes[] = {2, 4, 3, 2, 1, 4, 3};
     struct answer *answer = new_answer(ANNA, 1);
-    answer->next_segment = 2; // segments 0 and 1 were already sent
+    // Segments 0 and 1 were already sent.
+    answer->output = (struct output_chain){.next_index = 2, .last = {{2}}, .offset = 2};
     for (size_t i = 0; i < COUNT_OF(indexes); i++) {
         const struct event_row row = {.kind = EVENT_ROW_SEGMENT,
                                       .is.segment = segment_of(&answer->run, indexes[i], bytes_of_text("x"))};
         answer_logs_row(answer, &row);
     }
-    for (size_t i = 0; i < answer->segment_count; i++)
-        assert_int_equal(answer->segments[i].index, i + 2);
+    assert_int_equal(answer->output.count, 3);
     answer_reply_page(&core->answers, answer);
     assert_int_equal(count_replies(), 3);
-    assert_int_equal(answer->next_segment, 5);
+    assert_int_equal(answer->output.next_index, 5);
 }
 
 static void stored_note_reaches_the_client_as_text(void **state)
@@ -163,10 +170,10 @@ static void slow_reader_gets_backpressure_without_loss(void **state)
         answer_log_grew(&core->answers, &segment, 1);
     }
     assert_int_equal(count_replies(), sent - 1); // the last segment is left in the store
-    assert_int_equal(answer->next_segment, sent - 1);
-    answer_run_ended(&core->answers, &other);
+    assert_int_equal(answer->output.next_index, sent - 1);
+    answer_run_ended(&core->answers, &(struct ledger_result){.run = other});
     assert_true(answer->follow);
-    answer_run_ended(&core->answers, &run);
+    answer_run_ended(&core->answers, &(struct ledger_result){.run = run});
     assert_int_equal(core->answers.count, 1); // the request stays open until the stored segment is read
     assert_false(answer->follow);
 }
@@ -178,7 +185,8 @@ static void following_a_log_ends_with_the_run(void **state)
     struct answer *answer = new_answer(ANNA, 1);
     answer->stage = ANSWER_FOLLOWING;
     answer->run = run;
-    answer_run_ended(&core->answers, &run);
+    answer->follow = true;
+    answer_run_ended(&core->answers, &(struct ledger_result){.run = run});
     assert_final_reply(ANNA, 0, 0);
     assert_int_equal(core->answers.count, 0);
 }
