@@ -107,7 +107,8 @@ static const struct command_option EXIT_CODES[] = {
      .help = "not found: there is no such job, run, node, operator or alert channel, or nothing to import"},
     {"5",
      .help = "partial result: the output is valid but may be incomplete, because a node that has part of the "
-             "data is offline or did not answer. For `import`: something could not be converted"},
+             "data is offline or did not answer. For `logs`: part of the output is missing. For `import`: "
+             "something could not be converted"},
     {0},
 };
 

@@ -77,6 +77,7 @@ bool cause_describe(const struct trigger_sources *sources, const struct job *job
                     const struct attempts_key *key, struct frame_start *start)
 {
     const struct member_events_change *change;
+    struct hash boot;
     switch (cause_trigger_kind(sources, job, key->trigger)) {
     case DEFINITION_EVENT:
         return event_set_find(&sources->self->events, &key->cause) != NULL;
@@ -85,6 +86,9 @@ bool cause_describe(const struct trigger_sources *sources, const struct job *job
         if (change)
             start->member = change->member;
         return change != NULL;
+    case DEFINITION_BOOT: // the run of an earlier boot is not repeated; this boot has its own
+        boot = boot_cause(sources->check.boot, &sources->self->id);
+        return hash_equal(&boot, &key->cause);
     default:
         return true;
     }
