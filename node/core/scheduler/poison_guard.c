@@ -33,7 +33,7 @@ static bool is_refuted(const void *context, const struct attempt *attempt)
     if (attempt->status != LEDGER_OPEN)
         return member && members_is_trusted(member) && member->generation == attempt->generation;
     return !fleet_is_offline(fleet, &attempt->executor) ||
-           (member && (member->state == MEMBERS_LEFT || member->generation > attempt->generation));
+           (member && member->generation > attempt->generation);
 }
 
 struct crash_evidence poison_guard_evidence(const struct schedule *schedule)
