@@ -52,5 +52,7 @@ const char *sim_rule_text(enum sim_rule rule)
 bool sim_rule(struct sim *sim, enum sim_rule rule, bool holds)
 {
     sim->rules[rule]++;
+    if (!sim->failure[0])
+        sim->broken_rule = holds ? SIM_RULE_COUNT : rule;
     return holds;
 }

@@ -13,6 +13,7 @@
 struct finding {
     uint64_t seed;
     char failure[1024];
+    enum sim_rule broken_rule;
     double since_s;
 };
 
@@ -22,6 +23,7 @@ static void record_failure(void *context, uint64_t seed, const struct sim_world_
     if (!result->failure[0] || finding->seed)
         return;
     finding->seed = seed;
+    finding->broken_rule = result->broken_rule;
     memcpy(finding->failure, result->failure, sizeof finding->failure);
 }
 
@@ -44,12 +46,31 @@ static bool fails_without_bug(uint64_t seed)
     return failed > 0;
 }
 
+static bool is_mixed_run(uint64_t seed)
+{
+    return !sim_world_is_network_run(seed);
+}
+
+// Runs seeds until one finds the bug. Returns their number.
+static uint64_t search(const struct plant *plant, struct seed_batch batch, struct finding *finding)
+{
+    uint64_t done = 0, failed, end = batch.first + batch.count;
+    batch.accepts = plant->found_by ? sim_world_is_network_run : is_mixed_run;
+    do {
+        finding->seed = 0;
+        done += seed_batch_run(&batch, record_failure, finding, &failed);
+        batch.first = finding->seed + 1;
+        batch.count = end - batch.first;
+    } while (failed && plant->found_by && finding->broken_rule != plant->found_by);
+    return done;
+}
+
 static bool is_found(const struct plant *plant, const struct seed_batch *batch)
 {
     struct finding finding = {.since_s = monotonic_seconds()};
-    uint64_t failed;
     plants_choose(plant);
-    uint64_t done = seed_batch_run(batch, record_failure, &finding, &failed);
+    uint64_t done = search(plant, *batch, &finding);
+    bool failed = finding.seed != 0;
     double seconds = monotonic_seconds() - finding.since_s;
     if (failed)
         printf("planted: rule %u: %s: found after %llu seeds, %.1f s, by seed %llu: %s\n", plant->rule,

@@ -5,14 +5,16 @@
 #ifndef TESTS_SIM_RANDOM_PLANTED_BUGS_H
 #define TESTS_SIM_RANDOM_PLANTED_BUGS_H
 
-#include <stdbool.h>
-#include <stddef.h>
+#include "tests/sim/invariants/sim_rule.h"
 
 struct plant {
     const char *name;
     unsigned rule; // number of the rule it breaks in docs/protocol.md
     const char *what;
     bool is_slow; // needs many seeds; skipped by --quick
+    // If not 0, only this rule of a network run counts as finding the bug. This proves that the rule can
+    // fail.
+    enum sim_rule found_by;
 };
 
 extern const struct plant plants[];

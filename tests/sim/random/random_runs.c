@@ -123,6 +123,8 @@ uint64_t seed_batch_run(const struct seed_batch *batch, random_runs_done_fn *end
     prepare_storage();
     for (;;) {
         for (size_t i = 0; i < parallel; i++) {
+            while (batch->accepts && started < batch->count && !batch->accepts(batch->first + started))
+                started++;
             bool may_start = started < batch->count && (started == 0 || monotonic_seconds() < end_s) &&
                              (batch->keep_going || !failed);
             if (running[i].pid || !may_start)

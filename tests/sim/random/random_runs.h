@@ -7,10 +7,11 @@
 #include "tests/sim/random/sim_world.h"
 
 struct seed_batch {
-    uint64_t first, count; // range of seeds
-    double seconds;        // no run starts after this time, except the first
-    size_t parallel;       // maximum number of concurrent runs
-    bool keep_going;       // continue after a failure
+    uint64_t first, count;          // range of seeds
+    double seconds;                 // no run starts after this time, except the first
+    size_t parallel;                // maximum number of concurrent runs
+    bool keep_going;                // continue after a failure
+    bool (*accepts)(uint64_t seed); // selects seeds from the range; NULL for all
 };
 
 // Callback for each finished run. Runs finish in any order.

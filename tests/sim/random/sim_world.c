@@ -153,11 +153,17 @@ static void mixed_run(struct random_run *world, uint64_t seed, uint64_t random)
     random_final_check(world);
 }
 
+bool sim_world_is_network_run(uint64_t seed)
+{
+    (void)seed;
+    return getenv("SIM_NETWORK");
+}
+
 struct sim_world_result sim_world_run(uint64_t seed)
 {
     struct random_run *world = base_alloc(1, sizeof *world);
     uint64_t random = seed * 0x9e3779b97f4a7c15 + 1;
-    if (getenv("SIM_NETWORK"))
+    if (sim_world_is_network_run(seed))
         network_run(world, seed, choose_start_ms(random >> 7));
     else
         mixed_run(world, seed, random);
@@ -172,7 +178,8 @@ struct sim_world_result sim_world_run(uint64_t seed)
                                       .start_count = sim->check->start_count,
                                       .duplicate_count = sim->check->duplicate_count,
                                       .fault_count = world->fault_count,
-                                      .faults = world->faults};
+                                      .faults = world->faults,
+                                      .broken_rule = sim->broken_rule};
     memcpy(result.rules, sim->rules, sizeof result.rules);
     memcpy(result.failure, sim->failure, sizeof result.failure);
     tear_down(world);

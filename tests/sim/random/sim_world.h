@@ -1,9 +1,10 @@
 // sim_world.h - a random run: a fleet with nodes, jobs, operator actions and faults, all generated from a
 // seed.
 //
-// Each seed enables its own subset of the fault kinds, so some runs have only power cuts and others have
-// everything. Faults are injected for a few minutes. Then everything is repaired and powered on, and the
-// fleet must converge (see sim_world_run).
+// About half of the seeds give a network run (network_run.h). The others give a mixed run, with busy jobs on
+// up to 7 nodes. Each of those enables its own subset of the fault kinds, so some runs have only power cuts
+// and others have everything. Faults are injected for a few minutes. Then everything is repaired and powered
+// on, and the fleet must converge (see sim_world_run).
 #ifndef TESTS_SIM_RANDOM_SIM_WORLD_H
 #define TESTS_SIM_RANDOM_SIM_WORLD_H
 
@@ -57,8 +58,11 @@ struct sim_world_result {
     uint64_t rules[SIM_RULE_COUNT];
     size_t node_count, job_count, start_count, duplicate_count, fault_count;
     unsigned faults;
-    char failure[1024]; // failure message, or "" on success
+    enum sim_rule broken_rule; // the rule behind the failure, if there is one
+    char failure[1024];        // failure message, or "" on success
 };
+
+bool sim_world_is_network_run(uint64_t seed); // otherwise the seed gives a mixed run
 
 // Executes the random run for `seed` and checks the invariants listed in sim_rule.h.
 // At every step: see sim_check.h. Periodically: no node is considered dead while all are connected, and no

@@ -20,6 +20,7 @@ struct sim *sim_new(uint64_t seed, size_t node_count, int64_t start_wall_ms)
     struct sim *sim = base_alloc(1, sizeof *sim);
     sim->seed = seed;
     sim->random = seed;
+    sim->broken_rule = SIM_RULE_COUNT;
     sim->start_wall_ms = start_wall_ms;
     sim->trace = 0xcbf29ce484222325; // FNV-1a
     sim->ignores_wording = getenv("SIM_IGNORE_WORDING") != NULL;

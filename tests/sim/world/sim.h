@@ -50,10 +50,11 @@ struct sim {
     uint64_t step_count;      // number of core_step calls
     uint64_t signature_count; // membership signatures verified by all cores
     uint64_t rules[SIM_RULE_COUNT];
-    bool ignores_wording;     // the text of notices is left out of the trace
-    bool is_loud;             // log events to stderr
-    char failure[1024];       // message of the first failure, or "". A failure stops the simulation
-    struct sim_event *events; // owned; a min-heap by time
+    enum sim_rule broken_rule; // the rule behind `failure`, or SIM_RULE_COUNT
+    bool ignores_wording;      // the text of notices is left out of the trace
+    bool is_loud;              // log events to stderr
+    char failure[1024];        // message of the first failure, or "". A failure stops the simulation
+    struct sim_event *events;  // owned; a min-heap by time
     size_t event_count, event_capacity;
     uint64_t next_sequence;
     struct sim_node **nodes; // owned
