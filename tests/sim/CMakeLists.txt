@@ -53,7 +53,7 @@ set(planted core_step envelope_verify_next table_add table_job_is_paused attempt
             ledger_writer_claim attempts_mark_running detector_acked claims_compare replication_record anti_entropy_tick
             peer_query_fleet recovery_if_claimed recovery_of_due discovery_on_beacon discovery_moved clone_on_record clone_received clone_load
             clock_handle_jump ledger_apply_row queue_add queue_remove runs_signal schedule_is_unblocked admission_give_up
-            rollout_of
+            rollout_of history_duplicate_count
             permit_table_set_members permits_add permits_list)
 list(TRANSFORM planted PREPEND "LINKER:--wrap=")
 add_executable(sim_planted random/planted.c random/planted_bugs.c)

@@ -83,6 +83,8 @@ enum {
     ADOPTED_HOLD_NOTHING,
     HOLDERS_ARE_NOT_LISTED,
     FAILED_TASKS_COUNT_AS_OK,
+    DUPLICATES_ARE_HIDDEN,
+    DEAD_NODES_ARE_AWAITED,
 };
 
 const struct plant plants[] = {
@@ -139,6 +141,10 @@ const struct plant plants[] = {
                                     .is_slow = true},
     [FAILED_TASKS_COUNT_AS_OK - 1] = {"whole", 5, "a fan-out run succeeds although tasks failed",
                                       .is_slow = false},
+    [DUPLICATES_ARE_HIDDEN - 1] = {"hidden", 5, "duplicates are not listed", .is_slow = true,
+                                   .found_by = SIM_RULE_LISTED},
+    [DEAD_NODES_ARE_AWAITED - 1] = {"patient", 6, "no takeover starts while a node is dead", .is_slow = true,
+                                    .found_by = SIM_RULE_MISSED},
 };
 const size_t plant_count = COUNT_OF(plants);
 
@@ -248,6 +254,11 @@ WRAP(void, takeover_start, struct takeovers *takeovers, struct job *job);
 
 void __wrap_takeover_start(struct takeovers *takeovers, struct job *job)
 {
+    struct control_status status = {0};
+    if (is_planted(DEAD_NODES_ARE_AWAITED))
+        fleet_count_members(takeovers->fleet, &status);
+    if (status.members_dead)
+        return;
     if (!is_planted(TAKEOVER_SKIPPED)) {
         __real_takeover_start(takeovers, job);
         return;
@@ -555,4 +566,11 @@ struct rollout __wrap_rollout_of(const struct attempt_table *known, const struct
         rollout.failed_count = rollout.fresh_count = 0;
     }
     return rollout;
+}
+
+WRAP(size_t, history_duplicate_count, const struct history_item *due);
+
+size_t __wrap_history_duplicate_count(const struct history_item *due)
+{
+    return is_planted(DUPLICATES_ARE_HIDDEN) ? 0 : __real_history_duplicate_count(due);
 }
