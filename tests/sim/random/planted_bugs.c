@@ -85,6 +85,7 @@ enum {
     FAILED_TASKS_COUNT_AS_OK,
     DUPLICATES_ARE_HIDDEN,
     DEAD_NODES_ARE_AWAITED,
+    HISTORY_IS_IGNORED,
 };
 
 const struct plant plants[] = {
@@ -145,6 +146,8 @@ const struct plant plants[] = {
                                    .found_by = SIM_RULE_LISTED},
     [DEAD_NODES_ARE_AWAITED - 1] = {"patient", 6, "no takeover starts while a node is dead", .is_slow = true,
                                     .found_by = SIM_RULE_MISSED},
+    [HISTORY_IS_IGNORED - 1] = {"ignorant", 6, "a new owner ignores what other nodes have run",
+                                .is_slow = true, .found_by = SIM_RULE_REPEATED},
 };
 const size_t plant_count = COUNT_OF(plants);
 
@@ -471,7 +474,8 @@ void __wrap_ledger_apply_row(struct ingest *ingest, const struct event_row *row)
             job->triggers[trigger].cursor.decided_ms =
                 MAX_OF(job->triggers[trigger].cursor.decided_ms, row->is.claim.occurrence.due_ms);
     }
-    __real_ledger_apply_row(ingest, row);
+    if (!is_planted(HISTORY_IS_IGNORED) || node_id_equal(&row->signer, &ingest->self->id))
+        __real_ledger_apply_row(ingest, row);
 }
 
 WRAP(struct queue_entry *, queue_add, struct queue *queue, const struct queue_params *params,
