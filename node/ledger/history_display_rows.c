@@ -287,6 +287,14 @@ uint32_t history_copy_count(const struct history_item *due)
     return (uint32_t)__builtin_popcountll(history_holders(due));
 }
 
+// Returns true if the due time came when the first executor had already fallen silent, judging by when its
+// successor claimed `rerun`. If that node was only partitioned, its own result will list the duplicate.
+static bool was_due_after_death(const struct history_item *due, const struct history_run *rerun)
+{
+    enum { SILENCE_MIN_MS = 2000 }; // no node is declared dead after a shorter silence
+    return hash_is_zero(&due->key.cause) && rerun->first_claimed_ms < due->key.due_ms + SILENCE_MIN_MS;
+}
+
 bool history_may_have_executed(const struct history_item *due, const struct history_run *run)
 {
     if (run->has_started || run->is_live || run->status >= LEDGER_TIMEOUT)
@@ -297,7 +305,8 @@ bool history_may_have_executed(const struct history_item *due, const struct hist
     for (const struct history_run *other = due->runs; other < due->runs + due->run_count; other++) {
         if (other->attempt == run->attempt && other->claimed_ms > run->claimed_ms)
             return false; // the attempt was claimed again, so this claim was abandoned
-        is_run_again |= other->attempt == run->attempt + 1 && other->is_rerun;
+        is_run_again |=
+            other->attempt == run->attempt + 1 && other->is_rerun && !was_due_after_death(due, other);
     }
     return is_run_again;
 }

@@ -261,6 +261,7 @@ struct execution {
     uint32_t attempt;
     enum ledger_status status; // LEDGER_OPEN: the node was cut off
     bool is_rerun, never_started;
+    bool is_prompt; // claimed so soon after the due time that the previous node was silent by then
 };
 
 static size_t count_duplicates(const struct execution *runs)
@@ -274,7 +275,7 @@ static size_t count_duplicates(const struct execution *runs)
                                              .attempt = runs[i].attempt,
                                              .is_rerun = runs[i].is_rerun,
                                              .count = 1,
-                                             .at_ms = 1000 + i};
+                                             .at_ms = 1000 + i * (runs[i].is_prompt ? 500 : 5000)};
         history_row(&gather, &row, &anna);
         gather.items[0].runs[i].is_cut_off = runs[i].status == LEDGER_OPEN;
         row.kind = EVENT_ROW_RESULT;
@@ -313,6 +314,9 @@ static void every_repeat_but_a_retry_is_a_duplicate(void **state)
     assert_int_equal(count_duplicates((struct execution[]){lost, cancelled, {0}}), 1);
     assert_int_equal(count_duplicates((struct execution[]){unstarted, rerun, {0}}), 0);
     assert_int_equal(count_duplicates((struct execution[]){cut_off, rerun, {0}}), 1);
+    const struct execution prompt = {.attempt = 2, .status = LEDGER_OK, .is_rerun = true, .is_prompt = true};
+    assert_int_equal(count_duplicates((struct execution[]){cut_off, prompt, {0}}), 0);
+    assert_int_equal(count_duplicates((struct execution[]){lost, prompt, {0}}), 1);
     assert_int_equal(count_duplicates((struct execution[]){cut_off, failed, retry, {0}}), 0);
 }
 
